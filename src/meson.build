@@ -10,7 +10,7 @@ foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica']
               '-o' + dependencies['capnp-rpc'].get_variable('prefix') / 'bin/capnpc-c++:' + meson.current_build_dir(),
               '--src-prefix=' + meson.current_source_dir() / '../include/trainfs', '@INPUT@'])
 endforeach
-rpc_lib = static_library('rpc', schemas, 'config_wire.cc', 'exception_words.cc', 'lock_wire.cc', include_directories: includes,
+rpc_lib = static_library('rpc', schemas, 'config_wire.cc', 'exception_words.cc', 'lock_wire.cc', 'reclaim_wire.cc', include_directories: includes,
   dependencies: dependencies['capnp-rpc'])
 rpc_headers = []
 foreach schema : schemas

@@ -210,6 +210,20 @@ struct SessionRequest {
   # restart it gives them back.
   creates @9 :List(Unanswered);
   # resume: creates that open the file and have not been answered. Those that were executed have it open.
+  reclaim @10 :Reclaim;
+  # resume: all by which this client keeps anything. A server that has not lost it looks past that. Absent: the client
+  # cannot say, and a server that has lost it recalls `everything` before another client changes anything.
+}
+
+struct Reclaim {
+  # May name more than is kept, never less. A list of more than 131,072 makes it count as absent.
+  delegations @0 :List(Delegation);
+  filled @1 :List(UInt64);     # files of which it was told `mayFill`
+
+  struct Delegation {
+    directory @0 :UInt64;      # was the `lease` of a Node, or names of it may be kept
+    newest @1 :UInt64;         # the greatest inode number of those nodes; 0: there was none
+  }
 }
 
 struct Unanswered {

@@ -211,6 +211,7 @@ Inodes::Stale Inodes::recall(const std::vector<Recall>& recalls) {
       }
     }
     if (what == Kept::kEverything) {
+      directoriesRecalledAt_ = tick();
       stale.allNames = true;
       names_.doubtAll(tick());
       stale.data = everyId();

@@ -13,6 +13,7 @@
 #include <thread>
 #include <vector>
 
+#include "fuse_client/held_leases.h"
 #include "fuse_client/mds_client.h"
 #include "fuse_client/mds_slots.h"
 #include "mds.capnp.h"
@@ -22,9 +23,9 @@ namespace trainfs::client {
 // Owned by the MDS thread once it has left the inbox.
 struct MdsCall {
   virtual ~MdsCall() = default;
-  // Sends it; when the answer has come, hands it on. Rejects when there was no answer: it is to be
-  // sent again.
-  virtual kj::Promise<void> send(rpc::Session::Client& session) = 0;
+  // Sends it; when the answer has come, notes what it lends and hands it on. Rejects when there
+  // was no answer: it is to be sent again.
+  virtual kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) = 0;
   // Answers with an errno, unless answered already.
   virtual void fail(int code) = 0;
 

@@ -273,12 +273,7 @@ class KjMdsClient final : public MdsClient {
           request.setName({name.c_str(), name.size()});
           return request.send();
         },
-        [](auto& response) {
-          LookedUp found{.node = std::nullopt, .keepName = response.getKeepName()};
-          if (response.getError() == 0) found.node = decodeNode(response.getNode());
-          return found;
-        },
-        std::move(whole));
+        [parent](auto& response) { return decodeLookedUp(response, parent); }, std::move(whole));
   }
 
   void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
@@ -305,7 +300,12 @@ class KjMdsClient final : public MdsClient {
           request.setWithData(listed == Listed::kNodesWithData);
           return request.send();
         },
-        [=](auto& response) { return decodePage(response, entriesMax); }, std::move(whole));
+        [=](auto& response) {
+          auto page = decodePage(response, entriesMax);
+          page.directory = inode;
+          return page;
+        },
+        std::move(whole));
   }
 
   // ---- inodes ----

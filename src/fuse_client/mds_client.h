@@ -65,6 +65,7 @@ inline bool isGone(int error) {
 struct LookedUp {
   std::optional<Node> node;  // nothing: there is no such name
   bool keepName = false;     // that may be kept until it is recalled
+  InodeId directory = {};    // in which it was looked up
 };
 
 struct DirEntry {
@@ -79,6 +80,7 @@ struct DirPage {
   bool end = false;
   bool keepNames = false;  // until they are recalled
   uint64_t next = 0;       // beside `end`: another MDT has what follows this cookie
+  InodeId directory = {};
 
   bool isEmpty() const { return entries.empty() && names.empty(); }
 };

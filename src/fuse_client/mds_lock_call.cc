@@ -32,7 +32,7 @@ kj::Promise<int> LockCall::ask(rpc::Session::Client& session) {
 
 // To give up is to drop the call and to ask once more: the server then says which was first, the
 // grant or this.
-kj::Promise<void> LockCall::send(rpc::Session::Client& session) {
+kj::Promise<void> LockCall::send(rpc::Session::Client& session, HeldLeases&) {
   if (!answer_) co_return co_await undo(session);
   int error = kDropped;
   if (!wait_->givenUp) {
@@ -68,7 +68,7 @@ UnlockCall::UnlockCall(const FileLock& lock, Answer<Done> answer)
   lingers = true;
 }
 
-kj::Promise<void> UnlockCall::send(rpc::Session::Client& session) {
+kj::Promise<void> UnlockCall::send(rpc::Session::Client& session, HeldLeases&) {
   auto request = session.unlockRequest();
   encodeLock(lock_, request.initLock());
   auto response = co_await request.send();

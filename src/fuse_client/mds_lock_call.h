@@ -18,7 +18,7 @@ class LockCall final : public MdsCall {
  public:
   LockCall(const FileLock& lock, std::shared_ptr<LockWait> wait, Answer<Done> answer);
 
-  kj::Promise<void> send(rpc::Session::Client& session) override;
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases&) override;
   void fail(int code) override { answer(code); }  // from then on it undoes what it may have done
 
   static void giveUp(LockWait& wait);
@@ -37,7 +37,7 @@ class UnlockCall final : public MdsCall {
  public:
   UnlockCall(const FileLock& lock, Answer<Done> answer);
 
-  kj::Promise<void> send(rpc::Session::Client& session) override;
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases&) override;
   void fail(int code) override;
 
  private:

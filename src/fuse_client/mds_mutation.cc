@@ -42,16 +42,20 @@ Mutation::Mutation(Change change, Answered answer)
   touched = std::visit(Touched{}, change_.op);
 }
 
-kj::Promise<void> Mutation::send(rpc::Session::Client& session) {
+kj::Promise<void> Mutation::send(rpc::Session::Client& session, HeldLeases& leases) {
   auto request = session.executeRequest();
   request.setSlot(slot.number());
   request.setSequence(sequence);
   encodeIdentity(change_.identity, request.initIdentity());
   encodeOperation(change_.op, request.initOp());
+  auto unanswered = kj::defer([&] { leases.noteUnanswered(change_.op); });
   auto response = co_await request.send();
+  unanswered.cancel();
   auto reply = response.getReply();
   auto decode = [](rpc::Reply::Reader& reader) { return decodeOutcome(reader); };
-  answerOnce(take(reply, decode));
+  auto outcome = take(reply, decode);
+  if (outcome) leases.note(*outcome, change_.op);
+  answerOnce(std::move(outcome));
 }
 
 void Mutation::answerOnce(Result<Outcome> outcome) {

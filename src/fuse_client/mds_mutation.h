@@ -27,7 +27,7 @@ class Mutation final : public MdsCall {
 
   Mutation(Change change, Answered answer);
 
-  kj::Promise<void> send(rpc::Session::Client& session) override;
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override;
   void fail(int code) override { answerOnce(Errno(code)); }
 
  private:

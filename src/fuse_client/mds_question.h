@@ -49,10 +49,13 @@ class Question final : public MdsCall {
   Question(Ask ask, Decode decode, Answer<T> answer)
       : ask_(std::move(ask)), decode_(std::move(decode)), answer_(std::move(answer)) {}
 
-  kj::Promise<void> send(rpc::Session::Client& session) override {
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override {
     auto response = co_await ask_(session);
     if constexpr (requires { response.getError(); }) {
-      answer_(take(response, decode_));
+      auto told = take(response, decode_);
+      if constexpr (requires { leases.note(*told); })
+        if (told) leases.note(*told);
+      answer_(std::move(told));
     } else {
       answer_(decode_(response));
     }
@@ -69,7 +72,7 @@ class Question final : public MdsCall {
 class Settled final : public MdsCall {
  public:
   Settled(InodeId inode, Answer<Done> answer) : answer_(std::move(answer)) { touched = {inode}; }
-  kj::Promise<void> send(rpc::Session::Client&) override {
+  kj::Promise<void> send(rpc::Session::Client&, HeldLeases&) override {
     answer_(Done{});
     return kj::READY_NOW;
   }

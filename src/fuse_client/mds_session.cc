@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "fuse_client/mds_wire.h"
+#include "reclaim_wire.h"
 #include "trainfs/exception_words.h"
 
 namespace trainfs::client {
@@ -48,12 +49,14 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
     using Inodes = std::vector<InodeId>;
     auto paf = kj::newPromiseAndFulfiller<Inodes>();
     auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<Inodes>>>(kj::mv(paf.fulfiller));
+    auto begun = session_.leases_.beginRecall();
     session_.events_.recalled(recalls, [&inbox = session_.inbox_, fulfiller](Inodes forgotten) {
       inbox.post([fulfiller, forgotten = std::move(forgotten)]() mutable {
         (*fulfiller)->fulfill(std::move(forgotten));
       });
     });
     auto forgotten = co_await paf.promise;
+    session_.leases_.endRecall(recalls, begun);
     std::erase_if(forgotten, [&](InodeId inode) { return inode.birthMdt() != session_.mdt_; });
     auto opens = session_.events_.openAmong(forgotten);
     encodeOpens(opens, context.getResults().initOpens(opens.size()));
@@ -216,6 +219,7 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     auto locks = events_.heldLocks(mdt_);
     encodeLocks(locks, request.initLocks(locks.size()));
     encodeUnanswered(creates_, request.initCreates(creates_.size()));
+    if (sessionId_ != 0) encodeReclaim(leases_.reclaim(), request);
     auto asked = BootClock::now();
     auto response = co_await timer_.timeoutAfter(term_ * 2 + kConnectPatience, call.send());
     auto opened = response.getOpened();
@@ -244,6 +248,7 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   if (fresh) {
     ++incarnation_;
     slots_.restart();
+    leases_.clear();
   }
   connection_ = kj::addRef(connection);
   if (options_.statistics != nullptr) ++options_.statistics->mdsConnections;
@@ -469,7 +474,7 @@ kj::Promise<void> MdsSession::attempts(MdsCall& call) {
       if (options_.statistics != nullptr && resent++ != 0) ++options_.statistics->mdsResent;
       if (!call.waits) awaitAnswer();
       KJ_DEFER(if (!call.waits) noteAnswer());
-      co_await call.send(*connection->session);
+      co_await call.send(*connection->session, leases_);
       noteAnswered(call, started);
       co_return;
     } catch (const kj::Exception& exception) {

@@ -99,6 +99,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   std::vector<kj::Own<kj::PromiseFulfiller<void>>> awaitConnection_;
   kj::Own<kj::PromiseFulfiller<void>> renewNow_;
   MdsSlots slots_;
+  HeldLeases leases_;
   GivenUpChanges givenUp_;
   std::map<uint16_t, uint64_t> creates_;  // that open the file, not answered: slot, sequence
   uint64_t sessionId_ = 0;                // 0: none yet

@@ -279,6 +279,12 @@ ClusterMap decodeMap(uint16_t mdt, rpc::ClusterMap::Reader reader) {
   return map;
 }
 
+LookedUp decodeLookedUp(rpc::Session::LookupResults::Reader reader, InodeId directory) {
+  LookedUp found{.keepName = reader.getKeepName(), .directory = directory};
+  if (reader.getError() == 0) found.node = decodeNode(reader.getNode());
+  return found;
+}
+
 std::vector<InodeId> decodeInodes(capnp::List<uint64_t>::Reader inodes) {
   std::vector<InodeId> result;
   result.reserve(inodes.size());

@@ -15,6 +15,8 @@ namespace trainfs::client {
 
 std::string toString(capnp::Data::Reader data);
 Node decodeNode(rpc::Node::Reader reader);
+// Of an answer without an error, or with ENOENT.
+LookedUp decodeLookedUp(rpc::Session::LookupResults::Reader reader, InodeId directory);
 std::vector<Recall> decodeRecalls(capnp::List<rpc::Recall>::Reader reader);
 NamesPage decodeNames(rpc::Session::NamesResults::Reader reader);
 // `entriesMax`: how many were asked for.

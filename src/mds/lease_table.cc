@@ -48,6 +48,19 @@ bool LeaseTable::keepInode(SessionId session, InodeId directory, InodeId inode) 
   return true;
 }
 
+// What it keeps is still true: nobody else could change anything while it might keep anything.
+bool LeaseTable::reclaim(SessionId session, const Reclaim& reclaim) {
+  auto awaited = everything_.find(session);
+  if (awaited == everything_.end() || awaited->second != Until::kReclaimed) return false;
+  everything_.erase(awaited);
+  auto& own = bySession_[session];
+  for (auto [directory, newest] : reclaim.delegations)
+    if (own.insert(directory).second)
+      byDirectory_[directory].push_back({.session = session, .names = true, .newest = newest});
+  for (auto file : reclaim.filled) fillers_[file][session] = 0;  // before every write that waits
+  return true;
+}
+
 const LeaseTable::Delegation* LeaseTable::find(SessionId session, InodeId directory) const {
   auto& delegations = of(directory);
   auto at = std::ranges::find(delegations, session, &Delegation::session);
@@ -86,7 +99,7 @@ LeaseTable::Keepers LeaseTable::fillers(SessionId by, InodeId file, uint64_t sin
   if (auto found = fillers_.find(file); found != fillers_.end())
     for (auto [session, at] : found->second)
       if (session != by && at <= since) fillers[session] = {{Kept::kData, file}};
-  for (auto session : everything_)
+  for (auto [session, until] : everything_)
     if (session != by) fillers[session] = {{Kept::kEverything, kNoInode}};
   return fillers;
 }
@@ -178,7 +191,7 @@ LeaseTable::Keepers LeaseTable::keepers(SessionId by, const Outdated& outdated) 
     if (changed.data)
       for (auto& [session, recalls] : fillers(by, changed.inode, clock_))
         add(keepers[session], recalls.front());
-  for (auto session : everything_)
+  for (auto [session, until] : everything_)
     if (session != by) keepers[session] = {{Kept::kEverything, kNoInode}};
   return keepers;
 }

@@ -7,13 +7,13 @@
 #pragma once
 
 #include <map>
-#include <set>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
 #include "trainfs/recall.h"
+#include "trainfs/reclaim.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -52,8 +52,12 @@ class LeaseTable {
   bool keepName(SessionId session, InodeId directory, const std::string& name);
   bool keepNames(SessionId session, InodeId directory);
   bool keepInode(SessionId session, InodeId directory, InodeId inode);
-  // It existed before this run of the server, and may keep anything.
-  void mayKeepEverything(SessionId session) { everything_.insert(session); }
+  // It may keep anything, until it has forgotten everything.
+  void mayKeepEverything(SessionId session) { everything_[session] = Until::kForgotten; }
+  // It existed before this run of the server: the same, or until it says what it keeps.
+  void awaitReclaim(SessionId session) { everything_[session] = Until::kReclaimed; }
+  // Before it is told anything in this run of the server. False: it has to forget everything.
+  bool reclaim(SessionId session, const Reclaim& reclaim);
 
   // Whether it may keep pages of a file although others write that: who do so tell when they have.
   bool fill(SessionId session, InodeId file);
@@ -90,6 +94,7 @@ class LeaseTable {
   size_t delegations(SessionId session) const;
 
  private:
+  enum class Until : uint8_t { kForgotten, kReclaimed };
   struct Delegation {
     SessionId session;
     bool names = false;
@@ -128,7 +133,7 @@ class LeaseTable {
 
   std::unordered_map<InodeId, Delegations> byDirectory_;
   std::map<SessionId, std::unordered_set<InodeId>> bySession_;
-  std::set<SessionId> everything_;
+  std::map<SessionId, Until> everything_;
   std::unordered_map<InodeId, std::map<SessionId, uint64_t>> fillers_;
   uint64_t clock_ = 0;
   Changers changingNames_, changingInodes_;

@@ -13,6 +13,7 @@
 #include "mds/replica_wire.h"
 #include "mds/session_rpc.h"
 #include "mds/wire.h"
+#include "reclaim_wire.h"
 #include "trainfs/cluster_map.h"
 #include "trainfs/logging.h"
 
@@ -189,7 +190,8 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
     opened = co_await core->service.resume({{request.getResumeId()},
                                             request.getResumeEpoch(),
                                             request.getResumption(),
-                                            decodeUnanswered(request.getCreates())},
+                                            decodeUnanswered(request.getCreates()),
+                                            decodeReclaim(request)},
                                            decodeOpens(request.getOpens()), *std::move(locks),
                                            request.getCallback());
   } else {

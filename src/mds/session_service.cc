@@ -39,7 +39,7 @@ SessionService::SessionService(const Parts& parts)
     : parts_(parts), fence_(parts.osts, parts.timer, parts.options) {
   for (auto& record : sessions(*parts_.store.snapshot())) {
     parts_.sessions.add(record, parts_.timer.now());
-    parts_.leases.table().mayKeepEverything(record.id);
+    parts_.leases.table().awaitReclaim(record.id);
     spdlog::info("session {} ({}) may resume", record.id.value, record.clientName);
   }
 }
@@ -128,11 +128,15 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
     evict(session, "it claims locks that another client has");
     co_return refuse(ESTALE, "the session has ended: it claims locks that another client has");
   }
+  auto& leases = parts_.leases.table();
+  if (!session->known && !(resumption.reclaim && leases.reclaim(session->id, *resumption.reclaim)))
+    spdlog::info("{} reclaims nothing, and will be asked for all it keeps", describe(*session));
   auto attachment = attach(*session, kj::mv(callback));
   addMade(resumption, *parts_.store.snapshot(), opens);
   parts_.sessions.known(*session, opens);
   co_await reconcile(session);
-  spdlog::info("{} resumed with {} open files", describe(*session), session->opens.size());
+  spdlog::info("{} resumed with {} open files and {} delegations", describe(*session),
+               session->opens.size(), leases.delegations(session->id));
   co_return OpenedSession{.session = session, .attachment = attachment};
 }
 

@@ -4,6 +4,7 @@
 #include <kj/timer.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -57,6 +58,7 @@ class SessionService {
     uint64_t number = 0;  // the client counts them; 0: it does not
     // Slots and sequences of creates that open the file, and have not been answered.
     std::vector<std::pair<uint16_t, uint64_t>> creates = {};
+    std::optional<Reclaim> reclaim = {};  // nothing: the client may keep anything
   };
   // Throws kj::Exception of type DISCONNECTED when a later one has come before it.
   kj::Promise<OpenedSession> resume(Resumption resumption, std::vector<OpenedFile> opens,

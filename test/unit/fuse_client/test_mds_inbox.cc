@@ -11,7 +11,7 @@ using namespace trainfs::client;
 namespace {
 
 struct NoCall final : MdsCall {
-  kj::Promise<void> send(rpc::Session::Client&) override { return kj::READY_NOW; }
+  kj::Promise<void> send(rpc::Session::Client&, HeldLeases&) override { return kj::READY_NOW; }
   void fail(int) override {}
 };
 

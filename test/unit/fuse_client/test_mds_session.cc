@@ -26,7 +26,7 @@ class Deaf final : public MdsEvents {
 
 struct Question final : MdsCall {
   explicit Question(int& answers) : answers(answers) {}
-  kj::Promise<void> send(rpc::Session::Client& session) override {
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override {
     return session.getattrRequest().send().then([this](auto&&) { ++answers; });
   }
   void fail(int) override {}

@@ -10,6 +10,7 @@
 #include "lock_wire.h"
 #include "mds/state_machine.h"
 #include "mds/wire.h"
+#include "reclaim_wire.h"
 #include "striping/layout.h"
 #include "trainfs/object_id.h"
 #include "trainfs/reserved_port.h"
@@ -144,6 +145,7 @@ kj::Promise<void> Client::opening(uint64_t resumeId, std::vector<OpenedFile> ope
   encode(opens, in.initOpens(opens.size()));
   auto claimed = in.initLocks(locks.size());
   for (size_t i = 0; i < locks.size(); ++i) encodeLock(locks[i], claimed[i]);
+  encodeReclaim(reclaim, in);
   auto unanswered = in.initCreates(creates.size());
   for (uint32_t i = 0; auto [slot, sequence] : creates) {
     unanswered[i].setSlot(slot);

@@ -125,6 +125,7 @@ class Client {
   uint64_t mapVersion = 0;
   uint64_t resumptions = 0;              // asked for
   std::map<uint16_t, uint64_t> creates;  // not answered: slot, sequence
+  std::optional<Reclaim> reclaim;
 
  private:
   uint64_t sequence_ = 0;
