@@ -107,6 +107,12 @@ inline constexpr size_t kHoldsEndedAtOnce = 256;
 struct EndSessionOp {
   SessionId session;
 };
+// Notes that the session's term is over, so that who leads next does not wait for it; or that it is
+// not any more.
+struct LapseOp {
+  SessionId session;
+  bool lapsed = false;
+};
 struct ReapedOp {  // the objects of a garbage record are destroyed: forget it
   InodeId inode;
   uint32_t generation = 0;
@@ -253,7 +259,7 @@ using Operation =
                  DeregisterChangelogOp, ClearChangelogOp, TrimChangelogOp, BeginTruncationOp,
                  EndTruncationOp, AccessedOp, SetQuotaOp, SetQuotaGraceOp, MendOp, PrepareOp,
                  SettleOp, DecideOp, ForgetDecisionOp, RegisterMdtOp, ConfigureOp, CountElsewhereOp,
-                 WriteOp>;
+                 WriteOp, LapseOp>;
 
 inline constexpr uint16_t kNoSlot = 0xffff;
 inline constexpr SessionId kMdsItself{0};  // as the session of a command

@@ -97,6 +97,8 @@ struct Fields {
       codec(op.clientName);
     else if constexpr (kIs<EndSessionOp, Op>)
       codec(op.session);
+    else if constexpr (kIs<LapseOp, Op>)
+      codec(op.session, op.lapsed);
     else if constexpr (kIs<ReapedOp, Op>)
       codec(op.inode, op.generation);
     else if constexpr (kIs<RegisterOstOp, Op>)

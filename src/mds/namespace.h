@@ -81,6 +81,7 @@ struct SessionRecord {
   SessionId id;
   uint32_t epoch = 0;
   std::string clientName;
+  bool lapsed = false;  // its term is over, and no renewal is answered while this is said
 };
 std::vector<SessionRecord> sessions(const View& view);
 

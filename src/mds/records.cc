@@ -13,7 +13,7 @@ namespace {
 constexpr uint8_t kInodeVersion = 7, kInodeVersionOldest = 4;
 constexpr uint8_t kSlotVersion = 1;
 constexpr uint8_t kMdtVersion = 1;
-constexpr uint8_t kSessionVersion = 1;
+constexpr uint8_t kSessionVersion = 2;
 constexpr uint8_t kOstVersion = 3, kOstVersionOldest = 2;
 
 constexpr size_t kRecordTextBytesMax = 256 * kKiB;  // a layout of kStripesMax stripes needs 32 KiB
@@ -142,14 +142,20 @@ SlotRecord decodeSlot(std::string_view bytes) {
 }
 
 std::string encodeSession(const SessionRecord& session) {
-  return Writer().put(kSessionVersion).put(session.epoch).putString(session.clientName).take();
+  return Writer()
+      .put(kSessionVersion)
+      .put(session.epoch)
+      .putString(session.clientName)
+      .put(uint8_t{session.lapsed})
+      .take();
 }
 
 SessionRecord decodeSession(SessionId id, std::string_view bytes) {
   Reader reader(bytes);
-  requireVersion(reader, kSessionVersion, "session", id.value);
+  auto version = requireVersion(reader, kSessionVersion, "session", id.value);
   SessionRecord session{.id = id, .epoch = reader.get<uint32_t>(), .clientName = {}};
   session.clientName = reader.getString(kClientNameBytesMax);
+  if (version >= 2) session.lapsed = reader.get<uint8_t>() != 0;
   KJ_REQUIRE(reader.finished(), "damaged session record", id.value, bytes.size());
   return session;
 }

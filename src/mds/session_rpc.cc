@@ -364,8 +364,8 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
   Timed timed(core_->statistics, Call::kRenew);
   core_->requireServing();
   requireLatest();
-  context.getResults().setValid(core_->service.renew(*session_));
-  return start(kj::READY_NOW);
+  return start(core_->service.renew(session_).then(
+      [context](bool valid) mutable { context.getResults().setValid(valid); }));
 }
 
 kj::Promise<void> SessionRpc::map(MapContext context) {

@@ -38,7 +38,11 @@ void addMade(const SessionService::Resumption& resumption, const View& view,
 SessionService::SessionService(const Parts& parts)
     : parts_(parts), fence_(parts.osts, parts.timer, parts.options) {
   for (auto& record : sessions(*parts_.store.snapshot())) {
-    parts_.sessions.add(record, parts_.timer.now());
+    auto session = parts_.sessions.add(record, parts_.timer.now());
+    if (record.lapsed) {
+      session->lastRenewal -= parts_.options.clientTerm;
+      parts_.tasks.add(lapse(session));
+    }
     parts_.leases.table().awaitReclaim(record.id);
     spdlog::info("session {} ({}) may resume", record.id.value, record.clientName);
   }
@@ -135,6 +139,7 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
   addMade(resumption, *parts_.store.snapshot(), opens);
   parts_.sessions.known(*session, opens);
   co_await reconcile(session);
+  if (!co_await renew(session)) co_return refuse(ESTALE, "the session has ended: it was evicted");
   spdlog::info("{} resumed with {} open files and {} delegations", describe(*session),
                session->opens.size(), leases.delegations(session->id));
   co_return OpenedSession{.session = session, .attachment = attachment};
@@ -185,10 +190,34 @@ uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client ca
   return ++session.attachment;
 }
 
-bool SessionService::renew(Session& session) {
-  if (session.ending) return false;
-  session.lastRenewal = parts_.timer.now();
-  return true;
+kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
+  session->lastRenewal = parts_.timer.now();
+  if (session->lapsed) parts_.sessions.notify();
+  while (session->lapsed && !session->ending) co_await parts_.sessions.changed();
+  co_return !session->ending;
+}
+
+bool SessionService::isInTerm(const Session& session) const {
+  return parts_.timer.now() < session.lastRenewal + parts_.options.clientTerm;
+}
+
+// From the end of its term until it is heard of again. Who leads next knows of no renewal, and
+// would have to give a client that died a minute ago a whole term.
+kj::Promise<void> SessionService::lapse(std::shared_ptr<Session> session) {
+  session->lapsed = true;
+  co_await noteLapse(*session, true);
+  while (!session->ending && !isInTerm(*session)) co_await parts_.sessions.changed();
+  co_await noteLapse(*session, false);
+  session->lapsed = false;
+  parts_.sessions.notify();
+}
+
+kj::Promise<void> SessionService::noteLapse(Session& session, bool lapsed) {
+  while (!session.ending) {
+    auto outcome = co_await parts_.commands.run(LapseOp{session.id, lapsed});
+    if (outcome.error == 0) break;
+    co_await parts_.timer.afterDelay(parts_.options.retryDelay);
+  }
 }
 
 void SessionService::detached(Session& session, uint64_t attachment) {
@@ -254,12 +283,19 @@ kj::Promise<void> SessionService::run() {
     co_await parts_.timer.afterDelay(parts_.options.tick);
     parts_.osts.expire();
     auto now = parts_.timer.now();
-    for (auto& session : parts_.sessions.all()) {
+    auto all = parts_.sessions.all();
+    // If nobody is heard, it may be this server that is cut off.
+    auto lastHeard = kj::origin<kj::TimePoint>();
+    for (auto& session : all) lastHeard = std::max(lastHeard, session->lastRenewal);
+    for (auto& session : all) {
       auto silence = now - session->lastRenewal;
       if (silence > parts_.options.silenceMax)
         evict(session, "it was silent too long");
       else if (silence > parts_.options.clientTerm && parts_.locks.wantedFrom(*session))
         evict(session, "it is silent, and others wait for its locks");
+      else if (!session->lapsed && !session->ending &&
+               lastHeard > session->lastRenewal + parts_.options.clientTerm)
+        parts_.tasks.add(lapse(session));
     }
   }
 }

@@ -65,7 +65,8 @@ class SessionService {
                                     std::vector<FileLock> locks,
                                     rpc::ClientCallback::Client callback);
 
-  bool renew(Session& session);
+  // False: it is ending.
+  kj::Promise<bool> renew(std::shared_ptr<Session> session);
   // The connection of that attachment is lost. The session stays until its silence is too long.
   void detached(Session& session, uint64_t attachment);
   // The client's own will. It waits for nothing here any more, but requests of callers that were
@@ -86,6 +87,9 @@ class SessionService {
   kj::Promise<OpenedSession> admit(std::string clientName, std::vector<OpenedFile> opens,
                                    rpc::ClientCallback::Client callback);
   kj::Promise<std::vector<InodeId>> closeRemoved(std::shared_ptr<Session> session);
+  bool isInTerm(const Session& session) const;
+  kj::Promise<void> lapse(std::shared_ptr<Session> session);
+  kj::Promise<void> noteLapse(Session& session, bool lapsed);
   kj::Promise<void> finish(std::shared_ptr<Session> session);
   kj::Promise<void> insistOnFinish(std::shared_ptr<Session> session);
   kj::Promise<void> reconcile(std::shared_ptr<Session> session);

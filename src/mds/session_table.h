@@ -38,6 +38,7 @@ struct Session {
   // it may have anything open, and anything cached.
   bool known = false;
   bool ending = false;  // nothing is executed for it any more
+  bool lapsed = false;  // the store may say so: see SessionRecord
   kj::TimePoint lastRenewal = kj::origin<kj::TimePoint>();
 
   // The client's present connection; grows with each, so that the end of an older one is told

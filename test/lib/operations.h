@@ -65,7 +65,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           RegisterMdtOp{1, 2, {"host:1"}},
           ConfigureOp{"config"},
           CountElsewhereOp{QuotaKind::kGroup, {{1, 2, 3}, {4, 5, 6}}},
-          WriteOp{{1}, 2, std::string("d\0e", 3), true, true}};
+          WriteOp{{1}, 2, std::string("d\0e", 3), true, true},
+          LapseOp{{1}, true}};
 }
 
 }  // namespace trainfs::mds
