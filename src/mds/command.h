@@ -238,9 +238,9 @@ struct ForgetDecisionOp {  // all others have done their parts
   TransactionId transaction = 0;
 };
 
-struct RegisterMdtOp {  // in MDT0
+struct RegisterMdtOp {  // in MDT0 of the others, in those of MDT0
   uint16_t index = 0;
-  uint64_t id = 0;  // of its metadata
+  uint64_t id = 0;  // of its metadata; of MDT0: 0
   std::vector<std::string> servers;
 };
 

@@ -29,7 +29,10 @@ MdtTable::MdtTable(const Network& network, Store& store, OwnCommands& commands,
       mdt_(mdtIndex(*store_.snapshot())) {
   for (auto& record : mdts(*store_.snapshot()))
     others_[record.index] = {record.servers, {.index = record.index, .active = false}};
-  if (mdt_ != 0) others_[0].servers = options_.mgsNodes;
+  if (mdt_ == 0) return;
+  auto& nodes = others_[0].servers;
+  for (auto& named : options_.mgsNodes)
+    if (std::ranges::find(nodes, named) == nodes.end()) nodes.push_back(named);
 }
 
 std::vector<std::string> MdtTable::servers(uint16_t mdt) const {
@@ -171,10 +174,18 @@ void MdtTable::learn(rpc::Mds::RegisterMdtResults::Reader answer, const std::str
     mdt.status.index = told.getIndex();
     mdt.status.active = told.getActive();
   }
-  options_.learnMgsNodes(others_[0].servers);
+  rememberMdt0();
   rootLayout_ = text(answer.getLayout());
   learned_.notify();
   if (isNews) onChange_();
+}
+
+// In the store, for whichever replica leads when all that mkfs has named are gone.
+void MdtTable::rememberMdt0() {
+  auto& servers = others_[0].servers;
+  auto stored = mdts(*store_.snapshot());
+  if (stored.empty() || !std::ranges::is_permutation(stored.front().servers, servers))
+    commands_.runSoon(RegisterMdtOp{.index = 0, .servers = servers}, kMdsItself);
 }
 
 }  // namespace trainfs::mds

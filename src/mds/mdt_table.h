@@ -67,6 +67,7 @@ class MdtTable {
   kj::Promise<void> registerAt(const std::string& node);
   kj::Promise<void> keepTelling(rpc::Mds::Client mdt0, std::string node);
   void learn(rpc::Mds::RegisterMdtResults::Reader answer, const std::string& node);
+  void rememberMdt0();
   void expire();
 
   const Network& network_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mds/keys.h"
+#include "mds/namespace.h"
 #include "mds/op_run.h"
 #include "mds/records.h"
 
@@ -10,7 +11,8 @@ namespace trainfs::mds {
 
 Result<Outcome> run(const RegisterMdtOp& op, const Command&, Txn& txn) {
   auto bad = [](const std::string& text) { return text.empty() || text.size() > kOstTextBytesMax; };
-  if (op.index == 0 || op.index >= kMdtsMax || op.id == 0) return Errno(EINVAL);
+  if (op.index == mdtIndex(txn) || op.index >= kMdtsMax) return Errno(EINVAL);
+  if (op.index != 0 && op.id == 0) return Errno(EINVAL);
   if (op.servers.empty() || op.servers.size() > kMdtServersMax) return Errno(EINVAL);
   if (std::ranges::any_of(op.servers, bad)) return Errno(EINVAL);
   if (auto known = txn.get(mdtKey(op.index)); known && decodeMdt(*known).id != op.id)

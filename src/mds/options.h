@@ -45,9 +45,7 @@ struct ServerOptions {
   std::function<uint64_t()> random = systemRandom;
 
   std::vector<std::string> mgsNodes;  // servers of MDT0; of other MDTs only
-  // Told again and again which those are now.
-  std::function<void(const std::vector<std::string>&)> learnMgsNodes = [](auto&) {};
-  std::string targetUuid, address;  // shown by status
+  std::string targetUuid, address;    // shown by status
   // Of the MDT; freeFiles: about, and MdtTable::own() has the files.
   std::function<Space()> space = [] { return Space{}; };
 };

@@ -14,6 +14,7 @@
 #include "mds/store_copy.h"
 #include "trainfs/exception_words.h"
 #include "trainfs/logging.h"
+#include "trainfs/mgs_nodes.h"
 #include "trainfs/server_process.h"
 
 namespace trainfs::mds {
@@ -39,10 +40,9 @@ Member replicaOf(const MdtConfig& mdt) {
           .address = hostPortText(at)};
 }
 
-ServerOptions serverOptions(const MdtConfig& mdt, MgsNodes& mgsNodes) {
+ServerOptions serverOptions(const MdtConfig& mdt) {
   auto options = mdt.server;
-  options.mgsNodes = mgsNodes.all();
-  options.learnMgsNodes = [&mgsNodes](auto& present) { mgsNodes.learn(present); };
+  options.mgsNodes = MgsNodes(mdt.directory, mdt.target).all();
   options.targetUuid = mdt.target.uuid;
   options.address = hostPortText(mdt.listen);
   options.space = [directory = mdt.directory] { return spaceOfMdt(directory); };
@@ -75,11 +75,7 @@ std::unique_ptr<Journal> openJournal(const MdtConfig& mdt) {
 
 ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statistics,
                      TellRole tellRole)
-    : io_(io),
-      mdt_(std::move(mdt)),
-      mgsNodes_(mdt_.directory, mdt_.target),
-      statistics_(statistics),
-      tellRole_(std::move(tellRole)) {
+    : io_(io), mdt_(std::move(mdt)), statistics_(statistics), tellRole_(std::move(tellRole)) {
   auto& at = mdt_.listen;
   auto address = io_.provider->getNetwork().parseAddress(at.host.c_str(), at.port);
   listener_ = address.wait(io_.waitScope)->listen();
@@ -103,7 +99,7 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
   Replica replica(writer, others, network_.timer, clock,
                   {.self = identity_.self, .seed = std::random_device{}()});
   Server server({network_, *listener_, journal.store(), replica, identity_.self, statistics_},
-                serverOptions(mdt_, mgsNodes_));
+                serverOptions(mdt_));
   auto end = stop.then([] { return false; })
                  .exclusiveJoin(copyWhenNeeded(replica, journal).then([] { return true; }))
                  .exclusiveJoin(tellRoles(replica).then([] { return false; }));

@@ -14,7 +14,6 @@
 #include "mds/replica_connection.h"
 #include "mds/statistics.h"
 #include "trainfs/host_port.h"
-#include "trainfs/mgs_nodes.h"
 #include "trainfs/target.h"
 
 namespace trainfs::mds {
@@ -53,7 +52,6 @@ class ServedMdt {
   kj::AsyncIoContext& io_;
   const Network network_ = kernelNetwork(io_);
   MdtConfig mdt_;
-  MgsNodes mgsNodes_;
   Statistics& statistics_;
   const TellRole tellRole_;
   kj::Own<kj::ConnectionReceiver> listener_;
