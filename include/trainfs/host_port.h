@@ -11,6 +11,7 @@ namespace trainfs {
 struct HostPort {
   std::string host;
   uint16_t port = 0;
+  friend bool operator==(const HostPort&, const HostPort&) = default;
 };
 bool parseHostPort(const std::string& text, uint16_t defaultPort, HostPort& result);
 

@@ -159,9 +159,7 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
 std::vector<HostPort> MdsSession::servers() const {
   std::vector<HostPort> all;
   auto add = [&](const HostPort& server) {
-    bool there = std::ranges::any_of(
-        all, [&](auto& one) { return one.host == server.host && one.port == server.port; });
-    if (!there) all.push_back(server);
+    if (std::ranges::find(all, server) == all.end()) all.push_back(server);
   };
   if (leader_) add(*leader_);
   for (auto& server : given_) add(server);

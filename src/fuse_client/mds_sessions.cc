@@ -6,9 +6,7 @@ namespace trainfs::client {
 namespace {
 
 bool isAmong(const std::vector<HostPort>& servers, const HostPort& server) {
-  return std::ranges::any_of(servers, [&](const HostPort& one) {
-    return one.host == server.host && one.port == server.port;
-  });
+  return std::ranges::find(servers, server) != servers.end();
 }
 
 std::vector<HostPort> parseAddresses(const std::vector<std::string>& addresses) {
