@@ -14,6 +14,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "lmdb_pages.h"
 #include "trainfs/logging.h"
 #include "trainfs/types.h"
 
@@ -21,36 +22,19 @@ namespace trainfs {
 
 namespace {
 
-// The beginning of a meta page, of which there are two, as LMDB 0.9 lays it out on 64-bit machines.
-struct MetaPage {
-  uint64_t pageNumber;
-  uint16_t pad, flags, lower, upper;
-  uint32_t magic, version;
-  uint64_t address, mapBytes;
-  struct {
-    uint32_t pad;  // of the first one: bytes of a page
-    uint16_t flags, depth;
-    uint64_t branchPages, leafPages, overflowPages, entries, root;
-  } tables[2];
-  uint64_t lastPage, transaction;
-};
-static_assert(sizeof(MetaPage) == 152);
-constexpr uint32_t kMagic = 0xBEEFC0DE;
-constexpr uint32_t kPageBytesMax = 64 * 1024;
-
 // With less left, a write that was cut short was so for want of room.
 constexpr uint64_t kScarceBytes = kMiB;
 
 struct Extent {
   uint64_t claimedBytes = 0;  // that the newest state says to have pages in; 0: nothing we can read
-  uint64_t pageBytes = kPageBytesMax;
+  uint64_t pageBytes = kLmdbPageBytesMax;
 };
 
 Extent extentOf(int fd) {
-  MetaPage first{}, second{};
-  if (pread(fd, &first, sizeof first, 0) != sizeof first || first.magic != kMagic) return {};
+  LmdbMeta first{}, second{};
+  if (pread(fd, &first, sizeof first, 0) != sizeof first || first.magic != kLmdbMagic) return {};
   uint32_t pageBytes = first.tables[0].pad;
-  if (pageBytes < sizeof first || pageBytes > kPageBytesMax) return {};
+  if (pageBytes < sizeof first || pageBytes > kLmdbPageBytesMax) return {};
   if (pread(fd, &second, sizeof second, pageBytes) != sizeof second)
     return {2 * pageBytes, pageBytes};
   auto& newest = second.transaction > first.transaction ? second : first;

@@ -30,7 +30,7 @@ base = declare_dependency(link_with: base_lib, include_directories: includes,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['CLI11'],
                  dependencies['liburing']])
 
-lmdb_file_lib = static_library('lmdb_file', 'lmdb_file.cc', include_directories: includes,
+lmdb_file_lib = static_library('lmdb_file', 'lmdb_file.cc', 'lmdb_pages.cc', include_directories: includes,
   dependencies: [dependencies['lmdb'], base])
 lmdb_file = declare_dependency(link_with: lmdb_file_lib, include_directories: includes)
 

@@ -55,7 +55,7 @@ SHORTER_FORMS = {"build-tsan": {"TRAINFS_POWER_CUTS": "8"}}
 # What --long says to tests that have a long form; without it each has its own short one.
 LONG_FORMS = {"TRAINFS_POWER_CUTS": "1000", "TRAINFS_SCHEDULES": "1000", "TRAINFS_KILL_ROUNDS": "50",
               "TRAINFS_BIG_DIRECTORY": "1000000", "TRAINFS_SOURCE_FILES": "30000", "TRAINFS_TWO_CLIENTS_SECONDS": "600",
-              "TRAINFS_HISTORIES_SECONDS": "6000"}
+              "TRAINFS_HISTORIES_SECONDS": "6000", "TRAINFS_DAMAGED_STORES": "3000"}
 LONG_FUZZ_SECONDS, LONG_TIMEOUT = 3600, 4 * 3600
 SANITIZERS = {
     "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=1",

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "lmdb_file.h"
+#include "lmdb_pages.h"
 #include "mds/durable_files.h"
 #include "mds/keys.h"
 #include "mds/lmdb_room.h"
@@ -325,6 +326,8 @@ std::unique_ptr<LmdbStore> LmdbStore::open(const std::string& directory, const O
   lockDirectory(*environment);
   if (!options.meta.empty()) restoreMeta(*environment, options.meta);
   if (there) requireWhole(*environment);
+  if (auto wrong = there && options.checkPages ? checkLmdbPages(directory) : ""; !wrong.empty())
+    KJ_FAIL_REQUIRE("the metadata store is damaged", wrong);
   openEnvironment(*environment, options);
   if (!there) syncDirectory(directory);
   std::unique_ptr<LmdbStore> store(new LmdbStore(std::move(environment)));

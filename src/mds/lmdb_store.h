@@ -29,6 +29,8 @@ struct LmdbOptions {
   bool syncedCommits = true;
   // A checkpoint's: the store goes back to it before it is opened. Empty: it is as it is.
   std::string meta = {};
+  // Every page is looked at before LMDB gets to follow one. As long as reading all of the store.
+  bool checkPages = false;
 };
 
 // A snapshot that can be gone back to: while it lives, none of its pages is used again.

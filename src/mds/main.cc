@@ -85,6 +85,7 @@ JournalOptions journalOptions(const Config& config) {
   JournalOptions options;
   options.store.mapBytes = config.mapGigabytes * kGiB;
   options.store.reserveBytes = config.reserveMegabytes * kMiB;
+  options.store.checkPages = config.check;
   return options;
 }
 
