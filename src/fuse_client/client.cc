@@ -112,6 +112,7 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
   }
   if (fresh) {
     coherence_.forbid();
+    inodes_.recall({{Kept::kEverything, kNoInode}});  // the kernel: allowCaching()
     loseLocks(mdt);
     files_.loseUnreported(mdt);
   }

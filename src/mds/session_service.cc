@@ -5,6 +5,7 @@
 
 #include "mds/inodes.h"
 #include "mds/namespace.h"
+#include "mds/outdated.h"
 #include "mds/wire.h"
 #include "trainfs/exception_words.h"
 #include "trainfs/logging.h"
@@ -83,7 +84,8 @@ kj::Promise<OpenedSession> SessionService::admit(std::string clientName,
   // After an eviction a client opens a new session with files still open.
   sessions.known(*session, opens);
   auto removed = co_await closeRemoved(session);
-  co_await reconcile(session);
+  co_await writeAgain(session);
+  if (!co_await renew(session)) co_return refuse(EAGAIN, "other clients have taken too long");
   spdlog::info("{} opened", describe(*session));
   if (!removed.empty())
     spdlog::info("{} has {} files open that were removed", describe(*session), removed.size());
@@ -111,6 +113,20 @@ kj::Promise<std::vector<InodeId>> SessionService::closeRemoved(std::shared_ptr<S
   }
   for (auto inode : removed) parts_.sessions.released(*session, inode);
   co_return removed;
+}
+
+// What it has open for writing others may have begun to keep since the session before this one.
+kj::Promise<void> SessionService::writeAgain(std::shared_ptr<Session> session) {
+  auto outdated = [&] {
+    Outdated all;
+    auto view = parts_.store.snapshot();
+    for (auto [inode, writing] : session->opens)
+      if (writing) all.inodes.push_back(outdatedByWriting(*view, inode).inodes.front());
+    return all;
+  };
+  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  while (!claim.covers(outdated())) co_await parts_.leases.recall(claim);
+  co_await reconcile(session);
 }
 
 kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,

@@ -87,6 +87,7 @@ class SessionService {
   kj::Promise<OpenedSession> admit(std::string clientName, std::vector<OpenedFile> opens,
                                    rpc::ClientCallback::Client callback);
   kj::Promise<std::vector<InodeId>> closeRemoved(std::shared_ptr<Session> session);
+  kj::Promise<void> writeAgain(std::shared_ptr<Session> session);
   bool isInTerm(const Session& session) const;
   kj::Promise<void> lapse(std::shared_ptr<Session> session);
   kj::Promise<void> noteLapse(Session& session, bool lapsed);
