@@ -294,6 +294,8 @@ void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newP
       take(outcome->node, op.newParent);
       take(outcome->exchanged, op.parent);
       inodes.forgetRemoved(outcome->removed);
+      auto& kernel = request->client().invalidator();
+      if (outcome->removed != kNoInode) kernel.invalidatePages(outcome->removed);
       if (op.exchange && !outcome->exchanged) inodes.forgetAll();
       if (!op.exchange && !op.noReplace) {
         // What was replaced is not in the answer; what is known of it may be out of date.
@@ -306,7 +308,6 @@ void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newP
       auto keep = [&](InodeId directory, const std::string& name) {
         return names.add({directory, name, outcome->keepName, askedAt}, NameOf::kDirectory);
       };
-      auto& kernel = request->client().invalidator();
       // The kernel has looked the same name up twice and found two files, since another client has
       // put one there meanwhile. Now it has both by that name, and would forget one at a time.
       bool same = op.parent == op.newParent && op.name == op.newName;

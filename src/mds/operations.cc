@@ -181,8 +181,13 @@ void Operations::tellNames(const Session& session, const LeaseService::Claim& cl
   if (directories.empty()) return;
   auto view = parts_.store.snapshot();
   reply.removed = claim.going();
-  if (reply.removed != kNoInode && !findInode(*view, reply.removed))
-    parts_.leases.table().forgetDirectory(reply.removed);
+  if (reply.removed != kNoInode) {
+    // If it lives on, the client may have pages of it for a moment: by another delegation, now.
+    if (auto left = loadNode(*view, reply.removed))
+      lend(session, *left);
+    else
+      parts_.leases.table().forgetDirectory(reply.removed);
+  }
   for (auto directory : directories) {
     auto node = loadNode(*view, directory);
     if (!node || !node->stripes.empty()) continue;
