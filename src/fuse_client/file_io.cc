@@ -121,18 +121,18 @@ void FileIo::fill(InodePtr inode, Answer<bool> answer) {
 // does with it.
 template <typename T>
 void FileIo::answerTold(const InodePtr& inode, T result, const Answer<T>& answer) {
+  Instant since;
   {
-    std::unique_lock lock(inode->mutex);
-    if (!inode->tellsWrites) {
-      lock.unlock();
-      return answer(result);
-    }
+    std::lock_guard lock(inode->mutex);
+    since = inode->tellsWritesSince;
   }
-  mds_.wrote(inode->id, [inode, result, answer](Result<bool> goOn) {
+  if (since == 0) return answer(result);
+  mds_.wrote(inode->id, [inode, since, result, answer](Result<bool> goOn) {
     if (!goOn) return answer(goOn.error());
     {
       std::lock_guard lock(inode->mutex);
-      inode->tellsWrites = *goOn;
+      // The MDS may have asked anew while this was on its way.
+      if (!*goOn && inode->tellsWritesSince == since) inode->tellsWritesSince = 0;
     }
     answer(result);
   });

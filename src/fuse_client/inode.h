@@ -85,10 +85,13 @@ struct Inode {
   Passage passage;                             // of its handles, with -o passthrough
   bool toldOpen = false, toldWriting = false;  // the MDS was told, or may have been
   bool releasing = false;                      // and is being told that it is not open any more
-  bool marked = false;       // the MDS has said that it knows of the writing, and has not been told
-                             // since that it is over
-  bool tellsWrites = false;  // others keep pages of it: they are to forget them after each write
-  bool orphan = false;       // unlinked, maybe, and kept for this client until its last handle goes
+  bool marked = false;  // the MDS has said that it knows of the writing, and has not been told
+                        // since that it is over
+  bool orphan = false;  // unlinked, maybe, and kept for this client until its last handle goes
+
+  // Others keep pages of it, and are to forget them after each write: when the MDS said so last. 0:
+  // nobody does.
+  Instant tellsWritesSince = 0;
 
   QuotaRooms::Taken taken;
   LastRead lastRead;

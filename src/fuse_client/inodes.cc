@@ -72,7 +72,8 @@ void Inodes::restSome(Shard& shard) {
 bool Inodes::rest(Shard& shard, const InodePtr& inode) {
   std::lock_guard lock(inode->mutex);
   bool used = inode->handles != 0 || inode->unreported.any() || inode->toldOpen ||
-              inode->toldWriting || inode->orphan || inode->tellsWrites || inode->id == root_;
+              inode->toldWriting || inode->orphan || inode->tellsWritesSince != 0 ||
+              inode->id == root_;
   // A directory knows its parent. Beside the map's reference there is the caller's.
   if (used || inode->lookups == 0 || S_ISDIR(inode->attributes.mode) || inode.use_count() > 2)
     return false;
@@ -464,7 +465,7 @@ void Inodes::tellWrites(InodeId id) {
   auto inode = find(id);
   if (!inode) return;  // nor does it write it any more
   std::lock_guard lock(inode->mutex);
-  inode->tellsWrites = true;
+  inode->tellsWritesSince = tick();
 }
 
 ReportOp Inodes::unreported(InodeId id) {

@@ -94,3 +94,22 @@ TEST_CASE("after the time that the MDS gave nothing is taken from caches", "[cli
   CHECK(f.script.asked() == Names{"getattr"});
   CHECK_FALSE(Coherence::Answering(f.coherence).mayCache());
 }
+
+TEST_CASE("a writer goes on telling if it was asked anew while it heard that it need not",
+          "[client]") {
+  FileFixture f;
+  f.openToWrite();
+  std::string text = "abc";
+  auto write = [&] {
+    f.files.write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
+    REQUIRE(f.script.answer("write"));
+  };
+  f.inodes.tellWrites(kFile);
+  write();
+  f.inodes.tellWrites(kFile);
+  REQUIRE(f.script.answer("wrote"));
+  write();
+  CHECK(f.script.answer("wrote"));
+  write();
+  CHECK(!f.script.answer("wrote"));
+}
