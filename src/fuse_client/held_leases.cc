@@ -24,6 +24,7 @@ void HeldLeases::note(const Outcome& outcome, const Operation& op) {
     if constexpr (requires { change.parent; }) hold(delegations_, change.parent);
     if constexpr (requires { change.newParent; }) hold(delegations_, change.newParent);
   };
+  if (std::holds_alternative<RmdirOp>(op)) delegations_.erase(outcome.removed);
   if (outcome.keepName) std::visit(holdParents, op);
   if (outcome.node) note(*outcome.node);
   if (outcome.node && outcome.keepNames) hold(delegations_, outcome.node->attributes.inode);

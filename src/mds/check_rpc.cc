@@ -87,8 +87,9 @@ class StoreMendRpc final : public LeaderCheckRpc {
       found_ = found_ * 31 + std::hash<std::string>{}(problem.text);
       co_await mend(std::move(problem.mend));
     }
+    // The first time in any case: an earlier leader may have mended, and not have got this far.
+    if (found.end && (found_ != 0 || rounds_ == 0)) co_await core_->leases.recallAll();
     if (found.end && found_ != 0) {
-      co_await core_->leases.recallAll();
       // What is found twice in the same way cannot be mended.
       bool isNew = std::exchange(foundBefore_, found_) != found_;
       found_ = 0;

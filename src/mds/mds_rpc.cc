@@ -1,6 +1,7 @@
 #include "mds/mds_rpc.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "mds/check_rpc.h"
 #include "mds/config_rpc.h"
@@ -34,7 +35,8 @@ class MdsRpc final : public rpc::Mds::Server {
     results.setProtocolVersion(rpc::PROTOCOL_VERSION);
     results.setFsname(endpoint_->fsname.c_str());
     results.setMdtIndex(endpoint_->mdtIndex);
-    results.setTerm(endpoint_->leadingTerm());
+    greetedIn_ = endpoint_->leadingTerm();
+    results.setTerm(*greetedIn_);
     auto servers = endpoint_->servers();
     auto out = results.initServers(servers.size());
     for (size_t i = 0; i < servers.size(); ++i) out.set(i, servers[i].c_str());
@@ -44,6 +46,9 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> openSession(OpenSessionContext context) override {
     auto core = endpoint_->core;
     if (core == nullptr) return endpoint_->refusal();
+    // It may have been long on its way, and say nothing of what other leaders have lent meanwhile.
+    if (greetedIn_ && *greetedIn_ != endpoint_->leadingTerm())
+      return KJ_EXCEPTION(DISCONNECTED, "this server has begun to lead since it was greeted");
     return core->guard(runOpenSession(context));
   }
   kj::Promise<void> registerOst(RegisterOstContext context) override {
@@ -165,6 +170,7 @@ class MdsRpc final : public rpc::Mds::Server {
   std::shared_ptr<Endpoint> endpoint_;
   const Peer peer_;
   const std::shared_ptr<bool> served_;
+  std::optional<uint64_t> greetedIn_;  // the term that `hello` has told
   std::shared_ptr<uint32_t> waiting_ = std::make_shared<uint32_t>(0);
 };
 

@@ -124,6 +124,29 @@ TEST_CASE("a session from before a restart may keep anything until it was asked"
   CHECK(table.keepers(kB, name("a", kOther)).empty());
 }
 
+TEST_CASE("a session that has reclaimed is asked for what it keeps by that, and no more") {
+  LeaseTable table;
+  const InodeId newer{kFile.value + 1}, filled{kFile.value + 2};
+  table.awaitReclaim(kA);
+  const auto written = table.clock();
+  CHECK(table.keepers(kB, name("a", kOther)).at(kA) == Recalls{{Kept::kEverything, kNoInode}});
+  REQUIRE(table.reclaim(kA, {{{kDir, kFile}, {kDir, kFile}}, {filled}}));
+  CHECK(table.delegations(kA) == 1);
+  CHECK(table.keepers(kB, name("a", kOther)).empty());
+  CHECK(table.keepers(kB, data(newer)).empty());
+  CHECK(table.keepers(kB, name("a")).at(kA).front() == Recall{Kept::kNames, kDir, "a"});
+  CHECK(table.keepers(kB, data(kFile)).at(kA) == Recalls{{Kept::kData, kFile}});
+  CHECK(table.fillers(kB, filled, written).at(kA) == Recalls{{Kept::kData, filled}});
+}
+
+TEST_CASE("nothing is reclaimed by a session that has to forget everything") {
+  LeaseTable table;
+  table.awaitReclaim(kA);
+  table.mayKeepEverything(kA);
+  CHECK(!table.reclaim(kA, {}));
+  CHECK(table.keepers(kB, name("a")).at(kA) == Recalls{{Kept::kEverything, kNoInode}});
+}
+
 TEST_CASE("a session that has ended keeps nothing") {
   LeaseTable table;
   table.keepInode(kA, kDir, kFile);

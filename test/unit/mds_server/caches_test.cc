@@ -337,7 +337,57 @@ TEST_CASE("a client that has lost its connection is asked when it is back") {
   CHECK(t.a.getattr(t.file).getError() == 0);
 }
 
-TEST_CASE("after a restart clients are asked for everything before the first change") {
+TEST_CASE("after a restart the first change goes on as soon as all have reclaimed") {
+  TwoClients t;
+  t.fixture.restart();
+  t.b.resume({});
+  auto unlinking = t.b.unlinking("f");
+  t.fixture.settle();
+  CHECK(t.waits(unlinking));
+  t.a.reclaim = Reclaim{.delegations = {{kRootInode, t.file}}};
+  t.a.resume({});
+  CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
+  CHECK(t.a.notes->recalls ==
+        Recalls{{Kept::kNames, kRootInode, "f"}, kRootTimes, {Kept::kData, t.file}});
+}
+
+TEST_CASE("after a restart nobody waits for a client whose term was over before") {
+  TwoClients t;
+  t.pass(13, &t.a);
+  t.fixture.restart();
+  REQUIRE(t.ost.registerOst() == 0);
+  t.b.resume({});
+  auto unlinking = t.b.unlinking("f");
+  t.fixture.until([&] { return !t.waits(unlinking); });
+  CHECK(t.ost.notes->fenced == std::vector{t.a.id});
+}
+
+TEST_CASE("after a restart a client that was silent for a while has a whole term") {
+  TwoClients t;
+  SECTION("it has renewed since") {
+    t.pass(13, &t.a);
+    REQUIRE(t.a.renew());
+  }
+  SECTION("it has resumed since, at another leader") {
+    t.pass(13, &t.a);
+    t.fixture.restart();
+    t.a.resume({});
+  }
+  SECTION("nobody else was heard either") {
+    t.fixture.advance(13 * kj::SECONDS);
+  }
+  t.fixture.restart();
+  REQUIRE(t.ost.registerOst() == 0);
+  t.b.resume({});
+  auto unlinking = t.b.unlinking("f");
+  t.pass(9, &t.a);
+  CHECK(t.waits(unlinking));
+  t.a.resume({});
+  CHECK(t.a.error == 0);
+  CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
+}
+
+TEST_CASE("after a restart clients that reclaim nothing are asked for everything") {
   TwoClients t;
   t.fixture.restart();
   t.b.resume({});

@@ -4,6 +4,7 @@
 
 #include "fixture.h"
 #include "lib/store_problems.h"
+#include "mds/mds_rpc.h"
 #include "mds/state_machine.h"
 
 using namespace trainfs;
@@ -196,4 +197,29 @@ TEST_CASE("files that were being written when the server died are still asked ab
   a.resume({});
   fixture.until(
       [&] { return loadNode(*fixture.store.snapshot(), file)->attributes.sizeBytes == 99; });
+}
+
+// Its lists would have counted, although other leaders may have lent the client more meanwhile.
+TEST_CASE("a resumption that set out before the server began to lead is refused") {
+  Fixture fixture;
+  Client a(fixture, "a");
+  a.open();
+  fixture.restart();
+  auto& scope = fixture.io.waitScope;
+  auto endpoint = std::make_shared<Endpoint>(fixture.network, fixture.store, *fixture.log,
+                                             kOnlyReplica, fixture.statistics, fixture.options);
+  auto early = makeMdsRpc(endpoint, {}, std::make_shared<bool>());
+  REQUIRE(early.helloRequest().send().wait(scope).getTerm() == 0);
+  fixture.until([&] { return fixture.log->isServing(); });
+  endpoint->core = {&fixture.server->core(), [](Core*) {}};
+  auto call = early.openSessionRequest();
+  auto request = call.initRequest();
+  request.setFsname("trainfs");
+  request.setCallback(kj::heap<FakeCallback>(a.notes));
+  request.setResumeId(a.id);
+  request.setResumeEpoch(a.epoch);
+  CHECK_THROWS(call.send().wait(scope));
+  CHECK(!endpoint->core->sessions.allKnown());
+  a.resume({});
+  CHECK(a.error == 0);
 }
