@@ -1,5 +1,6 @@
 # The only server of MDT0 that a mount, an OST and another MDT were told of is replaced by one at another address. The mount
-# works on, tfs finds that server by the mount, and it may be started anew; so may the OST and the other MDT.
+# works on, tfs finds that server by the mount, and it may be started anew; so may the OST and the other MDT, and a replica of
+# that one which has never talked to MDT0 may lead.
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--mdts 2)
 start_cluster 1
@@ -17,10 +18,10 @@ mkdir "$cluster/mds-second"
 "$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica "$cluster/mds-second" >/dev/null
 touch "$second_log"
 start_second 0
-address() { sed -n 's/.*standing by for trainfs-MDT0000 on //p' "$second_log" | head -n 1; }
-listens() { [ -n "$(address)" ]; }
-until_true 30 listens
-at=$(address)
+address() { sed -n 's/.*\(standing by for\|serving\) trainfs-MDT000. on //p' "$1" | head -n 1; } # LOG
+listens() { [ -n "$(address "$1")" ]; }
+until_true 30 listens "$second_log"
+at=$(address "$second_log")
 
 "$tfs" mds add "$at" "$mnt"
 "$tfs" mds remove "127.0.0.1:$(mds_port)" "$mnt"
@@ -48,3 +49,17 @@ minicluster stop mdt1
 until_true 30 shows "^1: .* INACTIVE" mdts
 minicluster start mdt1
 until_true 30 shows "^1: .* ACTIVE" mdts
+
+mkdir "$cluster/mdt-late"
+"$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica --index=1 --mgsnode="127.0.0.1:$(mds_port)" "$cluster/mdt-late" >/dev/null
+touch "$cluster/log/late.log"
+"$build/src/mds/trainfs-mds" --listen=127.0.0.1:0 "$cluster/mdt-late" >>"$cluster/log/late.log" 2>&1 </dev/null &
+late=$!
+stop_late() { kill "$late" && wait "$late"; }
+at_exit+=(stop_late)
+until_true 30 listens "$cluster/log/late.log"
+late_at=$(address "$cluster/log/late.log") mdt1_at=$(address "$cluster/log/mdt1.log")
+"$tfs" mds add "$late_at" "$mdt1_at:/trainfs"
+"$tfs" mds remove "$mdt1_at" "$mdt1_at:/trainfs"
+minicluster stop mdt1
+until_true 30 grep -q "MDT0001 serves at $late_at" "$second_log"
