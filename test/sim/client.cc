@@ -38,6 +38,10 @@ Session& Client::sessionWith(uint16_t mdt) {
   return *session;
 }
 
+Cache::Name Client::placeOf(uint32_t name) const {
+  return {books_.directories[name / kNames], nameOf(name)};
+}
+
 // ---- steps ----
 
 Step Client::randomStep() {
@@ -53,9 +57,8 @@ Step Client::randomStep() {
 }
 
 client::Operation Client::operationOf(const Step& step) const {
-  auto parent = books_.directories[step.name / kNames];
-  auto newParent = books_.directories[step.newName / kNames];
-  auto name = nameOf(step.name), newName = nameOf(step.newName);
+  auto [parent, name] = placeOf(step.name);
+  auto [newParent, newName] = placeOf(step.newName);
   switch (step.kind) {
     case Step::Kind::kCreate:
       return client::CreateOp{.parent = parent, .name = name, .mode = kFileMode};
@@ -83,8 +86,7 @@ client::Operation Client::operationOf(const Step& step) const {
 
 kj::Promise<void> Client::step(Step step) {
   Operation done{.step = step, .client = static_cast<uint32_t>(self_)};
-  auto directory = books_.directories[step.name / kNames];
-  auto name = nameOf(step.name);
+  auto [directory, name] = placeOf(step.name);
   done.called = books_.moment();
   bool answered = true;
   if (step.kind == Step::Kind::kLook) {
@@ -92,6 +94,8 @@ kj::Promise<void> Client::step(Step step) {
     done.error = found.errnoOrZero();
     if (found) done.found = found->attributes.uid, note(*found);
   } else {
+    for (auto& [mdt, session] : sessions_)  // nobody recalls what it changes itself
+      for (auto changed : {step.name, step.newName}) session->cache().forget(placeOf(changed));
     auto outcome =
         co_await change(operationOf(step), directory, name, static_cast<uint32_t>(step.maker));
     answered = outcome.has_value();
@@ -100,6 +104,17 @@ kj::Promise<void> Client::step(Step step) {
   }
   if (answered) done.answered = books_.moment();
   books_.history.push_back(done);
+}
+
+void Client::lookIntoCache(uint32_t name) {
+  for (auto& [mdt, session] : sessions_)
+    if (auto maker = session->cache().find(placeOf(name), world_.timer.now()))
+      books_.history.push_back({.step = {.name = name},
+                                .client = static_cast<uint32_t>(self_),
+                                .called = books_.moment(),
+                                .answered = books_.moment(),
+                                .error = *maker == 0 ? ENOENT : 0,
+                                .found = *maker});
 }
 
 kj::Promise<void> Client::moveNames() {
@@ -160,12 +175,20 @@ kj::Promise<Client::Changed> Client::change(client::Operation operation, InodeId
 // What another MDT has, that one tells of. It may be gone by then.
 kj::Promise<Result<client::Node>> Client::look(InodeId directory, std::string name) {
   for (;;) {
-    auto found = co_await sessionWith(striped_.mdtOf(directory, name)).lookup(directory, name);
-    if (co_await isMisled(directory, found.errnoOrZero())) continue;
-    if (!found || !found->elsewhere) co_return found;
-    auto inode = found->attributes.inode;
-    found = co_await sessionWith(inode.birthMdt()).getattr(inode);
-    if (!client::isGone(found.errnoOrZero())) co_return found;
+    auto& session = sessionWith(striped_.mdtOf(directory, name));
+    auto version = session.cache().version();
+    auto told = co_await session.lookup(directory, name);
+    if (co_await isMisled(directory, told.errnoOrZero())) continue;
+    if (!told) co_return told.error();
+    auto found = told->node ? Result<client::Node>(*told->node) : Errno(ENOENT);
+    if (found && found->elsewhere) {
+      auto inode = found->attributes.inode;
+      found = co_await sessionWith(inode.birthMdt()).getattr(inode);
+      if (client::isGone(found.errnoOrZero())) continue;
+    }
+    if (told->keepName)
+      session.cache().keep({directory, name}, found ? found->attributes.uid : 0, version);
+    co_return found;
   }
 }
 

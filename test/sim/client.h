@@ -30,6 +30,8 @@ class Client {
   // One operation after the other. What was not answered before its session ended counts as that.
   kj::Promise<void> step(Step step);
   Step randomStep();
+  // A look that asks nobody, if it keeps the name: also while it waits for something else.
+  void lookIntoCache(uint32_t name);
   // Has some names of a directory moved to another MDT.
   kj::Promise<void> moveNames();
   // Moves a directory, with its names, below another one or back below the root.
@@ -46,6 +48,7 @@ class Client {
   kj::Promise<bool> isMisled(InodeId directory, int error);
 
   client::Operation operationOf(const Step& step) const;
+  Cache::Name placeOf(uint32_t name) const;
   Session& sessionWith(uint16_t mdt);
   void note(const client::Node& found);
   void noteTime(const client::Node& directory);

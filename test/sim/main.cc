@@ -1,6 +1,6 @@
 // Tries schedules of a metadata cluster: the servers that ship, of one MDT or several, on simulated
 // disks, network and clocks. Whatever is killed, frozen or cut off, what clients were answered has
-// to have happened once, in one order.
+// to have happened once, in one order, which explains what they find in their caches, too.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -12,6 +12,7 @@
 #include "mds/inodes.h"
 #include "mds/name_check.h"
 #include "mds/namespace.h"
+#include "mds/state_machine.h"
 #include "sim/client.h"
 #include "sim/event_loop.h"
 #include "sim/history.h"
@@ -28,7 +29,9 @@ struct Settings {
 
 constexpr kj::Duration kRecoveryMax = 180 * kj::SECONDS;
 constexpr World::Host kFirstClient = 101;
-constexpr unsigned kMovesPercent = 5;  // so many steps have one before them
+constexpr unsigned kMovesPercent = 5;              // so many steps have one before them
+constexpr unsigned kBusyPercent = 10;              // of schedules, in which clients pause little
+constexpr uint64_t kStepMicrosecondsMax = 20'000;  // that most take if nothing is wrong
 
 // Throws std::runtime_error: this is wrong.
 class Schedule {
@@ -45,11 +48,14 @@ class Schedule {
     std::vector<kj::Promise<void>> work;
     for (auto& client : clients_) work.push_back(workOf(*client).eagerlyEvaluate(nullptr));
     for (auto end = world_.elapsed() + timeOfTrouble(); world_.elapsed() < end;) {
+      troubleNear_.notify();
+      world_.advance(world_.random.between(0, kStepMicrosecondsMax) * kj::MICROSECONDS);
       makeTrouble();
       world_.advance(world_.random.between(1, 1500) * kj::MILLISECONDS);
     }
     endTrouble();
     stopping_ = true;
+    troubleNear_.notify();
     for (auto& one : work) await(kj::mv(one));
     for (uint32_t name = 0; name < kAllNames; ++name) await(clients_[0]->step({.name = name}));
     requireExplained();
@@ -64,6 +70,15 @@ class Schedule {
     return text;
   }
   size_t operations() const { return books_.history.size(); }
+  // After the first one of each MDT.
+  uint64_t elections() {
+    constexpr uint64_t kFirstTerm = mds::kFirstPosition.term + 1;
+    uint64_t terms = 0;
+    for (auto& server : world_.servers)
+      if (server->replica().isServing())
+        terms += std::max(server->replica().term(), kFirstTerm) - kFirstTerm;
+    return terms;
+  }
   // The same each time a seed is tried, or it does not replay.
   size_t fingerprint() const { return std::hash<std::string>()(sim::describe(books_.history)); }
 
@@ -72,10 +87,19 @@ class Schedule {
     while (!stopping_) {
       if (settings_.mdts > 1 && world_.random.chance(kMovesPercent)) co_await client.moveNames();
       if (world_.random.chance(kMovesPercent)) co_await client.moveDirectory();
-      co_await client.step(client.randomStep());
-      if (world_.random.chance(50))
-        co_await world_.timer.afterDelay(world_.random.between(0, 200) * kj::MILLISECONDS);
+      auto step = client.randomStep();
+      co_await client.step(step);
+      for (auto& other : clients_)  // now it would show if one were out of date
+        if (other.get() != &client)
+          for (auto name : {step.name, step.newName}) other->lookIntoCache(name);
+      if (!stopping_ && world_.random.chance(50)) co_await pause();
     }
+  }
+  // Steps that nothing disturbs take most of the time and show least. So clients are mostly slow,
+  // and all begin a step just before something goes wrong.
+  kj::Promise<void> pause() {
+    auto time = world_.random.between(0, isBusy_ ? 200 : 2000) * kj::MILLISECONDS;
+    return world_.timer.afterDelay(time).exclusiveJoin(troubleNear_.wait());
   }
 
   // Mostly short ones, which differ in what comes first; some go on for as long as they may.
@@ -83,19 +107,28 @@ class Schedule {
     auto most = world_.random.between(0, settings_.seconds * 1000) * kj::MILLISECONDS;
     return most * world_.random.between(0, 1000) / 1000;
   }
+  // More often than not one that leads.
+  Mds& victim() {
+    auto& any = world_.anyServer();
+    if (world_.random.chance(50)) return any;
+    for (auto& server : world_.servers)
+      if (server->mdt == any.mdt && server->alive() && server->replica().isServing())
+        return *server;
+    return any;
+  }
   void makeTrouble() {
     auto& random = world_.random;
-    auto& one = world_.anyServer();
-    switch (random.between(0, 9)) {
+    auto& one = victim();
+    switch (random.between(0, 10)) {
       case 0:
         return one.kill();
       case 1:
       case 2:
-        return one.start();
+        return world_.anyServer().start();
       case 3:
         return world_.freeze(one.self.id);
       case 4:
-        return world_.thaw(one.self.id);
+        return world_.thaw(world_.anyServer().self.id);
       case 5:
         return world_.isolate(one.self.id);
       case 6:
@@ -104,6 +137,8 @@ class Schedule {
         return one.setClock();
       case 8:
         return one.handOver();
+      case 9:
+        return world_.isolate(kFirstClient + random.between(0, settings_.clients - 1));
       default:
         return world_.heal();
     }
@@ -180,6 +215,8 @@ class Schedule {
 
   const Settings& settings_;
   World world_;
+  const bool isBusy_ = world_.random.chance(kBusyPercent);
+  mds::Condition troubleNear_;
   Books books_;
   std::vector<std::unique_ptr<Client>> clients_;
   bool stopping_ = false;
@@ -201,7 +238,7 @@ int run(int argc, char** argv) {
   options.parseOrExit(argc, argv);
 
   EventLoop loop;
-  uint64_t operations = 0;
+  uint64_t operations = 0, elections = 0;
   auto begun = std::chrono::steady_clock::now();
   for (uint64_t seed = settings.seed, end = seed + settings.seeds; seed < end; ++seed) {
     Schedule schedule(loop.scope(), seed, settings);
@@ -214,14 +251,17 @@ int run(int argc, char** argv) {
       return 1;
     }
     operations += schedule.operations();
+    elections += schedule.elections();
     if (settings.verbose)
       std::printf("seed %llu: %zu operations, history %016zx\n%s",
                   static_cast<unsigned long long>(seed), schedule.operations(),
                   schedule.fingerprint(), schedule.describe().c_str());
   }
   std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;
-  std::printf("%u schedules, %llu operations in %.1f s: every answer is explained\n",
-              settings.seeds, static_cast<unsigned long long>(operations), took.count());
+  std::printf(
+      "%u schedules, %llu operations, %llu new elections in %.1f s: every answer is explained\n",
+      settings.seeds, static_cast<unsigned long long>(operations),
+      static_cast<unsigned long long>(elections), took.count());
   return 0;
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fuse_client/mds_wire.h"
+#include "reclaim_wire.h"
 #include "sim/mds.h"
 
 namespace trainfs::sim {
@@ -13,11 +14,21 @@ namespace {
 
 constexpr kj::Duration kAnswerMax = 5 * kj::SECONDS, kRenewEvery = 2 * kj::SECONDS;
 constexpr capnp::MessageSize kRequestSize{64, 1};  // at most
+constexpr unsigned kReclaimsPercent =
+    80;  // of resumptions: a mount cannot always say what it keeps
 
-// It keeps nothing in mind that others could change.
 class Callback final : public rpc::ClientCallback::Server {
-  kj::Promise<void> recall(RecallContext) override { return kj::READY_NOW; }
+ public:
+  explicit Callback(std::shared_ptr<Cache> cache) : cache_(std::move(cache)) {}
+
+ private:
+  kj::Promise<void> recall(RecallContext context) override {
+    cache_->recall(client::decodeRecalls(context.getParams().getRecalls()));
+    return kj::READY_NOW;
+  }
   kj::Promise<void> mapChanged(MapChangedContext) override { return kj::READY_NOW; }
+
+  std::shared_ptr<Cache> cache_;
 };
 
 // Without an exception when there is no answer: most servers that are asked do not lead, and
@@ -70,31 +81,34 @@ kj::Promise<std::optional<Result<client::Outcome>>> Session::execute(
 }
 
 template <typename Results, typename Ask>
-kj::Promise<Result<client::Node>> Session::askNode(Ask ask) {
+kj::Promise<capnp::Response<Results>> Session::insist(Ask ask) {
   for (;;) {
     auto answer = co_await this->ask<Results>(ask);
-    KJ_IF_MAYBE (response, answer) {
-      if (response->getError() != 0) co_return Errno(response->getError());
-      co_return client::decodeNode(response->getNode());
-    }
+    KJ_IF_MAYBE (response, answer) co_return kj::mv(*response);
   }
 }
 
-kj::Promise<Result<client::Node>> Session::lookup(InodeId directory, const std::string& name) {
-  return askNode<rpc::Session::LookupResults>([=](rpc::Session::Client& session) {
+kj::Promise<Result<client::LookedUp>> Session::lookup(InodeId directory, std::string name) {
+  auto response = co_await insist<rpc::Session::LookupResults>([&](rpc::Session::Client& session) {
     auto request = session.lookupRequest(kRequestSize);
     request.setParent(directory.value);
     request.setName(name.c_str());
     return request.send();
   });
+  if (int error = response.getError(); error != 0 && error != ENOENT) co_return Errno(error);
+  auto found = client::decodeLookedUp(response, directory);
+  cache_->leases.note(found);
+  co_return found;
 }
 
 kj::Promise<Result<client::Node>> Session::getattr(InodeId inode) {
-  return askNode<rpc::Session::GetattrResults>([=](rpc::Session::Client& session) {
+  auto response = co_await insist<rpc::Session::GetattrResults>([&](rpc::Session::Client& session) {
     auto request = session.getattrRequest(kRequestSize);
     request.setInode(inode.value);
     return request.send();
   });
+  if (response.getError() != 0) co_return Errno(response.getError());
+  co_return client::decodeNode(response.getNode());
 }
 
 // ---- which server ----
@@ -119,15 +133,20 @@ kj::Promise<bool> Session::open(Link& link) {
   auto in = request.initRequest();
   in.setFsname("trainfs");
   in.setClientName(("client" + std::to_string(client_)).c_str());
-  in.setCallback(kj::heap<Callback>());
+  in.setCallback(kj::heap<Callback>(cache_));
   in.setResumeId(id_);
   in.setResumeEpoch(epoch_);
   in.setResumption(++resumptions_);
+  if (world_.random.chance(kReclaimsPercent)) encodeReclaim(cache_->leases.reclaim(), in);
+  auto asked = world_.timer.now();
   auto response = co_await ifAnswered(world_.timer.timeoutAfter(2 * kAnswerMax, request.send()));
   if (response == nullptr) co_return false;
   auto opened = KJ_ASSERT_NONNULL(response).getOpened();
   if (opened.getError() == ESTALE) id_ = 0;
   if (opened.getError() != 0) co_return false;
+  if (id_ == 0) cache_->recall({{Kept::kEverything, kNoInode}});
+  trust_ = opened.getTermMilliseconds() * kj::MILLISECONDS * 3 / 4;
+  cache_->trustUntil(asked + trust_);
   id_ = opened.getId();
   epoch_ = opened.getEpoch();
   link.session = opened.getSession();
@@ -140,7 +159,10 @@ kj::Promise<void> Session::renewForever() {
     auto link = link_;
     if (link == nullptr) continue;
     auto request = KJ_ASSERT_NONNULL(link->session).renewRequest(kRequestSize);
-    co_await ifAnswered(world_.timer.timeoutAfter(kAnswerMax, request.send()));
+    auto asked = world_.timer.now();
+    auto answer = co_await ifAnswered(world_.timer.timeoutAfter(kAnswerMax, request.send()));
+    KJ_IF_MAYBE (renewed, answer)
+      if (renewed->getValid()) cache_->trustUntil(asked + trust_);
   }
 }
 

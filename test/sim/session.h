@@ -10,6 +10,7 @@
 
 #include "fuse_client/mds_client.h"
 #include "mds.capnp.h"
+#include "sim/cache.h"
 #include "sim/world.h"
 #include "trainfs/result.h"
 
@@ -22,8 +23,9 @@ class Session {
   // Nothing: the session has ended meanwhile, and nobody can tell whether it was done.
   kj::Promise<std::optional<Result<client::Outcome>>> execute(const client::Operation& operation,
                                                               uint32_t uid);
-  kj::Promise<Result<client::Node>> lookup(InodeId directory, const std::string& name);
+  kj::Promise<Result<client::LookedUp>> lookup(InodeId directory, std::string name);
   kj::Promise<Result<client::Node>> getattr(InodeId inode);
+  Cache& cache() { return *cache_; }
 
  private:
   struct Link {
@@ -39,7 +41,7 @@ class Session {
   template <typename Results, typename Ask>
   kj::Promise<Answer<Results>> ask(Ask ask);
   template <typename Results, typename Ask>
-  kj::Promise<Result<client::Node>> askNode(Ask ask);
+  kj::Promise<capnp::Response<Results>> insist(Ask ask);
   kj::Promise<void> connect();
   kj::Promise<bool> open(Link& link);
   // A sign of life every few seconds.
@@ -48,7 +50,9 @@ class Session {
   World& world_;
   const World::Host client_;
   const uint16_t mdt_;
-  std::shared_ptr<Link> link_;  // null: it has to find a server
+  const std::shared_ptr<Cache> cache_ = std::make_shared<Cache>();
+  kj::Duration trust_ = 0 * kj::SECONDS;  // in it, from a renewal on
+  std::shared_ptr<Link> link_;            // null: it has to find a server
   uint64_t id_ = 0, resumptions_ = 0, sequence_ = 0;
   uint32_t epoch_ = 0;
   kj::Promise<void> renewing_;
