@@ -74,6 +74,18 @@ bool areSound(const raft_message& message, const std::vector<LogEntry>& entries)
   return true;
 }
 
+// Of one who led before that term.
+bool isOfEarlierLeader(const raft_message& message, uint64_t term) {
+  if (message.type == RAFT_APPEND_ENTRIES) return message.append_entries.term < term;
+  return message.type == RAFT_INSTALL_SNAPSHOT && message.install_snapshot.term < term;
+}
+
+// The library looks into a candidate's state for it, where a follower has the address of a string:
+// by that it may take the term of a pre-vote for one that has begun, and depose its leader.
+bool isLateVote(const raft_message& message, const struct raft& raft) {
+  return message.type == RAFT_REQUEST_VOTE_RESULT && raft.state != RAFT_CANDIDATE;
+}
+
 }  // namespace
 
 struct Consensus::Library {
@@ -144,6 +156,11 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
     // Who was asked to lead may disturb others at once, not each time he tries it again.
     if (event.type == RAFT_TIMEOUT && message.type == RAFT_REQUEST_VOTE)
       message.request_vote.disrupt_leader = false;
+    // An earlier leader is told the term and nothing else. The library leaves the index as it finds
+    // it on the stack, and if he leads again by then, he takes it for what this replica has.
+    if (message.type == RAFT_APPEND_ENTRIES_RESULT && event.type == RAFT_RECEIVE &&
+        isOfEarlierLeader(*event.receive.message, raft_current_term(&raft)))
+      message.append_entries_result.rejected = message.append_entries_result.last_log_index = 0;
     Message outgoing{.to = message.server_id,
                      .address = message.server_address,
                      .head = encodeMessage(message, snapshot)};
@@ -240,6 +257,7 @@ std::optional<Consensus::Effects> Consensus::receive(Instant now, const Member& 
   auto message = decodeMessage(head, told);
   if (!message || !areSound(*message, entries)) return std::nullopt;
   if (mayHaveForgottenLeader(now, *message) || isOverdue(*message)) return Effects{};
+  if (isLateVote(*message, library_->raft)) return Effects{};
   skipKnown(*message, entries);
   message->server_id = from.id;
   message->server_address = from.address.c_str();

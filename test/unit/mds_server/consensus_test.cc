@@ -12,6 +12,7 @@
 
 #include "lib/long_form.h"
 #include "lib/seed.h"
+#include "mds/consensus_message.h"
 
 using namespace trainfs::mds;
 using trainfs::test::Random;
@@ -357,6 +358,43 @@ class Schedule {
 };
 
 }  // namespace
+
+namespace {
+
+// One of three, in term 5, that is handed single messages of the first.
+struct Follower {
+  Follower() { consensus.start(Instant(1), {.term = 5}, store, store.last.index + 1, {}); }
+  Consensus::Effects receive(const raft_message& message) {
+    return consensus.receive(Instant(2), store.members[0], encodeMessage(message, store), {})
+        .value();
+  }
+  LogPrefix store{.last = {2, 1}, .members = {{1, "a"}, {2, "b"}, {3, "c"}}, .membersIndex = 2};
+  Consensus consensus{{.self = 2, .address = "b"}};
+};
+
+}  // namespace
+
+TEST_CASE("a pre-vote that comes late begins no term") {
+  Follower follower;
+  raft_message vote{.type = RAFT_REQUEST_VOTE_RESULT};
+  vote.request_vote_result = {.version = 2, .term = 6, .vote_granted = true, .pre_vote = true};
+  follower.receive(vote);
+  CHECK(follower.consensus.vote().term == 5);
+}
+
+TEST_CASE("the answer to an earlier leader says nothing of the log") {
+  Follower follower;
+  raft_message entries{.type = RAFT_APPEND_ENTRIES}, snapshot{.type = RAFT_INSTALL_SNAPSHOT};
+  entries.append_entries = {.term = 4, .prev_log_index = 9, .prev_log_term = 4};
+  snapshot.install_snapshot = {.term = 4, .last_index = 9, .last_term = 4, .conf_index = 2};
+  for (auto& message : {entries, snapshot}) {
+    LogPrefix none;
+    auto answer = decodeMessage(follower.receive(message).messages.at(0).head, none).value();
+    CHECK(answer.append_entries_result.term == 5);
+    CHECK(answer.append_entries_result.rejected == 0);
+    CHECK(answer.append_entries_result.last_log_index == 0);
+  }
+}
 
 TEST_CASE("replicas agree whatever is lost, late or killed") {
   uint64_t schedules = trainfs::test::longForm("TRAINFS_SCHEDULES", kSchedulesShort);
