@@ -95,6 +95,15 @@ struct Consensus::Library {
   Effects step(Instant now, raft_event& event, std::vector<LogEntry> given = {},
                const Heads& heads = {}, int* refusal = nullptr);
 
+  // Members by an entry of the log that may still be replaced. Index 0: there is none.
+  struct Change {
+    uint64_t index = 0;
+    Members members;
+  };
+  Change openChange() const;
+  // After a follower's step. `open`: before it.
+  void placeChanges(Change open, const Effects& effects);
+
   raft_tracer tracer{.version = 2, .emit = trace};
   struct raft raft{};
   LogPrefix snapshot;  // the last one, for replicas that are too far behind
@@ -171,6 +180,28 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
     effects.messages.push_back(std::move(outgoing));
   }
   return effects;
+}
+
+Consensus::Library::Change Consensus::Library::openChange() const {
+  if (raft.configuration_uncommitted_index == 0) return {};
+  return {raft.configuration_uncommitted_index, fromLibrary(raft.configuration)};
+}
+
+// The library takes a change for the first new entry of its message, wherever it is, and forgets
+// one that the next follows before it is applied. So it would not go back when the entry is
+// replaced, or too far. A change is committed if there is a later one (Ongaro 2014, section 4.1).
+void Consensus::Library::placeChanges(Change open, const Effects& effects) {
+  if (open.index >= effects.firstIndex) open = {};
+  for (size_t i = 0; i < effects.append.size(); ++i) {
+    if (effects.append[i].kind != LogEntry::Kind::kMembers) continue;
+    if (open.index != 0) {
+      raft_configuration_close(&raft.configuration_committed);
+      raft.configuration_committed = toLibrary(open.members);
+      raft.configuration_committed_index = open.index;
+    }
+    open = {effects.firstIndex + i, decodeMembers(*effects.append[i].bytes)};
+    raft.configuration_uncommitted_index = open.index;
+  }
 }
 
 Consensus::Effects Consensus::start(Instant now, const Vote& vote, const LogPrefix& snapshot,
@@ -271,7 +302,9 @@ std::optional<Consensus::Effects> Consensus::receive(Instant now, const Member& 
   raft_event event{};
   event.type = RAFT_RECEIVE;
   event.receive.message = &*message;
+  auto open = library_->openChange();
   auto effects = library_->step(now, event, std::move(entries), heads);
+  library_->placeChanges(std::move(open), effects);
   if (passedOver) raft_configuration_close(&message->install_snapshot.conf);
   if (effects.install) effects.installFrom = from.id;
   return effects;

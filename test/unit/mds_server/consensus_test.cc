@@ -364,9 +364,17 @@ namespace {
 // One of three, in term 5, that is handed single messages of the first.
 struct Follower {
   Follower() { consensus.start(Instant(1), {.term = 5}, store, store.last.index + 1, {}); }
-  Consensus::Effects receive(const raft_message& message) {
-    return consensus.receive(Instant(2), store.members[0], encodeMessage(message, store), {})
+  Consensus::Effects receive(const raft_message& message, std::vector<LogEntry> entries = {}) {
+    return consensus.receive(Instant(2), store.members[0], encodeMessage(message, store), entries)
         .value();
+  }
+  void append(LogPosition after, std::vector<LogEntry> entries) {
+    raft_message message{.type = RAFT_APPEND_ENTRIES};
+    message.append_entries = {.term = entries.back().term,
+                              .prev_log_index = after.index,
+                              .prev_log_term = after.term,
+                              .n_entries = static_cast<unsigned>(entries.size())};
+    REQUIRE(receive(message, entries).append.size() == entries.size());
   }
   LogPrefix store{.last = {2, 1}, .members = {{1, "a"}, {2, "b"}, {3, "c"}}, .membersIndex = 2};
   Consensus consensus{{.self = 2, .address = "b"}};
@@ -394,6 +402,30 @@ TEST_CASE("the answer to an earlier leader says nothing of the log") {
     CHECK(answer.append_entries_result.rejected == 0);
     CHECK(answer.append_entries_result.last_log_index == 0);
   }
+}
+
+TEST_CASE("when a change of members leaves the log, those count that were members before it") {
+  Follower follower;
+  auto barrier = [](uint64_t term) { return LogEntry{term, LogEntry::Kind::kBarrier}; };
+  auto members = follower.store.members;
+  auto add = [&](ReplicaId id) {
+    members.push_back({id, std::to_string(id)});
+    return LogEntry{5, LogEntry::Kind::kMembers,
+                    std::make_shared<std::string>(encodeMembers(members))};
+  };
+  SECTION("it came behind another entry") {
+    follower.append({2, 1}, {barrier(5), add(4)});
+  }
+  SECTION("it came with another change") {
+    follower.append({2, 1}, {add(4), add(5)});
+  }
+  SECTION("it came before another change was applied") {
+    follower.append({2, 1}, {add(4)});
+    follower.append({3, 5}, {add(5)});
+  }
+  REQUIRE(follower.consensus.members().size() == members.size());
+  follower.append({3, 5}, {barrier(6)});
+  CHECK(follower.consensus.members().size() == members.size() - 1);
 }
 
 TEST_CASE("replicas agree whatever is lost, late or killed") {
