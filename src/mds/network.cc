@@ -23,8 +23,8 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> connect(kj::AsyncIoContext& io, std::str
 
 }  // namespace
 
-Network kernelNetwork(kj::AsyncIoContext& io) {
-  return {.timer = io.provider->getTimer(),
+Network kernelNetwork(kj::AsyncIoContext& io, kj::Timer& timer) {
+  return {.timer = timer,
           .connect = [&io](std::string address) { return connect(io, std::move(address)); }};
 }
 

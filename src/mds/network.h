@@ -15,6 +15,6 @@ struct Network {
   std::function<kj::Promise<kj::Own<kj::AsyncIoStream>>(std::string address)> connect;
 };
 
-Network kernelNetwork(kj::AsyncIoContext& io);  // which outlives it
+Network kernelNetwork(kj::AsyncIoContext& io, kj::Timer& timer);  // which outlive it
 
 }  // namespace trainfs::mds

@@ -10,6 +10,7 @@
 
 #include "mds/journal.h"
 #include "mds/options.h"
+#include "mds/precise_timer.h"
 #include "mds/replica.h"
 #include "mds/replica_connection.h"
 #include "mds/statistics.h"
@@ -50,7 +51,8 @@ class ServedMdt {
   kj::Promise<void> handOver(Replica& replica);
 
   kj::AsyncIoContext& io_;
-  const Network network_ = kernelNetwork(io_);
+  PreciseTimer timer_{io_.provider->getTimer(), kj::systemPreciseMonotonicClock()};
+  const Network network_ = kernelNetwork(io_, timer_);
   MdtConfig mdt_;
   Statistics& statistics_;
   const TellRole tellRole_;

@@ -6,6 +6,9 @@ seeded
 "$build/test/sim/sim" --seed "$seed" --seeds 15 --mdts 3 --log-level off
 "$build/test/sim/sim" --seed "$seed" --seeds 20 --seconds 120 --log-level off # long enough for terms to end
 
+# A leader that had stood still counted terms from before that, and evicted clients that still relied on their caches.
+for thawed in 10208635 20270629; do "$build/test/sim/sim" --seed $thawed --log-level off; done
+
 # A seed replays its schedule, by itself as among others, and wherever things lie in memory.
 told() { "$build/test/sim/sim" --verbose --log-level off "$@" | head -n -1 | tail -n 200; }
 diff <(told --seed "$seed" --seeds 60) <(MALLOC_MMAP_THRESHOLD_=0 MALLOC_PERTURB_=165 told --seed $((seed + 10)) --seeds 50) ||

@@ -50,10 +50,11 @@ Mds::~Mds() {
 
 Mds::Life::Life(Mds& mds)
     : timer(mds.clock_.now()),
-      network{.timer = timer,
+      precise(timer, mds.clock_),
+      network{.timer = precise,
               .connect = [&mds](const std::string& address) { return mds.connectTo(address); }},
       storage(mds.disk_, timer, mds.world_.random, mds.self),
-      replica(storage, mds, timer, mds.clock_,
+      replica(storage, mds, precise, mds.clock_,
               {.self = mds.self,
                .seed = static_cast<uint32_t>(mds.world_.random.between(1, 1u << 30))}),
       server({.network = network,

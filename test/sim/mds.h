@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 
+#include "mds/precise_timer.h"
 #include "mds/replica.h"
 #include "mds/server.h"
 #include "sim/disk.h"
@@ -62,6 +63,7 @@ class Mds final : private mds::ReplicaPeers {
     explicit Life(Mds& mds);
     void taskFailed(kj::Exception&& exception) override;
     kj::TimerImpl timer;
+    mds::PreciseTimer precise;
     const mds::Network network;
     DiskStorage storage;
     mds::Replica replica;

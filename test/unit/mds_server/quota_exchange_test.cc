@@ -59,7 +59,7 @@ class SecondMdt {
   }
 
   Fixture& first_;
-  Network kernel_ = kernelNetwork(first_.io);
+  Network kernel_ = kernelNetwork(first_.io, first_.io.provider->getTimer());
   Network network_{.timer = first_.timer, .connect = {}};
   Statistics statistics_;
   kj::Own<MemReplicaStorage> storage_;
