@@ -207,6 +207,7 @@ uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client ca
 }
 
 kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
+  if (session->ending) co_return false;
   session->lastRenewal = parts_.timer.now();
   if (session->lapsed) parts_.sessions.notify();
   while (session->lapsed && !session->ending) co_await parts_.sessions.changed();
@@ -260,12 +261,16 @@ kj::Promise<void> SessionService::end(std::shared_ptr<Session> session) {
   while (parts_.sessions.find(session->id) == session) co_await parts_.sessions.changed();
 }
 
-void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
+void SessionService::evict(std::shared_ptr<Session> session, const char* why, Ends ends) {
   if (session->ending) return;
   spdlog::warn("{} is evicted: {}", describe(*session), why);
   session->ending = true;
   session->callback = nullptr;
-  parts_.tasks.add(insistOnFinish(kj::mv(session)));
+  if (ends == Ends::kAtOnce || !isInTerm(*session))
+    return parts_.tasks.add(insistOnFinish(kj::mv(session)));
+  auto termEnds = session->lastRenewal + parts_.options.clientTerm;
+  parts_.tasks.add(
+      parts_.timer.atTime(termEnds).then([this, session] { return insistOnFinish(session); }));
 }
 
 kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session) {

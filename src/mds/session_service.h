@@ -73,7 +73,9 @@ class SessionService {
   // killed may still lie at OSTs, so these are told as of an eviction.
   kj::Promise<void> end(std::shared_ptr<Session> session);
   // Returns at once; the session is fenced and ended in the background.
-  void evict(std::shared_ptr<Session> session, const char* why);
+  // kAfterItsTerm: it may not hear of it, and rely on its caches until then.
+  enum class Ends { kAtOnce, kAfterItsTerm };
+  void evict(std::shared_ptr<Session> session, const char* why, Ends ends = Ends::kAtOnce);
   bool valid(SessionId id, uint32_t epoch) const;
 
   // Sends the cluster map to everybody who has an older one.

@@ -317,8 +317,11 @@ TEST_CASE("a client that renews has longer than a term to forget something, but 
   t.pass(55);
   CHECK(t.waits(unlinking));
   t.pass(6);
-  CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
   CHECK(!t.a.renew());
+  t.pass(7);
+  CHECK(t.waits(unlinking));  // it may not have heard that, and its last term is not over
+  t.pass(3);
+  CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
 }
 
 TEST_CASE("a client that has lost its connection is asked when it is back") {
