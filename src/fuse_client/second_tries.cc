@@ -17,7 +17,8 @@ bool SecondTries::has(int caller) {
   if (count_ == 0) return false;
   std::lock_guard lock(mutex_);
   auto found = tries_.find(caller);
-  return found != tries_.end() && Clock::now() < found->second.over;
+  return found != tries_.end() && Clock::now() < found->second.over &&
+         found->second.kept.size() < kKeptMax;
 }
 
 void SecondTries::keep(int caller, const InodePtr& found, Answer<Done> answer) {

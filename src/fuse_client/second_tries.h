@@ -16,8 +16,10 @@ namespace trainfs::client {
 
 class SecondTries {
  public:
-  // One that begins later than that after the answer is taken for another system call.
-  static constexpr std::chrono::seconds kTime{1};
+  // What comes later than that after the answer, or after so many files, is taken for another
+  // system call. Longer than a failover, which the try may have to wait for.
+  static constexpr std::chrono::seconds kTime{5};
+  static constexpr size_t kKeptMax = 64;
   static constexpr size_t kTriesMax = 1024;  // at one time: more callers get no such help
 
   explicit SecondTries(FileIo& files) : files_(files) {}

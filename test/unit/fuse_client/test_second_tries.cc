@@ -46,3 +46,13 @@ TEST_CASE("second tries have a limit", "[client]") {
   CHECK(f.tries.has(SecondTries::kTriesMax - 1));
   CHECK(!f.tries.has(SecondTries::kTriesMax));
 }
+
+TEST_CASE("a second try is over after so many files", "[client]") {
+  Fixture f;
+  f.tries.refused(kCaller);
+  for (size_t i = 0; i < SecondTries::kKeptMax; ++i) {
+    REQUIRE(f.tries.has(kCaller));
+    REQUIRE(f.keep(kCaller).ok());
+  }
+  CHECK(!f.tries.has(kCaller));
+}
