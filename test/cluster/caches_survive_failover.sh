@@ -15,7 +15,7 @@ write_shared() { python3 -c 'import os, sys; os.pwrite(4, sys.argv[1].encode(), 
 close_shared() { exec 3<&- 4<&-; }
 at_exit+=(close_shared)
 
-reads() { getfattr --only-values -n system.trainfs.stats "$mnt" 2>/dev/null | awk '$2 == "request.read" {print $3}'; }
+reads() { counter "$mnt" request.read; }
 for way in kill transfer stop; do
   until_true 20 leads
   name=$(leader)

@@ -6,8 +6,9 @@ start_cluster 2 "$a" "$b"
 echo old | tee "$a/written" >"$a/read"
 client=$(awk '{print $1}' "$cluster/run/client0")
 at_exit+=("kill -CONT $client")
-python3 - "$a" "$b" "$client" "$cluster/log/client0.log" <<'PYTHON'
-import os, pathlib, signal, sys, time
+PYTHONPATH=$ROOT/test/lib python3 - "$a" "$b" "$client" "$cluster/log/client0.log" <<'PYTHON'
+import os, pathlib, signal, sys
+from raw import until
 a, b, client, log = sys.argv[1:]
 a_writes, a_reads = os.open(f"{a}/written", os.O_WRONLY), os.open(f"{a}/read", os.O_RDONLY)
 assert os.pread(a_reads, 3, 0) == b"old"
@@ -16,12 +17,6 @@ os.kill(int(client), signal.SIGSTOP)
 os.mkdir(f"{b}/new")  # once the other is evicted
 b_writes = os.open(f"{b}/read", os.O_WRONLY)
 b_reads = os.open(f"{b}/written", os.O_RDONLY)
-
-def until(condition):
-    end = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < end, condition.__name__
-        time.sleep(0.05)
 
 def is_kept():
     def questions():
@@ -34,9 +29,9 @@ def is_back():
     return "connected to the MDS again" in pathlib.Path(log).read_text() and \
         b"caching\tyes" in os.getxattr(a, "system.trainfs.features")
 
-until(is_kept)
+until(is_kept, 30, "the second client keeps the file")
 os.kill(int(client), signal.SIGCONT)
-until(is_back)
+until(is_back, 30, "the first client is back")
 for data in b"one", b"two", b"six":
     os.pwrite(a_writes, data, 0)
     os.pwrite(b_writes, data, 0)
