@@ -250,7 +250,7 @@ void removeName(fuse_req_t req, fuse_ino_t parent, const char* name) {
   withOpenInodes(request, op.parent, op.name, [=](std::vector<InodeId> open) mutable {
     op.keepOpen = std::move(open);
     auto askedAt = request->client().inodes().now();
-    request->execute(identity, op, [=](Result<Outcome> outcome) {
+    request->execute(identity, op, [request, removing, op, askedAt](Result<Outcome> outcome) {
       if (outcome) noteUnlinked(request->client(), *outcome, askedAt);
       if (outcome || outcome.error().code() == ESTALE)
         request->client().toldDirectories().forget({op.parent, op.name});
