@@ -301,6 +301,10 @@ void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newP
         // What was replaced is not in the answer; what is known of it may be out of date.
         for (auto id : op.keepOpen) request->client().files().noteReplaced(id);
         inodes.forgetHardLinked();
+        if (outcome->resent) {
+          inodes.recall({{Kept::kEverything, kNoInode}});
+          kernel.invalidateAll([] {});
+        }
       }
       // The kernel takes a name along as it was looked up. Which of them is a directory's is not
       // known.

@@ -141,6 +141,7 @@ struct Outcome {
   bool keepNames = false;              // of a new directory, which has none
   InodeId removed;                     // has lost a name, and may be gone
   std::vector<Node> directories = {};  // that have gained or lost one, as they are since
+  bool resent = false;  // an earlier answer may be lost, and only the first one knows `removed`
 };
 
 // A lock that is asked for, to give up by.

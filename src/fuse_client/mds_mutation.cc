@@ -48,13 +48,17 @@ kj::Promise<void> Mutation::send(rpc::Session::Client& session, HeldLeases& leas
   request.setSequence(sequence);
   encodeIdentity(change_.identity, request.initIdentity());
   encodeOperation(change_.op, request.initOp());
+  bool resent = std::exchange(sent_, true);
   auto unanswered = kj::defer([&] { leases.noteUnanswered(change_.op); });
   auto response = co_await request.send();
   unanswered.cancel();
   auto reply = response.getReply();
   auto decode = [](rpc::Reply::Reader& reader) { return decodeOutcome(reader); };
   auto outcome = take(reply, decode);
-  if (outcome) leases.note(*outcome, change_.op);
+  if (outcome) {
+    outcome->resent = resent;
+    leases.note(*outcome, change_.op);
+  }
   answerOnce(std::move(outcome));
 }
 

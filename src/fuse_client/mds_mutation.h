@@ -36,6 +36,7 @@ class Mutation final : public MdsCall {
 
   Change change_;
   Answered answer_;
+  bool sent_ = false;
 };
 
 }  // namespace trainfs::client
