@@ -56,7 +56,7 @@ Core::Core(const Parts& parts, ServerOptions given)
   mdts.onChange([this] { osts.setMdts(mdts.addresses()); });
   mdts.besides([this](rpc::Mds::Client mdt0) { return config.follow(kj::mv(mdt0)); });
   leases.onSilence([this](std::shared_ptr<Session> session, const char* why) {
-    service.evict(std::move(session), why, SessionService::Ends::kAfterItsTerm);
+    service.evict(std::move(session), why);
   });
   truncations.onSizeToBeAsked([this] { recovery.kick(); });
   tasks_->add(commands.runInTime());

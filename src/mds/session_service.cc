@@ -261,13 +261,12 @@ kj::Promise<void> SessionService::end(std::shared_ptr<Session> session) {
   while (parts_.sessions.find(session->id) == session) co_await parts_.sessions.changed();
 }
 
-void SessionService::evict(std::shared_ptr<Session> session, const char* why, Ends ends) {
+void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
   if (session->ending) return;
   spdlog::warn("{} is evicted: {}", describe(*session), why);
   session->ending = true;
   session->callback = nullptr;
-  if (ends == Ends::kAtOnce || !isInTerm(*session))
-    return parts_.tasks.add(insistOnFinish(kj::mv(session)));
+  if (!isInTerm(*session)) return parts_.tasks.add(insistOnFinish(kj::mv(session)));
   auto termEnds = session->lastRenewal + parts_.options.clientTerm;
   parts_.tasks.add(
       parts_.timer.atTime(termEnds).then([this, session] { return insistOnFinish(session); }));

@@ -72,10 +72,9 @@ class SessionService {
   // The client's own will. It waits for nothing here any more, but requests of callers that were
   // killed may still lie at OSTs, so these are told as of an eviction.
   kj::Promise<void> end(std::shared_ptr<Session> session);
-  // Returns at once; the session is fenced and ended in the background.
-  // kAfterItsTerm: it may not hear of it, and rely on its caches until then.
-  enum class Ends { kAtOnce, kAfterItsTerm };
-  void evict(std::shared_ptr<Session> session, const char* why, Ends ends = Ends::kAtOnce);
+  // Returns at once; the session is fenced and ended in the background, when its term is over: the
+  // client may not hear of it, and rely on its caches until then.
+  void evict(std::shared_ptr<Session> session, const char* why);
   bool valid(SessionId id, uint32_t epoch) const;
 
   // Sends the cluster map to everybody who has an older one.

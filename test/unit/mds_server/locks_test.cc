@@ -296,10 +296,12 @@ TEST_CASE("a client that claims what another has is refused") {
   CHECK(t.a.error == 0);
   t.b.resume({}, {exclusive(1)});
   CHECK(t.b.error == ESTALE);
+  t.fixture.advance(t.fixture.options.clientTerm / 2);
   // To the same server, whatever it lists changes nothing.
   t.a.disconnect();
   t.a.resume({});
   t.c.resume({});
+  t.fixture.advance(t.fixture.options.clientTerm / 2);  // until then it may think that it has it
   CHECK(lock(t.c, exclusive(1)) == EAGAIN);
 }
 

@@ -176,7 +176,7 @@ TEST_CASE("a request resent while its first copy is still in the log is executed
   CHECK(second.wait(fixture.io.waitScope).getReply().getError() == 0);
 }
 
-TEST_CASE("an old sequence ends the session") {
+TEST_CASE("an old sequence ends the session, but not while the client may trust its caches") {
   Fixture fixture;
   Client client(fixture, "a");
   client.open();
@@ -184,6 +184,10 @@ TEST_CASE("an old sequence ends the session") {
   CHECK(kj::runCatchingExceptions([&] {
           client.executeAs(0, 4, [](rpc::Operation::Builder op) { fillCreate(op, "y"); });
         }) != nullptr);
+  fixture.passThroughLog();
+  fixture.settle();
+  CHECK(fixture.server->core().sessions.size() == 1);
+  fixture.advance(fixture.options.clientTerm);
   fixture.until([&] { return fixture.server->core().sessions.size() == 0; });
 }
 
