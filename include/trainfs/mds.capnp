@@ -213,6 +213,7 @@ struct SessionRequest {
   reclaim @10 :Reclaim;
   # resume: all by which this client keeps anything. A server that has not lost it looks past that. Absent: the client
   # cannot say, and a server that has lost it recalls `everything` before another client changes anything.
+  writesBack @11 :Bool;        # new: the client answers writes before the OSTs have them, see ClientCallback.written
 }
 
 struct Reclaim {
@@ -250,6 +251,7 @@ struct SessionOpened {
   # Of a new session: inodes among `opens` that have no name any more and were not kept for this client. They are not
   # open in this session, and their objects are gone or will go: nothing of them may be sent to an OST any more.
   term @8 :UInt64;              # in which this server leads
+  writesBack @9 :Bool;         # as it was asked for, if the server knows what that is
 }
 
 interface ClientCallback {
@@ -262,7 +264,8 @@ interface ClientCallback {
   mapChanged @1 (map :ClusterMap) -> ();
 
   written @2 (inode :UInt64) -> (report :Report);
-  # What this client has written of a file and not reported; from its memory, at once.
+  # What this client has written of a file and not reported; from its memory, at once. With `writesBack` when the OSTs
+  # have all of that, and nobody is told about the file before.
 
   tellWrites @3 (inode :UInt64) -> ();
   # Another client keeps pages of a file that this one writes: before a caller hears that a write has ended, it is

@@ -25,7 +25,8 @@ Options counted(Options options, Statistics& statistics) {
 }  // namespace
 
 Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
-    : invalidator_(inodes_, statistics_),
+    : writesBack_(mds.writesBack),
+      invalidator_(inodes_, statistics_),
       buffers_(std::make_shared<BufferPool>(kRequestBytesMax + kHeaderBytes)),
       interrupts_(std::make_unique<InterruptWatch>(inFlight_)),
       data_(DataClient::create(counted(data, statistics_))),
@@ -100,9 +101,11 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
   if (!removed.empty())
     spdlog::error("{} open files were removed while this mount had no session", removed.size());
   auto mdt = session.mdt();
+  if (fresh && hadSession_.contains(mdt)) coherence_.forbid();
   if (fresh) {
     data_->setRemoved(mdt, std::move(removed));
     appendTurns_.lose(mdt);
+    files_.writeBack().lose(mdt);
   }
   data_->setSession(session, epoch);
   bool lapsed = lapsed_.erase(mdt) != 0;
@@ -111,7 +114,6 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
     return;
   }
   if (fresh) {
-    coherence_.forbid();
     inodes_.recall({{Kept::kEverything, kNoInode}});  // the kernel: allowCaching()
     loseLocks(mdt);
     files_.loseUnreported(mdt);
@@ -165,6 +167,12 @@ void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
     reportSome(std::move(written), MdsClient::Urgency::kUrgent,
                [this, stale, forgotten] { invalidator_.invalidate(*stale, forgotten); });
   });
+}
+
+void Client::writeBack(InodeId id, std::function<void()> done) {
+  auto inode = inodes_.find(id);
+  if (!inode) return done();
+  files_.writeBack().flush(inode, std::move(done));
 }
 
 std::vector<FileLock> Client::heldLocks(uint16_t mdt) {
@@ -259,6 +267,8 @@ bool Client::finish(std::chrono::milliseconds patience) {
           "the sizes of {} files could not be reported, for no MDS took them: it will ask the OSTs "
           "for them when it gives this mount up",
           left.size());
+      if (!files_.writeBack().isEmpty())
+        spdlog::error("writes that were held back are lost, for their OSTs have not taken them");
       return false;
     }
   }

@@ -71,6 +71,7 @@ class Client final : private MdsEvents {
 
   KernelFeatures& kernelFeatures() { return kernelFeatures_; }
   Statistics& statistics() { return statistics_; }
+  bool writesBack() const { return writesBack_; }
 
   // Before the kernel asks for anything.
   void setLocking(Locking locking) { locking_ = locking; }
@@ -99,6 +100,7 @@ class Client final : private MdsEvents {
   void lapsed(uint16_t mdt) override;
   void tellWrites(InodeId inode) override { inodes_.tellWrites(inode); }
   ReportOp written(InodeId inode) override { return inodes_.unreported(inode); }
+  void writeBack(InodeId inode, std::function<void()> done) override;
   std::vector<OpenFile> openFiles(uint16_t mdt) override { return inodes_.openFiles(mdt); }
   std::vector<OpenFile> openAmong(const std::vector<InodeId>& inodes) override {
     return inodes_.openAmong(inodes);
@@ -118,6 +120,7 @@ class Client final : private MdsEvents {
   std::map<uint16_t, BootClock::time_point> trusted_;  // until when each
   std::set<uint16_t> lapsed_;                          // that have said nothing for too long
 
+  const bool writesBack_;
   Statistics statistics_;
   Inodes inodes_;
   HeldLocks heldLocks_;

@@ -91,7 +91,7 @@ void FileIo::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
       if (!taken) return answer(taken.error());
       inode->syncs->exclusive([=, this](Pass syncPass) {
         auto finish = [answer, pass, syncPass](Result<Inodes::Taken> set) { answer(set); };
-        setAttributesNow(inode, identity, op, finish);
+        writeBack_.flush(inode, [=, this] { setAttributesNow(inode, identity, op, finish); });
       });
     };
     if (op.mask & kSetSize) return attributes(inode, set);

@@ -24,6 +24,12 @@ Unwanted unwantedOf(const TransferPtr& transfer) {
   return transfer == nullptr ? nullptr : transfer->unwanted();
 }
 
+// The file may have got another layout since a write was planned.
+bool isOf(const Layout* layout, const ObjectId& object) {
+  return layout != nullptr && object.component < layout->components.size() &&
+         object.generation == layout->generation;
+}
+
 }  // namespace
 
 // ---- reading ----
@@ -94,7 +100,10 @@ void FileIo::readObjects(const InodePtr& inode, const Layout& layout, uint64_t o
     if (!status) return answer(status.error());
     answer(bytes);
   };
-  data_.read(std::move(pieces), std::move(done), unwantedOf(transfer));
+  writeBack_.flush(inode, [this, pieces = std::move(pieces), done = std::move(done),
+                           unwanted = unwantedOf(transfer)]() mutable {
+    data_.read(std::move(pieces), std::move(done), std::move(unwanted));
+  });
 }
 
 // ---- writing ----
@@ -245,7 +254,17 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
   for (auto& extent : plan.extents)
     sent.pieces.push_back(
         {extent, data.subspan(extent.fileOffsetBytes - offset, extent.lengthBytes)});
+  bool misplaced = hold.turn && *hold.turn->lost();
+  if (writer.mayBeHeldBack && !misplaced && holdBack(inode, sent))
+    return answer(size_t{sent.end - offset});
+  writeBack_.flush(inode, [=, this, sent = std::move(sent), hold = std::move(hold),
+                           answer = std::move(answer)]() mutable {
+    writeThrough(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
+  });
+}
 
+void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
+                          const TransferPtr& transfer) {
   auto pieces = sent.pieces;
   auto misplaced = hold.turn ? hold.turn->lost() : Misplaced();
   auto done = [=, this, sent = std::move(sent), answer = std::move(answer),
@@ -258,8 +277,8 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
       return answer(verifiers.error());
     }
     bool privileged = wrote(inode, sent, *verifiers);
-    if (!privileged) return answerTold(inode, size_t{sent.end - offset}, answer);
-    report(inode, [this, inode, answer, bytes = sent.end - offset](Status reported) {
+    if (!privileged) return answerTold(inode, size_t{sent.end - sent.offset}, answer);
+    report(inode, [this, inode, answer, bytes = sent.end - sent.offset](Status reported) {
       if (!reported) return answer(reported.error());
       // A write makes the kernel ask for new times and size, but not for a new mode.
       forgetMode_(inode->id,
@@ -287,13 +306,33 @@ void FileIo::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
   });
 }
 
-// mutex held.
-void FileIo::noteUnsynced(Inode& inode, const ObjectRef& object, uint64_t verifier) {
-  if (verifier == 0) return;  // there is no such object
-  auto [at, added] = inode.unsynced.try_emplace(object.object, Unsynced{object.chain, verifier});
-  if (added || at->second.verifier == verifier) return;
-  inode.losses.add();
-  at->second.verifier = verifier;
+// Only into objects that are there: that one exists is reported, and must be true whatever becomes
+// of this write. All under one lock: who takes the lease away finds the file unreported then.
+bool FileIo::holdBack(const InodePtr& inode, const SentWrite& write) {
+  bool first;
+  {
+    std::lock_guard lock(inode->mutex);
+    auto isThere = [&](auto& piece) {
+      auto& object = piece.extent.object;
+      return isOf(inode->layout.get(), object) && exists(*inode->layout, object);
+    };
+    bool alone = inode->isLent() && inode->tellsWritesSince == 0 && coherence_.mayCache();
+    bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
+    if (!alone || !plain || !std::ranges::all_of(write.pieces, isThere) ||
+        !writeBack_.hold(*inode, write.pieces))
+      return false;
+    first = noteWrite(*inode, write);
+  }
+  if (first) inodes_.noteUnreported(inode);
+  writeBack_.sendFull(inode);
+  return true;
+}
+
+bool FileIo::noteWrite(Inode& inode, const SentWrite& write) {
+  bool first = !inode.unreported.any();
+  if (write.offset > inode.present().sizeBytes) inode.grownInOrder = false;
+  inode.unreported.add(write.settings, write.end, realtime());
+  return first;
 }
 
 bool FileIo::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers) {
@@ -301,17 +340,14 @@ bool FileIo::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers
   {
     std::lock_guard lock(inode->mutex);
     auto& unreported = inode->unreported;
-    first = !unreported.any();
-    if (sent.offset > inode->present().sizeBytes) inode->grownInOrder = false;
-    unreported.add(sent.settings, sent.end, realtime());
+    first = noteWrite(*inode, sent);
     privileged = sent.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
     unreported.killPrivileges |= privileged;
     std::shared_ptr<Layout> extended;
     for (size_t i = 0; i < sent.pieces.size(); ++i) {
       auto& object = sent.pieces[i].extent.object;
-      noteUnsynced(*inode, {object, sent.pieces[i].extent.chain}, verifiers[i]);
-      if (!inode->layout || object.component >= inode->layout->components.size() ||
-          object.generation != inode->layout->generation ||
+      inode->noteUnsynced({object, sent.pieces[i].extent.chain}, verifiers[i]);
+      if (!isOf(inode->layout.get(), object) ||
           exists(extended ? *extended : *inode->layout, object))
         continue;
       if (!extended) extended = std::make_shared<Layout>(*inode->layout);
@@ -354,7 +390,7 @@ void FileIo::punchNow(const InodePtr& inode, FileRange range, Answer<Done> answe
     });
   zeroOnMdt(inode, range, [=, this, answer = std::move(answer)](Status zeroed) {
     if (!zeroed) return answer(zeroed);
-    punchObjects(inode, range, answer);
+    writeBack_.flush(inode, [=, this] { punchObjects(inode, range, answer); });
   });
 }
 
@@ -380,7 +416,7 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
       std::lock_guard lock(inode->mutex);
       if (!verifiers) inode->pastUnknown = true;
       for (size_t i = 0; verifiers && i < objects.size(); ++i)
-        noteUnsynced(*inode, objects[i], (*verifiers)[i]);
+        inode->noteUnsynced(objects[i], (*verifiers)[i]);
     }
     if (!verifiers) return answer(verifiers.error());
     noteModified(inode);
@@ -424,9 +460,10 @@ void FileIo::extendNow(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> a
   if (!grows) return answer(Done{});  // not under the lock: what comes next takes it
   inode->syncs->exclusive([=, this, answer = std::move(answer)](Pass pass) {
     SetAttrOp op{.inode = inode->id, .mask = kGrowSize, .sizeBytes = sizeBytes};
-    setAttributesNow(inode, {}, op, [answer, pass](Result<Inodes::Taken> set) {
+    auto finish = [answer, pass](Result<Inodes::Taken> set) {
       answer(set ? Status(Done{}) : Status(set.error()));
-    });
+    };
+    writeBack_.flush(inode, [=, this] { setAttributesNow(inode, {}, op, finish); });
   });
 }
 

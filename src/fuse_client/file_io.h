@@ -2,9 +2,10 @@
 // reported to the MDS. Any thread; nothing here blocks. Answers run on the thread that got the last
 // word: data worker or MDS thread, or the caller's if nothing had to be asked.
 //
-// Writes go through to the OSTs before they are answered. Size, mtime and which objects exist are
-// kept here while the file is being written, and reported in fsync, at the last close, when the MDS
-// recalls, and every few seconds.
+// Writes go through to the OSTs before they are answered, unless the writer lets them be held back:
+// then before any server is asked or told about the file's data. Size, mtime and which objects
+// exist are kept here while the file is being written, and reported in fsync, at the last close,
+// when the MDS recalls, and every few seconds.
 #pragma once
 
 #include <atomic>
@@ -18,6 +19,7 @@
 #include "fuse_client/mds_client.h"
 #include "fuse_client/outstanding.h"
 #include "fuse_client/transfer.h"
+#include "fuse_client/write_back.h"
 
 namespace trainfs::client {
 
@@ -55,6 +57,7 @@ class FileIo {
   struct Writer {
     bool killPrivileges = false;  // without CAP_FSETID: set-user-ID and set-group-ID bits go first
     bool ignoresQuotas = false;   // CAP_SYS_RESOURCE; else EDQUOT where there is no room
+    bool mayBeHeldBack = false;   // while no other client uses the file, see WriteBack
   };
   void write(InodePtr inode, uint64_t offset, std::span<const std::byte> data, Writer writer,
              Answer<size_t> answer, TransferPtr transfer = {});
@@ -85,8 +88,8 @@ class FileIo {
   // ENXIO: there is none.
   void seek(InodePtr inode, uint64_t offset, Sought sought, Answer<uint64_t> answer);
 
-  // Data, size and name are on stable storage when it is answered. EIO, once per mark: something
-  // that was written before is lost.
+  // Data, size and name are on stable storage when it is answered. An error, once per mark:
+  // something that was written before is lost.
   void sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer);
   // Tells the MDS what was written. One after another per inode, unless urgent.
   void report(InodePtr inode, Answer<Done> answer);
@@ -105,6 +108,8 @@ class FileIo {
 
   // Handles. The inode counts as open from the answer (or the call, for readers that need none) on.
   void open(InodePtr inode, bool writing, Answer<Done> answer);
+  // A descriptor is closed: others find what was written. An error as of sync().
+  void flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer);
   void close(InodePtr inode, bool writing);
   // To be kept while this client removes a name, from before it looks what is open: what is opened
   // meanwhile is told to the MDS, which orders the two.
@@ -119,6 +124,8 @@ class FileIo {
   // The session was evicted, and a new one was told Inodes::openFiles: what was written and not
   // reported may not be what others see.
   void loseUnreported(uint16_t mdt);
+
+  WriteBack& writeBack() { return writeBack_; }
 
  private:
   // For what is done with the inode's access: if the MDS wants this client to answer a recall
@@ -156,9 +163,14 @@ class FileIo {
     uint64_t settings;  // Attributes::settings as it was known then
     bool killPrivileges;
   };
+  bool holdBack(const InodePtr& inode, const SentWrite& write);  // false: it has to go through
+  void writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
+                    const TransferPtr& transfer);
+  // True: nothing else is unreported. The inode's mutex held.
+  static bool noteWrite(Inode& inode, const SentWrite& write);
   // True: set-user-ID bits have to go first.
   bool wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers);
-  static void noteUnsynced(Inode& inode, const ObjectRef& object, uint64_t verifier);
+  void syncInTurn(const InodePtr& inode, Losses::Mark mark, Answer<Done> answer);
   static UnsyncedObjects takeUnsynced(Inode& inode);
   void noteSynced(Inode& inode, const UnsyncedObjects& objects, const Result<Verifiers>& verifiers);
   void reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced, Answer<Done> answer);
@@ -198,6 +210,7 @@ class FileIo {
   Outstanding& recalls_;
   std::atomic<uint32_t> removals_{0};  // under way
   QuotaRooms rooms_;
+  WriteBack writeBack_{data_};
   ForgetMode forgetMode_;
 };
 

@@ -10,56 +10,69 @@
 
 namespace trainfs::client {
 
+namespace {
+
+Status takeLosses(Inode& inode, const Losses::Mark& mark) {
+  std::lock_guard lock(inode.mutex);
+  return inode.losses.take(mark);
+}
+
+}  // namespace
+
 void FileIo::sendReport(const InodePtr& inode, bool stillWriting, Measured measured,
                         MdsClient::Urgency urgency, Answer<Done> answer) {
   ReportOp op;
   uint64_t upTo, taken;
   bool marked;
+  Misplaced lost;  // with a session: then the file is not that long
   {
     std::lock_guard lock(inode->mutex);
     marked = inode->marked;
     inode->marked &= stillWriting;
     op = inode->report();
+    if (!inode->held.empty()) lost = inode->held.front().lost;
     upTo = inode->unreported.changes;
     taken = inode->taken.bytes;
   }
   if (measured.usedBytes != 0) op.usedBytes = measured.usedBytes;
   if (op.usedBytes == 0) taken = 0;  // the MDS does not learn of it
   op.stillWriting = stillWriting;
-  mds_.execute(
-      {}, std::move(op),
-      [=, this, askedAt = inodes_.now(), answer = std::move(answer)](Result<Outcome> outcome) {
-        // A file that is gone has nothing to be reported any more.
-        bool gone = isGone(outcome.errnoOrZero());
-        if (!outcome && !gone) return answer(outcome.error());
-        // First: between the two the file must not be as if nothing had been written.
-        if (!gone && outcome->node) inodes_.takeChange(*inode, *outcome->node, askedAt);
-        bool unknown;
-        {
-          std::lock_guard lock(inode->mutex);
-          // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
-          // told the size.
-          unknown = gone && marked && inode->writers != 0;
-          if (unknown) inode->losses.add();
-          inode->unreported.noteReported(upTo);
-          if (outcome && outcome->node) {
-            // It does not count where others have set the size meanwhile.
-            if (outcome->node->attributes.usedBytes == measured.usedBytes)
-              inode->measured = std::max(inode->measured, measured.changes);
-            noteRoom(*inode, outcome->node->room, taken);
-          }
-          // Not before: a server that starts anew is told of every writer whose last word it may
-          // not have.
-          if (!stillWriting) inode->toldWriting = false;
-          if (gone) {
-            inode->known = false;
-            inode->changedAt = inodes_.tick();
-          }
-        }
-        if (unknown) return answer(Errno(EIO));
-        answer(Done{});
-      },
-      urgency);
+  auto reported = [=, this, askedAt = inodes_.now(),
+                   answer = std::move(answer)](Result<Outcome> outcome) {
+    // A file that is gone has nothing to be reported any more.
+    bool gone = isGone(outcome.errnoOrZero());
+    if (!outcome && !gone) return answer(outcome.error());
+    // First: between the two the file must not be as if nothing had been written.
+    if (!gone && outcome->node) inodes_.takeChange(*inode, *outcome->node, askedAt);
+    bool unknown;
+    {
+      std::lock_guard lock(inode->mutex);
+      // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
+      // told the size.
+      unknown = gone && marked && inode->writers != 0;
+      if (unknown) inode->losses.add();
+      inode->unreported.noteReported(upTo);
+      if (outcome && outcome->node) {
+        // It does not count where others have set the size meanwhile.
+        if (outcome->node->attributes.usedBytes == measured.usedBytes)
+          inode->measured = std::max(inode->measured, measured.changes);
+        noteRoom(*inode, outcome->node->room, taken);
+      }
+      // Not before: a server that starts anew is told of every writer whose last word it may
+      // not have.
+      if (!stillWriting) inode->toldWriting = false;
+      if (gone) {
+        inode->known = false;
+        inode->changedAt = inodes_.tick();
+      }
+    }
+    if (unknown) return answer(Errno(EIO));
+    answer(Done{});
+  };
+  writeBack_.flush(inode, [=, this, op = std::move(op), reported = std::move(reported)]() mutable {
+    if (lost && *lost) return reported(Errno(EIO));
+    mds_.execute({}, std::move(op), std::move(reported), urgency);
+  });
 }
 
 void FileIo::reportInTurn(const InodePtr& inode, Measured measured, bool always,
@@ -155,6 +168,10 @@ void FileIo::noteSynced(Inode& inode, const UnsyncedObjects& objects,
 }
 
 void FileIo::sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
+  writeBack_.flush(inode, [=, this] { syncInTurn(inode, mark, answer); });
+}
+
+void FileIo::syncInTurn(const InodePtr& inode, Losses::Mark mark, Answer<Done> answer) {
   inode->syncs->exclusive([=, this, answer = std::move(answer)](Pass pass) {
     UnsyncedObjects objects;
     {
@@ -181,12 +198,8 @@ void FileIo::sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
 void FileIo::reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced,
                           Answer<Done> answer) {
   auto tell = [inode, mark = std::move(mark), answer = std::move(answer)](Status status) {
-    bool lost;
-    {
-      std::lock_guard lock(inode->mutex);
-      lost = inode->losses.take(mark);
-    }
-    answer(status && lost ? Status(Errno(EIO)) : status);
+    auto whole = takeLosses(*inode, mark);
+    answer(status ? whole : status);
   };
   bool any;
   {
@@ -259,6 +272,14 @@ void FileIo::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer
     inode->access->shared(tell);
 }
 
+void FileIo::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {
+  writeBack_.flush(inode, [=, this, answer = std::move(answer)] {
+    auto whole = takeLosses(*inode, mark);
+    if (!whole || !writing || isAlone(inode)) return answer(whole);
+    report(inode, answer);
+  });
+}
+
 void FileIo::close(InodePtr inode, bool writing) {
   auto left = inodes_.dropHandle(inode, writing);
   if (left.lastWriter)
@@ -328,7 +349,7 @@ void FileIo::measure(const InodePtr& inode, std::function<void(Measured)> next) 
     sum.usedBytes = std::max(sum.usedBytes, kAllocationBytes);
     next(sum);
   };
-  data_.stat(std::move(refs), asked);
+  writeBack_.flush(inode, [=, this] { data_.stat(refs, asked); });
 }
 
 void FileIo::noteUnlinked(const InodePtr& inode) {
@@ -356,6 +377,7 @@ void FileIo::loseUnreported(uint16_t mdt) {
   size_t lost = 0;
   for (auto& inode : inodes_.all()) {
     if (inode->id.birthMdt() != mdt) continue;
+    writeBack_.flush(inode, [] {});  // nothing of it is sent, and its memory is free
     std::lock_guard lock(inode->mutex);
     inode->orphan = false;
     rooms_.drop(inode->taken);

@@ -1,5 +1,4 @@
-// FileIo's search for data and holes, lseek(2). The objects know: what was written is theirs at
-// once.
+// FileIo's search for data and holes, lseek(2). The objects know.
 #include "fuse_client/file_io.h"
 #include "striping/layout.h"
 #include "striping/seek.h"
@@ -43,7 +42,7 @@ void FileIo::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, Pass
     if (!found) return answer(found.error());
     finish(striping::firstFound(*layout, search, *found));
   };
-  data_.seek(std::move(pieces), sought, std::move(done));
+  writeBack_.flush(inode, [=, this] { data_.seek(pieces, sought, done); });
 }
 
 }  // namespace trainfs::client

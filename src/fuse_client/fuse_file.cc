@@ -74,20 +74,12 @@ void release(fuse_req_t req, fuse_ino_t, fuse_file_info* file) {
 void flush(fuse_req_t req, fuse_ino_t, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto& handle = handleOf(file);
-  auto inode = handle.inode;
-  bool lost;
-  {
-    std::lock_guard lock(inode->mutex);
-    lost = inode->losses.take(handle.losses);
-  }
   // Of this process. Others are to find what was written under them.
-  auto unlock = [request, inode, owner = file->lock_owner](int error) {
-    request->client().locks().closed(inode->id, owner, [request, error] { request->error(error); });
+  auto unlock = [request, inode = handle.inode->id, owner = file->lock_owner](Status flushed) {
+    request->client().locks().closed(inode, owner,
+                                     [request, flushed] { request->error(flushed.errnoOrZero()); });
   };
-  if (lost) return unlock(EIO);
-  if (!handle.writing || request->client().files().isAlone(inode)) return unlock(0);
-  request->client().files().report(inode,
-                                   [unlock](Status status) { unlock(status.errnoOrZero()); });
+  request->client().files().flush(handle.inode, handle.writing, handle.losses, unlock);
 }
 
 void fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
@@ -213,8 +205,10 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
   };
   withdrawWhenGivenUp(request, handle.inode, transfer, FileIo::Direction::kWrite);
   auto at = static_cast<uint64_t>(offset);
+  bool through = durable || file->writepage || (file->flags & O_DIRECT) != 0;
   FileIo::Writer writer{.killPrivileges = file->kill_suidgid != 0,
-                        .ignoresQuotas = file->writepage || fuse_req_ctx(req)->uid == 0};
+                        .ignoresQuotas = file->writepage || fuse_req_ctx(req)->uid == 0,
+                        .mayBeHeldBack = client.writesBack() && !through};
   if (appends) return append(request, handle.inode, data, at, writer, std::move(finish), transfer);
   client.files().write(handle.inode, at, data, writer, std::move(finish), transfer);
 }

@@ -68,6 +68,14 @@ bool Inode::isUnmeasured() const {
          striping::anyExists(*layout);
 }
 
+void Inode::noteUnsynced(const ObjectRef& object, uint64_t verifier) {
+  if (verifier == 0) return;  // there is no such object
+  auto [at, added] = unsynced.try_emplace(object.object, Unsynced{object.chain, verifier});
+  if (added || at->second.verifier == verifier) return;
+  losses.add();
+  at->second.verifier = verifier;
+}
+
 ReportOp Inode::report() const {
   bool written = unreported.endBytes != 0 || unreported.mtime != Time{};
   return {.inode = id,

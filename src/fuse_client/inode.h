@@ -3,6 +3,7 @@
 // only.
 #pragma once
 
+#include <list>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -11,6 +12,7 @@
 
 #include "fuse_client/data_client.h"
 #include "fuse_client/forgotten.h"
+#include "fuse_client/held_write.h"
 #include "fuse_client/losses.h"
 #include "fuse_client/mds_client.h"
 #include "fuse_client/ordered_access.h"
@@ -96,14 +98,15 @@ struct Inode {
   QuotaRooms::Taken taken;
   LastRead lastRead;
   Unreported unreported;
-  bool reporting = false;    // the reporter's last report is in line or under way
-  UnsyncedObjects unsynced;  // changed since the last fsync
-  bool pastUnknown = true;   // there may be more: a write failed, or the inode was met only now
-  bool grownInOrder = true;  // every byte was appended: allocated bytes follow from the size
-  uint64_t measured = 0;     // the last of the changes after which the MDS was told allocated bytes
-  bool strayBytes = false;   // a write failed that may have left bytes beyond the size
-  bool cutUnknown = false;   // a truncation failed that may still be done
-  Losses losses;             // EIO at the next fsync or close
+  std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
+  bool reporting = false;     // the reporter's last report is in line or under way
+  UnsyncedObjects unsynced;   // changed since the last fsync
+  bool pastUnknown = true;    // there may be more: a write failed, or the inode was met only now
+  bool grownInOrder = true;   // every byte was appended: allocated bytes follow from the size
+  uint64_t measured = 0;    // the last of the changes after which the MDS was told allocated bytes
+  bool strayBytes = false;  // a write failed that may have left bytes beyond the size
+  bool cutUnknown = false;  // a truncation failed that may still be done
+  Losses losses;            // an error at the next fsync or close
 
   // No other client writes it, or will before this one has been asked. mutex held.
   bool isLent() const { return lease != kNoInode; }
@@ -114,6 +117,8 @@ struct Inode {
   uint64_t allocatedBy(FileRange range) const;
   // It was changed where holes are or may come to be: only the OSTs know what it takes. mutex held.
   bool isUnmeasured() const;
+  // An OST has answered a change of the object with that verifier. mutex held.
+  void noteUnsynced(const ObjectRef& object, uint64_t verifier);
   // What was written here and the MDS does not know. mutex held.
   ReportOp report() const;
   // Is to be remembered when the inode is forgotten. mutex held.

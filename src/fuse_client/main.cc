@@ -98,6 +98,7 @@ std::unique_ptr<Client> makeClient(const MountOptions& options) {
                        .fsname = options.fsname,
                        .clientName = hostName() + ":" + options.mountPoint,
                        .readOnly = options.readOnly,
+                       .writesBack = options.writesBack,
                        .soft = options.soft,
                        .softTimeout = options.softTimeout},
       DataClientOptions{.workers = options.dataWorkers,

@@ -167,6 +167,8 @@ class MdsEvents {
   virtual void tellWrites(InodeId inode) = 0;
   // What was written of the file here, and not reported. At once.
   virtual ReportOp written(InodeId inode) = 0;
+  // The OSTs are to have all of that. `done` may be called from any thread, once, when they do.
+  virtual void writeBack(InodeId inode, std::function<void()> done) = 0;
   // The MDS has answered: until then nobody else changes what this client keeps. After each
   // sessionOpened, and whenever the session was renewed.
   virtual void trusted(uint16_t mdt, BootClock::time_point until) = 0;
@@ -185,6 +187,7 @@ struct MdsClientOptions {
   std::string fsname;
   std::string clientName;
   bool readOnly = false;
+  bool writesBack = false;  // see WriteBack
   bool soft = false;
   std::chrono::milliseconds softTimeout{60'000};
   Statistics* statistics = nullptr;  // outlives the client; null: nobody counts

@@ -62,9 +62,16 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
     encodeOpens(opens, context.getResults().initOpens(opens.size()));
   }
   kj::Promise<void> written(WrittenContext context) override {
-    auto report = session_.events_.written(InodeId{context.getParams().getInode()});
-    encodeReport(report, context.getResults().initReport());
-    return kj::READY_NOW;
+    InodeId inode{context.getParams().getInode()};
+    encodeReport(session_.events_.written(inode), context.getResults().initReport());
+    if (!session_.options_.writesBack) return kj::READY_NOW;
+    auto paf = kj::newPromiseAndFulfiller<void>();
+    auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(paf.fulfiller));
+    session_.events_.writeBack(
+        inode, [&inbox = session_.inbox_, fulfiller = std::move(fulfiller)]() mutable {
+          inbox.post([fulfiller = std::move(fulfiller)] { (*fulfiller)->fulfill(); });
+        });
+    return kj::mv(paf.promise);
   }
   kj::Promise<void> tellWrites(TellWritesContext context) override {
     session_.events_.tellWrites(InodeId{context.getParams().getInode()});
@@ -212,6 +219,7 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     request.setResumeEpoch(epoch_);
     request.setResumption(++resumptions_);
     request.setReadOnly(options_.readOnly);
+    request.setWritesBack(options_.writesBack);
     auto opens = events_.openFiles(mdt_);
     encodeOpens(opens, request.initOpens(opens.size()));
     auto locks = events_.heldLocks(mdt_);
@@ -230,6 +238,10 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     if (opened.getError() != 0)
       refuse(kj::str("it gives no session: ", opened.getMessage(), " (",
                      strerror(opened.getError()), ")"));
+    if (opened.getWritesBack() != options_.writesBack) {
+      co_await timer_.timeoutAfter(kConnectPatience, opened.getSession().endRequest().send());
+      refuse(kj::str("it is too old for the option writeback"));
+    }
     adopt(connection, opened, fresh, asked);
     co_return;
   }

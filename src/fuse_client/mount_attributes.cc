@@ -57,6 +57,10 @@ std::string features(Client& client) {
   else
     line(text, "parallel_direct_writes", "no",
          "the kernel has none (Linux 6.2): writers of one file take turns");
+  if (client.writesBack())
+    line(text, "writeback", "yes", "small writes are gathered while no other client uses the file");
+  else
+    line(text, "writeback", "no", "the OSTs have a write when it is answered (see -o writeback)");
   line(text, "writeback_cache", "no", "the kernel would own the sizes of files");
   constexpr std::string_view kLocking[] = {"cluster-wide", "among the processes of this mount only",
                                            "none (-o noflock)"};

@@ -20,6 +20,8 @@ inline constexpr const char* kMountOptionHelp =
     "  readahead_kb=N         what the kernel reads ahead; default 4096\n"
     "  passthrough            the kernel reads by itself what OSTs on this machine have, without "
     "verifying sums; with ro\n"
+    "  writeback              small writes are gathered, and lost if the client dies before close "
+    "or fsync\n"
     "  threads=N, data_workers=N, lanes=N  threads for requests and data, connections of each\n"
     "  log_file=FILE, log_level=LEVEL, metrics_listen=HOST:PORT\n"
     "  ro, rw, noatime, nosuid, nodev, noexec, remount, _netdev, nofail, ...  as in mount(8)\n"

@@ -117,6 +117,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "nolocal_reads") return options.localReads = false, "";
   if (name == "passthrough") return options.passthrough = true, "";
   if (name == "nopassthrough") return options.passthrough = false, "";
+  if (name == "writeback") return options.writesBack = true, "";
+  if (name == "nowriteback") return options.writesBack = false, "";
   if (name == "readahead_kb") return parseNumber(name, value, 0, 1 << 20, options.readaheadKib);
   if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
   if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
@@ -149,6 +151,7 @@ void forEachFixed(Visit visit) {
   visit("lanes", &MountOptions::lanes);
   visit("local_reads or nolocal_reads", &MountOptions::localReads);
   visit("passthrough or nopassthrough", &MountOptions::passthrough);
+  visit("writeback or nowriteback", &MountOptions::writesBack);
   visit("log_file", &MountOptions::logFile);
   visit("metrics_listen", &MountOptions::metricsListen);
 }
@@ -238,6 +241,7 @@ std::string optionList(const MountOptions& options) {
       {"lanes", number(options.lanes)},
       {options.localReads ? "local_reads" : "nolocal_reads", ""},
       {options.passthrough ? "passthrough" : "nopassthrough", ""},
+      {options.writesBack ? "writeback" : "nowriteback", ""},
       {"readahead_kb", number(options.readaheadKib)},
       {"log_level", options.logLevel}};
   if (options.uringQueueDepth != 0)

@@ -43,6 +43,7 @@ struct MountOptions {
   uint32_t lanes = 1;            // connections of each to each data port
   bool localReads = true;        // what OSTs of this machine have is read without their OSS
   bool passthrough = false;      // and by the kernel itself, where a file is one object of them
+  bool writesBack = false;       // small writes are answered before the OSTs have them
   uint32_t readaheadKib = 4096;
   std::vector<std::string> kernelOptions;  // for the kernel, by way of libfuse
 };

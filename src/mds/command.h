@@ -99,6 +99,7 @@ struct ReleaseOp {
 };
 struct OpenSessionOp {
   std::string clientName;
+  bool writesBack = false;
 };
 // Ends a session (by its own will, or evicted: the caller has fenced it, and has marked the files
 // that it was writing first): it and its slots go, its marks and orphan holds as far as

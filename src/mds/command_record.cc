@@ -11,7 +11,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr uint8_t kCommandVersion = 8, kCommandVersionOldest = 5;
+constexpr uint8_t kCommandVersion = 9, kCommandVersionOldest = 5;
 
 // The same for both ways: what the parts of a change are made of.
 void each(auto& codec, auto& part)
@@ -94,7 +94,7 @@ struct Fields {
     else if constexpr (kIs<InstantiateOp, Op>)
       codec(op.inode, op.component, op.chains);
     else if constexpr (kIs<OpenSessionOp, Op>)
-      codec(op.clientName);
+      codec(op.clientName), codec.since(9, op.writesBack);
     else if constexpr (kIs<EndSessionOp, Op>)
       codec(op.session);
     else if constexpr (kIs<LapseOp, Op>)

@@ -20,7 +20,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       statistics(parts.statistics),
       osts(*store_.snapshot(), timer_, options),
       locks(sessions),
-      leases(sessions, timer_, options, *tasks_),
+      leases(sessions, osts, timer_, options, *tasks_),
       choices(*store_.snapshot(), osts, options.wallClock),
       commands(log_, choices, timer_, options, *tasks_),
       glimpse(osts, timer_, options),

@@ -22,6 +22,13 @@ bool isAskedForDirectory(const Session& session, InodeId directory) {
          isAsked(session, {Kept::kEverything, kNoInode});
 }
 
+// Whether it was answered.
+kj::Promise<bool> askWritten(rpc::ClientCallback::Client& callback, InodeId file) {
+  auto request = callback.writtenRequest();
+  request.setInode(file.value);
+  return request.send().then([](auto&&) { return true; }, [](kj::Exception&&) { return false; });
+}
+
 }  // namespace
 
 bool LeaseService::keepName(const Session& session, InodeId directory, const std::string& name) {
@@ -74,7 +81,7 @@ bool LeaseService::Claim::free() const {
 }
 
 kj::Promise<bool> LeaseService::recall(Claim& claim, InodeId file) {
-  const auto latest = timer_.now() + options_.silenceMax;
+  auto latest = timer_.now() + options_.silenceMax;
   while (!claim.free()) {
     if (file != kNoInode && isAskedFor(file, claim)) co_return false;
     co_await insist(table_.keepers(claim.by_, claim.outdated_), claim.outdated_, latest);
@@ -90,7 +97,7 @@ kj::Promise<void> LeaseService::recallAll() {
 }
 
 kj::Promise<void> LeaseService::insist(LeaseTable::Keepers keepers, const Outdated& outdated,
-                                       kj::TimePoint latest) {
+                                       kj::TimePoint& latest) {
   auto until = timer_.now() + options_.clientTerm;
   for (auto& [id, recalls] : keepers) {
     auto session = sessions_.find(id);
@@ -99,6 +106,7 @@ kj::Promise<void> LeaseService::insist(LeaseTable::Keepers keepers, const Outdat
       co_return;
     }
     if (session->ending) continue;
+    if (mayWaitForOst(*session)) latest = timer_.now() + options_.silenceMax;
     // While the client writes out what it has, it goes on renewing, and may take longer than a
     // term.
     auto deadline = std::min(session->lastRenewal + options_.clientTerm, latest);
@@ -110,6 +118,12 @@ kj::Promise<void> LeaseService::insist(LeaseTable::Keepers keepers, const Outdat
     until = std::min(until, deadline);
   }
   co_await sessions_.changed().exclusiveJoin(timer_.atTime(until));
+}
+
+// With writes that it holds back, and would lose by an eviction.
+bool LeaseService::mayWaitForOst(const Session& session) {
+  auto isAway = [&](auto& entry) { return osts_.control(entry.first) == nullptr; };
+  return session.writesBack && std::ranges::any_of(osts_.all(), isAway);
 }
 
 // Its client may have to finish what waits in line behind this very request before it can answer.
@@ -214,7 +228,7 @@ bool LeaseService::fill(SessionId session, InodeId file, const Writers& writers)
 
 kj::Promise<bool> LeaseService::wrote(SessionId by, InodeId file) {
   const auto written = table_.clock();
-  const auto latest = timer_.now() + options_.silenceMax;
+  auto latest = timer_.now() + options_.silenceMax;
   bool any = !table_.fillers(by, file, UINT64_MAX).empty();
   if (!any) opened(by, file);
   for (;;) {
@@ -237,6 +251,26 @@ void LeaseService::opened(SessionId writer, InodeId file) {
   if (found == telling_.end()) return;
   found->second.erase(writer);
   if (found->second.empty()) telling_.erase(found);
+}
+
+// ---- files whose writers hold writes back ----
+
+kj::Promise<void> LeaseService::writtenBack(SessionId writer, InodeId file,
+                                            kj::TimePoint deadline) {
+  for (;;) {
+    auto session = sessions_.find(writer);
+    if (!session || !session->writesBack) co_return;
+    if (deadline <= timer_.now())
+      kj::throwFatalException(
+          KJ_EXCEPTION(OVERLOADED, "a client has not written a file back", session->clientName));
+    auto termEnds = session->lastRenewal + options_.clientTerm;
+    if (termEnds <= timer_.now()) evict_(session, "it is silent, and others wait for its writes");
+    KJ_IF_MAYBE (callback, session->callback) {
+      auto late = timer_.atTime(std::min(termEnds, deadline)).then([] { return false; });
+      if (co_await askWritten(*callback, file).exclusiveJoin(kj::mv(late))) co_return;
+    }
+    co_await sessions_.changed().exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+  }
 }
 
 }  // namespace trainfs::mds

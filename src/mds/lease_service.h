@@ -10,6 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "mds/cluster_map.h"
 #include "mds/lease_table.h"
 #include "mds/options.h"
 #include "mds/session_table.h"
@@ -21,9 +22,9 @@ class LeaseService {
   using Evict = std::function<void(std::shared_ptr<Session>, const char* why)>;
 
   // `tasks` is outlived by all parts.
-  LeaseService(SessionTable& sessions, kj::Timer& timer, const ServerOptions& options,
-               kj::TaskSet& tasks)
-      : sessions_(sessions), timer_(timer), options_(options), tasks_(tasks) {}
+  LeaseService(SessionTable& sessions, OstTable& osts, kj::Timer& timer,
+               const ServerOptions& options, kj::TaskSet& tasks)
+      : sessions_(sessions), osts_(osts), timer_(timer), options_(options), tasks_(tasks) {}
   void onSilence(Evict evict) { evict_ = std::move(evict); }
 
   // Whether a session may keep what it is told now: as LeaseTable has it, but nothing that it is
@@ -77,14 +78,22 @@ class LeaseService {
   // It begins to write; what it was asked to tell before counts no more.
   void opened(SessionId writer, InodeId file);
 
+  // ---- files whose writers hold writes back ----
+
+  // Resolves when the OSTs have what the session has written into the file so far, or never will:
+  // one that is silent for a term is evicted. Throws OVERLOADED if it lives, and is not through by
+  // the deadline: an OST may be away.
+  kj::Promise<void> writtenBack(SessionId writer, InodeId file, kj::TimePoint deadline);
+
   void drop(SessionId session);  // it has ended
   LeaseTable& table() { return table_; }
 
  private:
   // One round: asks who is not being asked, evicts who has not answered until `latest`, or is
-  // silent, and waits until something has changed.
+  // silent, and waits until something has changed. Puts `latest` off for who cannot answer yet.
   kj::Promise<void> insist(LeaseTable::Keepers keepers, const Outdated& outdated,
-                           kj::TimePoint latest);
+                           kj::TimePoint& latest);
+  bool mayWaitForOst(const Session& session);
   void ask(const std::shared_ptr<Session>& session, std::vector<Recall> recalls,
            const Outdated& outdated);
   kj::Promise<void> send(std::shared_ptr<Session> session, std::vector<Recall> recalls,
@@ -93,6 +102,7 @@ class LeaseService {
   bool isAskedFor(InodeId file, const Claim& claim) const;
 
   SessionTable& sessions_;
+  OstTable& osts_;
   kj::Timer& timer_;
   const ServerOptions& options_;
   kj::TaskSet& tasks_;

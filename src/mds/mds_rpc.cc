@@ -201,8 +201,9 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
                                            decodeOpens(request.getOpens()), *std::move(locks),
                                            request.getCallback());
   } else {
-    opened = co_await core->service.open(std::string(text(request.getClientName())),
-                                         decodeOpens(request.getOpens()), request.getCallback());
+    OpenSessionOp client{std::string(text(request.getClientName())), request.getWritesBack()};
+    opened = co_await core->service.open(std::move(client), decodeOpens(request.getOpens()),
+                                         request.getCallback());
   }
   auto out = context.getResults().initOpened();
   out.setError(opened.error);
@@ -213,6 +214,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   out.setSession(makeSessionRpc(core, opened.session, opened.attachment));
   out.setId(session.id.value);
   out.setEpoch(session.epoch);
+  out.setWritesBack(session.writesBack);
   out.setTerm(endpoint_->leadingTerm());
   out.setTermMilliseconds(core->options.clientTerm / kj::MILLISECONDS);
   auto removed = out.initRemoved(opened.removed.size());

@@ -81,7 +81,8 @@ struct SessionRecord {
   SessionId id;
   uint32_t epoch = 0;
   std::string clientName;
-  bool lapsed = false;  // its term is over, and no renewal is answered while this is said
+  bool lapsed = false;      // its term is over, and no renewal is answered while this is said
+  bool writesBack = false;  // the OSTs may lack what its client has written
 };
 std::vector<SessionRecord> sessions(const View& view);
 

@@ -19,7 +19,9 @@ Result<Outcome> run(const OpenSessionOp& op, const Command&, Txn& txn) {
   if (op.clientName.size() > kClientNameBytesMax) return Errno(EINVAL);
   SessionId id{counter(txn, kNextSessionKey)};
   auto epoch = static_cast<uint32_t>(counter(txn, kEpochKey));
-  txn.put(sessionKey(id), encodeSession({.id = id, .epoch = epoch, .clientName = op.clientName}));
+  SessionRecord record{
+      .id = id, .epoch = epoch, .clientName = op.clientName, .writesBack = op.writesBack};
+  txn.put(sessionKey(id), encodeSession(record));
   txn.put(kNextSessionKey, encodeNumber(id.value + 1));
   return Outcome{.value = id.value};
 }

@@ -126,6 +126,8 @@ class Operations {
   bool writtenByOthers(const View& view, const Session& session, const Node& node);
   // Nothing: one of them does not answer any more.
   std::optional<LeaseService::Writers> otherWriters(const Session& session, InodeId inode);
+  // Nothing: not all of the others say what they have written. Either way the OSTs have it then.
+  kj::Promise<std::optional<FileTruth>> askWriters(Session& asker, InodeId inode);
   // EIO if part of the file cannot be looked at; then the node says what the rest does.
   kj::Promise<Status> settle(Session& asker, Node& node);
 

@@ -163,15 +163,23 @@ kj::Promise<bool> Operations::fill(std::shared_ptr<Session> session, InodeId ino
   co_return false;
 }
 
+kj::Promise<std::optional<FileTruth>> Operations::askWriters(Session& asker, InodeId inode) {
+  if (auto writers = otherWriters(asker, inode))
+    if (auto told = co_await parts_.glimpse.askWriters(inode, std::move(*writers))) co_return told;
+  const auto writers = writersOf(*parts_.store.snapshot(), inode);
+  const auto deadline = parts_.glimpse.patience();
+  for (auto writer : writers)
+    if (writer != asker.id) co_await parts_.leases.writtenBack(writer, inode, deadline);
+  co_return std::nullopt;
+}
+
 kj::Promise<Status> Operations::settle(Session& asker, Node& node) {
   const InodeId inode = node.attributes.inode;
   auto& truncations = parts_.truncations;
   const auto deadline = truncations.deadline();
   for (int attempt = 0; attempt < kGlimpsesOfOneFile; ++attempt) {
     while (truncations.has(inode)) co_await truncations.changed(deadline);
-    std::optional<FileTruth> told;
-    if (auto writers = otherWriters(asker, inode))
-      told = co_await parts_.glimpse.askWriters(inode, std::move(*writers));
+    auto told = co_await askWriters(asker, inode);
     {
       auto view = parts_.store.snapshot();
       auto present = loadNode(*view, inode);

@@ -13,7 +13,7 @@ namespace {
 constexpr uint8_t kInodeVersion = 7, kInodeVersionOldest = 4;
 constexpr uint8_t kSlotVersion = 1;
 constexpr uint8_t kMdtVersion = 1;
-constexpr uint8_t kSessionVersion = 2;
+constexpr uint8_t kSessionVersion = 3;
 constexpr uint8_t kOstVersion = 3, kOstVersionOldest = 2;
 
 constexpr size_t kRecordTextBytesMax = 256 * kKiB;  // a layout of kStripesMax stripes needs 32 KiB
@@ -147,6 +147,7 @@ std::string encodeSession(const SessionRecord& session) {
       .put(session.epoch)
       .putString(session.clientName)
       .put(uint8_t{session.lapsed})
+      .put(uint8_t{session.writesBack})
       .take();
 }
 
@@ -156,6 +157,7 @@ SessionRecord decodeSession(SessionId id, std::string_view bytes) {
   SessionRecord session{.id = id, .epoch = reader.get<uint32_t>(), .clientName = {}};
   session.clientName = reader.getString(kClientNameBytesMax);
   if (version >= 2) session.lapsed = reader.get<uint8_t>() != 0;
+  if (version >= 3) session.writesBack = reader.get<uint8_t>() != 0;
   KJ_REQUIRE(reader.finished(), "damaged session record", id.value, bytes.size());
   return session;
 }

@@ -51,8 +51,7 @@ SessionService::SessionService(const Parts& parts)
 
 // ---- coming ----
 
-kj::Promise<OpenedSession> SessionService::open(std::string clientName,
-                                                std::vector<OpenedFile> opens,
+kj::Promise<OpenedSession> SessionService::open(OpenSessionOp client, std::vector<OpenedFile> opens,
                                                 rpc::ClientCallback::Client callback) {
   size_t there = parts_.sessions.size() + admitting_;
   if (there >= parts_.options.sessionsMax)
@@ -60,18 +59,17 @@ kj::Promise<OpenedSession> SessionService::open(std::string clientName,
   // From here on it happens, whether the client still waits or not: the log cannot be asked to
   // forget.
   ++admitting_;
-  auto admitted = admit(std::move(clientName), std::move(opens), kj::mv(callback)).fork();
+  auto admitted = admit(std::move(client), std::move(opens), kj::mv(callback)).fork();
   parts_.tasks.add(admitted.addBranch().ignoreResult().catch_([](kj::Exception&&) {}));
   co_return co_await admitted.addBranch();
 }
 
-kj::Promise<OpenedSession> SessionService::admit(std::string clientName,
+kj::Promise<OpenedSession> SessionService::admit(OpenSessionOp client,
                                                  std::vector<OpenedFile> opens,
                                                  rpc::ClientCallback::Client callback) {
   auto& sessions = parts_.sessions;
-  auto outcome = co_await parts_.commands.run(OpenSessionOp{clientName}).attach(kj::defer([this] {
-    --admitting_;
-  }));
+  auto outcome =
+      co_await parts_.commands.run(std::move(client)).attach(kj::defer([this] { --admitting_; }));
   if (outcome.error != 0) co_return refuse(outcome.error, "the client's name is too long");
   auto records = mds::sessions(*parts_.store.snapshot());
   auto record = std::find_if(records.begin(), records.end(), [&](const SessionRecord& record) {

@@ -50,7 +50,7 @@ class SessionService {
   explicit SessionService(const Parts& parts);
 
   // The promise may be dropped.
-  kj::Promise<OpenedSession> open(std::string clientName, std::vector<OpenedFile> opens,
+  kj::Promise<OpenedSession> open(OpenSessionOp client, std::vector<OpenedFile> opens,
                                   rpc::ClientCallback::Client callback);
   struct Resumption {
     SessionId id;
@@ -85,7 +85,7 @@ class SessionService {
   kj::Promise<void> run();
 
  private:
-  kj::Promise<OpenedSession> admit(std::string clientName, std::vector<OpenedFile> opens,
+  kj::Promise<OpenedSession> admit(OpenSessionOp client, std::vector<OpenedFile> opens,
                                    rpc::ClientCallback::Client callback);
   kj::Promise<std::vector<InodeId>> closeRemoved(std::shared_ptr<Session> session);
   kj::Promise<void> writeAgain(std::shared_ptr<Session> session);

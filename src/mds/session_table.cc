@@ -9,6 +9,7 @@ std::shared_ptr<Session> SessionTable::add(const SessionRecord& record, kj::Time
   session->id = record.id;
   session->epoch = record.epoch;
   session->clientName = record.clientName;
+  session->writesBack = record.writesBack;
   session->lastRenewal = now;
   sessions_[record.id.value] = session;
   unknown_.insert(record.id);

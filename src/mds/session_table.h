@@ -21,7 +21,7 @@ namespace trainfs::mds {
 // Files that one client may have open; more is ENFILE.
 inline constexpr size_t kOpensPerSessionMax = 1u << 20;
 // How long a client that writes a file may take to answer a question about it. Then the MDS does
-// without.
+// without, unless the client writes back.
 inline constexpr auto kWriterPatience = 1 * kj::SECONDS;
 
 struct OpenedFile {
@@ -33,6 +33,7 @@ struct Session {
   SessionId id;
   uint32_t epoch = 0;
   std::string clientName;
+  bool writesBack = false;  // see SessionRecord
 
   // Its open files are known: it was opened, or has resumed, in this run of the server. Until then
   // it may have anything open, and anything cached.

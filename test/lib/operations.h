@@ -44,7 +44,7 @@ inline std::vector<Operation> oneOfEachOperation() {
           OpenWriteOp{{1}},
           InstantiateOp{{1}, 2, {{3}, {4}}},
           ReleaseOp{{1}},
-          OpenSessionOp{"client"},
+          OpenSessionOp{"client", true},
           EndSessionOp{{1}},
           ReapedOp{{1}, 2},
           RegisterOstOp{1, "uuid", "host", {2, 3}, 4, 5, true, "node", "rack"},

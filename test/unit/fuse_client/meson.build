@@ -9,7 +9,7 @@ test('client',
     'test_file_losses.cc', 'test_file_on_mdt.cc', 'test_file_quotas.cc', 'test_file_reports.cc', 'test_file_truncation.cc', 'test_held_leases.cc', 'test_inodes.cc',
     'test_kept_names.cc', 'test_killed_writes.cc', 'test_mds_client.cc', 'test_mds_inbox.cc', 'test_mds_session.cc', 'test_mds_wire.cc',
     'test_mount_options.cc', 'test_ordered_access.cc', 'test_outstanding.cc', 'test_passage.cc', 'test_places.cc', 'test_second_tries.cc',
-    'test_statistics.cc',
+    'test_statistics.cc', 'test_write_back.cc',
     cpp_pch: '../fuse_client/file_io_fixture.h', include_directories: include_directories('../..'),
     dependencies: [client_core_dep, catch2], override_options: test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 120)

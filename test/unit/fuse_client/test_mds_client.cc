@@ -40,6 +40,7 @@ class Events final : public MdsEvents {
     world_.change([&] { lapses.push_back(BootClock::now()); });
   }
   void tellWrites(InodeId) override {}
+  void writeBack(InodeId, std::function<void()> done) override { done(); }
   ReportOp written(InodeId inode) override { return {.inode = inode}; }
   std::vector<OpenFile> openFiles(uint16_t) override { return {{InodeId{77}, true}}; }
   std::vector<OpenFile> openAmong(const std::vector<InodeId>& inodes) override {

@@ -18,6 +18,7 @@ class Deaf final : public MdsEvents {
   void trusted(uint16_t, BootClock::time_point) override {}
   void lapsed(uint16_t) override {}
   void tellWrites(InodeId) override {}
+  void writeBack(InodeId, std::function<void()> done) override { done(); }
   ReportOp written(InodeId inode) override { return {.inode = inode}; }
   std::vector<OpenFile> openFiles(uint16_t) override { return {}; }
   std::vector<OpenFile> openAmong(const std::vector<InodeId>&) override { return {}; }

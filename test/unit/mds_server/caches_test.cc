@@ -16,7 +16,8 @@ const Recall kNameG{Kept::kNames, kRootInode, "g"}, kRootTimes{Kept::kAttributes
 
 // `a` has looked at the file "f".
 struct TwoClients {
-  TwoClients() {
+  explicit TwoClients(bool writesBack = false) {
+    a.writesBack = writesBack;
     REQUIRE(ost.registerOst() == 0);
     a.open();
     b.open();
@@ -321,6 +322,20 @@ TEST_CASE("a client that renews has longer than a term to forget something, but 
   t.pass(7);
   CHECK(t.waits(unlinking));  // it may not have heard that, and its last term is not over
   t.pass(3);
+  CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
+}
+
+TEST_CASE("a client that writes back is not evicted for an OST that is away") {
+  TwoClients t(true);
+  OstClient away(t.fixture, 1);
+  REQUIRE(away.registerOst() == 0);
+  away.disconnect();
+  t.a.notes->answers = false;
+  auto unlinking = t.b.unlinking("f");
+  t.pass(70);
+  CHECK(t.a.renew());
+  CHECK(t.waits(unlinking));
+  t.a.notes->release();
   CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
 }
 

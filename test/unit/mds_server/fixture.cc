@@ -138,6 +138,7 @@ kj::Promise<void> Client::opening(uint64_t resumeId, std::vector<OpenedFile> ope
   auto in = request.initRequest();
   in.setFsname("trainfs");
   in.setClientName(name.c_str());
+  in.setWritesBack(writesBack);
   in.setCallback(kj::heap<FakeCallback>(notes));
   in.setResumeId(resumeId);
   in.setResumeEpoch(epoch);

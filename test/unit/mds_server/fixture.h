@@ -126,6 +126,7 @@ class Client {
   uint64_t resumptions = 0;              // asked for
   std::map<uint16_t, uint64_t> creates;  // not answered: slot, sequence
   std::optional<Reclaim> reclaim;
+  bool writesBack = false;
 
  private:
   uint64_t sequence_ = 0;
