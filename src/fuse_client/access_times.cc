@@ -47,7 +47,7 @@ void AccessTimes::read(const InodePtr& inode, int openFlags) {
     if (!isDue(attributes, now)) return;
     std::lock_guard all(mutex_);
     bool untold = inode->lastRead.untold;
-    if (!untold && untold_.size() >= kUntoldMax) return;
+    if (!untold && untold_.size() + due_.size() >= kUntoldMax) return;
     inode->lastRead = {.at = now, .settings = attributes.settings, .untold = true};
     if (!untold) untold_.push_back(inode);
     if (untold_.size() < kAccessedMax) return;
@@ -58,7 +58,9 @@ void AccessTimes::read(const InodePtr& inode, int openFlags) {
 void AccessTimes::tell() {
   {
     std::lock_guard lock(mutex_);
-    if (telling_ || untold_.empty()) return;
+    std::ranges::move(untold_, std::back_inserter(due_));
+    untold_.clear();
+    if (telling_ || due_.empty()) return;
     telling_ = true;
   }
   tellMore();
@@ -70,12 +72,12 @@ void AccessTimes::tellMore() {
   {
     std::lock_guard lock(mutex_);
     // Those of one MDT.
-    auto last = untold_.empty() ? kNoInode : untold_.back()->id;
-    auto ofOne = std::partition(untold_.begin(), untold_.end(),
+    auto last = due_.empty() ? kNoInode : due_.back()->id;
+    auto ofOne = std::partition(due_.begin(), due_.end(),
                                 [&](auto& inode) { return !onSameMdt(inode->id, last); });
-    auto first = untold_.end() - std::min<ptrdiff_t>(untold_.end() - ofOne, kAccessedMax);
-    std::move(first, untold_.end(), std::back_inserter(some));
-    untold_.erase(first, untold_.end());
+    auto first = due_.end() - std::min<ptrdiff_t>(due_.end() - ofOne, kAccessedMax);
+    std::move(first, due_.end(), std::back_inserter(some));
+    due_.erase(first, due_.end());
     telling_ = !some.empty();
   }
   if (some.empty()) return;

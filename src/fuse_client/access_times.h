@@ -32,8 +32,9 @@ class AccessTimes {
   MdsClient& mds_;
   std::atomic<bool> files_{true}, directories_{true};
   std::mutex mutex_;  // after an inode's
-  std::vector<InodePtr>
-      untold_;  // at most kUntoldMax; what is beyond is noted when it is read again
+  // Read since the last tell(), and before. At most kUntoldMax in all; what is beyond is noted when
+  // it is read again.
+  std::vector<InodePtr> untold_, due_;
   bool telling_ = false;
 };
 

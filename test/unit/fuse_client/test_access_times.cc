@@ -44,6 +44,19 @@ TEST_CASE("the first read after a change is seen at once, and told later") {
   CHECK(fixture.told() == 0);
 }
 
+// An epoch over new files was one change after another, of a few files each.
+TEST_CASE("what is read while the MDS is told waits for the next time") {
+  AccessFixture fixture;
+  auto other = fixture.inodes.obtain({kFile.value + 1});
+  fixture.inodes.take(*other, fixture.mds.node, fixture.inodes.now());
+  fixture.times.read(fixture.inode);
+  fixture.times.tell();
+  fixture.times.read(other);
+  REQUIRE(fixture.script.answer("accessed"));
+  CHECK(fixture.script.asked().empty());
+  CHECK(fixture.told() == 1);
+}
+
 TEST_CASE("nothing is noted where nobody wants it") {
   AccessFixture fixture;
   auto read = [&](int flags = 0) {
