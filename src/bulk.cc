@@ -1,6 +1,9 @@
 #include "trainfs/bulk.h"
 
 #include <xxhash.h>
+#ifdef TRAINFS_XXHASH_DISPATCH
+#include <xxh_x86dispatch.h>  // the same functions with the widest vectors that the processor has
+#endif
 
 #include <algorithm>
 #include <bit>

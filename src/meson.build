@@ -20,9 +20,11 @@ endforeach
 rpc = declare_dependency(link_with: rpc_lib, sources: rpc_headers,
   include_directories: include_directories('.'), dependencies: dependencies['capnp-rpc'])
 
+xxhash_dispatch = cxx.has_function('XXH3_64bits_dispatch', prefix: '#include <xxh_x86dispatch.h>',
+  dependencies: dependencies['libxxhash']) ? ['-DTRAINFS_XXHASH_DISPATCH'] : []
 base_lib = static_library('base', 'bulk.cc', 'object_id.cc', 'config.cc', 'descriptor_limit.cc', 'host_port.cc', 'loan.cc', 'lock_ranges.cc', 'logging.cc', 'mgs_nodes.cc', 'ring.cc',
   'service_manager.cc', 'small_file.cc', 'socket_address.cc', 'space.cc', 'target.cc', 'timer.cc', 'toml_error.cc',
-  cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
+  cpp_args: ['-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), xxhash_dispatch],
   include_directories: includes,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['tomlplusplus'],
                  dependencies['CLI11'], dependencies['liburing']])
