@@ -72,9 +72,10 @@ class DirReply {
         client_(request_->client()),
         plus_(plus),
         keepNames_(keepNames),
-        answering_(answering) {
-    bytes_.resize(bytesMax);
-  }
+        answering_(answering),
+        buffer_(client_.buffers().take()),
+        bytes_(reinterpret_cast<char*>(buffer_.get()),
+               std::min(bytesMax, client_.buffers().bufferBytes())) {}
 
   // False: no room.
   bool addDots(const DirHandle& handle, uint64_t& cookie) {
@@ -120,7 +121,7 @@ class DirReply {
   }
 
   void send() {
-    if (request_->bytes(std::as_bytes(std::span(bytes_.data(), used_)))) return;
+    if (request_->bytes(std::as_bytes(bytes_.first(used_)))) return;
     for (auto id : lookedUp_) client_.inodes().forget(id, 1);
   }
 
@@ -151,7 +152,8 @@ class DirReply {
   Client& client_;
   const bool plus_, keepNames_;
   Coherence::Answering& answering_;
-  std::string bytes_;
+  const BufferPool::Buffer buffer_;
+  const std::span<char> bytes_;
   size_t used_ = 0;
   std::vector<InodeId> lookedUp_;
 };
@@ -223,7 +225,7 @@ void fetchPage(const RequestPtr& request, const DirHandlePtr& handle, size_t siz
   auto& client = request->client();
   uint64_t after = cookie <= kCookieDotDot ? 0 : cookie;
   auto askedAt = client.inodes().now();
-  uint32_t entries = std::min(handle->nextEntries, plus ? kPageEntriesMax : kPageNamesMax);
+  uint32_t entries = plus ? std::min(handle->nextEntries, kPageEntriesMax) : kPageNamesMax;
   handle->nextEntries = entries * 2;
   auto listed = plus ? Listed::kNodes : Listed::kNames;
   client.mds().readdir(handle->inode->id, after, entries, listed, [=](Result<DirPage> page) {

@@ -18,6 +18,8 @@ namespace {
 
 constexpr uint32_t kGroupsMax = 65536;         // NGROUPS_MAX
 constexpr uint32_t kPreferredBytes = 1 << 20;  // st_blksize
+// Of directories: readdir(3) asks for so much, and the kernel allocates it, for each request.
+constexpr uint32_t kPreferredListBytes = 128 << 10;
 
 // Of the handler that runs on this thread.
 thread_local RequestPtr begun;
@@ -33,7 +35,7 @@ struct stat toStat(const Attributes& attributes) {
   result.st_gid = attributes.gid;
   result.st_rdev = attributes.device;
   result.st_size = static_cast<off_t>(attributes.sizeBytes);
-  result.st_blksize = kPreferredBytes;
+  result.st_blksize = S_ISDIR(attributes.mode) ? kPreferredListBytes : kPreferredBytes;
   result.st_blocks = static_cast<blkcnt_t>((attributes.usedBytes + 511) / 512);
   result.st_atim = {attributes.atime.seconds, attributes.atime.nanoseconds};
   result.st_mtim = {attributes.mtime.seconds, attributes.mtime.nanoseconds};
