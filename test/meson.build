@@ -1,7 +1,9 @@
 # Most take longer to compile than to run; `busy` ones do not. They have names that others have, too.
 test_options = ['optimization=0', 'unity=off']
 busy_test_options = ['optimization=1', 'unity=off']
-catch2 = dependencies['catch2-with-main']
+# They share a build with the fuzzers, for which only the libraries need to count where they have been.
+catch2 = declare_dependency(dependencies: dependencies['catch2-with-main'],
+  compile_args: get_option('fuzzers') ? ['-fno-sanitize=fuzzer-no-link'] : [])
 subdir('unit')
 subdir('sim')
 subdir('bench')
