@@ -23,7 +23,7 @@ bool passing(int error) {
 
 }  // namespace
 
-Ring::Ring(uint32_t entries) {
+Ring::Ring(uint32_t entries, uint32_t spinMicroseconds) : spinner_(spinMicroseconds) {
   // Best first; a kernel answers EINVAL to flags that it does not know (6.1, 5.19, older).
   static constexpr unsigned kFlags[] = {
       IORING_SETUP_SUBMIT_ALL | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN,
@@ -93,8 +93,17 @@ bool Ring::next(Outcome& outcome) {
   return true;
 }
 
+bool Ring::spin() {
+  auto any = [this] {
+    enter({});
+    return io_uring_cq_ready(&ring_) != 0;
+  };
+  return spinner_.begins() && spinner_.until(any);
+}
+
 unsigned Ring::run(std::chrono::milliseconds timeout) {
-  enter(setAside_.empty() ? timeout : std::chrono::milliseconds(0));
+  if (!setAside_.empty()) timeout = {};
+  if (timeout.count() == 0 || !spin()) enter(timeout);
   unsigned ran = 0;
   for (; !setAside_.empty(); ++ran) {
     Outcome outcome = setAside_.front();

@@ -13,6 +13,8 @@
 #include <functional>
 #include <string>
 
+#include "trainfs/spinner.h"
+
 namespace trainfs {
 
 class Completion {
@@ -26,9 +28,9 @@ class Completion {
 
 class Ring {
  public:
-  // entries: submission queue depth; the completion queue has 8 times that. Throws
-  // std::system_error.
-  explicit Ring(uint32_t entries);
+  // entries: submission queue depth; the completion queue has 8 times that. A wait begins as
+  // Spinner has it. Throws std::system_error.
+  explicit Ring(uint32_t entries, uint32_t spinMicroseconds = 0);
   ~Ring();
   Ring(const Ring&) = delete;
   Ring& operator=(const Ring&) = delete;
@@ -51,6 +53,7 @@ class Ring {
 
   // Operations taken and not completed.
   unsigned inFlight() const { return inFlight_; }
+  Spinner<>& spinner() { return spinner_; }
   io_uring* raw() { return &ring_; }
   // What this kernel does not have of the flags that make a ring fast, or an empty string.
   std::string missingFlags() const;
@@ -60,10 +63,12 @@ class Ring {
     Completion* completion;
     int result;
   };
+  bool spin();  // true: something has completed
   void enter(std::chrono::milliseconds timeout);
   bool next(Outcome& outcome);
 
   io_uring ring_{};
+  Spinner<> spinner_;
   unsigned inFlight_ = 0;
   std::deque<Outcome> setAside_;  // by await(); at most what was in flight then
 };

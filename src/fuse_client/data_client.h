@@ -36,6 +36,7 @@ struct DataClientOptions {
   uint32_t workers = 2;                 // threads, 1..16
   uint32_t lanesPerWorker = 1;          // connections per OSS data port and worker thread, 1..8
   uint32_t inFlightPerConnection = 64;  // requests; more wait in a bounded queue
+  uint32_t spinMicroseconds = 0;        // of the threads, see Spinner
   bool localReads = true;               // what OSTs of this machine have is read without their OSS
   bool soft = false;
   std::chrono::milliseconds softTimeout{60'000};

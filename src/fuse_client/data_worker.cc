@@ -72,7 +72,7 @@ void DataWorker::attendAt(OssConnection& connection, Instant when) {
 void DataWorker::run(std::promise<void>& started) {
   // Made here, because a ring belongs to the thread that made it.
   try {
-    ring_ = std::make_unique<Ring>(kRingEntries);
+    ring_ = std::make_unique<Ring>(kRingEntries, options_.spinMicroseconds);
     auto waker = std::make_unique<Waker>(*ring_, [] {});  // the loop looks into the inbox anyway
     std::lock_guard lock(mutex_);
     waker_ = std::move(waker);
@@ -199,6 +199,7 @@ bool DataWorker::drained() const {
 }
 
 void DataWorker::count(const Request& request, int error) {
+  if (ring_) ring_->spinner().moved(request.payloadBytes);
   if (options_.statistics == nullptr) return;
   auto& timer = options_.statistics->of(request.op);
   std::chrono::nanoseconds away = request.answeredAt - request.sentAt;

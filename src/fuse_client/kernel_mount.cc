@@ -104,8 +104,8 @@ KernelMount::KernelMount(Client& client, const MountOptions& options, std::funct
                                           : std::clamp(2 * std::thread::hardware_concurrency(),
                                                        kThreadsMin, kThreadsMax);
   loop_ = std::make_unique<ReceiveLoop>(
-      session_, client_.buffers(), threads, [this] { client_.interrupts().interrupted(); },
-      std::move(ended));
+      session_, client_.buffers(), threads, options.spinMicroseconds,
+      [this] { client_.interrupts().interrupted(); }, std::move(ended));
 }
 
 KernelMount::~KernelMount() {

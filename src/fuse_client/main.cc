@@ -47,6 +47,7 @@ int blockSignals() {
   for (int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR2}) sigaddset(&signals, signal);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
+  signal(SIGUSR1, [](int) {});  // one digit from SIGUSR2, and would be the end of the mount
   return signalfd(-1, &signals, SFD_CLOEXEC);
 }
 
@@ -103,6 +104,7 @@ std::unique_ptr<Client> makeClient(const MountOptions& options) {
                        .softTimeout = options.softTimeout},
       DataClientOptions{.workers = options.dataWorkers,
                         .lanesPerWorker = options.lanes,
+                        .spinMicroseconds = options.spinMicroseconds,
                         .localReads = options.localReads,
                         .soft = options.soft,
                         .softTimeout = options.softTimeout});

@@ -23,6 +23,7 @@ inline constexpr const char* kMountOptionHelp =
     "  writeback              small writes are gathered, and lost if the client dies before close "
     "or fsync\n"
     "  threads=N, data_workers=N, lanes=N  threads for requests and data, connections of each\n"
+    "  spin_us=N              how long busy threads look for more work; default 200\n"
     "  log_file=FILE, log_level=LEVEL, metrics_listen=HOST:PORT\n"
     "  ro, rw, noatime, nosuid, nodev, noexec, remount, _netdev, nofail, ...  as in mount(8)\n"
     "Examples:\n"

@@ -113,6 +113,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "threads") return parseNumber(name, value, 1, 64, options.threads);
   if (name == "data_workers") return parseNumber(name, value, 1, 16, options.dataWorkers);
   if (name == "lanes") return parseNumber(name, value, 1, 8, options.lanes);
+  if (name == "spin_us")
+    return parseNumber(name, value, 0, kSpinMicrosecondsMax, options.spinMicroseconds);
   if (name == "local_reads") return options.localReads = true, "";
   if (name == "nolocal_reads") return options.localReads = false, "";
   if (name == "passthrough") return options.passthrough = true, "";
@@ -149,6 +151,7 @@ void forEachFixed(Visit visit) {
   visit("threads", &MountOptions::threads);
   visit("data_workers", &MountOptions::dataWorkers);
   visit("lanes", &MountOptions::lanes);
+  visit("spin_us", &MountOptions::spinMicroseconds);
   visit("local_reads or nolocal_reads", &MountOptions::localReads);
   visit("passthrough or nopassthrough", &MountOptions::passthrough);
   visit("writeback or nowriteback", &MountOptions::writesBack);
@@ -239,6 +242,7 @@ std::string optionList(const MountOptions& options) {
       {"uring", kUringModes[static_cast<int>(options.uring)]},
       {"data_workers", number(options.dataWorkers)},
       {"lanes", number(options.lanes)},
+      {"spin_us", number(options.spinMicroseconds)},
       {options.localReads ? "local_reads" : "nolocal_reads", ""},
       {options.passthrough ? "passthrough" : "nopassthrough", ""},
       {options.writesBack ? "writeback" : "nowriteback", ""},

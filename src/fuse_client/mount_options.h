@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "trainfs/config.h"
+#include "trainfs/spinner.h"
 
 namespace trainfs::client {
 
@@ -44,6 +45,7 @@ struct MountOptions {
   bool localReads = true;        // what OSTs of this machine have is read without their OSS
   bool passthrough = false;      // and by the kernel itself, where a file is one object of them
   bool writesBack = false;       // small writes are answered before the OSTs have them
+  uint32_t spinMicroseconds = kSpinMicroseconds;
   uint32_t readaheadKib = 4096;
   std::vector<std::string> kernelOptions;  // for the kernel, by way of libfuse
 };

@@ -202,6 +202,7 @@ Task<> Connection::serve(std::unique_ptr<Request> request, BulkStatus admitted) 
                              *request);
   }
   count(*request, reply, begun);
+  worker_.reactor().ring().spinner().moved(request->charge);
   reply.charge = request->charge;
   request.reset();
   if (--executing_ == 0) worker_.executionOver();

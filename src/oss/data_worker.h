@@ -24,6 +24,7 @@ struct WorkerConfig {
   uint32_t number = 0;  // of `count` workers
   uint32_t count = 1;
   uint32_t connectionsMax = 1024;
+  uint32_t spinMicroseconds = kSpinMicroseconds;
   ObjectStoreLimits limits;
 };
 
@@ -98,7 +99,7 @@ class DataWorker {
   const std::span<const std::unique_ptr<Ost>> osts_;
   SessionTable& sessions_;
   SessionVerifier& verifier_;
-  Reactor reactor_;
+  Reactor reactor_{Reactor::kRingEntries, config_.spinMicroseconds};
   BufferPool buffers_;
   std::vector<std::unique_ptr<ObjectStore>> stores_;  // one per OST
   std::list<std::unique_ptr<Connection>> connections_;

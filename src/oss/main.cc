@@ -28,6 +28,7 @@ struct Config {
   std::string node, rack;
   uint32_t workers = std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u);
   uint32_t connectionsMax = 1024;
+  uint32_t spinMicroseconds = kSpinMicroseconds;
   bool acceptOlderCopy = false;
   std::vector<std::string> directories;
 };
@@ -54,6 +55,9 @@ void declare(ProgramOptions& options, Config& config) {
               "name of the rack that it is in, or of whatever else fails as one", checkPlaceName);
   options.add("workers", config.workers, "data worker threads", 1, kOstPortsMax);
   options.add("max-connections", config.connectionsMax, "client connections at a time", 16, 65536);
+  options.add("spin-us", config.spinMicroseconds,
+              "microseconds that a busy worker looks for more before it sleeps", 0,
+              kSpinMicrosecondsMax);
   options.add("accept-older-copy", config.acceptOlderCopy,
               "serve copies of targets although newer ones were served, which are lost");
   options.add("metrics-listen", config.metricsListen,
@@ -162,6 +166,7 @@ int serve(ServerProcess& process, const Config& config) {
   for (uint32_t i = 0; i < config.workers; ++i) {
     WorkerConfig worker{.number = i, .count = config.workers};
     worker.connectionsMax = std::max(1u, config.connectionsMax / config.workers);
+    worker.spinMicroseconds = config.spinMicroseconds;
     // A quarter of the descriptors for object files, over all workers and OSTs.
     worker.limits.descriptors = std::clamp<size_t>(
         process.descriptorsMax() / 4 / config.workers / osts.size(), 16, worker.limits.descriptors);

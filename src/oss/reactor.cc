@@ -2,8 +2,8 @@
 
 namespace trainfs::oss {
 
-Reactor::Reactor(uint32_t ringEntries)
-    : ring_(ringEntries), waker_(ring_, [this] { runPosted(); }) {}
+Reactor::Reactor(uint32_t ringEntries, uint32_t spinMicroseconds)
+    : ring_(ringEntries, spinMicroseconds), waker_(ring_, [this] { runPosted(); }) {}
 
 Reactor::~Reactor() {
   std::lock_guard lock(mutex_);  // whoever posted last is through with waker_

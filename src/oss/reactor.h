@@ -65,7 +65,9 @@ class [[nodiscard]] RingOp final : public Completion {
 
 class Reactor {
  public:
-  explicit Reactor(uint32_t ringEntries = kRingEntries);
+  static constexpr uint32_t kRingEntries = 1024;
+
+  explicit Reactor(uint32_t ringEntries = kRingEntries, uint32_t spinMicroseconds = 0);
   ~Reactor();
   Reactor(const Reactor&) = delete;
   Reactor& operator=(const Reactor&) = delete;
@@ -92,8 +94,6 @@ class Reactor {
   void runUntil(const std::function<bool()>& done);
 
  private:
-  static constexpr uint32_t kRingEntries = 1024;
-
   void runReady();
   void runPosted();
 
