@@ -98,7 +98,9 @@ freeze() {
   frozen=$(awk '{ print $1 }' "$cluster/run/$1")
   at_exit+=(thaw)
   kill -STOP "$frozen"
+  until_true 30 stands_still "$frozen" # the other threads go on until one has taken the signal
 }
+stands_still() { ! grep -qs '^State:.[RS]' /proc/"$1"/task/*/status; }
 thaw() { [ -z "$frozen" ] || kill -CONT "$frozen"; frozen=""; }
 
 # depose kill|stop|freeze|transfer NAME: another one leads soon; bring_back undoes it.
