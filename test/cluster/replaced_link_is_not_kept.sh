@@ -29,8 +29,9 @@ for answer in "comes", "is_lost":
         os.symlink("another", lose)
     os.rename(f"{a}/{answer}/seen/another", f"{a}/{answer}/seen/file")
     assert not os.path.islink(lose)
-    for name in range(40):  # then the whole directory is taken back, and no file by itself
-        os.chmod(f"{b}/{answer}/unseen/{name}", 0o600)
+    if answer == "is_lost":
+        for name in range(40):  # then the whole directory is taken back, and no file by itself
+            os.chmod(f"{b}/{answer}/unseen/{name}", 0o600)
     os.pwrite(os.open(f"{b}/{answer}/unseen/file", os.O_WRONLY), b"new", 0)
     assert os.pread(reader, 3, 0) == b"new", answer
 PYTHON
