@@ -73,6 +73,11 @@ using ObjectFile = std::shared_ptr<const Descriptor>;
 
 // Set when nobody waits for a read or write any more, whose memory it may keep. Null: never.
 using Unwanted = std::shared_ptr<const std::atomic<bool>>;
+// The data of an unwanted write may change. False: what was read of it until now is the caller's.
+inline bool mayHaveChanged(const Unwanted& unwanted) {
+  std::atomic_thread_fence(std::memory_order_acquire);
+  return unwanted != nullptr && *unwanted;
+}
 // Set, before setSession, when a write must not be sent any more, as nobody knows whether it still
 // has its place in the file: EIO, also for what waits already. Null: never.
 using Misplaced = std::shared_ptr<const std::atomic<bool>>;
@@ -117,10 +122,12 @@ class DataClient {
   // The memory of the pieces must stay valid until the completion has run. Bytes beyond an object's
   // end, and objects that need not exist, read as zeros.
   virtual void read(std::vector<ReadPiece> pieces, Completion done, Unwanted unwanted = {}) = 0;
+  // Data that changes once it is unwanted is never written: either its sums were made before, and
+  // the OST refuses it, or it is not sent.
   virtual void write(std::vector<WritePiece> pieces, ChangeCompletion done, Unwanted unwanted = {},
                      Misplaced misplaced = {}) = 0;
-  // Some have become unwanted: what of them no server can have yet is not sent any more, and they
-  // complete with EINTR.
+  // Some have become unwanted. They complete with EINTR, whatever servers do; but for writes that
+  // one may have already.
   virtual void withdraw() = 0;
   virtual void punch(std::vector<ObjectExtent> extents, ChangeCompletion done) = 0;
   virtual void sync(std::vector<ObjectRef> objects, ChangeCompletion done) = 0;

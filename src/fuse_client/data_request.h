@@ -45,9 +45,7 @@ struct Operation {
   // What a part of a piece was answered with. Any worker.
   void noteVerifier(uint32_t piece, uint64_t verifier);
   void complete();  // calls back; no request may be left
-  bool isUnwanted() const {
-    return unwanted != nullptr && unwanted->load(std::memory_order_acquire);
-  }
+  bool isUnwanted() const { return mayHaveChanged(unwanted); }
   bool isMisplaced() const {
     return misplaced != nullptr && misplaced->load(std::memory_order_acquire);
   }

@@ -36,45 +36,56 @@ bool isOf(const Layout* layout, const ObjectId& object) {
 
 void FileIo::read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
                   TransferPtr transfer) {
-  auto read = [=, this, answer = std::move(answer)](Pass pass) mutable {
-    attributes(inode, [=, this, answer = std::move(answer),
-                       pass = std::move(pass)](Result<Inodes::Taken> taken) mutable {
-      if (!taken) return answer(taken.error());
-      readNow(inode, offset, into, std::move(pass), std::move(answer), transfer);
+  auto* owner = transfer.get();
+  auto read =
+      std::make_shared<Read>(Read{inode, offset, into, std::move(answer), std::move(transfer)});
+  auto start = [this, read](Pass pass) {
+    read->pass = std::move(pass);
+    attributes(read->inode, [this, read](Result<Inodes::Taken> taken) {
+      if (!taken) return read->answer(taken.error());
+      readNow(read);
     });
   };
-  inode->access->shared(std::move(read), transfer.get());
+  inode->access->shared(std::move(start), owner);
 }
 
-void FileIo::readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into, Pass pass,
-                     Answer<size_t> answer, const TransferPtr& transfer) {
-  if (!begin(transfer)) return answer(Errno(EINTR));
+// The transfer begins after all waits but that for the OSTs, which alone can be broken off.
+void FileIo::readNow(const ReadPtr& read) {
   uint64_t size;
-  std::shared_ptr<const Layout> layout;
   {
-    std::lock_guard lock(inode->mutex);
-    size = inode->present().sizeBytes;
-    layout = inode->layout;
+    std::lock_guard lock(read->inode->mutex);
+    size = read->inode->present().sizeBytes;
+    read->layout = read->inode->layout;
   }
-  if (!layout) return answer(Errno(EIO));
-  if (offset >= size) return answer(size_t{0});
-  into = into.first(std::min<uint64_t>(into.size(), size - offset));
-  size_t onMdt = striping::bytesOnMdt(*layout, {offset, into.size()});
-  if (onMdt == 0)
-    return readObjects(inode, *layout, offset, into, std::move(pass), std::move(answer), transfer);
-  readOnMdt(inode, offset, into.first(onMdt), [=, this, answer = std::move(answer)](Status read) {
-    if (!read) return answer(read.error());
-    if (onMdt == into.size()) return answer(onMdt);
-    readObjects(
-        inode, *layout, offset + onMdt, into.subspan(onMdt), pass,
-        [=](Result<size_t> rest) { answer(rest ? Result<size_t>(onMdt + *rest) : rest); },
-        transfer);
+  if (!read->layout) return read->answer(Errno(EIO));
+  if (read->offset >= size) return read->answer(size_t{0});
+  read->into = read->into.first(std::min<uint64_t>(read->into.size(), size - read->offset));
+  writeBack_.flush(read->inode, [this, read] {
+    size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
+    if (onMdt == 0) return readParts(read, 0, {});
+    readOnMdt(read->inode, {read->offset, onMdt}, [=, this](Result<std::string_view> there) {
+      if (!there) return read->answer(there.error());
+      readParts(read, onMdt, *there);
+    });
   });
 }
 
-void FileIo::readObjects(const InodePtr& inode, const Layout& layout, uint64_t offset,
-                         std::span<std::byte> into, Pass pass, Answer<size_t> answer,
-                         const TransferPtr& transfer) {
+void FileIo::readParts(const ReadPtr& read, size_t onMdt, std::string_view there) {
+  if (!begin(read->transfer)) return read->answer(Errno(EINTR));
+  auto end = std::ranges::copy(std::as_bytes(std::span(there)), read->into.begin()).out;
+  std::fill_n(end, onMdt - there.size(), std::byte{0});
+  auto pieces =
+      planRead(read->inode, *read->layout, read->offset + onMdt, read->into.subspan(onMdt));
+  if (pieces.empty()) return read->answer(read->into.size());
+  auto done = [read](Status status) {
+    if (!status) return read->answer(status.error());
+    read->answer(read->into.size());
+  };
+  data_.read(std::move(pieces), std::move(done), unwantedOf(read->transfer));
+}
+
+std::vector<ReadPiece> FileIo::planRead(const InodePtr& inode, const Layout& layout,
+                                        uint64_t offset, std::span<std::byte> into) {
   bool alone = isAlone(inode);
   auto plan = striping::split(inode->id, layout, {offset, into.size()});
   std::vector<ReadPiece> pieces;
@@ -95,15 +106,7 @@ void FileIo::readObjects(const InodePtr& inode, const Layout& layout, uint64_t o
   }
   // Sparse beyond the last component's end.
   if (covered < into.size()) std::memset(into.data() + covered, 0, into.size() - covered);
-  if (pieces.empty()) return answer(into.size());
-  auto done = [bytes = into.size(), answer = std::move(answer), pass](Status status) {
-    if (!status) return answer(status.error());
-    answer(bytes);
-  };
-  writeBack_.flush(inode, [this, pieces = std::move(pieces), done = std::move(done),
-                           unwanted = unwantedOf(transfer)]() mutable {
-    data_.read(std::move(pieces), std::move(done), std::move(unwanted));
-  });
+  return pieces;
 }
 
 // ---- writing ----
@@ -213,6 +216,7 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
                .data = {reinterpret_cast<const char*>(data.data()), onMdt},
                .killPrivileges = writer.killPrivileges,
                .atEnd = hold.turn != nullptr};
+    if (mayHaveChanged(unwantedOf(transfer))) return answer(Errno(EINTR));
     auto written = [=, this, answer = std::move(answer),
                     hold = std::move(hold)](Status status) mutable {
       if (!status) return answer(status.error());

@@ -138,13 +138,24 @@ class FileIo {
     };
   }
   void askAttributes(const InodePtr& inode, uint32_t reportsLeft, Answer<Inodes::Taken> answer);
-  void readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into, Pass pass,
-               Answer<size_t> answer, const TransferPtr& transfer);
-  void readObjects(const InodePtr& inode, const Layout& layout, uint64_t offset,
-                   std::span<std::byte> into, Pass pass, Answer<size_t> answer,
-                   const TransferPtr& transfer);
-  void readOnMdt(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
-                 Answer<Done> answer);
+  struct Read {
+    InodePtr inode;
+    uint64_t offset;
+    std::span<std::byte> into;
+    Answer<size_t> answer;
+    TransferPtr transfer;
+    Pass pass = {};
+    std::shared_ptr<const Layout> layout = {};
+  };
+  using ReadPtr = std::shared_ptr<Read>;
+  void readNow(const ReadPtr& read);
+  // Its first `onMdt` bytes are what is `there`, and zeros; the others are in objects.
+  void readParts(const ReadPtr& read, size_t onMdt, std::string_view there);
+  // What the OSTs are to be asked for; the rest becomes zeros.
+  std::vector<ReadPiece> planRead(const InodePtr& inode, const Layout& layout, uint64_t offset,
+                                  std::span<std::byte> into);
+  // Less than the range: zeros follow.
+  void readOnMdt(const InodePtr& inode, FileRange range, Answer<std::string_view> answer);
   void writeOnMdt(const InodePtr& inode, WriteOp op, Writer writer, Answer<Done> answer);
   void zeroOnMdt(const InodePtr& inode, FileRange range, Answer<Done> answer);
   // What keeps others away from a write, until it goes.

@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <cstring>
 
 #include "fuse_client/file_io.h"
 #include "striping/layout.h"
@@ -15,31 +14,24 @@ namespace {
 // Quotas are the owner's, and who writes matters only so far.
 constexpr uint32_t kNotRoot = 1;
 
-void copyFrom(const std::string& data, uint64_t offset, std::span<std::byte> into) {
-  auto there = std::string_view(data).substr(std::min<size_t>(offset, data.size()), into.size());
-  std::memcpy(into.data(), there.data(), there.size());
-  std::memset(into.data() + there.size(), 0, into.size() - there.size());
+std::string_view partOf(std::string_view data, FileRange range) {
+  return data.substr(std::min<size_t>(range.offsetBytes, data.size()), range.lengthBytes);
 }
 
 }  // namespace
 
 // What came with the file's name is given once: then the kernel has it.
-void FileIo::readOnMdt(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
-                       Answer<Done> answer) {
+void FileIo::readOnMdt(const InodePtr& inode, FileRange range, Answer<std::string_view> answer) {
   std::shared_ptr<const std::string> told;
   {
     std::lock_guard lock(inode->mutex);
     if (inode->known && inode->kept && coherence_.mayCache()) told = inode->data;
-    if (told && offset + into.size() >= told->size()) inode->data.reset();
+    if (told && range.endBytes() >= told->size()) inode->data.reset();
   }
-  if (told) {
-    copyFrom(*told, offset, into);
-    return answer(Done{});
-  }
-  mds_.read(inode->id, [offset, into, answer = std::move(answer)](Result<std::string> data) {
+  if (told) return answer(partOf(*told, range));
+  mds_.read(inode->id, [range, answer = std::move(answer)](Result<std::string> data) {
     if (!data) return answer(data.error());
-    copyFrom(*data, offset, into);
-    answer(Done{});
+    answer(partOf(*data, range));
   });
 }
 

@@ -137,8 +137,8 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   auto at = static_cast<uint64_t>(offset);
   auto place = placeFor(request, true);
   if (!place) return;
-  auto transfer = std::make_shared<Transfer>(client.buffers().take(), std::move(place));
-  std::span into(transfer->memory(), std::min(size, client.buffers().bufferBytes()));
+  auto transfer = std::make_shared<Transfer>(request->answerBuffer(), std::move(place));
+  std::span into(transfer->memory(), std::min<size_t>(size, kRequestBytesMax));
   // `transfer` goes along by name: nothing below mentions it, and it must outlive the answer.
   auto start = [=, openFlags = file->flags](Result<bool> forget) {
     if (!forget) return request->error(forget.error().code());
@@ -171,9 +171,19 @@ void append(const RequestPtr& request, const InodePtr& inode, std::span<const st
   request->client().files().append(inode, data, writer, std::move(appended), transfer);
 }
 
-// Data in the kernel's ring is copied: its memory serves the next request as soon as this one is
-// answered, and a caller that is killed is answered before the OSTs have the data. Write-back of a
-// mapping is never given up, since its pages are not the caller's alone.
+// What keeps the data of a write. In the kernel's ring nothing does: when a killed caller is
+// answered it changes, and is not written then (DataClient::write). What is held back gets its sums
+// too late for that.
+BufferPool::Buffer keep(Request& request, std::span<const std::byte>& data, FileIo::Writer writer) {
+  if (!fuse_req_is_uring(request.raw())) return ReceiveLoop::keep();
+  if (!writer.mayBeHeldBack) return nullptr;
+  auto buffer = request.client().buffers().take();
+  std::memcpy(buffer.get(), data.data(), data.size());
+  data = {buffer.get(), data.size()};
+  return buffer;
+}
+
+// Write-back of a mapping is never given up, since its pages are not the caller's alone.
 void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t offset,
            fuse_file_info* file) {
   auto request = Request::begin(req, !file->writepage);
@@ -184,16 +194,15 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
   auto place = placeFor(request, !file->writepage);
   if (!place) return;
   auto& client = request->client();
-  std::span data(reinterpret_cast<const std::byte*>(bytes), size);
-  bool inRing = fuse_req_is_uring(req);
-  auto buffer = inRing ? client.buffers().take() : ReceiveLoop::keep();
-  if (inRing) {
-    std::memcpy(buffer.get(), data.data(), size);
-    data = {buffer.get(), size};
-  }
-  auto transfer = std::make_shared<Transfer>(std::move(buffer), std::move(place));
   bool durable =
       (file->flags & (O_SYNC | O_DSYNC)) != 0 || (flagsOf(*handle.inode) & FS_SYNC_FL) != 0;
+  bool through = durable || file->writepage || (file->flags & O_DIRECT) != 0 ||
+                 size > WriteBack::kWriteBytesMax;
+  FileIo::Writer writer{.killPrivileges = file->kill_suidgid != 0,
+                        .ignoresQuotas = file->writepage || fuse_req_ctx(req)->uid == 0,
+                        .mayBeHeldBack = client.writesBack() && !through};
+  std::span data(reinterpret_cast<const std::byte*>(bytes), size);
+  auto transfer = std::make_shared<Transfer>(keep(*request, data, writer), std::move(place));
   auto finish = [request, inode = handle.inode, losses = handle.losses,
                  durable](Result<size_t> written) {
     if (!written) return request->error(written.error().code());
@@ -205,10 +214,6 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
   };
   withdrawWhenGivenUp(request, handle.inode, transfer, FileIo::Direction::kWrite);
   auto at = static_cast<uint64_t>(offset);
-  bool through = durable || file->writepage || (file->flags & O_DIRECT) != 0;
-  FileIo::Writer writer{.killPrivileges = file->kill_suidgid != 0,
-                        .ignoresQuotas = file->writepage || fuse_req_ctx(req)->uid == 0,
-                        .mayBeHeldBack = client.writesBack() && !through};
   if (appends) return append(request, handle.inode, data, at, writer, std::move(finish), transfer);
   client.files().write(handle.inode, at, data, writer, std::move(finish), transfer);
 }

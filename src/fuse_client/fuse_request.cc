@@ -122,6 +122,16 @@ void Request::log(int error, std::chrono::nanoseconds took) const {
               context_.pid, error != 0 ? std::strerror(error) : "done", took.count() / 1000);
 }
 
+BufferPool::Buffer Request::answerBuffer() {
+  char* memory;
+  size_t bytes;
+  if (fuse_req_get_payload(request_, &memory, &bytes, nullptr) != 0 || bytes < kRequestBytesMax)
+    return client_.buffers().take();
+  BufferPool::Buffer buffer(reinterpret_cast<std::byte*>(memory), [](std::byte*) {});
+  ringMemory_ = buffer;
+  return buffer;
+}
+
 void Request::giveUp() {
   std::function<void()> hook;
   {
@@ -130,7 +140,7 @@ void Request::giveUp() {
     hook.swap(giveUpHook_);
   }
   if (hook) hook();
-  error(EINTR);
+  if (ringMemory_.expired()) error(EINTR);
 }
 
 bool Request::onGiveUp(std::function<void()> hook) {

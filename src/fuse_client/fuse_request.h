@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "fuse_client/buffer_pool.h"
 #include "fuse_client/coherence.h"
 #include "fuse_client/in_flight.h"
 #include "fuse_client/inodes.h"
@@ -28,8 +29,8 @@ class Client;
 class Request : public std::enable_shared_from_this<Request>, public InFlight::Link {
  public:
   // `interruptible`: the caller may be killed while it waits, once the handler has returned.
-  // Nothing that the request still does after that may use memory of the kernel's ring, or a
-  // handle.
+  // Nothing that the request still does after that may rely on what came in the kernel's ring, or
+  // use a handle.
   static std::shared_ptr<Request> begin(fuse_req_t request, bool interruptible = true);
   // To be called after each handler, on its thread: until then it reads what came with the request,
   // which must not be answered by another thread.
@@ -53,7 +54,12 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
   };
   Seen& seen() { return seen_; }
 
-  // Answers EINTR, for a caller that is being killed.
+  // Where the data of the answer is to be put, kRequestBytesMax at most: over io_uring the ring's
+  // own memory, which is the next request's once this one is answered. In the handler.
+  BufferPool::Buffer answerBuffer();
+
+  // Answers EINTR, for a caller that is being killed; unless somebody has the ring's memory, who
+  // must answer soon then.
   void giveUp();
   // Runs `hook` before that, so that what the caller leaves behind is ordered before all that comes
   // later. False: it was given up already.
@@ -125,6 +131,7 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
   std::chrono::steady_clock::time_point begunAt_ = std::chrono::steady_clock::now();
   std::atomic<bool> answered_{false};
   Places::Place place_;
+  std::weak_ptr<std::byte> ringMemory_;
   std::mutex giveUpMutex_;
   bool givenUp_ = false;
   std::function<void()> giveUpHook_;

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <random>
+#include <utility>
 
 #include "fuse_client/data_worker.h"
 
@@ -292,6 +293,7 @@ void OssConnection::tryClose() {
   state_ = State::kIdle;
   connectAfter_ = std::chrono::steady_clock::now() + jittered(backoff_);
   backoff_ = std::min(backoff_ * 2, kBackoffMost);
+  leaveOutUnwanted();
 }
 
 void OssConnection::failAll() {
@@ -326,7 +328,8 @@ void OssConnection::failQueued(Concerned concerned, int error) {
 void OssConnection::failTaken(RequestList taken, int error) {
   load_.fetch_sub(taken.size(), std::memory_order_relaxed);
   worker_.load().fetch_sub(taken.size(), std::memory_order_relaxed);
-  while (Request* request = taken.popFront()) worker_.finish(request, error);
+  while (Request* request = taken.popFront())
+    worker_.finish(request, request->canBeLeftOut() ? EINTR : error);
 }
 
 void OssConnection::failRefused() {
@@ -338,7 +341,27 @@ void OssConnection::failRefused() {
   failTaken(std::move(refused), EIO);
 }
 
+// The reply to a read that is left out is skipped. One that is half sent or received takes the
+// connection with it.
 void OssConnection::leaveOutUnwanted() {
+  RequestList reads;
+  bool halfway = false;
+  {
+    std::lock_guard lock(mutex_);
+    for (Request* next = sent_.first(); next != nullptr;) {
+      Request* request = std::exchange(next, next->next);
+      if (request->op != BulkOp::kRead || !request->operation->isUnwanted()) continue;
+      if (request == sending_ || request == reading_ || request == deferred_) {
+        halfway = true;
+        continue;
+      }
+      sent_.remove(request);
+      reads.pushBack(request);
+    }
+  }
+  if (halfway && state_ == State::kReady) breakOff("a read is given up halfway");
+  if (!reads.empty()) pump();
+  failTaken(std::move(reads), EINTR);
   failQueued([](const Request& request) { return request.canBeLeftOut(); }, EINTR);
 }
 

@@ -80,8 +80,8 @@ bool OssConnection::handleReply() {
   }
   if (request == nullptr) {
     // Harmless: an answer is taken once, and its memory is not touched again.
-    spdlog::warn("{}: reply to request {}, which is not outstanding; ignored", name(),
-                 reply_.header.requestId);
+    spdlog::debug("{}: reply to request {}, which is not outstanding; ignored", name(),
+                  reply_.header.requestId);
     skipBytes_ = reply_.header.payloadBytes;
     return true;
   }
@@ -194,6 +194,7 @@ OssConnection::Outcome OssConnection::refused(Request& request) {
       return {.again = true, .delay = std::min<std::chrono::milliseconds>(delay, kRetryMost)};
     }
     case BulkStatus::kBadSum: {
+      if (request.operation->isUnwanted()) return {.error = EINTR};
       bool again = request.op == BulkOp::kWrite && ++request.badSums < kBadWritesMax;
       spdlog::error("{}: the server found a wrong sum in request {}; {}", name(), request.id,
                     again ? "sending it again" : "EIO");

@@ -96,7 +96,7 @@ void RequestRouter::setRemoved(uint16_t mdt, std::vector<InodeId> inodes) {
 }
 
 bool RequestRouter::isRefused(const Request& request) const {
-  if (request.operation->isMisplaced()) return true;
+  if (request.operation->isMisplaced() || request.canBeLeftOut()) return true;
   if (!anyRemoved_.load(std::memory_order_acquire)) return false;
   std::lock_guard lock(sessionMutex_);
   return std::any_of(request.slices.begin(), request.slices.end(),
@@ -210,7 +210,7 @@ void RequestRouter::split(Request* request) {
   operation->requestsLeft.fetch_add(parts.size() - 1, std::memory_order_acq_rel);
   uint64_t id = nextRequestId_.fetch_add(parts.size(), std::memory_order_relaxed);
   Instant started = request->started;
-  bool sent = request->sent;
+  bool sent = request->sent && !operation->isUnwanted();  // or the new sums may be of other data
   pool_.give(request);
   while (Request* part = parts.popFront()) {
     part->id = id++;

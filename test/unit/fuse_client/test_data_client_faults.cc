@@ -237,6 +237,40 @@ TEST_CASE("a write that was sent ends with its answer, though nobody waits for i
   CHECK(oss.object(objectId(1)) == data);
 }
 
+TEST_CASE("a read that nobody waits for ends without its server, and its memory is left alone",
+          "[data_client]") {
+  Random random(16);
+  FakeOss oss(0, 1);
+  std::promise<void> mayGoOn;
+  oss.chooseFaults([goOn = mayGoOn.get_future().share()](const BulkHeader& header) {
+    if (header.op == BulkOp::kRead) goOn.wait();
+    return Fault::kNone;
+  });
+  Client client({.workers = 1});
+  client.client->setMap(mapOf({&oss}));
+  client.client->setSession({1}, 1);
+  auto data = randomBytes(random, 50'000);
+  auto extent = extentOf(1, 0, data.size());
+  REQUIRE(client.wait([&](auto done) { client.client->write({{extent, data}}, done); }) == 0);
+  std::vector<std::byte> left(data.size()), read(data.size());
+  auto unwanted = std::make_shared<std::atomic<bool>>(false);
+  CHECK(client.wait([&](auto done) {
+    client.client->read({{extent, left}}, done, unwanted);
+    CHECK(eventually([&] { return oss.requests() == 2; }));
+    unwanted->store(true);
+    client.client->withdraw();
+  }) == EINTR);
+  mayGoOn.set_value();
+  CHECK(client.wait([&](auto done) { client.client->read({{extent, read}}, done); }) == 0);
+  CHECK(read == data);
+  CHECK(left == std::vector<std::byte>(data.size()));
+
+  // What was unwanted when its sums were made may be anything.
+  CHECK(client.wait([&](auto done) { client.client->write({{extent, left}}, done, unwanted); }) ==
+        EINTR);
+  CHECK(oss.object(objectId(1)) == data);
+}
+
 TEST_CASE("a newer chain version is taken from a newer map", "[data_client]") {
   Random random(9);
   FakeOss oss(0, 1);
