@@ -28,6 +28,7 @@
 #include "fuse_client/names_ahead.h"
 #include "fuse_client/outstanding.h"
 #include "fuse_client/places.h"
+#include "fuse_client/read_ahead.h"
 #include "fuse_client/second_tries.h"
 #include "fuse_client/statistics.h"
 #include "fuse_client/told_directories.h"
@@ -57,6 +58,7 @@ class Client final : private MdsEvents {
   ToldDirectories& toldDirectories() { return toldDirectories_; }
   WantedMdts& wantedMdts() { return wantedMdts_; }
   NamesAhead& namesAhead() { return namesAhead_; }
+  ReadAhead& readAhead() { return readAhead_; }
   BufferPool& buffers() { return *buffers_; }
   Places& transfers() { return *transfers_; }
   InFlight& inFlight() { return inFlight_; }
@@ -143,6 +145,7 @@ class Client final : private MdsEvents {
   ToldDirectories toldDirectories_;
   WantedMdts wantedMdts_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
+  ReadAhead readAhead_{files_, coherence_, statistics_};
   Locking locking_ = Locking::kCluster;
   KernelFeatures kernelFeatures_;
   MountControl* control_ = nullptr;

@@ -276,7 +276,7 @@ void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answ
     if (!verifiers) {
       std::unique_lock lock(inode->mutex);
       inode->strayBytes |= sent.end > inode->present().sizeBytes;
-      inode->pastUnknown = true;
+      inode->noteFailedChange();
       lock.unlock();
       return answer(verifiers.error());
     }
@@ -418,7 +418,7 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
   auto punched = [=, this](Result<Verifiers> verifiers) {
     {
       std::lock_guard lock(inode->mutex);
-      if (!verifiers) inode->pastUnknown = true;
+      if (!verifiers) inode->noteFailedChange();
       for (size_t i = 0; verifiers && i < objects.size(); ++i)
         inode->noteUnsynced(objects[i], (*verifiers)[i]);
     }

@@ -68,6 +68,8 @@ void release(fuse_req_t req, fuse_ino_t, fuse_file_info* file) {
   request->client().locks().ended(handle->inode->id, handle.get());
   request->client().passthrough().leave(*handle->inode);
   request->client().files().close(handle->inode, handle->writing);
+  if (auto id = handle->inode->id; !request->client().inodes().isOpen(id))
+    request->client().readAhead().drop(id);
   request->error(0);
 }
 
@@ -139,17 +141,17 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   if (!place) return;
   auto transfer = std::make_shared<Transfer>(request->answerBuffer(), std::move(place));
   std::span into(transfer->memory(), std::min<size_t>(size, kRequestBytesMax));
-  // `transfer` goes along by name: nothing below mentions it, and it must outlive the answer.
-  auto start = [=, openFlags = file->flags](Result<bool> forget) {
+  using enum ReadAhead::Reader;
+  auto reader = file->flags & O_DIRECT ? kDirect : fills ? kCached : kUncached;
+  auto start = [=, &client, openFlags = file->flags](Result<bool> forget) {
     if (!forget) return request->error(forget.error().code());
-    auto finish = [request, inode, into, openFlags, forget = *forget,
-                   transfer](Result<size_t> bytes) {
-      if (!bytes) return request->error(bytes.error().code());
-      if (forget) request->client().invalidator().invalidatePages(inode->id);
-      request->client().accessTimes().read(inode, openFlags);
-      request->bytes(into.first(*bytes));
+    auto finish = [=, &client, forget = *forget](Result<ReadAhead::Parts> parts) {
+      if (!parts) return request->error(parts.error().code());
+      if (forget) client.invalidator().invalidatePages(inode->id);
+      client.accessTimes().read(inode, openFlags);
+      request->read(*parts);
     };
-    request->client().files().read(inode, at, into, std::move(finish), transfer);
+    client.readAhead().read(inode, at, into, reader, std::move(finish), transfer);
   };
   withdrawWhenGivenUp(request, inode, transfer, FileIo::Direction::kRead);
   if (!fills) return start(false);

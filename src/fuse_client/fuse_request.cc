@@ -347,9 +347,17 @@ void Request::link(const std::string& target) {
 }
 
 bool Request::bytes(std::span<const std::byte> data) {
-  if (kind_ == RequestKind::kRead) client_.statistics().of(kind_).bytes += data.size();
   return claim() &&
          fuse_reply_buf(request_, reinterpret_cast<const char*>(data.data()), data.size()) == 0;
+}
+
+// Only of a single part libfuse sees that it is in the ring already.
+void Request::read(std::span<const iovec> parts) {
+  for (auto& part : parts) client_.statistics().of(kind_).bytes += part.iov_len;
+  if (parts.size() == 1)
+    bytes({static_cast<const std::byte*>(parts[0].iov_base), parts[0].iov_len});
+  else if (claim())
+    fuse_reply_iov(request_, parts.data(), static_cast<int>(parts.size()));
 }
 
 void Request::written(size_t bytes) {

@@ -91,6 +91,7 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
   void attributesWithBirth(Inode& inode, const Inodes::Taken& taken);  // statx
   void link(const std::string& target);
   bool bytes(std::span<const std::byte> data);  // false: the caller is gone
+  void read(std::span<const iovec> parts);
   void written(size_t bytes);
   void found(uint64_t offset);  // lseek
   void ioctlDone(std::span<const std::byte> result);

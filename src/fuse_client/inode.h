@@ -102,11 +102,12 @@ struct Inode {
   bool reporting = false;     // the reporter's last report is in line or under way
   UnsyncedObjects unsynced;   // changed since the last fsync
   bool pastUnknown = true;    // there may be more: a write failed, or the inode was met only now
-  bool grownInOrder = true;   // every byte was appended: allocated bytes follow from the size
-  uint64_t measured = 0;    // the last of the changes after which the MDS was told allocated bytes
-  bool strayBytes = false;  // a write failed that may have left bytes beyond the size
-  bool cutUnknown = false;  // a truncation failed that may still be done
-  Losses losses;            // an error at the next fsync or close
+  uint32_t failedChanges = 0;
+  bool grownInOrder = true;  // every byte was appended: allocated bytes follow from the size
+  uint64_t measured = 0;     // the last of the changes after which the MDS was told allocated bytes
+  bool strayBytes = false;   // a write failed that may have left bytes beyond the size
+  bool cutUnknown = false;   // a truncation failed that may still be done
+  Losses losses;             // an error at the next fsync or close
 
   // No other client writes it, or will before this one has been asked. mutex held.
   bool isLent() const { return lease != kNoInode; }
@@ -119,6 +120,8 @@ struct Inode {
   bool isUnmeasured() const;
   // An OST has answered a change of the object with that verifier. mutex held.
   void noteUnsynced(const ObjectRef& object, uint64_t verifier);
+  // It may have happened in part. mutex held.
+  void noteFailedChange() { pastUnknown = true, ++failedChanges; }
   // What was written here and the MDS does not know. mutex held.
   ReportOp report() const;
   // Is to be remembered when the inode is forgotten. mutex held.

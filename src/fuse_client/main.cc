@@ -137,9 +137,13 @@ int serve(const MountOptions& options, Daemon& daemon) {
   }
   client.setLocking(options.locking);
   if (options.passthrough) client.passthrough().want();
-  client.accessTimes().follow(options);
+  auto follow = [&client](const MountOptions& now) {
+    client.accessTimes().follow(now);
+    client.readAhead().setWindow(now.readaheadKib * kKiB);
+  };
+  follow(options);
   MountControl control(options);
-  control.onChange([&client](const MountOptions& now) { client.accessTimes().follow(now); });
+  control.onChange(follow);
   client.setControl(&control);
 
   std::unique_ptr<MetricsEndpoint> metrics;

@@ -33,6 +33,10 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
           statistics.requests[static_cast<size_t>(RequestKind::kWrite)].bytes);
   counter("trainfs_client_local_read_bytes_total",
           "Read from OSTs on this machine without their OSS.", statistics.bytesReadLocally);
+  counter("trainfs_client_read_ahead_bytes_total", "Read before the kernel has asked for them.",
+          statistics.bytesReadAhead);
+  counter("trainfs_client_found_ahead_bytes_total", "Of those, what it did ask for.",
+          statistics.bytesFoundAhead);
   counter("trainfs_client_mds_connections_total", "Times that a session was opened or resumed.",
           statistics.mdsConnections);
   counter("trainfs_client_recalls_total",

@@ -17,7 +17,7 @@ inline constexpr const char* kMountOptionHelp =
     "  uring=off|auto|on      requests over io_uring: never (default), where it can be had, or "
     "fail\n"
     "  io_uring_q_depth=N     requests per processor under way over io_uring, 16 to 1024\n"
-    "  readahead_kb=N         what the kernel reads ahead; default 4096\n"
+    "  readahead_kb=N         what is read ahead in one stripe; default 4096, 0: nothing\n"
     "  passthrough            the kernel reads by itself what OSTs on this machine have, without "
     "verifying sums; with ro\n"
     "  writeback              small writes are gathered, and lost if the client dies before close "

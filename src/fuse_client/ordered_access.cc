@@ -23,6 +23,11 @@ bool OrderedAccess::admit(bool exclusive) {
   return true;
 }
 
+bool OrderedAccess::admitsShared() {
+  std::lock_guard lock(mutex_);
+  return !exclusive_ && waiting_.empty();
+}
+
 OrderedAccess::Pass OrderedAccess::makePass(bool exclusive) {
   // The address is never used: a Pass is all about its end.
   return Pass(this, [self = shared_from_this(), exclusive](void*) { self->leave(exclusive); });

@@ -26,6 +26,8 @@ class OrderedAccess : public std::enable_shared_from_this<OrderedAccess> {
   void exclusive(Operation operation, const void* owner = nullptr) {
     enter(true, std::move(operation), owner);
   }
+  // Nothing exclusive runs or waits.
+  bool admitsShared();
   // An owner's operation leaves the line, if it is still there: it is not run any more.
   void withdraw(const void* owner);
 

@@ -18,6 +18,8 @@ std::string Statistics::text() const {
   appendCounter(text, "bytes.read", bytes(RequestKind::kRead));
   appendCounter(text, "bytes.written", bytes(RequestKind::kWrite));
   appendCounter(text, "bytes.read_locally", bytesReadLocally);
+  appendCounter(text, "bytes.read_ahead", bytesReadAhead);
+  appendCounter(text, "bytes.found_ahead", bytesFoundAhead);
   appendCounter(text, "mds.resent", mdsResent);
   appendCounter(text, "mds.connections", mdsConnections);
   appendCounter(text, "mds.recalls", recalls);

@@ -64,6 +64,8 @@ struct Statistics {
   std::atomic<uint64_t> recalls{0};            // times that the MDS has asked for something back
   std::atomic<uint64_t> allNamesForgotten{0};  // times that the kernel had to forget every name
   std::atomic<uint64_t> bytesReadLocally{0};   // of OSTs on this machine, without their OSS
+  std::atomic<uint64_t> bytesReadAhead{0};     // before the kernel has asked for them
+  std::atomic<uint64_t> bytesFoundAhead{0};    // of those, that it did ask for
   std::atomic<uint64_t> dataFrames{0};         // requests to OSTs
   std::atomic<uint64_t> dataRerouted{0};       // times that one of them was sent again
 

@@ -93,7 +93,7 @@ void WriteBack::send(const InodePtr& inode, Held write) {
                     extent.lengthBytes, extent.fileOffsetBytes,
                     std::strerror(verifiers.error().code()));
       inode->losses.add(verifiers.error());
-      inode->pastUnknown = true;
+      inode->noteFailedChange();
     }
     over.splice(over.end(), inode->held, write);
     --held_;

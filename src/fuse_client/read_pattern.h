@@ -1,0 +1,45 @@
+// What will be read next of one file, by the offsets of what was: whoever reads, through whichever
+// handle. Reads that follow each other are a run. A long run goes on; so do runs of one length at
+// equal distances, the records of a strided reader, forward or backward. All else is random. Pure.
+#pragma once
+
+#include <array>
+#include <vector>
+
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+struct Expected {
+  FileRange range;
+  uint64_t spareBytes = 0;  // of these will not be read, at most: it is not known at which end
+};
+
+class ReadPattern {
+ public:
+  struct Reach {
+    uint64_t sequentialBytes = 0;  // beyond the end of a run
+    uint64_t stridedBytes = 0;     // of records, all together
+  };
+  // Returns what is worth reading now, and was not before: the more, the longer the pattern has
+  // held. It may be beyond the file's end.
+  std::vector<Expected> note(FileRange read, Reach reach);
+
+ private:
+  struct Run {
+    int64_t begin = 0, end = 0;
+    int64_t aheadTo = 0;
+    int64_t recordsAhead = 0;
+    bool blurred = false;  // its records, or their distances, are not whole pages
+    uint64_t usedAt = 0;   // 0: there is none
+    int64_t bytes() const { return end - begin; }
+  };
+  Run* extend(const Run& read);
+  const Run* recordAt(int64_t begin, int64_t bytes) const;
+  std::vector<Expected> recordsAfter(Run& run, int64_t bytesMax) const;
+
+  std::array<Run, 32> runs_;  // those used last: enough for eight strided readers
+  uint64_t reads_ = 0;
+};
+
+}  // namespace trainfs::client
