@@ -239,6 +239,7 @@ void Client::reportNowAndThen() {
     accessTimes_.tell();
     secondTries_.dropOld();
     namesAhead_.dropIdle();
+    openAhead_.dropIdle();
     readAhead_.dropOld();
     inodes_.dropIdle();
     if (auto crowded = inodes_.names().crowded(); crowded != kNoInode)

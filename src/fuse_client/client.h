@@ -26,6 +26,7 @@
 #include "fuse_client/mount_control.h"
 #include "fuse_client/mount_options.h"
 #include "fuse_client/names_ahead.h"
+#include "fuse_client/open_ahead.h"
 #include "fuse_client/outstanding.h"
 #include "fuse_client/places.h"
 #include "fuse_client/read_ahead.h"
@@ -59,6 +60,7 @@ class Client final : private MdsEvents {
   WantedMdts& wantedMdts() { return wantedMdts_; }
   NamesAhead& namesAhead() { return namesAhead_; }
   ReadAhead& readAhead() { return readAhead_; }
+  OpenAhead& openAhead() { return openAhead_; }
   BufferPool& buffers() { return *buffers_; }
   Places& transfers() { return *transfers_; }
   InFlight& inFlight() { return inFlight_; }
@@ -146,6 +148,7 @@ class Client final : private MdsEvents {
   WantedMdts wantedMdts_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_, coherence_, statistics_};
+  OpenAhead openAhead_{*mds_, inodes_, namesAhead_, readAhead_};
   Locking locking_ = Locking::kCluster;
   KernelFeatures kernelFeatures_;
   MountControl* control_ = nullptr;

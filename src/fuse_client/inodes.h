@@ -53,6 +53,7 @@ class Inodes {
 
   InodePtr find(InodeId id);    // null: not known
   InodePtr obtain(InodeId id);  // makes it if need be; the same one as long as anybody holds it
+  void dropIfUnused(InodeId id);
   // Lets go of inodes that only an operation under way had kept. Now and then.
   void dropIdle();
   void dropData();  // that nobody has read yet: see Node
@@ -159,7 +160,6 @@ class Inodes {
     }
   };
   Shard& shardOf(InodeId id) { return shards_[std::hash<InodeId>{}(id) % kShards]; }
-  void dropIfUnused(InodeId id);
   void restSome(Shard& shard);  // its mutex held
   bool rest(Shard& shard, const InodePtr& inode);
   void adopt(Inode& inode, const Node& node);  // its mutex held

@@ -23,6 +23,18 @@ std::optional<NamesAhead::Name> NamesAhead::take(InodeId id, const std::string& 
   return std::nullopt;
 }
 
+std::optional<NamesAhead::Name> NamesAhead::peek(InodeId id, const std::string& name) {
+  auto inode = inodes_.find(id);
+  std::lock_guard lock(mutex_);
+  auto directory = directories_.find(id);
+  if (!inode || directory == directories_.end()) return std::nullopt;
+  auto& names = directory->second.names;
+  auto found = names.find(name);
+  if (found == names.end() || !Inodes::isUnchangedSince(*inode, found->second.askedAt))
+    return std::nullopt;
+  return found->second;
+}
+
 void NamesAhead::lookedUp(InodeId id) {
   if (!coherence_.mayCache()) return;
   uint64_t after;

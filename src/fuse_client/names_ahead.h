@@ -33,6 +33,7 @@ class NamesAhead {
   };
   // Once each: the kernel keeps the name then.
   std::optional<Name> take(InodeId directory, const std::string& name);
+  std::optional<Name> peek(InodeId directory, const std::string& name);  // it stays
   // The MDS was asked for a name that is there.
   void lookedUp(InodeId directory);
   // A file of that directory is opened that has its data on the MDT.
