@@ -85,20 +85,26 @@ bool Inodes::rest(Shard& shard, const InodePtr& inode) {
 }
 
 Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
-  std::lock_guard lock(inode.mutex);
+  std::unique_lock lock(inode.mutex);
   if (inode.changedAt > askedAt) {
     inode.attributes.sizeBytes = sizeKnowing(inode.attributes, node.attributes);
     if (inode.known) return {inode.present(), !inode.overtaken(), inode.changedAt};
     return {inode.withUnreported(node.attributes), false};
   }
+  InodeId lentBy = inode.lease;
   adopt(inode, node);
   // Not before: of this and a recall on another thread, one sees the other.
-  if (directoriesRecalledAt_ > askedAt) {
-    inode.known = inode.kept = false;
-    delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
-    return {inode.present(), false, inode.changedAt};
-  }
-  return {inode.present(), !inode.overtaken(), inode.changedAt};
+  if (directoriesRecalledAt_ <= askedAt)
+    return {inode.present(), !inode.overtaken(), inode.changedAt};
+  inode.known = inode.kept = false;
+  Taken taken{inode.present(), false, inode.changedAt};
+  if (inode.lease == lentBy) return taken;  // where a recall finds its pages, as before
+  delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  if (lentBy == kNoInode) return taken;
+  inode.changedAt = tick();
+  lock.unlock();
+  unkept_(inode.id);
+  return taken;
 }
 
 void Inodes::adopt(Inode& inode, const Node& node) {

@@ -95,7 +95,7 @@ class Inodes {
     bool allNames = false;
   };
   Stale recall(const std::vector<Recall>& recalls);
-  // This client's own change has left an inode without a delegation: the kernel must forget it.
+  // An answer has left an inode without a delegation: the kernel must forget it.
   void onUnkept(std::function<void(InodeId)> call) { unkept_ = std::move(call); }
   // A name was replaced; if it belonged to one of several of an inode, that one's count of links is
   // not known any more.

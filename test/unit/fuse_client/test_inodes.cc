@@ -341,3 +341,14 @@ TEST_CASE("of very many inodes most rest, and nothing that the kernel has is los
   CHECK(inodes.figures().known == 0);
   CHECK(inodes.recall({{Kept::kDirectory, kRootInode}}).data.empty());
 }
+
+TEST_CASE("pages are recalled after an answer that another directory's recall has overtaken",
+          "[client]") {
+  Inodes inodes;
+  auto inode = inodes.obtain(kFile);
+  auto asked = inodes.now();
+  inodes.take(*inode, fileNode(100), asked);
+  inodes.recall({{Kept::kDirectory, InodeId{99}}});
+  CHECK(!inodes.take(*inode, fileNode(100), asked).current);
+  CHECK(inodes.recall({{Kept::kDirectory, kRootInode}}).data == std::vector{kFile});
+}
