@@ -7,6 +7,7 @@
                          more; hours in all, so best with --only
   test --fuzz-seconds N  how long each fuzzer searches (5)
   test --timeout S       how long one program or script may take (600; 4 hours with --long)
+  test -o OPTIONS        only the scripts, with these mount options unless they ask for others: -o uring=on,nolocal_reads
   test --list            names only
 
 unit/ are the Catch2 programs of the meson suites `memory` and `threads`, each under the sanitizers for that, two at a
@@ -121,7 +122,7 @@ def units(known_by, build_name, args):
     """The unit tests that run in a build, name -> command, as the build `known_by` knows them."""
     suite = "unit" if args.no_sanitizers else UNIT_SUITES[build_name]
     return {name: command for name, command in programs(known_by, suite).items()
-            if args.only in unit_label(name, build_name)}
+            if args.only in unit_label(name, build_name) and not args.mount_options}
 
 
 def fuzzer_names():
@@ -265,7 +266,7 @@ def run_all(args, tally):
     unit = ["meson-test-prereq"] if args.no_sanitizers else []
     if not run_build("build", ["programs", "plain_tests", *unit], args, tally):
         return
-    sanitized = {} if args.no_sanitizers else {
+    sanitized = {} if args.no_sanitizers or args.mount_options else {
         name: chosen for name in BUILDS if name != "build" and (chosen := targets(name, args))}
     with building_ahead(sanitized):
         chosen = [script for script in scripts() if args.only in script[1]]
@@ -282,6 +283,7 @@ def parse_arguments():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", default="", help=argparse.SUPPRESS)
     parser.add_argument("--no-sanitizers", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("-o", dest="mount_options", default="", help=argparse.SUPPRESS)
     parser.add_argument("--list", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--long", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--fuzz-seconds", type=int, help=argparse.SUPPRESS)
@@ -300,6 +302,7 @@ def main():
         sys.exit("test: needs root: it mounts file systems")
     if args.long:
         os.environ.update(LONG_FORMS)
+    os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     tally = Tally()
     run_all(args, tally)
