@@ -3,6 +3,18 @@ import os
 
 LESS_IS_BETTER = ("us", "CPU s/GB")
 LIMITS = "local", "fuse"  # what all others are built on: no peers
+BEST = "best peer"
+# What trainfs is to reach at least: system, row, ratio to the best peer or to another system.
+TARGETS = (
+    *((system, f"seq_read_{readers}_cold_client", least)
+      for system, least in (("trainfs", 2), ("trainfs-passthrough", 10), ("trainfs-network", 1.5)) for readers in (1, 4)),
+    ("trainfs", "rand_read_128k_x4", 2.5), ("trainfs", "rand_read_4k_qd1", 3),
+    ("trainfs", "small_epoch1_cold_client", 4), ("trainfs", "small_epoch2_warm_client", 1),
+    ("trainfs", "seq_read_1_warm_client", 1), ("trainfs", "seq_read_1_warm_client", 0.7, "local"),
+    ("trainfs", "create_empty_x4", 2), ("trainfs", "unlink_x4", 2), ("trainfs", "small_create_write_100k", 2),
+    ("trainfs", "stat_1_cold_client", 3), ("trainfs", "ls_l_10k_cold_client", 1.5), ("trainfs", "readdir_10k_cold_client", 1),
+    ("trainfs", "seq_write_fsync", 1), ("trainfs", "seq_write_fsync", 0.9, "local"),
+    ("trainfs-network", "cpu_per_gb_read", 1))
 
 
 def is_ours(system):
@@ -11,6 +23,8 @@ def is_ours(system):
 
 def merit(results, system, row):
     """More is better, whatever the unit is. None: not measured."""
+    if system == BEST:
+        return best_peer(results, row)
     value = results.median(system, row)
     return 1 / value if value and results.units()[row] in LESS_IS_BETTER else value
 
@@ -38,15 +52,22 @@ def lines(heads, rows):
 
 
 def ratios(results):
-    """Each trainfs to the best of the peers, and to what all are built on; above 1, trainfs is ahead."""
+    """Each trainfs to the best of the peers, and the first to what all are built on; above 1, trainfs is ahead."""
     ours = [system for system in results.systems() if is_ours(system)]
-    limits = [system for system in LIMITS if system in results.systems()]
-    rows = []
-    for row in results.units():
-        mine = [merit(results, system, row) for system in ours]
-        others = [best_peer(results, row), *(merit(results, limit, row) for limit in limits)]
-        rows.append([row, *(ratio(each, other) for each in mine for other in others)])
-    return lines(["", *(f"{system} : {other}" for system in ours for other in ("best peer", *limits))], rows)
+    pairs = [(system, BEST) for system in ours]
+    pairs += [(system, limit) for system in ours[:1] for limit in LIMITS if limit in results.systems()]
+    return lines(["", *map(" : ".join, pairs)],
+                 [[row, *(ratio(*(merit(results, each, row) for each in pair)) for pair in pairs)] for row in results.units()])
+
+
+def targets(results):
+    """Those that were measured."""
+    def line(system, row, least, other=BEST):
+        ours, theirs = merit(results, system, row), merit(results, other, row)
+        return ours and theirs and [row, f"{system} : {other}", ratio(ours, theirs), f"{least:g}",
+                                    "met" if ours >= least * theirs else "missed"]
+
+    return lines(["", "of", "ratio", "target", ""], list(filter(None, (line(*target) for target in TARGETS))))
 
 
 def figures(results):
@@ -59,7 +80,7 @@ def figures(results):
 
 
 def table(results):
-    return f"{figures(results)}\n\n{ratios(results)}"
+    return f"{figures(results)}\n\n{ratios(results)}\n\n{targets(results)}"
 
 
 def drawing(results):
@@ -91,9 +112,16 @@ What is compared are ratios: figures of another machine are others. Each is the 
 
 ![Part of what the best one does, by row](speed.svg)
 
+## Targets
+
+Where one is missed, [speed-limits.md](speed-limits.md) says what stands in the way.
+
+{targets(results)}
+
 ## Ratios
 
-Above 1, trainfs is ahead. The best peer is the best one in that row.
+Above 1, trainfs is ahead. The best peer is the best one in that row. `local` is the file system below all of them, `fuse` the same
+through libfuse's example that passes everything on.
 
 {ratios(results)}
 

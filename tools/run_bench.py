@@ -4,10 +4,15 @@
   bench --show FILE              the table of what was measured before
   bench --show FILE --docs DIR   also as DIR/speed.md, with a drawing
 
-The systems take turns: each is started with nothing in it, does the workloads of test/bench/fsbench once, and is removed.
+The systems take turns: each is started with nothing in it, does the workloads of test/bench/fsbench once, reads a large
+file in some more ways, and is removed.
 A figure is the median of its turns. Nothing else should run meanwhile. As root; a turn of a system takes a minute or two.
 
 trainfs      1 MDS and 4 OSTs (tools/minicluster), default options; --variant NAME=OPTIONS measures it with others as well
+trainfs-network
+             the same with -o nolocal_reads
+trainfs-passthrough
+             the same with -o ro,passthrough: only what reads a large file in order
 glusterfs, moosefs, cephfs, juicefs
              where installed: packages glusterfs-server; moosefs-master, -chunkserver, -client; ceph-mon, -mgr, -osd,
              -mds, ceph-fuse (with their services stopped); juicefs is not in Debian
@@ -23,6 +28,7 @@ import contextlib
 import glob
 import json
 import os
+import runpy
 import shlex
 import shutil
 import signal
@@ -46,6 +52,7 @@ DEPS = os.environ.get("TRAINFS_DEPS", "/opt/trainfs-deps")
 LIBFUSE = os.path.join(DEPS, "share/trainfs-deps/fuse3_*.tar.gz")  # what tools/deps has built it from
 GIB = 1 << 30
 CHUNK = 1 << 20
+fio = runpy.run_path(os.path.join(BENCH, "fsbench"))["fio"]
 
 
 class Failure(Exception):
@@ -85,6 +92,13 @@ class System:
             raise Failure(f"{self.name} is still mounted at {self.mount}")
         shutil.rmtree(self.dir, ignore_errors=True)
 
+    def remount(self, log):
+        if command := self.remount_command():
+            run(["sh", "-c", command], log)
+
+    def rows(self, scale, log):
+        return fsbench(self, scale, log) | ways_of_reading(self, scale, log)
+
     def cpu_seconds(self):
         """Of its processes that there are."""
         mark, ticks = f"{MARK}={self.name}".encode(), 0
@@ -105,6 +119,22 @@ class Trainfs(System):
     def command(self, verb):
         cluster = [os.path.join(TOOLS, "minicluster"), verb, os.path.join(self.dir, "cluster")]
         return cluster + {"up": ["--mount", self.mount, *self.options], "remount": [self.mount], "down": []}[verb]
+
+
+class Passthrough(Trainfs):
+    """Read-only, so another mount writes what fsbench would."""
+
+    def __init__(self, name, directory):
+        super().__init__(name, directory, "ro,passthrough")
+
+    def rows(self, scale, log):
+        writer = Trainfs(self.name, self.dir)
+        writer.mount += "-writing"
+        writer.up(log)
+        size = write_large(os.path.join(writer.mount, "large"), 2 * scale)
+        return {f"seq_read_{readers}_cold_client":
+                cold_read(self, log, bs="1M", numjobs=readers, size=size // readers, offset_increment=size // readers)
+                for readers in (1, 4)}
 
 
 class Local(System):
@@ -136,42 +166,56 @@ class Fuse(System):
 
 # ---- one turn ----
 
-def read_through(path):
-    with open(path, "rb", buffering=0) as file:
-        while file.read(CHUNK):
-            pass
+def fsbench(system, scale, log):
+    work = os.path.join(system.mount, "fsbench")
+    os.mkdir(work)
+    with tempfile.NamedTemporaryFile() as file:
+        remount = system.remount_command()
+        run([sys.executable, os.path.join(BENCH, "fsbench"), work, "--scale", str(scale), "--json", file.name,
+             *(["--remount", remount] if remount else [])], log)
+        return json.load(file)["rows"]
 
 
-def cpu_of_reading(system, scale, log):
-    """CPU seconds of its processes for each GB that a client with empty caches reads."""
-    path, chunks = os.path.join(system.mount, "cpu"), max(1, int(GIB * scale) // CHUNK)
+def write_large(path, gibibytes):
+    """Returns its size."""
     chunk = os.urandom(CHUNK)
     with open(path, "wb", buffering=0) as file:
-        for _ in range(chunks):
-            file.write(chunk)
+        size = sum(file.write(chunk) for _ in range(max(4, int(GIB * gibibytes) // CHUNK)))
         os.fsync(file.fileno())
-    run(["sh", "-c", system.remount_command()], log)
+    return size
+
+
+def read_large(system, rw="read", **options):
+    try:
+        job = fio(system.mount, "read", filename=os.path.join(system.mount, "large"), rw=rw, **options)
+    except RuntimeError as error:
+        raise Failure(error)
+    return {"value": round(job["read"]["bw_bytes"] / 1e6, 2), "unit": "MB/s"}
+
+
+def cold_read(system, log, **options):
+    system.remount(log)
+    return read_large(system, **options)
+
+
+def ways_of_reading(system, scale, log):
+    """Each with empty caches of the client, and without advice to the kernel."""
+    size = write_large(os.path.join(system.mount, "large"), scale)
+    system.remount(log)
     before = system.cpu_seconds()
-    read_through(path)
-    used = system.cpu_seconds() - before
-    os.unlink(path)
-    return {"value": round(used / (chunks * CHUNK / 1e9), 3), "unit": "CPU s/GB"}
+    rows = {"plain_read_cold_client": read_large(system, bs="1M", fadvise_hint=0)}
+    if system.remount_command():
+        rows["cpu_per_gb_read"] = {"value": round((system.cpu_seconds() - before) / (size / 1e9), 3), "unit": "CPU s/GB"}
+    return rows | {
+        "mmap_read_cold_client": cold_read(system, log, bs="1M", ioengine="mmap", fadvise_hint=0),
+        "strided_64k_cold_client": cold_read(system, log, rw="read:448k", bs="64k", io_size=size // 8, fadvise_hint=0)}
 
 
 def measure(system, scale, log):
     """Rows of one turn: name -> value and unit."""
     system.up(log)
     try:
-        work = os.path.join(system.mount, "fsbench")
-        os.mkdir(work)
-        with tempfile.NamedTemporaryFile() as file:
-            remount = system.remount_command()
-            run([sys.executable, os.path.join(BENCH, "fsbench"), work, "--scale", str(scale), "--json", file.name,
-                 *(["--remount", remount] if remount else [])], log)
-            rows = json.load(file)["rows"]
-        if remount:
-            rows["cpu_per_gb_read"] = cpu_of_reading(system, scale, log)
-        return rows
+        return system.rows(scale, log)
     finally:
         system.down(log)
 
@@ -188,8 +232,8 @@ def variants(args):
 
 def chosen(args):
     """name -> what makes that system from its name and directory."""
-    made = {"trainfs": Trainfs}
-    for name, options in variants(args):
+    made = {"trainfs": Trainfs, "trainfs-passthrough": Passthrough}
+    for name, options in [("trainfs-network", "nolocal_reads"), *variants(args)]:
         made[name] = lambda name, directory, options=options: Trainfs(name, directory, options)
     for name, programs in PEERS.items():
         if all(shutil.which(program, path=PATH) for program in programs):
