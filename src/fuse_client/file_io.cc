@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <thread>
 
 #include "fuse_client/realtime.h"
 #include "striping/layout.h"
@@ -77,7 +78,9 @@ void FileIo::readParts(const ReadPtr& read, size_t onMdt, std::string_view there
   auto pieces =
       planRead(read->inode, *read->layout, read->offset + onMdt, read->into.subspan(onMdt));
   if (pieces.empty()) return read->answer(read->into.size());
-  auto done = [read](Status status) {
+  auto done = [read, caller = std::this_thread::get_id()](Status status) {
+    auto& atHand = read->inode->readsAtHand;
+    atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
     if (!status) return read->answer(status.error());
     read->answer(read->into.size());
   };

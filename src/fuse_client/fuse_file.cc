@@ -152,7 +152,7 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
       request->read(*parts);
     };
     client.readAhead().read(inode, at, into, reader, std::move(finish), transfer);
-    if (reader == kCached) client.openAhead().read(*inode, {at, size});
+    if (reader == kCached) client.openAhead().read(*inode, size);
   };
   withdrawWhenGivenUp(request, inode, transfer, FileIo::Direction::kRead);
   if (!fills) return start(false);

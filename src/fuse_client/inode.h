@@ -3,6 +3,7 @@
 // only.
 #pragma once
 
+#include <atomic>
 #include <list>
 #include <memory>
 #include <mutex>
@@ -97,6 +98,8 @@ struct Inode {
 
   QuotaRooms::Taken taken;
   LastRead lastRead;
+  uint32_t readBytes = 0;                // of a small file, see OpenAhead
+  std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
   Unreported unreported;
   std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
   bool reporting = false;     // the reporter's last report is in line or under way

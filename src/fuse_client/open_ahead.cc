@@ -14,33 +14,40 @@ bool OpenAhead::isSmall(const Inode& inode) {
          striping::anyExists(*inode.layout);
 }
 
-OpenAhead::Directory& OpenAhead::use(InodeId id) {
+// One that is listed and in use stays, or a shuffled epoch over a few more would list them for
+// ever.
+OpenAhead::Directory* OpenAhead::use(InodeId id) {
+  ++reads_;
   auto found = std::ranges::find(directories_, id, &Directory::id);
   if (found == directories_.end()) {
     if (directories_.size() < kDirectoriesMax) directories_.emplace_back();
     found = std::prev(directories_.end());
+    if (found->reads >= kReadsPerPage && found->usedAt + kReadsUntilUnused > reads_) return nullptr;
     *found = {id};
   }
   directories_.splice(directories_.begin(), directories_, found);
-  found->recent = true;
-  return *found;
+  found->usedAt = reads_;
+  return &*found;
 }
 
-void OpenAhead::read(Inode& inode, FileRange range) {
+void OpenAhead::read(Inode& inode, size_t bytes) {
   InodeId id;
   {
     std::lock_guard lock(inode.mutex);
-    if (range.endBytes() >= inode.attributes.sizeBytes && isSmall(inode)) id = inode.parent;
+    if (!isSmall(inode) || (inode.readBytes += bytes) < inode.attributes.sizeBytes) return;
+    inode.readBytes = 0;
+    id = inode.parent;
   }
   if (id == kNoInode || !data_.isOn()) return;
   std::unique_lock lock(mutex_);
-  auto& directory = use(id);
-  if (directory.order) {
-    auto next = directory.order->note(inode.id);
+  auto* directory = use(id);
+  if (directory == nullptr) return;
+  if (directory->order) {
+    auto next = directory->order->note(inode.id);
     lock.unlock();
     for (auto& file : next) open(id, file);
-  } else if (++directory.reads % kReadsPerPage == 0 && !std::exchange(directory.listing, true)) {
-    uint64_t after = directory.cookie;
+  } else if (++directory->reads % kReadsPerPage == 0 && !std::exchange(directory->listing, true)) {
+    uint64_t after = directory->cookie;
     lock.unlock();
     mds_.readdir(id, after, kPageNames, Listed::kNames,
                  [=, this](Result<DirPage> page) { listed(id, after, page); });
@@ -62,10 +69,13 @@ void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) 
 
 // The MDS is not asked for single files: NamesAhead has them after a few lookups.
 void OpenAhead::open(InodeId directory, const FileOrder::File& file) {
-  auto name = names_.peek(directory, file.name);
-  auto inode = name ? inodes_.obtain(name->node.attributes.inode) : inodes_.find(file.inode);
-  if (!inode) return;
-  if (name) inodes_.take(*inode, name->node, name->askedAt);
+  auto inode = inodes_.find(file.inode);
+  if (!inode) {
+    auto name = names_.peek(directory, file.name);
+    if (!name || name->node.lease == kNoInode) return;
+    inode = inodes_.obtain(name->node.attributes.inode);
+    inodes_.take(*inode, name->node, name->askedAt);
+  }
   std::unique_lock lock(inode->mutex);
   bool small = isSmall(*inode);
   lock.unlock();
@@ -75,7 +85,8 @@ void OpenAhead::open(InodeId directory, const FileOrder::File& file) {
 
 void OpenAhead::dropIdle() {
   std::lock_guard lock(mutex_);
-  directories_.remove_if([](Directory& each) { return !std::exchange(each.recent, false); });
+  uint64_t before = std::exchange(droppedAt_, reads_);
+  directories_.remove_if([=](Directory& each) { return each.usedAt <= before; });
 }
 
 }  // namespace trainfs::client

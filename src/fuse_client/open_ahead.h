@@ -20,27 +20,28 @@ class OpenAhead {
   OpenAhead(MdsClient& mds, Inodes& inodes, NamesAhead& names, ReadAhead& data)
       : mds_(mds), inodes_(inodes), names_(names), data_(data) {}
 
-  void read(Inode& inode, FileRange range);
+  void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
   // Forgets directories where nothing was read since the last time. Now and then.
   void dropIdle();
 
  private:
   static constexpr uint64_t kSmallBytesMax = 4 * kMiB;
-  static constexpr size_t kDirectoriesMax = 8;
+  static constexpr size_t kDirectoriesMax = 8, kReadsUntilUnused = 256;
   // A directory is listed only as long as files are read there.
   static constexpr size_t kReadsPerPage = 8;
   static constexpr uint32_t kPageNames = 4096, kPagesMax = 16;  // others are not read ahead
 
   struct Directory {
     InodeId id;
-    bool recent = true, listing = false;
+    uint64_t usedAt = 0;  // by reads_
+    bool listing = false;
     size_t reads = 0, pages = 0;
     uint64_t cookie = 0;  // of the last name listed
     std::vector<FileOrder::File> files = {};
     std::optional<FileOrder> order = {};  // of these, once all are there
   };
   static bool isSmall(const Inode& inode);  // its mutex held
-  Directory& use(InodeId id);               // mutex_ held
+  Directory* use(InodeId id);               // null: there is no room. mutex_ held
   void listed(InodeId id, uint64_t after, const Result<DirPage>& page);
   void open(InodeId directory, const FileOrder::File& file);
 
@@ -50,6 +51,7 @@ class OpenAhead {
   ReadAhead& data_;
   std::mutex mutex_;
   std::list<Directory> directories_;  // the last one used comes first
+  uint64_t reads_ = 0, droppedAt_ = 0;
 };
 
 }  // namespace trainfs::client

@@ -74,6 +74,7 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
   }
   if (!waiter) readNow(inode, offset, into, std::move(answer), transfer);
   waiter.reset();
+  if (inode->readsAtHand >= kReadsAtHand) return;
   for (auto& expected : next) fetch(inode, expected);
 }
 
@@ -132,7 +133,8 @@ void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
           continue;
         }
       }
-      auto& piece = fresh.emplace_back(newPiece({at, end - at}, expected.spareBytes));
+      bool inner = at != range.offsetBytes && end != range.endBytes();
+      auto& piece = fresh.emplace_back(newPiece({at, end - at}, inner ? 0 : expected.spareBytes));
       file->pieces[end] = piece;
       underWay_[piece] = inode;
       at = end;

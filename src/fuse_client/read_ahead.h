@@ -50,6 +50,8 @@ class ReadAhead {
   static constexpr uint64_t kPieceBytes = kMiB;
   static constexpr uint64_t kWindows = 16, kPiecesMax = 4096;
   static constexpr size_t kFilesMax = 1024;
+  // After so many the file is taken to be in this machine's memory, where no wait is to be saved.
+  static constexpr uint32_t kReadsAtHand = 32;
 
   struct Version {
     Instant changedAt = 0;
