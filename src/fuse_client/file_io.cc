@@ -128,7 +128,7 @@ void FileIo::fill(InodePtr inode, Answer<bool> answer) {
   mds_.getattrToFill(inode->id, [=, this, answer = std::move(answer)](Result<Node> node) {
     if (!node) return answer(node.error());
     inodes_.take(*inode, *node, askedAt);
-    answer(!node->mayFill && node->lease == kNoInode);
+    answer(!node->mayFill && (node->lease == kNoInode || !isAlone(inode)));
   });
 }
 
@@ -281,7 +281,9 @@ void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answ
       inode->strayBytes |= sent.end > inode->present().sizeBytes;
       inode->noteFailedChange();
       lock.unlock();
-      return answer(verifiers.error());
+      if (verifiers.error() != Errno(EINTR)) return answer(verifiers.error());
+      // Of a killed caller: it may have happened, and others keep pages from before.
+      return answerTold<Done>(inode, {}, [answer](Status) { answer(Errno(EINTR)); });
     }
     bool privileged = wrote(inode, sent, *verifiers);
     if (!privileged) return answerTold(inode, size_t{sent.end - sent.offset}, answer);

@@ -92,8 +92,11 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
     return {inode.withUnreported(node.attributes), false};
   }
   InodeId lentBy = inode.lease;
-  adopt(inode, node);
-  // Not before: of this and a recall on another thread, one sees the other.
+  if (directoriesRecalledAt_ > askedAt)
+    adopt(inode, {.attributes = node.attributes, .layout = node.layout});
+  else
+    adopt(inode, node);
+  // Once more: of this and a recall on another thread, one sees the other.
   if (directoriesRecalledAt_ <= askedAt)
     return {inode.present(), !inode.overtaken(), inode.changedAt};
   inode.known = inode.kept = false;
@@ -155,6 +158,7 @@ void Inodes::takeDirectories(const std::vector<InodeId>& directories, const std:
 
 void Inodes::takeLayout(Inode& inode, const Node& node) {
   std::lock_guard lock(inode.mutex);
+  inode.changedAt = tick();
   inode.layout = withExisting(node.layout, inode.unreported.exists);
 }
 

@@ -352,3 +352,15 @@ TEST_CASE("pages are recalled after an answer that another directory's recall ha
   CHECK(!inodes.take(*inode, fileNode(100), asked).current);
   CHECK(inodes.recall({{Kept::kDirectory, kRootInode}}).data == std::vector{kFile});
 }
+
+TEST_CASE("a name that was fetched ahead does not take a component's chains away", "[client]") {
+  Inodes inodes;
+  auto inode = inodes.obtain(kFile);
+  auto early = fileNode(0);
+  early.layout = std::make_shared<Layout>(Layout{1, {Component{}}});
+  auto asked = inodes.now();
+  inodes.take(*inode, early, asked);
+  inodes.takeLayout(*inode, fileNode(0));
+  inodes.take(*inode, early, asked);
+  CHECK(inode->layout->components[0].instantiated());
+}
