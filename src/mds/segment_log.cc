@@ -24,6 +24,20 @@ std::string_view bytesOf(const LogEntry& entry) {
 constexpr std::string_view kUnfinished = ".new";
 constexpr uint64_t kFirstName = 1000;  // names of one length, in the order in which they were made
 constexpr auto kRoomPause = std::chrono::seconds(1);
+constexpr size_t kLogPageBytes = 4096;
+
+// What was written or read in one piece the kernel keeps in folios of megabytes, and goes through
+// all blocks of one for each small write and flush.
+void dropFolios(int fd) {
+  posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+}
+
+// A page that is begun is written whole, or the kernel would read it from the disk first.
+void writeOn(int fd, uint64_t at, std::string bytes, uint64_t fileBytes, const std::string& path) {
+  uint64_t lastPage = (at + bytes.size() - 1) / kLogPageBytes * kLogPageBytes;
+  if (lastPage >= at) bytes.resize(std::min(lastPage + kLogPageBytes, fileBytes) - at);
+  writeAt(fd, at, bytes, path);
+}
 
 }  // namespace
 
@@ -101,7 +115,10 @@ void SegmentLog::load(uint64_t appliedIndex) {
     syncData(segment->fd, segment->path);
     loadSegment(segment, appliedIndex, tornAt);
   }
-  if (current_ != nullptr) clearEnd();
+  if (current_ != nullptr) {
+    clearEnd();
+    dropFolios(current_->fd);
+  }
   if (firstIndex_ + places_.size() <= appliedIndex) {
     places_.clear();
     firstIndex_ = appliedIndex + 1;
@@ -242,7 +259,8 @@ void SegmentLog::write(uint64_t firstIndex, std::span<const LogEntry> entries) {
   LogRecord record{.firstIndex = firstIndex, .entries = {}};
   for (auto& entry : entries) record.entries.push_back({entry.term, entry.kind, bytesOf(entry)});
   auto bytes = encodeLogRecord(record, current_->seed);
-  writeAt(current_->fd, at_, bytes, current_->path);
+  uint64_t end = at_ + bytes.size();
+  writeOn(current_->fd, at_, std::move(bytes), options_.segmentBytes, current_->path);
   std::lock_guard lock(mutex_);
   uint64_t offset = at_ + kLogRecordHeadBytes;
   for (auto& entry : entries) {
@@ -255,7 +273,7 @@ void SegmentLog::write(uint64_t firstIndex, std::span<const LogEntry> entries) {
                          .bytes = static_cast<uint32_t>(content.size())});
     offset += content.size();
   }
-  at_ += bytes.size();
+  at_ = end;
   current_->lastIndex = std::max(current_->lastIndex, firstIndex - 1);
 }
 
@@ -266,6 +284,7 @@ void SegmentLog::sync() {
 void SegmentLog::startSegment() {
   sync();
   takeFree();
+  dropFolios(current_->fd);
   uint64_t seed = systemRandom();
   {
     std::lock_guard lock(mutex_);
