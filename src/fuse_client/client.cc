@@ -250,6 +250,7 @@ void Client::reportNowAndThen() {
 
 bool Client::finish(std::chrono::milliseconds patience) {
   invalidator_.setSession(nullptr);
+  mds_->hurry();
   // Last reports may still wait for their turn: those that are on their way are seen as unreported,
   // too. Urgently: an fsync of a caller that is gone may wait for an OST that is away.
   auto deadline = std::chrono::steady_clock::now() + patience;

@@ -114,6 +114,7 @@ class FileIo {
   // To be kept while this client removes a name, from before it looks what is open: what is opened
   // meanwhile is told to the MDS, which orders the two.
   std::shared_ptr<void> removing() {
+    mds_.hurry();  // or a file that was closed would be kept as an open one
     ++removals_;
     return {nullptr, [this](void*) { --removals_; }};
   }

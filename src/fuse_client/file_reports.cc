@@ -282,8 +282,13 @@ void FileIo::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done>
 
 void FileIo::close(InodePtr inode, bool writing) {
   auto left = inodes_.dropHandle(inode, writing);
-  if (left.lastWriter)
+  auto report = [=, this] {
     inode->access->exclusive([=, this](Pass pass) { reportLast(inode, std::move(pass)); });
+  };
+  if (left.lastWriter && isAlone(inode) && !Inodes::isUnlinked(*inode))
+    mds_.soon(report);
+  else if (left.lastWriter)
+    report();
   else if (left.last)
     releaseInTurn(inode);
 }

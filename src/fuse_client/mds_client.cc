@@ -8,6 +8,7 @@
 #include <mutex>
 #include <thread>
 
+#include "fuse_client/gathering.h"
 #include "fuse_client/mds_lock_call.h"
 #include "fuse_client/mds_mutation.h"
 #include "fuse_client/mds_question.h"
@@ -20,6 +21,8 @@
 namespace trainfs::client {
 
 namespace {
+
+constexpr auto kGatheringTime = 10 * kj::MILLISECONDS;
 
 // A question that tells nothing but the inode.
 template <typename Params, typename Results>
@@ -75,6 +78,11 @@ class KjMdsClient final : public MdsClient {
   void servers(Answer<std::vector<HostPort>> answer) override {
     inbox_.post([this, answer = std::move(answer)] { answer(sessions_->servers()); });
   }
+
+  void soon(std::function<void()> calls) override {
+    if (gathering_.add(std::move(calls))) inbox_.post([this] { ticking_ = tick(); });
+  }
+  void hurry() override { gathering_.hurry(); }
 
   void execute(Identity identity, Operation op, Answer<Outcome> answer, Urgency urgency) override {
     send({std::move(identity), std::move(op)}, urgency, std::move(answer), 0);
@@ -420,11 +428,19 @@ class KjMdsClient final : public MdsClient {
       MdsSessions sessions(options_, events_, inbox_, io,
                            [this](auto failure) { noteFirst(std::move(failure)); });
       sessions_ = &sessions;
+      timer_ = &io.provider->getTimer();
       auto pump = pumpInbox(io.unixEventPort);
       pump.exclusiveJoin(kj::mv(paf.promise)).wait(io.waitScope);
       ending_ = nullptr;
+      ticking_ = nullptr;
     }
     inbox_.close();
+  }
+
+  kj::Promise<void> tick() {
+    do {
+      co_await timer_->afterDelay(kGatheringTime);
+    } while (gathering_.tick());
   }
 
   kj::Promise<void> pumpInbox(kj::UnixEventPort& port) {
@@ -444,13 +460,15 @@ class KjMdsClient final : public MdsClient {
   const MdsClientOptions options_;
   MdsEvents& events_;
   MdsInbox inbox_;
+  Gathering gathering_;
   StripedDirectories striped_;
   std::atomic<uint64_t> lockWaits_{0};  // numbers them
 
   // MDS thread.
   MdsSessions* sessions_ = nullptr;
+  kj::Timer* timer_ = nullptr;
   kj::Own<kj::PromiseFulfiller<void>> stop_;
-  kj::Promise<void> ending_ = nullptr;
+  kj::Promise<void> ending_ = nullptr, ticking_ = nullptr;
 
   std::mutex mutex_;
   std::condition_variable changed_;

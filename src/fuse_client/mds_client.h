@@ -221,6 +221,11 @@ class MdsClient {
   // Where MDT0 is served, as far as the client knows now. Asks nobody.
   virtual void servers(Answer<std::vector<HostPort>> answer) = 0;
 
+  // Runs what makes calls that nobody waits for: now, or with more of the kind within 10 ms, or at
+  // hurry().
+  virtual void soon(std::function<void()> calls) = 0;
+  virtual void hurry() = 0;
+
   // kUrgent: for what a recall waits on; has slots that ordinary mutations cannot use up.
   enum class Urgency { kOrdinary, kUrgent };
   virtual void execute(Identity identity, Operation op, Answer<Outcome> answer,

@@ -64,6 +64,8 @@ class FakeMds final : public MdsClient {
   }
   bool end(std::chrono::milliseconds) override { return true; }
   void checkSession() override {}
+  void soon(std::function<void()> calls) override { calls(); }
+  void hurry() override {}
   void servers(Answer<std::vector<HostPort>>) override {}
 
   void execute(Identity, Operation op, Answer<Outcome> answer, Urgency) override {

@@ -2,6 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
+#include "fuse_client/gathering.h"
 #include "fuse_client/outstanding.h"
 
 using trainfs::client::Outstanding;
@@ -36,4 +37,22 @@ TEST_CASE("what waited may abandon changes of its own", "[client]") {
   CHECK_FALSE(ran);
   abandoned.settled();
   CHECK(ran);
+}
+
+TEST_CASE("work is gathered only while more of it keeps coming") {
+  trainfs::client::Gathering gathering;
+  int done = 0;
+  auto add = [&] { return gathering.add([&] { ++done; }); };
+  CHECK(add());
+  CHECK(!add());
+  CHECK(done == 1);
+  CHECK(gathering.tick());
+  CHECK(done == 2);
+  for (int i = 0; i < 100; ++i) add();
+  CHECK(done == 66);
+  gathering.hurry();
+  CHECK(done == 102);
+  CHECK(!gathering.tick());
+  CHECK(add());
+  CHECK(done == 103);
 }
