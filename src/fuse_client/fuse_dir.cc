@@ -2,7 +2,8 @@
 //
 // A page of entries is kept with the handle, so that several small requests of the kernel take one
 // question to the MDS. It is used only while nothing in the directory has changed here: READDIRPLUS
-// makes names in the kernel, and a name that was removed meanwhile must not come back.
+// makes names in the kernel, and a name that was removed meanwhile must not come back. The next
+// page is asked for while the reader is busy with this one.
 #include <dirent.h>
 #include <sys/stat.h>
 
@@ -16,21 +17,31 @@ namespace trainfs::client {
 
 namespace {
 
-constexpr uint32_t kPageEntriesFirst = 128, kPageEntriesMax = 1024, kPageNamesMax = 4096;
+constexpr uint32_t kPageEntriesFirst = 64, kPageEntriesMax = 1024, kPageNamesMax = 4096;
 constexpr uint64_t kCookieDot = 1,
                    kCookieDotDot = 2;  // as telldir sees them; the MDS's are greater
+
+struct Fetched {
+  uint64_t after = 0;              // the page follows this cookie
+  Listed listed = Listed::kNodes;  // READDIRPLUS needs the nodes
+  Instant askedAt = 0;
+  DirPage page = {};
+  // Of a page of names: the last one that was told, and where it ends.
+  uint64_t toldCookie = after;
+  size_t toldEnd = 0;
+};
+
+struct Ahead {
+  Fetched fetched;
+  Outstanding underWay;
+};
 
 struct DirHandle : OpenHandle {
   int openFlags = 0;
   std::mutex mutex;
-  DirPage page;
-  uint64_t pageCookie = 0;  // the page follows this one
-  Instant pageAskedAt = 0;
-  bool havePage = false;
-  Listed listed = Listed::kNodes;  // READDIRPLUS needs the nodes
-  // Of a page of names: the last one that was told, and where it ends.
-  uint64_t toldCookie = 0;
-  size_t toldEnd = 0;
+  Fetched current;
+  std::shared_ptr<Ahead> next;
+  bool changing = false;  // a page was fetched ahead in vain
   uint32_t nextEntries = kPageEntriesFirst;
 };
 
@@ -160,9 +171,9 @@ class DirReply {
 
 // The entries of the page after `cookie`; nullopt: the page cannot say. handle.mutex held.
 std::optional<std::span<const DirEntry>> entriesAfter(DirHandle& handle, uint64_t cookie) {
-  std::span<const DirEntry> entries(handle.page.entries);
+  std::span<const DirEntry> entries(handle.current.page.entries);
   if (cookie <= kCookieDotDot) cookie = 0;
-  if (cookie == handle.pageCookie) return entries;
+  if (cookie == handle.current.after) return entries;
   for (size_t i = 0; i < entries.size(); ++i)
     if (entries[i].cookie == cookie) return entries.subspan(i + 1);
   return std::nullopt;
@@ -170,33 +181,33 @@ std::optional<std::span<const DirEntry>> entriesAfter(DirHandle& handle, uint64_
 
 // The same of a page of names.
 std::optional<std::string_view> namesAfter(const DirHandle& handle, uint64_t cookie) {
-  std::string_view names(handle.page.names);
+  std::string_view names(handle.current.page.names);
   if (cookie <= kCookieDotDot) cookie = 0;
-  if (cookie == handle.pageCookie) return names;
-  if (cookie == handle.toldCookie) return names.substr(handle.toldEnd);
+  if (cookie == handle.current.after) return names;
+  if (cookie == handle.current.toldCookie) return names.substr(handle.current.toldEnd);
   while (auto name = unpack(names))
     if (name->cookie == cookie) return names;
   return std::nullopt;
 }
 
 bool pageIsCurrent(Client& client, DirHandle& handle, bool plus) {
-  if (!handle.havePage || !handle.page.keepNames || !client.coherence().mayCache()) return false;
-  if (plus && handle.listed == Listed::kNames) return false;
-  return Inodes::isUnchangedSince(*handle.inode, handle.pageAskedAt);
+  if (!handle.current.page.keepNames || !client.coherence().mayCache()) return false;
+  if (plus && handle.current.listed == Listed::kNames) return false;
+  return Inodes::isUnchangedSince(*handle.inode, handle.current.askedAt);
 }
 
 bool replyFromNames(const RequestPtr& request, DirHandle& handle, size_t size, uint64_t cookie) {
   auto names = namesAfter(handle, cookie);
-  if (!names || (names->empty() && !handle.page.end)) return false;
+  if (!names || (names->empty() && !handle.current.page.end)) return false;
   Coherence::Answering answering(request->client().coherence());
-  DirReply reply(request, size, false, handle.page.keepNames, answering);
+  DirReply reply(request, size, false, handle.current.page.keepNames, answering);
   bool room = reply.addDots(handle, cookie);
   while (room && !names->empty()) {
     auto name = unpack(*names);
     if (!name) return false;
     if (!(room = reply.add(*name))) break;
-    handle.toldCookie = name->cookie;
-    handle.toldEnd = handle.page.names.size() - names->size();
+    handle.current.toldCookie = name->cookie;
+    handle.current.toldEnd = handle.current.page.names.size() - names->size();
   }
   reply.send();
   return true;
@@ -205,54 +216,103 @@ bool replyFromNames(const RequestPtr& request, DirHandle& handle, size_t size, u
 // Replies from the page, if it holds what follows `cookie`. handle.mutex held.
 bool replyFromPage(const RequestPtr& request, DirHandle& handle, size_t size, uint64_t cookie,
                    bool plus) {
-  if (handle.listed == Listed::kNames) return replyFromNames(request, handle, size, cookie);
+  if (handle.current.listed == Listed::kNames) return replyFromNames(request, handle, size, cookie);
   auto entries = entriesAfter(handle, cookie);
-  if (!entries || (entries->empty() && !handle.page.end)) return false;
+  if (!entries || (entries->empty() && !handle.current.page.end)) return false;
   auto& client = request->client();
   // It enters them under the epoch of when the reader gets to run, which may be a later one.
-  bool keepNames = handle.page.keepNames && client.invalidator().forgetsSingleNames();
+  bool keepNames = handle.current.page.keepNames && client.invalidator().forgetsSingleNames();
   Coherence::Answering answering(client.coherence());
   DirReply reply(request, size, plus, keepNames, answering);
   bool room = reply.addDots(handle, cookie);
   for (auto& entry : *entries)
-    if (!room || !(room = reply.add(entry, handle.inode->id, handle.pageAskedAt))) break;
+    if (!room || !(room = reply.add(entry, handle.inode->id, handle.current.askedAt))) break;
   reply.send();
   return true;
 }
 
-void fetchPage(const RequestPtr& request, const DirHandlePtr& handle, size_t size, uint64_t cookie,
-               bool plus) {
+struct Wanted {
+  size_t bytes;
+  uint64_t cookie;
+  bool plus;
+};
+
+// handle.mutex held.
+void ask(Client& client, DirHandle& handle, const Fetched& what, Answer<DirPage> arrived) {
+  uint32_t entries = kPageNamesMax;
+  if (what.listed == Listed::kNodes)
+    entries = std::exchange(handle.nextEntries, std::min(handle.nextEntries * 4, kPageEntriesMax));
+  client.mds().readdir(handle.inode->id, what.after, entries, what.listed, std::move(arrived));
+}
+
+uint64_t lastCookieOf(const DirPage& page) {
+  uint64_t cookie = page.entries.empty() ? 0 : page.entries.back().cookie;
+  for (std::string_view names = page.names; auto name = unpack(names);) cookie = name->cookie;
+  return cookie;
+}
+
+// The kernel asks for nodes at first, whatever the reader wants. handle->mutex held.
+void fetchAhead(Client& client, const DirHandlePtr& handle) {
+  auto& current = handle->current;
+  if (current.page.end || !current.page.keepNames) return;
+  auto listed = current.after == 0 ? Listed::kNames : current.listed;
+  auto next = handle->next = std::make_shared<Ahead>();
+  next->fetched = {lastCookieOf(current.page), listed, client.inodes().now()};
+  next->underWay.add();
+  ask(client, *handle, next->fetched, [next](Result<DirPage> page) {
+    if (page) next->fetched.page = std::move(*page);
+    next->underWay.settled();
+  });
+}
+
+// handle->mutex held.
+void fetchPage(const RequestPtr& request, const DirHandlePtr& handle, Wanted wanted) {
   auto& client = request->client();
-  uint64_t after = cookie <= kCookieDotDot ? 0 : cookie;
-  auto askedAt = client.inodes().now();
-  uint32_t entries = plus ? std::min(handle->nextEntries, kPageEntriesMax) : kPageNamesMax;
-  handle->nextEntries = entries * 2;
-  auto listed = plus ? Listed::kNodes : Listed::kNames;
-  client.mds().readdir(handle->inode->id, after, entries, listed, [=](Result<DirPage> page) {
+  Fetched what{.after = wanted.cookie <= kCookieDotDot ? 0 : wanted.cookie,
+               .listed = wanted.plus ? Listed::kNodes : Listed::kNames,
+               .askedAt = client.inodes().now()};
+  ask(client, *handle, what, [=, &client](Result<DirPage> page) {
     if (!page) return request->error(page.error().code());
     std::lock_guard lock(handle->mutex);
-    handle->page = std::move(*page);
-    handle->pageCookie = after;
-    handle->pageAskedAt = askedAt;
-    handle->havePage = true;
-    handle->listed = listed;
-    handle->toldCookie = after;
-    handle->toldEnd = 0;
-    if (!replyFromPage(request, *handle, size, cookie, plus))
+    handle->current = what;
+    handle->current.page = std::move(*page);
+    if (!handle->changing) fetchAhead(client, handle);
+    if (!replyFromPage(request, *handle, wanted.bytes, wanted.cookie, wanted.plus))
       request->error(EIO);  // an empty page that is not the end
   });
+}
+
+// `ahead`: has come, and is the page from now on.
+void replyOrFetch(const RequestPtr& request, const DirHandlePtr& handle, Wanted wanted,
+                  Ahead* ahead) {
+  if (request->answered()) return;  // killed while it waited
+  std::lock_guard lock(handle->mutex);
+  if (ahead != nullptr) handle->current = std::move(ahead->fetched);
+  bool current = pageIsCurrent(request->client(), *handle, wanted.plus);
+  if (ahead != nullptr) {
+    handle->changing = !current;
+    if (current) fetchAhead(request->client(), handle);
+  }
+  if (!current || !replyFromPage(request, *handle, wanted.bytes, wanted.cookie, wanted.plus))
+    fetchPage(request, handle, wanted);
+}
+
+std::shared_ptr<Ahead> takeAhead(DirHandle& handle, Wanted wanted) {
+  std::lock_guard lock(handle.mutex);
+  bool fits = handle.next && handle.next->fetched.after == wanted.cookie &&
+              (!wanted.plus || handle.next->fetched.listed == Listed::kNodes);
+  return fits ? std::move(handle.next) : nullptr;
 }
 
 void readEntries(fuse_req_t req, size_t size, off_t offset, fuse_file_info* file, bool plus) {
   auto request = Request::begin(req);
   auto handle = dirHandleOf(file);
-  auto cookie = static_cast<uint64_t>(offset);
+  Wanted wanted{size, static_cast<uint64_t>(offset), plus};
   request->client().accessTimes().read(handle->inode, handle->openFlags);
-  std::lock_guard lock(handle->mutex);
-  if (pageIsCurrent(request->client(), *handle, plus) &&
-      replyFromPage(request, *handle, size, cookie, plus))
-    return;
-  fetchPage(request, handle, size, cookie, plus);
+  auto ahead = takeAhead(*handle, wanted);
+  if (!ahead) return replyOrFetch(request, handle, wanted, nullptr);
+  ahead->underWay.afterAll(
+      [=, page = ahead.get()] { replyOrFetch(request, handle, wanted, page); });
 }
 
 void readdir(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {

@@ -42,7 +42,7 @@ class NamesAhead {
   void dropIdle();
 
  private:
-  static constexpr uint32_t kLookupsLeast = 8, kLookupsMost = 1024;  // before each page
+  static constexpr uint32_t kLookupsLeast = 4, kLookupsMost = 1024;  // before each page
   static constexpr uint32_t kPageEntriesFirst = 128, kPageEntriesMax = 1024;
   static constexpr size_t kNamesMax = 64 * 1024, kDirectoriesMax = 4096;
   static constexpr size_t kDataBytesMax = 64 * kMiB;
