@@ -22,7 +22,10 @@ FileOrder::FileOrder(std::vector<File> listed) {
   byName = asListed;
   std::ranges::sort(byName, {}, [&](uint32_t i) -> auto& { return entries_[i].file.name; });
   byNumber = byName;
-  std::ranges::stable_sort(byNumber, {}, [&](uint32_t i) { return entries_[i].file.name.size(); });
+  std::ranges::sort(byNumber, {}, [&](uint32_t i) {
+    std::string_view name = entries_[i].file.name;
+    return std::pair(name.size(), name);
+  });
   for (size_t order = 0; order < kOrders; ++order)
     for (uint32_t place = 0; uint32_t i : orders_[order]) entries_[i].places[order] = place++;
 }

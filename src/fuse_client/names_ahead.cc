@@ -74,7 +74,8 @@ void NamesAhead::fetched(InodeId id, Instant askedAt, Result<DirPage> page) {
   directory.next = page->end || page->entries.empty() ? 0 : page->entries.back().cookie;
   for (auto& entry : page->entries) {
     if (size_ >= kNamesMax) break;
-    if (entry.node.elsewhere || S_ISDIR(entry.node.attributes.mode)) continue;
+    if (entry.node.lease == kNoInode || entry.node.elsewhere || S_ISDIR(entry.node.attributes.mode))
+      continue;
     if (entry.data) entry.node.data = counted(*std::move(entry.data));
     auto [place, added] = directory.names.insert_or_assign(std::move(entry.name),
                                                            Name{std::move(entry.node), askedAt});

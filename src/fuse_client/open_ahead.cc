@@ -72,7 +72,7 @@ void OpenAhead::open(InodeId directory, const FileOrder::File& file) {
   auto inode = inodes_.find(file.inode);
   if (!inode) {
     auto name = names_.peek(directory, file.name);
-    if (!name || name->node.lease == kNoInode) return;
+    if (!name) return;
     inode = inodes_.obtain(name->node.attributes.inode);
     inodes_.take(*inode, name->node, name->askedAt);
   }
