@@ -5,7 +5,7 @@ test('data_client',
     override_options: test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 300)
 test('client',
-  executable('test_client', 'test_access_times.cc', 'test_append_turns.cc', 'test_file_io.cc', 'test_file_locks.cc',
+  executable('test_client', 'test_access_times.cc', 'test_append_turns.cc', 'test_block_pool.cc', 'test_file_io.cc', 'test_file_locks.cc',
     'test_file_losses.cc', 'test_file_on_mdt.cc', 'test_file_quotas.cc', 'test_file_reports.cc', 'test_file_truncation.cc', 'test_held_leases.cc', 'test_inodes.cc',
     'test_kept_names.cc', 'test_killed_writes.cc', 'test_mds_client.cc', 'test_mds_inbox.cc', 'test_mds_session.cc', 'test_mds_wire.cc',
     'test_mount_options.cc', 'test_ordered_access.cc', 'test_outstanding.cc', 'test_passage.cc', 'test_places.cc', 'test_read_ahead.cc', 'test_second_tries.cc',
