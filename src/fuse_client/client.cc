@@ -148,6 +148,7 @@ void Client::afterAbandoned(InodeId id, std::function<void()> next) {
 }
 
 void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
+  mds_->hurry();  // what was closed is in nobody's way
   recalls_.add();
   ++statistics_.recalls;
   auto stale = std::make_shared<Inodes::Stale>(inodes_.recall(recalls));

@@ -108,7 +108,8 @@ class DirReply {
   }
 
   bool add(const DirEntry& entry, InodeId directory, Instant askedAt) {
-    if (!plus_ || entry.node.elsewhere)
+    // What is not lent may have changed since the page came.
+    if (!plus_ || entry.node.elsewhere || entry.node.lease == kNoInode)
       return addPlain(entry.name.c_str(), entry.node.attributes.inode, entry.node.attributes.mode,
                       entry.cookie);
     auto& inodes = client_.inodes();

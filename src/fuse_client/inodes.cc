@@ -20,6 +20,21 @@ std::shared_ptr<const Layout> withExisting(
   return merged;
 }
 
+// Within a generation chains are only added: an answer that lacks some is older than they are.
+std::shared_ptr<const Layout> layoutKnowing(const Inode& inode, const Node& node) {
+  auto layout = node.layout;
+  auto* known = inode.layout.get();
+  bool same = known && layout && known->generation == layout->generation &&
+              known->components.size() == layout->components.size();
+  for (size_t i = 0; same && i < known->components.size(); ++i) {
+    if (layout->components[i].instantiated() || !known->components[i].instantiated()) continue;
+    auto merged = std::make_shared<Layout>(*layout);
+    merged->components[i] = known->components[i];
+    layout = std::move(merged);
+  }
+  return withExisting(std::move(layout), inode.unreported.exists);
+}
+
 // Unless it is set, which is counted, a file only grows. The answer to a change is without what
 // others have written and not reported; that to a question has it, and may come before or after.
 uint64_t sizeKnowing(const Attributes& attributes, const Attributes& other) {
@@ -113,7 +128,7 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
 void Inodes::adopt(Inode& inode, const Node& node) {
   inode.recent = true;
   inode.attributes = node.attributes;
-  inode.layout = withExisting(node.layout, inode.unreported.exists);
+  inode.layout = layoutKnowing(inode, node);
   inode.data = node.data;
   inode.known = true;
   inode.kept = node.lease != kNoInode;
@@ -158,8 +173,7 @@ void Inodes::takeDirectories(const std::vector<InodeId>& directories, const std:
 
 void Inodes::takeLayout(Inode& inode, const Node& node) {
   std::lock_guard lock(inode.mutex);
-  inode.changedAt = tick();
-  inode.layout = withExisting(node.layout, inode.unreported.exists);
+  inode.layout = layoutKnowing(inode, node);
 }
 
 void Inodes::forgetState(InodeId id) {

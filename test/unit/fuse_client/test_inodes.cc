@@ -361,6 +361,7 @@ TEST_CASE("a name that was fetched ahead does not take a component's chains away
   auto asked = inodes.now();
   inodes.take(*inode, early, asked);
   inodes.takeLayout(*inode, fileNode(0));
-  inodes.take(*inode, early, asked);
+  early.attributes.sizeBytes = 5;
+  CHECK(inodes.take(*inode, early, asked).attributes.sizeBytes == 5);
   CHECK(inode->layout->components[0].instantiated());
 }
