@@ -4,7 +4,7 @@ import os
 LESS_IS_BETTER = ("us", "CPU s/GB")
 LIMITS = "local", "fuse"  # what all others are built on: no peers
 BEST = "best peer"
-# What trainfs is to reach at least: system, row, ratio to the best peer or to another system.
+# What trainfs is to reach at least: system, row, ratio to the best peer, or to another system, or to a row of that.
 TARGETS = (
     *((system, f"seq_read_{readers}_cold_client", least)
       for system, least in (("trainfs", 2), ("trainfs-passthrough", 10), ("trainfs-network", 1.5)) for readers in (1, 4)),
@@ -14,7 +14,8 @@ TARGETS = (
     ("trainfs", "create_empty_x4", 2), ("trainfs", "unlink_x4", 2), ("trainfs", "small_create_write_100k", 2),
     ("trainfs", "stat_1_cold_client", 3), ("trainfs", "ls_l_10k_cold_client", 1.5), ("trainfs", "readdir_10k_cold_client", 1),
     ("trainfs", "seq_write_fsync", 1), ("trainfs", "seq_write_fsync", 0.9, "local"),
-    ("trainfs-network", "cpu_per_gb_read", 1))
+    ("trainfs-network", "cpu_per_gb_read", 1),
+    ("trainfs-network", "mmap_read_cold_client", 0.5, "trainfs-network", "plain_read_cold_client"))
 
 
 def is_ours(system):
@@ -62,9 +63,9 @@ def ratios(results):
 
 def targets(results):
     """Those that were measured."""
-    def line(system, row, least, other=BEST):
-        ours, theirs = merit(results, system, row), merit(results, other, row)
-        return ours and theirs and [row, f"{system} : {other}", ratio(ours, theirs), f"{least:g}",
+    def line(system, row, least, other=BEST, other_row=None):
+        ours, theirs = merit(results, system, row), merit(results, other, other_row or row)
+        return ours and theirs and [row, f"{system} : {other_row or other}", ratio(ours, theirs), f"{least:g}",
                                     "met" if ours >= least * theirs else "missed"]
 
     return lines(["", "of", "ratio", "target", ""], list(filter(None, (line(*target) for target in TARGETS))))

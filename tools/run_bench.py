@@ -125,7 +125,7 @@ class Passthrough(Trainfs):
     """Read-only, so another mount writes what fsbench would."""
 
     def __init__(self, name, directory):
-        super().__init__(name, directory, "ro,passthrough")
+        super().__init__(name, directory, "ro,passthrough,local_reads")
 
     def rows(self, scale, log):
         writer = Trainfs(self.name, self.dir)

@@ -7,7 +7,7 @@
                          more; hours in all, so best with --only
   test --fuzz-seconds N  how long each fuzzer searches (5)
   test --timeout S       how long one program or script may take (600; 4 hours with --long)
-  test -o OPTIONS        only the scripts, with these mount options unless they ask for others: -o uring=on,nolocal_reads
+  test -o OPTIONS        only the scripts, with these options for the mounts of their miniclusters: -o uring=on,nolocal_reads
   test --list            names only
 
 unit/ are the Catch2 programs of the meson suites `memory` and `threads`, each under the sanitizers for that, two at a

@@ -2,6 +2,7 @@
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/mount.sh"
 a=$WORK/a b=$WORK/b data=$WORK/data
+mount_options=local_reads
 start_cluster 2 "$a" "$b"
 "$tfs" setstripe -c 2 "$a"
 
