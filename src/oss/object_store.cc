@@ -192,6 +192,7 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
     object.sums.lost(range, oldSize, newSize);
   object.sizeBytes = newSize;
   noteChanged(object);
+  if (range.lengthBytes >= kBlockBytes) noteStreamed(object, range.lengthBytes);
   if (object.sums.chunks().size() > kChunksKeptMax && object.queue == &dirty_ &&
       cleaning_ < kCleaningMax)
     spawn(cleanInBackground(object));

@@ -36,6 +36,7 @@ struct ObjectStoreLimits {
   size_t dirtyObjects = 12288;           // then writes wait for the cleaner; below `descriptors`
   size_t failedObjects = 1024;           // whose flush failed; with more the OST gives up
   std::chrono::milliseconds idle{5000};  // unchanged for so long: cleaned in the background
+  uint64_t streamedBytes = 32 * kMiB;    // into one object: then it is flushed behind the writer
 };
 
 class ObjectStore {
@@ -109,7 +110,8 @@ class ObjectStore {
   };
 
   struct Object {
-    Object(Reactor& reactor, ObjectId id) : id(id), locks(reactor), loading(reactor, 1) {}
+    Object(Reactor& reactor, ObjectId id)
+        : id(id), locks(reactor), loading(reactor, 1), flushing(reactor, 1) {}
     const ObjectId id;
     enum class Presence : uint8_t { kUnknown, kMissing, kHere } presence = Presence::kUnknown;
     bool dirty = false;          // the sums at rest are durably in doubt
@@ -126,7 +128,10 @@ class ObjectStore {
     uint64_t version = 0;
     BlockSums sums;
     RangeLocks locks;
-    Permits loading;  // who loads, opens or marks it
+    Permits loading;   // who loads, opens or marks it
+    Permits flushing;  // or closing for good: the kernel tells only one of what it could not write
+    bool flushingBehind = false;
+    uint64_t streamedBytes = 0;  // since the last flush began
     std::shared_ptr<Round> nextSync;
     uint32_t pins = 0;
     size_t chunksCounted = 0;
@@ -198,6 +203,10 @@ class ObjectStore {
   Task<Status> syncRound(Object& object);
   Task<Status> makeClean(Object& object);
   Task<Status> flush(Object& object);
+  Task<Status> flushData(Object& object);
+  void noteStreamed(Object& object, uint64_t bytes);
+  Task<> flushBehind(Object& object);
+  void endCleaning();
   Task<Status> commit(IndexChange change);
   Task<Status> syncDirectory(uint16_t directory);
   Task<Status> syncDirectoryNow(uint16_t directory);

@@ -161,18 +161,44 @@ Task<Status> ObjectStore::syncRound(Object& object) {
   co_return round->status;
 }
 
-// Everything that was written is on stable storage, the name too.
-Task<Status> ObjectStore::flush(Object& object) {
-  int result;
-  do {
+Task<Status> ObjectStore::flushData(Object& object) {
+  co_await object.flushing.acquire();
+  object.streamedBytes = 0;
+  int result = object.failed ? -EIO : object.dirty ? -EINTR : 0;
+  while (result == -EINTR) {
     result = co_await reactor_.operate(
         [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object.fd, IORING_FSYNC_DATASYNC); });
-  } while (result == -EINTR);
-  if (result < 0) {
+  }
+  if (result < 0 && object.dirty && !object.failed) {
     spdlog::error("{}: object {}: fdatasync: {}", name_, objectIdHex(object.id), strerror(-result));
     setFailed(object);
-    co_return Errno(-result);
   }
+  object.flushing.release();
+  co_return result < 0 ? Status(Errno(-result)) : Status(Done{});
+}
+
+void ObjectStore::noteStreamed(Object& object, uint64_t bytes) {
+  object.streamedBytes += bytes;
+  if (object.streamedBytes >= limits_.streamedBytes && !object.flushingBehind &&
+      cleaning_ < kCleaningMax / 2)
+    spawn(flushBehind(object));
+}
+
+// Beside further writes, so that the disk is busy before the writer syncs. The object stays dirty.
+Task<> ObjectStore::flushBehind(Object& object) {
+  ++cleaning_;
+  {
+    Pin pin(*this, object);
+    object.flushingBehind = true;
+    (void)co_await flushData(object);  // a failure stays with the object
+    object.flushingBehind = false;
+  }
+  endCleaning();
+}
+
+// Everything that was written is on stable storage, the name too.
+Task<Status> ObjectStore::flush(Object& object) {
+  if (auto status = co_await flushData(object); !status) co_return status;
   if (!object.entryUnsynced) co_return Done{};
   auto status = co_await syncDirectory(directoryOf(object.id));
   if (status) object.entryUnsynced = false;
@@ -300,6 +326,10 @@ Task<> ObjectStore::cleanInBackground(Object& object) {
       noteChanged(object);  // again, while it was being cleaned
     }
   }
+  endCleaning();
+}
+
+void ObjectStore::endCleaning() {
   --cleaning_;
   cleaned_.pulse();
   startCleaning();
@@ -335,7 +365,9 @@ Task<Status> ObjectStore::destroy(ObjectId id) {
   Pin object(*this, stateOf(id));
   auto hold = co_await object->locks.take(Mode::kChange, {});
   co_await object->loading.acquire();
+  co_await object->flushing.acquire();
   Status status = co_await destroyHeld(*object);
+  object->flushing.release();
   object->loading.release();
   co_return status;
 }

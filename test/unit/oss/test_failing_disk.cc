@@ -80,6 +80,25 @@ TEST_CASE(
   REQUIRE(fixture.index().verifier() != verifier);
 }
 
+TEST_CASE("a flush behind the writer does not keep its failure from his sync") {
+  StoreFixture fixture({.streamedBytes = 2 * kBlockBytes});
+  auto id = objectNumber(1);
+  {
+    BrokenDisk disk(fixture, IORING_OP_FSYNC, EIO);
+    REQUIRE(fixture.write(id, 0, Bytes(kBlockBytes)) == 0);
+    REQUIRE(fixture.write(id, kBlockBytes, Bytes(kBlockBytes)) == 0);
+    SECTION("which comes later") {
+      fixture.reactor().runUntil([&] { return disk.failures == 1; });
+    }
+    SECTION("which comes meanwhile") {
+      REQUIRE(fixture.sync(id) == EIO);
+    }
+    REQUIRE(disk.failures == 1);
+  }
+  REQUIRE(fixture.sync(id) == EIO);
+  REQUIRE(fixture.store().failedObjects() == 1);
+}
+
 TEST_CASE("a failed object can be destroyed and made anew") {
   StoreFixture fixture;
   auto id = objectNumber(1);
