@@ -17,7 +17,8 @@ namespace trainfs::client {
 
 namespace {
 
-constexpr uint32_t kPageEntriesFirst = 32, kPageEntriesMax = 1024, kPageNamesMax = 4096;
+// A directory that fits into the first page costs one question.
+constexpr uint32_t kPageEntriesFirst = 64, kPageEntriesMax = 1024, kPageNamesMax = 4096;
 constexpr uint64_t kCookieDot = 1,
                    kCookieDotDot = 2;  // as telldir sees them; the MDS's are greater
 
