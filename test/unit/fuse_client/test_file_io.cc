@@ -22,6 +22,7 @@ TEST_CASE("a write into a component without chains asks for them first", "[clien
   FileFixture f;
   auto chains = std::exchange(f.layout.components[0].chains, {});
   auto exists = std::exchange(f.layout.components[0].exists, {});
+  ++f.layout.generation;  // within one, chains never go
   f.tell();
   f.inodes.take(*f.inode, f.mds.node, f.inodes.now());
   f.openToWrite();
