@@ -54,6 +54,7 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   // What goes back to the store as it was made must find it whole, whatever is written into it now.
   if (!last) saveFile({.appliedCount = applied, .meta = pin_->meta()});
   upgradeFormat(*store_, self);
+  buffered_ = std::make_unique<BufferedStore>(*store_);
   snapshot_ = prefixOf(*store_->snapshot());
   auto logOptions = options_.log;
   logOptions.needsCut = [this] { askForCheckpoint(); };
@@ -96,6 +97,7 @@ void Journal::checkpoint() {
 
 void Journal::saveCheckpoint(bool clean) {
   std::lock_guard lock(checkpointing_);
+  clean &= buffered_->flush();  // what does not fit now may behind this checkpoint
   auto pin = store_->pin();
   auto snapshot = prefixOf(pin->view());
   store_->sync();
@@ -116,7 +118,7 @@ LogPrefix Journal::lastCheckpoint() const {
 }
 
 bool Journal::changed() {
-  return !(prefixOf(*store_->snapshot()).last == lastCheckpoint().last);
+  return !(prefixOf(*buffered_->snapshot()).last == lastCheckpoint().last);
 }
 
 void Journal::askForCheckpoint() {

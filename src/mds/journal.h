@@ -13,6 +13,7 @@
 #include <thread>
 #include <vector>
 
+#include "mds/buffered_store.h"
 #include "mds/checkpoint_file.h"
 #include "mds/lmdb_store.h"
 #include "mds/segment_log.h"
@@ -41,7 +42,7 @@ class Journal {
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
 
-  LmdbStore& store() { return *store_; }
+  Store& store() { return *buffered_; }
   const SegmentLog& log() const { return *log_; }
   Vote vote() const { return vote_; }
 
@@ -68,6 +69,7 @@ class Journal {
   const std::string directory_;
   const JournalOptions options_;
   std::unique_ptr<LmdbStore> store_;
+  std::unique_ptr<BufferedStore> buffered_;  // over it
   std::unique_ptr<SegmentLog> log_;
 
   std::mutex checkpointing_;   // over the pin

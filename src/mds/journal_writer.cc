@@ -155,8 +155,8 @@ std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const L
         applyEntry(journal_.store(), entry, index);
       else
         results = applyBatch(journal_.store(), all, {index, entry.term});
-      if (timers_ != nullptr) timers_->store.add(std::chrono::steady_clock::now() - begun, false);
       look();  // before the next is logged
+      if (timers_ != nullptr) timers_->store.add(std::chrono::steady_clock::now() - begun, false);
       return results;
     } catch (kj::Exception& e) {
       if (e.getType() != kj::Exception::Type::OVERLOADED) throw;

@@ -40,6 +40,7 @@ Room LmdbRoom::make(uint64_t pinned) {
   }
   uint64_t room = ahead() + (isShort() ? freeBytes(pinned) : 0);
   isScarce_ = room <= (isScarce_ ? reserveBytes_ / 4 * 3 : reserveBytes_ / 2);
+  spareBytes_ = isScarce_ ? 0 : room - reserveBytes_ / 2;
   return !isScarce_                          ? Room::kPlenty
          : room > reserveBytes_ / kNoneShare ? Room::kReserve
                                              : Room::kNone;

@@ -19,6 +19,7 @@ class LmdbRoom {
 
   // Pages that transactions before `pinned` have freed can be used again, later ones cannot.
   Room make(uint64_t pinned);
+  uint64_t spareBytes() const { return spareBytes_; }  // see Store
   uint64_t usedBytes() const;
 
  private:
@@ -28,6 +29,7 @@ class LmdbRoom {
   MDB_env* env_;
   const uint64_t pageBytes_, reserveBytes_;
   uint64_t allocatedEnd_ = 0;
+  uint64_t spareBytes_ = 0;
   bool isScarce_ = false;  // until there is clearly more again, so that it does not flutter
   std::chrono::steady_clock::time_point askAgain_{};
 };

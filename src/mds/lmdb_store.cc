@@ -355,6 +355,9 @@ Room LmdbStore::makeRoom() {
   }
   return environment_->room->make(pinned);
 }
+uint64_t LmdbStore::spareBytes() const {
+  return environment_->room->spareBytes();
+}
 std::unique_ptr<Pin> LmdbStore::pin() {
   return std::make_unique<LmdbPin>(*environment_);
 }

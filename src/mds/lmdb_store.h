@@ -60,6 +60,7 @@ class LmdbStore final : public Store {
   // have taken, and says how much there is. kReserve: at most half of it, and neither the file
   // system nor the map has more. kNone: next to nothing. The writer's, between transactions.
   Room makeRoom() override;
+  uint64_t spareBytes() const override;
 
   // Any thread, also beside the writer.
   std::unique_ptr<Pin> pin();

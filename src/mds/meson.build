@@ -6,6 +6,7 @@ mds_core_lib = static_library('mds_core',
   'op_accessed.cc', 'joint_plan.cc', 'op_joint.cc', 'op_mdt.cc', 'parts.cc', 'op_configure.cc', 'op_create.cc', 'op_layout.cc', 'op_link.cc', 'op_mend.cc', 'op_open_write.cc', 'op_ost.cc', 'op_reaped.cc',
   'op_quota.cc', 'op_release.cc', 'op_rename.cc', 'op_report.cc', 'op_rmdir.cc', 'op_session.cc', 'op_setattr.cc',
   'op_unlink.cc', 'op_write.cc', 'op_xattr.cc', 'outdated.cc', 'privileges.cc', 'protection.cc', 'quota.cc', 'quota_record.cc', 'records.cc', 'recount.cc', 'segment_log.cc', 'state_machine.cc', 'stripes_part.cc', 'store_check.cc', 'system.cc',
+  'buffered_store.cc', 'write_buffer.cc',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, base, lmdb_file])
 mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: includes,

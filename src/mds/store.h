@@ -1,9 +1,10 @@
 // What the metadata code needs of a key-value store: ordered byte keys, snapshots, one writer.
-// Implemented by lmdb_store (the only file that knows LMDB) and test/lib/mem_store.
+// Implemented by lmdb_store (the only file that knows LMDB), buffered_store and test/lib/mem_store.
 #pragma once
 
 #include <kj/exception.h>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -18,8 +19,8 @@ class View {
  public:
   virtual ~View() = default;
   virtual std::optional<std::string_view> get(std::string_view key) const = 0;
-  // Visits keys >= from in order while they start with `prefix` and `visit` returns true. `visit`
-  // must not change the store: collect, then change.
+  // Visits keys >= from in order while they start with `prefix` and `visit` returns true. `from` is
+  // not less than `prefix`. `visit` must not change the store: collect, then change.
   virtual void scan(
       std::string_view from, std::string_view prefix,
       const std::function<bool(std::string_view key, std::string_view value)>& visit) const = 0;
@@ -53,9 +54,11 @@ class Store {
  public:
   virtual ~Store() = default;
   virtual std::unique_ptr<View> snapshot() = 0;  // any thread
-  virtual std::unique_ptr<Txn> begin() = 0;      // one writer at a time, always the same thread
+  virtual std::unique_ptr<Txn> begin() = 0;      // one at a time; it stays on its thread
   // The writer asks before it takes on more.
   virtual Room makeRoom() { return Room::kPlenty; }
+  // By how much it may grow and still have plenty, as makeRoom() found last. Not beside that.
+  virtual uint64_t spareBytes() const { return UINT64_MAX; }
 };
 
 }  // namespace trainfs::mds

@@ -9,6 +9,7 @@
 #include <system_error>
 
 #include "mds/batch.h"
+#include "mds/buffered_store.h"
 #include "mds/lmdb_store.h"
 #include "mds/namespace.h"
 #include "mds/state_machine.h"
@@ -66,7 +67,7 @@ BENCHMARK(sealAndCheckHead)->ArgName("bytes")->Arg(4096)->Arg(kMiB);
 
 class Mdt {
  public:
-  Mdt() {
+  explicit Mdt(bool buffered = false) {
     std::string path = (std::filesystem::temp_directory_path() / "trainfs-micro-XXXXXX").string();
     if (mkdtemp(path.data()) == nullptr)
       throw std::system_error(errno, std::generic_category(), path);
@@ -76,8 +77,10 @@ class Mdt {
     auto txn = store_->begin();
     mds::format(*txn, "trainfs", 0, {1, 0});
     txn->commit();
+    if (buffered) buffered_.emplace(*store_);
   }
   ~Mdt() {
+    buffered_.reset();
     store_ = nullptr;
     std::filesystem::remove_all(directory_);
   }
@@ -95,28 +98,30 @@ class Mdt {
                                      .layout = layout_}};
       batch.push_back(&command);
     }
-    for (auto& applied : mds::applyBatch(*store_, batch, {++index_, 1}))
+    for (auto& applied : mds::applyBatch(store(), batch, {++index_, 1}))
       if (applied.failure != nullptr || applied.outcome.error != 0)
         throw std::runtime_error("a file could not be made");
+    store().makeRoom();
   }
 
-  mds::Store& store() { return *store_; }
+  mds::Store& store() { return buffered_ ? static_cast<mds::Store&>(*buffered_) : *store_; }
   uint64_t files() const { return files_; }
 
  private:
   std::string directory_;
   std::unique_ptr<mds::LmdbStore> store_;
+  std::optional<mds::BufferedStore> buffered_;
   const Layout layout_ = stripedLayout(1);
   InodeId next_{1 << 20};
   uint64_t files_ = 0, index_ = mds::kFirstPosition.index;
 };
 
 void createFiles(benchmark::State& state) {
-  Mdt mdt;
+  Mdt mdt(state.range(1) != 0);
   for (auto _ : state) mdt.create(state.range(0));
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
-BENCHMARK(createFiles)->ArgName("batch")->Arg(1)->Arg(16)->Arg(256);
+BENCHMARK(createFiles)->ArgNames({"batch", "buffered"})->ArgsProduct({{1, 16, 256}, {0, 1}});
 
 void lookUp(benchmark::State& state) {
   Mdt mdt;

@@ -30,7 +30,7 @@ class ServedJournal {
     mds::format(*txn, "trainfs", 0, {1, 0});
     txn->commit();
   }
-  LmdbStore& store() { return journal->store(); }
+  Store& store() { return journal->store(); }
 
   std::unique_ptr<Journal> journal;
 

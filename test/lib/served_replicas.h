@@ -39,7 +39,7 @@ class ServedReplicas {
         leader_(elected(io.waitScope)),
         log(leader_.replica) {}
   ~ServedReplicas() { letters_ = nullptr; }  // before those whom they reach
-  LmdbStore& store() { return leader_.journal->store(); }
+  Store& store() { return leader_.journal->store(); }
 
  private:
   static constexpr kj::Duration kPatience = 60 * kj::SECONDS, kLook = 2 * kj::MILLISECONDS;

@@ -5,6 +5,7 @@
 
 #include "fixture.h"
 #include "lib/eventually.h"
+#include "mds/buffered_store.h"
 #include "mds/keys.h"
 #include "mds/records.h"
 
@@ -34,8 +35,15 @@ std::string failureOf(Action&& action) {
 
 }  // namespace
 
+template <>
+struct StoreHome<BufferedStore> {
+  StoreHome<LmdbStore> below;
+  std::unique_ptr<BufferedStore> store = std::make_unique<BufferedStore>(*below.store, kMiB);
+  StoreHome() { store->makeRoom(); }
+};
+
 TEMPLATE_TEST_CASE("a transaction sees its own changes and leaves none when dropped", "[mds]",
-                   MemStore, LmdbStore) {
+                   MemStore, LmdbStore, BufferedStore) {
   StoreHome<TestType> home;
   put(*home.store, "b", "old");
   put(*home.store, "c", "");
@@ -55,7 +63,7 @@ TEMPLATE_TEST_CASE("a transaction sees its own changes and leaves none when drop
 }
 
 TEMPLATE_TEST_CASE("scan starts at a key, keeps to a prefix, stops when told", "[mds]", MemStore,
-                   LmdbStore) {
+                   LmdbStore, BufferedStore) {
   StoreHome<TestType> home;
   auto txn = home.store->begin();
   for (auto key : {"a", "b1", "b2", "b3", "b\xff", "c"}) txn->put(key, key);
@@ -80,8 +88,8 @@ TEMPLATE_TEST_CASE("scan starts at a key, keeps to a prefix, stops when told", "
   check(*home.store->snapshot());
 }
 
-TEMPLATE_TEST_CASE("a snapshot keeps what it saw while others write", "[mds]", MemStore,
-                   LmdbStore) {
+TEMPLATE_TEST_CASE("a snapshot keeps what it saw while others write", "[mds]", MemStore, LmdbStore,
+                   BufferedStore) {
   StoreHome<TestType> home;
   put(*home.store, "key", "0");
   auto first = home.store->snapshot();
@@ -99,7 +107,7 @@ TEMPLATE_TEST_CASE("a snapshot keeps what it saw while others write", "[mds]", M
 }
 
 TEMPLATE_TEST_CASE("snapshots on other threads see whole transactions", "[mds]", MemStore,
-                   LmdbStore) {
+                   LmdbStore, BufferedStore) {
   StoreHome<TestType> home;
   constexpr int kKeys = 20, kRounds = 200;
   auto write = [&](int round) {

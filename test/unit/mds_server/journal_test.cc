@@ -153,6 +153,17 @@ TEST_CASE(
   CHECK(entries(mdt.store()) == 1);
 }
 
+TEST_CASE("commands that come one by one do not take a dozen new pages of the store each") {
+  constexpr uint64_t kCommands = 300;
+  TempDir dir;
+  formatStore(dir.path());
+  auto io = kj::setupAsyncIo();
+  ServedJournal mdt(io, dir.path(), {.checkpointInterval = std::chrono::hours(1)});
+  for (uint64_t i = 1; i <= kCommands; ++i) mdt.log.append(makeDir(i)).wait(io.waitScope);
+  mdt.journal->checkpoint();
+  CHECK(std::filesystem::file_size(dir / "data.mdb") < kCommands * 4 * kKiB);
+}
+
 TEST_CASE("the log uses its segments again and again") {
   TempDir dir;
   formatStore(dir.path());
