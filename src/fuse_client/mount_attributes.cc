@@ -14,6 +14,13 @@ namespace trainfs::client {
 
 namespace {
 
+// getfattr(1) asks how long a value is, and then for it: meanwhile these may grow by themselves.
+void tell(const RequestPtr& request, std::string text, size_t size) {
+  constexpr size_t kGrowthBytes = 4096;
+  if (size == 0) text.resize(text.size() + kGrowthBytes);
+  request->xattr(text, size);
+}
+
 // NAME STATE DETAIL, tab between them; STATE: yes, no, or "-" for what is a figure.
 void line(std::string& text, std::string_view name, std::string_view state,
           std::string_view detail) {
@@ -126,7 +133,7 @@ void names(const RequestPtr& request, std::string_view which, size_t size) {
   request->client().mds().names(InodeId{(*numbers)[0]}, request->client().inodes().root(), after,
                                 [request, size](Result<NamesPage> page) {
                                   if (!page) return request->error(page.error().code());
-                                  request->xattr(encode(*page), size);
+                                  tell(request, encode(*page), size);
                                 });
 }
 
@@ -135,7 +142,7 @@ void servers(const RequestPtr& request, size_t size) {
     if (!servers) return request->error(servers.error().code());
     std::string text;
     for (auto& server : *servers) text += (text.empty() ? "" : ",") + hostPortText(server);
-    request->xattr(text, size);
+    tell(request, text, size);
   });
 }
 
@@ -155,8 +162,8 @@ void defaultLayout(const RequestPtr& request, size_t size) {
 void mountAttribute(const RequestPtr& request, std::string_view name, size_t size) {
   constexpr std::string_view kNames = "names.";
   name.remove_prefix(kMountAttributes.size());
-  if (name == "features") return request->xattr(features(request->client()), size);
-  if (name == "stats") return request->xattr(request->client().statistics().text(), size);
+  if (name == "features") return tell(request, features(request->client()), size);
+  if (name == "stats") return tell(request, request->client().statistics().text(), size);
   if (name == "servers") return servers(request, size);
   if (name == "layout") return defaultLayout(request, size);
   if (name.starts_with(kNames)) return names(request, name.substr(kNames.size()), size);
