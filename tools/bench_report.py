@@ -15,7 +15,7 @@ TARGETS = (
     ("trainfs", "stat_1_cold_client", 3), ("trainfs", "ls_l_10k_cold_client", 1.5), ("trainfs", "readdir_10k_cold_client", 1),
     ("trainfs", "seq_write_fsync", 1), ("trainfs", "seq_write_fsync", 0.9, "local"),
     ("trainfs-network", "cpu_per_gb_read", 1),
-    ("trainfs-network", "mmap_read_cold_client", 0.5, "trainfs-network", "plain_read_cold_client"))
+    *((system, "mmap_read_cold_client", 0.5, system, "plain_read_cold_client") for system in ("trainfs", "trainfs-network")))
 
 
 def is_ours(system):

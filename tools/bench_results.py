@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import platform
+import shutil
 import statistics
 import subprocess
 
@@ -26,6 +27,7 @@ def machine(directory):
     """What the figures depend on, in words."""
     memory = int(field("/proc/meminfo", "MemTotal").split()[0]) / (1 << 20)
     versions = [said("dpkg-query", "-W", "-f", "${Package} ${Version}", package) for package in PACKAGES]
+    versions.append(shutil.which("juicefs") and said("juicefs", "version"))
     return {
         "processor": f"{os.cpu_count()} × {field('/proc/cpuinfo', 'model name') or platform.machine()}",
         "memory": f"{memory:.0f} GiB",

@@ -5,7 +5,7 @@
   bench --show FILE --docs DIR   also as DIR/speed.md, with a drawing
 
 The systems take turns: each is started with nothing in it, does the workloads of test/bench/fsbench once, reads a large
-file in some more ways, and is removed.
+file in some more ways, has four processes write one, and is removed.
 A figure is the median of its turns. Nothing else should run meanwhile. As root; a turn of a system takes a minute or two.
 
 trainfs      1 MDS and 4 OSTs (tools/minicluster), default options; --variant NAME=OPTIONS measures it with others as well
@@ -97,7 +97,7 @@ class System:
             run(["sh", "-c", command], log)
 
     def rows(self, scale, log):
-        return fsbench(self, scale, log) | ways_of_reading(self, scale, log)
+        return fsbench(self, scale, log) | ways_of_reading(self, scale, log) | checkpoint(self, scale)
 
     def cpu_seconds(self):
         """Of its processes that there are."""
@@ -185,12 +185,16 @@ def write_large(path, gibibytes):
     return size
 
 
-def read_large(system, rw="read", **options):
+def bandwidth(system, file, direction, **options):
     try:
-        job = fio(system.mount, "read", filename=os.path.join(system.mount, "large"), rw=rw, **options)
+        job = fio(system.mount, direction, filename=os.path.join(system.mount, file), **options)
     except RuntimeError as error:
         raise Failure(error)
-    return {"value": round(job["read"]["bw_bytes"] / 1e6, 2), "unit": "MB/s"}
+    return {"value": round(job[direction]["bw_bytes"] / 1e6, 2), "unit": "MB/s"}
+
+
+def read_large(system, rw="read", **options):
+    return bandwidth(system, "large", "read", rw=rw, **options)
 
 
 def cold_read(system, log, **options):
@@ -209,6 +213,13 @@ def ways_of_reading(system, scale, log):
     return rows | {
         "mmap_read_cold_client": cold_read(system, log, bs="1M", ioengine="mmap", fadvise_hint=0),
         "strided_64k_cold_client": cold_read(system, log, rw="read:448k", bs="64k", io_size=size // 8, fadvise_hint=0)}
+
+
+def checkpoint(system, scale):
+    """Four writers, each with a quarter of one file."""
+    part = max(1, int(GIB * scale) // 8 // CHUNK) * CHUNK
+    return {"one_file_write_4_fsync": bandwidth(system, "checkpoint", "write", rw="write", bs="1M", numjobs=4, size=part,
+                                                offset_increment=part, end_fsync=1)}
 
 
 def measure(system, scale, log):
