@@ -18,6 +18,8 @@ inline constexpr const char* kMountOptionHelp =
     "fail\n"
     "  io_uring_q_depth=N     requests per processor under way over io_uring, 16 to 1024\n"
     "  readahead_kb=N         what is read ahead in one stripe; default 4096, 0: nothing\n"
+    "  local_reads, nolocal_reads  whether OSTs on this machine are read without their servers; "
+    "they are\n"
     "  passthrough            the kernel reads by itself what OSTs on this machine have, without "
     "verifying sums; with ro\n"
     "  writeback              small writes are gathered, and lost if the client dies before close "
