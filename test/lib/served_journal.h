@@ -15,6 +15,7 @@ namespace trainfs::mds {
 class ServedJournal {
  public:
   static constexpr uint64_t kSegmentBytes = 16 * kKiB;  // of the log: it is soon used again
+  static constexpr bool kElects = false;
   ServedJournal(kj::AsyncIoContext& io, const std::string& directory, const JournalOptions& options)
       : journal(Journal::open(directory, options, kOnlyReplica)),
         before_(appliedCount(*journal->store().snapshot())),

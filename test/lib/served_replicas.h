@@ -19,6 +19,7 @@ namespace trainfs::mds {
 class ServedReplicas {
  public:
   static constexpr uint64_t kSegmentBytes = kMiB;  // of the log: nobody needs a copy of a store
+  static constexpr bool kElects = true;
   static void format(const std::string& directory, const LmdbOptions& options) {
     for (auto& self : members()) {
       auto own = placeOf(directory, self);

@@ -137,9 +137,9 @@ MemStore::Map contentOf(const View& view) {
   return content;
 }
 
-void copyContent(Store& from, Store& to) {
-  auto txn = to.begin();
-  for (auto& [key, value] : contentOf(*from.snapshot())) txn->put(key, value);
+void fill(Store& store, const MemStore::Map& content) {
+  auto txn = store.begin();
+  for (auto& [key, value] : content) txn->put(key, value);
   txn->commit();
 }
 
@@ -153,8 +153,8 @@ template <typename ServedMdt>
 class PowerCuts {
  public:
   explicit PowerCuts(uint64_t seed) : random_(seed), source_(random_) {
-    formatStore(model_);
-    upgradeFormat(model_, kOnlyReplica);
+    formatStore(*model_);
+    upgradeFormat(*model_, kOnlyReplica);
     ServedMdt::format(home_->path(), {.mapBytes = kMapBytes, .create = true});
   }
 
@@ -193,7 +193,9 @@ class PowerCuts {
 
   void live(DiskRecorder& recorder, bool afterKill) {
     ServedMdt mdt(io_, home_->path(), options());
+    before_ = {contentOf(*model_->snapshot()), modelIndex_, commands_};
     auto kept = checkStore(mdt.store(), afterKill);
+    servedFrom_ = recorder.operations();
     answers_[kept] = recorder.operations();  // from now on anyone may see it
     try {
       serve(mdt.store(), mdt.log, recorder);
@@ -207,7 +209,17 @@ class PowerCuts {
     for (auto& [index, operations] : answers_)
       if (operations <= n) answered_ = std::max(answered_, index);
     answers_.clear();
+    if (ServedMdt::kElects && n < servedFrom_) undoLife();
     return n;
+  }
+
+  // It has ended before anybody served. Which unanswered commands count was for its leader to say,
+  // and the next may be a replica that has more of them, or fewer.
+  void undoLife() {
+    model_ = std::make_unique<MemStore>();
+    fill(*model_, before_.content);
+    modelIndex_ = before_.modelIndex;
+    commands_ = before_.commands;
   }
 
   // Returns how many commands there are. After a kill not all of them need be on disk, so the model
@@ -220,8 +232,8 @@ class PowerCuts {
     REQUIRE(kept <= modelIndex_ + commands_.size());
     commands_.resize(kept - modelIndex_);  // the others are gone
     MemStore ahead;
-    auto& model = afterKill ? ahead : model_;
-    if (afterKill) copyContent(model_, ahead);
+    auto& model = afterKill ? ahead : *model_;
+    if (afterKill) fill(ahead, before_.content);
     for (uint64_t index = modelIndex_; auto& command : commands_)
       applyBatch(model, {&command}, {++index, 1});
     if (!afterKill) {
@@ -267,11 +279,17 @@ class PowerCuts {
   Random random_;
   CommandSource source_;
   std::unique_ptr<TempDir> home_ = std::make_unique<TempDir>();
-  MemStore model_;
+  std::unique_ptr<MemStore> model_ = std::make_unique<MemStore>();
   uint64_t modelIndex_ = 0;             // commands that the model has
   std::vector<Command> commands_;       // after those, in the order of the log
   uint64_t answered_ = 0;               // the last one whose answer was out before a cut
   std::map<uint64_t, size_t> answers_;  // of this life: index -> changes to the disk by then
+  size_t servedFrom_ = 0;               // changes to the disk when this life began to serve
+  struct {
+    MemStore::Map content;
+    uint64_t modelIndex = 0;
+    std::vector<Command> commands;
+  } before_;  // this life
 };
 
 }  // namespace
