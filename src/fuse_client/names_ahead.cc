@@ -46,6 +46,7 @@ void NamesAhead::lookedUp(InodeId id) {
     auto& directory = directories_[id];
     directory.recent = true;
     if (directory.fetching || ++directory.lookups < directory.lookupsWanted) return;
+    if (size_ + directory.pageEntries > kNamesMax) return;  // it would be thrown away
     directory.fetching = true;
     directory.lookups = 0;
     after = directory.next;

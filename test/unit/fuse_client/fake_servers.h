@@ -52,6 +52,7 @@ class FakeMds final : public MdsClient {
   explicit FakeMds(Script& script) : script_(script) {}
   Node node;  // what every question about the inode is answered with
   std::vector<Operation> executed;
+  std::function<DirPage(uint32_t entriesMax)> listing;  // none: no page ever comes
   int executeError = 0, openError = 0, lockError = 0;
   std::string data;  // on the MDT
   std::vector<FileLock> unlocked;
@@ -106,7 +107,9 @@ class FakeMds final : public MdsClient {
   void release(InodeId, Answer<Done> answer) override {
     script_.add("release", [answer] { answer(Done{}); });
   }
-  void readdir(InodeId, uint64_t, uint32_t, Listed, Answer<DirPage>) override {}
+  void readdir(InodeId, uint64_t, uint32_t entriesMax, Listed, Answer<DirPage> answer) override {
+    if (listing) answer(listing(entriesMax));
+  }
   void readlink(InodeId, Answer<std::string>) override {}
   void read(InodeId, Answer<std::string> answer) override {
     script_.add("read", [this, answer] { answer(data); });
