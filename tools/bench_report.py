@@ -2,7 +2,7 @@
 import os
 
 LESS_IS_BETTER = ("us", "CPU s/GB")
-LIMITS = "local", "fuse"  # what all others are built on: no peers
+LIMITS = "local", "bare"  # what all others are built on, and cannot do without: no peers
 BEST = "best peer"
 # What trainfs is to reach at least: system, row, ratio to the best peer, or to another system, or to a row of that.
 TARGETS = (
@@ -121,8 +121,8 @@ Where one is missed, [speed-limits.md](speed-limits.md) says what stands in the 
 
 ## Ratios
 
-Above 1, trainfs is ahead. The best peer is the best one in that row. `local` is the file system below all of them, `fuse` the same
-through libfuse's example that passes everything on.
+Above 1, trainfs is ahead. The best peer is the best one in that row. `local` is the file system below all of them, `bare` one over FUSE
+that does only what none can leave out (`test/bench/bare.cc`).
 
 {ratios(results)}
 

@@ -17,7 +17,7 @@ glusterfs, moosefs, cephfs, juicefs
              where installed: packages glusterfs-server; moosefs-master, -chunkserver, -client; ceph-mon, -mgr, -osd,
              -mds, ceph-fuse (with their services stopped); juicefs is not in Debian
 local        the file system below all of them, without a server or a client; its caches are never cold
-fuse         the same through FUSE, by an example of libfuse that passes all on: what the way through the kernel costs by itself
+bare         the limit (test/bench/bare.cc): FUSE, a server that flushes each name, one that writes data, and nothing else
 
 What the parts cost by themselves: ninja -C build test/bench/micro && build/test/bench/micro
 
@@ -25,7 +25,6 @@ FILE gets each turn as it ends. Given again, it is gone on with: then turns of s
 """
 import argparse
 import contextlib
-import glob
 import json
 import os
 import runpy
@@ -49,9 +48,9 @@ PEERS = {  # name -> programs that it needs
 PATH = os.environ.get("PATH", "") + ":/usr/local/sbin:/usr/sbin:/sbin"
 MARK = "TRAINFS_BENCH"  # in the environment of every process of a system: whose CPU time counts
 DEPS = os.environ.get("TRAINFS_DEPS", "/opt/trainfs-deps")
-LIBFUSE = os.path.join(DEPS, "share/trainfs-deps/fuse3_*.tar.gz")  # what tools/deps has built it from
 GIB = 1 << 30
 CHUNK = 1 << 20
+READAHEAD_KB = 4096  # as trainfs has it
 fio = runpy.run_path(os.path.join(BENCH, "fsbench"))["fio"]
 
 
@@ -148,19 +147,22 @@ class Local(System):
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
-class Fuse(System):
-    """A mount of one directory at another one."""
+class Bare(System):
+    """Its process mounts again by itself, and keeps the names."""
 
     def command(self, verb):
-        mount = shlex.join([os.path.join(self.dir, "example"), "--nopassthrough", os.path.join(self.dir, "data"), self.mount])
-        unmount = shlex.join(["umount", self.mount])
-        return ["sh", "-c", {"up": mount, "down": unmount, "remount": f"{unmount} && {mount}"}[verb]]
+        mount, pid = shlex.quote(self.mount), shlex.quote(os.path.join(self.dir, "pid"))
+        start = shlex.join([os.path.join(self.dir, "bare"), os.path.join(self.dir, "data"), self.mount])
+        settle = (f"for i in $(seq 1000); do mountpoint -q {mount} && break; sleep 0.01; done; "
+                  f"echo {READAHEAD_KB} > /sys/class/bdi/$(mountpoint -d {mount})/read_ahead_kb")
+        return ["sh", "-c", {"up": f"{start} & echo $! > {pid}; {settle}",
+                             "remount": f"umount {mount} || exit; {settle}",
+                             "down": f"kill -KILL $(cat {pid}); umount {mount}"}[verb]]
 
     def up(self, log):
         os.makedirs(os.path.join(self.dir, "data"))
-        build = (f"tar -xf {LIBFUSE} --strip-components=2 --wildcards '*/example/*' && "
-                 "clang++-19 -O2 passthrough_hp.cc -o example $(pkg-config --cflags --libs --static fuse3)")
-        run(["sh", "-c", f"cd {shlex.quote(self.dir)} && {build}"], log, PKG_CONFIG_PATH=f"{DEPS}/lib/pkgconfig")
+        build = shlex.join(["clang++-19", "-std=c++20", "-O2", os.path.join(BENCH, "bare.cc"), "-o", os.path.join(self.dir, "bare")])
+        run(["sh", "-c", f"{build} $(pkg-config --cflags --libs --static fuse3)"], log, PKG_CONFIG_PATH=f"{DEPS}/lib/pkgconfig")
         super().up(log)
 
 
@@ -250,8 +252,7 @@ def chosen(args):
         if all(shutil.which(program, path=PATH) for program in programs):
             made[name] = System
     made["local"] = Local
-    if glob.glob(LIBFUSE):
-        made["fuse"] = Fuse
+    made["bare"] = Bare
     wanted = args.only.split(",") if args.only else list(made)
     for name in wanted:
         if name not in made:
