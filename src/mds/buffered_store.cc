@@ -22,8 +22,7 @@ class BufferedStore::Snapshot final : public View {
   std::optional<std::string_view> get(std::string_view key) const override {
     return buffer_->get(*below_, version_, key);
   }
-  void scan(std::string_view from, std::string_view prefix,
-            const WriteBuffer::Visit& visit) const override {
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
     buffer_->scan(*below_, version_, from, prefix, visit);
   }
 
@@ -47,8 +46,7 @@ class BufferedStore::Transaction final : public Txn {
   std::optional<std::string_view> get(std::string_view key) const override {
     return view_->get(key);
   }
-  void scan(std::string_view from, std::string_view prefix,
-            const WriteBuffer::Visit& visit) const override {
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
     view_->scan(from, prefix, visit);
   }
   void put(std::string_view key, std::string_view value) override {

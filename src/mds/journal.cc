@@ -97,7 +97,7 @@ void Journal::checkpoint() {
 
 void Journal::saveCheckpoint(bool clean) {
   std::lock_guard lock(checkpointing_);
-  clean &= buffered_->flush();  // what does not fit now may behind this checkpoint
+  clean &= buffered_->flush();  // what finds no room is applied from the log again
   auto pin = store_->pin();
   auto snapshot = prefixOf(pin->view());
   store_->sync();

@@ -81,8 +81,7 @@ std::optional<std::string_view> getIn(MDB_txn* txn, const Environment& environme
 }
 
 void scanIn(MDB_txn* txn, const Environment& environment, std::string_view from,
-            std::string_view prefix,
-            const std::function<bool(std::string_view, std::string_view)>& visit) {
+            std::string_view prefix, const View::Visit& visit) {
   Cursor cursor;
   check(mdb_cursor_open(txn, environment.dbi, &cursor.raw), environment, "open a cursor");
   auto key = toVal(from);
@@ -130,8 +129,7 @@ class Snapshot final : public View {
   std::optional<std::string_view> get(std::string_view key) const override {
     return getIn(txn_, environment_, key);
   }
-  void scan(std::string_view from, std::string_view prefix,
-            const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
     scanIn(txn_, environment_, from, prefix, visit);
   }
 
@@ -198,8 +196,7 @@ class LmdbPin final : public Pin {
     std::optional<std::string_view> get(std::string_view key) const override {
       return getIn(pin_.txn_, pin_.environment_, key);
     }
-    void scan(std::string_view from, std::string_view prefix,
-              const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+    void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
       scanIn(pin_.txn_, pin_.environment_, from, prefix, visit);
     }
 
@@ -225,8 +222,7 @@ class WriteTxn final : public Txn {
   std::optional<std::string_view> get(std::string_view key) const override {
     return getIn(txn_, environment_, key);
   }
-  void scan(std::string_view from, std::string_view prefix,
-            const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
     scanIn(txn_, environment_, from, prefix, visit);
   }
   void put(std::string_view key, std::string_view value) override {

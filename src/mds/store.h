@@ -17,13 +17,13 @@ namespace trainfs::mds {
 // change (Txn) or its end (snapshot).
 class View {
  public:
+  using Visit = std::function<bool(std::string_view key, std::string_view value)>;
+
   virtual ~View() = default;
   virtual std::optional<std::string_view> get(std::string_view key) const = 0;
   // Visits keys >= from in order while they start with `prefix` and `visit` returns true. `from` is
   // not less than `prefix`. `visit` must not change the store: collect, then change.
-  virtual void scan(
-      std::string_view from, std::string_view prefix,
-      const std::function<bool(std::string_view key, std::string_view value)>& visit) const = 0;
+  virtual void scan(std::string_view from, std::string_view prefix, const Visit& visit) const = 0;
 };
 
 // The write transaction. Dropped without commit() it leaves no trace.

@@ -31,7 +31,7 @@ WriteBuffer::Value WriteBuffer::get(const View& below, Version version,
 }
 
 void WriteBuffer::scan(const View& below, Version version, std::string_view from,
-                       std::string_view prefix, const Visit& visit) const {
+                       std::string_view prefix, const View::Visit& visit) const {
   auto next = firstFrom(from, version);
   bool goOn = true;
   auto visitNext = [&] {

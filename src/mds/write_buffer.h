@@ -15,7 +15,6 @@ class WriteBuffer {
  public:
   using Version = uint64_t;                       // from 1 on
   using Value = std::optional<std::string_view>;  // nothing: the key is erased
-  using Visit = std::function<bool(std::string_view key, std::string_view value)>;
 
   // ---- the writer's; `version` is the newest, which nobody else reads yet ----
   void set(std::string_view key, Value value, Version version);
@@ -27,7 +26,7 @@ class WriteBuffer {
   // ---- as View has them, of `below` with the changes up to that version ----
   Value get(const View& below, Version version, std::string_view key) const;
   void scan(const View& below, Version version, std::string_view from, std::string_view prefix,
-            const Visit& visit) const;
+            const View::Visit& visit) const;
 
  private:
   struct NewestFirst {

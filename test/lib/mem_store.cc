@@ -2,7 +2,7 @@
 
 namespace trainfs::mds {
 
-using Visit = std::function<bool(std::string_view key, std::string_view value)>;
+using Visit = View::Visit;
 
 class MemSnapshot final : public View {
  public:

@@ -19,8 +19,7 @@ class CountingTxn final : public Txn {
   std::optional<std::string_view> get(std::string_view key) const override {
     return txn_->get(key);
   }
-  void scan(std::string_view from, std::string_view prefix,
-            const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
     txn_->scan(from, prefix, [&](std::string_view key, std::string_view value) {
       ++visited_;
       return visit(key, value);

@@ -45,8 +45,7 @@ class PoisonedStore final : public Store {
     std::optional<std::string_view> get(std::string_view key) const override {
       return txn_->get(key);
     }
-    void scan(std::string_view from, std::string_view prefix,
-              const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+    void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
       txn_->scan(from, prefix, visit);
     }
     void put(std::string_view key, std::string_view value) override {
