@@ -101,6 +101,7 @@ kj::Promise<Outcome> Coordinator::run(Request request) {
   if (request.meant != kNoInode && request.meant != plan->replaced)
     co_return Outcome{.error = ESTALE};
   if (plan->parts.empty()) co_return Outcome{.inode = plan->inode};  // nothing is to be done
+  requireWellFormed(plan->parts[mdt_]);
   // What the request did not name may have been promised to another change since it was looked at.
   auto further = inodesIn(plan->parts[mdt_]);
   for (auto inode : own) further.erase(inode);

@@ -175,6 +175,7 @@ void Participant::leave(TransactionId transaction) {
 }
 
 kj::Promise<Status> Participant::prepare(TransactionId transaction, Parts parts) {
+  requireWellFormed(parts);
   // Asked again, over a new connection.
   while (promises_.contains(transaction) && !promises_[transaction]->made) co_await changed_.wait();
   if (promises_.contains(transaction)) co_return Done{};
@@ -216,7 +217,12 @@ kj::Promise<std::vector<NewInodePart>> Participant::copies(const Parts& parts) {
   for (auto directory : parts.copies) {
     for (;;) {
       auto seen = co_await peers_(directory.birthMdt()).seeInode(directory);
-      if (seen) copies.push_back({directory, encodeInode(seen->record), std::move(seen->acls)});
+      if (seen) {
+        copies.push_back({directory, encodeInode(seen->record), std::move(seen->acls)});
+        KJ_ON_SCOPE_FAILURE(spdlog::error("MDT{:04x} tells rubbish of directory {:x}",
+                                          directory.birthMdt(), directory.value));
+        requireWellFormed(copies.back());
+      }
       if (seen.errnoOrZero() != kPlanAnew) break;
       co_await services_.timer.afterDelay(kCopyAgainAfter);
     }

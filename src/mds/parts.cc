@@ -24,6 +24,10 @@ bool isDirectory(uint8_t type) {
 
 // ---- entries ----
 
+void requireName(std::string_view name) {
+  KJ_REQUIRE(name.size() <= kNameBytesMax, "a name is too long", name.size());
+}
+
 bool isAsPlanned(const EntryPart& part, const View& view) {
   auto directory = findInode(view, part.directory);
   if (!directory || !directory->isDirectory()) return false;
@@ -105,6 +109,25 @@ std::set<InodeId> inodesIn(const Parts& parts) {
   inodes.insert(parts.copies.begin(), parts.copies.end());
   if (parts.movesDirectories) inodes.insert(kMovesOfDirectories);
   return inodes;
+}
+
+void requireWellFormed(const NewInodePart& part) {
+  decodeInode(part.inode, part.record);
+  for (auto& [name, value] : part.xattrs)
+    KJ_REQUIRE(name.size() <= kXattrNameBytesMax, "an attribute's name is too long", name.size());
+}
+
+void requireWellFormed(const Parts& parts) {
+  for (auto& entry : parts.entries) requireName(entry.name);
+  for (auto& made : parts.newInodes) requireWellFormed(made);
+  for (auto& part : parts.stripes) {
+    if (!part.directory.record.empty()) requireWellFormed(part.directory);
+    for (auto& [key, entry] : part.entries) {
+      requireName(parseEntryKey(key).name);
+      KJ_REQUIRE(placeOfEntry(key).parent == part.directory.inode, "a name of another directory");
+      decodeEntry(entry);
+    }
+  }
 }
 
 Status checkParts(const Parts& parts, const Command& command, const View& view) {

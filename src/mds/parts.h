@@ -20,6 +20,11 @@ inline constexpr InodeId kMovesOfDirectories = kNoInode;
 // Inodes that nobody else may change names in or of, from the promise on until the part is done.
 std::set<InodeId> inodesIn(const Parts& parts);
 
+// What other MDTs have sent or told is in them. Before they get into the log, where they could
+// never be carried out: throws kj::Exception at what no store could have.
+void requireWellFormed(const Parts& parts);
+void requireWellFormed(const NewInodePart& part);
+
 // kPlanAnew: something is not as the parts say. EDQUOT.
 Status checkParts(const Parts& parts, const Command& command, const View& view);
 // Cannot fail if checkParts() would not. Holders: see UnlinkOp.

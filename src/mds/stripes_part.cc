@@ -64,7 +64,7 @@ bool isAsPlanned(const StripesPart& part, const View& view) {
   Role role(part, view);
   auto record = findInode(view, role.directory);
   if (record.has_value() != role.had) return false;
-  if (!record) return true;
+  if (!record) return !part.directory.record.empty();
   if (record->stripes != part.before || record->attributes.links == 0) return false;
   if (role.loses) {
     auto& times = record->attributes;

@@ -132,6 +132,34 @@ TEST_CASE("a file that is promised to another change while its removal is planne
   CHECK(removeName(fixture, mdt) == kPlanAnew);
 }
 
+// It was promised, and then stopped the server at each start.
+TEST_CASE("what no store could have is not promised to another MDT") {
+  Fixture fixture;
+  fixture.settle();
+  const std::string tooLong(600, 'n');
+  InodeRecord directory;
+  directory.attributes = {.inode = kThere, .mode = S_IFDIR | 0755, .links = 2};
+  const NewInodePart sound{.inode = kThere, .record = encodeInode(directory), .xattrs = {}};
+  auto moving = [&](std::string key, std::string entry) {
+    return Parts{.stripes = {{.directory = sound, .entries = {{key, entry}}}}};
+  };
+  auto entry = encodeEntry({.inode = kThere, .mdt = 1, .type = DT_REG});
+  const Parts unsound[] = {
+      {.entries = {{.directory = kRootInode, .name = tooLong, .after = kThere}}},
+      {.newInodes = {{.inode = kThere, .record = "rubbish"}}},
+      {.newInodes = {{.inode = kThere, .record = sound.record, .xattrs = {{tooLong, ""}}}}},
+      moving(entryKey(kThere, {1, 0}, tooLong), entry),
+      moving(entryKey(kRootInode, {1, 0}, "n"), entry),
+      moving(inodeKey(kRootInode), entry),
+      moving(entryKey(kThere, {1, 0}, "n"), "rubbish")};
+  auto prepare = [&](const Parts& parts) {
+    auto& participant = fixture.server->core().participant;
+    return participant.prepare(kThere.value, parts).wait(fixture.io.waitScope);
+  };
+  for (auto& parts : unsound) CHECK_THROWS(prepare(parts));
+  CHECK_NOTHROW(prepare(moving(entryKey(kThere, {1, 0}, "n"), entry)));
+}
+
 TEST_CASE("what is promised to one leader is not taken for a change of the next") {
   Fixture fixture;
   fixture.options.wallClock = [] { return Time{1'900'000'000, 0}; };
