@@ -3,7 +3,7 @@
 // A page of entries is kept with the handle, so that several small requests of the kernel take one
 // question to the MDS. It is used only while nothing in the directory has changed here: READDIRPLUS
 // makes names in the kernel, and a name that was removed meanwhile must not come back. The next
-// page is asked for while the reader is busy with this one.
+// page is asked for, and its inodes are made, while the reader is busy with this one.
 #include <dirent.h>
 #include <sys/stat.h>
 
@@ -27,9 +27,15 @@ struct Fetched {
   Listed listed = Listed::kNodes;  // READDIRPLUS needs the nodes
   Instant askedAt = 0;
   DirPage page = {};
+  std::shared_ptr<void> inodes = {};  // Inodes::takeAhead
   // Of a page of names: the last one that was told, and where it ends.
   uint64_t toldCookie = after;
   size_t toldEnd = 0;
+
+  void arrived(DirPage answer, Inodes& known) {
+    page = std::move(answer);
+    inodes = known.takeAhead(page, askedAt);
+  }
 };
 
 struct Ahead {
@@ -261,8 +267,8 @@ void fetchAhead(Client& client, const DirHandlePtr& handle) {
   auto next = handle->next = std::make_shared<Ahead>();
   next->fetched = {lastCookieOf(current.page), listed, client.inodes().now()};
   next->underWay.add();
-  ask(client, *handle, next->fetched, [next](Result<DirPage> page) {
-    if (page) next->fetched.page = std::move(*page);
+  ask(client, *handle, next->fetched, [next, &client](Result<DirPage> page) {
+    if (page) next->fetched.arrived(std::move(*page), client.inodes());
     next->underWay.settled();
   });
 }
@@ -277,7 +283,7 @@ void fetchPage(const RequestPtr& request, const DirHandlePtr& handle, Wanted wan
     if (!page) return request->error(page.error().code());
     std::lock_guard lock(handle->mutex);
     handle->current = what;
-    handle->current.page = std::move(*page);
+    handle->current.arrived(std::move(*page), client.inodes());
     if (!handle->changing) fetchAhead(client, handle);
     if (!replyFromPage(request, *handle, wanted.bytes, wanted.cookie, wanted.plus))
       request->error(EIO);  // an empty page that is not the end
@@ -289,7 +295,8 @@ void replyOrFetch(const RequestPtr& request, const DirHandlePtr& handle, Wanted 
                   Ahead* ahead) {
   if (request->answered()) return;  // killed while it waited
   std::lock_guard lock(handle->mutex);
-  if (ahead != nullptr) handle->current = std::move(ahead->fetched);
+  if (ahead != nullptr)
+    std::swap(handle->current, ahead->fetched);  // the last goes after the reply
   bool current = pageIsCurrent(request->client(), *handle, wanted.plus);
   if (ahead != nullptr) {
     handle->changing = !current;

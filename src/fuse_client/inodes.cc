@@ -125,6 +125,21 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   return taken;
 }
 
+std::shared_ptr<void> Inodes::takeAhead(const DirPage& page, Instant askedAt) {
+  std::vector<InodePtr> taken;
+  taken.reserve(page.entries.size());
+  for (auto& entry : page.entries)
+    if (entry.node.lease != kNoInode && !entry.node.elsewhere)
+      take(*taken.emplace_back(obtain(entry.node.attributes.inode)), entry.node, askedAt);
+  return {nullptr, [this, taken = std::move(taken)](void*) mutable {
+            for (auto& inode : taken) {
+              InodeId id = inode->id;
+              inode.reset();
+              dropIfUnused(id);
+            }
+          }};
+}
+
 void Inodes::adopt(Inode& inode, const Node& node) {
   inode.recent = true;
   inode.attributes = node.attributes;

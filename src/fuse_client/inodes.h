@@ -69,6 +69,9 @@ class Inodes {
     Instant changedAt = 0;  // of the inode
   };
   Taken take(Inode& inode, const Node& node, Instant askedAt);
+  // All that is lent of a page, before the kernel asks for it: most of what it costs to meet an
+  // inode is over then. Those that the kernel was not told of go with the result.
+  std::shared_ptr<void> takeAhead(const DirPage& page, Instant askedAt);
   // The answer to a change that this client made. Not kept if it was recalled since `askedAt`: the
   // two may be met in another order than they were sent in.
   Taken takeChange(Inode& inode, const Node& node, Instant askedAt);

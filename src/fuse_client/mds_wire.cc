@@ -3,6 +3,8 @@
 #include <kj/debug.h>
 #include <linux/limits.h>
 
+#include <unordered_map>
+
 #include "striping/layout_record.h"
 #include "trainfs/target.h"
 
@@ -62,6 +64,20 @@ void encodeUnlink(const std::string& name, InodeId parent, const std::vector<Ino
   builder.setParent(parent.value);
   builder.setName(toText(name));
   encodeKept(keepOpen, builder.initKeepOpen(keepOpen.size()));
+}
+
+// Small files differ in little but their OST: they share the layouts that were met last. Null: it
+// is damaged.
+std::shared_ptr<const Layout> sharedLayout(std::string record) {
+  constexpr size_t kKnownMax = 1024, kRecordBytesMax = 1024;
+  thread_local std::unordered_map<std::string, std::shared_ptr<const Layout>> known;
+  if (auto found = known.find(record); found != known.end()) return found->second;
+  auto decoded = striping::decodeLayout(record);
+  if (!decoded) return nullptr;
+  auto layout = std::make_shared<const Layout>(std::move(*decoded));
+  if (known.size() >= kKnownMax) known.clear();
+  if (record.size() <= kRecordBytesMax) known.emplace(std::move(record), layout);
+  return layout;
 }
 
 struct OperationEncoder {
@@ -192,12 +208,10 @@ Node decodeNode(rpc::Node::Reader reader) {
                "the MDS sent damaged stripes", node.attributes.inode.value);
     node.hashSeed = reader.getHashSeed();
   }
-  auto bytes = reader.getLayout();
-  if (bytes.size() != 0) {
-    auto layout =
-        striping::decodeLayout({reinterpret_cast<const char*>(bytes.begin()), bytes.size()});
-    KJ_REQUIRE(layout.ok(), "the MDS sent a damaged layout", node.attributes.inode.value);
-    node.layout = std::make_shared<const Layout>(std::move(*layout));
+  if (auto bytes = reader.getLayout(); bytes.size() != 0) {
+    node.layout = sharedLayout(toString(bytes));
+    KJ_REQUIRE(node.layout != nullptr, "the MDS sent a damaged layout",
+               node.attributes.inode.value);
   }
   return node;
 }

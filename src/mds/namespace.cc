@@ -103,6 +103,7 @@ Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t
   DirPage page{.entries = {}, .names = {}, .end = true};
   if (end != striping::kNameHashEnd) page.next = EntryPlace{end, 0}.cookie() - 1;
   size_t left = std::min(entriesMax, kReaddirEntriesMax), bytes = 0;
+  if (listed != Listed::kNames) page.entries.reserve(left);
   auto from = entryPlaceKey(dir, first);
   view.scan(from, directoryPrefix(dir), [&](std::string_view key, std::string_view value) {
     if (left == 0 || bytes >= kReaddirBytesMax) return page.end = false;

@@ -42,6 +42,25 @@ TEST_CASE("an answer that a change has overtaken is not taken over", "[client]")
   CHECK(taken.attributes.sizeBytes == 60);
 }
 
+TEST_CASE("what is taken ahead goes with its page, unless the kernel has it by then", "[client]") {
+  Inodes inodes;
+  DirPage page;
+  for (uint64_t i = 0; i < 3; ++i) {
+    auto& node = page.entries.emplace_back(DirEntry{.node = fileNode(10)}).node;
+    node.attributes.inode = {kFile.value + i};
+    if (i == 2) node.lease = kNoInode;
+  }
+  auto askedAt = inodes.now();
+  auto taken = inodes.takeAhead(page, askedAt);
+  CHECK(inodes.figures().known == 2);
+  inodes.recall({{Kept::kAttributes, kFile, ""}});
+  CHECK(!inodes.take(*inodes.find(kFile), page.entries[0].node, askedAt).current);
+  inodes.addLookup(inodes.find(kFile));
+  taken.reset();
+  CHECK(inodes.figures().known == 1);
+  CHECK(inodes.find(kFile));
+}
+
 TEST_CASE("a directory is known by the answer to a change in it, unless that is old", "[client]") {
   Inodes inodes;
   auto directory = inodes.obtain(kRootInode);
