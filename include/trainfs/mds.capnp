@@ -15,6 +15,7 @@ using Replicas = import "replica.capnp";
 using Peers = import "mdt_peer.capnp";
 
 const protocolVersion :UInt32 = 4;
+const releasesMax :UInt32 = 256;
 
 interface Mds {
   # The bootstrap interface of every MDS.
@@ -288,38 +289,44 @@ enum Kept {
 
 interface Session {
   # Dropping the last reference does not end the session; `end` or a missed renewal does.
+  # took: nanoseconds from when the server had the request to its answer, for the client's figures; 0: not told.
 
-  execute @0 (slot :UInt16, sequence :UInt64, identity :Identity, op :Operation) -> (reply :Reply);
+  execute @0 (slot :UInt16, sequence :UInt64, identity :Identity, op :Operation)
+      -> (reply :Reply, took :UInt64, disk :UInt64);
   # A change of the name space, durable when answered. Exactly once: (slot, sequence) names the request;
   # the same again gives the stored reply. One request in flight per slot; sequence grows by one.
+  # disk: what of `took` it was with the log and the store.
 
-  lookup @1 (parent :UInt64, name :Text) -> (error :UInt16, node :Node, keepName :Bool);
+  lookup @1 (parent :UInt64, name :Text) -> (error :UInt16, node :Node, keepName :Bool, took :UInt64);
   # keepName: until the name is recalled (`names` of the parent), the answer stays true, ENOENT as well.
-  getattr @2 (inode :UInt64, filling :Bool) -> (error :UInt16, node :Node, mayFill :Bool);
+  getattr @2 (inode :UInt64, filling :Bool) -> (error :UInt16, node :Node, mayFill :Bool, took :UInt64);
   # filling: for pages that the kernel keeps, of an old handle or a mapping, although others write the file. mayFill: they
   # are recalled (`data`) before the next write is answered to its caller.
   readdir @3 (inode :UInt64, cookie :UInt64, entriesMax :UInt32, namesOnly :Bool, withData :Bool)
-      -> (error :UInt16, entries :List(Entry), end :Bool, keepNames :Bool, next :UInt64, names :Data);
+      -> (error :UInt16, entries :List(Entry), end :Bool, keepNames :Bool, next :UInt64, names :Data, took :UInt64);
   # Entries after `cookie` (0: from the start; "." and ".." are not among them). namesOnly: number and type are enough of each inode;
   # `names` has them (packed_names.h), and `entries` none. next: beside `end`, what follows this cookie another MDT has;
   # 0: nothing follows. withData: what the MDT has of each file's data, too.
-  readlink @4 (inode :UInt64) -> (error :UInt16, target :Data);
-  getxattr @5 (inode :UInt64, name :Text) -> (error :UInt16, value :Data);
-  listxattr @6 (inode :UInt64) -> (error :UInt16, names :List(Text));
+  readlink @4 (inode :UInt64) -> (error :UInt16, target :Data, took :UInt64);
+  getxattr @5 (inode :UInt64, name :Text) -> (error :UInt16, value :Data, took :UInt64);
+  listxattr @6 (inode :UInt64) -> (error :UInt16, names :List(Text), took :UInt64);
   statfs @7 () -> (stats :FsStats);
 
-  open @8 (inode :UInt64, writing :Bool) -> (error :UInt16, node :Node);
+  open @8 (inode :UInt64, writing :Bool) -> (error :UInt16, node :Node, took :UInt64);
   # Tells that this client has the file open: unlinked, it stays readable until `release` or the session's end.
   # writing: durable when answered, so that the file's size can be asked of the OSTs if this client dies.
   # EINPROGRESS, here and from `execute` for what changes size, mtime or layout of a file: this client is asked for
   # its data by a recall that it has to answer first.
-  release @9 (inode :UInt64) -> (error :UInt16);
+  release @9 (inode :UInt64) -> (error :UInt16, took :UInt64);
   # This client has no handle of it any more.
+  releaseMany @20 (inodes :List(UInt64)) -> (error :UInt16, left :List(UInt64), took :UInt64);
+  # The same of `releasesMax` at most, answered at once. Of those that are `left` nothing was done, since it would wait: for the
+  # log, if they are unlinked, or for a removal that is under way. They take a `release`.
 
   renew @10 () -> (valid :Bool);
   end @11 () -> ();
 
-  instantiate @12 (inode :UInt64, component :UInt8) -> (error :UInt16, node :Node)
+  instantiate @12 (inode :UInt64, component :UInt8) -> (error :UInt16, node :Node, took :UInt64)
       $Cxx.allowCancellation;
   # Before the first write into a layout component: chooses its chains. Idempotent. Waits while no OST serves,
   # and after a restart for those that were there, at most for their term. Dropping the call ends the waiting.
@@ -347,7 +354,7 @@ interface Session {
   # See ClientCallback.tellWrites. Answers when nobody keeps pages from before. goOn false: nobody had, and the next
   # write need not be told.
 
-  read @19 (inode :UInt64) -> (error :UInt16, data :Data);
+  read @19 (inode :UInt64) -> (error :UInt16, data :Data, took :UInt64);
   # What the MDT has of a file's data. Where it ends before the file does, or before the part of the MDT, zeros follow.
 }
 

@@ -6,22 +6,28 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
 #include "fuse_client/held_leases.h"
 #include "fuse_client/mds_client.h"
 #include "fuse_client/mds_slots.h"
+#include "fuse_client/statistics.h"
 #include "mds.capnp.h"
 
 namespace trainfs::client {
 
 // Owned by the MDS thread once it has left the inbox.
 struct MdsCall {
+  using Clock = std::chrono::steady_clock;
+
+  explicit MdsCall(MdsCallKind kind = MdsCallKind::kOther) : kind(kind) {}
   virtual ~MdsCall() = default;
   // Sends it; when the answer has come, notes what it lends and hands it on. Rejects when there
   // was no answer: it is to be sent again.
@@ -44,6 +50,25 @@ struct MdsCall {
   uint64_t sequence = 0;
   std::vector<InodeId> touched;  // what it changes, or waits for changes of, as far as is known
   bool givenUp = false;          // its caller was told EIO, its fate is not known yet
+
+  // ---- where its time went ----
+  // For send(), before it hands the answer on.
+  void noteAnswer(const auto& response, int error) {
+    answered = {.at = Clock::now(), .failed = error != 0};
+    if constexpr (requires { response.getTook(); }) answered->tookNanoseconds = response.getTook();
+    if constexpr (requires { response.getDisk(); }) answered->diskNanoseconds = response.getDisk();
+  }
+  void count(Statistics& statistics) const;  // if it was answered
+
+  struct Answered {
+    Clock::time_point at;
+    bool failed = false;
+    uint64_t tookNanoseconds = 0, diskNanoseconds = 0;  // says the server
+  };
+  const MdsCallKind kind;
+  const Clock::time_point made = Clock::now();
+  Clock::time_point sent;  // for the last time
+  std::optional<Answered> answered;
 };
 
 // What other threads hand to the MDS thread: any number of calls, one wake-up for all that are

@@ -12,6 +12,7 @@
 #include "fuse_client/mds_lock_call.h"
 #include "fuse_client/mds_mutation.h"
 #include "fuse_client/mds_question.h"
+#include "fuse_client/mds_releases.h"
 #include "fuse_client/mds_sessions.h"
 #include "fuse_client/mds_wire.h"
 #include "fuse_client/striped_directories.h"
@@ -24,16 +25,7 @@ namespace {
 
 constexpr auto kGatheringTime = 10 * kj::MILLISECONDS;
 
-// A question that tells nothing but the inode.
-template <typename Params, typename Results>
-auto about(InodeId inode, capnp::Request<Params, Results> (rpc::Session::Client::*question)(
-                              kj::Maybe<capnp::MessageSize>)) {
-  return [=](rpc::Session::Client& session) {
-    auto request = (session.*question)(nullptr);
-    request.setInode(inode.value);
-    return request.send();
-  };
-}
+using enum MdsCallKind;
 
 class KjMdsClient final : public MdsClient {
  public:
@@ -97,7 +89,7 @@ class KjMdsClient final : public MdsClient {
   }
   void getattrToFill(InodeId inode, Answer<Node> answer) override {
     ask<Node>(
-        inode.birthMdt(),
+        kGetattr, inode.birthMdt(),
         [inode](rpc::Session::Client& session) {
           auto request = session.getattrRequest();
           request.setInode(inode.value);
@@ -113,12 +105,12 @@ class KjMdsClient final : public MdsClient {
   }
   void wrote(InodeId inode, Answer<bool> answer) override {
     ask<bool>(
-        inode.birthMdt(), about(inode, &rpc::Session::Client::wroteRequest),
+        kOther, inode.birthMdt(), about(inode, &rpc::Session::Client::wroteRequest),
         [](auto& response) { return response.getGoOn(); }, std::move(answer), /*waits=*/true);
   }
   void open(InodeId inode, bool writing, Answer<Node> answer) override {
     askNode(
-        inode.birthMdt(),
+        kOpen, inode.birthMdt(),
         [inode, writing](rpc::Session::Client& session) {
           auto request = session.openRequest();
           request.setInode(inode.value);
@@ -129,7 +121,7 @@ class KjMdsClient final : public MdsClient {
   }
   void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) override {
     askNode(
-        inode.birthMdt(),
+        kInstantiate, inode.birthMdt(),
         [inode, component](rpc::Session::Client& session) {
           auto request = session.instantiateRequest();
           request.setInode(inode.value);
@@ -144,17 +136,17 @@ class KjMdsClient final : public MdsClient {
   }
   void readlink(InodeId inode, Answer<std::string> answer) override {
     ask<std::string>(
-        inode.birthMdt(), about(inode, &rpc::Session::Client::readlinkRequest),
+        kReadlink, inode.birthMdt(), about(inode, &rpc::Session::Client::readlinkRequest),
         [](auto& response) { return toString(response.getTarget()); }, std::move(answer));
   }
   void read(InodeId inode, Answer<std::string> answer) override {
     ask<std::string>(
-        inode.birthMdt(), about(inode, &rpc::Session::Client::readRequest),
+        kRead, inode.birthMdt(), about(inode, &rpc::Session::Client::readRequest),
         [](auto& response) { return toString(response.getData()); }, std::move(answer));
   }
   void getxattr(InodeId inode, std::string name, Answer<std::string> answer) override {
     ask<std::string>(
-        inode.birthMdt(),
+        kGetxattr, inode.birthMdt(),
         [inode, name = std::move(name)](rpc::Session::Client& session) {
           auto request = session.getxattrRequest();
           request.setInode(inode.value);
@@ -165,12 +157,12 @@ class KjMdsClient final : public MdsClient {
   }
   void listxattr(InodeId inode, Answer<std::vector<std::string>> answer) override {
     ask<std::vector<std::string>>(
-        inode.birthMdt(), about(inode, &rpc::Session::Client::listxattrRequest),
+        kListxattr, inode.birthMdt(), about(inode, &rpc::Session::Client::listxattrRequest),
         [](auto& response) { return decodeXattrNames(response.getNames()); }, std::move(answer));
   }
   void names(InodeId inode, InodeId root, NameCursor after, Answer<NamesPage> answer) override {
     ask<NamesPage>(
-        inode.birthMdt(),
+        kOther, inode.birthMdt(),
         [=](rpc::Session::Client& session) {
           auto request = session.namesRequest();
           request.setInode(inode.value);
@@ -183,13 +175,11 @@ class KjMdsClient final : public MdsClient {
   }
   void statfs(Answer<FsStats> answer) override {
     ask<FsStats>(
-        0, [](rpc::Session::Client& session) { return session.statfsRequest().send(); },
+        kStatfs, 0, [](rpc::Session::Client& session) { return session.statfsRequest().send(); },
         [](auto& response) { return decodeStats(response.getStats()); }, std::move(answer));
   }
   void release(InodeId inode, Answer<Done> answer) override {
-    ask<Done>(
-        inode.birthMdt(), about(inode, &rpc::Session::Client::releaseRequest),
-        [](auto&) { return Done{}; }, std::move(answer));
+    releases_.add(inode, std::move(answer));
   }
   void settled(InodeId inode, Answer<Done> answer) override {
     put(inode.birthMdt(), std::make_unique<Settled>(inode, std::move(answer)));
@@ -207,7 +197,7 @@ class KjMdsClient final : public MdsClient {
   }
   void testLock(const FileLock& lock, Answer<std::optional<FileLock>> answer) override {
     ask<std::optional<FileLock>>(
-        lock.inode.birthMdt(),
+        kTestLock, lock.inode.birthMdt(),
         [=](rpc::Session::Client& session) {
           auto request = session.testLockRequest();
           encodeLock(lock, request.initLock());
@@ -274,7 +264,7 @@ class KjMdsClient final : public MdsClient {
       });
     };
     ask<LookedUp>(
-        mdt,
+        kLookup, mdt,
         [parent, name](rpc::Session::Client& session) {
           auto request = session.lookupRequest();
           request.setParent(parent.value);
@@ -298,7 +288,7 @@ class KjMdsClient final : public MdsClient {
       answer(std::move(page));
     };
     ask<DirPage>(
-        mdt,
+        kReaddir, mdt,
         [=](rpc::Session::Client& session) {
           auto request = session.readdirRequest();
           request.setInode(inode.value);
@@ -354,7 +344,7 @@ class KjMdsClient final : public MdsClient {
   }
 
   void getattrAt(uint16_t mdt, InodeId inode, Answer<Node> answer) {
-    askNode(mdt, about(inode, &rpc::Session::Client::getattrRequest), std::move(answer));
+    askNode(kGetattr, mdt, about(inode, &rpc::Session::Client::getattrRequest), std::move(answer));
   }
 
   // Who owns a file the kernel hears when it looks the name up, and nobody has it do so: the MDT
@@ -388,19 +378,20 @@ class KjMdsClient final : public MdsClient {
   }
 
   template <typename T, typename Ask, typename Decode>
-  void ask(uint16_t mdt, Ask ask, Decode decode, Answer<T> answer, bool waits = false,
-           std::vector<InodeId> touched = {}) {
-    auto call = std::make_unique<Question<T, Ask, Decode>>(std::move(ask), std::move(decode),
-                                                           std::move(answer));
+  void ask(MdsCallKind kind, uint16_t mdt, Ask ask, Decode decode, Answer<T> answer,
+           bool waits = false, std::vector<InodeId> touched = {}) {
+    auto call = makeQuestion<T>(kind, std::move(ask), std::move(decode), std::move(answer));
     call->waits = waits;
     call->touched = std::move(touched);
     put(mdt, std::move(call));
   }
   template <typename Ask>
-  void askNode(uint16_t mdt, Ask question, Answer<Node> answer, std::vector<InodeId> touched = {}) {
+  void askNode(MdsCallKind kind, uint16_t mdt, Ask question, Answer<Node> answer,
+               std::vector<InodeId> touched = {}) {
     ask<Node>(
-        mdt, std::move(question), [](auto& response) { return decodeNode(response.getNode()); },
-        std::move(answer), false, std::move(touched));
+        kind, mdt, std::move(question),
+        [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer), false,
+        std::move(touched));
   }
 
   void noteEnded() {
@@ -459,6 +450,7 @@ class KjMdsClient final : public MdsClient {
 
   const MdsClientOptions options_;
   MdsEvents& events_;
+  MdsReleases releases_{inbox_};
   MdsInbox inbox_;
   Gathering gathering_;
   StripedDirectories striped_;

@@ -17,7 +17,7 @@ Status statusOf(int error) {
 }  // namespace
 
 LockCall::LockCall(const FileLock& lock, std::shared_ptr<LockWait> wait, Answer<Done> answer)
-    : lock_(lock), wait_(std::move(wait)), answer_(std::move(answer)) {
+    : MdsCall(MdsCallKind::kLock), lock_(lock), wait_(std::move(wait)), answer_(std::move(answer)) {
   waits = wait_->number != 0;
   lingers = true;
 }
@@ -27,7 +27,10 @@ kj::Promise<int> LockCall::ask(rpc::Session::Client& session) {
   encodeLock(lock_, request.initLock());
   request.setWait(wait_->number);
   request.setGiveUp(wait_->givenUp);
-  return request.send().then([](auto response) -> int { return response.getError(); });
+  return request.send().then([this](auto response) -> int {
+    noteAnswer(response, response.getError());
+    return response.getError();
+  });
 }
 
 // To give up is to drop the call and to ask once more: the server then says which was first, the
@@ -64,7 +67,7 @@ void LockCall::giveUp(LockWait& wait) {
 }
 
 UnlockCall::UnlockCall(const FileLock& lock, Answer<Done> answer)
-    : lock_(lock), answer_(std::move(answer)) {
+    : MdsCall(MdsCallKind::kUnlock), lock_(lock), answer_(std::move(answer)) {
   lingers = true;
 }
 
@@ -72,6 +75,7 @@ kj::Promise<void> UnlockCall::send(rpc::Session::Client& session, HeldLeases&) {
   auto request = session.unlockRequest();
   encodeLock(lock_, request.initLock());
   auto response = co_await request.send();
+  noteAnswer(response, response.getError());
   fail(response.getError());
 }
 

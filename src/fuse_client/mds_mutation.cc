@@ -28,6 +28,11 @@ struct PlaceOf {
   }
 };
 
+MdsCallKind kindOf(const Operation& op) {
+  static_assert(std::variant_size_v<Operation> == static_cast<size_t>(MdsCallKind::kLookup));
+  return static_cast<MdsCallKind>(op.index());
+}
+
 }  // namespace
 
 Place placeOf(const Operation& op) {
@@ -35,7 +40,7 @@ Place placeOf(const Operation& op) {
 }
 
 Mutation::Mutation(Change change, Answered answer)
-    : change_(std::move(change)), answer_(std::move(answer)) {
+    : MdsCall(kindOf(change.op)), change_(std::move(change)), answer_(std::move(answer)) {
   mutation = true;
   auto* create = std::get_if<CreateOp>(&change_.op);
   opens = create != nullptr && create->opening != Opening::kNot;
@@ -53,6 +58,7 @@ kj::Promise<void> Mutation::send(rpc::Session::Client& session, HeldLeases& leas
   auto response = co_await request.send();
   unanswered.cancel();
   auto reply = response.getReply();
+  noteAnswer(response, reply.getError());
   auto decode = [](rpc::Reply::Reader& reader) { return decodeOutcome(reader); };
   auto outcome = take(reply, decode);
   if (outcome) {

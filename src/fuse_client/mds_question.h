@@ -46,17 +46,22 @@ auto take(Response& response, Decode& decode) -> Result<decltype(decode(response
 template <typename T, typename Ask, typename Decode>
 class Question final : public MdsCall {
  public:
-  Question(Ask ask, Decode decode, Answer<T> answer)
-      : ask_(std::move(ask)), decode_(std::move(decode)), answer_(std::move(answer)) {}
+  Question(MdsCallKind kind, Ask ask, Decode decode, Answer<T> answer)
+      : MdsCall(kind),
+        ask_(std::move(ask)),
+        decode_(std::move(decode)),
+        answer_(std::move(answer)) {}
 
   kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override {
     auto response = co_await ask_(session);
     if constexpr (requires { response.getError(); }) {
+      noteAnswer(response, response.getError());
       auto told = take(response, decode_);
       if constexpr (requires { leases.note(*told); })
         if (told) leases.note(*told);
       answer_(std::move(told));
     } else {
+      noteAnswer(response, 0);
       answer_(decode_(response));
     }
   }
@@ -67,6 +72,23 @@ class Question final : public MdsCall {
   Decode decode_;
   Once<T> answer_;
 };
+
+template <typename T, typename Ask, typename Decode>
+std::unique_ptr<MdsCall> makeQuestion(MdsCallKind kind, Ask ask, Decode decode, Answer<T> answer) {
+  return std::make_unique<Question<T, Ask, Decode>>(kind, std::move(ask), std::move(decode),
+                                                    std::move(answer));
+}
+
+// A question that tells nothing but the inode.
+template <typename Params, typename Results>
+auto about(InodeId inode, capnp::Request<Params, Results> (rpc::Session::Client::*question)(
+                              kj::Maybe<capnp::MessageSize>)) {
+  return [=](rpc::Session::Client& session) {
+    auto request = (session.*question)(nullptr);
+    request.setInode(inode.value);
+    return request.send();
+  };
+}
 
 // Has its turn when a change of the inode would have.
 class Settled final : public MdsCall {

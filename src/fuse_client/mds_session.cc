@@ -431,13 +431,6 @@ kj::Promise<void> MdsSession::watchSilence() {
   watchesSilence_ = false;
 }
 
-void MdsSession::noteAnswered(const MdsCall& call, kj::TimePoint started) {
-  if (options_.statistics == nullptr || call.waits) return;
-  auto& timer = call.mutation ? options_.statistics->mdsChanges : options_.statistics->mdsQuestions;
-  auto took = std::chrono::nanoseconds((timer_.now() - started) / kj::NANOSECONDS);
-  timer.add(took, false);
-}
-
 // Sends the call until it is answered. A call that fails while the connection lives (the server
 // cannot answer now) is sent again after a while; with a lost connection, after the session is
 // resumed.
@@ -484,8 +477,9 @@ kj::Promise<void> MdsSession::attempts(MdsCall& call) {
       if (options_.statistics != nullptr && resent++ != 0) ++options_.statistics->mdsResent;
       if (!call.waits) awaitAnswer();
       KJ_DEFER(if (!call.waits) noteAnswer());
+      call.sent = MdsCall::Clock::now();
       co_await call.send(*connection->session, leases_);
-      noteAnswered(call, started);
+      if (options_.statistics != nullptr) call.count(*options_.statistics);
       co_return;
     } catch (const kj::Exception& exception) {
       disconnected = exception.getType() == kj::Exception::Type::DISCONNECTED;

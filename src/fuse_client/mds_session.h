@@ -79,7 +79,6 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   kj::Promise<void> attempts(MdsCall& call);
   bool mayLinger(const MdsCall& call, bool& lingering);
   void giveUp(MdsCall& call);
-  void noteAnswered(const MdsCall& call, kj::TimePoint started);
   kj::Promise<void> nextConnection();
   void taskFailed(kj::Exception&& exception) override;
 

@@ -9,6 +9,12 @@ const std::array<std::string_view, kRequestKinds> kRequestNames = {
     "readdirplus", "releasedir", "getxattr", "setxattr", "listxattr", "removexattr", "statfs",
     "getlk",       "setlk",      "flock",    "other"};
 
+const std::array<std::string_view, kMdsCallKinds> kMdsCallNames = {
+    "create",      "link",    "unlink",      "rmdir",    "rename", "setattr",  "setxattr",
+    "removexattr", "report",  "accessed",    "write",    "lookup", "getattr",  "readdir",
+    "open",        "release", "instantiate", "readlink", "read",   "getxattr", "listxattr",
+    "statfs",      "lock",    "unlock",      "testLock", "other"};
+
 std::string Statistics::text() const {
   auto bytes = [this](RequestKind kind) -> uint64_t {
     return requests[static_cast<size_t>(kind)].bytes;
@@ -29,6 +35,8 @@ std::string Statistics::text() const {
   appendCounter(text, "ost.resent", dataRerouted);
   appendTimer(text, "mds.questions", mdsQuestions);
   appendTimer(text, "mds.changes", mdsChanges);
+  for (size_t i = 0; i < kMdsCallKinds; ++i)
+    appendTimer(text, "mds." + std::string(kMdsCallNames[i]), mds[i]);
   for (auto& [op, name] : kBulkOpNames)
     appendTimer(text, std::string("ost.") + name, osts[static_cast<size_t>(op)]);
   for (size_t i = 0; i < kRequestKinds; ++i)

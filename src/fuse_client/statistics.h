@@ -53,11 +53,46 @@ enum class RequestKind : uint8_t {
 inline constexpr size_t kRequestKinds = static_cast<size_t>(RequestKind::kOther) + 1;
 extern const std::array<std::string_view, kRequestKinds> kRequestNames;
 
+// Kinds of calls to the MDS; kMdsCallNames has their names.
+enum class MdsCallKind : uint8_t {
+  // Changes, in the order of Operation.
+  kCreate,
+  kLink,
+  kUnlink,
+  kRmdir,
+  kRename,
+  kSetattr,
+  kSetxattr,
+  kRemovexattr,
+  kReport,
+  kAccessed,
+  kWrite,
+  // Questions.
+  kLookup,
+  kGetattr,
+  kReaddir,
+  kOpen,
+  kRelease,
+  kInstantiate,
+  kReadlink,
+  kRead,
+  kGetxattr,
+  kListxattr,
+  kStatfs,
+  kLock,
+  kUnlock,
+  kTestLock,
+  kOther,
+};
+inline constexpr size_t kMdsCallKinds = static_cast<size_t>(MdsCallKind::kOther) + 1;
+extern const std::array<std::string_view, kMdsCallKinds> kMdsCallNames;
+
 struct Statistics {
   std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
   std::array<Timer, kRequestKinds> requests;   // of the kernel, until they are answered
   std::array<Timer, kBulkOpsEnd> osts;         // what OSTs have answered, by BulkOp
-  Timer mdsQuestions, mdsChanges;              // calls to the MDS, until they are answered
+  std::array<Timer, kMdsCallKinds> mds;        // calls to the MDS, until they are answered
+  Timer mdsQuestions, mdsChanges;              // the same, together
   std::atomic<uint64_t> mdsResent{0};          // times that one of them was sent again
   std::atomic<uint64_t> lockWaits{0};          // requests for locks that wait, at present
   std::atomic<uint64_t> mdsConnections{0};     // times that a session was opened or resumed
@@ -70,7 +105,7 @@ struct Statistics {
   std::atomic<uint64_t> dataRerouted{0};       // times that one of them was sent again
 
   Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }
-
+  Timer& of(MdsCallKind kind) { return mds[static_cast<size_t>(kind)]; }
   Timer& of(BulkOp op) { return osts[static_cast<size_t>(op)]; }
 
   std::string text() const;  // for tfs

@@ -32,21 +32,23 @@ kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, Ope
   co_return opened;
 }
 
+bool Operations::releaseAtOnce(Session& session, InodeId inode) {
+  if (parts_.names.doomed(inode)) return false;
+  auto view = parts_.store.snapshot();
+  auto record = findInode(*view, inode);
+  if (record && record->attributes.links == 0) return false;
+  // Not after a last report.
+  bool marked = record && related(*view, Relation::kWriter, session.id, inode);
+  view = nullptr;
+  parts_.sessions.released(session, inode);
+  if (marked) parts_.commands.runSoon(ReleaseOp{inode}, session.id);
+  return true;
+}
+
 kj::Promise<Status> Operations::release(std::shared_ptr<Session> session, InodeId inode) {
   while (parts_.names.doomed(inode)) co_await parts_.names.changed();
+  if (releaseAtOnce(*session, inode)) co_return Done{};
   parts_.sessions.released(*session, inode);
-  bool unlinked, marked;
-  {
-    auto view = parts_.store.snapshot();
-    auto record = findInode(*view, inode);
-    if (!record) co_return Done{};
-    unlinked = record->attributes.links == 0;
-    marked = related(*view, Relation::kWriter, session->id, inode);  // not after a last report
-  }
-  if (!unlinked) {
-    if (marked) parts_.commands.runSoon(ReleaseOp{inode}, session->id);
-    co_return Done{};
-  }
   auto outcome = co_await parts_.commands.run(ReleaseOp{inode}, session->id);
   if (outcome.inode == kNoInode) parts_.leases.table().forgetDirectory(inode);
   parts_.reaper.kick();

@@ -82,6 +82,8 @@ class Operations {
                                        uint64_t cookie, uint32_t entriesMax, Listed listed);
   kj::Promise<Result<Node>> open(std::shared_ptr<Session> session, OpenedFile file);
   kj::Promise<Status> release(std::shared_ptr<Session> session, InodeId inode);
+  // False: it would have to wait, and nothing was done.
+  bool releaseAtOnce(Session& session, InodeId inode);
   kj::Promise<Result<Node>> instantiate(std::shared_ptr<Session> session, InodeId inode,
                                         uint8_t component);
 

@@ -26,6 +26,7 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> readdir(ReaddirContext context) override { return start(runReaddir(context)); }
   kj::Promise<void> open(OpenContext context) override { return start(runOpen(context)); }
   kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
+  kj::Promise<void> releaseMany(ReleaseManyContext context) override;
   kj::Promise<void> end(EndContext context) override { return start(core_->service.end(session_)); }
   kj::Promise<void> instantiate(InstantiateContext context) override {
     return start(runInstantiate(context));
@@ -60,9 +61,7 @@ class SessionRpc final : public rpc::Session::Server {
     KJ_DISALLOW_COPY_AND_MOVE(InFlight);
 
     void answered(int error, const TimeParts& parts = {}) { timed_.answered(error, parts); }
-    std::chrono::nanoseconds took() const {
-      return std::chrono::steady_clock::now() - timed_.begun();
-    }
+    std::chrono::nanoseconds took() const { return timed_.took(); }
 
    private:
     std::shared_ptr<Session> session_;
@@ -87,12 +86,16 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> runWrote(WroteContext context);
   kj::Promise<void> runNames(NamesContext context);
 
-  // For results with the fields error and node.
-  template <typename Results>
-  static void answer(InFlight& inFlight, const Result<Node>& node, Results results) {
-    inFlight.answered(node.errnoOrZero());
-    results.setError(node.errnoOrZero());
+  // Last of all. For results with the fields error and took.
+  static void finish(auto& timed, int error, auto results) {
+    timed.answered(error);
+    results.setError(error);
+    results.setTook(timed.took().count());
+  }
+  // And node.
+  static void answer(InFlight& inFlight, const Result<Node>& node, auto results) {
     if (node) encode(*node, results.initNode());
+    finish(inFlight, node.errnoOrZero(), results);
   }
 
   std::shared_ptr<Core> core_;
@@ -144,7 +147,10 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
   if (reply.sessionOver) core_->service.evict(session_, "it reused a slot with an old sequence");
   // What an ended session has done nobody knows any more, so an error may be what that has left.
   if (reply.error != 0) requireLive();
-  auto out = context.getResults(kAnswerSize).initReply();
+  auto results = context.getResults(kAnswerSize);
+  results.setTook(took.count());
+  results.setDisk(reply.time.disk.count());
+  auto out = results.initReply();
   out.setError(reply.error);
   out.setExisted(reply.existed);
   out.setKeepName(reply.keepName);
@@ -186,9 +192,7 @@ kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
                                                  : params.getWithData() ? Listed::kNodesWithData
                                                                         : Listed::kNodes);
   auto results = context.getResults();
-  inFlight.answered(page.errnoOrZero());
-  results.setError(page.errnoOrZero());
-  if (!page) co_return;
+  if (!page) co_return finish(inFlight, page.errnoOrZero(), results);
   results.setEnd(page->end);
   results.setNext(page->next);
   results.setKeepNames(page->keepNames);
@@ -196,6 +200,7 @@ kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
     results.setNames(bytes(page->names));
   else
     encode(*page, results.initEntries(page->entries.size()));
+  finish(inFlight, 0, results);
 }
 
 kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
@@ -208,8 +213,21 @@ kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
 kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
   InFlight inFlight(*this, Call::kRelease);
   auto done = co_await core_->operations.release(session_, {context.getParams().getInode()});
-  inFlight.answered(done.errnoOrZero());
-  context.getResults().setError(done.errnoOrZero());
+  finish(inFlight, done.errnoOrZero(), context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
+  Timed timed(core_->statistics, Call::kRelease);
+  requireLive();
+  auto inodes = context.getParams().getInodes();
+  KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases at once", inodes.size());
+  std::vector<uint64_t> left;
+  for (uint64_t inode : inodes)
+    if (!core_->operations.releaseAtOnce(*session_, {inode})) left.push_back(inode);
+  auto results = context.getResults(kAnswerSize);
+  results.setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
+  finish(timed, 0, results);
+  return start(kj::READY_NOW);
 }
 
 kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
@@ -285,9 +303,8 @@ kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
   requireLive();
   auto target = core_->operations.readlink({context.getParams().getInode()});
   auto results = context.getResults();
-  timed.answered(target.errnoOrZero());
-  results.setError(target.errnoOrZero());
   if (target) results.setTarget(bytes(*target));
+  finish(timed, target.errnoOrZero(), results);
   return start(kj::READY_NOW);
 }
 
@@ -296,9 +313,8 @@ kj::Promise<void> SessionRpc::read(ReadContext context) {
   requireLive();
   auto data = core_->operations.read({context.getParams().getInode()});
   auto results = context.getResults();
-  timed.answered(data.errnoOrZero());
-  results.setError(data.errnoOrZero());
   if (data) results.setData(bytes(*data));
+  finish(timed, data.errnoOrZero(), results);
   return start(kj::READY_NOW);
 }
 
@@ -308,9 +324,8 @@ kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
   auto params = context.getParams();
   auto value = core_->operations.getxattr({params.getInode()}, text(params.getName()));
   auto results = context.getResults();
-  timed.answered(value.errnoOrZero());
-  results.setError(value.errnoOrZero());
   if (value) results.setValue(bytes(*value));
+  finish(timed, value.errnoOrZero(), results);
   return start(kj::READY_NOW);
 }
 
@@ -319,8 +334,7 @@ kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
   requireLive();
   auto names = core_->operations.listxattr({context.getParams().getInode()});
   auto results = context.getResults();
-  timed.answered(names.errnoOrZero());
-  results.setError(names.errnoOrZero());
+  finish(timed, names.errnoOrZero(), results);
   if (!names) return start(kj::READY_NOW);
   auto list = results.initNames(names->size());
   for (size_t i = 0; i < names->size(); ++i) list.set(i, (*names)[i].c_str());

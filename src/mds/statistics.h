@@ -62,14 +62,16 @@ const char* changeName(size_t kind);
 class Timed {
  public:
   Timed(Statistics& statistics, Call call) : timer_(statistics.calls[static_cast<size_t>(call)]) {}
-  ~Timed() { timer_.add(std::chrono::steady_clock::now() - begun_, failed_, parts_); }
+  ~Timed() { timer_.add(took(), failed_, parts_); }
   Timed(const Timed&) = delete;
 
   void answered(int error, const TimeParts& parts = {}) {
     failed_ = error != 0;
     parts_ = parts;
   }
-  std::chrono::steady_clock::time_point begun() const { return begun_; }
+  std::chrono::nanoseconds took() const {
+    return std::chrono::steady_clock::now() - begun_;
+  }  // so far
 
  private:
   Timer& timer_;

@@ -9,6 +9,7 @@ mkdir "$mnt/d" "$mnt/d/e"
 rmdir "$mnt/d" 2>/dev/null && fail "removed a directory that is not empty"
 "$tfs" setstripe -c 1 -i 1 "$mnt/d/file"
 dd if=/dev/urandom of="$mnt/d/file" bs=64k count=48 conv=notrunc,fsync status=none
+"$tfs" stats --json "$mnt" >"$WORK/writer"
 minicluster remount "$mnt"
 cat "$mnt/d/file" >"$WORK/copy"
 sleep 0.2 # for what ends after its answer
@@ -48,6 +49,12 @@ def changes(kind, figure): return after["trainfs-MDT0000"]["change"][kind][figur
 assert changes("create", "count") == 3 and changes("create", "errors") == 0
 assert changes("rmdir", "count") == changes("rmdir", "errors") == 1
 assert changes("create", "disk_us") > 0
+writer, = load("writer")
+create, rmdir = writer["mds"]["create"], writer["mds"]["rmdir"]
+assert rmdir["count"] == rmdir["errors"] == 1 and create["count"] >= 2 and create["errors"] == 0, writer
+assert all(create[part] > 0 for part in ("queue_us", "wire_us", "server_us", "disk_us")), create
+assert create["disk_us"] <= changes("create", "disk_us") + 2, create
+assert client["mds"]["lookup"]["server_us"] > 0 and client["mds"]["lookup"]["disk_us"] == 0, client
 storage = after["trainfs-MDT0000"]["storage"]
 assert storage["log"]["count"] >= 4 and storage["store"]["count"] >= 4, storage
 PYTHON

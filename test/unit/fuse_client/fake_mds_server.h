@@ -46,7 +46,9 @@ struct World {
   bool grants = false;          // false: locks wait
   std::vector<uint64_t> waits;  // of calls for locks that wait, in order
   uint32_t dropped = 0, gaveUp = 0, unlocked = 0;
-  std::map<uint16_t, uint64_t> slots;  // last sequence
+  bool releasesMany = true;                     // and leaves the even inodes
+  std::vector<std::vector<uint64_t>> releases;  // inodes of each call
+  std::map<uint16_t, uint64_t> slots;           // last sequence
 
   template <typename Condition>
   bool await(Condition condition) {
@@ -242,6 +244,21 @@ class FakeServer::SessionImpl final : public rpc::Session::Server {
     auto node = context.getResults().initNode();
     node.initAttributes().setInode(3);
     node.initLayout(3);
+    return kj::READY_NOW;
+  }
+  kj::Promise<void> release(ReleaseContext context) override {
+    auto& world = server_.world_;
+    world.change([&] { world.releases.push_back({context.getParams().getInode()}); });
+    return kj::READY_NOW;
+  }
+  kj::Promise<void> releaseMany(ReleaseManyContext context) override {
+    auto& world = server_.world_;
+    std::lock_guard lock(world.mutex);
+    if (!world.releasesMany) return KJ_EXCEPTION(UNIMPLEMENTED, "an older one");
+    std::vector<uint64_t> left, &done = world.releases.emplace_back();
+    for (uint64_t inode : context.getParams().getInodes())
+      (inode % 2 == 0 ? left : done).push_back(inode);
+    context.getResults().setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
     return kj::READY_NOW;
   }
   // Waits until it is dropped, unless the world grants locks.

@@ -126,6 +126,31 @@ TEST_CASE("nobody is told of a session before the client is started", "[client]"
   f.connect();
 }
 
+TEST_CASE("releases that wait together are one call, and each is done once", "[client]") {
+  Fixture f;
+  bool many = GENERATE(true, false);
+  f.world.change([&] { f.world.releasesMany = many; });
+  Awaited<Done> released[4];
+  for (uint64_t i = 0; i < 3; ++i) f.client->release(InodeId{i + 1}, released[i].answer());
+  f.connect();
+  for (int i = 0; i < 3; ++i) CHECK(released[i].error() == 0);
+  f.client->release(InodeId{5}, released[3].answer());
+  CHECK(released[3].error() == 0);
+  using Calls = std::vector<std::vector<uint64_t>>;
+  std::lock_guard lock(f.world.mutex);
+  CHECK(f.world.releases == (many ? Calls{{1, 3}, {2}, {5}} : Calls{{1}, {2}, {3}, {5}}));
+}
+
+TEST_CASE("a release does not join one that a stopped client has never sent", "[client]") {
+  Fixture f(false, 60s, "otherfs");
+  Awaited<Done> unsent, late;
+  f.client->release(InodeId{1}, unsent.answer());
+  f.client->start();
+  f.client->stop();
+  f.client->release(InodeId{3}, late.answer());
+  CHECK(late.error() == ESHUTDOWN);
+}
+
 // The next server's clock was behind, and its clients never heard where OSTs had gone.
 TEST_CASE("an older map is passed over, but the next server's are newer", "[client]") {
   Fixture f;

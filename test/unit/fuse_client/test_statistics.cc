@@ -12,6 +12,7 @@ TEST_CASE("the text of the statistics names every kind of request") {
   auto text = statistics.text();
   CHECK(text.find("counter bytes.read 7\n") != text.npos);
   CHECK(text.find("timer request.read 1 1 3000 3000 2:1 bytes:7\n") != text.npos);
+  for (auto name : kMdsCallNames) CHECK(!name.empty());
   for (auto name : kRequestNames) {
     INFO(name);
     CHECK(!name.empty());

@@ -212,6 +212,26 @@ TEST_CASE("what another client has open stays when its name goes, until it is re
   fixture.until([&] { return ost.notes->destroyed == objects; });
 }
 
+TEST_CASE("of many releases those are left that would hold up the others") {
+  Fixture fixture;
+  Client a(fixture, "a"), b(fixture, "b");
+  a.open();
+  b.open();
+  auto named = a.create("named"), unlinked = a.create("unlinked");
+  REQUIRE(b.openFile(named) == 0);
+  REQUIRE(b.openFile(unlinked) == 0);
+  REQUIRE(a.unlink("unlinked") == 0);
+
+  auto request = KJ_ASSERT_NONNULL(b.session).releaseManyRequest();
+  request.setInodes({unlinked.value, named.value, named.value + 1000});
+  auto response = request.send().wait(fixture.io.waitScope);
+  REQUIRE(response.getLeft().size() == 1);
+  CHECK(response.getLeft()[0] == unlinked.value);
+  CHECK(b.getattr(unlinked).getError() == 0);
+  REQUIRE(a.unlink("named") == 0);
+  CHECK(b.getattr(named).getError() == ESTALE);
+}
+
 TEST_CASE("an open that arrives while its file is being unlinked sees one or the other") {
   Fixture fixture;
   Client a(fixture, "a"), b(fixture, "b");
