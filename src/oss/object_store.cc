@@ -141,6 +141,7 @@ Task<Status> ObjectStore::write(ObjectId id, uint64_t offsetBytes, std::span<con
   FileRange range{offsetBytes, data.size()};
   if (auto status = co_await waitForRoom(); !status) co_return status;
   Pin object(*this, stateOf(id));
+  if (object->presence == Object::Presence::kUnknown) co_await createIfNew(*object, admission);
   while (true) {
     if (auto status = co_await ensureLoaded(*object); !status) co_return status;
     // A write past the end changes the size, so it is alone from the old end on.

@@ -169,6 +169,8 @@ class ObjectStore {
   Status loadRecord(Object& object, uint64_t fileBytes);
   void foundDirty(Object& object, uint64_t sizeBytes);
   Task<Status> create(Object& object);
+  Task<> createIfNew(Object& object, Admission admission);
+  void created(Object& object, int fd);
   Status ensureChunks(Object& object, uint64_t firstBlock, uint64_t endBlock);
   Result<std::vector<uint64_t>> storedSums(const Object& object, uint64_t chunk);
   std::string directoryPath(uint16_t directory) const;

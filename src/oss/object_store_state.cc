@@ -234,6 +234,27 @@ Task<Status> ObjectStore::create(Object& object) {
     spdlog::error("{}: cannot make object {}: {}", name_, objectIdHex(object.id), strerror(-fd));
     co_return Errno(-fd);
   }
+  created(object, fd);
+  co_return Done{};
+}
+
+// What the index does not know is mostly not there, and to look for it first would take as long as
+// to make it. If this fails, load() and create() find out why.
+Task<> ObjectStore::createIfNew(Object& object, Admission admission) {
+  co_await object.loading.acquire();
+  if (object.presence == Object::Presence::kUnknown && !index_.givenUp() && admission.holds() &&
+      reader_.find(object.id).errnoOrZero() == ENOENT) {
+    std::string path = pathOf(object.id);
+    int fd = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+      io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
+                           0600);
+    });
+    if (fd >= 0) created(object, fd);
+  }
+  object.loading.release();
+}
+
+void ObjectStore::created(Object& object, int fd) {
   object.presence = Object::Presence::kHere;
   object.sizeBytes = 0;
   object.entryUnsynced = object.changedHere = true;
@@ -241,12 +262,10 @@ Task<Status> ObjectStore::create(Object& object) {
   if (object.hasRecord) {
     // An earlier object of that name was destroyed, but its record could not be removed: the
     // change that makes this one must mark it first, and none of the sums in the index counts.
-    object.sums.doubtAll();
-    co_return Done{};
+    return object.sums.doubtAll();
   }
   setDirty(object);
   noteChanged(object);
-  co_return Done{};
 }
 
 Status ObjectStore::ensureChunks(Object& object, uint64_t firstBlock, uint64_t endBlock) {
