@@ -5,6 +5,7 @@
 
 #include "mds/wire.h"
 #include "striping/layout.h"
+#include "striping/layout_record.h"
 #include "trainfs/object_id.h"
 
 namespace trainfs::mds {
@@ -16,11 +17,14 @@ void mergeTruth(Node& node, const FileTruth& truth) {
   // A time set by utimes() after the last write stands.
   if (truth.mtime > attributes.setAt || (truth.byWriters && truth.mtime != Time{}))
     noteWritten(attributes, truth.mtime);
+  if (truth.exists.empty()) return;
+  auto layout = node.layout();
   for (auto [component, stripe] : truth.exists) {
-    if (component >= node.layout.components.size()) continue;
-    auto& exists = node.layout.components[component].exists;
+    if (component >= layout.components.size()) continue;
+    auto& exists = layout.components[component].exists;
     if (stripe < exists.size()) exists[stripe] = true;
   }
+  node.layoutRecord = striping::encodeLayout(layout);
 }
 
 kj::Promise<FileTruth> Glimpse::ask(InodeId inode, Layout layout, kj::TimePoint deadline) {

@@ -23,24 +23,16 @@ namespace {
 
 Node toNode(const View& view, const InodeRecord& record) {
   return {.attributes = record.attributes,
-          .layout = decodeLayoutOf(record),
+          .layoutRecord = record.layout,
           .parent = coveringDirectory(view, record),
           .stripes = record.stripes,
           .hashSeed = record.hashSeed};
 }
 
-// About what it takes in a message.
-size_t bytesOf(const Layout& layout) {
-  size_t bytes = 0;
-  for (auto& component : layout.components)
-    bytes += sizeof component + 4 * (component.chains.size() + component.ostList.size());
-  return bytes;
-}
-
 bool isAllOnMdt(const Node& node) {
   uint64_t size = node.attributes.sizeBytes;
   return S_ISREG(node.attributes.mode) && size != 0 &&
-         striping::bytesOnMdt(node.layout, {0, size}) == size;
+         striping::bytesOnMdt(node.layout(), {0, size}) == size;
 }
 
 Node requireNode(const View& view, const EntryRecord& entry) {
@@ -59,6 +51,10 @@ uint64_t number(const View& view, std::string_view key) {
 }
 
 }  // namespace
+
+Layout Node::layout() const {
+  return decodeLayoutOf(attributes.inode, layoutRecord);
+}
 
 Node nodeElsewhere(InodeId inode, uint8_t type) {
   Node node{.elsewhere = true};
@@ -117,7 +113,7 @@ Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t
     }
     auto& added = page.entries.emplace_back(
         DirEntry{std::string(name), place.cookie(), entry.inode, requireNode(view, entry)});
-    bytes += name.size() + sizeof(Node) + bytesOf(added.node.layout);
+    bytes += name.size() + sizeof(Node) + added.node.layoutRecord.size();
     if (listed == Listed::kNodesWithData && isAllOnMdt(added.node)) {
       added.data = dataOf(view, entry.inode);
       bytes += added.data->size();

@@ -21,7 +21,9 @@ inline constexpr uint64_t kUnlimitedRoom = UINT64_MAX;
 
 struct Node {
   Attributes attributes;
-  Layout layout;   // regular files; for directories their own default layout, if they have one
+  // Regular files; for directories their own default layout, if they have one. As it is stored and
+  // sent: most are only passed on.
+  std::string layoutRecord;
   InodeId parent;  // by whose delegation it may be kept if it was not found by a name, or none
   InodeId lease;   // the directory by whose delegation it may be kept by who asked, or none
   uint64_t room = kUnlimitedRoom;  // for writers, see quota.h
@@ -31,6 +33,8 @@ struct Node {
   // Directories: which MDTs have its names, if not this one all; and the seed of nameHash().
   DirectoryStripes stripes;
   uint64_t hashSeed = 0;
+
+  Layout layout() const;  // throws, naming the inode, if it is damaged
 };
 Node nodeElsewhere(InodeId inode, uint8_t type = 0);  // DT_*
 

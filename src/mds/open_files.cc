@@ -61,9 +61,10 @@ kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> sessi
   for (;;) {
     auto node = loadNode(*parts_.store.snapshot(), inode);
     if (!node) co_return node.error();
-    if (!S_ISREG(node->attributes.mode) || component >= node->layout.components.size())
+    auto layout = node->layout();
+    if (!S_ISREG(node->attributes.mode) || component >= layout.components.size())
       co_return Errno(EINVAL);
-    auto& wanted = node->layout.components[component];
+    auto& wanted = layout.components[component];
     if (wanted.instantiated()) break;
     // A pause for the writer instead of an error or a lopsided file; ends with the client's
     // connection.

@@ -194,7 +194,7 @@ kj::Promise<Status> Operations::settle(Session& asker, Node& node) {
       }
     }
     auto begun = truncations.begun();
-    auto truth = co_await parts_.glimpse.ask(inode, node.layout, parts_.glimpse.patience());
+    auto truth = co_await parts_.glimpse.ask(inode, node.layout(), parts_.glimpse.patience());
     // The OSTs' clocks are others than the one that the writer will report by.
     if (told && told->mtime != Time{}) truth.mtime = told->mtime;
     mergeTruth(node, truth);

@@ -99,11 +99,15 @@ InodeRecord decodeInode(InodeId inode, std::string_view bytes) {
   return record;
 }
 
-Layout decodeLayoutOf(const InodeRecord& record) {
-  auto layout = striping::decodeLayout(record.layout);
-  KJ_REQUIRE(layout.ok(), "damaged layout record, or of a newer version",
-             record.attributes.inode.value, record.layout.size());
+Layout decodeLayoutOf(InodeId inode, std::string_view layoutRecord) {
+  auto layout = striping::decodeLayout(layoutRecord);
+  KJ_REQUIRE(layout.ok(), "damaged layout record, or of a newer version", inode.value,
+             layoutRecord.size());
   return *std::move(layout);
+}
+
+Layout decodeLayoutOf(const InodeRecord& record) {
+  return decodeLayoutOf(record.attributes.inode, record.layout);
 }
 
 std::string encodeEntry(const EntryRecord& entry) {

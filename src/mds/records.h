@@ -52,6 +52,7 @@ struct InodeRecord {
 std::string encodeInode(const InodeRecord& record);
 InodeRecord decodeInode(InodeId inode, std::string_view bytes);
 // Throws, naming the inode, if its layout record is damaged.
+Layout decodeLayoutOf(InodeId inode, std::string_view layoutRecord);
 Layout decodeLayoutOf(const InodeRecord& record);
 
 struct EntryRecord {

@@ -61,7 +61,7 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
   if (node) {
     FileTruth truth;
     try {
-      truth = co_await glimpse_.ask(inode, node->layout, glimpse_.patience());
+      truth = co_await glimpse_.ask(inode, node->layout(), glimpse_.patience());
     } catch (const kj::Exception& e) {
       spdlog::warn("the size of inode {:#x} stays open: {}", inode.value, words(e));
       co_return false;

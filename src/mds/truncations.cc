@@ -125,9 +125,10 @@ kj::Promise<Outcome> Truncations::append(Command command) {
 kj::Promise<int> Truncations::cutObjects(const SetAttrOp& set) {
   auto node = loadNode(*store_.snapshot(), set.inode);
   if (!node) co_return 0;  // removed meanwhile, as the objects will be
+  auto layout = node->layout();
   std::map<uint32_t, Cuts> byOst;
-  for (auto& [object, chain, exists] : striping::objectsOf(set.inode, node->layout, false)) {
-    auto size = striping::objectSize(node->layout, object.component, object.stripe, set.keepBytes);
+  for (auto& [object, chain, exists] : striping::objectsOf(set.inode, layout, false)) {
+    auto size = striping::objectSize(layout, object.component, object.stripe, set.keepBytes);
     byOst[chain.value].push_back({object, size});
   }
   auto calls = kj::heapArrayBuilder<kj::Promise<int>>(byOst.size());

@@ -246,7 +246,7 @@ void encode(const Node& in, rpc::Node::Builder out) {
     }
   }
   if (!S_ISREG(in.attributes.mode)) return;
-  out.setLayout(bytes(striping::encodeLayout(in.layout)));
+  out.setLayout(bytes(in.layoutRecord));
 }
 
 void encode(const DirPage& in, capnp::List<rpc::Entry>::Builder out) {

@@ -37,7 +37,8 @@ mds::Node someNode() {
   mds::Node node;
   node.attributes.inode = {5};
   node.attributes.mode = 0100644;
-  node.layout = {.generation = 1, .components = {{.stripeCount = 2, .chains = {{0}, {1}}}}};
+  node.layoutRecord = striping::encodeLayout(
+      {.generation = 1, .components = {{.stripeCount = 2, .chains = {{0}, {1}}}}});
   return node;
 }
 

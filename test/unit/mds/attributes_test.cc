@@ -205,7 +205,7 @@ TEMPLATE_TEST_CASE("a report raises the size and tells what exists", "[mds]", Me
   CHECK(node.attributes.usedBytes == 4096);
   CHECK(node.attributes.mtime == written);
   CHECK(node.attributes.ctime == written);
-  CHECK(node.layout.components[0].exists == std::vector{true});
+  CHECK(node.layout().components[0].exists == std::vector{true});
   CHECK(writersOf(*fs.view(), file) == std::vector{session});
 
   // Lower and unknown values leave what is there; the mark goes with the last report.

@@ -47,7 +47,7 @@ TEMPLATE_TEST_CASE("lookup finds, and says why not", "[mds]", MemStore, LmdbStor
   CHECK(fs.lookupError({999}, "x") == ESTALE);
   CHECK(fs.lookupError({(uint64_t{1} << 48) + 2}, "x") == kNameIsElsewhere);  // that MDT knows
   CHECK(loadNode(*fs.view(), {999}).errnoOrZero() == ESTALE);
-  CHECK(loadNode(*fs.view(), file)->layout == placedLayout());
+  CHECK(loadNode(*fs.view(), file)->layout() == placedLayout());
 }
 
 TEMPLATE_TEST_CASE("readdir shows every entry once, whatever the page", "[mds]", MemStore,

@@ -40,16 +40,16 @@ TEMPLATE_TEST_CASE("a directory's default layout is inherited", "[mds]", MemStor
   CHECK(listxattr(*fs.view(), dir)->empty());
   // A new directory takes it along, but not root's.
   auto sub = fs.directory(dir, "sub");
-  CHECK(loadNode(*fs.view(), sub)->layout == striped(3));
+  CHECK(loadNode(*fs.view(), sub)->layout() == striped(3));
   auto plain = fs.directory(kRootInode, "plain");
-  CHECK(loadNode(*fs.view(), plain)->layout == Layout{});
+  CHECK(loadNode(*fs.view(), plain)->layout() == Layout{});
   REQUIRE(fs.error(SetLayoutOp{dir, {}}) == 0);
   CHECK(inherited(dir) == striped(2));
   CHECK(inherited(sub) == striped(3));
   CHECK(fs.error(SetLayoutOp{dir, {}}) == ENODATA);
   // A default names no objects, and a bad one is refused.
   REQUIRE(fs.error(SetLayoutOp{dir, placed(2, 0)}) == 0);
-  CHECK(loadNode(*fs.view(), dir)->layout == striped(2));
+  CHECK(loadNode(*fs.view(), dir)->layout() == striped(2));
   auto bad = striped(1);
   bad.components[0].stripeBytes = 1;
   CHECK(fs.error(SetLayoutOp{dir, bad}) == EINVAL);
@@ -66,7 +66,7 @@ TEMPLATE_TEST_CASE("a file's layout can change while it has no data", "[mds]", M
   REQUIRE(fs.error(SetLayoutOp{file, placed(2, 5)}, session) == 0);
   auto expected = placed(2, 5);
   expected.generation = 2;
-  CHECK(loadNode(*fs.view(), file)->layout == expected);
+  CHECK(loadNode(*fs.view(), file)->layout() == expected);
   // What the old layout named may exist on an OST, unreported.
   REQUIRE(garbage(*fs.view(), 10).size() == 1);
   CHECK(garbage(*fs.view(), 10)[0].layout == placedLayout());
@@ -85,7 +85,7 @@ TEMPLATE_TEST_CASE("a file's layout can change while it has no data", "[mds]", M
   unplaced.layout = striped(1);
   auto inode = fs.run(unplaced).inode;
   REQUIRE(fs.error(SetLayoutOp{inode, placed(2, 0)}) == 0);
-  CHECK(loadNode(*fs.view(), inode)->layout == placed(2, 0));
+  CHECK(loadNode(*fs.view(), inode)->layout() == placed(2, 0));
 }
 
 TEMPLATE_TEST_CASE("instantiate gives a component its chains once", "[mds]", MemStore, LmdbStore) {
@@ -102,9 +102,9 @@ TEMPLATE_TEST_CASE("instantiate gives a component its chains once", "[mds]", Mem
   CHECK(fs.error(InstantiateOp{{999}, 0, {{0}}}, session) == ESTALE);
   CHECK(fs.content() == before);
   CHECK(fs.run(InstantiateOp{file, 0, {{3}, {4}}}, session) == Outcome{.inode = file});
-  CHECK(loadNode(*fs.view(), file)->layout == placed(2, 3));
+  CHECK(loadNode(*fs.view(), file)->layout() == placed(2, 3));
   CHECK(fs.run(InstantiateOp{file, 0, {{7}}}, session) == Outcome{.inode = file});
-  CHECK(loadNode(*fs.view(), file)->layout == placed(2, 3));
+  CHECK(loadNode(*fs.view(), file)->layout() == placed(2, 3));
 }
 
 }  // namespace trainfs::mds

@@ -429,7 +429,7 @@ std::vector<std::string> objectsOf(Fixture& fixture, InodeId inode) {
   auto node = loadNode(*fixture.store.snapshot(), inode);
   REQUIRE(node.ok());
   std::vector<std::string> names;
-  for (auto& placed : striping::objectsOf(inode, node->layout, false))
+  for (auto& placed : striping::objectsOf(inode, node->layout(), false))
     names.push_back(objectIdHex(placed.object));
   return names;
 }

@@ -216,7 +216,7 @@ TEST_CASE(
   });
   auto node = loadNode(*fixture.store.snapshot(), file);
   CHECK(node->attributes.sizeBytes == 1000);
-  CHECK(node->layout.components[0].exists[0]);  // EIO, not zeros
+  CHECK(node->layout().components[0].exists[0]);  // EIO, not zeros
   CHECK(b.getattr(file).getError() == 0);
 }
 
