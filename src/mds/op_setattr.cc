@@ -18,6 +18,7 @@
 #include "mds/protection.h"
 #include "mds/quota.h"
 #include "striping/layout.h"
+#include "striping/layout_record.h"
 
 namespace trainfs::mds {
 namespace {
@@ -140,6 +141,7 @@ Result<Outcome> run(const BeginTruncationOp& op, const Command& command, Txn& tx
   if (auto allowed = maySet(op.set, *record); !allowed) return allowed.error();
   if (auto good = check(op.set, *record); !good) return good.error();
   if (truncating(txn, op.set.inode)) return Errno(EBUSY);
+  if (!striping::decodeLayout(record->layout)) return Errno(EIO);  // its objects are not known
   Command set{.session = command.session,
               .slot = op.slot,
               .sequence = op.sequence,

@@ -97,6 +97,19 @@ TEMPLATE_TEST_CASE("a truncation that has begun is finished, though the file is 
   CHECK(fs.error(UnlinkOp{kRootInode, "file"}) == EPERM);
 }
 
+// Every leader went on with it, and stopped.
+TEST_CASE("no truncation is begun of a file whose layout is damaged", "[mds]") {
+  Fixture<MemStore> fs;
+  auto file = fs.file(kRootInode, "file");
+  auto txn = fs.store.begin();
+  auto record = *findInode(*txn, file);
+  record.layout = "rubbish";
+  putInode(*txn, record);
+  txn->commit();
+  txn = nullptr;
+  CHECK(fs.error(BeginTruncationOp{{.inode = file, .mask = kSetSize | kCutObjects}}) == EIO);
+}
+
 TEMPLATE_TEST_CASE("what was read goes forward only, and not over times that were set since",
                    "[mds]", MemStore, LmdbStore) {
   Fixture<TestType> fs;
