@@ -170,8 +170,13 @@ void OssConnection::finishRead() {
   if (auto wrong = verifyRead(*request, reply_); !wrong.empty()) {
     bool again = ++request->badSums < kBadReadsMax;
     // Next time the server looks, too: then it says whether its disk or the way here damages data.
+    // And it sends a copy, which no write can change on the way.
     for (Slice& slice : request->slices) slice.flags |= kExtentVerify;
-    spdlog::error("{}: read of {}; {}", name(), wrong, again ? "reading it again" : "EIO");
+    if (again)
+      spdlog::warn("{}: read of {}; changed on the way or damaged, reading it again", name(),
+                   wrong);
+    else
+      spdlog::error("{}: read of {}; EIO", name(), wrong);
     return settle(request, {.error = EIO, .again = again});
   }
   for (size_t i = 0; i < request->slices.size(); ++i) {

@@ -17,6 +17,7 @@ Connection::Connection(DataWorker& worker, int socket, std::string peer, uint64_
       socket_(socket),
       peer_(std::move(peer)),
       serial_(serial),
+      writer_(worker.reactor(), socket),
       verified_(worker.ostCount(), 0),
       requestOver_(worker.reactor()),
       wakeSender_(worker.reactor()),
@@ -59,7 +60,7 @@ void Connection::closeIfStalled(Instant now) {
     close(greeted_ ? "stopped in the middle of a frame" : "no hello came");
   if (greeting_ && !greeted_ && !finishing_ && peerIsGone())
     close("its peer did not wait for the answer to its hello");
-  if (sending_ && now - sendingSince_ > kStallMax) close("does not take its replies");
+  if (now - writer_.waitingSince().value_or(now) > kStallMax) close("does not take its replies");
 }
 
 // Nobody receives from it while its hello waits, maybe for a disk.
@@ -267,36 +268,21 @@ Task<> Connection::send() {
   senderOver_.set();
 }
 
-// Sends as many replies as fit into one message. False: the connection is broken.
+// Sends as many replies as fit into one message, or up to one with a range of a file. False: the
+// connection is broken.
 Task<bool> Connection::sendSome() {
-  std::vector<iovec> pieces;
   size_t count = 0;
-  for (auto& reply : replies_) {
-    if (count > 0 && pieces.size() + 1 + reply.payload.size() > kIovecsMax) break;
-    pieces.push_back({reply.head.data(), reply.head.size()});
-    pieces.insert(pieces.end(), reply.payload.begin(), reply.payload.end());
-    ++count;
-  }
-  sending_ = true;
-  for (size_t first = 0; first < pieces.size() && !closing_;) {
-    sendingSince_ = std::chrono::steady_clock::now();
-    msghdr message{};
-    message.msg_iov = pieces.data() + first;
-    message.msg_iovlen = pieces.size() - first;
-    int result = co_await worker_.reactor().operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_sendmsg(sqe, socket_, &message, MSG_NOSIGNAL | MSG_WAITALL);
-    });
-    if (result == -EINTR || result == -EAGAIN) continue;
-    if (result <= 0) co_return sending_ = false;
-    size_t sent = result;
-    for (; first < pieces.size() && sent >= pieces[first].iov_len; ++first)
-      sent -= pieces[first].iov_len;
-    if (sent > 0) {
-      pieces[first].iov_base = static_cast<std::byte*>(pieces[first].iov_base) + sent;
-      pieces[first].iov_len -= sent;
+  do {
+    const Reply& reply = replies_[count++];
+    writer_.add(reply.head);
+    for (auto& part : reply.payload) {
+      if (auto* memory = std::get_if<std::span<const std::byte>>(&part))
+        writer_.add(*memory);
+      else if (!co_await writer_.send(std::get<CachedRange>(part)))
+        co_return false;
     }
-  }
-  sending_ = false;
+  } while (count < replies_.size() && writer_.added() > 0 && writer_.added() < kIovecsMax);
+  if (!co_await writer_.flush()) co_return false;
   for (; count > 0; --count) {
     requestOver(replies_.front().charge);
     replies_.pop_front();

@@ -16,6 +16,7 @@
 #include "oss/frame_reader.h"
 #include "oss/request.h"
 #include "oss/session_table.h"
+#include "oss/socket_writer.h"
 
 namespace trainfs::oss {
 
@@ -23,7 +24,7 @@ class DataWorker;
 
 class Connection {
  public:
-  // Owns the socket.
+  // Owns the socket, which has O_NONBLOCK.
   Connection(DataWorker& worker, int socket, std::string peer, uint64_t serial);
   ~Connection();
   Connection(const Connection&) = delete;
@@ -77,6 +78,7 @@ class Connection {
   const int socket_;
   const std::string peer_;
   const uint64_t serial_;
+  SocketWriter writer_;
   FrameReader reader_;
   BufferPool::Buffer buffer_;  // of the frame being received
   size_t charge_ = 0;          // for it
@@ -95,8 +97,8 @@ class Connection {
   Event wakeSender_;    // pulses
   Event senderOver_;
   std::deque<Reply> replies_;
-  Instant receivingSince_, sendingSince_;
-  bool receiving_ = false, sending_ = false;
+  Instant receivingSince_;
+  bool receiving_ = false;
 };
 
 }  // namespace trainfs::oss

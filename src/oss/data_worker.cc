@@ -174,7 +174,7 @@ Task<> DataWorker::accept() {
   accepting_ = true;
   while (!stopping_) {
     int socket = co_await reactor_.operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_accept(sqe, listener_, nullptr, nullptr, SOCK_CLOEXEC);
+      io_uring_prep_accept(sqe, listener_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     });
     if (socket >= 0) {
       admit(socket);

@@ -68,7 +68,7 @@ Task<Status> ObjectStore::writeFully(int fd, uint64_t offsetBytes,
 }
 
 Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
-                                                   std::span<std::byte> room, bool verify) {
+                                                   std::span<std::byte> room, Reading reading) {
   Pin object(*this, stateOf(id));
   if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
   if (object->missing()) co_return Slice{.missing = true};
@@ -80,6 +80,8 @@ Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
   BlockRange blocks = blocksIn(wanted);
   if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
     co_return status.error();
+  if (reading == Reading::kInPlace)
+    if (auto slice = inPlace(*object, wanted)) co_return std::move(*slice);
 
   // A block that is wanted in part can be verified only as a whole.
   uint64_t from = wanted.offsetBytes;
@@ -95,7 +97,27 @@ Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
   // A sync may have let go of them meanwhile.
   if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
     co_return status.error();
-  co_return sumSlice(*object, wanted, {from, to - from}, room.first(to - from), verify);
+  co_return sumSlice(*object, wanted, {from, to - from}, room.first(to - from),
+                     reading == Reading::kVerified);
+}
+
+// Not of what is being written, which would often be asked for twice; nor of little, whose copy
+// costs less than finding out.
+std::optional<ObjectStore::Slice> ObjectStore::inPlace(Object& object, FileRange wanted) {
+  bool whole = wanted.offsetBytes % kBlockBytes == 0 &&
+               (wanted.endBytes() % kBlockBytes == 0 || wanted.endBytes() == object.sizeBytes);
+  if (object.dirty || !whole || wanted.lengthBytes < kInPlaceBytesLeast) return std::nullopt;
+  auto [first, end] = blocksIn(wanted);
+  Slice slice;
+  slice.sums.reserve(end - first);
+  for (uint64_t block = first; block < end; ++block) {
+    auto sum = object.sums.get(block);
+    if (!sum) return std::nullopt;
+    slice.sums.push_back(*sum);
+  }
+  if (!isCached(object.fd, wanted)) return std::nullopt;
+  slice.cached = {{std::make_shared<Pin>(*this, object), &object.fd}, wanted};
+  return slice;
 }
 
 // Sums at rest go out as they are and the client verifies them; what has none, or only covers more

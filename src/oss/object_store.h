@@ -20,6 +20,7 @@
 #include <unordered_map>
 
 #include "oss/block_sums.h"
+#include "oss/cached_range.h"
 #include "oss/lease.h"
 #include "oss/object_index.h"
 #include "oss/range_lock.h"
@@ -51,12 +52,17 @@ class ObjectStore {
   struct Slice {
     bool missing = false;             // no such object
     std::span<const std::byte> data;  // what was there of the range, within `room`
+    CachedRange cached;               // or where that is; keeps the object's state and descriptor
     std::vector<uint64_t> sums;       // of its pieces
   };
+  enum class Reading : uint8_t {
+    kInPlace,   // whole blocks of a clean object stay in the page cache, if they are there
+    kCopied,    // whole blocks are the reader's to verify
+    kVerified,  // copied, and all compared with the sums at rest
+  };
   // room: roomFor(range) bytes, which belong to the caller.
-  // `verify`: also whole blocks, which are the reader's to verify otherwise.
   Task<Result<Slice>> read(ObjectId id, FileRange range, std::span<std::byte> room,
-                           bool verify = false);
+                           Reading reading);
   static size_t roomFor(FileRange range);
 
   // Makes the object if need be. pieceSums: of the data's pieces, verified by the caller.
@@ -182,6 +188,7 @@ class ObjectStore {
   Task<Status> writeHeld(Object& object, FileRange range, std::span<const std::byte> data,
                          const uint64_t* pieceSums, Admission admission);
   Task<Status> waitForRoom();
+  std::optional<Slice> inPlace(Object& object, FileRange wanted);
   Result<Slice> sumSlice(Object& object, FileRange wanted, FileRange read,
                          std::span<const std::byte> data, bool verify);
   Task<Result<size_t>> readFully(int fd, uint64_t offsetBytes, std::span<std::byte> room);
@@ -240,6 +247,7 @@ class ObjectStore {
   // An object that cannot be made clean is tried again after a second, then two, up to 64.
   static constexpr uint32_t kRetryDoublingsMax = 6;
   static constexpr uint32_t kScratchMax = 4;
+  static constexpr uint64_t kInPlaceBytesLeast = 256 * kKiB;
   static constexpr size_t kPieceBlocks = 16;     // summed with one read
   static constexpr size_t kChunksKeptMax = 256;  // of one object: beyond, it is cleaned early
 

@@ -16,6 +16,7 @@ struct Outcome {
   BulkExtent extent;
   std::vector<uint64_t> sums;
   std::span<const std::byte> data;
+  CachedRange cached;  // in place of that
 };
 
 BulkHeader replyHeader(const BulkHeader& request) {
@@ -41,7 +42,7 @@ std::vector<std::byte> encodeHead(BulkHeader header, const std::vector<Outcome>&
   for (auto& outcome : outcomes) {
     append(outcome.sums.data(), outcome.sums.size() * sizeof(uint64_t));
     header.sumCount += outcome.sums.size();
-    header.payloadBytes += outcome.data.size();
+    header.payloadBytes += outcome.data.size() + outcome.cached.range.lengthBytes;
   }
   header.extentCount = outcomes.size();
   sealHead(header, std::span(head).subspan(sizeof header));
@@ -99,14 +100,16 @@ class ExtentRun {
   }
 
   Task<> read() {
-    bool verify = extent_.flags & kExtentVerify;
-    auto slice = co_await store_.read(object_, range(), memory_, verify);
+    using enum ObjectStore::Reading;
+    auto reading = extent_.flags & kExtentVerify ? kVerified : kInPlace;
+    auto slice = co_await store_.read(object_, range(), memory_, reading);
     outcome_.extent.lengthBytes = 0;
     outcome_.error = slice.errnoOrZero();
     if (!slice) co_return;
     if (slice->missing) co_return missing();
-    outcome_.extent.lengthBytes = slice->data.size();
+    outcome_.extent.lengthBytes = slice->data.size() + slice->cached.range.lengthBytes;
     outcome_.data = slice->data;
+    outcome_.cached = std::move(slice->cached);
     outcome_.sums = std::move(slice->sums);
   }
 
@@ -234,9 +237,10 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ost
   }
   Reply reply{.head = encodeHead(replyHeader(request.header), outcomes)};
   if (op != BulkOp::kRead) co_return reply;
-  for (auto& outcome : outcomes)
-    if (!outcome.data.empty())
-      reply.payload.push_back({const_cast<std::byte*>(outcome.data.data()), outcome.data.size()});
+  for (auto& outcome : outcomes) {
+    if (!outcome.data.empty()) reply.payload.emplace_back(outcome.data);
+    if (outcome.cached.file) reply.payload.emplace_back(std::move(outcome.cached));
+  }
   reply.buffer = std::move(request.buffer);
   co_return reply;
 }

@@ -1,9 +1,8 @@
 // One bulk request from its frame to its reply. Belongs to one data worker.
 #pragma once
 
-#include <sys/uio.h>
-
 #include <chrono>
+#include <variant>
 #include <vector>
 
 #include "oss/buffer_pool.h"
@@ -26,10 +25,10 @@ struct Request {
   static size_t bufferBytes(const BulkHeader& header, std::span<const BulkExtent> extents);
 };
 
-// A frame on its way out. `payload` points into `buffer`.
+// A frame on its way out. What is memory of `payload` is in `buffer`.
 struct Reply {
   std::vector<std::byte> head;
-  std::vector<iovec> payload;
+  std::vector<std::variant<std::span<const std::byte>, CachedRange>> payload;
   BufferPool::Buffer buffer;
   size_t charge = 0;  // what its request takes of its connection's share of the buffers
 };

@@ -95,7 +95,8 @@ class StoreFixture {
   };
   ReadBack read(ObjectId id, uint64_t offset, size_t length, bool verify = false) {
     Bytes room(ObjectStore::roomFor({offset, length}));
-    auto slice = wait(store_->read(id, {offset, length}, room, verify));
+    using enum ObjectStore::Reading;
+    auto slice = wait(store_->read(id, {offset, length}, room, verify ? kVerified : kCopied));
     if (!slice) return {.error = slice.error().code()};
     ReadBack back{.missing = slice->missing, .data{slice->data.begin(), slice->data.end()}};
     back.sumsRight = slice->sums == sumsOf(offset, back.data);

@@ -173,7 +173,8 @@ class Crowd {
         std::copy(data.begin(), data.end(), mine.begin() + at);
         ends_[number] = std::max(ends_[number], at + bytes);
       } else {
-        auto slice = co_await fixture_.store().read(id_, {offset, bytes}, room);
+        auto slice = co_await fixture_.store().read(id_, {offset, bytes}, room,
+                                                    ObjectStore::Reading::kCopied);
         if (!slice) std::abort();
         Bytes found(slice->data.begin(), slice->data.end());
         if (!std::equal(found.begin(), found.end(), mine.begin() + at)) ++wrong_;
