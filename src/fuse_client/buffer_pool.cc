@@ -35,6 +35,12 @@ BufferPool::Buffer BufferPool::take() {
   return Buffer(memory, [pool = shared_from_this()](std::byte* returned) { pool->give(returned); });
 }
 
+BufferPool::Buffer BufferPool::takeShifted() {
+  auto buffer = take();
+  auto* memory = buffer.get() + kShiftBytes;
+  return {std::move(buffer), memory};
+}
+
 void BufferPool::give(std::byte* memory) {
   {
     std::lock_guard lock(mutex_);

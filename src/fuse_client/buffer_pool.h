@@ -22,6 +22,11 @@ class BufferPool : public std::enable_shared_from_this<BufferPool> {
 
   size_t bufferBytes() const { return bufferBytes_; }
   Buffer take();  // throws std::bad_alloc
+  // For what the kernel copies into a caller's memory: it begins that much later. AMD's processors
+  // copy a twelfth as fast to a place that is up to 31 bytes further into its page than the source
+  // is, and large blocks of malloc(3) begin 16 bytes into theirs.
+  static constexpr size_t kShiftBytes = 2048;
+  Buffer takeShifted();
 
  private:
   std::byte* unused();

@@ -15,6 +15,7 @@ namespace {
 constexpr std::chrono::seconds kReportEvery{5};
 constexpr size_t kReportsAtOnce = 1024;
 constexpr size_t kHeaderBytes = 4096;  // room that libfuse wants before the data of a write
+static_assert(kHeaderBytes >= BufferPool::kShiftBytes);
 
 template <typename Options>
 Options counted(Options options, Statistics& statistics) {

@@ -126,7 +126,7 @@ BufferPool::Buffer Request::answerBuffer() {
   char* memory;
   size_t bytes;
   if (fuse_req_get_payload(request_, &memory, &bytes, nullptr) != 0 || bytes < kRequestBytesMax)
-    return client_.buffers().take();
+    return client_.buffers().takeShifted();
   BufferPool::Buffer buffer(reinterpret_cast<std::byte*>(memory), [](std::byte*) {});
   ringMemory_ = buffer;
   return buffer;

@@ -147,7 +147,7 @@ ReadAhead::PiecePtr ReadAhead::newPiece(FileRange range, uint64_t spareBytes) {
   ++*pieces_;
   statistics_.bytesReadAhead += range.lengthBytes;
   Places::Place place(nullptr, [count = pieces_](void*) { --*count; });
-  auto transfer = std::make_shared<Transfer>(buffers_->take(), std::move(place));
+  auto transfer = std::make_shared<Transfer>(buffers_->takeShifted(), std::move(place));
   return std::make_shared<Piece>(
       Piece{.range = range,
             .wantedBytes = range.lengthBytes - std::min(spareBytes, range.lengthBytes),

@@ -93,7 +93,8 @@ class ReadAhead {
   Coherence& coherence_;
   Statistics& statistics_;
   std::atomic<uint64_t> windowBytes_{0};
-  const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>(kPieceBytes);
+  const std::shared_ptr<BufferPool> buffers_ =
+      std::make_shared<BufferPool>(kPieceBytes + BufferPool::kShiftBytes);
   // Pieces that have their memory, wherever they are.
   const std::shared_ptr<std::atomic<uint64_t>> pieces_ = std::make_shared<std::atomic<uint64_t>>(0);
   std::mutex mutex_;  // before an inode's
