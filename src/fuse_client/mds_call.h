@@ -53,7 +53,7 @@ struct MdsCall {
 
   // ---- where its time went ----
   // For send(), before it hands the answer on.
-  void noteAnswer(const auto& response, int error) {
+  void noteTimes(const auto& response, int error) {
     answered = {.at = Clock::now(), .failed = error != 0};
     if constexpr (requires { response.getTook(); }) answered->tookNanoseconds = response.getTook();
     if constexpr (requires { response.getDisk(); }) answered->diskNanoseconds = response.getDisk();

@@ -28,7 +28,7 @@ kj::Promise<int> LockCall::ask(rpc::Session::Client& session) {
   request.setWait(wait_->number);
   request.setGiveUp(wait_->givenUp);
   return request.send().then([this](auto response) -> int {
-    noteAnswer(response, response.getError());
+    noteTimes(response, response.getError());
     return response.getError();
   });
 }
@@ -75,7 +75,7 @@ kj::Promise<void> UnlockCall::send(rpc::Session::Client& session, HeldLeases&) {
   auto request = session.unlockRequest();
   encodeLock(lock_, request.initLock());
   auto response = co_await request.send();
-  noteAnswer(response, response.getError());
+  noteTimes(response, response.getError());
   fail(response.getError());
 }
 

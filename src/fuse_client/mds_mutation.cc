@@ -58,7 +58,7 @@ kj::Promise<void> Mutation::send(rpc::Session::Client& session, HeldLeases& leas
   auto response = co_await request.send();
   unanswered.cancel();
   auto reply = response.getReply();
-  noteAnswer(response, reply.getError());
+  noteTimes(response, reply.getError());
   auto decode = [](rpc::Reply::Reader& reader) { return decodeOutcome(reader); };
   auto outcome = take(reply, decode);
   if (outcome) {

@@ -55,13 +55,13 @@ class Question final : public MdsCall {
   kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override {
     auto response = co_await ask_(session);
     if constexpr (requires { response.getError(); }) {
-      noteAnswer(response, response.getError());
+      noteTimes(response, response.getError());
       auto told = take(response, decode_);
       if constexpr (requires { leases.note(*told); })
         if (told) leases.note(*told);
       answer_(std::move(told));
     } else {
-      noteAnswer(response, 0);
+      noteTimes(response, 0);
       answer_(decode_(response));
     }
   }

@@ -18,7 +18,7 @@ class MdsReleases::Call final : public MdsCall {
     auto inodes = request.initInodes(group_->size());
     for (uint32_t i = 0; auto& release : *group_) inodes.set(i++, release.inode.value);
     auto response = co_await request.send();
-    noteAnswer(response, response.getError());
+    noteTimes(response, response.getError());
     if (response.getError() != 0) co_return fail(response.getError());
     std::vector<InodeId> left;
     for (uint64_t inode : response.getLeft()) left.push_back({inode});

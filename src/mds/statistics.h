@@ -69,9 +69,8 @@ class Timed {
     failed_ = error != 0;
     parts_ = parts;
   }
-  std::chrono::nanoseconds took() const {
-    return std::chrono::steady_clock::now() - begun_;
-  }  // so far
+  // So far.
+  std::chrono::nanoseconds took() const { return std::chrono::steady_clock::now() - begun_; }
 
  private:
   Timer& timer_;

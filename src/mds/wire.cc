@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "config_wire.h"
-#include "striping/layout_record.h"
 
 namespace trainfs::mds {
 
