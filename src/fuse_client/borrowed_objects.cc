@@ -55,6 +55,12 @@ size_t BorrowedObjects::ostsHere() const {
   return std::ranges::count_if(osts_, [](auto& entry) { return entry.second.isHere; });
 }
 
+bool BorrowedObjects::isHere(ChainId chain) const {
+  std::shared_lock lock(mutex_);
+  auto ost = osts_.find(chain.value);
+  return ost != osts_.end() && ost->second.isHere;
+}
+
 // ---- reading ----
 
 bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into) {

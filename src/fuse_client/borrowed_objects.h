@@ -43,6 +43,7 @@ class BorrowedObjects {
   void lend(const ObjectRef& object, FileAnswer answer);
   // How many OSTs were found on this machine.
   size_t ostsHere() const;
+  bool isHere(ChainId chain) const;
 
  private:
   using Clock = std::chrono::steady_clock;

@@ -32,6 +32,7 @@
 #include "fuse_client/read_ahead.h"
 #include "fuse_client/second_tries.h"
 #include "fuse_client/statistics.h"
+#include "fuse_client/streaming.h"
 #include "fuse_client/told_directories.h"
 #include "fuse_client/wanted_mdts.h"
 
@@ -61,6 +62,7 @@ class Client final : private MdsEvents {
   NamesAhead& namesAhead() { return namesAhead_; }
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
+  Streaming& streaming() { return streaming_; }
   BufferPool& buffers() { return *buffers_; }
   Places& transfers() { return *transfers_; }
   InFlight& inFlight() { return inFlight_; }
@@ -149,6 +151,7 @@ class Client final : private MdsEvents {
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_, coherence_, statistics_};
   OpenAhead openAhead_{*mds_, inodes_, namesAhead_, readAhead_};
+  Streaming streaming_{inodes_, *data_};
   Locking locking_ = Locking::kCluster;
   KernelFeatures kernelFeatures_;
   MountControl* control_ = nullptr;

@@ -115,6 +115,7 @@ class DataClient {
 
   // How many OSTs are found to be on this machine, and are read without their OSS.
   virtual size_t localOsts() const = 0;
+  virtual bool isLocal(ChainId chain) const = 0;
   // The file of an object on one of these, for others to read; null: it cannot be had. Answers at
   // once, or within seconds, on a thread of its own.
   virtual void lend(const ObjectRef& object, std::function<void(ObjectFile)> answer) = 0;

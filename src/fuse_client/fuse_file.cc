@@ -134,8 +134,9 @@ void withdrawWhenGivenUp(const RequestPtr& request, const InodePtr& inode,
 void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto& client = request->client();
-  auto inode = handleOf(file).inode;
-  bool fills = handleOf(file).cached || file->lock_owner == 0;
+  auto& handle = handleOf(file);
+  auto inode = handle.inode;
+  bool fills = handle.cached || file->lock_owner == 0;
   auto at = static_cast<uint64_t>(offset);
   auto place = placeFor(request, true);
   if (!place) return;
@@ -143,6 +144,8 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   std::span into(transfer->memory(), std::min<size_t>(size, kRequestBytesMax));
   using enum ReadAhead::Reader;
   auto reader = file->flags & O_DIRECT ? kDirect : fills ? kCached : kUncached;
+  if (handle.streamed && fills) client.streaming().noteMapped(*inode);
+  if (handle.streamed && reader == kUncached) client.streaming().noteRead(handle, size);
   auto start = [=, &client, openFlags = file->flags](Result<bool> forget) {
     if (!forget) return request->error(forget.error().code());
     auto finish = [=, &client, forget = *forget](Result<ReadAhead::Parts> parts) {

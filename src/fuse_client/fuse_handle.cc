@@ -8,21 +8,22 @@ namespace trainfs::client {
 
 namespace {
 
-// The cache mode is fixed at open. Readers use the page cache, and keep what is in it; writers go
-// past it, in parallel, which drops the pages they overlap. While another client writes the file,
-// everything goes past it. What the kernel reads by itself has no pages there.
+// The cache mode is fixed at open. Readers use the page cache unless they are streamed, and keep
+// what is in it; writers go past it, in parallel, which drops the pages they overlap. While another
+// client writes the file, everything goes past it. What the kernel reads by itself has no pages
+// there.
 //
 // A process that closes a file loses its record locks of it, and only a flush tells of that: what
 // is opened once there are such locks is flushed. Readers of mounts without any are spared the
 // request.
-void setCacheMode(fuse_file_info& file, bool cached, Passthrough::Way way, bool writing,
+void setCacheMode(fuse_file_info& file, const OpenHandle& handle, Passthrough::Way way,
                   bool recordLocks) {
-  bool direct = !cached && !way.reads;
+  bool direct = !handle.cached && !way.reads;
   file.backing_id = way.file;
-  file.keep_cache = cached;
+  file.keep_cache = handle.cached || handle.streamed;
   file.direct_io = direct;
   file.parallel_direct_writes = direct;
-  file.noflush = !writing && !recordLocks;
+  file.noflush = !handle.writing && !recordLocks;
 }
 
 }  // namespace
@@ -34,7 +35,7 @@ void giveHandle(const RequestPtr& request, const InodePtr& inode, fuse_file_info
     client.files().close(inode, writing);
     return request->error(EROFS);
   }
-  auto handle = std::make_unique<OpenHandle>(OpenHandle{inode, writing});
+  auto handle = std::make_unique<OpenHandle>(inode, writing);
   {
     std::lock_guard lock(inode->mutex);
     handle->losses = inode->losses.newMark();
@@ -47,8 +48,11 @@ void giveHandle(const RequestPtr& request, const InodePtr& inode, fuse_file_info
     bool recordLocks = client.locks().hadRecordLocks();
     bool alone = client.files().isAlone(inode);
     auto way = client.passthrough().enter(*inode, alone ? object : nullptr);
-    handle->cached = !writing && alone && way.file == 0;
-    setCacheMode(file, handle->cached, way, writing, recordLocks);
+    if (!writing && alone && way.file == 0) {
+      handle->streamed = client.kernelFeatures().mapsDirectIo && client.streaming().suits(*inode);
+      handle->cached = !handle->streamed;
+    }
+    setCacheMode(file, *handle, way, recordLocks);
     given = created ? request->created(inode, created->taken, created->name, file, answering)
                     : request->opened(file);
   }

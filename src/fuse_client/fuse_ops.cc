@@ -62,6 +62,7 @@ void init(void* userdata, fuse_conn_info* connection) {
   connection->congestion_threshold = kBackgroundMax;
   connection->time_gran = 1;
   features.offersUring = (connection->capable_ext & FUSE_CAP_OVER_IO_URING) != 0;
+  features.mapsDirectIo = fuse_get_feature_flag(connection, FUSE_CAP_DIRECT_IO_ALLOW_MMAP);
   features.protocolMajor = connection->proto_major;
   features.protocolMinor = connection->proto_minor;
   features.maxWriteBytes = connection->max_write;

@@ -35,6 +35,8 @@ struct OpenHandle {
   Losses::Mark losses;      // of files
   bool appendOnly = false;  // it was when it was opened (file_flags.h)
   bool cached = false;  // the kernel keeps what it reads, also when others write the file meanwhile
+  bool streamed = false;                // it could, but does not (streaming.h)
+  std::atomic<uint32_t> smallReads{0};  // then
 };
 
 class Inodes {

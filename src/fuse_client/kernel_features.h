@@ -11,9 +11,10 @@ namespace trainfs::client {
 struct KernelFeatures {
   std::atomic<bool> cameByUring{false};  // a request has: io_uring is in use
   bool offersUring = false;              // the kernel said so
-  bool libfuseMended = false;            // it loses no replies over io_uring
-  std::string whyNoUring;                // empty: it is in use. Settled before the mount serves
-  uint32_t uringQueueDepth = 0;          // requests per processor, if it is in use
+  bool mapsDirectIo = false;     // handles that go past the page cache can be mapped (Linux 6.6)
+  bool libfuseMended = false;    // it loses no replies over io_uring
+  std::string whyNoUring;        // empty: it is in use. Settled before the mount serves
+  uint32_t uringQueueDepth = 0;  // requests per processor, if it is in use
   uint32_t protocolMajor = 0, protocolMinor = 0;
   bool speaks(uint32_t major, uint32_t minor) const {
     return protocolMajor > major || (protocolMajor == major && protocolMinor >= minor);

@@ -139,6 +139,7 @@ int serve(const MountOptions& options, Daemon& daemon) {
   if (options.passthrough) client.passthrough().want();
   auto follow = [&client](const MountOptions& now) {
     client.accessTimes().follow(now);
+    client.streaming().setWhich(now.streamed);
     client.readAhead().setWindow(now.readaheadKib * kKiB);
   };
   follow(options);

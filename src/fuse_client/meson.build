@@ -9,7 +9,7 @@ client_data_dep = declare_dependency(link_with: client_data_lib, dependencies: b
 client_core_lib = static_library('client_core', 'outstanding.cc', 'access_times.cc', 'append_turns.cc', 'buffer_pool.cc', 'file_attributes.cc', 'file_io.cc', 'file_locks.cc',
   'file_on_mdt.cc', 'file_order.cc', 'file_reports.cc', 'file_seek.cc', 'forgotten.cc', 'given_up_changes.cc', 'held_leases.cc', 'held_locks.cc', 'inode.cc', 'inodes.cc', 'kept_names.cc', 'mds_call.cc', 'mds_client.cc', 'mds_inbox.cc', 'mds_lock_call.cc', 'mds_mutation.cc',
   'mds_releases.cc', 'mds_session.cc', 'mds_sessions.cc', 'mds_slots.cc', 'mds_wire.cc', 'metrics.cc',
-  'mount_control.cc', 'mount_options.cc', 'mount_table.cc', 'name_set.cc', 'names_ahead.cc', 'open_ahead.cc', 'ordered_access.cc', 'passage.cc', 'places.cc', 'quota_rooms.cc', 'read_ahead.cc', 'read_pattern.cc', 'remount.cc', 'second_tries.cc', 'striped_directories.cc', 'told_directories.cc', 'wanted_mdts.cc', 'write_back.cc', 'block_pool.cc',
+  'mount_control.cc', 'mount_options.cc', 'mount_table.cc', 'name_set.cc', 'names_ahead.cc', 'open_ahead.cc', 'ordered_access.cc', 'passage.cc', 'places.cc', 'quota_rooms.cc', 'read_ahead.cc', 'read_pattern.cc', 'remount.cc', 'second_tries.cc', 'streaming.cc', 'striped_directories.cc', 'told_directories.cc', 'wanted_mdts.cc', 'write_back.cc', 'block_pool.cc',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_data_dep, striping, rpc, metrics])
 client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, striping, rpc, metrics])

@@ -20,6 +20,8 @@ inline constexpr const char* kMountOptionHelp =
     "  readahead_kb=N         what is read ahead in one stripe; default 4096, 0: nothing\n"
     "  local_reads, nolocal_reads  whether OSTs on this machine are read without their servers; "
     "they are\n"
+    "  stream=local|all|none  which large files are read past the page cache; those on this "
+    "machine\n"
     "  passthrough            the kernel reads by itself what OSTs on this machine have, without "
     "verifying sums; with ro\n"
     "  writeback              small writes are gathered, and lost if the client dies before close "

@@ -1,10 +1,10 @@
 #include "fuse_client/mount_options.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstring>
 #include <functional>
-#include <map>
 #include <span>
 #include <sstream>
 #include <string_view>
@@ -79,13 +79,18 @@ std::string parseSeconds(std::string_view name, std::string_view text,
   return wrong;
 }
 
-std::string parseUring(std::string_view text, MountOptions& options) {
-  static const std::map<std::string_view, UringMode> kModes = {
-      {"off", UringMode::kOff}, {"auto", UringMode::kAuto}, {"on", UringMode::kOn}};
-  auto mode = kModes.find(text);
-  if (mode == kModes.end())
-    return "option uring takes auto, on or off, not '" + std::string(text) + "'";
-  options.uring = mode->second;
+// In the order of their enumerations.
+using Choices = std::array<const char*, 3>;
+constexpr Choices kUringModes = {"off", "auto", "on"}, kStreamed = {"local", "all", "none"};
+
+template <typename Enum>
+std::string parseChoice(std::string_view name, std::string_view text, const Choices& choices,
+                        Enum& value) {
+  auto chosen = std::ranges::find(choices, text);
+  if (chosen == choices.end())
+    return fmt::format("option {} takes {}, {} or {}, not '{}'", name, choices[0], choices[1],
+                       choices[2], text);
+  value = static_cast<Enum>(chosen - choices.begin());
   return {};
 }
 
@@ -107,7 +112,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "localflock") return options.locking = Locking::kLocal, "";
   if (name == "noflock") return options.locking = Locking::kNone, "";
   if (name == "lookupcache") return parseLookupCache(value, options);
-  if (name == "uring") return parseUring(value, options);
+  if (name == "uring") return parseChoice(name, value, kUringModes, options.uring);
+  if (name == "stream") return parseChoice(name, value, kStreamed, options.streamed);
   if (name == "io_uring_q_depth")
     return parseNumber(name, value, 16, 1024, options.uringQueueDepth);
   if (name == "threads") return parseNumber(name, value, 1, 64, options.threads);
@@ -230,7 +236,6 @@ std::string parseOptionList(const std::string& list, bool sloppy, MountOptions& 
 
 std::string optionList(const MountOptions& options) {
   auto number = [](uint64_t value) { return std::to_string(value); };
-  static constexpr const char* kUringModes[] = {"off", "auto", "on"};
   static constexpr const char* kLockings[] = {"flock", "localflock", "noflock"};
   std::vector<std::pair<std::string, std::string>> all = {
       {options.soft ? "soft" : "hard", ""},
@@ -246,6 +251,7 @@ std::string optionList(const MountOptions& options) {
       {options.localReads ? "local_reads" : "nolocal_reads", ""},
       {options.passthrough ? "passthrough" : "nopassthrough", ""},
       {options.writesBack ? "writeback" : "nowriteback", ""},
+      {"stream", kStreamed[static_cast<int>(options.streamed)]},
       {"readahead_kb", number(options.readaheadKib)},
       {"log_level", options.logLevel}};
   if (options.uringQueueDepth != 0)

@@ -100,7 +100,7 @@ TEST_CASE("a source may name a directory below the file system", "[client]") {
 
 TEST_CASE("the list of the options makes the same options", "[client]") {
   for (std::string list :
-       {"localflock", "noflock", "flock", "", "writeback,spin_us=0",
+       {"localflock", "noflock", "flock", "", "writeback,spin_us=0,stream=all",
         "soft,soft_timeout=7,lookupcache=none,uring=on,threads=9,log_level=debug",
         "noallow_other,lanes=3,data_workers=4,readahead_kb=0,log_file=/tmp/x"}) {
     MountOptions options, again;
@@ -118,7 +118,7 @@ TEST_CASE("remount changes log level and read-ahead, and names what it cannot ch
     REQUIRE(parseOptionList(list, false, wanted) == "");
     return checkRemount(present, wanted);
   };
-  CHECK(remounted("remount,log_level=debug,readahead_kb=128,ro,nosuid") == "");
+  CHECK(remounted("remount,log_level=debug,readahead_kb=128,stream=none,ro,nosuid") == "");
   CHECK(remounted("remount,rw,relatime,user_id=0,group_id=0,default_permissions,allow_other") ==
         "");
   CHECK(remounted("threads=3").find("option threads ") == 0);
