@@ -122,7 +122,7 @@ Where one is missed, [speed-limits.md](speed-limits.md) says what stands in the 
 ## Ratios
 
 Above 1, trainfs is ahead. The best peer is the best one in that row. `local` is the file system below all of them, `bare` one over FUSE
-that does only what none can leave out (`test/bench/bare.cc`).
+that does only what none can leave out, but always reads through the page cache (`test/bench/bare.cc`).
 
 {ratios(results)}
 

@@ -17,7 +17,7 @@ glusterfs, moosefs, cephfs, juicefs
              where installed: packages glusterfs-server; moosefs-master, -chunkserver, -client; ceph-mon, -mgr, -osd,
              -mds, ceph-fuse (with their services stopped); juicefs is not in Debian
 local        the file system below all of them, without a server or a client; its caches are never cold
-bare         the limit (test/bench/bare.cc): FUSE, a server that flushes each name, one that writes data, and nothing else
+bare         the limit (test/bench/bare.cc): FUSE, a server that flushes each name, one that writes and lends data, and nothing else
 
 What the parts cost by themselves: ninja -C build test/bench/micro && build/test/bench/micro
 

@@ -1,7 +1,8 @@
 // The limit for tools/bench: a FUSE file system that does only what none with the promises of
 // trainfs can leave out. A change of a name goes to a server, which flushes it; data goes to a
-// server, which puts it into a file. The client reads that file by itself, and has all names in
-// memory. There are no sums, leases, sessions or layouts.
+// server, which puts it into a file. The client asks that server before it opens the file, which
+// stands for a loan, and reads it by itself into the page cache; it has all names in memory. There
+// are no sums, leases, sessions or layouts.
 //
 //   bare DIRECTORY MOUNT_POINT    mounts again when it is unmounted, until it is killed
 #define FUSE_USE_VERSION 318
@@ -40,7 +41,7 @@ Number must(Number result, const char* what) {
 // ---- servers: a thread for each one of the client, behind a TCP connection ----
 
 struct Order {
-  enum Kind : uint64_t { kLog, kWrite, kSync, kRemove } kind;
+  enum Kind : uint64_t { kLog, kWrite, kSync, kRemove, kLend } kind;
   uint64_t inode = 0, offset = 0, bytes = 0;
 };
 
@@ -85,6 +86,7 @@ class Servers {
   }
 
   void perform(const Order& order, const char* data) {
+    if (order.kind == Order::kLend) return;
     auto object = std::to_string(order.inode);
     if (order.kind == Order::kLog || order.kind == Order::kRemove) {
       must(pwrite(log_, data, kLogPageBytes, logged_++ % kLogPages * kLogPageBytes), "log");
@@ -207,6 +209,7 @@ void create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
 }
 
 void open(fuse_req_t req, fuse_ino_t number, fuse_file_info* file) {
+  bareOf(req).servers.order({Order::kLend, number});
   opened(file)->fh = ::open(std::to_string(number).c_str(), O_RDONLY);
   fuse_reply_open(req, file);
 }
