@@ -1,6 +1,6 @@
 // Bytes of an object's file that the page cache has, so that a socket can take them from there
-// without waiting for the disk. Nothing keeps them as they are: who receives them has their sums,
-// and asks again for a copy if they have changed on the way (docs/format-bulk.md).
+// without waiting for the disk, unless they are evicted first. Nothing keeps them as they are: who
+// receives them has their sums, and asks for a copy if they have changed (docs/format-bulk.md).
 #pragma once
 
 #include <memory>

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <csignal>
 #include <cstring>
 #include <future>
 #include <stdexcept>
@@ -45,6 +46,14 @@ void tune(int socket) {
   set(IPPROTO_TCP, TCP_KEEPIDLE, kKeepIdleSeconds);
   set(IPPROTO_TCP, TCP_KEEPINTVL, kKeepIntervalSeconds);
   set(IPPROTO_TCP, TCP_KEEPCNT, kKeepCount);
+}
+
+// For SocketWriter.
+void blockSigpipe() {
+  sigset_t pipe;
+  sigemptyset(&pipe);
+  sigaddset(&pipe, SIGPIPE);
+  pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
 }
 
 // A descriptor, or -errno.
@@ -335,6 +344,7 @@ WorkerThread::WorkerThread(const WorkerConfig& config, int listener,
                            SessionVerifier& verifier) {
   std::promise<DataWorker*> ready;
   thread_ = std::thread([&, config, listener, osts] {
+    blockSigpipe();
     std::unique_ptr<DataWorker> worker;
     try {
       worker = std::make_unique<DataWorker>(config, listener, osts, sessions, verifier);

@@ -6,18 +6,18 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <utility>
 
 #include "trainfs/bulk.h"
 
 namespace trainfs::oss {
 
-template <typename Prepare>
-Task<int> SocketWriter::waitFor(Prepare prepare) {
-  waitingSince_ = std::chrono::steady_clock::now();
-  int result = co_await reactor_.operate(prepare);
-  waitingSince_.reset();
-  co_return result;
+// The ring also ends each poll of a socket from which nothing will come any more, at once.
+Task<> SocketWriter::waitForRoom() {
+  int events = co_await reactor_.operate(
+      [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, socket_, POLLOUT); });
+  if (events > 0 && (events & POLLOUT)) co_return;
+  __kernel_timespec pause{.tv_sec = 0, .tv_nsec = std::chrono::nanoseconds(kPause).count()};
+  co_await reactor_.operate([&](io_uring_sqe* sqe) { io_uring_prep_timeout(sqe, &pause, 0, 0); });
 }
 
 void SocketWriter::add(std::span<const std::byte> memory) {
@@ -26,21 +26,25 @@ void SocketWriter::add(std::span<const std::byte> memory) {
 
 Task<bool> SocketWriter::sendAdded(int flags) {
   std::span left(pieces_);
+  waitingSince_ = Instant::clock::now();
   while (!left.empty()) {
     msghdr message{};
     message.msg_iov = left.data();
     message.msg_iovlen = left.size();
-    int result = co_await waitFor([&](io_uring_sqe* sqe) {
+    int result = co_await reactor_.operate([&](io_uring_sqe* sqe) {
       io_uring_prep_sendmsg(sqe, socket_, &message, flags | MSG_NOSIGNAL | MSG_WAITALL);
     });
+    if (result == -EAGAIN) co_await waitForRoom();
     if (result == -EINTR || result == -EAGAIN) continue;
     if (result <= 0) break;
+    waitingSince_ = Instant::clock::now();
     size_t sent = result;
     for (; !left.empty() && sent >= left[0].iov_len; left = left.subspan(1))
       sent -= left[0].iov_len;
     if (sent > 0)
       left[0] = {static_cast<std::byte*>(left[0].iov_base) + sent, left[0].iov_len - sent};
   }
+  waitingSince_.reset();
   pieces_.clear();
   co_return left.empty();
 }
@@ -51,12 +55,14 @@ Task<bool> SocketWriter::send(const CachedRange& cached) {
   auto at = static_cast<off_t>(cached.range.offsetBytes);
   while (uint64_t left = cached.range.endBytes() - at) {
     ssize_t sent = sendfile(socket_, *cached.file, &at, left);
-    if (sent > 0 || (sent < 0 && errno == EINTR)) continue;
-    // If the fault is the socket's, that fails, too.
-    if (sent == 0 || errno != EAGAIN) co_return co_await sendZeros(left);
-    int ready =
-        co_await waitFor([&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, socket_, POLLOUT); });
-    if (ready < 0 && ready != -EINTR) co_return false;
+    if (sent > 0) {
+      waitingSince_.reset();
+    } else if (sent < 0 && errno == EAGAIN) {
+      if (!waitingSince_) waitingSince_ = Instant::clock::now();
+      co_await waitForRoom();
+    } else if (sent == 0 || errno != EINTR) {
+      co_return co_await sendZeros(left);  // if the fault is the socket's, that fails, too
+    }
   }
   co_return true;
 }

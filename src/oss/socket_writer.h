@@ -18,7 +18,8 @@ class SocketWriter {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  // The socket stays the caller's. It has O_NONBLOCK, since sendfile(2) has no flag for that.
+  // The socket stays the caller's. sendfile(2) has no flags: so it has O_NONBLOCK, and SIGPIPE
+  // is ignored or blocked.
   SocketWriter(Reactor& reactor, int socket) : reactor_(reactor), socket_(socket) {}
 
   // It stays where it is until it is sent.
@@ -33,10 +34,11 @@ class SocketWriter {
   std::optional<Instant> waitingSince() const { return waitingSince_; }
 
  private:
+  static constexpr std::chrono::milliseconds kPause{10};
+
   Task<bool> sendAdded(int flags);
   Task<bool> sendZeros(uint64_t bytes);
-  template <typename Prepare>
-  Task<int> waitFor(Prepare prepare);
+  Task<> waitForRoom();
 
   Reactor& reactor_;
   const int socket_;

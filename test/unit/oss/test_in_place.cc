@@ -109,3 +109,29 @@ TEST_CASE("a peer that goes in the middle of a range ends the sending") {
     far = Descriptor();
   }));
 }
+
+TEST_CASE(
+    "a peer that neither sends nor takes anything is not polled in a loop, and counts as stalled") {
+  signal(SIGPIPE, SIG_IGN);
+  InPlace f;
+  int ends[2];
+  REQUIRE(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
+  Descriptor near(ends[0]), far(ends[1]);
+  shutdown(*far, SHUT_WR);
+  struct : OperationObserver {
+    void submitted(const io_uring_sqe& operation) override { ++count[operation.opcode]; }
+    void completed(const io_uring_sqe&, int&) override {}
+    std::map<int, int> count;
+  } seen;
+  f.reactor().observe(&seen);
+  SocketWriter writer(f.reactor(), *near);
+  auto slice = f.slice({0, kMiB});
+  CHECK_FALSE(f.wait(writer.send(slice.cached), [&] {
+    auto since = writer.waitingSince();
+    f.reactor().runUntil([&] { return seen.count[IORING_OP_POLL_ADD] >= 3; });
+    CHECK(seen.count[IORING_OP_TIMEOUT] >= 2);
+    CHECK(writer.waitingSince() == since);
+    far = Descriptor();
+  }));
+  f.reactor().observe(nullptr);
+}
