@@ -49,7 +49,9 @@ void giveHandle(const RequestPtr& request, const InodePtr& inode, fuse_file_info
     bool alone = client.files().isAlone(inode);
     auto way = client.passthrough().enter(*inode, alone ? object : nullptr);
     if (!writing && alone && way.file == 0) {
-      handle->streamed = client.kernelFeatures().mapsDirectIo && client.streaming().suits(*inode);
+      // O_DIRECT goes past the cache by itself, and with all requests of a read at once.
+      handle->streamed = !(file.flags & O_DIRECT) && client.kernelFeatures().mapsDirectIo &&
+                         client.streaming().suits(*inode);
       handle->cached = !handle->streamed;
     }
     setCacheMode(file, *handle, way, recordLocks);
