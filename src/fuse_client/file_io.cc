@@ -339,6 +339,7 @@ bool FileIo::holdBack(const InodePtr& inode, const SentWrite& write) {
 
 bool FileIo::noteWrite(Inode& inode, const SentWrite& write) {
   bool first = !inode.unreported.any();
+  inode.allocatedHere += inode.allocatedBy({write.offset, write.end - write.offset});
   if (write.offset > inode.present().sizeBytes) inode.grownInOrder = false;
   inode.unreported.add(write.settings, write.end, realtime());
   return first;

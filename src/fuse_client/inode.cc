@@ -47,11 +47,13 @@ Attributes Inode::withUnreported(Attributes result) const {
   if (current) result.sizeBytes = std::max(result.sizeBytes, unreported.endBytes);
   if (unreported.mtime != Time{} && (current || unreported.mtime > result.setAt))
     noteWritten(result, unreported.mtime);
-  // Not measured yet: as if there were no holes. Without blocks a file counts as one hole for some
-  // archivers.
+  // Not measured yet. Without blocks a file counts as one hole for some archivers; with all of them
+  // cp(1) reads its holes. So it is what was written here, or else as if there were none.
   bool measured = result.usedBytes != 0 && !(grownInOrder && unreported.endBytes != 0);
-  if (!measured && layout && striping::anyExists(*layout))
-    result.usedBytes = std::max(result.usedBytes, roundUpToAllocation(result.sizeBytes));
+  if (measured || !layout || !striping::anyExists(*layout)) return result;
+  uint64_t guess = roundUpToAllocation(result.sizeBytes);
+  if (!grownInOrder && allocatedHere != 0) guess = std::min(guess, allocatedHere);
+  result.usedBytes = std::max(result.usedBytes, guess);
   return result;
 }
 

@@ -107,11 +107,12 @@ struct Inode {
   UnsyncedObjects unsynced;   // changed since the last fsync
   bool pastUnknown = true;    // there may be more: a write failed, or the inode was met only now
   uint32_t failedChanges = 0;
-  bool grownInOrder = true;  // every byte was appended: allocated bytes follow from the size
-  uint64_t measured = 0;     // the last of the changes after which the MDS was told allocated bytes
-  bool strayBytes = false;   // a write failed that may have left bytes beyond the size
-  bool cutUnknown = false;   // a truncation failed that may still be done
-  Losses losses;             // an error at the next fsync or close
+  bool grownInOrder = true;    // every byte was appended: allocated bytes follow from the size
+  uint64_t allocatedHere = 0;  // at most, by this client's writes
+  uint64_t measured = 0;    // the last of the changes after which the MDS was told allocated bytes
+  bool strayBytes = false;  // a write failed that may have left bytes beyond the size
+  bool cutUnknown = false;  // a truncation failed that may still be done
+  Losses losses;            // an error at the next fsync or close
 
   // No other client writes it, or will before this one has been asked. mutex held.
   bool isLent() const { return lease != kNoInode; }

@@ -27,6 +27,14 @@ PYTHON
 kill $busy
 wait $busy 2>/dev/null || true
 
+# A file has holes before its OSTs were asked what it takes, which they are when it is closed.
+python3 - "$a/unmeasured" <<'PYTHON'
+import os, sys
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+os.pwrite(file, b"data", 1 << 30)
+assert 0 < os.fstat(file).st_blocks <= 64, os.fstat(file)
+PYTHON
+
 # A terabyte with two blocks of data is copied at once, and stays as small.
 truncate -s 1T "$a/large"
 for at in 0 $((700 << 30)); do
