@@ -54,6 +54,8 @@ class ObjectStore {
     std::span<const std::byte> data;  // what was there of the range, within `room`
     CachedRange cached;               // or where that is; keeps the object's state and descriptor
     std::vector<uint64_t> sums;       // of its pieces
+
+    uint64_t lengthBytes() const { return data.size() + cached.range.lengthBytes; }
   };
   enum class Reading : uint8_t {
     kInPlace,   // whole blocks of a clean object stay in the page cache, if they are there

@@ -14,9 +14,7 @@ namespace {
 struct Outcome {
   int error = 0;  // an errno
   BulkExtent extent;
-  std::vector<uint64_t> sums;
-  std::span<const std::byte> data;
-  CachedRange cached;  // in place of that
+  ObjectStore::Slice read;
 };
 
 BulkHeader replyHeader(const BulkHeader& request) {
@@ -40,9 +38,10 @@ std::vector<std::byte> encodeHead(BulkHeader header, const std::vector<Outcome>&
   };
   for (auto& outcome : outcomes) append(&outcome.extent, sizeof outcome.extent);
   for (auto& outcome : outcomes) {
-    append(outcome.sums.data(), outcome.sums.size() * sizeof(uint64_t));
-    header.sumCount += outcome.sums.size();
-    header.payloadBytes += outcome.data.size() + outcome.cached.range.lengthBytes;
+    auto& sums = outcome.read.sums;
+    append(sums.data(), sums.size() * sizeof(uint64_t));
+    header.sumCount += sums.size();
+    header.payloadBytes += outcome.read.lengthBytes();
   }
   header.extentCount = outcomes.size();
   sealHead(header, std::span(head).subspan(sizeof header));
@@ -107,10 +106,8 @@ class ExtentRun {
     outcome_.error = slice.errnoOrZero();
     if (!slice) co_return;
     if (slice->missing) co_return missing();
-    outcome_.extent.lengthBytes = slice->data.size() + slice->cached.range.lengthBytes;
-    outcome_.data = slice->data;
-    outcome_.cached = std::move(slice->cached);
-    outcome_.sums = std::move(slice->sums);
+    outcome_.extent.lengthBytes = slice->lengthBytes();
+    outcome_.read = std::move(*slice);
   }
 
   Task<> write() {
@@ -238,8 +235,9 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ost
   Reply reply{.head = encodeHead(replyHeader(request.header), outcomes)};
   if (op != BulkOp::kRead) co_return reply;
   for (auto& outcome : outcomes) {
-    if (!outcome.data.empty()) reply.payload.emplace_back(outcome.data);
-    if (outcome.cached.file) reply.payload.emplace_back(std::move(outcome.cached));
+    auto& read = outcome.read;
+    if (!read.data.empty()) reply.payload.emplace_back(read.data);
+    if (read.cached.file) reply.payload.emplace_back(std::move(read.cached));
   }
   reply.buffer = std::move(request.buffer);
   co_return reply;
