@@ -57,6 +57,11 @@ size_t BorrowedObjects::ostsHere() const {
 
 bool BorrowedObjects::isHere(ChainId chain) const {
   std::shared_lock lock(mutex_);
+  return lends(chain);
+}
+
+// mutex_ held, if only shared.
+bool BorrowedObjects::lends(ChainId chain) const {
   auto ost = osts_.find(chain.value);
   return ost != osts_.end() && ost->second.isHere;
 }
@@ -87,8 +92,7 @@ std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& 
     if (found != objects_.end() ? now() < found->second.askAgain
                                 : extent.objectOffsetBytes < kLeastOffsetBytes)
       return nullptr;
-    auto ost = osts_.find(extent.chain.value);
-    if (ost == osts_.end() || !ost->second.isHere) return nullptr;
+    if (!lends(extent.chain)) return nullptr;
   }
   want(extent);
   return nullptr;
@@ -119,8 +123,7 @@ void BorrowedObjects::lend(const ObjectRef& object, FileAnswer answer) {
   if (auto file = fileOf(object.object)) return answer(std::move(file));
   {
     std::lock_guard lock(mutex_);
-    auto ost = osts_.find(object.chain.value);
-    if (ost != osts_.end() && ost->second.isHere && asked_.size() < kWantedMax && !stopping_) {
+    if (lends(object.chain) && asked_.size() < kWantedMax && !stopping_) {
       asked_.push_back({object, std::move(answer)});
       wake_.notify_one();
       return;

@@ -72,6 +72,7 @@ class BorrowedObjects {
   static Clock::rep now() { return Clock::now().time_since_epoch().count(); }
   static Clock::rep in(Clock::duration time) { return now() + time.count(); }
 
+  bool lends(ChainId chain) const;
   std::shared_ptr<const BorrowedObject> use(const ObjectId& id);  // null: it is not borrowed
   std::shared_ptr<const BorrowedObject> find(const ObjectExtent& extent);
   void want(const ObjectExtent& extent);
