@@ -98,8 +98,9 @@ struct Inode {
 
   QuotaRooms::Taken taken;
   LastRead lastRead;
-  uint32_t readBytes = 0;                // of a small file, see OpenAhead
-  bool wantsPages = false;               // it, or the files in it: see Streaming
+  uint32_t readBytes = 0;   // of a small file, see OpenAhead
+  bool wantsPages = false;  // it, or the files in it: see Streaming
+  std::atomic<uint64_t> streamedBytes{0};
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
   Unreported unreported;
   std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of

@@ -1,5 +1,7 @@
 #include "fuse_client/mount_options.h"
 
+#include <spdlog/fmt/ranges.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -80,16 +82,16 @@ std::string parseSeconds(std::string_view name, std::string_view text,
 }
 
 // In the order of their enumerations.
-using Choices = std::array<const char*, 3>;
-constexpr Choices kUringModes = {"off", "auto", "on"}, kStreamed = {"local", "all", "none"};
+constexpr std::array kUringModes = {"off", "auto", "on"};
+constexpr std::array kStreamed = {"auto", "local", "all", "none"};
 
 template <typename Enum>
-std::string parseChoice(std::string_view name, std::string_view text, const Choices& choices,
-                        Enum& value) {
+std::string parseChoice(std::string_view name, std::string_view text,
+                        std::span<const char* const> choices, Enum& value) {
   auto chosen = std::ranges::find(choices, text);
   if (chosen == choices.end())
-    return fmt::format("option {} takes {}, {} or {}, not '{}'", name, choices[0], choices[1],
-                       choices[2], text);
+    return fmt::format("option {} takes {} or {}, not '{}'", name,
+                       fmt::join(choices.first(choices.size() - 1), ", "), choices.back(), text);
   value = static_cast<Enum>(chosen - choices.begin());
   return {};
 }

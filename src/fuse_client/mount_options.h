@@ -17,7 +17,7 @@ enum class UringMode { kOff, kAuto, kOn };
 // are none.
 enum class Locking { kCluster, kLocal, kNone };
 // Which large files are read past the page cache: those on OSTs of this machine, all, or none.
-enum class Streamed { kLocal, kAll, kNone };
+enum class Streamed { kAuto, kLocal, kAll, kNone };
 
 struct MountOptions {
   std::string source;  // as given: HOST[:PORT][,HOST...]:/fsname[/DIRECTORY]
@@ -39,7 +39,7 @@ struct MountOptions {
   std::chrono::seconds softTimeout{60}, connectTimeout{10};
   UringMode uring = UringMode::kOff;
   Locking locking = Locking::kCluster;
-  Streamed streamed = Streamed::kLocal;
+  Streamed streamed = Streamed::kAuto;
   bool keepsNames = true;        // lookupcache=all: the kernel, until they are recalled
   uint32_t uringQueueDepth = 0;  // per processor; 0: by the number of processors
   uint32_t threads = 0;          // that receive requests; 0: by the number of processors

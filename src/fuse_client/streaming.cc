@@ -9,8 +9,8 @@ namespace trainfs::client {
 bool Streaming::suits(Inode& file) {
   Streamed which = which_;
   std::unique_lock lock(file.mutex);
-  if (which == Streamed::kNone || file.wantsPages || !file.layout ||
-      file.present().sizeBytes < kFileBytesLeast)
+  uint64_t sizeBytes = file.present().sizeBytes;
+  if (which == Streamed::kNone || file.wantsPages || !file.layout || sizeBytes < kFileBytesLeast)
     return false;
   auto layout = file.layout;
   InodeId parent = file.parent;
@@ -19,7 +19,10 @@ bool Streaming::suits(Inode& file) {
     std::lock_guard lock(directory->mutex);
     if (directory->wantsPages) return false;
   }
-  return which == Streamed::kAll || isHere(file.id, *layout);
+  // Half: a look at a header is no pass, and a pass may leave out padding or columns.
+  bool firstPass = file.streamedBytes < sizeBytes / 2;
+  return which == Streamed::kAll || (which == Streamed::kAuto && firstPass) ||
+         isHere(file.id, *layout);
 }
 
 bool Streaming::isHere(InodeId file, const Layout& layout) const {
@@ -30,6 +33,7 @@ bool Streaming::isHere(InodeId file, const Layout& layout) const {
 
 // In a row: the kernel cuts a small end off each large read into memory that begins within a page.
 void Streaming::noteRead(OpenHandle& handle, size_t bytes) {
+  handle.inode->streamedBytes += bytes;
   if (bytes >= kReadBytesLeast) {
     handle.smallReads = 0;
   } else if (++handle.smallReads == kSmallReadsMax) {

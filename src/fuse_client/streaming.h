@@ -1,7 +1,8 @@
 // Which readers go past the kernel's page cache. To fill it costs several times what the read does,
 // and of a file on this machine it would be a second copy. But only it makes small reads cheap, and
 // mappings need it. The choice is made at open, before anybody has read: so large files are
-// streamed until they are seen to be read otherwise. Any thread.
+// streamed until they are seen to be read otherwise, or to come over the network a second time
+// (what 2Q does: Johnson and Shasha, VLDB 1994). Any thread.
 #pragma once
 
 #include <atomic>
@@ -28,7 +29,7 @@ class Streaming {
  private:
   static constexpr uint64_t kFileBytesLeast = 64 * kMiB;
   // Shorter reads are faster through the page cache, even if it has to be filled.
-  static constexpr size_t kReadBytesLeast = 32 * kKiB;
+  static constexpr size_t kReadBytesLeast = 64 * kKiB;
   static constexpr uint32_t kSmallReadsMax = 64;  // of a handle: a header, an index
 
   bool isHere(InodeId file, const Layout& layout) const;

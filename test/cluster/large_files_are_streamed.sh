@@ -1,4 +1,4 @@
-# Large files on this machine are read past the page cache, until they are seen to be mapped or read in small pieces;
+# Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or fetched twice;
 # -o stream= says otherwise. What is overwritten while it goes from an OST's page cache to the network is no error.
 . "$ROOT/test/cluster/lib.sh"
 seeded
@@ -55,6 +55,12 @@ def local():
     make("one/next")
     assert not is_streamed("one/large") and not is_streamed("one/next") and is_streamed("two/large")
 
+def remote():
+    assert is_streamed("two/large") and is_streamed("two/large")  # a look at it is no pass
+    with open("a/two/large", "rb") as file:
+        assert file.read() == data
+    assert not is_streamed("two/large") and is_streamed("one/next")
+
 def overwritten():
     """Each read of a MiB has blocks of the one or the other."""
     make("changing", b"0" * 8 * MIB)
@@ -73,7 +79,6 @@ def overwritten():
 exec(sys.argv[2])
 PYTHON
 ways() { python3 "$WORK/../ways.py" "$seed" "$1"; }
-remount() { "$build/src/fuse_client/trainfs-client" -o "remount,$1" "$WORK/a"; }
 reads_locally() { grep -q "local_reads.*yes.*2 OSTs" <("$tfs" features a); }
 
 body() {
@@ -83,15 +88,16 @@ body() {
   until_true 20 caching a
   until_true 20 reads_locally
   ways 'local()'
-  remount stream=none
+  change_options stream=none "$WORK/a"
   ways 'assert not is_streamed("two/large")'
 
   umount a
-  "$build/src/fuse_client/trainfs-client" -o "$mount_options,nolocal_reads,log_file=$WORK/log" "127.0.0.1:$(mds_port):/trainfs" a
-  at_exit+=("umount -q $WORK/a")
+  mount_by_hand "$mount_options,nolocal_reads" "$WORK/a"
   until_true 20 caching a
-  ways 'assert not is_streamed("two/large")'
-  remount stream=all
+  ways 'remote()'
+  change_options stream=local "$WORK/a"
+  ways 'assert not is_streamed("one/next")'
+  change_options stream=all "$WORK/a"
   ways 'assert is_streamed("two/large"); overwritten()'
 }
 both_transports body

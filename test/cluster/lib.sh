@@ -81,6 +81,15 @@ restart() { for name in "$@"; do minicluster stop "$name"; minicluster start "$n
 servers() { minicluster status | awk '$1 ~ /^(mds|ost)/ {print $1}'; }
 # Of 127.0.0.1, also while a node is down.
 mds_port() { { minicluster status || true; } | sed -n 's/^mds0 .*://p'; }
+mds_address() { echo "127.0.0.1:$(mds_port)"; }
+
+# mount_by_hand OPTIONS DIRECTORY: a mount that minicluster does not know of; a failure may leave it busy.
+mount_by_hand() {
+  "$build/src/fuse_client/trainfs-client" -o "log_file=$WORK/log,$1" "$(mds_address):/trainfs" "$2"
+  at_exit+=("umount -ql $2")
+}
+# change_options OPTIONS DIRECTORY: of a mount that stays.
+change_options() { "$build/src/fuse_client/trainfs-client" -o "remount,$1" "$2"; }
 
 # The node that leads MDT0; fails while none does.
 leader() {

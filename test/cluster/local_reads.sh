@@ -1,6 +1,5 @@
 # What OSTs of this machine have is read without their OSSes, and always as it is now. -o nolocal_reads switches that off.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/mount.sh"
 a=$WORK/a b=$WORK/b data=$WORK/data
 mount_options=local_reads
 start_cluster 2 "$a" "$b"
@@ -49,8 +48,7 @@ rm "$b/file"
 until_true 30 gave_back
 
 umount "$a"
-"$build/src/fuse_client/trainfs-client" -o "nolocal_reads,log_file=$WORK/log" "$(mds_address):/trainfs" "$a"
-at_exit+=("umount -q $a")
+mount_by_hand nolocal_reads "$a"
 cp "$data" "$b/file"
 for _ in 1 2 3; do is_right "$a"; done
 expect 0 read_locally "$a"

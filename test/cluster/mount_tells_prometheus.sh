@@ -1,7 +1,6 @@
 # A mount with metrics_listen answers Prometheus with what it has done; without, nothing listens. An address that cannot
 # be had fails the mount.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/mount.sh"
 start_cluster 2
 there=$WORK/there client=$build/src/fuse_client/trainfs-client
 mkdir "$there"

@@ -1,13 +1,10 @@
 # With -o ro,passthrough the kernel reads files by itself that are one object of an OST on this machine. Whatever others
 # do meanwhile, who reads sees the file as it is, and nobody an error.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/mount.sh"
 a=$WORK/a b=$WORK/b data=$WORK/data
 start_cluster 2 "$b"
 mkdir "$a"
-at_exit+=("umount -ql $a") # a failure may leave it busy
-mount_a() { "$build/src/fuse_client/trainfs-client" -o "log_file=$WORK/log,$1" "$(mds_address):/trainfs" "$a"; }
-mount_a ro,passthrough
+mount_by_hand ro,passthrough "$a"
 in_use() { "$tfs" features "$a" | sed -n 's/^ *passthrough *//p'; }
 
 # passes FILE: its data is right, and comes neither from the client nor from pages that the kernel kept of it.
@@ -138,7 +135,7 @@ exec 5<&-
 until_true 20 passes file
 
 # It stays read-only; who makes it writable past the helper cannot open a file for writing.
-said=$("$build/src/fuse_client/trainfs-client" -o remount,rw "$a" 2>&1) && fail "remounted for writing"
+said=$(change_options rw "$a" 2>&1) && fail "remounted for writing"
 [[ $said == *"passthrough is for read-only mounts"* ]] || fail "$said"
 exec 5<"$a/file"
 mount -i -o remount,rw "$a"
@@ -147,6 +144,6 @@ said=$( (exec 6<>"$a/file") 2>&1) && fail "opened for writing"
 exec 5<&-
 
 umount "$a"
-mount_a ro
+mount_by_hand ro "$a"
 ! passes file || fail "passes without the option"
 [[ $(in_use) == "no: off unless asked for"* ]] || fail "passthrough: $(in_use)"

@@ -4,7 +4,7 @@
 seeded
 
 body() {
-  mount_options+=,nolocal_reads
+  mount_options+=,nolocal_reads,stream=local
   start_cluster 4 "$WORK/a" "$WORK/b"
   "$tfs" setstripe -c 4 -S 4M a/wide
   until_true 20 caching b

@@ -1,6 +1,5 @@
 # tfs stats of a mount, its OSTs and its MDT: they have counted the same, and no part of the time is more than the whole.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/mount.sh"
 mount_options=nolocal_reads
 start_cluster 2
 "$tfs" stats --json --server '*' "$mnt" >"$WORK/before"

@@ -31,7 +31,7 @@ expect "$atime" stat -c %x "$a/read"
 # noatime is followed, from a remount on.
 touch "$a/unread"
 atime=$(stat -c %x "$a/unread")
-"$build/src/fuse_client/trainfs-client" -o remount,noatime "$a"
+change_options noatime "$a"
 sleep 0.1
 cat "$a/unread"
 expect "$atime" stat -c %x "$a/unread"

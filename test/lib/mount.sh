@@ -8,4 +8,3 @@ install_helper() {
     at_exit+=("rm -f /sbin/$name")
   done
 }
-mds_address() { echo "127.0.0.1:$(mds_port)"; }
