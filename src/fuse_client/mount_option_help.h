@@ -21,7 +21,7 @@ inline constexpr const char* kMountOptionHelp =
     "  local_reads, nolocal_reads  whether OSTs on this machine are read without their servers; "
     "they are\n"
     "  stream=auto|local|all|none  which large files are read past the page cache; auto: those on "
-    "this machine, and others the first time\n"
+    "this machine, and others for their first reader\n"
     "  passthrough            the kernel reads by itself what OSTs on this machine have, without "
     "verifying sums; with ro\n"
     "  writeback              small writes are gathered, and lost if the client dies before close "

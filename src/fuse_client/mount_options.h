@@ -16,7 +16,7 @@ enum class UringMode { kOff, kAuto, kOn };
 // Whom locks of files (flock, fcntl) keep out: processes of all mounts, or of this one, or there
 // are none.
 enum class Locking { kCluster, kLocal, kNone };
-// Which large files are read past the page cache: those on OSTs of this machine, all, or none.
+// Which large files are read past the page cache: see `stream` in mount.trainfs(8).
 enum class Streamed { kAuto, kLocal, kAll, kNone };
 
 struct MountOptions {

@@ -31,7 +31,7 @@ class ReadAhead {
 
   enum class Reader : uint8_t {
     kCached,    // the kernel reads ahead by its window
-    kUncached,  // a handle that may write
+    kUncached,  // a handle that may write, or is streamed
     kDirect,    // O_DIRECT: nothing is read ahead
   };
   using Parts = std::span<const iovec>;  // until the answer returns

@@ -9,9 +9,10 @@ namespace trainfs::client {
 bool Streaming::suits(Inode& file) {
   Streamed which = which_;
   std::unique_lock lock(file.mutex);
-  uint64_t sizeBytes = file.present().sizeBytes;
-  if (which == Streamed::kNone || file.wantsPages || !file.layout || sizeBytes < kFileBytesLeast)
+  if (which == Streamed::kNone || file.wantsPages || !file.layout ||
+      file.present().sizeBytes < kFileBytesLeast)
     return false;
+  bool firstReader = file.handles == 1 && file.streamedBytes < kPassBytesLeast;
   auto layout = file.layout;
   InodeId parent = file.parent;
   lock.unlock();
@@ -19,9 +20,7 @@ bool Streaming::suits(Inode& file) {
     std::lock_guard lock(directory->mutex);
     if (directory->wantsPages) return false;
   }
-  // Half: a look at a header is no pass, and a pass may leave out padding or columns.
-  bool firstPass = file.streamedBytes < sizeBytes / 2;
-  return which == Streamed::kAll || (which == Streamed::kAuto && firstPass) ||
+  return which == Streamed::kAll || (which == Streamed::kAuto && firstReader) ||
          isHere(file.id, *layout);
 }
 

@@ -1,4 +1,4 @@
-# Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or fetched twice;
+# Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or wanted twice from afar;
 # -o stream= says otherwise. What is overwritten while it goes from an OST's page cache to the network is no error.
 . "$ROOT/test/cluster/lib.sh"
 seeded
@@ -56,10 +56,14 @@ def local():
     assert not is_streamed("one/large") and not is_streamed("one/next") and is_streamed("two/large")
 
 def remote():
-    assert is_streamed("two/large") and is_streamed("two/large")  # a look at it is no pass
     with open("a/two/large", "rb") as file:
         assert file.read() == data
-    assert not is_streamed("two/large") and is_streamed("one/next")
+    assert not any(is_streamed("two/large") for _ in range(20))
+    with open("a/one/next", "rb"):
+        assert not is_streamed("one/next")
+    # Looks at it were no pass. The client hears of a close only after it.
+    for _ in range(2):
+        assert any(is_streamed("one/next") for _ in range(200))
 
 def overwritten():
     """Each read of a MiB has blocks of the one or the other."""
@@ -95,6 +99,7 @@ body() {
   mount_by_hand "$mount_options,nolocal_reads" "$WORK/a"
   until_true 20 caching a
   ways 'remote()'
+  [ "$(counter a bytes.found_ahead)" -gt $((32 << 20)) ] || fail "little was read ahead for the streamed reader"
   change_options stream=local "$WORK/a"
   ways 'assert not is_streamed("one/next")'
   change_options stream=all "$WORK/a"
