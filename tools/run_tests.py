@@ -262,6 +262,17 @@ def run_build(name, only_targets, args, tally):
     return True
 
 
+@contextlib.contextmanager
+def python3_being_this_one():
+    """For the scripts, which start thousands: a version manager's takes a fifth of a second each time, and lacks the
+    distribution's modules."""
+    with tempfile.TemporaryDirectory(prefix="trainfs-python-") as directory:
+        os.chmod(directory, 0o755)  # some run as other users
+        os.symlink(sys.executable, os.path.join(directory, "python3"))
+        os.environ["PATH"] = directory + os.pathsep + os.environ["PATH"]
+        yield
+
+
 def run_all(args, tally):
     unit = ["meson-test-prereq"] if args.no_sanitizers else []
     if not run_build("build", ["programs", "plain_tests", *unit], args, tally):
@@ -305,7 +316,8 @@ def main():
     os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     tally = Tally()
-    run_all(args, tally)
+    with python3_being_this_one():
+        run_all(args, tally)
     print(tally.summary())
     sys.exit(1 if tally.failed or not tally.total("passed") else 0)
 
