@@ -406,6 +406,8 @@ kj::Promise<void> MdsRpc::runAddReplica(AddReplicaContext context) {
   Waiting waiting(waiting_);
   auto answer =
       co_await endpoint_->membership.add(std::string(text(context.getParams().getAddress())));
+  // The next thing may be that the only server goes which the other MDTs know.
+  if (auto core = endpoint_->core; core && answer.error == 0) co_await core->mdts.othersLearned();
   answerWith(answer, context);
 }
 

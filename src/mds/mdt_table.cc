@@ -14,6 +14,7 @@ namespace trainfs::mds {
 namespace {
 
 constexpr kj::Duration kTellEvery = 2 * kj::SECONDS, kAnswerMax = 5 * kj::SECONDS;
+constexpr kj::Duration kLearnedPause = 100 * kj::MILLISECONDS;
 
 }  // namespace
 
@@ -105,6 +106,16 @@ kj::Promise<Status> MdtTable::heard(MdtRecord record, TargetStatus status) {
     onChange_();
   }
   co_return Done{};
+}
+
+kj::Promise<void> MdtTable::othersLearned() {
+  onChange_();  // for OSTs and clients
+  const auto since = timer_.now();
+  auto isBehind = [=](auto& entry) {
+    return entry.second.status.active && entry.second.heardAt <= since;
+  };
+  while (mdt_ == 0 && std::ranges::any_of(others_, isBehind) && timer_.now() - since < kAnswerMax)
+    co_await timer_.afterDelay(kLearnedPause);
 }
 
 void MdtTable::expire() {

@@ -58,6 +58,9 @@ class MdtTable {
 
   // Another one says who it is. EINVAL; EEXIST: its index belongs to other metadata.
   kj::Promise<Status> heard(MdtRecord record, TargetStatus status);
+  // Resolves when those that serve have asked again, and so know the servers that this MDT has now;
+  // or after some seconds. Of the others: at once.
+  kj::Promise<void> othersLearned();
 
   // Runs as long as the server does.
   kj::Promise<void> run();
