@@ -24,7 +24,7 @@ until_true 30 listens "$second_log"
 at=$(address "$second_log")
 
 "$tfs" mds add "$at" "$mnt"
-"$tfs" mds remove "127.0.0.1:$(mds_port)" "$mnt"
+"$tfs" mds remove "$(mds_address)" "$mnt"
 minicluster stop mds0
 touch "$mnt/without the first"
 
@@ -51,7 +51,7 @@ minicluster start mdt1
 until_true 30 shows "^1: .* ACTIVE" mdts
 
 mkdir "$cluster/mdt-late"
-"$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica --index=1 --mgsnode="127.0.0.1:$(mds_port)" "$cluster/mdt-late" >/dev/null
+"$build/tools/mkfs.trainfs" --fsname=trainfs --mdt --replica --index=1 --mgsnode="$(mds_address)" "$cluster/mdt-late" >/dev/null
 touch "$cluster/log/late.log"
 "$build/src/mds/trainfs-mds" --listen=127.0.0.1:0 "$cluster/mdt-late" >>"$cluster/log/late.log" 2>&1 </dev/null &
 late=$!

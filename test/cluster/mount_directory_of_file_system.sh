@@ -2,7 +2,7 @@
 # parent; what is missing or no directory is refused in words, and in time.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 2
-mds=127.0.0.1:$(mds_port)
+mds=$(mds_address)
 helper=$build/tools/mount.trainfs
 part=$WORK/part
 mkdir -p "$mnt/one/two/three" "$part"

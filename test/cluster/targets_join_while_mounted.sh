@@ -29,7 +29,7 @@ expect 3 sh -c "'$tfs' mdts '$mnt' | grep -c ' ACTIVE'"
 
 # One by hand, which says where it is.
 mkdir "$WORK/ost9"
-"$build/tools/mkfs.trainfs" --fsname=trainfs --ost --index=9 --mgsnode="127.0.0.1:$(mds_port)" "$WORK/ost9" >/dev/null
+"$build/tools/mkfs.trainfs" --fsname=trainfs --ost --index=9 --mgsnode="$(mds_address)" "$WORK/ost9" >/dev/null
 cat >"$WORK/oss.toml" <<END
 data-listen = "127.0.0.1:0"
 rack = "r7"
