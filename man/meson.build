@@ -1,5 +1,5 @@
-# Every manual page; test_pages.sh sees to it that none is left out.
-pages = [
+# Every manual page; test/unit/tools/test_pages.sh sees to it that none is left out.
+man_pages = [
   'mkfs.trainfs.8',
   'mount.trainfs.8',
   'tfs.1',
@@ -36,8 +36,4 @@ pages = [
   'trainfs.7',
   'trainfs.conf.5',
 ]
-install_man(pages)
-
-if get_option('tests') and get_option('b_sanitize') == 'none'
-  test('man_pages', find_program('test_pages.sh'), args: [meson.project_build_root()] + pages, suite: ['unit', 'plain'])
-endif
+install_man(man_pages)

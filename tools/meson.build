@@ -1,10 +1,11 @@
-mkfs_trainfs = executable('mkfs.trainfs', 'mkfs_trainfs.cc', include_directories: includes,
+mkfs_trainfs = executable('mkfs.trainfs', 'mkfs/mkfs_trainfs.cc', include_directories: includes,
   dependencies: [mds_core_dep, base, rpc], install: true, install_dir: get_option('sbindir'))
 
 # Where the distributions have completions. Debian's zsh looks for those of packages below /usr only.
 bash_completions = get_option('datadir') / 'bash-completion' / 'completions'
 zsh_completions = get_option('datadir') / 'zsh' / (get_option('prefix') == '/usr' ? 'vendor-completions' : 'site-functions')
 subdir('tfs')
+install_data('completion/tfs.bash', rename: 'tfs', install_dir: bash_completions)
 # Installed it finds the programs of the system, in the checkout those in build/.
 install_data('minicluster', rename: 'trainfs-minicluster', install_dir: get_option('bindir'),
   install_mode: 'rwxr-xr-x')
@@ -13,10 +14,10 @@ install_data('completion/programs.bash', rename: 'mkfs.trainfs', install_dir: ba
 foreach program : ['trainfs-mds', 'trainfs-oss'] # bash looks for a file of the program's name
   install_symlink(program, pointing_to: 'mkfs.trainfs', install_dir: bash_completions)
 endforeach
-install_data('completion/_trainfs', 'completion/_trainfs-minicluster', install_dir: zsh_completions)
+install_data('completion/_tfs', 'completion/_trainfs', 'completion/_trainfs-minicluster', install_dir: zsh_completions)
 
 # mount(8) looks for helpers nowhere but in /sbin, whatever the prefix is.
-mount_trainfs = executable('mount.trainfs', 'mount_trainfs/mount_trainfs.cc',
+mount_trainfs = executable('mount.trainfs', 'mount/mount_trainfs.cc',
   include_directories: include_directories('../src'),
   cpp_args: ['-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
              '-DTRAINFS_CLIENT_INSTALLED="@0@"'.format(get_option('prefix') / get_option('sbindir') / 'trainfs-client')],

@@ -1,6 +1,6 @@
 // The identities and plain values that every part of trainfs shares.
 // Pure: no I/O, no clock, no third-party header. What they look like at rest and on the wire is in
-// docs/format-*.md; changing a field here means changing one of those pages.
+// docs/formats/; changing a field here means changing one of those pages.
 #pragma once
 
 #include <cerrno>

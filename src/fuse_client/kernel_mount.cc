@@ -19,9 +19,9 @@
 #include <stdexcept>
 #include <thread>
 
-#include "fuse_client/dead_mount.h"
-#include "fuse_client/fuse_ops.h"
-#include "small_file.h"
+#include "base/small_file.h"
+#include "fuse_client/handlers/fuse_ops.h"
+#include "fuse_client/mount/dead_mount.h"
 
 // Only our patch of libfuse defines it (tools/deps). Weak, so that the linker decides: a build
 // directory may be older than the library.

@@ -6,9 +6,9 @@
 #include <memory>
 #include <string>
 
-#include "fuse_client/client.h"
-#include "fuse_client/mount_options.h"
-#include "fuse_client/receive_loop.h"
+#include "client/client.h"
+#include "fuse_client/kernel/receive_loop.h"
+#include "fuse_client/mount/mount_options.h"
 
 struct fuse_session;
 

@@ -9,16 +9,16 @@
 #include <cstdio>
 #include <cstring>
 
-#include "descriptor_limit.h"
-#include "fuse_client/abort_watch.h"
-#include "fuse_client/client.h"
-#include "fuse_client/daemon.h"
+#include "base/descriptor_limit.h"
+#include "client/client.h"
 #include "fuse_client/kernel_mount.h"
 #include "fuse_client/metrics.h"
-#include "fuse_client/mount_control.h"
-#include "fuse_client/mount_options.h"
-#include "fuse_client/remount.h"
-#include "trainfs/logging.h"
+#include "fuse_client/mount/abort_watch.h"
+#include "fuse_client/mount/daemon.h"
+#include "fuse_client/mount/mount_control.h"
+#include "fuse_client/mount/mount_options.h"
+#include "fuse_client/mount/remount.h"
+#include "trainfs/base/logging.h"
 
 using namespace trainfs;
 using namespace trainfs::client;

@@ -3,9 +3,9 @@
 
 #include <string>
 
-#include "fuse_client/inodes.h"
-#include "fuse_client/statistics.h"
-#include "trainfs/metrics.h"
+#include "client/base/statistics.h"
+#include "client/cache/inodes.h"
+#include "trainfs/process/metrics.h"
 
 namespace trainfs::client {
 

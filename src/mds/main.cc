@@ -5,16 +5,16 @@
 #include <cstdio>
 #include <stdexcept>
 
-#include "lmdb_file.h"
+#include "mds/fsck/store_check.h"
 #include "mds/mdt_thread.h"
 #include "mds/metrics.h"
 #include "mds/roles.h"
-#include "mds/store_check.h"
-#include "trainfs/config.h"
-#include "trainfs/exception_words.h"
-#include "trainfs/logging.h"
-#include "trainfs/server_process.h"
-#include "trainfs/target.h"
+#include "process/lmdb_file.h"
+#include "trainfs/base/config.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/process/server_process.h"
+#include "trainfs/process/target.h"
 
 namespace trainfs::mds {
 namespace {

@@ -7,9 +7,9 @@
 
 #include <utility>
 
-#include "trainfs/exception_words.h"
-#include "trainfs/logging.h"
-#include "trainfs/server_process.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/process/server_process.h"
 
 namespace trainfs::mds {
 namespace {

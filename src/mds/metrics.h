@@ -1,9 +1,9 @@
 // The figures of this process for Prometheus. Any thread.
 #pragma once
 
-#include "mds/statistics.h"
-#include "trainfs/metrics.h"
-#include "trainfs/space.h"
+#include "mds/base/statistics.h"
+#include "trainfs/base/space.h"
+#include "trainfs/process/metrics.h"
 
 namespace trainfs::mds {
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "trainfs/server_process.h"
+#include "trainfs/process/server_process.h"
 
 namespace trainfs::mds {
 

@@ -7,15 +7,15 @@
 #include <random>
 #include <utility>
 
-#include "mds/journal_writer.h"
-#include "mds/namespace.h"
-#include "mds/replica_links.h"
-#include "mds/server.h"
-#include "mds/store_copy.h"
-#include "trainfs/exception_words.h"
-#include "trainfs/logging.h"
-#include "trainfs/mgs_nodes.h"
-#include "trainfs/server_process.h"
+#include "mds/log/journal_writer.h"
+#include "mds/namespace/namespace.h"
+#include "mds/raft/replica_links.h"
+#include "mds/raft/store_copy.h"
+#include "mds/rpc/server.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/process/mgs_nodes.h"
+#include "trainfs/process/server_process.h"
 
 namespace trainfs::mds {
 namespace {

@@ -8,14 +8,14 @@
 #include <memory>
 #include <string>
 
-#include "mds/journal.h"
-#include "mds/options.h"
-#include "mds/precise_timer.h"
-#include "mds/replica.h"
-#include "mds/replica_connection.h"
-#include "mds/statistics.h"
-#include "trainfs/host_port.h"
-#include "trainfs/target.h"
+#include "mds/base/options.h"
+#include "mds/base/precise_timer.h"
+#include "mds/base/statistics.h"
+#include "mds/log/journal.h"
+#include "mds/raft/replica.h"
+#include "mds/raft/replica_connection.h"
+#include "trainfs/base/host_port.h"
+#include "trainfs/process/target.h"
 
 namespace trainfs::mds {
 

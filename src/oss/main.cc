@@ -7,15 +7,15 @@
 #include <stdexcept>
 #include <thread>
 
-#include "lmdb_file.h"
-#include "oss/control.h"
-#include "oss/leftovers.h"
+#include "oss/control/control.h"
+#include "oss/control/leftovers.h"
 #include "oss/metrics.h"
-#include "trainfs/cluster_map.h"
-#include "trainfs/config.h"
-#include "trainfs/logging.h"
-#include "trainfs/server_process.h"
-#include "trainfs/target.h"
+#include "process/lmdb_file.h"
+#include "trainfs/base/config.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/process/server_process.h"
+#include "trainfs/process/target.h"
+#include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::oss {
 namespace {

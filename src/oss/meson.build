@@ -1,17 +1,18 @@
 # All but the control connection and main: no kj.
 oss_core_lib = static_library('oss_core',
-  'block_sums.cc', 'buffer_pool.cc', 'cached_range.cc', 'connection.cc', 'data_worker.cc', 'frame_reader.cc',
-  'leftovers.cc', 'lender.cc', 'object_list.cc',
-  'object_index.cc', 'object_record.cc', 'object_store.cc', 'object_store_state.cc',
-  'object_store_sums.cc', 'object_store_sync.cc',
-  'range_lock.cc', 'reactor.cc', 'request.cc', 'session_table.cc', 'socket_writer.cc', 'statistics.cc',
-  'verifier_note.cc',
+  'control/leftovers.cc',
+  'data/connection.cc', 'data/data_worker.cc', 'data/frame_reader.cc', 'data/lender.cc', 'data/request.cc',
+  'data/session_table.cc', 'data/statistics.cc',
+  'loop/buffer_pool.cc', 'loop/cached_range.cc', 'loop/reactor.cc', 'loop/socket_writer.cc',
+  'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
+  'store/object_store.cc', 'store/object_store_state.cc', 'store/object_store_sums.cc', 'store/object_store_sync.cc',
+  'store/range_lock.cc', 'store/verifier_note.cc',
   include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
-oss_control_lib = static_library('oss_control', 'control.cc', 'control_rpc.cc', include_directories: includes,
+oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc', include_directories: includes,
   dependencies: [oss_core, rpc])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc])
 

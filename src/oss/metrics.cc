@@ -1,6 +1,6 @@
 #include "oss/metrics.h"
 
-#include "trainfs/space.h"
+#include "trainfs/base/space.h"
 
 namespace trainfs::oss {
 

@@ -4,8 +4,8 @@
 #include <memory>
 #include <span>
 
-#include "oss/data_worker.h"
-#include "trainfs/metrics.h"
+#include "oss/data/data_worker.h"
+#include "trainfs/process/metrics.h"
 
 namespace trainfs::oss {
 

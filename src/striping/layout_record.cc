@@ -1,7 +1,7 @@
 #include "striping/layout_record.h"
 
 #include "striping/layout.h"
-#include "trainfs/codec.h"
+#include "trainfs/base/codec.h"
 
 namespace trainfs::striping {
 namespace {

@@ -1,4 +1,4 @@
-// The layout record: how a layout is stored in an inode and sent to clients. docs/format-layout.md.
+// The layout record: how a layout is stored in an inode and sent to clients. docs/formats/layout.md.
 #pragma once
 
 #include <string>

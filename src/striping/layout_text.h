@@ -5,7 +5,7 @@
 // read in any order. Sizes accept K M G T P E suffixes; stripe_count and stripe_offset accept -1.
 // What is not given: start where the component before ends, end eof, pattern raid0, stripe_size 4 MiB or
 // the greatest power of two below that divides the end, stripe_count 1 or the number of osts,
-// stripe_offset -1. A directory's default layout has no chains. docs/format-layout.md.
+// stripe_offset -1. A directory's default layout has no chains. docs/formats/layout.md.
 #pragma once
 
 #include <string>

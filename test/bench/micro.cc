@@ -8,14 +8,14 @@
 #include <filesystem>
 #include <system_error>
 
-#include "mds/batch.h"
-#include "mds/buffered_store.h"
-#include "mds/lmdb_store.h"
-#include "mds/namespace.h"
-#include "mds/state_machine.h"
+#include "mds/log/batch.h"
+#include "mds/namespace/namespace.h"
+#include "mds/ops/state_machine.h"
+#include "mds/store/buffered_store.h"
+#include "mds/store/lmdb_store.h"
 #include "striping/layout.h"
-#include "trainfs/bulk.h"
-#include "trainfs/object_id.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs {
 namespace {

@@ -1,6 +1,6 @@
 # Hugging Face's datasets (Arrow files that are mapped, a cache with locks) and safetensors, on two nodes at once.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/python_packages.sh"
+. "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages
 start_cluster 4 "$WORK/a" "$WORK/b"
 "$tfs" setstripe -c 4 -S 64K "$WORK/a"

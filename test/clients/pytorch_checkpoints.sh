@@ -1,6 +1,6 @@
 # torch.save and torch.load(mmap=True), and a distributed checkpoint that 4 ranks on two mounts write together.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/python_packages.sh"
+. "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages
 start_cluster 4 "$WORK/a" "$WORK/b"
 "$tfs" setstripe -c 4 -S 256K "$WORK/a"

@@ -1,7 +1,7 @@
 # What a DataLoader with forked workers reads: small files, one big file of tokens that all workers have mapped, and
 # tar shards with WebDataset; written on one mount, read on another.
 . "$ROOT/test/cluster/lib.sh"
-. "$ROOT/test/lib/python_packages.sh"
+. "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages
 start_cluster 4 "$WORK/a" "$WORK/b"
 "$tfs" setstripe -c 4 -S 64K "$WORK/a"

@@ -9,7 +9,7 @@ mkdir "$mnt/corpus"
 cp -rL /usr/lib/python3/dist-packages/tqdm /usr/share/common-licenses "$mnt/corpus/"
 cp /usr/bin/python3 "$mnt/corpus/"  # something larger
 
-/usr/bin/python3 "$ROOT/tools/quickstart_train.py" "$mnt" --steps 60 >"$WORK/training" 2>&1 &
+/usr/bin/python3 "$ROOT/tools/dev/quickstart_train.py" "$mnt" --steps 60 >"$WORK/training" 2>&1 &
 training=$!
 packed() { [ -s "$mnt/corpus.bin" ] || ! kill -0 $training 2>/dev/null; }
 until_true 60 packed

@@ -1,11 +1,12 @@
 # What every cluster test shares. tools/test runs each script with WORK, an empty directory of its own as the
-# current directory, and ROOT, the checkout; by hand: WORK=$(mktemp -d) ROOT=$PWD bash test/cluster/NAME.sh
+# current directory, and ROOT, the checkout; by hand: WORK=$(mktemp -d) ROOT=$PWD bash test/cluster/FOLDER/NAME.sh
 # Not `command | grep -q`, which fails if the command has more to say after the match, but `grep -q ... <(command)`.
 set -euo pipefail
 : "${WORK:?}" "${ROOT:?}"
 cluster=$WORK/cluster mnt=$WORK/mnt
 build=${TRAINFS_BUILD:-$ROOT/build}
 tfs=$build/tools/tfs/tfs
+export PYTHONPATH=$ROOT/test/lib/harness:$ROOT/test/lib/model:$ROOT/test/lib/preload:$ROOT/test/lib/workloads
 
 fail() { echo "FAILED: $*" >&2; exit 1; }
 skip() { echo "skipped: $*"; exit 77; }

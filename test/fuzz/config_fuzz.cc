@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "target.h"
-#include "trainfs/config.h"
+#include "trainfs/base/config.h"
 
 using namespace trainfs;
 using fuzz::require;

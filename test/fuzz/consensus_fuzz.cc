@@ -4,9 +4,9 @@
 #include <cstring>
 #include <utility>
 
-#include "mds/consensus.h"
+#include "mds/raft/consensus.h"
 #include "refusal.h"
-#include "trainfs/codec.h"
+#include "trainfs/base/codec.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -2,7 +2,7 @@
 // bytes arrive, and never more room asked for than a frame may have.
 #include <memory>
 
-#include "oss/frame_reader.h"
+#include "oss/data/frame_reader.h"
 #include "stream.h"
 
 using namespace trainfs;

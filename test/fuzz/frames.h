@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "trainfs/bulk.h"
-#include "trainfs/object_id.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::fuzz {
 

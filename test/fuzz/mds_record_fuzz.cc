@@ -2,10 +2,10 @@
 // what is damaged, or a value that is written and read back the same.
 #include <kj/exception.h>
 
-#include "mds/acl.h"
-#include "mds/cluster_config.h"
-#include "mds/keys.h"
-#include "mds/records.h"
+#include "mds/model/acl.h"
+#include "mds/model/keys.h"
+#include "mds/model/records.h"
+#include "mds/namespace/cluster_config.h"
 #include "refusal.h"
 
 using namespace trainfs;

@@ -6,14 +6,14 @@
 
 #include <cstring>
 
-#include "fuse_client/mds_wire.h"
-#include "mds/lock_table.h"
-#include "mds/namespace.h"
-#include "mds/wire.h"
+#include "client/mds/mds_wire.h"
+#include "mds/namespace/namespace.h"
+#include "mds/net/wire.h"
+#include "mds/session/lock_table.h"
 #include "refusal.h"
 #include "striping/layout_record.h"
-#include "trainfs/space.h"
-#include "trainfs/target.h"
+#include "trainfs/base/space.h"
+#include "trainfs/process/target.h"
 
 using namespace trainfs;
 using fuzz::require;

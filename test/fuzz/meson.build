@@ -14,7 +14,7 @@ fuzz_targets = {
   'layout_text': striping,
   'config': base,
   'target_file': base,
-  'mount_options': client_core_dep,
+  'mount_options': fuse_support_dep,
   'consensus': mds_core_dep,
   'mds_checkpoint': mds_core_dep,
   'mds_log': mds_core_dep,

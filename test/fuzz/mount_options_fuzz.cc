@@ -1,7 +1,7 @@
 // A mount's source and options, and a line of the kernel's about a mount: refused in words, or
 // values within their limits.
-#include "fuse_client/mount_options.h"
-#include "fuse_client/remount.h"
+#include "fuse_client/mount/mount_options.h"
+#include "fuse_client/mount/remount.h"
 #include "target.h"
 
 using namespace trainfs;

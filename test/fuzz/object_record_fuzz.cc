@@ -1,7 +1,7 @@
 // Records of the OST's index, and the names of its files: refused, or exactly these bytes.
-#include "oss/object_record.h"
+#include "oss/store/object_record.h"
 #include "target.h"
-#include "trainfs/object_id.h"
+#include "trainfs/protocol/object_id.h"
 
 using namespace trainfs;
 using namespace trainfs::oss;

@@ -2,7 +2,7 @@
 // in whatever pieces the bytes arrive; payload goes nowhere but into the request's memory.
 #include <memory>
 
-#include "fuse_client/reply_buffer.h"
+#include "client/oss/reply_buffer.h"
 #include "stream.h"
 
 using namespace trainfs;

@@ -1,6 +1,6 @@
 // Target files: refused with the file's name, or a target that is written and read back the same.
 #include "target.h"
-#include "trainfs/target.h"
+#include "trainfs/process/target.h"
 
 using namespace trainfs;
 using fuzz::require;

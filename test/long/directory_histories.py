@@ -19,7 +19,7 @@ different clients meet more often: that finds most.
 
 The cluster is made in DIR. A failure leaves it as it is, prints the calls that do not fit together, and keeps the history in a
 file for --judge. The seed is that of what is called; the moments are never the same again.
-The short form is test/cluster/directory_histories.sh.
+The short form is test/cluster/coherence/directory_histories.sh.
 """
 import argparse
 import concurrent.futures
@@ -32,7 +32,8 @@ import shutil
 import sys
 import time
 
-sys.path.insert(0, f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib")
+sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
+                for folder in ("harness", "model", "preload")]
 from clusters import ROOT, Broken, Cluster, Killer, add_options  # noqa: E402
 from linear_order import Undecided  # noqa: E402
 from name_calls import TOPS, Wrong, serve  # noqa: E402

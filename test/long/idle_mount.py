@@ -21,7 +21,8 @@ import statistics
 import subprocess
 import sys
 
-sys.path.insert(0, f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib")
+sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
+                for folder in ("harness", "model", "preload")]
 from memory import minicluster  # noqa: E402
 
 MINICLUSTER = f"{os.path.realpath(os.environ['ROOT'])}/tools/minicluster"

@@ -3,11 +3,11 @@
 
   ROOT=CHECKOUT TRAINFS_BUILD=BUILD kill_rounds.py DIR [--rounds N] [--seed S] [--osts N] [--victims LIST] [-o OPTIONS]
 
-Each round starts some of the programs of test/lib/programs.sh and three ledgers, kills one process of the cluster
+Each round starts some of the programs of test/lib/harness/programs.sh and three ledgers, kills one process of the cluster
 in DIR at a random moment, and starts it again. Whoever lives on has to come to a good end, nothing may hang, and what a
 ledger was answered, written or fsynced or changed in names and modes, it has to see at any time, and has to be there on
 a fresh mount. No server may find anything damaged. After the last round the cluster goes down and leaves nothing. The
-short form is test/cluster/kill_rounds.sh; the long one takes --rounds 50.
+short form is test/cluster/server_failure/kill_rounds.sh; the long one takes --rounds 50.
 
 A round that fails leaves the cluster as it is; what is interrupted goes down.
 """
@@ -24,7 +24,8 @@ import sys
 import time
 
 ROOT = os.path.realpath(os.environ["ROOT"])
-sys.path.insert(0, f"{ROOT}/test/lib")
+sys.path[:0] = [f"{ROOT}/test/lib/{folder}"
+                for folder in ("harness", "model", "preload")]
 from tree_view import CLIENT_IS_DEAD  # noqa: E402
 
 PROGRAMS = ("git", "sqlite", "build", "tar", "rsync", "fio")
@@ -272,7 +273,7 @@ class Rounds:
         os.mkdir(f"{top}/{name}")
         with open(f"{out}/{name}.out", "wb") as output:
             return subprocess.Popen(
-                ["bash", f"{ROOT}/test/lib/programs.sh", name, f"{top}/{name}"], stdin=subprocess.DEVNULL,
+                ["bash", f"{ROOT}/test/lib/harness/programs.sh", name, f"{top}/{name}"], stdin=subprocess.DEVNULL,
                 stdout=output, stderr=output, start_new_session=True, cwd=out,  # where fio leaves something
                 env={**os.environ, "ROOT": ROOT, "acks": f"{out}/acks"})
 

@@ -16,7 +16,8 @@ import os
 import sys
 import time
 
-sys.path.insert(0, f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib")
+sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
+                for folder in ("harness", "model", "preload")]
 from memory import memory, minicluster  # noqa: E402
 
 BYTES_MAX, MDS_BYTES_PER_FILE_MAX = 1 << 30, 1 << 10

@@ -7,14 +7,15 @@ Prints the memory of each node (RssAnon) before and after --gigabytes (100) were
 300 MiB then, or an OSS that has nothing to do more than 50 MiB.
 
 The cluster is made in DIR, an empty directory, and goes down afterwards. The short form is
-test/cluster/streaming_leaves_no_memory.sh.
+test/cluster/data_path/streaming_leaves_no_memory.sh.
 """
 import argparse
 import os
 import sys
 import time
 
-sys.path.insert(0, f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib")
+sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
+                for folder in ("harness", "model", "preload")]
 from memory import memory, minicluster  # noqa: E402
 
 FILE_BYTES, PIECE_BYTES = 1 << 30, 1 << 20

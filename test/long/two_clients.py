@@ -21,7 +21,7 @@ LIST lets steps show old data for a moment, e.g. read,pread; rename: it may be r
 --layout: options of tfs setstripe for all files.
 
 The cluster is made in DIR, or is there already; a failure leaves it as it is.
-The short form is test/cluster/two_clients_random.sh.
+The short form is test/cluster/coherence/two_clients_random.sh.
 """
 import argparse
 import json
@@ -36,7 +36,8 @@ import tempfile
 import threading
 import time
 
-sys.path.insert(0, f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib")
+sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/lib/{folder}"
+                for folder in ("harness", "model", "preload")]
 from compared_trees import ComparedTrees, Difference, shrink, steps_about  # noqa: E402
 from clusters import ROOT, Broken, Cluster, Killer, add_options, names  # noqa: E402
 from histories import History, Wrong  # noqa: E402

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "fuse_client/held_leases.h"
+#include "client/mds/held_leases.h"
 
 namespace trainfs::sim {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "fuse_client/striped_directories.h"
+#include "client/mds/striped_directories.h"
 #include "sim/history.h"
 #include "sim/session.h"
 #include "sim/world.h"

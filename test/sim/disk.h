@@ -7,10 +7,10 @@
 #include <deque>
 #include <functional>
 
-#include "lib/mem_store.h"
-#include "lib/seed.h"
-#include "mds/condition.h"
-#include "mds/replica_storage.h"
+#include "lib/cpp/mem_store.h"
+#include "lib/cpp/seed.h"
+#include "mds/base/condition.h"
+#include "mds/log/replica_storage.h"
 
 namespace trainfs::sim {
 

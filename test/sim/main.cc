@@ -8,16 +8,16 @@
 #include <string>
 #include <vector>
 
-#include "lib/store_problems.h"
-#include "mds/inodes.h"
-#include "mds/name_check.h"
-#include "mds/namespace.h"
-#include "mds/state_machine.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/fsck/name_check.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/namespace.h"
+#include "mds/ops/state_machine.h"
 #include "sim/client.h"
 #include "sim/event_loop.h"
 #include "sim/history.h"
 #include "sim/mds.h"
-#include "trainfs/config.h"
+#include "trainfs/base/config.h"
 
 namespace trainfs::sim {
 namespace {

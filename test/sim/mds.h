@@ -9,9 +9,9 @@
 #include <memory>
 #include <string>
 
-#include "mds/precise_timer.h"
-#include "mds/replica.h"
-#include "mds/server.h"
+#include "mds/base/precise_timer.h"
+#include "mds/raft/replica.h"
+#include "mds/rpc/server.h"
 #include "sim/disk.h"
 #include "sim/world.h"
 

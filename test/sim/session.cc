@@ -5,8 +5,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "fuse_client/mds_wire.h"
-#include "reclaim_wire.h"
+#include "client/mds/mds_wire.h"
+#include "protocol/reclaim_wire.h"
 #include "sim/mds.h"
 
 namespace trainfs::sim {

@@ -8,7 +8,7 @@
 #include <memory>
 #include <string>
 
-#include "fuse_client/mds_client.h"
+#include "client/mds/mds_client.h"
 #include "mds.capnp.h"
 #include "sim/cache.h"
 #include "sim/world.h"

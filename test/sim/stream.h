@@ -7,7 +7,7 @@
 
 #include <functional>
 
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 
 namespace trainfs::sim {
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/seed.h"
-#include "mds/condition.h"
+#include "lib/cpp/seed.h"
+#include "mds/base/condition.h"
 
 namespace trainfs::sim {
 

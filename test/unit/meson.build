@@ -1,9 +1,9 @@
 # Takes the place of the C library's calls that change files, so all of it has to be in the program.
 recorded_disk = declare_dependency(link_whole: static_library('recorded_disk',
-  '../lib/disk_interposer.cc', '../lib/disk_recorder.cc',
+  '../lib/cpp/disk_interposer.cc', '../lib/cpp/disk_recorder.cc',
   include_directories: [includes, include_directories('..')], override_options: test_options))
 
 # One directory and one program per module; each is a meson test of the suite 'unit'.
-foreach module : ['base', 'striping', 'mds', 'mds_server', 'oss', 'fuse_client']
+foreach module : ['base', 'striping', 'mds', 'mds_store', 'mds_server', 'oss', 'client', 'fuse_client', 'tfs', 'tools']
   subdir(module)
 endforeach

@@ -3,7 +3,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "command.h"
+#include "tfs/cli/command.h"
 
 using namespace trainfs::tfs;
 

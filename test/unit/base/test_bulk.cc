@@ -3,9 +3,9 @@
 #include <functional>
 #include <vector>
 
-#include "lib/seed.h"
-#include "trainfs/bulk.h"
-#include "trainfs/object_id.h"
+#include "lib/cpp/seed.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs {
 

@@ -1,6 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "trainfs/codec.h"
+#include "trainfs/base/codec.h"
 
 namespace trainfs {
 

@@ -5,9 +5,9 @@
 
 #include <unistd.h>
 
-#include "lib/temp_dir.h"
-#include "trainfs/config.h"
-#include "trainfs/logging.h"
+#include "lib/cpp/temp_dir.h"
+#include "trainfs/base/config.h"
+#include "trainfs/base/logging.h"
 
 namespace trainfs {
 

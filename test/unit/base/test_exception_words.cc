@@ -4,7 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
 
-#include "trainfs/exception_words.h"
+#include "trainfs/base/exception_words.h"
 
 using trainfs::words;
 

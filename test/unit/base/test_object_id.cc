@@ -1,8 +1,8 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
-#include "lib/seed.h"
-#include "trainfs/object_id.h"
+#include "lib/cpp/seed.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs {
 

@@ -8,8 +8,8 @@
 #include <thread>
 #include <vector>
 
-#include "lib/temp_dir.h"
-#include "trainfs/ring.h"
+#include "lib/cpp/temp_dir.h"
+#include "trainfs/base/ring.h"
 
 namespace trainfs {
 

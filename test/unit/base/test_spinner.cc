@@ -1,6 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "trainfs/spinner.h"
+#include "trainfs/base/spinner.h"
 
 using namespace trainfs;
 using namespace std::chrono_literals;

@@ -3,9 +3,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 
-#include "lib/temp_dir.h"
-#include "trainfs/mgs_nodes.h"
-#include "trainfs/target.h"
+#include "lib/cpp/temp_dir.h"
+#include "trainfs/process/mgs_nodes.h"
+#include "trainfs/process/target.h"
 
 namespace trainfs {
 

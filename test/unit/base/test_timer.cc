@@ -1,6 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "trainfs/timer.h"
+#include "trainfs/base/timer.h"
 
 using namespace trainfs;
 using namespace std::chrono_literals;

@@ -4,8 +4,8 @@
 
 #include <sys/mount.h>
 
-#include "fuse_client/mount_options.h"
-#include "fuse_client/remount.h"
+#include "fuse_client/mount/mount_options.h"
+#include "fuse_client/mount/remount.h"
 
 using namespace trainfs::client;
 

@@ -1,7 +1,7 @@
 // Passage: one way for all handles of an inode; and which files are one object.
 #include <catch2/catch_test_macros.hpp>
 
-#include "fuse_client/passage.h"
+#include "fuse_client/kernel/passage.h"
 #include "striping/layout.h"
 
 using namespace trainfs;

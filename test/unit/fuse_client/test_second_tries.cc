@@ -1,5 +1,5 @@
-#include "file_io_fixture.h"
-#include "fuse_client/second_tries.h"
+#include "fuse_client/kernel/second_tries.h"
+#include "unit/client/fakes/file_io_fixture.h"
 
 using namespace trainfs;
 using namespace trainfs::client;

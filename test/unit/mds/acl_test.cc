@@ -1,5 +1,5 @@
 // What becomes of ACLs and modes: tables of values, and random changes against a small model.
-#include "mds/acl.h"
+#include "mds/model/acl.h"
 
 #include <algorithm>
 #include <map>
@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "fixture.h"
-#include "lib/seed.h"
-#include "lib/store_problems.h"
-#include "trainfs/acl_names.h"
+#include "lib/cpp/seed.h"
+#include "lib/cpp/store_problems.h"
+#include "trainfs/protocol/acl_names.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,8 +1,8 @@
 #include <linux/fs.h>
 
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/inodes.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/namespace/inodes.h"
 
 namespace trainfs::mds {
 namespace {

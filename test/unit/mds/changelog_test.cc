@@ -1,7 +1,7 @@
-#include "mds/changelog.h"
+#include "mds/namespace/changelog.h"
 
 #include "fixture.h"
-#include "mds/keys.h"
+#include "mds/model/keys.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,7 +1,7 @@
-#include "mds/cluster_config.h"
+#include "mds/namespace/cluster_config.h"
 
 #include "fixture.h"
-#include "mds/keys.h"
+#include "mds/model/keys.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,7 +1,7 @@
 #include "fixture.h"
-#include "mds/inode_numbers.h"
-#include "mds/inodes.h"
-#include "mds/keys.h"
+#include "mds/model/keys.h"
+#include "mds/namespace/inode_numbers.h"
+#include "mds/namespace/inodes.h"
 
 namespace trainfs::mds {
 

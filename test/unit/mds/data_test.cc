@@ -1,8 +1,8 @@
 // Data that is on the MDT: what is written is there, as long as the file is.
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/inodes.h"
-#include "mds/quota.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/quota.h"
 
 namespace trainfs::mds {
 namespace {

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "fixture.h"
-#include "mds/directory.h"
-#include "mds/keys.h"
+#include "mds/model/keys.h"
+#include "mds/namespace/directory.h"
 
 namespace trainfs::mds {
 namespace {

@@ -10,10 +10,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/mem_store.h"
-#include "mds/lmdb_store.h"
-#include "mds/namespace.h"
-#include "mds/state_machine.h"
+#include "lib/cpp/mem_store.h"
+#include "mds/namespace/namespace.h"
+#include "mds/ops/state_machine.h"
+#include "mds/store/lmdb_store.h"
 #include "striping/placement.h"
 
 namespace trainfs::mds {

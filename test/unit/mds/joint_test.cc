@@ -1,5 +1,5 @@
 // Changes that several MDTs have a part in, against one MDT that is asked for the same.
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 #include "mdt_tree.h"
 
 namespace trainfs::mds {

@@ -1,9 +1,9 @@
-#include "mds/lease_table.h"
+#include "mds/session/lease_table.h"
 
 #include <catch2/catch_test_macros.hpp>
 #include <set>
 
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -1,12 +1,12 @@
 // The table of locks by hand, and against a model that keeps a word per byte.
-#include "mds/lock_table.h"
+#include "mds/session/lock_table.h"
 
 #include <array>
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
 #include <random>
 
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

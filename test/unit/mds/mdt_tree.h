@@ -8,14 +8,14 @@
 #include <set>
 
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/command_record.h"
-#include "mds/directory.h"
-#include "mds/inode_acls.h"
-#include "mds/joint_plan.h"
-#include "mds/names.h"
-#include "mds/parts.h"
-#include "mds/stripes_part.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/model/command_record.h"
+#include "mds/namespace/directory.h"
+#include "mds/namespace/inode_acls.h"
+#include "mds/namespace/names.h"
+#include "mds/txn/joint_plan.h"
+#include "mds/txn/parts.h"
+#include "mds/txn/stripes_part.h"
 
 namespace trainfs::mds {
 

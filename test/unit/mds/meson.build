@@ -1,7 +1,7 @@
 test_includes = include_directories('../..')
 
 # The store interface in memory, for every test that needs an MDT.
-mem_store_lib = static_library('mem_store', '../../lib/mem_store.cc',
+mem_store_lib = static_library('mem_store', '../../lib/cpp/mem_store.cc',
   include_directories: test_includes, dependencies: mds_core_dep)
 mem_store_dep = declare_dependency(link_with: mem_store_lib, include_directories: test_includes,
   dependencies: mds_core_dep)
@@ -13,7 +13,3 @@ test('mds',
     'unnamed_test.cc', 'xattr_test.cc',
     cpp_pch: '../mds/fixture.h', dependencies: [mem_store_dep, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory'], timeout: 300)
-test('mds_store',
-  executable('test_mds_store', 'big_directory_test.cc', 'buffered_store_test.cc', 'store_test.cc',
-    dependencies: [mem_store_dep, catch2], override_options: test_options),
-  suite: ['unit', 'memory', 'threads'], timeout: 300)

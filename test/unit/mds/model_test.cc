@@ -6,10 +6,10 @@
 #include <random>
 
 #include "fixture.h"
-#include "lib/seed.h"
-#include "lib/store_problems.h"
-#include "mds/changelog.h"
-#include "mds/names.h"
+#include "lib/cpp/seed.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/namespace/changelog.h"
+#include "mds/namespace/names.h"
 #include "reference_model.h"
 
 namespace trainfs::mds {

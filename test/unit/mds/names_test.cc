@@ -1,12 +1,12 @@
-#include "mds/names.h"
+#include "mds/namespace/names.h"
 
 #include <kj/exception.h>
 
 #include <set>
 
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/records.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/model/records.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,5 +1,5 @@
 #include "fixture.h"
-#include "lib/store_problems.h"
+#include "lib/cpp/store_problems.h"
 
 namespace trainfs::mds {
 

@@ -1,11 +1,11 @@
-#include "mds/quota.h"
+#include "mds/namespace/quota.h"
 
 #include <linux/fs.h>
 
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/keys.h"
-#include "mds/records.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/model/keys.h"
+#include "mds/model/records.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,10 +1,10 @@
 #include <kj/exception.h>
 
 #include "fixture.h"
-#include "mds/keys.h"
-#include "mds/records.h"
+#include "mds/model/keys.h"
+#include "mds/model/records.h"
 #include "striping/layout_record.h"
-#include "trainfs/acl_names.h"
+#include "trainfs/protocol/acl_names.h"
 
 namespace trainfs::mds {
 namespace {

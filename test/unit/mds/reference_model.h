@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "mds/command.h"
+#include "mds/model/command.h"
 
 namespace trainfs::mds {
 

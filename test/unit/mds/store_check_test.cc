@@ -1,17 +1,17 @@
 // That each kind of damage is found: every other test only sees stores that are sound.
-#include "mds/store_check.h"
+#include "mds/fsck/store_check.h"
 
 #include <functional>
 #include <random>
 
 #include "fixture.h"
-#include "lib/seed.h"
-#include "lib/store_problems.h"
-#include "mds/inode_numbers.h"
-#include "mds/inodes.h"
-#include "mds/keys.h"
-#include "mds/quota.h"
-#include "mds/records.h"
+#include "lib/cpp/seed.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/model/keys.h"
+#include "mds/model/records.h"
+#include "mds/namespace/inode_numbers.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/quota.h"
 #include "striping/layout_record.h"
 
 namespace trainfs::mds {

@@ -1,5 +1,5 @@
 // What the disk that forgets may forget, and what not.
-#include "lib/disk_recorder.h"
+#include "lib/cpp/disk_recorder.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -11,7 +11,7 @@
 #include <optional>
 #include <set>
 
-#include "lib/temp_dir.h"
+#include "lib/cpp/temp_dir.h"
 
 using namespace trainfs::test;
 

@@ -7,13 +7,13 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 
-#include "lock_wire.h"
-#include "mds/state_machine.h"
-#include "mds/wire.h"
-#include "reclaim_wire.h"
+#include "mds/net/wire.h"
+#include "mds/ops/state_machine.h"
+#include "protocol/lock_wire.h"
+#include "protocol/reclaim_wire.h"
 #include "striping/layout.h"
-#include "trainfs/object_id.h"
-#include "trainfs/reserved_port.h"
+#include "trainfs/protocol/object_id.h"
+#include "trainfs/protocol/reserved_port.h"
 
 namespace trainfs::mds::test {
 

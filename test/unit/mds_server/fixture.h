@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "lib/mem_replica.h"
-#include "lib/mem_store.h"
+#include "lib/cpp/mem_replica.h"
+#include "lib/cpp/mem_store.h"
 #include "mds.capnp.h"
-#include "mds/server.h"
+#include "mds/rpc/server.h"
 
 namespace trainfs::mds::test {
 

@@ -1,5 +1,5 @@
 // What recovery finds in the log, what it refuses, and a store that is full.
-#include "mds/journal.h"
+#include "mds/log/journal.h"
 
 #include <kj/async-io.h>
 #include <sys/mount.h>
@@ -11,13 +11,13 @@
 #include <filesystem>
 #include <fstream>
 
-#include "lib/operations.h"
-#include "lib/served_journal.h"
-#include "lib/store_problems.h"
-#include "lib/temp_dir.h"
-#include "mds/command_record.h"
-#include "mds/namespace.h"
-#include "mds/state_machine.h"
+#include "lib/cpp/operations.h"
+#include "lib/cpp/served_journal.h"
+#include "lib/cpp/store_problems.h"
+#include "lib/cpp/temp_dir.h"
+#include "mds/model/command_record.h"
+#include "mds/namespace/namespace.h"
+#include "mds/ops/state_machine.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "lock_wire.h"
+#include "protocol/lock_wire.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

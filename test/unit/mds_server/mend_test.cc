@@ -1,10 +1,10 @@
 // What MDTs do not agree on, after one of them was replaced by an older copy, is put right, and no
 // file is lost.
-#include "mds/mend_plan.h"
+#include "mds/multi_mdt/mend_plan.h"
 
-#include "../mds/mdt_tree.h"
-#include "lib/seed.h"
-#include "mds/inode_numbers.h"
+#include "lib/cpp/seed.h"
+#include "mds/namespace/inode_numbers.h"
+#include "unit/mds/mdt_tree.h"
 
 namespace trainfs::mds {
 namespace {

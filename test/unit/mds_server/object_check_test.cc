@@ -3,10 +3,10 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/directory.h"
-#include "mds/inodes.h"
-#include "trainfs/object_id.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/namespace/directory.h"
+#include "mds/namespace/inodes.h"
+#include "trainfs/protocol/object_id.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

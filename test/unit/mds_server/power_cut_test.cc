@@ -13,18 +13,18 @@
 #include <map>
 #include <memory>
 
-#include "lib/disk_recorder.h"
-#include "lib/long_form.h"
-#include "lib/mem_store.h"
-#include "lib/seed.h"
-#include "lib/served_journal.h"
-#include "lib/served_replicas.h"
-#include "lib/store_problems.h"
-#include "lib/temp_dir.h"
-#include "mds/batch.h"
-#include "mds/keys.h"
-#include "mds/namespace.h"
-#include "mds/state_machine.h"
+#include "lib/cpp/disk_recorder.h"
+#include "lib/cpp/long_form.h"
+#include "lib/cpp/mem_store.h"
+#include "lib/cpp/seed.h"
+#include "lib/cpp/served_journal.h"
+#include "lib/cpp/served_replicas.h"
+#include "lib/cpp/store_problems.h"
+#include "lib/cpp/temp_dir.h"
+#include "mds/log/batch.h"
+#include "mds/model/keys.h"
+#include "mds/namespace/namespace.h"
+#include "mds/ops/state_machine.h"
 #include "striping/placement.h"
 
 using namespace trainfs;

@@ -1,5 +1,5 @@
 // A replica without others: how commands become entries, and what is refused.
-#include "mds/replica.h"
+#include "mds/raft/replica.h"
 
 #include <kj/async-io.h>
 #include <kj/debug.h>
@@ -8,12 +8,12 @@
 #include <catch2/catch_test_macros.hpp>
 #include <cstdlib>
 
-#include "lib/mem_replica.h"
-#include "lib/mem_store.h"
-#include "lib/temp_dir.h"
-#include "mds/journal_writer.h"
-#include "mds/lmdb_store.h"
-#include "mds/raft_library.h"
+#include "lib/cpp/mem_replica.h"
+#include "lib/cpp/mem_store.h"
+#include "lib/cpp/temp_dir.h"
+#include "mds/log/journal_writer.h"
+#include "mds/raft/raft_library.h"
+#include "mds/store/lmdb_store.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

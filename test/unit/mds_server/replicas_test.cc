@@ -11,10 +11,10 @@
 #include <set>
 #include <string>
 
-#include "lib/long_form.h"
-#include "lib/mem_replica.h"
-#include "lib/mem_store.h"
-#include "lib/seed.h"
+#include "lib/cpp/long_form.h"
+#include "lib/cpp/mem_replica.h"
+#include "lib/cpp/mem_store.h"
+#include "lib/cpp/seed.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

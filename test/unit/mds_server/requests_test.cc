@@ -4,7 +4,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "fixture.h"
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -3,9 +3,9 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "lib/store_problems.h"
-#include "mds/mds_rpc.h"
-#include "mds/state_machine.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/ops/state_machine.h"
+#include "mds/rpc/mds_rpc.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "trainfs/changes.h"
+#include "trainfs/protocol/changes.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "store_fixture.h"
-#include "trainfs/bulk.h"
-#include "trainfs/object_id.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
 

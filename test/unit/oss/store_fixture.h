@@ -14,11 +14,11 @@
 #include <string>
 #include <vector>
 
-#include "lib/seed.h"
-#include "lib/temp_dir.h"
-#include "oss/object_store.h"
-#include "trainfs/bulk.h"
-#include "trainfs/object_id.h"
+#include "lib/cpp/seed.h"
+#include "lib/cpp/temp_dir.h"
+#include "oss/store/object_store.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::oss {
 

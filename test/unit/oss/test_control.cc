@@ -7,7 +7,7 @@
 #include <map>
 
 #include "bulk_client.h"
-#include "oss/control_rpc.h"
+#include "oss/control/control_rpc.h"
 #include "worker_fixture.h"
 
 using namespace trainfs;

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "bulk_client.h"
-#include "lib/eventually.h"
+#include "lib/cpp/eventually.h"
 #include "worker_fixture.h"
 
 using namespace trainfs;

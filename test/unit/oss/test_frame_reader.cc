@@ -3,9 +3,9 @@
 #include <cstring>
 #include <random>
 
-#include "lib/seed.h"
-#include "oss/frame_reader.h"
-#include "trainfs/object_id.h"
+#include "lib/cpp/seed.h"
+#include "oss/data/frame_reader.h"
+#include "trainfs/protocol/object_id.h"
 
 using namespace trainfs;
 using namespace trainfs::oss;

@@ -5,7 +5,7 @@
 #include <csignal>
 #include <future>
 
-#include "oss/socket_writer.h"
+#include "oss/loop/socket_writer.h"
 #include "store_fixture.h"
 
 using namespace trainfs;

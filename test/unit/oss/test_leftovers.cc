@@ -1,8 +1,8 @@
 // What a killed OSS left dirty, behind real data workers.
 #include <catch2/catch_test_macros.hpp>
 
-#include "lib/eventually.h"
-#include "oss/leftovers.h"
+#include "lib/cpp/eventually.h"
+#include "oss/control/leftovers.h"
 #include "store_fixture.h"
 
 using namespace trainfs;

@@ -8,9 +8,9 @@
 #include <future>
 #include <map>
 
-#include "lib/seed.h"
-#include "lib/temp_dir.h"
-#include "oss/object_index.h"
+#include "lib/cpp/seed.h"
+#include "lib/cpp/temp_dir.h"
+#include "oss/store/object_index.h"
 
 using namespace trainfs;
 using namespace trainfs::oss;

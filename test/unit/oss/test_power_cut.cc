@@ -10,8 +10,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <map>
 
-#include "lib/disk_recorder.h"
-#include "lib/long_form.h"
+#include "lib/cpp/disk_recorder.h"
+#include "lib/cpp/long_form.h"
 #include "store_fixture.h"
 
 using namespace trainfs;

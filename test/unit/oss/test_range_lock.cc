@@ -2,7 +2,7 @@
 #include <optional>
 #include <vector>
 
-#include "oss/range_lock.h"
+#include "oss/store/range_lock.h"
 
 using namespace trainfs::oss;
 using Mode = RangeLocks::Mode;

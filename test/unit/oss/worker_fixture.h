@@ -11,7 +11,7 @@
 #include <span>
 #include <vector>
 
-#include "oss/data_worker.h"
+#include "oss/data/data_worker.h"
 #include "store_fixture.h"
 
 namespace trainfs::oss {

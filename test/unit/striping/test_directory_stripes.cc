@@ -1,6 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 #include "striping/directory_stripes.h"
 
 namespace trainfs::striping {

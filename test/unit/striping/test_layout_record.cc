@@ -35,7 +35,7 @@ TEST_CASE("a layout survives its record") {
   REQUIRE(*decodeLayout("") == Layout{});
 }
 
-TEST_CASE("the record's bytes are those of docs/format-layout.md") {
+TEST_CASE("the record's bytes are those of docs/formats/layout.md") {
   Layout layout = defaultLayout();
   setChains(layout.components[0], {{3}});
   layout.components[0].exists[0] = true;

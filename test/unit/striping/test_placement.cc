@@ -3,7 +3,7 @@
 #include <map>
 #include <set>
 
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 #include "striping/placement.h"
 
 using namespace trainfs;

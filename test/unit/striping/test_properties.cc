@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "lib/seed.h"
+#include "lib/cpp/seed.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 #include "striping/layout_text.h"

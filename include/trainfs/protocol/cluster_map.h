@@ -1,0 +1,47 @@
+// The cluster map as plain values: which OSTs and MDTs there are, and where. Each MDT makes one,
+// versioned.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "trainfs/protocol/cluster_config.h"
+
+namespace trainfs {
+
+inline constexpr size_t kOstPortsMax = 16;  // so an OSS has no more data workers
+
+struct OstAddress {
+  uint32_t index = 0;
+  std::string uuid;
+  std::string host;             // numeric address or name
+  std::vector<uint16_t> ports;  // 1 to kOstPortsMax, one per data worker; see workerOf() in bulk.h
+  uint32_t chainVersion = 0;    // of the chain of this one OST
+  bool active = false;
+  std::string node, rack;  // where it is: what may fail together; empty: not told
+  friend bool operator==(const OstAddress&, const OstAddress&) = default;
+};
+
+struct MdtAddress {
+  uint16_t index = 0;
+  std::vector<std::string> servers;  // HOST:PORT of its replicas
+  bool active = false;
+  friend bool operator==(const MdtAddress&, const MdtAddress&) = default;
+};
+
+struct ClusterMap {
+  uint16_t mdt = 0;      // whose it is
+  uint64_t version = 0;  // counts the changes since the MDT's present leader began
+  std::string fsname;
+  std::vector<OstAddress> osts;  // by index, ascending
+  std::vector<MdtAddress> mdts;  // likewise; of MDT0's map only
+  ClusterConfig config;          // servers and tools only: clients have no use for it
+  const OstAddress* find(uint32_t index) const {
+    for (auto& ost : osts)
+      if (ost.index == index) return &ost;
+    return nullptr;
+  }
+};
+
+}  // namespace trainfs

@@ -1,0 +1,639 @@
+# The wire between clients, OSSes, tools and an MDS. Prose: docs/formats/mds-rpc.md.
+#
+# What a POSIX caller can provoke is an `error` field (errno, 0 = done); an exception means a broken peer,
+# a lost connection or a server that cannot answer now (not the leader, shutting down, overloaded, an OST
+# that is needed is away): look for the leader, resume the session and resend with the same slot and
+# sequence. A call on a session that was evicted is an exception, too: resuming then says ESTALE.
+@0xc19a5b1b0a7e4f11;
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("trainfs::rpc");
+
+using Config = import "cluster_config.capnp";
+using Oss = import "oss.capnp";
+using Replicas = import "replica.capnp";
+using Peers = import "mdt_peer.capnp";
+
+const protocolVersion :UInt32 = 4;
+const releasesMax :UInt32 = 256;
+
+interface Mds {
+  # The bootstrap interface of every MDS.
+
+  hello @0 (protocolVersion :UInt32)
+      -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64);
+  # servers: HOST:PORT of every replica of this MDT, the one that leads first; empty if there is only one. The one that
+  # leads answers what follows, and the others say DISCONNECTED. term: in which this one leads, as far as it knows; 0: it
+  # does not. Whoever leads in a later term has replaced it.
+
+  openSession @1 (request :SessionRequest) -> (opened :SessionOpened) $Cxx.allowCancellation;
+
+  registerOst @2 (request :Oss.OstRegistration, control :Oss.OssControl)
+      -> (error :UInt16, message :Text, lease :Oss.OstLease, chainVersion :UInt32,
+          termMilliseconds :UInt32);
+  # error: EEXIST (that index belongs to another target), ESTALE (an older copy of the target: see OstRegistration.start),
+  # EINVAL (wrong fsname or malformed), EBUSY (the target is
+  # registered at another address or other ports, and may be served there until that lease is over: try again).
+  # `message` says it in words. The lease lasts termMilliseconds from the sending of the last answered registration or renewal;
+  # after that the OSS executes nothing for this OST until it has registered again. A registration starts with
+  # no known session: every one is checked again (OstLease.checkSession), evicted ones are found out that way.
+
+  status @3 () -> (status :ClusterStatus);
+  # For tools; needs no session.
+
+  # ---- the changelog, for tools: what has changed, for those who registered (docs/formats/mds-rpc.md) ----
+  # All of it, and what sets quotas, is EPERM for connections from ports from 1024 on.
+
+  changelog @4 (first :UInt64, most :UInt32) -> (changes :List(Change), last :UInt64, error :UInt16);
+  # Records from `first` on, or from the oldest that is there; at most 4096. last: the newest there is, 0: none yet.
+
+  changelogUsers @5 () -> (users :List(ChangelogUser), last :UInt64, error :UInt16);
+
+  registerChangelog @6 (name :Text) -> (error :UInt16, user :UInt32);
+  # EEXIST: the name (unless empty) is taken. EMFILE: 64 are registered. ENAMETOOLONG: over 255 bytes.
+
+  deregisterChangelog @7 (user :UInt32) -> (error :UInt16);  # ENOENT
+
+  clearChangelog @8 (user :UInt32, upTo :UInt64) -> (error :UInt16);
+  # The user needs no record up to this one, 0: up to the newest. ENOENT. EINVAL: beyond the newest.
+
+  # ---- quotas, for tools (docs/formats/mds-rpc.md) ----
+
+  quotas @9 (kind :QuotaKind, first :UInt32, most :UInt32)
+      -> (quotas :List(Quota), graceBytesSeconds :UInt64, graceInodesSeconds :UInt64);
+  # Who has used something or has a limit, by id, from `first` on; at most 4096. The graces of this kind.
+
+  setQuota @10 (kind :QuotaKind, quota :Quota) -> (error :UInt16);
+  # The four limits; what is used and since when is not looked at. EINVAL: a hard limit below its soft one.
+
+  setQuotaGrace @11 (kind :QuotaKind, bytesSeconds :UInt64, inodesSeconds :UInt64) -> (error :UInt16);
+  # How long more than a soft limit may be used. EINVAL: more than 2^32 - 1 seconds.
+
+  # ---- replicas of this MDT (docs/formats/mds-rpc.md) ----
+  # What follows is EPERM for connections from ports from 1024 on.
+
+  replica @12 (fsname :Text, mdtIndex :UInt16, from :Replicas.Member, to :UInt64)
+      -> (error :UInt16, message :Text, replica :Replicas.Replica);
+  # Any server answers. EINVAL: it has another target than `to`, or of another file system or MDT.
+
+  replicas @13 () -> (error :UInt16, status :ReplicaStatus);
+  # Any server answers, of itself and what it knows.
+
+  addReplica @14 (address :Text) -> (error :UInt16, message :Text);
+  # HOST:PORT of a server whose target was made with `mkfs.trainfs --replica`. Answers when it has a copy and a vote.
+  # EBUSY: another change is under way. EEXIST: it is one already. EINVAL: it cannot be one. EHOSTUNREACH, ETIMEDOUT.
+
+  removeReplica @15 (replica :UInt64) -> (error :UInt16, message :Text);
+  # ENOENT. EINVAL: it is the only one, or leads. EBUSY: another change is under way, or of those that would be left not more
+  # than half answer.
+
+  handOver @16 (replica :UInt64) -> (error :UInt16, message :Text);
+  # That one shall lead; 0: any other. Answers when this one does not any more. ENOENT; ETIMEDOUT: it still does.
+
+  checkStore @17 () -> (error :UInt16, check :Check);
+  # Any server answers, of its copy as it is now. OVERLOADED: it is being checked already.
+
+  checkObjects @18 () -> (error :UInt16, check :Check);
+  # Whether the OSTs have the objects of all files, and no others.
+
+  mendStore @19 () -> (error :UInt16, check :Check);
+  # What is wrong in the metadata, as in `checkStore`, and is put right where it can be. Clients then forget all they keep.
+
+  # ---- other MDTs (docs/formats/mds-rpc.md): EPERM for connections from ports from 1024 on ----
+
+  registerMdt @20 (fsname :Text, id :UInt64, servers :List(Text), status :TargetStatus)
+      -> (error :UInt16, message :Text, mdts :List(Oss.Mdt), layout :Data);
+  # MDT0 answers, every few seconds. id: of its metadata, made by mkfs. mdts: all that there are. layout: the root's default, a
+  # layout record (docs/formats/layout.md). EINVAL: wrong fsname, or this is not MDT0. EEXIST: that index belongs to other
+  # metadata.
+
+  peer @21 (fsname :Text) -> (error :UInt16, peer :Peers.MdtPeer);
+
+  config @22 () -> (error :UInt16, keeper :Config.ConfigKeeper);
+  # Pools and parameters, to be changed or followed. MDT0 answers; another one: EINVAL.
+
+  checkNames @23 () -> (error :UInt16, check :Check);
+  # Whether names and inodes that different MDTs have know of each other. EPERM as with `checkObjects`.
+
+  mendObjects @24 () -> (error :UInt16, check :Check);
+  # Removes objects that are certain to be no file's. EPERM likewise.
+
+  mendNames @25 () -> (error :UInt16, check :Check);
+  # What `checkNames` finds, and is put right where it can be. EPERM likewise.
+
+  statistics @26 (osts :List(UInt32)) -> (error :UInt16, mdt :Text, osts :List(OstStatistics));
+  # What was asked of this MDT, and of the OSTs of these indexes, since their servers were started (docs/formats/stats.md).
+  # EPERM likewise.
+}
+
+struct OstStatistics {
+  # error: ENOTCONN, it does not serve; ETIMEDOUT; EOPNOTSUPP, an older server.
+  error @0 :UInt16;
+  text @1 :Text;
+}
+
+interface Check {
+  # Goes on for as long as this is held.
+
+  next @0 () -> (problems :List(Text), seen :UInt64, end :Bool);
+  # What was found since the last answer, a line each, and how many records or objects were looked at in all.
+}
+
+struct ReplicaStatus {
+  self @0 :Replicas.Member;
+  fsname @1 :Text;
+  mdtIndex @2 :UInt16;
+  leader @3 :UInt64;         # 0: none is known
+  members @4 :List(Replicas.Member);
+  appliedIndex @5 :UInt64;   # of the log
+  term @6 :UInt64;
+}
+
+enum QuotaKind {
+  user @0;
+  group @1;
+  project @2;              # project 0, which whatever has no other is of, has no limits and is not counted
+}
+
+struct Quota {
+  id @0 :UInt32;
+  bytes @1 :QuotaOf;       # allocated ones
+  inodes @2 :QuotaOf;
+}
+
+struct QuotaOf {
+  used @0 :UInt64;
+  soft @1 :UInt64;         # 0: no limit
+  hard @2 :UInt64;         # 0: no limit
+  graceEnds @3 :Int64;     # more than `soft` is used: until then, in seconds since 1970; else 0
+}
+
+struct Change {
+  index @0 :UInt64;          # from 1, without gaps
+  type @1 :UInt8;            # Lustre's number: 1 CREAT, 2 MKDIR, 3 HLINK, 4 SLINK, 5 MKNOD, 6 UNLNK, 7 RMDIR, 8 RENME,
+                             # 11 CLOSE, 12 LYOUT, 13 TRUNC, 14 SATTR, 15 XATTR, 17 MTIME
+  time @2 :Time;
+  lastLink @3 :Bool;         # UNLNK, RMDIR, RENME: the last link of `target` went
+  hasOwner @4 :Bool;
+  uid @5 :UInt32;
+  gid @6 :UInt32;
+  target @7 :UInt64;         # RENME: what was replaced; 0: nothing
+  parent @8 :UInt64;
+  name @9 :Text;             # the new one
+  source @10 :UInt64;        # RENME: what moved
+  sourceParent @11 :UInt64;
+  sourceName @12 :Text;
+  xattr @13 :Text;
+}
+
+struct ChangelogUser {
+  id @0 :UInt32;
+  name @1 :Text;
+  cleared @2 :UInt64;        # every record up to this one
+  idleSeconds @3 :UInt64;    # since it registered or cleared something
+}
+
+struct SessionRequest {
+  fsname @0 :Text;
+  clientName @1 :Text;         # host name and mount point, for messages
+  callback @2 :ClientCallback;
+  resumeId @3 :UInt64;         # 0: a new session
+  resumeEpoch @4 :UInt32;
+  opens @5 :List(OpenFile);
+  # resume: every file that this client has open. A file counts as open for writing until the report that says
+  # otherwise is answered.
+  readOnly @6 :Bool;
+  resumption @7 :UInt64;
+  # Grows with each attempt of this client, so that one that was long on its way cannot take the session back to a
+  # connection that the client has left. 0: not counted.
+  locks @8 :List(FileLock);
+  # resume: every lock that this client was granted. A server that has not lost them looks past the list; after a
+  # restart it gives them back.
+  creates @9 :List(Unanswered);
+  # resume: creates that open the file and have not been answered. Those that were executed have it open.
+  reclaim @10 :Reclaim;
+  # resume: all by which this client keeps anything. A server that has not lost it looks past that. Absent: the client
+  # cannot say, and a server that has lost it recalls `everything` before another client changes anything.
+  writesBack @11 :Bool;        # new: the client answers writes before the OSTs have them, see ClientCallback.written
+}
+
+struct Reclaim {
+  # May name more than is kept, never less. A list of more than 131,072 makes it count as absent.
+  delegations @0 :List(Delegation);
+  filled @1 :List(UInt64);     # files of which it was told `mayFill`
+
+  struct Delegation {
+    directory @0 :UInt64;      # was the `lease` of a Node, or names of it may be kept
+    newest @1 :UInt64;         # the greatest inode number of those nodes; 0: there was none
+  }
+}
+
+struct Unanswered {
+  slot @0 :UInt16;
+  sequence @1 :UInt64;
+}
+
+struct OpenFile {
+  inode @0 :UInt64;
+  writing @1 :Bool;
+}
+
+struct SessionOpened {
+  error @0 :UInt16;
+  # EINVAL: wrong fsname. ESTALE: the session to resume has ended; open a new one. EAGAIN: try again later
+  # (too many sessions).
+  message @1 :Text;
+  session @2 :Session;
+  id @3 :UInt64;
+  epoch @4 :UInt32;
+  termMilliseconds @5 :UInt32;  # renew more often than this, or be evicted
+  map @6 :ClusterMap;
+  removed @7 :List(UInt64);
+  # Of a new session: inodes among `opens` that have no name any more and were not kept for this client. They are not
+  # open in this session, and their objects are gone or will go: nothing of them may be sent to an OST any more.
+  term @8 :UInt64;              # in which this server leads
+  writesBack @9 :Bool;         # as it was asked for, if the server knows what that is
+}
+
+interface ClientCallback {
+  # Implemented by the client, called by the MDS. Must never wait for this client's own requests.
+
+  recall @0 (recalls :List(Recall)) -> (opens :List(OpenFile));
+  # Another client is about to change this: report what was written of it, forget it, then answer with what of it is open.
+  # What is opened later is told to the MDS, unless the client was told again that it may keep it.
+
+  mapChanged @1 (map :ClusterMap) -> ();
+
+  written @2 (inode :UInt64) -> (report :Report);
+  # What this client has written of a file and not reported; from its memory, at once. With `writesBack` when the OSTs
+  # have all of that, and nobody is told about the file before.
+
+  tellWrites @3 (inode :UInt64) -> ();
+  # Another client keeps pages of a file that this one writes: before a caller hears that a write has ended, it is
+  # told by `wrote`.
+}
+
+struct Recall {
+  kept @0 :Kept;
+  inode @1 :UInt64;            # everything: 0
+  name @2 :Text;               # names: the one concerned; empty: all
+}
+
+enum Kept {
+  names @0;                    # one of a directory, there or absent; or all
+  attributes @1;               # of an inode, and its extended attributes
+  data @2;                     # of a file: these, its layout and its contents
+  directory @3;                # names, and `data` of all that is kept by that directory's delegation (Node.lease)
+  everything @4;
+}
+
+interface Session {
+  # Dropping the last reference does not end the session; `end` or a missed renewal does.
+  # took: nanoseconds from when the server had the request to its answer, for the client's figures; 0: not told.
+
+  execute @0 (slot :UInt16, sequence :UInt64, identity :Identity, op :Operation)
+      -> (reply :Reply, took :UInt64, disk :UInt64);
+  # A change of the name space, durable when answered. Exactly once: (slot, sequence) names the request;
+  # the same again gives the stored reply. One request in flight per slot; sequence grows by one.
+  # disk: what of `took` it was with the log and the store.
+
+  lookup @1 (parent :UInt64, name :Text) -> (error :UInt16, node :Node, keepName :Bool, took :UInt64);
+  # keepName: until the name is recalled (`names` of the parent), the answer stays true, ENOENT as well.
+  getattr @2 (inode :UInt64, filling :Bool) -> (error :UInt16, node :Node, mayFill :Bool, took :UInt64);
+  # filling: for pages that the kernel keeps, of an old handle or a mapping, although others write the file. mayFill: they
+  # are recalled (`data`) before the next write is answered to its caller.
+  readdir @3 (inode :UInt64, cookie :UInt64, entriesMax :UInt32, namesOnly :Bool, withData :Bool)
+      -> (error :UInt16, entries :List(Entry), end :Bool, keepNames :Bool, next :UInt64, names :Data, took :UInt64);
+  # Entries after `cookie` (0: from the start; "." and ".." are not among them). namesOnly: number and type are enough of each inode;
+  # `names` has them (packed_names.h), and `entries` none. next: beside `end`, what follows this cookie another MDT has;
+  # 0: nothing follows. withData: what the MDT has of each file's data, too.
+  readlink @4 (inode :UInt64) -> (error :UInt16, target :Data, took :UInt64);
+  getxattr @5 (inode :UInt64, name :Text) -> (error :UInt16, value :Data, took :UInt64);
+  listxattr @6 (inode :UInt64) -> (error :UInt16, names :List(Text), took :UInt64);
+  statfs @7 () -> (stats :FsStats);
+
+  open @8 (inode :UInt64, writing :Bool) -> (error :UInt16, node :Node, took :UInt64);
+  # Tells that this client has the file open: unlinked, it stays readable until `release` or the session's end.
+  # writing: durable when answered, so that the file's size can be asked of the OSTs if this client dies.
+  # EINPROGRESS, here and from `execute` for what changes size, mtime or layout of a file: this client is asked for
+  # its data by a recall that it has to answer first.
+  release @9 (inode :UInt64) -> (error :UInt16, took :UInt64);
+  # This client has no handle of it any more.
+  releaseMany @20 (inodes :List(UInt64)) -> (error :UInt16, left :List(UInt64), took :UInt64);
+  # The same of `releasesMax` at most, answered at once. Of those that are `left` nothing was done, since it would wait: for the
+  # log, if they are unlinked, or for a removal that is under way. They take a `release`.
+
+  renew @10 () -> (valid :Bool);
+  end @11 () -> ();
+
+  instantiate @12 (inode :UInt64, component :UInt8) -> (error :UInt16, node :Node, took :UInt64)
+      $Cxx.allowCancellation;
+  # Before the first write into a layout component: chooses its chains. Idempotent. Waits while no OST serves,
+  # and after a restart for those that were there, at most for their term. Dropping the call ends the waiting.
+
+  map @13 () -> (map :ClusterMap);
+  # The present cluster map, for a client that met a stale chain before mapChanged came.
+
+  names @14 (inode :UInt64, root :UInt64, after :NameCursor)
+      -> (error :UInt16, names :List(InodeName), end :Bool, next :NameCursor);
+  # The names of an inode below the directory `root`, page by page: all zero at first, then `next` of the page
+  # before. A page may be empty before the end. ESTALE: no such inode, or it has no names any more.
+
+  lock @15 (lock :FileLock, wait :UInt64, giveUp :Bool) -> (error :UInt16) $Cxx.allowCancellation;
+  # Replaces what the owner had of these bytes. wait 0: now, or EAGAIN. Otherwise a number of this wait of the client's
+  # choice, and the answer comes when the lock is granted; the same number again, over a new connection, is the same
+  # wait, with its place in the queue. Dropping the call does not end the wait: only the same call with `giveUp`,
+  # once the first is dropped, does, and says what came of it: 0, it had been granted; EINTR, it was not.
+  # EDEADLK: owners of record locks would wait for each other for ever. ENOLCK: too many locks or waits.
+  unlock @16 (lock :FileLock) -> (error :UInt16);
+  # Whatever the owner has of these bytes, if anything.
+  testLock @17 (lock :FileLock) -> (error :UInt16, found :Bool, conflict :FileLock) $Cxx.allowCancellation;
+  # A lock of another owner that this one would have to wait for; `process` is 0 if it is another client's.
+
+  wrote @18 (inode :UInt64) -> (goOn :Bool);
+  # See ClientCallback.tellWrites. Answers when nobody keeps pages from before. goOn false: nobody had, and the next
+  # write need not be told.
+
+  read @19 (inode :UInt64) -> (error :UInt16, data :Data, took :UInt64);
+  # What the MDT has of a file's data. Where it ends before the file does, or before the part of the MDT, zeros follow.
+}
+
+enum LockKind {
+  record @0;               # fcntl(2): POSIX and open file description locks
+  whole @1;                # flock(2); does not see the others
+  append @2;               # to append; does not see the others
+}
+
+struct FileLock {
+  inode @0 :UInt64;
+  kind @1 :LockKind;
+  owner @2 :UInt64;        # of one client, and one kind
+  exclusive @3 :Bool;
+  first @4 :UInt64;        # byte
+  last @5 :UInt64;         # byte, belongs to it; at most 2^63 - 1, which is "to the end"
+  process @6 :UInt32;
+}
+
+struct NameCursor {
+  parent @0 :UInt64;
+  place @1 :UInt64;
+}
+
+struct InodeName {
+  parent @0 :UInt64;       # 0: this is `root` itself
+  name @1 :Text;
+  path @2 :Text;           # from `root`, beginning with "/"; empty: longer than 16 KiB
+}
+
+struct Identity {
+  uid @0 :UInt32;
+  gid @1 :UInt32;
+  groups @2 :List(UInt32);
+}
+
+struct Time {
+  seconds @0 :Int64;
+  nanoseconds @1 :UInt32;
+}
+
+struct Attributes {
+  inode @0 :UInt64;
+  mode @1 :UInt32;
+  uid @2 :UInt32;
+  gid @3 :UInt32;
+  links @4 :UInt32;
+  sizeBytes @5 :UInt64;
+  usedBytes @6 :UInt64;
+  device @7 :UInt64;
+  flags @8 :UInt32;
+  atime @9 :Time;
+  mtime @10 :Time;
+  ctime @11 :Time;
+  btime @12 :Time;
+  settings @13 :UInt64;    # how often size or mtime were set, by truncate or utimes; reports do not count
+  acls @14 :UInt8;         # 1: has an access ACL that says more than `mode`; 2: a directory with a default ACL
+  project @15 :UInt32;     # whose quota it counts for; 0: none
+  absentXattrs @16 :UInt8;
+  # Extended attributes that are not there. 1: security.capability; 2: security.selinux; 4: any other, but for ACLs and
+  # trainfs.layout
+  setAt @17 :Time;         # when size or mtime were set last
+}
+
+struct Node {
+  attributes @0 :Attributes;
+  layout @1 :Data;         # layout record (docs/formats/layout.md); empty unless a regular file
+  lease @2 :UInt64;
+  # The directory by whose delegation this client may keep all this, and the file's data, until it is recalled. 0: it may
+  # not, for others are changing it.
+  room @3 :UInt64 = 0xffffffffffffffff;
+  # Answers to who opens a file for writing, creates it so, or reports: how many more bytes may be written into it
+  # before the next report (quotas). Elsewhere it says nothing.
+  elsewhere @4 :Bool;
+  # Another MDT has it (the upper 16 bits of its number say which), or other MDTs have names of it, and `getattr` is to be asked:
+  # of its attributes only `inode` and the type in `mode` are told.
+  stripes @5 :List(DirectoryStripe);
+  # In answers of `getattr`, of a directory of which other MDTs have names, too: see docs/formats/mds-rpc.md.
+  hashSeed @6 :UInt64;
+}
+
+struct DirectoryStripe {
+  first @0 :UInt64;        # hash of the first name
+  mdt @1 :UInt16;          # that has the names up to the next stripe
+}
+
+struct Entry {
+  name @0 :Text;
+  cookie @1 :UInt64;       # 63 bits, > 2; stays valid while entries come and go
+  node @2 :Node;
+  hasData @3 :Bool;        # `data` is there, as `read` has it
+  data @4 :Data;
+}
+
+struct Reply {
+  error @0 :UInt16;
+  node @1 :Node;           # the inode concerned, where there still is one
+  existed @2 :Bool;        # create without `exclusive`: the file was there already
+  keepName @3 :Bool;       # the new name, as in the answer of `lookup`; after an exchange, both
+  removed @4 :UInt64;      # unlink, rmdir, rename: the inode that has lost a name by it, and may be gone
+  directories @5 :List(Node);  # those that have gained or lost a name by it, as they are since
+  keepNames @6 :Bool;      # a new directory: it is empty, and stays so until a name of it is recalled
+  exchanged @7 :Node;      # what an exchange has brought to the old name, unless others write it
+}
+
+struct FsStats {
+  totalBytes @0 :UInt64;
+  freeBytes @1 :UInt64;
+  availableBytes @2 :UInt64;
+  files @3 :UInt64;        # inodes that could exist
+  freeFiles @4 :UInt64;
+}
+
+struct Operation {
+  union {
+    create @0 :Create;             # regular file, directory, symlink, FIFO, socket or device, by mode
+    link @1 :Link;
+    unlink @2 :Unlink;
+    rmdir @3 :Unlink;
+    rename @4 :Rename;
+    setattr @5 :SetAttr;
+    setxattr @6 :SetXattr;
+    removexattr @7 :RemoveXattr;
+    report @8 :Report;
+    accessed @9 :List(Accessed);   # at most 1024; atime goes forward to these times, nothing else changes
+    write @10 :Write;
+  }
+}
+
+struct Create {
+  parent @0 :UInt64;
+  name @1 :Text;
+  mode @2 :UInt32;           # with the type; as the caller asked for it, umask not applied
+  device @3 :UInt64;
+  target @4 :Data;           # symlink
+  exclusive @5 :Bool;        # EEXIST if there; otherwise an existing regular file is opened
+  writing @6 :Bool;          # regular file: opens it as Session.open with writing, in the same command
+  layout @7 :Text;           # a layout in text form that replaces the inherited one; empty: inherit
+  opening @8 :Bool;          # regular file: opens it as Session.open without writing, in the same command
+  umask @9 :UInt32;          # of the caller; counts unless the parent has a default ACL, which takes its place
+  unnamed @10 :Bool;         # regular file, with writing: makes no name; goes when it is released, unless `link` comes first
+  linkable @11 :Bool;        # unnamed: `link` is allowed, to this session
+  mdt @12 :UInt16 = 0xffff;  # directory: index of the MDT that is to have it; 65535: whichever the MDS chooses
+}
+
+struct Link {
+  inode @0 :UInt64;
+  parent @1 :UInt64;
+  name @2 :Text;
+}
+
+struct Unlink {
+  parent @0 :UInt64;
+  name @1 :Text;
+  keepOpen @2 :List(UInt64); # inodes that this client has open: if this removes the last link of one, keep it
+  meant @3 :UInt64;          # ESTALE if the name does not lead to this inode; 0: to any
+}
+
+struct Rename {
+  parent @0 :UInt64;
+  name @1 :Text;
+  newParent @2 :UInt64;
+  newName @3 :Text;
+  noReplace @4 :Bool;
+  exchange @5 :Bool;
+  keepOpen @6 :List(UInt64);
+  whiteout @7 :Bool;         # a character device 0:0 takes the old name
+  meant @8 :UInt64;          # ESTALE if what is replaced is not this inode; 0: any, or none
+}
+
+struct SetAttr {
+  inode @0 :UInt64;
+  mask @1 :UInt32;           # SetAttrMask: bits of which fields are set
+  mode @2 :UInt32;
+  uid @3 :UInt32;
+  gid @4 :UInt32;
+  sizeBytes @5 :UInt64;
+  atime @6 :Time;
+  mtime @7 :Time;
+  flags @8 :UInt32;
+  keepBytes @9 :UInt64;
+  # With kCutObjects, beside a size: first the OSTs cut what the objects have beyond this many bytes of the file, durably.
+  # Meanwhile whoever asks about the file waits. EIO: part of the file cannot be cut; its size is then what the OSTs say.
+  project @10 :UInt32;
+}
+
+struct SetXattr {
+  inode @0 :UInt64;
+  name @1 :Text;
+  value @2 :Data;
+  create @3 :Bool;           # XATTR_CREATE
+  replace @4 :Bool;          # XATTR_REPLACE
+}
+
+struct RemoveXattr {
+  inode @0 :UInt64;
+  name @1 :Text;
+}
+
+struct Report {
+  # What a writer knows: size (never shrinks the file), times, which objects exist now.
+  inode @0 :UInt64;
+  sizeBytes @1 :UInt64;
+  usedBytes @2 :UInt64;      # allocated bytes as the OSTs said last; 0: unknown
+  mtime @3 :Time;
+  exists @4 :List(StripeExists);
+  stillWriting @5 :Bool;     # false: this client has no writing handle any more
+  killPrivileges @6 :Bool;   # data was written by somebody without CAP_FSETID: clear set-user-ID, set-group-ID
+  settings @7 :UInt64;       # Attributes.settings as this client knew it when it sent the writes
+  overtaken @8 :Bool;        # some were sent under an older count
+  # The size counts only under the present count. Else the file is cut or grown since, and what was written after that, by
+  # a client that had not heard of it, only the objects know: the OSTs are asked. An older mtime must be later than ctime.
+}
+
+struct Write {
+  # Data of a file that is on its MDT, by its layout: 64 KiB at most. Only who has it open for writing may; size and times follow,
+  # and there is nothing to be reported. EDQUOT; EINVAL: some of it belongs on OSTs.
+  inode @0 :UInt64;
+  offsetBytes @1 :UInt64;
+  data @2 :Data;
+  killPrivileges @3 :Bool;   # as Report's
+  atEnd @4 :Bool;            # it belongs at the end of the file: EIO if that is elsewhere by now
+}
+
+struct Accessed {
+  # What was read, told some time later. Counts only under the present count of settings: see Report.
+  inode @0 :UInt64;
+  time @1 :Time;
+  settings @2 :UInt64;
+}
+
+struct StripeExists {
+  component @0 :UInt8;
+  stripe @1 :UInt32;
+}
+
+struct ClusterMap {
+  version @0 :UInt64;        # counts the changes since the server began to lead
+  fsname @1 :Text;
+  osts @2 :List(Ost);
+  mdts @3 :List(Oss.Mdt);    # of MDT0 only: a client opens a session with each whose inodes it meets
+  config @4 :Config.ClusterConfig;  # as this MDT knows it
+}
+
+struct Ost {
+  index @0 :UInt32;
+  uuid @1 :Text;
+  host @2 :Text;             # address of the data ports
+  ports @3 :List(UInt16);    # one per data worker: object -> port by workerOf() in trainfs/bulk.h
+  chainVersion @4 :UInt32;   # of chain `index`
+  active @5 :Bool;           # its lease with the MDS is current
+  node @6 :Text;             # names that its operator has given to the machine, and to the rack that this is in; empty: none
+  rack @7 :Text;
+}
+
+struct ClusterStatus {
+  fsname @0 :Text;
+  mdts @1 :List(TargetStatus);
+  osts @2 :List(TargetStatus);
+  map @3 :ClusterMap;
+  sessions @4 :List(SessionStatus);
+}
+
+struct SessionStatus {
+  id @0 :UInt64;
+  epoch @1 :UInt32;
+  clientName @2 :Text;
+  connected @3 :Bool;
+  delegations @4 :UInt32;    # directories
+}
+
+struct TargetStatus {
+  index @0 :UInt32;
+  uuid @1 :Text;
+  address @2 :Text;
+  active @3 :Bool;
+  totalBytes @4 :UInt64;
+  freeBytes @5 :UInt64;
+  availableBytes @6 :UInt64;
+  files @7 :UInt64;
+  freeFiles @8 :UInt64;
+}

@@ -1,0 +1,47 @@
+#include "client/base/statistics.h"
+
+namespace trainfs::client {
+
+const std::array<std::string_view, kRequestKinds> kRequestNames = {
+    "lookup",      "getattr",    "setattr",  "readlink", "mknod",     "mkdir",       "symlink",
+    "link",        "unlink",     "rmdir",    "rename",   "create",    "open",        "release",
+    "flush",       "fsync",      "read",     "write",    "fallocate", "opendir",     "readdir",
+    "readdirplus", "releasedir", "getxattr", "setxattr", "listxattr", "removexattr", "statfs",
+    "getlk",       "setlk",      "flock",    "other"};
+
+const std::array<std::string_view, kMdsCallKinds> kMdsCallNames = {
+    "create",      "link",    "unlink",      "rmdir",    "rename", "setattr",  "setxattr",
+    "removexattr", "report",  "accessed",    "write",    "lookup", "getattr",  "readdir",
+    "open",        "release", "instantiate", "readlink", "read",   "getxattr", "listxattr",
+    "statfs",      "lock",    "unlock",      "testLock", "other"};
+
+std::string Statistics::text() const {
+  auto bytes = [this](RequestKind kind) -> uint64_t {
+    return requests[static_cast<size_t>(kind)].bytes;
+  };
+  std::string text;
+  appendSince(text, since);
+  appendCounter(text, "bytes.read", bytes(RequestKind::kRead));
+  appendCounter(text, "bytes.written", bytes(RequestKind::kWrite));
+  appendCounter(text, "bytes.read_locally", bytesReadLocally);
+  appendCounter(text, "bytes.read_ahead", bytesReadAhead);
+  appendCounter(text, "bytes.found_ahead", bytesFoundAhead);
+  appendCounter(text, "mds.resent", mdsResent);
+  appendCounter(text, "mds.connections", mdsConnections);
+  appendCounter(text, "mds.recalls", recalls);
+  appendCounter(text, "names.all_forgotten", allNamesForgotten);
+  appendCounter(text, "lock.waits", lockWaits);
+  appendCounter(text, "ost.requests", dataFrames);
+  appendCounter(text, "ost.resent", dataRerouted);
+  appendTimer(text, "mds.questions", mdsQuestions);
+  appendTimer(text, "mds.changes", mdsChanges);
+  for (size_t i = 0; i < kMdsCallKinds; ++i)
+    appendTimer(text, "mds." + std::string(kMdsCallNames[i]), mds[i]);
+  for (auto& [op, name] : kBulkOpNames)
+    appendTimer(text, std::string("ost.") + name, osts[static_cast<size_t>(op)]);
+  for (size_t i = 0; i < kRequestKinds; ++i)
+    appendTimer(text, "request." + std::string(kRequestNames[i]), requests[i]);
+  return text;
+}
+
+}  // namespace trainfs::client

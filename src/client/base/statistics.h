@@ -1,0 +1,114 @@
+// What a mount has done since it was made: one object per mount, written by every thread, read by
+// whoever asks (tfs stats, metrics). Counting costs a few relaxed additions and no lock; a reader
+// sees each number on its own, not all of one moment.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "trainfs/base/timer.h"
+#include "trainfs/protocol/bulk.h"
+
+namespace trainfs::client {
+
+// Kinds of requests of the kernel; kRequestNames has their names.
+enum class RequestKind : uint8_t {
+  kLookup,
+  kGetattr,
+  kSetattr,
+  kReadlink,
+  kMknod,
+  kMkdir,
+  kSymlink,
+  kLink,
+  kUnlink,
+  kRmdir,
+  kRename,
+  kCreate,
+  kOpen,
+  kRelease,
+  kFlush,
+  kFsync,
+  kRead,
+  kWrite,
+  kFallocate,
+  kOpendir,
+  kReaddir,
+  kReaddirplus,
+  kReleasedir,
+  kGetxattr,
+  kSetxattr,
+  kListxattr,
+  kRemovexattr,
+  kStatfs,
+  kGetlk,
+  kSetlk,
+  kFlock,
+  kOther,
+};
+inline constexpr size_t kRequestKinds = static_cast<size_t>(RequestKind::kOther) + 1;
+extern const std::array<std::string_view, kRequestKinds> kRequestNames;
+
+// Kinds of calls to the MDS; kMdsCallNames has their names.
+enum class MdsCallKind : uint8_t {
+  // Changes, in the order of Operation.
+  kCreate,
+  kLink,
+  kUnlink,
+  kRmdir,
+  kRename,
+  kSetattr,
+  kSetxattr,
+  kRemovexattr,
+  kReport,
+  kAccessed,
+  kWrite,
+  // Questions.
+  kLookup,
+  kGetattr,
+  kReaddir,
+  kOpen,
+  kRelease,
+  kInstantiate,
+  kReadlink,
+  kRead,
+  kGetxattr,
+  kListxattr,
+  kStatfs,
+  kLock,
+  kUnlock,
+  kTestLock,
+  kOther,
+};
+inline constexpr size_t kMdsCallKinds = static_cast<size_t>(MdsCallKind::kOther) + 1;
+extern const std::array<std::string_view, kMdsCallKinds> kMdsCallNames;
+
+struct Statistics {
+  std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
+  std::array<Timer, kRequestKinds> requests;   // of the kernel, until they are answered
+  std::array<Timer, kBulkOpsEnd> osts;         // what OSTs have answered, by BulkOp
+  std::array<Timer, kMdsCallKinds> mds;        // calls to the MDS, until they are answered
+  Timer mdsQuestions, mdsChanges;              // the same, together
+  std::atomic<uint64_t> mdsResent{0};          // times that one of them was sent again
+  std::atomic<uint64_t> lockWaits{0};          // requests for locks that wait, at present
+  std::atomic<uint64_t> mdsConnections{0};     // times that a session was opened or resumed
+  std::atomic<uint64_t> recalls{0};            // times that the MDS has asked for something back
+  std::atomic<uint64_t> allNamesForgotten{0};  // times that the kernel had to forget every name
+  std::atomic<uint64_t> bytesReadLocally{0};   // of OSTs on this machine, without their OSS
+  std::atomic<uint64_t> bytesReadAhead{0};     // before the kernel has asked for them
+  std::atomic<uint64_t> bytesFoundAhead{0};    // of those, that it did ask for
+  std::atomic<uint64_t> dataFrames{0};         // requests to OSTs
+  std::atomic<uint64_t> dataRerouted{0};       // times that one of them was sent again
+
+  Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }
+  Timer& of(MdsCallKind kind) { return mds[static_cast<size_t>(kind)]; }
+  Timer& of(BulkOp op) { return osts[static_cast<size_t>(op)]; }
+
+  std::string text() const;  // for tfs
+};
+
+}  // namespace trainfs::client

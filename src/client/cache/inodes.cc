@@ -1,0 +1,540 @@
+#include "client/cache/inodes.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+namespace trainfs::client {
+
+namespace {
+
+std::shared_ptr<const Layout> withExisting(
+    std::shared_ptr<const Layout> layout, const std::vector<std::pair<uint8_t, uint32_t>>& exists) {
+  if (!layout || exists.empty()) return layout;
+  auto merged = std::make_shared<Layout>(*layout);
+  for (auto [component, stripe] : exists) {
+    if (component >= merged->components.size()) continue;
+    auto& flags = merged->components[component].exists;
+    if (stripe < flags.size()) flags[stripe] = true;
+  }
+  return merged;
+}
+
+// Within a generation chains are only added: an answer that lacks some is older than they are.
+std::shared_ptr<const Layout> layoutKnowing(const Inode& inode, const Node& node) {
+  auto layout = node.layout;
+  auto* known = inode.layout.get();
+  bool same = known && layout && known->generation == layout->generation &&
+              known->components.size() == layout->components.size();
+  for (size_t i = 0; same && i < known->components.size(); ++i) {
+    if (layout->components[i].instantiated() || !known->components[i].instantiated()) continue;
+    auto merged = std::make_shared<Layout>(*layout);
+    merged->components[i] = known->components[i];
+    layout = std::move(merged);
+  }
+  return withExisting(std::move(layout), inode.unreported.exists);
+}
+
+// Unless it is set, which is counted, a file only grows. The answer to a change is without what
+// others have written and not reported; that to a question has it, and may come before or after.
+uint64_t sizeKnowing(const Attributes& attributes, const Attributes& other) {
+  bool same = attributes.settings == other.settings;
+  return same ? std::max(attributes.sizeBytes, other.sizeBytes) : attributes.sizeBytes;
+}
+
+}  // namespace
+
+InodePtr Inodes::find(InodeId id) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  auto found = shard.inodes.find(id);
+  return found == shard.inodes.end() ? nullptr : found->second;
+}
+
+InodePtr Inodes::obtain(InodeId id) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  if (auto found = shard.inodes.find(id); found != shard.inodes.end()) return found->second;
+  if (shard.inodes.size() >= kInodesMax / kShards) restSome(shard);
+  auto& slot = shard.inodes[id];
+  slot = std::make_shared<Inode>(id);
+  if (auto rest = shard.resting.extract(id)) {
+    slot->lookups = rest.mapped().lookups;
+    slot->lease = rest.mapped().lease;
+  }
+  slot->changedAt = shard.droppedAt;  // an answer older than that could be about its past
+  slot->recalledAt = shard.recalledAt;
+  auto past = forgotten_.take(id);
+  slot->unsynced = std::move(past.unsynced);
+  slot->strayBytes = past.strayBytes;
+  if (past.lossUntold) slot->losses.add();
+  return slot;
+}
+
+// Those that were used since the hand came by last time stay until the next.
+void Inodes::restSome(Shard& shard) {
+  constexpr int kBucketsAtOnce = 8;
+  std::vector<InodePtr> met;
+  for (int i = 0; i < kBucketsAtOnce; ++i) {
+    size_t bucket = shard.hand++ % shard.inodes.bucket_count();
+    for (auto at = shard.inodes.begin(bucket); at != shard.inodes.end(bucket); ++at)
+      met.push_back(at->second);
+  }
+  for (auto& inode : met)
+    if (rest(shard, inode)) shard.inodes.erase(inode->id);
+}
+
+bool Inodes::rest(Shard& shard, const InodePtr& inode) {
+  std::lock_guard lock(inode->mutex);
+  bool used = inode->handles != 0 || inode->unreported.any() || inode->toldOpen ||
+              inode->toldWriting || inode->orphan || inode->tellsWritesSince != 0 ||
+              inode->id == root_;
+  // A directory knows its parent. Beside the map's reference there is the caller's.
+  if (used || inode->lookups == 0 || S_ISDIR(inode->attributes.mode) || inode.use_count() > 2)
+    return false;
+  if (std::exchange(inode->recent, false)) return false;
+  shard.noteDropped(*inode);
+  shard.resting[inode->id] = {inode->lookups, inode->lease};
+  forgotten_.keep(inode->id, inode->takePast());
+  return true;
+}
+
+Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
+  std::unique_lock lock(inode.mutex);
+  if (inode.changedAt > askedAt) {
+    inode.attributes.sizeBytes = sizeKnowing(inode.attributes, node.attributes);
+    if (inode.known) return {inode.present(), !inode.overtaken(), inode.changedAt};
+    return {inode.withUnreported(node.attributes), false};
+  }
+  InodeId lentBy = inode.lease;
+  if (directoriesRecalledAt_ > askedAt)
+    adopt(inode, {.attributes = node.attributes, .layout = node.layout});
+  else
+    adopt(inode, node);
+  // Once more: of this and a recall on another thread, one sees the other.
+  if (directoriesRecalledAt_ <= askedAt)
+    return {inode.present(), !inode.overtaken(), inode.changedAt};
+  inode.known = inode.kept = false;
+  Taken taken{inode.present(), false, inode.changedAt};
+  if (inode.lease == lentBy) return taken;  // where a recall finds its pages, as before
+  delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  if (lentBy == kNoInode) return taken;
+  inode.changedAt = tick();
+  lock.unlock();
+  unkept_(inode.id);
+  return taken;
+}
+
+std::shared_ptr<void> Inodes::takeAhead(const DirPage& page, Instant askedAt) {
+  std::vector<InodePtr> taken;
+  taken.reserve(page.entries.size());
+  for (auto& entry : page.entries)
+    if (entry.node.lease != kNoInode && !entry.node.elsewhere)
+      take(*taken.emplace_back(obtain(entry.node.attributes.inode)), entry.node, askedAt);
+  return {nullptr, [this, taken = std::move(taken)](void*) mutable {
+            for (auto& inode : taken) {
+              InodeId id = inode->id;
+              inode.reset();
+              dropIfUnused(id);
+            }
+          }};
+}
+
+void Inodes::adopt(Inode& inode, const Node& node) {
+  inode.recent = true;
+  inode.attributes = node.attributes;
+  inode.layout = layoutKnowing(inode, node);
+  inode.data = node.data;
+  inode.known = true;
+  inode.kept = node.lease != kNoInode;
+  if (inode.kept) delegations_.move(inode.id, std::exchange(inode.lease, node.lease), node.lease);
+  if (node.attributes.links < 2 || S_ISDIR(node.attributes.mode)) return;
+  std::lock_guard lock(hardLinkedMutex_);
+  hardLinked_.insert(inode.id);
+}
+
+Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt) {
+  std::unique_lock lock(inode.mutex);
+  inode.changedAt = tick();
+  // Answers to two changes may arrive the other way round; the MDS's clock tells.
+  if (!inode.known || node.attributes.ctime >= inode.attributes.ctime) {
+    auto sizeBytes = sizeKnowing(node.attributes, inode.attributes);
+    adopt(inode, node);
+    inode.attributes.sizeBytes = sizeBytes;
+  }
+  bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
+  if (recalled) inode.known = inode.kept = false;
+  Taken taken{inode.present(), !recalled && !inode.overtaken(), inode.changedAt};
+  bool unkept = (recalled || node.lease == kNoInode) && inode.isLent();
+  if (unkept) delegations_.move(inode.id, std::exchange(inode.lease, kNoInode), kNoInode);
+  lock.unlock();
+  if (unkept) unkept_(inode.id);
+  return taken;
+}
+
+void Inodes::takeDirectories(const std::vector<InodeId>& directories, const std::vector<Node>& told,
+                             Instant askedAt) {
+  for (auto id : directories) {
+    auto inode = find(id);
+    if (!inode) continue;
+    auto node = std::ranges::find(told, id, [](auto& each) { return each.attributes.inode; });
+    std::lock_guard lock(inode->mutex);
+    bool newest = std::max<Instant>(inode->changedAt, directoriesRecalledAt_) <= askedAt;
+    inode->changedAt = tick();
+    inode->known = false;
+    if (node != told.end() && newest) adopt(*inode, *node);
+  }
+}
+
+void Inodes::takeLayout(Inode& inode, const Node& node) {
+  std::lock_guard lock(inode.mutex);
+  inode.layout = layoutKnowing(inode, node);
+}
+
+void Inodes::forgetState(InodeId id) {
+  auto inode = find(id);
+  if (!inode) return;
+  std::lock_guard lock(inode->mutex);
+  inode->changedAt = tick();
+  inode->known = false;
+}
+
+// An answer about an inode that is not here may still be on its way, or in a page of a directory.
+void Inodes::forgetTold(InodeId id, bool data) {
+  InodePtr inode;
+  {
+    auto& shard = shardOf(id);
+    std::lock_guard lock(shard.mutex);
+    auto found = shard.inodes.find(id);
+    if (found == shard.inodes.end()) {
+      shard.droppedAt = shard.recalledAt = tick();
+      auto rest = shard.resting.find(id);
+      if (data && rest != shard.resting.end())
+        delegations_.move(id, std::exchange(rest->second.lease, kNoInode), kNoInode);
+      return;
+    }
+    inode = found->second;
+  }
+  std::lock_guard lock(inode->mutex);
+  inode->changedAt = inode->recalledAt = tick();
+  inode->known = inode->kept = false;
+  if (data) delegations_.move(id, std::exchange(inode->lease, kNoInode), kNoInode);
+}
+
+std::vector<InodeId> Inodes::openUnnoticed() {
+  std::vector<InodeId> ids;
+  std::lock_guard lock(openMutex_);
+  for (auto& [id, inode] : open_) {
+    std::lock_guard inner(inode->mutex);
+    if (!inode->toldOpen && !inode->isLent()) ids.push_back(id);
+  }
+  return ids;
+}
+
+Inodes::Stale Inodes::recall(const std::vector<Recall>& recalls) {
+  Stale stale;
+  for (auto& [what, inode, name] : recalls) {
+    if (what == Kept::kNames || what == Kept::kDirectory) {
+      forgetTold(inode, false);
+      names_.recalled(inode, name, tick());
+      stale.names.push_back({inode, name});
+    }
+    if (what == Kept::kAttributes) stale.attributes.push_back(inode);
+    if (what == Kept::kData) stale.data.push_back(inode);
+    if (what == Kept::kDirectory) {
+      directoriesRecalledAt_ = tick();
+      std::ranges::copy(delegations_.inodesOf(inode), std::back_inserter(stale.data));
+      std::ranges::copy(openUnnoticed(), std::back_inserter(stale.data));
+      if (auto above = parentElsewhere(inode); above != kNoInode) {
+        names_.recalled(above, {}, tick());
+        stale.names.push_back({above, {}});
+      }
+    }
+    if (what == Kept::kEverything) {
+      directoriesRecalledAt_ = tick();
+      stale.allNames = true;
+      names_.doubtAll(tick());
+      stale.data = everyId();
+    }
+  }
+  for (auto id : stale.attributes) forgetTold(id, false);
+  for (auto id : stale.data) forgetTold(id, true);
+  return stale;
+}
+
+// Of a directory that changes its owner the name is to be forgotten, too; but of names in another
+// MDT's directories its own knows nothing.
+InodeId Inodes::parentElsewhere(InodeId id) {
+  auto inode = find(id);
+  if (!inode) return kNoInode;
+  std::lock_guard lock(inode->mutex);
+  return inode->parent == kNoInode || onSameMdt(inode->parent, id) ? kNoInode : inode->parent;
+}
+
+std::vector<InodeId> Inodes::everyId() {
+  std::vector<InodeId> ids;
+  for (auto& shard : shards_) {
+    std::lock_guard lock(shard.mutex);
+    for (auto& [id, inode] : shard.inodes) ids.push_back(id);
+    for (auto& [id, rest] : shard.resting) ids.push_back(id);
+  }
+  return ids;
+}
+
+void Inodes::forgetAll() {
+  names_.doubtAll(tick());
+  for (auto& inode : all()) {
+    std::lock_guard lock(inode->mutex);
+    inode->changedAt = tick();
+    inode->known = inode->kept = false;
+  }
+}
+
+void Inodes::forgetHardLinked() {
+  std::unordered_set<InodeId> linked;
+  {
+    std::lock_guard lock(hardLinkedMutex_);
+    linked.swap(hardLinked_);
+  }
+  for (auto id : linked) forgetState(id);
+}
+
+void Inodes::setParent(Inode& inode, InodeId parent) {
+  std::lock_guard lock(inode.mutex);
+  inode.parent = parent;
+}
+
+bool Inodes::isOpen(InodeId id) {
+  std::lock_guard lock(openMutex_);
+  return open_.contains(id);
+}
+
+bool Inodes::isKept(InodeId id) {
+  auto inode = find(id);
+  if (!inode) return false;
+  std::lock_guard lock(inode->mutex);
+  return inode->isLent();
+}
+
+bool Inodes::isUnchangedSince(Inode& inode, Instant askedAt) {
+  std::lock_guard lock(inode.mutex);
+  return inode.changedAt <= askedAt;
+}
+
+bool Inodes::isUnlinked(Inode& inode) {
+  std::lock_guard lock(inode.mutex);
+  return inode.attributes.links == 0;
+}
+
+bool Inodes::isUnreported(Inode& inode) {
+  std::lock_guard lock(inode.mutex);
+  return inode.unreported.any();
+}
+
+void Inodes::addLookup(const InodePtr& inode) {
+  std::lock_guard lock(inode->mutex);
+  ++inode->lookups;
+}
+
+bool Inodes::isLookedUp(InodeId id) {
+  auto inode = find(id);
+  if (!inode) {
+    auto& shard = shardOf(id);
+    std::lock_guard lock(shard.mutex);
+    return shard.resting.contains(id);
+  }
+  std::lock_guard lock(inode->mutex);
+  return inode->lookups != 0;
+}
+
+void Inodes::forget(InodeId id, uint64_t lookups) {
+  if (forgetResting(id, lookups)) return;
+  auto inode = find(id);
+  if (!inode) return;
+  {
+    std::lock_guard lock(inode->mutex);
+    inode->lookups -= std::min(lookups, inode->lookups);
+    if (inode->lookups != 0) return;
+  }
+  inode.reset();
+  dropIfUnused(id);
+}
+
+bool Inodes::forgetResting(InodeId id, uint64_t lookups) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  auto found = shard.resting.find(id);
+  if (found == shard.resting.end()) return false;
+  auto& rest = found->second;
+  rest.lookups -= std::min(lookups, rest.lookups);
+  if (rest.lookups != 0) return true;
+  delegations_.move(id, rest.lease, kNoInode);
+  shard.resting.erase(found);
+  return true;
+}
+
+// The root of the mount stays: the kernel never looks it up, but remembers its attributes.
+void Inodes::dropIfUnused(InodeId id) {
+  if (id == root_) return;
+  auto& shard = shardOf(id);
+  InodePtr dropped;  // destroyed after the locks are gone
+  std::lock_guard lock(shard.mutex);
+  auto found = shard.inodes.find(id);
+  if (found == shard.inodes.end()) return;
+  auto& inode = *found->second;
+  {
+    std::lock_guard inner(inode.mutex);
+    if (inode.lookups != 0 || inode.handles != 0 || inode.unreported.any()) return;
+    // An operation that still runs, as the write of a caller that was killed, may yet change it;
+    // and who meets it again meanwhile must meet the same one. The map's reference is the only way
+    // to another one, so if it is the last it stays the last.
+    if (found->second.use_count() > 1) {
+      std::lock_guard idleLock(idleSoonMutex_);
+      idleSoon_.insert(id);
+      return;
+    }
+    shard.noteDropped(inode);
+    delegations_.move(id, inode.lease, kNoInode);
+    forgotten_.keep(id, inode.takePast());
+  }
+  dropped = std::move(found->second);
+  shard.inodes.erase(found);
+  names_.drop(id);
+}
+
+void Inodes::dropIdle() {
+  std::unordered_set<InodeId> ids;
+  {
+    std::lock_guard lock(idleSoonMutex_);
+    ids.swap(idleSoon_);
+  }
+  for (auto id : ids) dropIfUnused(id);
+}
+
+void Inodes::dropData() {
+  for (auto& inode : all()) {
+    std::lock_guard lock(inode->mutex);
+    inode->data.reset();
+  }
+}
+
+void Inodes::addHandle(const InodePtr& inode, bool writing) {
+  // Both locks, in this order, so that an inode is in open_ exactly while it has handles.
+  std::lock_guard openLock(openMutex_);
+  std::lock_guard lock(inode->mutex);
+  if (inode->handles++ == 0) open_[inode->id] = inode;
+  if (writing) ++inode->writers;
+}
+
+Inodes::Left Inodes::dropHandle(const InodePtr& inode, bool writing) {
+  Left left;
+  {
+    std::lock_guard openLock(openMutex_);
+    std::lock_guard lock(inode->mutex);
+    left.lastWriter = writing && --inode->writers == 0;
+    left.last = --inode->handles == 0;
+    if (left.last) open_.erase(inode->id);
+  }
+  if (left.last) dropIfUnused(inode->id);
+  return left;
+}
+
+std::vector<OpenFile> Inodes::openFiles(uint16_t mdt) {
+  std::vector<OpenFile> files;
+  for (auto& inode : all()) {
+    if (inode->id.birthMdt() != mdt) continue;
+    std::lock_guard lock(inode->mutex);
+    auto open = inode->asOpen();
+    if (open) files.push_back(*open);
+    inode->toldOpen = open.has_value();
+    inode->toldWriting = open && open->writing;
+    inode->marked &= inode->toldWriting;  // not anew: the last report may be under way
+  }
+  return files;
+}
+
+std::vector<OpenFile> Inodes::openAmong(const std::vector<InodeId>& ids) {
+  std::vector<OpenFile> files;
+  for (auto id : ids) {
+    auto inode = find(id);
+    if (!inode) continue;
+    std::lock_guard lock(inode->mutex);
+    auto open = inode->asOpen();
+    if (!open) continue;
+    files.push_back(*open);
+    inode->toldOpen = true;
+  }
+  return files;
+}
+
+std::optional<std::vector<InodeId>> Inodes::openInodes(size_t most) {
+  std::lock_guard lock(openMutex_);
+  if (open_.size() > most) return std::nullopt;
+  std::vector<InodeId> ids;
+  ids.reserve(open_.size());
+  for (auto& [id, inode] : open_) ids.push_back(id);
+  return ids;
+}
+
+std::vector<InodePtr> Inodes::all() {
+  std::vector<InodePtr> result;
+  for (auto& shard : shards_) {
+    std::lock_guard lock(shard.mutex);
+    for (auto& [id, inode] : shard.inodes) result.push_back(inode);
+  }
+  return result;
+}
+
+Inodes::Figures Inodes::figures() {
+  Figures figures;
+  for (auto& shard : shards_) {
+    std::lock_guard lock(shard.mutex);
+    figures.known += shard.inodes.size() + shard.resting.size();
+  }
+  {
+    std::lock_guard lock(openMutex_);
+    figures.open = open_.size();
+  }
+  std::lock_guard lock(unreportedMutex_);
+  figures.unreported = unreported_.size();
+  return figures;
+}
+
+void Inodes::tellWrites(InodeId id) {
+  auto inode = find(id);
+  if (!inode) return;  // nor does it write it any more
+  std::lock_guard lock(inode->mutex);
+  inode->tellsWritesSince = tick();
+}
+
+ReportOp Inodes::unreported(InodeId id) {
+  auto inode = find(id);
+  if (!inode) return {.inode = id};
+  std::lock_guard lock(inode->mutex);
+  return inode->report();
+}
+
+void Inodes::noteUnreported(const InodePtr& inode) {
+  std::lock_guard lock(unreportedMutex_);
+  unreported_.emplace(inode->id, inode);
+}
+
+std::vector<InodePtr> Inodes::unreported() {
+  std::vector<InodePtr> result;
+  std::vector<InodeId> clean;
+  {
+    std::lock_guard lock(unreportedMutex_);
+    for (auto& [id, inode] : unreported_) {
+      std::lock_guard inner(inode->mutex);
+      if (inode->unreported.any())
+        result.push_back(inode);
+      else
+        clean.push_back(id);
+    }
+    for (auto id : clean) unreported_.erase(id);
+  }
+  for (auto id : clean) dropIfUnused(id);
+  return result;
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,196 @@
+// The inodes that this client knows: those that the kernel has looked up, that are open, or that
+// have something to be reported. Any thread.
+//
+// Which of two answers about an inode is the newer one? Every change that this client makes, or
+// learns of in the answer to a change, is stamped from one clock; a question notes the clock when
+// it is asked, and an answer that a change has overtaken is not taken over.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "client/cache/delegations.h"
+#include "client/cache/forgotten.h"
+#include "client/cache/inode.h"
+#include "client/cache/kept_names.h"
+#include "client/mds/mds_client.h"
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+// An open file or directory: fuse_file_info::fh.
+struct OpenHandle {
+  InodePtr inode;
+  bool writing = false;
+  Losses::Mark losses;      // of files
+  bool appendOnly = false;  // it was when it was opened (file_flags.h)
+  bool cached = false;  // the kernel keeps what it reads, also when others write the file meanwhile
+  bool streamed = false;                // it could, but does not (streaming.h)
+  std::atomic<uint32_t> smallReads{0};  // then
+};
+
+class Inodes {
+ public:
+  // Of more than that, those that nobody uses are remembered as numbers only; what the kernel keeps
+  // of them stays.
+  static constexpr size_t kInodesMax = 512 * 1024;
+  // The directory that is mounted; before the kernel asks for anything. The kernel calls it 1.
+  void setRoot(InodeId root) { root_ = root; }
+  InodeId root() const { return root_; }
+  InodeId ofNode(uint64_t node) const { return node == kRootNode ? root_ : InodeId{node}; }
+  uint64_t nodeOf(InodeId inode) const { return inode == root_ ? kRootNode : inode.value; }
+
+  Instant now() const { return clock_.load(std::memory_order_acquire); }
+  Instant tick() { return clock_.fetch_add(1, std::memory_order_acq_rel) + 1; }
+
+  InodePtr find(InodeId id);    // null: not known
+  InodePtr obtain(InodeId id);  // makes it if need be; the same one as long as anybody holds it
+  void dropIfUnused(InodeId id);
+  // Lets go of inodes that only an operation under way had kept. Now and then.
+  void dropIdle();
+  void dropData();  // that nobody has read yet: see Node
+  const Forgotten& forgotten() const { return forgotten_; }
+  KeptNames& names() { return names_; }
+
+  // Takes an answer over; `askedAt`: the clock when the question was asked. Returns what to tell
+  // the kernel, and whether that may be cached (it is the newest there is, and no write of this
+  // client waits to be told under an older count of settings).
+  struct Taken {
+    Attributes attributes;
+    bool current = false;
+    Instant changedAt = 0;  // of the inode
+  };
+  Taken take(Inode& inode, const Node& node, Instant askedAt);
+  // All that is lent of a page, before the kernel asks for it: most of what it costs to meet an
+  // inode is over then. Those that the kernel was not told of go with the result.
+  std::shared_ptr<void> takeAhead(const DirPage& page, Instant askedAt);
+  // The answer to a change that this client made. Not kept if it was recalled since `askedAt`: the
+  // two may be met in another order than they were sent in.
+  Taken takeChange(Inode& inode, const Node& node, Instant askedAt);
+  // This client has changed names in the directories, or tried to, and was answered what `told`
+  // says of them.
+  void takeDirectories(const std::vector<InodeId>& directories, const std::vector<Node>& told,
+                       Instant askedAt);
+  // Chains of another component: taken over whatever else has changed, since chains are only ever
+  // added.
+  void takeLayout(Inode& inode, const Node& node);
+  // Others may have it by now, or nobody: nothing of it is relied on.
+  void forgetRemoved(InodeId id) {
+    if (id != kNoInode) forgetTold(id, true);
+  }
+  // Something in it changed that no answer described: ask before relying on it.
+  void forgetState(InodeId id);
+  void forgetAll();
+  // What the MDS has recalled is not relied on any more. Returns what the kernel has to forget,
+  // too.
+  struct Stale {
+    std::vector<InodeId> attributes;  // these only
+    std::vector<InodeId> data;        // these and attributes
+    std::vector<StaleName> names;
+    bool allNames = false;
+  };
+  Stale recall(const std::vector<Recall>& recalls);
+  // An answer has left an inode without a delegation: the kernel must forget it.
+  void onUnkept(std::function<void(InodeId)> call) { unkept_ = std::move(call); }
+  // A name was replaced; if it belonged to one of several of an inode, that one's count of links is
+  // not known any more.
+  void forgetHardLinked();
+  void setParent(Inode& inode, InodeId parent);
+  bool isOpen(InodeId id);
+  // Nobody else is changing the file's data, nor will before this client has forgotten it.
+  bool isKept(InodeId id);
+  // What an answer of then said of it, or of a directory's names, is still so.
+  static bool isUnchangedSince(Inode& inode, Instant askedAt);
+  static bool isUnreported(Inode& inode);
+  static bool isUnlinked(Inode& inode);
+
+  void addLookup(const InodePtr& inode);
+  bool isLookedUp(InodeId id);
+  void forget(InodeId id, uint64_t lookups);
+
+  void addHandle(const InodePtr& inode, bool writing);
+  // True: that was the last writing handle, or the last handle.
+  struct Left {
+    bool lastWriter = false, last = false;
+  };
+  Left dropHandle(const InodePtr& inode, bool writing);
+
+  // What is open, or closed with the last report still on its way, to be told to the MDS: marked as
+  // told. All of one MDT, which replaces what its MDS knew; or what of these is open.
+  std::vector<OpenFile> openFiles(uint16_t mdt);
+  std::vector<OpenFile> openAmong(const std::vector<InodeId>& ids);
+  // For unlink: everything open here; nullopt when that is more than `most`.
+  std::optional<std::vector<InodeId>> openInodes(size_t most);
+  std::vector<InodePtr> all();
+  std::vector<InodeId> everyId();  // those that rest, too
+  struct Figures {
+    size_t known = 0, open = 0, unreported = 0;
+  };
+  Figures figures();
+
+  // ---- inodes with unreported changes ----
+  void noteUnreported(const InodePtr& inode);
+  std::vector<InodePtr> unreported();
+  ReportOp unreported(InodeId id);
+  void tellWrites(InodeId id);
+
+ private:
+  static constexpr size_t kShards = 64;
+  static constexpr uint64_t kRootNode = 1;  // FUSE_ROOT_ID
+  // What is left of an inode that the kernel remembers and nobody uses.
+  struct Resting {
+    uint64_t lookups = 0;
+    InodeId lease;
+  };
+  struct Shard {
+    std::mutex mutex;
+    std::unordered_map<InodeId, InodePtr> inodes;
+    std::unordered_map<InodeId, Resting> resting;
+    size_t hand = 0;  // the bucket of `inodes` where the next ones to rest are looked for
+    // The newest change, and the newest recall, of an inode that is not here any more.
+    Instant droppedAt = 0, recalledAt = 0;
+    void noteDropped(const Inode& inode) {
+      droppedAt = std::max(droppedAt, inode.changedAt);
+      recalledAt = std::max(recalledAt, inode.recalledAt);
+    }
+  };
+  Shard& shardOf(InodeId id) { return shards_[std::hash<InodeId>{}(id) % kShards]; }
+  void restSome(Shard& shard);  // its mutex held
+  bool rest(Shard& shard, const InodePtr& inode);
+  void adopt(Inode& inode, const Node& node);  // its mutex held
+  InodeId parentElsewhere(InodeId id);
+  void forgetTold(InodeId id, bool data);
+  bool forgetResting(InodeId id, uint64_t lookups);  // false: it is not
+  // Open, and kept no more since a change of its own left it to others: the MDS asks for it by its
+  // directory, if that is recalled as a whole.
+  std::vector<InodeId> openUnnoticed();
+
+  InodeId root_ = kRootInode;
+  std::atomic<Instant> clock_{1};
+  std::atomic<Instant> directoriesRecalledAt_{0};  // the last one as a whole
+  std::array<Shard, kShards> shards_;
+  Forgotten forgotten_;
+  Delegations delegations_;
+  KeptNames names_;
+  std::function<void(InodeId)> unkept_ = [](InodeId) {};
+  std::mutex idleSoonMutex_;
+  std::unordered_set<InodeId> idleSoon_;
+  std::mutex openMutex_;
+  std::unordered_map<InodeId, InodePtr> open_;
+  std::mutex hardLinkedMutex_;
+  std::unordered_set<InodeId> hardLinked_;  // with more than one link, among those known
+  std::mutex unreportedMutex_;
+  std::unordered_map<InodeId, InodePtr> unreported_;
+};
+
+}  // namespace trainfs::client

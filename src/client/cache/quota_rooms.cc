@@ -1,0 +1,52 @@
+#include "client/cache/quota_rooms.h"
+
+#include <algorithm>
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr uint64_t kUnlimited = UINT64_MAX;
+
+}  // namespace
+
+bool QuotaRooms::take(Taken& file, const Owners& owners, uint64_t bytes) {
+  if (count_.load(std::memory_order_relaxed) == 0) return true;
+  std::lock_guard lock(mutex_);
+  if (file.owners != owners) giveBack(file, file.bytes);
+  auto found = limited_.find(owners);
+  if (found == limited_.end()) return true;
+  auto& [room, taken] = found->second;
+  if (taken > room || bytes > room - taken) return false;
+  taken += bytes;
+  file.owners = owners;
+  file.bytes += bytes;
+  return true;
+}
+
+void QuotaRooms::told(Taken& file, const Owners& owners, uint64_t reported, uint64_t room) {
+  if (room == kUnlimited && count_.load(std::memory_order_relaxed) == 0) return;
+  std::lock_guard lock(mutex_);
+  giveBack(file, reported);
+  if (room == kUnlimited)
+    limited_.erase(owners);
+  else
+    limited_[owners].room = room;
+  count_.store(limited_.size(), std::memory_order_relaxed);
+}
+
+void QuotaRooms::drop(Taken& file) {
+  if (file.bytes == 0) return;
+  std::lock_guard lock(mutex_);
+  giveBack(file, file.bytes);
+}
+
+// The owners may have been without a limit for a while, and all that was taken forgotten.
+void QuotaRooms::giveBack(Taken& file, uint64_t bytes) {
+  bytes = std::min(bytes, file.bytes);
+  file.bytes -= bytes;
+  if (auto found = limited_.find(file.owners); found != limited_.end())
+    found->second.taken -= std::min(found->second.taken, bytes);
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,292 @@
+#include "client/client.h"
+
+#include <spdlog/spdlog.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstring>
+#include <future>
+#include <iterator>
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr std::chrono::seconds kReportEvery{5};
+constexpr size_t kReportsAtOnce = 1024;
+constexpr size_t kHeaderBytes = 4096;  // room that libfuse wants before the data of a write
+static_assert(kHeaderBytes >= BufferPool::kShiftBytes);
+
+template <typename Options>
+Options counted(Options options, Statistics& statistics) {
+  options.statistics = &statistics;
+  return options;
+}
+
+}  // namespace
+
+Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
+    : writesBack_(mds.writesBack),
+      invalidator_(inodes_, statistics_),
+      buffers_(std::make_shared<BufferPool>(kRequestBytesMax + kHeaderBytes)),
+      interrupts_(std::make_unique<InterruptWatch>(inFlight_)),
+      data_(DataClient::create(counted(data, statistics_))),
+      mds_(MdsClient::create(counted(mds, statistics_), *this)),
+      accessTimes_(*mds_),
+      appendTurns_(*mds_, coherence_, [this](InodeId inode) { return inodes_.isKept(inode); }),
+      files_(*mds_, *data_, inodes_, coherence_, appendTurns_, recalls_,
+             [this](InodeId inode, std::function<void()> done) {
+               invalidator_.invalidateAttributes(inode, std::move(done));
+             }),
+      locks_(*mds_, heldLocks_, statistics_, [this](InodeId inode, std::function<void()> next) {
+        afterAbandoned(inode, std::move(next));
+      }) {
+  inodes_.onUnkept([this](InodeId inode) { invalidator_.invalidatePages(inode); });
+  data_->onStaleSession([this] { mds_->checkSession(); });
+  mds_->start();  // it calls what has been made above
+  reporter_ = std::thread([this] { reportNowAndThen(); });
+}
+
+Client::~Client() {
+  {
+    std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  changed_.notify_all();
+  reporter_.join();
+  // What one of them still answers may ask the other, so both objects stay until both have stopped.
+  mds_->stop();
+  data_.reset();
+  interrupts_.reset();
+}
+
+std::string Client::chooseRoot(const std::vector<std::string>& path,
+                               std::chrono::seconds patience) {
+  auto deadline = std::chrono::steady_clock::now() + patience;
+  InodeId directory = kRootInode;
+  std::string so;
+  for (auto& name : path) {
+    so += "/" + name;
+    auto answer = std::make_shared<std::promise<Result<LookedUp>>>();
+    auto answered = answer->get_future();
+    mds_->lookup(directory, name, [answer](Result<LookedUp> found) { answer->set_value(found); });
+    if (answered.wait_until(deadline) != std::future_status::ready)
+      return so + ": no MDS answers within " + std::to_string(patience.count()) + " seconds";
+    auto found = answered.get();
+    if (!found) return so + ": " + std::strerror(found.error().code());
+    if (!found->node) return so + ": " + std::strerror(ENOENT);
+    if (!S_ISDIR(found->node->attributes.mode)) return so + ": " + std::strerror(ENOTDIR);
+    directory = found->node->attributes.inode;
+  }
+  inodes_.setRoot(directory);
+  return {};
+}
+
+double Client::nameTimeout(const ToldName& told, NameOf what,
+                           const Coherence::Answering& answering) {
+  auto& names = inodes_.names();
+  bool mayCache = invalidator_.hasEpochs() && answering.mayCache();
+  if (!mayCache) names.doubt(told.directory);
+  if (!mayCache || !names.add(told, what)) return 0.0;
+  return what == NameOf::kDirectory ? kDirectoryNameSeconds : Coherence::kForeverSeconds;
+}
+
+// ---- what the MDS says ----
+
+void Client::mapChanged(ClusterMap map) {
+  data_->setMap(std::move(map));
+}
+
+void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
+                           std::vector<InodeId> removed) {
+  if (!removed.empty())
+    spdlog::error("{} open files were removed while this mount had no session", removed.size());
+  auto mdt = session.mdt();
+  if (fresh && hadSession_.contains(mdt)) coherence_.forbid();
+  if (fresh) {
+    data_->setRemoved(mdt, std::move(removed));
+    appendTurns_.lose(mdt);
+    files_.writeBack().lose(mdt);
+  }
+  data_->setSession(session, epoch);
+  bool lapsed = lapsed_.erase(mdt) != 0;
+  if (hadSession_.insert(mdt).second) {
+    if (mdt == 0) coherence_.allow(coherence_.version());
+    return;
+  }
+  if (fresh) {
+    inodes_.recall({{Kept::kEverything, kNoInode}});  // the kernel: allowCaching()
+    loseLocks(mdt);
+    files_.loseUnreported(mdt);
+  }
+  if (fresh || lapsed) allowCaching();
+}
+
+// Others may have had them since, and have read or written what they protected: nobody who had one
+// gets another before he has let go of it, and his next fsync or close says that something is
+// wrong.
+void Client::loseLocks(uint16_t mdt) {
+  constexpr size_t kLinesMax = 16;
+  size_t lost = 0;
+  for (auto id : heldLocks_.lose(mdt)) {
+    if (auto inode = inodes_.find(id)) {
+      std::lock_guard lock(inode->mutex);
+      inode->losses.add();
+    }
+    if (++lost <= kLinesMax)
+      spdlog::error("locks of inode {} were lost with the session", id.value);
+  }
+  if (lost > kLinesMax) spdlog::error("and locks of {} more", lost - kLinesMax);
+}
+
+void Client::afterAbandoned(InodeId id, std::function<void()> next) {
+  abandonedChanges_.afterAll([this, id, next = std::move(next)] {
+    if (auto inode = inodes_.find(id))
+      inode->access->shared([next](OrderedAccess::Pass) { next(); });
+    else
+      next();
+  });
+}
+
+void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
+  mds_->hurry();  // what was closed is in nobody's way
+  recalls_.add();
+  ++statistics_.recalls;
+  auto stale = std::make_shared<Inodes::Stale>(inodes_.recall(recalls));
+  coherence_.settle();
+  auto forgotten = [this, stale, done = std::move(done)] {
+    auto inodes = std::move(stale->data);
+    std::ranges::copy(stale->attributes, std::back_inserter(inodes));
+    done(std::move(inodes));
+    recalls_.settled();
+  };
+  appendTurns_.tell([this, stale, forgotten = std::move(forgotten)] {
+    auto written = std::make_shared<std::vector<InodePtr>>();
+    for (auto* ids : {&stale->attributes, &stale->data})
+      for (auto id : *ids)
+        if (auto inode = inodes_.find(id); inode && inodes_.isUnreported(*inode))
+          written->push_back(std::move(inode));
+    reportSome(std::move(written), MdsClient::Urgency::kUrgent,
+               [this, stale, forgotten] { invalidator_.invalidate(*stale, forgotten); });
+  });
+}
+
+void Client::writeBack(InodeId id, std::function<void()> done) {
+  auto inode = inodes_.find(id);
+  if (!inode) return done();
+  files_.writeBack().flush(inode, std::move(done));
+}
+
+std::vector<FileLock> Client::heldLocks(uint16_t mdt) {
+  auto locks = heldLocks_.all();
+  std::ranges::copy(appendTurns_.claims(), std::back_inserter(locks));
+  std::erase_if(locks, [&](auto& lock) { return lock.inode.birthMdt() != mdt; });
+  return locks;
+}
+
+// Others may change now what this client keeps. If they have, it was evicted, as the next answer
+// says.
+void Client::lapsed(uint16_t mdt) {
+  lapsed_.insert(mdt);
+  spdlog::warn("no word of the MDS{} for most of a term: nothing is cached until it answers",
+               mdt == 0 ? "" : fmt::format(" of MDT{:04x}", mdt));
+  coherence_.forbid();
+  inodes_.forgetAll();
+  invalidator_.invalidateAll([] {});
+}
+
+// What is kept may be any MDT's, so all have to be heard of.
+void Client::trusted(uint16_t mdt, BootClock::time_point until) {
+  trusted_[mdt] = until;
+  coherence_.trustUntil(
+      std::ranges::min_element(trusted_, {}, &decltype(trusted_)::value_type::second)->second);
+  if (lapsed_.erase(mdt) != 0) allowCaching();
+}
+
+// Meanwhile cached handles of old may have filled the page cache again: begin anew.
+void Client::allowCaching() {
+  if (!lapsed_.empty()) return;
+  auto version = coherence_.version();
+  inodes_.forgetAll();
+  invalidator_.invalidateAll([this, version] { coherence_.allow(version); });
+}
+
+// ---- reports ----
+
+// The others after these, so that callers' own changes find their turn between.
+void Client::reportSome(std::shared_ptr<std::vector<InodePtr>> left, MdsClient::Urgency urgency,
+                        std::function<void()> done) {
+  if (left->empty()) return done();
+  auto first = left->end() - static_cast<ptrdiff_t>(std::min(left->size(), kReportsAtOnce));
+  std::vector<InodePtr> some(first, left->end());
+  left->erase(first, left->end());
+  auto afterLast =
+      std::shared_ptr<void>(nullptr, [=, this](void*) { reportSome(left, urgency, done); });
+  for (auto& inode : some) {
+    auto reported = [afterLast](Status) {};
+    if (urgency == MdsClient::Urgency::kUrgent)
+      files_.reportUrgently(inode, reported);
+    else
+      files_.report(inode, reported);
+  }
+}
+
+void Client::reportNowAndThen() {
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    changed_.wait_for(lock, kReportEvery, [&] { return stopping_; });
+    if (stopping_) return;
+    lock.unlock();
+    for (auto& inode : inodes_.unreported()) files_.reportInPassing(inode);
+    accessTimes_.tell();
+    secondTries_.dropOld();
+    namesAhead_.dropIdle();
+    openAhead_.dropIdle();
+    readAhead_.dropOld();
+    inodes_.dropIdle();
+    if (auto crowded = inodes_.names().crowded(); crowded != kNoInode)
+      invalidator_.invalidate({.names = {{crowded}}}, [] {});
+    lock.lock();
+  }
+}
+
+bool Client::finish(std::chrono::milliseconds patience) {
+  invalidator_.setSession(nullptr);
+  mds_->hurry();
+  // Last reports may still wait for their turn: those that are on their way are seen as unreported,
+  // too. Urgently: an fsync of a caller that is gone may wait for an OST that is away.
+  auto deadline = std::chrono::steady_clock::now() + patience;
+  for (auto left = inodes_.unreported(); !left.empty(); left = inodes_.unreported()) {
+    auto finished = std::make_shared<bool>(false);
+    auto gate = std::make_shared<std::pair<std::mutex, std::condition_variable>>();
+    auto written = std::make_shared<std::vector<InodePtr>>(left);
+    reportSome(std::move(written), MdsClient::Urgency::kUrgent, [finished, gate] {
+      std::lock_guard lock(gate->first);
+      *finished = true;
+      gate->second.notify_all();
+    });
+    std::unique_lock lock(gate->first);
+    bool inTime = gate->second.wait_until(lock, deadline, [&] { return *finished; });
+    if (!inTime || std::chrono::steady_clock::now() >= deadline) {
+      spdlog::error(
+          "the sizes of {} files could not be reported, for no MDS took them: it will ask the OSTs "
+          "for them when it gives this mount up",
+          left.size());
+      if (!files_.writeBack().isEmpty())
+        spdlog::error("writes that were held back are lost, for their OSTs have not taken them");
+      return false;
+    }
+  }
+  accessTimes_.tell();
+  data_->sessionEnds();
+  auto rest = deadline - std::chrono::steady_clock::now();
+  bool ended = mds_->end(std::max(std::chrono::duration_cast<std::chrono::milliseconds>(rest),
+                                  std::chrono::milliseconds(1)));
+  if (!ended)
+    spdlog::error(
+        "the session could not be ended, for no MDS answers: files stay marked as open until it "
+        "gives this mount up");
+  return ended;
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,95 @@
+#include "client/file/access_times.h"
+
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <iterator>
+
+#include "client/base/realtime.h"
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr size_t kUntoldMax = 16384;
+constexpr int64_t kDaySeconds = 86400;
+
+// relatime
+bool isDue(const Attributes& attributes, const Time& now) {
+  return attributes.atime <= attributes.mtime || attributes.atime <= attributes.ctime ||
+         now.seconds - attributes.atime.seconds >= kDaySeconds;
+}
+
+}  // namespace
+
+void AccessTimes::follow(const MountOptions& options) {
+  auto has = [&](const char* option) {
+    return std::ranges::find(options.kernelOptions, option) != options.kernelOptions.end();
+  };
+  files_ = !options.readOnly && !has("noatime");
+  directories_ = files_ && !has("nodiratime");
+}
+
+bool AccessTimes::isKept(uint32_t mode, uint32_t flags, int openFlags) const {
+  auto& kept = S_ISDIR(mode) ? directories_ : files_;
+  return kept.load(std::memory_order_relaxed) && !(openFlags & O_NOATIME) &&
+         !(flags & FS_NOATIME_FL);
+}
+
+void AccessTimes::read(const InodePtr& inode, int openFlags) {
+  {
+    std::lock_guard lock(inode->mutex);
+    auto attributes = inode->present();
+    if (!inode->known || !isKept(attributes.mode, attributes.flags, openFlags)) return;
+    auto now = realtime();
+    if (!isDue(attributes, now)) return;
+    std::lock_guard all(mutex_);
+    bool untold = inode->lastRead.untold;
+    if (!untold && untold_.size() + due_.size() >= kUntoldMax) return;
+    inode->lastRead = {.at = now, .settings = attributes.settings, .untold = true};
+    if (!untold) untold_.push_back(inode);
+    if (untold_.size() < kAccessedMax) return;
+  }
+  tell();
+}
+
+void AccessTimes::tell() {
+  {
+    std::lock_guard lock(mutex_);
+    std::ranges::move(untold_, std::back_inserter(due_));
+    untold_.clear();
+    if (telling_ || due_.empty()) return;
+    telling_ = true;
+  }
+  tellMore();
+}
+
+// One change after another, so that they do not add up while there is no MDS.
+void AccessTimes::tellMore() {
+  std::vector<InodePtr> some;
+  {
+    std::lock_guard lock(mutex_);
+    // Those of one MDT.
+    auto last = due_.empty() ? kNoInode : due_.back()->id;
+    auto ofOne = std::partition(due_.begin(), due_.end(),
+                                [&](auto& inode) { return !onSameMdt(inode->id, last); });
+    auto first = due_.end() - std::min<ptrdiff_t>(due_.end() - ofOne, kAccessedMax);
+    std::move(first, due_.end(), std::back_inserter(some));
+    due_.erase(first, due_.end());
+    telling_ = !some.empty();
+  }
+  if (some.empty()) return;
+  AccessedOp op;
+  for (auto& inode : some) {
+    std::lock_guard lock(inode->mutex);
+    auto& last = inode->lastRead;
+    last.untold = false;
+    if (last.at) op.files.push_back({inode->id, *last.at, last.settings});
+  }
+  if (op.files.empty()) return tellMore();
+  mds_.execute({}, std::move(op), [this](Result<Outcome>) { tellMore(); });
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,41 @@
+// When files and directories were read last (st_atime), as Linux' `relatime` has it: noted when
+// that was not after their last change yet, or is a day ago. The MDS is told of many at once, soon
+// and without anybody waiting. What the kernel answers from its cache is not seen. Any thread.
+#pragma once
+
+#include <atomic>
+#include <mutex>
+#include <vector>
+
+#include "client/cache/inodes.h"
+#include "client/mds/mds_client.h"
+#include "fuse_client/mount/mount_options.h"
+
+namespace trainfs::client {
+
+class AccessTimes {
+ public:
+  explicit AccessTimes(MdsClient& mds) : mds_(mds) {}
+
+  // noatime, nodiratime, ro: at first, and after each remount.
+  void follow(const MountOptions& options);
+
+  // It was read, by somebody who opened it so.
+  void read(const InodePtr& inode, int openFlags = 0);
+  // Tells the MDS what it has not been told. Now and then.
+  void tell();
+
+ private:
+  bool isKept(uint32_t mode, uint32_t flags, int openFlags) const;
+  void tellMore();
+
+  MdsClient& mds_;
+  std::atomic<bool> files_{true}, directories_{true};
+  std::mutex mutex_;  // after an inode's
+  // Read since the last tell(), and before. At most kUntoldMax in all; what is beyond is noted when
+  // it is read again.
+  std::vector<InodePtr> untold_, due_;
+  bool telling_ = false;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,480 @@
+#include "client/file/file_io.h"
+
+#include <linux/fs.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstring>
+#include <thread>
+
+#include "client/base/realtime.h"
+#include "striping/layout.h"
+
+namespace trainfs::client {
+
+using striping::exists;
+
+namespace {
+
+// False: nobody waits for it any more.
+bool begin(const TransferPtr& transfer) {
+  return transfer == nullptr || transfer->begin();
+}
+
+Unwanted unwantedOf(const TransferPtr& transfer) {
+  return transfer == nullptr ? nullptr : transfer->unwanted();
+}
+
+// The file may have got another layout since a write was planned.
+bool isOf(const Layout* layout, const ObjectId& object) {
+  return layout != nullptr && object.component < layout->components.size() &&
+         object.generation == layout->generation;
+}
+
+}  // namespace
+
+// ---- reading ----
+
+void FileIo::read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
+                  TransferPtr transfer) {
+  auto* owner = transfer.get();
+  auto read =
+      std::make_shared<Read>(Read{inode, offset, into, std::move(answer), std::move(transfer)});
+  auto start = [this, read](Pass pass) {
+    read->pass = std::move(pass);
+    attributes(read->inode, [this, read](Result<Inodes::Taken> taken) {
+      if (!taken) return read->answer(taken.error());
+      readNow(read);
+    });
+  };
+  inode->access->shared(std::move(start), owner);
+}
+
+// The transfer begins after all waits but that for the OSTs, which alone can be broken off.
+void FileIo::readNow(const ReadPtr& read) {
+  uint64_t size;
+  {
+    std::lock_guard lock(read->inode->mutex);
+    size = read->inode->present().sizeBytes;
+    read->layout = read->inode->layout;
+  }
+  if (!read->layout) return read->answer(Errno(EIO));
+  if (read->offset >= size) return read->answer(size_t{0});
+  read->into = read->into.first(std::min<uint64_t>(read->into.size(), size - read->offset));
+  writeBack_.flush(read->inode, [this, read] {
+    size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
+    if (onMdt == 0) return readParts(read, 0, {});
+    readOnMdt(read->inode, {read->offset, onMdt}, [=, this](Result<std::string_view> there) {
+      if (!there) return read->answer(there.error());
+      readParts(read, onMdt, *there);
+    });
+  });
+}
+
+void FileIo::readParts(const ReadPtr& read, size_t onMdt, std::string_view there) {
+  if (!begin(read->transfer)) return read->answer(Errno(EINTR));
+  auto end = std::ranges::copy(std::as_bytes(std::span(there)), read->into.begin()).out;
+  std::fill_n(end, onMdt - there.size(), std::byte{0});
+  auto pieces =
+      planRead(read->inode, *read->layout, read->offset + onMdt, read->into.subspan(onMdt));
+  if (pieces.empty()) return read->answer(read->into.size());
+  auto done = [read, caller = std::this_thread::get_id()](Status status) {
+    auto& atHand = read->inode->readsAtHand;
+    atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
+    if (!status) return read->answer(status.error());
+    read->answer(read->into.size());
+  };
+  data_.read(std::move(pieces), std::move(done), unwantedOf(read->transfer));
+}
+
+std::vector<ReadPiece> FileIo::planRead(const InodePtr& inode, const Layout& layout,
+                                        uint64_t offset, std::span<std::byte> into) {
+  bool alone = isAlone(inode);
+  auto plan = striping::split(inode->id, layout, {offset, into.size()});
+  std::vector<ReadPiece> pieces;
+  pieces.reserve(plan.extents.size());
+  size_t covered = 0;
+  for (auto& extent : plan.extents) {
+    auto piece = into.subspan(extent.fileOffsetBytes - offset, extent.lengthBytes);
+    covered += piece.size();
+    bool there = exists(layout, extent.object);
+    if (!there && alone)
+      std::memset(piece.data(), 0, piece.size());  // never written by anybody
+    else
+      pieces.push_back({extent, piece, there});
+  }
+  for (auto& hole : plan.holes) {
+    std::memset(into.data() + (hole.offsetBytes - offset), 0, hole.lengthBytes);
+    covered += hole.lengthBytes;
+  }
+  // Sparse beyond the last component's end.
+  if (covered < into.size()) std::memset(into.data() + covered, 0, into.size() - covered);
+  return pieces;
+}
+
+// ---- writing ----
+
+void FileIo::write(InodePtr inode, uint64_t offset, std::span<const std::byte> data, Writer writer,
+                   Answer<size_t> answer, TransferPtr transfer) {
+  auto write = [=, this, answer = std::move(answer)](Pass pass) mutable {
+    writeNow(inode, offset, data, writer, {std::move(pass), {}}, std::move(answer), transfer);
+  };
+  inode->access->shared(std::move(write), transfer.get());
+}
+
+void FileIo::fill(InodePtr inode, Answer<bool> answer) {
+  if (isAlone(inode)) return answer(false);
+  auto askedAt = inodes_.now();
+  mds_.getattrToFill(inode->id, [=, this, answer = std::move(answer)](Result<Node> node) {
+    if (!node) return answer(node.error());
+    inodes_.take(*inode, *node, askedAt);
+    answer(!node->mayFill && (node->lease == kNoInode || !isAlone(inode)));
+  });
+}
+
+// Without access to the inode: to forget its pages, others may have to wait for what this client
+// does with it.
+template <typename T>
+void FileIo::answerTold(const InodePtr& inode, T result, const Answer<T>& answer) {
+  Instant since;
+  {
+    std::lock_guard lock(inode->mutex);
+    since = inode->tellsWritesSince;
+  }
+  if (since == 0) return answer(result);
+  mds_.wrote(inode->id, [inode, since, result, answer](Result<bool> goOn) {
+    if (!goOn) return answer(goOn.error());
+    {
+      std::lock_guard lock(inode->mutex);
+      // The MDS may have asked anew while this was on its way.
+      if (!*goOn && inode->tellsWritesSince == since) inode->tellsWritesSince = 0;
+    }
+    answer(result);
+  });
+}
+
+// The turn first: the wait for another client's should not hold up what this one reads and writes.
+void FileIo::append(InodePtr inode, std::span<const std::byte> data, Writer writer,
+                    Answer<Appended> answer, TransferPtr transfer) {
+  appendTurns_.take(
+      inode->id, [=, this, answer = std::move(answer)](Result<AppendTurns::TurnPtr> turn) mutable {
+        if (!turn) return answer(turn.error());
+        auto append = [=, this, turn = *turn, answer = std::move(answer)](Pass pass) mutable {
+          attributes(inode, [=, this, hold = Hold{std::move(pass), std::move(turn)},
+                             answer = std::move(answer)](Result<Inodes::Taken> taken) mutable {
+            if (!taken) return answer(taken.error());
+            uint64_t end;
+            {
+              std::lock_guard lock(inode->mutex);
+              end = inode->present().sizeBytes;
+            }
+            auto appended = [end, answer = std::move(answer)](Result<size_t> bytes) {
+              if (!bytes) return answer(bytes.error());
+              answer(Appended{end, *bytes});
+            };
+            writeNow(inode, end, data, writer, std::move(hold), std::move(appended), transfer);
+          });
+        };
+        inode->access->exclusive(std::move(append), transfer.get());
+      });
+}
+
+void FileIo::withdraw(const InodePtr& inode, Transfer& transfer, Direction direction) {
+  if (transfer.withdraw()) return inode->access->withdraw(&transfer);
+  if (direction == Direction::kWrite) inode->access->exclusive([](Pass) {});
+  data_.withdraw();
+}
+
+bool FileIo::takeRoom(Inode& inode, FileRange range) {
+  std::lock_guard lock(inode.mutex);
+  return rooms_.take(inode.taken, QuotaRooms::ownersOf(inode.attributes), inode.allocatedBy(range));
+}
+
+void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
+                      Writer writer, Hold hold, Answer<size_t> answer,
+                      const TransferPtr& transfer) {
+  std::shared_ptr<const Layout> layout;
+  uint64_t settings;
+  bool cutUnknown, immutable;
+  {
+    std::lock_guard lock(inode->mutex);
+    immutable = inode->attributes.flags & FS_IMMUTABLE_FL;
+    layout = inode->layout;
+    settings = inode->attributes.settings;
+    cutUnknown = inode->cutUnknown;
+  }
+  if (immutable) return answer(Errno(EPERM));
+  if (cutUnknown)
+    return whenCutIsKnown(
+        inode, [=, this, answer = std::move(answer), hold = std::move(hold)](Status known) mutable {
+          if (!known) return answer(known.error());
+          writeNow(inode, offset, data, writer, std::move(hold), std::move(answer), transfer);
+        });
+  if (!layout) return answer(Errno(EIO));
+  if (size_t onMdt = striping::bytesOnMdt(*layout, {offset, data.size()}); onMdt != 0) {
+    if (!hold.begun && !begin(transfer)) return answer(Errno(EINTR));
+    hold.begun = true;
+    WriteOp op{.inode = inode->id,
+               .offsetBytes = offset,
+               .data = {reinterpret_cast<const char*>(data.data()), onMdt},
+               .killPrivileges = writer.killPrivileges,
+               .atEnd = hold.turn != nullptr};
+    if (mayHaveChanged(unwantedOf(transfer))) return answer(Errno(EINTR));
+    auto written = [=, this, answer = std::move(answer),
+                    hold = std::move(hold)](Status status) mutable {
+      if (!status) return answer(status.error());
+      if (onMdt == data.size()) return answerTold(inode, onMdt, answer);
+      writeNow(
+          inode, offset + onMdt, data.subspan(onMdt), writer, std::move(hold),
+          [=](Result<size_t> rest) { answer(onMdt + (rest ? *rest : 0)); }, transfer);
+    };
+    return writeOnMdt(inode, std::move(op), writer, std::move(written));
+  }
+  auto plan = striping::split(inode->id, *layout, {offset, data.size()});
+  if (plan.firstUninstantiated) {
+    mds_.instantiate(
+        inode->id, *plan.firstUninstantiated,
+        [=, this, answer = std::move(answer), hold = std::move(hold)](Result<Node> node) mutable {
+          if (!node) return answer(node.error());
+          inodes_.takeLayout(*inode, *node);
+          writeNow(inode, offset, data, writer, std::move(hold), std::move(answer), transfer);
+        });
+    return;
+  }
+  if (plan.extents.empty()) return answer(data.empty() ? Result<size_t>(size_t{0}) : Errno(EFBIG));
+  if (!writer.ignoresQuotas && !takeRoom(*inode, {offset, data.size()})) {
+    if (hold.askedForRoom) return answer(Errno(EDQUOT));
+    hold.askedForRoom = true;
+    return reportForRoom(inode, [=, this, answer = std::move(answer),
+                                 hold = std::move(hold)](Status reported) mutable {
+      if (!reported) return answer(reported.error());
+      writeNow(inode, offset, data, writer, std::move(hold), std::move(answer), transfer);
+    });
+  }
+  if (!hold.begun && !begin(transfer)) return answer(Errno(EINTR));
+  auto& last = plan.extents.back();
+  SentWrite sent{.offset = offset,
+                 .end = last.fileOffsetBytes + last.lengthBytes,
+                 .settings = settings,
+                 .killPrivileges = writer.killPrivileges};
+  sent.pieces.reserve(plan.extents.size());
+  for (auto& extent : plan.extents)
+    sent.pieces.push_back(
+        {extent, data.subspan(extent.fileOffsetBytes - offset, extent.lengthBytes)});
+  bool misplaced = hold.turn && *hold.turn->lost();
+  if (writer.mayBeHeldBack && !misplaced && holdBack(inode, sent))
+    return answer(size_t{sent.end - offset});
+  writeBack_.flush(inode, [=, this, sent = std::move(sent), hold = std::move(hold),
+                           answer = std::move(answer)]() mutable {
+    writeThrough(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
+  });
+}
+
+void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
+                          const TransferPtr& transfer) {
+  auto pieces = sent.pieces;
+  auto misplaced = hold.turn ? hold.turn->lost() : Misplaced();
+  auto done = [=, this, sent = std::move(sent), answer = std::move(answer),
+               hold = std::move(hold)](Result<Verifiers> verifiers) {
+    if (!verifiers) {
+      std::unique_lock lock(inode->mutex);
+      inode->strayBytes |= sent.end > inode->present().sizeBytes;
+      inode->noteFailedChange();
+      lock.unlock();
+      if (verifiers.error() != Errno(EINTR)) return answer(verifiers.error());
+      // Of a killed caller: it may have happened, and others keep pages from before.
+      return answerTold<Done>(inode, {}, [answer](Status) { answer(Errno(EINTR)); });
+    }
+    bool privileged = wrote(inode, sent, *verifiers);
+    if (!privileged) return answerTold(inode, size_t{sent.end - sent.offset}, answer);
+    report(inode, [this, inode, answer, bytes = sent.end - sent.offset](Status reported) {
+      if (!reported) return answer(reported.error());
+      // A write makes the kernel ask for new times and size, but not for a new mode.
+      forgetMode_(inode->id,
+                  [this, inode, answer, bytes] { answerTold(inode, size_t{bytes}, answer); });
+    });
+  };
+  data_.write(std::move(pieces), std::move(done), unwantedOf(transfer), std::move(misplaced));
+}
+
+// A truncation that has failed may be done all the same: it was given up, or its session has ended.
+// What is written before that may be cut. First it must have come to the MDS, or never will; then
+// the MDS, asked about the file, answers when it is over. The inode's access is the caller's, so no
+// further one begins.
+void FileIo::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
+  mds_.settled(inode->id, [=, this, next = std::move(next)](Status settled) {
+    if (!settled) return next(settled);
+    mds_.getattr(inode->id, [inode, next](Result<Node> node) {
+      if (!node) return next(node.error());
+      {
+        std::lock_guard lock(inode->mutex);
+        inode->cutUnknown = false;
+      }
+      next(Done{});
+    });
+  });
+}
+
+// Only into objects that are there: that one exists is reported, and must be true whatever becomes
+// of this write. All under one lock: who takes the lease away finds the file unreported then.
+bool FileIo::holdBack(const InodePtr& inode, const SentWrite& write) {
+  bool first;
+  {
+    std::lock_guard lock(inode->mutex);
+    auto isThere = [&](auto& piece) {
+      auto& object = piece.extent.object;
+      return isOf(inode->layout.get(), object) && exists(*inode->layout, object);
+    };
+    bool alone = inode->isLent() && inode->tellsWritesSince == 0 && coherence_.mayCache();
+    bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
+    if (!alone || !plain || !std::ranges::all_of(write.pieces, isThere) ||
+        !writeBack_.hold(*inode, write.pieces))
+      return false;
+    first = noteWrite(*inode, write);
+  }
+  if (first) inodes_.noteUnreported(inode);
+  writeBack_.sendFull(inode);
+  return true;
+}
+
+bool FileIo::noteWrite(Inode& inode, const SentWrite& write) {
+  bool first = !inode.unreported.any();
+  inode.allocatedHere += inode.allocatedBy({write.offset, write.end - write.offset});
+  if (write.offset > inode.present().sizeBytes) inode.grownInOrder = false;
+  inode.unreported.add(write.settings, write.end, realtime());
+  return first;
+}
+
+bool FileIo::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers) {
+  bool first, privileged;
+  {
+    std::lock_guard lock(inode->mutex);
+    auto& unreported = inode->unreported;
+    first = noteWrite(*inode, sent);
+    privileged = sent.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
+    unreported.killPrivileges |= privileged;
+    std::shared_ptr<Layout> extended;
+    for (size_t i = 0; i < sent.pieces.size(); ++i) {
+      auto& object = sent.pieces[i].extent.object;
+      inode->noteUnsynced({object, sent.pieces[i].extent.chain}, verifiers[i]);
+      if (!isOf(inode->layout.get(), object) ||
+          exists(extended ? *extended : *inode->layout, object))
+        continue;
+      if (!extended) extended = std::make_shared<Layout>(*inode->layout);
+      extended->components[object.component].exists[object.stripe] = true;
+      unreported.exists.emplace_back(object.component, object.stripe);
+    }
+    if (extended) inode->layout = std::move(extended);
+  }
+  if (first) inodes_.noteUnreported(inode);
+  return privileged;
+}
+
+// ---- space ----
+
+void FileIo::punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
+  answer = orAgain(answer, [=, this] { punch(inode, range, extend, answer); });
+  inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
+    attributes(inode, [=, this](Result<Inodes::Taken> taken) {
+      if (!taken) return answer(taken.error());
+      auto finish = [answer, pass](Status status) { answer(status); };
+      if (!extend) return punchNow(inode, range, finish);
+      extendNow(inode, range.endBytes(), [=, this](Status extended) {
+        if (!extended) return finish(extended);
+        punchNow(inode, range, finish);
+      });
+    });
+  });
+}
+
+void FileIo::punchNow(const InodePtr& inode, FileRange range, Answer<Done> answer) {
+  bool cutUnknown;
+  {
+    std::lock_guard lock(inode->mutex);
+    cutUnknown = inode->cutUnknown;
+  }
+  if (cutUnknown)
+    return whenCutIsKnown(inode, [=, this, answer = std::move(answer)](Status known) {
+      if (!known) return answer(known);
+      punchNow(inode, range, answer);
+    });
+  zeroOnMdt(inode, range, [=, this, answer = std::move(answer)](Status zeroed) {
+    if (!zeroed) return answer(zeroed);
+    writeBack_.flush(inode, [=, this] { punchObjects(inode, range, answer); });
+  });
+}
+
+void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer) {
+  std::vector<ObjectExtent> extents;
+  bool placed;
+  {
+    std::lock_guard lock(inode->mutex);
+    uint64_t size = inode->present().sizeBytes;
+    placed = inode->layout != nullptr;
+    if (placed && range.offsetBytes < size) {
+      FileRange inside{range.offsetBytes,
+                       std::min(range.lengthBytes, roundUpToAllocation(size) - range.offsetBytes)};
+      extents = striping::objectRanges(inode->id, *inode->layout, inside, true);
+    }
+    inode->grownInOrder = false;
+  }
+  if (!placed) return answer(Errno(EIO));
+  std::vector<ObjectRef> objects;
+  for (auto& extent : extents) objects.push_back({extent.object, extent.chain});
+  auto punched = [=, this](Result<Verifiers> verifiers) {
+    {
+      std::lock_guard lock(inode->mutex);
+      if (!verifiers) inode->noteFailedChange();
+      for (size_t i = 0; verifiers && i < objects.size(); ++i)
+        inode->noteUnsynced(objects[i], (*verifiers)[i]);
+    }
+    if (!verifiers) return answer(verifiers.error());
+    noteModified(inode);
+    answerTold(inode, Done{}, answer);
+  };
+  if (extents.empty()) return punched(Verifiers{});
+  data_.punch(std::move(extents), punched);
+}
+
+void FileIo::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer) {
+  answer = orAgain(answer, [=, this] { extend(inode, sizeBytes, answer); });
+  inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
+    attributes(inode, [=, this](Result<Inodes::Taken> taken) {
+      if (!taken) return answer(taken.error());
+      extendNow(inode, sizeBytes, [=, this](Status status) {
+        (void)pass;
+        if (status) noteModified(inode);  // as local file systems do, also if it was long enough
+        answer(status);
+      });
+    });
+  });
+}
+
+void FileIo::noteModified(const InodePtr& inode) {
+  {
+    std::lock_guard lock(inode->mutex);
+    inode->unreported.add(inode->attributes.settings, 0, realtime());
+  }
+  inodes_.noteUnreported(inode);
+}
+
+// No object says how long the file is now: the MDS must know before the caller does. Under
+// exclusive access.
+void FileIo::extendNow(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer) {
+  bool grows;
+  {
+    std::lock_guard lock(inode->mutex);
+    grows = sizeBytes > inode->present().sizeBytes;
+    if (grows) inode->grownInOrder = false;
+  }
+  if (!grows) return answer(Done{});  // not under the lock: what comes next takes it
+  inode->syncs->exclusive([=, this, answer = std::move(answer)](Pass pass) {
+    SetAttrOp op{.inode = inode->id, .mask = kGrowSize, .sizeBytes = sizeBytes};
+    auto finish = [answer, pass](Result<Inodes::Taken> set) {
+      answer(set ? Status(Done{}) : Status(set.error()));
+    };
+    writeBack_.flush(inode, [=, this] { setAttributesNow(inode, {}, op, finish); });
+  });
+}
+
+}  // namespace trainfs::client

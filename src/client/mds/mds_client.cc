@@ -1,0 +1,479 @@
+#include "client/mds/mds_client.h"
+
+#include <kj/async-unix.h>
+#include <spdlog/spdlog.h>
+#include <sys/stat.h>
+
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+
+#include "client/base/gathering.h"
+#include "client/mds/mds_lock_call.h"
+#include "client/mds/mds_mutation.h"
+#include "client/mds/mds_question.h"
+#include "client/mds/mds_releases.h"
+#include "client/mds/mds_sessions.h"
+#include "client/mds/mds_wire.h"
+#include "client/mds/striped_directories.h"
+#include "striping/directory_stripes.h"
+#include "trainfs/base/exception_words.h"
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr auto kGatheringTime = 10 * kj::MILLISECONDS;
+
+using enum MdsCallKind;
+
+class KjMdsClient final : public MdsClient {
+ public:
+  KjMdsClient(MdsClientOptions options, MdsEvents& events)
+      : options_(std::move(options)), events_(events) {}
+
+  ~KjMdsClient() noexcept override { stop(); }
+
+  void start() override {
+    thread_ = std::thread([this] { run(); });
+  }
+
+  void stop() override {
+    inbox_.post([this] { stop_->fulfill(); });
+    if (thread_.joinable()) thread_.join();
+  }
+
+  std::optional<NoSession> waitForSession(std::chrono::milliseconds patience) override {
+    std::unique_lock lock(mutex_);
+    if (changed_.wait_for(lock, patience, [&] { return open_; })) return std::nullopt;
+    return failure_;
+  }
+
+  bool end(std::chrono::milliseconds patience) override {
+    inbox_.post([this] {
+      ending_ = sessions_->end()
+                    .then([this] { noteEnded(); },
+                          [this](kj::Exception&& exception) {
+                            spdlog::warn("the session could not be ended: {}", words(exception));
+                            noteEnded();
+                          })
+                    .eagerlyEvaluate(nullptr);
+    });
+    std::unique_lock lock(mutex_);
+    return changed_.wait_for(lock, patience, [&] { return ended_; });
+  }
+
+  void checkSession() override {
+    inbox_.post([this] { sessions_->check(); });
+  }
+
+  void servers(Answer<std::vector<HostPort>> answer) override {
+    inbox_.post([this, answer = std::move(answer)] { answer(sessions_->servers()); });
+  }
+
+  void soon(std::function<void()> calls) override {
+    if (gathering_.add(std::move(calls))) inbox_.post([this] { ticking_ = tick(); });
+  }
+  void hurry() override { gathering_.hurry(); }
+
+  void execute(Identity identity, Operation op, Answer<Outcome> answer, Urgency urgency) override {
+    send({std::move(identity), std::move(op)}, urgency, std::move(answer), 0);
+  }
+
+  void lookup(InodeId parent, std::string name, Answer<LookedUp> answer) override {
+    lookup(parent, std::move(name), std::move(answer), 0, kNoInode);
+  }
+
+  void getattr(InodeId inode, Answer<Node> answer) override {
+    getattr(inode, std::move(answer), 0);
+  }
+  void getattrToFill(InodeId inode, Answer<Node> answer) override {
+    ask<Node>(
+        kGetattr, inode.birthMdt(),
+        [inode](rpc::Session::Client& session) {
+          auto request = session.getattrRequest();
+          request.setInode(inode.value);
+          request.setFilling(true);
+          return request.send();
+        },
+        [](auto& response) {
+          auto node = decodeNode(response.getNode());
+          node.mayFill = response.getMayFill();
+          return node;
+        },
+        std::move(answer));
+  }
+  void wrote(InodeId inode, Answer<bool> answer) override {
+    ask<bool>(
+        kOther, inode.birthMdt(), about(inode, &rpc::Session::Client::wroteRequest),
+        [](auto& response) { return response.getGoOn(); }, std::move(answer), /*waits=*/true);
+  }
+  void open(InodeId inode, bool writing, Answer<Node> answer) override {
+    askNode(
+        kOpen, inode.birthMdt(),
+        [inode, writing](rpc::Session::Client& session) {
+          auto request = session.openRequest();
+          request.setInode(inode.value);
+          request.setWriting(writing);
+          return request.send();
+        },
+        std::move(answer), writing ? std::vector{inode} : std::vector<InodeId>());
+  }
+  void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) override {
+    askNode(
+        kInstantiate, inode.birthMdt(),
+        [inode, component](rpc::Session::Client& session) {
+          auto request = session.instantiateRequest();
+          request.setInode(inode.value);
+          request.setComponent(component);
+          return request.send();
+        },
+        std::move(answer));
+  }
+  void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
+               Answer<DirPage> answer) override {
+    readdir(inode, cookie, entriesMax, listed, std::move(answer), 0);
+  }
+  void readlink(InodeId inode, Answer<std::string> answer) override {
+    ask<std::string>(
+        kReadlink, inode.birthMdt(), about(inode, &rpc::Session::Client::readlinkRequest),
+        [](auto& response) { return toString(response.getTarget()); }, std::move(answer));
+  }
+  void read(InodeId inode, Answer<std::string> answer) override {
+    ask<std::string>(
+        kRead, inode.birthMdt(), about(inode, &rpc::Session::Client::readRequest),
+        [](auto& response) { return toString(response.getData()); }, std::move(answer));
+  }
+  void getxattr(InodeId inode, std::string name, Answer<std::string> answer) override {
+    ask<std::string>(
+        kGetxattr, inode.birthMdt(),
+        [inode, name = std::move(name)](rpc::Session::Client& session) {
+          auto request = session.getxattrRequest();
+          request.setInode(inode.value);
+          request.setName({name.c_str(), name.size()});
+          return request.send();
+        },
+        [](auto& response) { return toString(response.getValue()); }, std::move(answer));
+  }
+  void listxattr(InodeId inode, Answer<std::vector<std::string>> answer) override {
+    ask<std::vector<std::string>>(
+        kListxattr, inode.birthMdt(), about(inode, &rpc::Session::Client::listxattrRequest),
+        [](auto& response) { return decodeXattrNames(response.getNames()); }, std::move(answer));
+  }
+  void names(InodeId inode, InodeId root, NameCursor after, Answer<NamesPage> answer) override {
+    ask<NamesPage>(
+        kOther, inode.birthMdt(),
+        [=](rpc::Session::Client& session) {
+          auto request = session.namesRequest();
+          request.setInode(inode.value);
+          request.setRoot(root.value);
+          request.initAfter().setParent(after.parent);
+          request.getAfter().setPlace(after.place);
+          return request.send();
+        },
+        [](auto& response) { return decodeNames(response); }, std::move(answer));
+  }
+  void statfs(Answer<FsStats> answer) override {
+    ask<FsStats>(
+        kStatfs, 0, [](rpc::Session::Client& session) { return session.statfsRequest().send(); },
+        [](auto& response) { return decodeStats(response.getStats()); }, std::move(answer));
+  }
+  void release(InodeId inode, Answer<Done> answer) override {
+    releases_.add(inode, std::move(answer));
+  }
+  void settled(InodeId inode, Answer<Done> answer) override {
+    put(inode.birthMdt(), std::make_unique<Settled>(inode, std::move(answer)));
+  }
+  std::shared_ptr<LockWait> lock(const FileLock& lock, bool waits, Answer<Done> answer) override {
+    auto wait = std::make_shared<LockWait>(waits ? ++lockWaits_ : 0);
+    put(lock.inode.birthMdt(), std::make_unique<LockCall>(lock, wait, std::move(answer)));
+    return wait;
+  }
+  void giveUp(std::shared_ptr<LockWait> wait) override {
+    inbox_.post([wait = std::move(wait)] { LockCall::giveUp(*wait); });
+  }
+  void unlock(const FileLock& lock, Answer<Done> answer) override {
+    put(lock.inode.birthMdt(), std::make_unique<UnlockCall>(lock, std::move(answer)));
+  }
+  void testLock(const FileLock& lock, Answer<std::optional<FileLock>> answer) override {
+    ask<std::optional<FileLock>>(
+        kTestLock, lock.inode.birthMdt(),
+        [=](rpc::Session::Client& session) {
+          auto request = session.testLockRequest();
+          encodeLock(lock, request.initLock());
+          return request.send();
+        },
+        [](auto& response) {
+          return response.getFound() ? std::optional(requireLock(response.getConflict()))
+                                     : std::nullopt;
+        },
+        std::move(answer));
+  }
+
+ private:
+  void put(uint16_t mdt, std::unique_ptr<MdsCall> call) {
+    call->mdt = mdt;
+    inbox_.put(std::move(call));
+  }
+
+  // ---- names: of a directory several MDTs may have some ----
+
+  // Another MDT has the names, which that of the directory knows. Each time what is known is newer.
+  // Names that move go in large steps, so a few times are enough.
+  static constexpr int kMisledMax = 20;
+  static bool isMisled(int error, int times) {
+    return error == kNameIsElsewhere && times < kMisledMax;
+  }
+  // Learns which MDTs have the names, and goes on.
+  void learn(InodeId directory, std::function<void()> next) {
+    striped_.forget(directory);
+    getattr(directory, [next = std::move(next)](Result<Node>) { next(); });
+  }
+
+  void send(Change change, Urgency urgency, Answer<Outcome> answer, int misled) {
+    auto place = placeOf(change.op);
+    auto mdt = striped_.mdtOf(place.inode, place.name);
+    auto answered = [=, this, answer = std::move(answer)](Result<Outcome> outcome,
+                                                          const Change& change) {
+      auto directory = placeOf(change.op).inode;
+      if (!isMisled(outcome.errnoOrZero(), misled))
+        return completeOutcome(std::move(outcome), answer);
+      learn(directory, [=, this] { send(change, urgency, answer, misled + 1); });
+    };
+    auto call = std::make_unique<Mutation>(std::move(change), std::move(answered));
+    call->urgent = urgency == Urgency::kUrgent;
+    put(mdt, std::move(call));
+  }
+
+  // What another MDT has, that one is asked about. If it is gone by then, the name may lead to what
+  // has replaced it. `gone`: what it led to before.
+  void lookup(InodeId parent, std::string name, Answer<LookedUp> answer, int misled, InodeId gone) {
+    auto mdt = striped_.mdtOf(parent, name);
+    auto whole = [=, this, answer = std::move(answer)](Result<LookedUp> found) {
+      if (isMisled(found.errnoOrZero(), misled))
+        return learn(parent, [=, this] { lookup(parent, name, answer, misled + 1, gone); });
+      if (!found || !found->node || !found->node->elsewhere) return answer(std::move(found));
+      auto inode = found->node->attributes.inode;
+      if (inode == gone) return answer(LookedUp{});
+      getattr(inode, [=, this, found = *found](Result<Node> node) mutable {
+        if (isGone(node.errnoOrZero())) return lookup(parent, name, answer, misled, inode);
+        if (!node) return answer(node.error());
+        found.keepName &= mayKeepNameOf(*node);
+        found.node = *std::move(node);
+        answer(std::move(found));
+      });
+    };
+    ask<LookedUp>(
+        kLookup, mdt,
+        [parent, name](rpc::Session::Client& session) {
+          auto request = session.lookupRequest();
+          request.setParent(parent.value);
+          request.setName({name.c_str(), name.size()});
+          return request.send();
+        },
+        [parent](auto& response) { return decodeLookedUp(response, parent); }, std::move(whole));
+  }
+
+  void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
+               Answer<DirPage> answer, int misled) {
+    auto mdt = striped_.mdtAfter(inode, cookie);
+    auto whole = [=, this, answer = std::move(answer)](Result<DirPage> page) {
+      if (isMisled(page.errnoOrZero(), misled))
+        return learn(inode,
+                     [=, this] { readdir(inode, cookie, entriesMax, listed, answer, misled + 1); });
+      if (page && page->next != 0) {
+        if (page->isEmpty()) return readdir(inode, page->next, entriesMax, listed, answer, misled);
+        page->end = false;
+      }
+      answer(std::move(page));
+    };
+    ask<DirPage>(
+        kReaddir, mdt,
+        [=](rpc::Session::Client& session) {
+          auto request = session.readdirRequest();
+          request.setInode(inode.value);
+          request.setCookie(cookie);
+          request.setEntriesMax(entriesMax);
+          request.setNamesOnly(listed == Listed::kNames);
+          request.setWithData(listed == Listed::kNodesWithData);
+          return request.send();
+        },
+        [=](auto& response) {
+          auto page = decodePage(response, entriesMax);
+          page.directory = inode;
+          return page;
+        },
+        std::move(whole));
+  }
+
+  // ---- inodes ----
+
+  void getattr(InodeId inode, Answer<Node> answer, int misled) {
+    getattrAt(inode.birthMdt(), inode, [=, this, answer = std::move(answer)](Result<Node> node) {
+      if (!node || !S_ISDIR(node->attributes.mode)) return answer(std::move(node));
+      striped_.learn(*node);
+      auto mdts = striping::mdtsOf(node->stripes, inode);
+      std::erase(mdts, inode.birthMdt());
+      addParts(*std::move(node), std::move(mdts), answer, misled);
+    });
+  }
+
+  // Of a directory: what the MDTs say that have names of it besides its own.
+  void addParts(Node node, std::vector<uint16_t> mdts, Answer<Node> answer, int misled) {
+    if (mdts.empty()) return answer(std::move(node));
+    struct Parts {
+      Node node;
+      size_t missing;
+      int error = 0;
+    };
+    auto parts = std::make_shared<Parts>(Parts{std::move(node), mdts.size()});
+    auto inode = parts->node.attributes.inode;
+    for (auto mdt : mdts)
+      getattrAt(mdt, inode, [=, this](Result<Node> part) {
+        if (part)
+          addPart(parts->node, *part);
+        else
+          parts->error = part.errnoOrZero();
+        if (--parts->missing != 0) return;
+        // Its names have gone to others meanwhile.
+        if (parts->error == ESTALE && misled < kMisledMax)
+          return getattr(inode, answer, misled + 1);
+        if (parts->error != 0) return answer(Errno(parts->error));
+        answer(parts->node);
+      });
+  }
+
+  void getattrAt(uint16_t mdt, InodeId inode, Answer<Node> answer) {
+    askNode(kGetattr, mdt, about(inode, &rpc::Session::Client::getattrRequest), std::move(answer));
+  }
+
+  // Who owns a file the kernel hears when it looks the name up, and nobody has it do so: the MDT
+  // that has the file does not know who keeps names that other MDTs have.
+  static bool mayKeepNameOf(const Node& elsewhere) { return S_ISDIR(elsewhere.attributes.mode); }
+
+  // What another MDT has, that one is asked about.
+  void completeNode(std::optional<Node> node, std::function<void(std::optional<Node>)> next) {
+    if (!node || !node->elsewhere) return next(std::move(node));
+    getattr(node->attributes.inode, [next = std::move(next)](Result<Node> told) {
+      next(told ? std::optional(*std::move(told)) : std::nullopt);
+    });
+  }
+  void completeOutcome(Result<Outcome> outcome, Answer<Outcome> answer) {
+    bool whole = !outcome || !((outcome->node && outcome->node->elsewhere) ||
+                               (outcome->exchanged && outcome->exchanged->elsewhere));
+    if (whole) return answer(std::move(outcome));
+    auto node = std::exchange(outcome->node, std::nullopt);
+    completeNode(std::move(node), [this, outcome = *std::move(outcome),
+                                   answer = std::move(answer)](std::optional<Node> node) mutable {
+      outcome.keepName &= !node || mayKeepNameOf(*node);
+      outcome.node = std::move(node);
+      auto exchanged = std::exchange(outcome.exchanged, std::nullopt);
+      completeNode(std::move(exchanged), [outcome = std::move(outcome), answer = std::move(answer)](
+                                             std::optional<Node> exchanged) mutable {
+        outcome.keepName &= !exchanged || mayKeepNameOf(*exchanged);
+        outcome.exchanged = std::move(exchanged);
+        answer(std::move(outcome));
+      });
+    });
+  }
+
+  template <typename T, typename Ask, typename Decode>
+  void ask(MdsCallKind kind, uint16_t mdt, Ask ask, Decode decode, Answer<T> answer,
+           bool waits = false, std::vector<InodeId> touched = {}) {
+    auto call = makeQuestion<T>(kind, std::move(ask), std::move(decode), std::move(answer));
+    call->waits = waits;
+    call->touched = std::move(touched);
+    put(mdt, std::move(call));
+  }
+  template <typename Ask>
+  void askNode(MdsCallKind kind, uint16_t mdt, Ask question, Answer<Node> answer,
+               std::vector<InodeId> touched = {}) {
+    ask<Node>(
+        kind, mdt, std::move(question),
+        [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer), false,
+        std::move(touched));
+  }
+
+  void noteEnded() {
+    std::lock_guard lock(mutex_);
+    ended_ = true;
+    changed_.notify_all();
+  }
+
+  void noteFirst(std::optional<NoSession> failure) {
+    std::lock_guard lock(mutex_);
+    if (failure) {
+      failure_ = std::move(*failure);
+    } else {
+      open_ = true;
+      changed_.notify_all();
+    }
+  }
+
+  // The MDS thread.
+  void run() {
+    auto io = kj::setupAsyncIo();
+    auto paf = kj::newPromiseAndFulfiller<void>();
+    stop_ = kj::mv(paf.fulfiller);
+    {
+      MdsSessions sessions(options_, events_, inbox_, io,
+                           [this](auto failure) { noteFirst(std::move(failure)); });
+      sessions_ = &sessions;
+      timer_ = &io.provider->getTimer();
+      auto pump = pumpInbox(io.unixEventPort);
+      pump.exclusiveJoin(kj::mv(paf.promise)).wait(io.waitScope);
+      ending_ = nullptr;
+      ticking_ = nullptr;
+    }
+    inbox_.close();
+  }
+
+  kj::Promise<void> tick() {
+    do {
+      co_await timer_->afterDelay(kGatheringTime);
+    } while (gathering_.tick());
+  }
+
+  kj::Promise<void> pumpInbox(kj::UnixEventPort& port) {
+    kj::UnixEventPort::FdObserver observer(port, inbox_.wakeFd(),
+                                           kj::UnixEventPort::FdObserver::OBSERVE_READ);
+    for (;;) {
+      auto readable = observer.whenBecomesReadable();
+      auto batch = inbox_.take();
+      // Calls first: a function that was posted after some may have to wait for them (see end()).
+      for (auto& call : batch.calls) sessions_->submit(std::move(call));
+      for (auto& function : batch.functions) function();
+      bool idle = batch.calls.empty() && batch.functions.empty();
+      co_await (idle ? kj::mv(readable) : kj::evalLater([] {}));  // lets answers in between bursts
+    }
+  }
+
+  const MdsClientOptions options_;
+  MdsEvents& events_;
+  MdsReleases releases_{inbox_};
+  MdsInbox inbox_;
+  Gathering gathering_;
+  StripedDirectories striped_;
+  std::atomic<uint64_t> lockWaits_{0};  // numbers them
+
+  // MDS thread.
+  MdsSessions* sessions_ = nullptr;
+  kj::Timer* timer_ = nullptr;
+  kj::Own<kj::PromiseFulfiller<void>> stop_;
+  kj::Promise<void> ending_ = nullptr, ticking_ = nullptr;
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool open_ = false, ended_ = false;
+  NoSession failure_{.reasons = "no MDS has answered yet"};
+
+  std::thread thread_;
+};
+
+}  // namespace
+
+std::unique_ptr<MdsClient> MdsClient::create(MdsClientOptions options, MdsEvents& events) {
+  return std::make_unique<KjMdsClient>(std::move(options), events);
+}
+
+}  // namespace trainfs::client

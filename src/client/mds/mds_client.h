@@ -1,0 +1,269 @@
+// The client's side of the MDS protocol (include/trainfs/protocol/mds.capnp): a session with each MDT whose
+// inodes are met, on a thread that runs the kj event loop. Calls may come from any thread; each is
+// handed over and returns at once, and its answer runs exactly once, on the MDS thread. Answers
+// must not block.
+//
+// Failure rules: a lost connection is looked for again at every listed MDS for ever; the session is
+// resumed and every unanswered mutation resent in its slot with its sequence, every unanswered read
+// asked again. Nothing fails because a server is away, unless the mount is `soft`. If the session
+// was evicted meanwhile, what had been sent in it and was not answered fails with EIO (nobody knows
+// whether it happened), and a new session takes over.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "client/base/boot_clock.h"
+#include "client/base/statistics.h"
+#include "trainfs/base/config.h"
+#include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/cluster_map.h"
+#include "trainfs/protocol/file_lock.h"
+#include "trainfs/protocol/inode_names.h"
+#include "trainfs/protocol/packed_names.h"
+#include "trainfs/protocol/recall.h"
+#include "trainfs/result.h"
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+struct Identity {
+  uint32_t uid = 0, gid = 0;
+  std::vector<uint32_t> groups;
+};
+
+struct Node {
+  Attributes attributes;
+  std::shared_ptr<const Layout> layout;  // null unless a regular file
+  // The directory by whose delegation this may be kept until it is recalled. None: others are
+  // changing it.
+  InodeId lease;
+  // All of the file's, if it is on the MDT and came with a page of its directory.
+  std::shared_ptr<const std::string> data = {};
+  bool mayFill = false;        // see MdsClient::getattrToFill
+  uint64_t room = UINT64_MAX;  // in answers to writers: see mds.capnp
+  // Only in pages of directories: another MDT has it, or names of it, and here are its number and
+  // type.
+  bool elsewhere = false;
+  // Directories: which MDTs have its names, if not its own all; and the seed of nameHash().
+  DirectoryStripes stripes = {};
+  uint64_t hashSeed = 0;
+};
+
+// Whether that is what the MDS answers of an inode that is there no more, or only for others.
+inline bool isGone(int error) {
+  return error == ENOENT || error == ESTALE;
+}
+
+struct LookedUp {
+  std::optional<Node> node;  // nothing: there is no such name
+  bool keepName = false;     // that may be kept until it is recalled
+  InodeId directory = {};    // in which it was looked up
+};
+
+struct DirEntry {
+  std::string name;
+  uint64_t cookie = 0;
+  Node node;
+  std::optional<std::string> data = {};  // see Node
+};
+struct DirPage {
+  std::vector<DirEntry> entries;
+  std::string names;  // or these, packed
+  bool end = false;
+  bool keepNames = false;  // until they are recalled
+  uint64_t next = 0;       // beside `end`: another MDT has what follows this cookie
+  InodeId directory = {};
+
+  bool isEmpty() const { return entries.empty() && names.empty(); }
+};
+
+struct FsStats {
+  uint64_t totalBytes = 0, freeBytes = 0, availableBytes = 0;
+  uint64_t files = 0, freeFiles = 0;
+};
+
+struct OpenFile {
+  InodeId inode;
+  bool writing = false;
+};
+
+// ---- mutations: what Session.execute carries (the others: trainfs/changes.h) ----
+
+enum class Opening : uint8_t { kNot, kReading, kWriting };
+
+inline constexpr uint16_t kAnyMdt = 0xffff;
+
+struct CreateOp {
+  InodeId parent;
+  std::string name;
+  uint32_t mode = 0, umask = 0;  // as asked for; whether the umask counts is the MDS's to say
+  uint64_t device = 0;
+  std::string target;      // symlink
+  uint16_t mdt = kAnyMdt;  // that is to have the directory
+  Opening opening = Opening::kNot;
+  bool unnamed = false, linkable = false;  // O_TMPFILE; without O_EXCL
+};
+struct UnlinkOp {
+  InodeId parent;
+  std::string name;
+  std::vector<InodeId> keepOpen;
+};
+struct RmdirOp {
+  InodeId parent;
+  std::string name;
+  std::vector<InodeId> keepOpen;
+  InodeId meant;  // ESTALE if the name leads elsewhere; kNoInode: whichever it is
+};
+struct RenameOp {
+  InodeId parent;
+  std::string name;
+  InodeId newParent;
+  std::string newName;
+  bool noReplace = false, exchange = false, whiteout = false;
+  std::vector<InodeId> keepOpen;
+  InodeId meant;  // by the new name, as RmdirOp's
+};
+using Operation = std::variant<CreateOp, LinkOp, UnlinkOp, RmdirOp, RenameOp, SetAttrOp, SetXattrOp,
+                               RemoveXattrOp, ReportOp, AccessedOp, WriteOp>;
+
+struct Outcome {
+  std::optional<Node> node;            // the inode concerned, where there still is one
+  std::optional<Node> exchanged = {};  // for that one, and now has its old name
+  bool keepName = false;               // a new name, until it is recalled
+  bool keepNames = false;              // of a new directory, which has none
+  InodeId removed;                     // has lost a name, and may be gone
+  std::vector<Node> directories = {};  // that have gained or lost one, as they are since
+  bool resent = false;  // an earlier answer may be lost, and only the first one knows `removed`
+};
+
+// A lock that is asked for, to give up by.
+struct LockWait;
+
+template <typename T>
+using Answer = std::function<void(Result<T>)>;
+
+// What the session tells the rest of the client. Called on the MDS thread; must not block.
+class MdsEvents {
+ public:
+  virtual ~MdsEvents() = default;
+  // A new session, or (fresh = false) the old one resumed at a server that may have restarted.
+  // `removed`: open inodes that a new session does not have, for others have removed them.
+  virtual void sessionOpened(SessionId session, uint32_t epoch, bool fresh,
+                             std::vector<InodeId> removed) = 0;
+  virtual void mapChanged(ClusterMap map) = 0;
+  // Another client is about to change this. `done` may be called from any thread, once, when
+  // nothing of it is kept any more: with the inodes concerned.
+  using Forgotten = std::function<void(std::vector<InodeId>)>;
+  virtual void recalled(const std::vector<Recall>& recalls, Forgotten done) = 0;
+  // Others keep pages of a file that is written here: MdsClient::wrote is to be called from now on.
+  virtual void tellWrites(InodeId inode) = 0;
+  // What was written of the file here, and not reported. At once.
+  virtual ReportOp written(InodeId inode) = 0;
+  // The OSTs are to have all of that. `done` may be called from any thread, once, when they do.
+  virtual void writeBack(InodeId inode, std::function<void()> done) = 0;
+  // The MDS has answered: until then nobody else changes what this client keeps. After each
+  // sessionOpened, and whenever the session was renewed.
+  virtual void trusted(uint16_t mdt, BootClock::time_point until) = 0;
+  // That time has come without another answer.
+  virtual void lapsed(uint16_t mdt) = 0;
+  // Every file of that MDT that is open here: from now on that is what its MDS knows.
+  virtual std::vector<OpenFile> openFiles(uint16_t mdt) = 0;
+  // Those among them, which the MDS learns now if it did not know.
+  virtual std::vector<OpenFile> openAmong(const std::vector<InodeId>& inodes) = 0;
+  // Every lock that was granted in the session with that MDT, for a server that has lost them.
+  virtual std::vector<FileLock> heldLocks(uint16_t mdt) = 0;
+};
+
+struct MdsClientOptions {
+  std::vector<HostPort> servers;  // of MDT0, which tells of the others
+  std::string fsname;
+  std::string clientName;
+  bool readOnly = false;
+  bool writesBack = false;  // see WriteBack
+  bool soft = false;
+  std::chrono::milliseconds softTimeout{60'000};
+  Statistics* statistics = nullptr;  // outlives the client; null: nobody counts
+};
+
+// Why there is no session yet.
+struct NoSession {
+  std::string reasons;  // in words, one for each server
+  // All servers are of another file system or version: unlike one that is away or full, they will
+  // not be the right ones soon.
+  bool wrongServers = false;
+};
+
+class MdsClient {
+ public:
+  static std::unique_ptr<MdsClient> create(MdsClientOptions options, MdsEvents& events);
+  virtual ~MdsClient() = default;
+  // Starts the thread, which looks for the servers at once: from now on `events` is told.
+  virtual void start() = 0;
+  // Ends the thread. What is unanswered is dropped, what is handed over from then on fails with
+  // ESHUTDOWN.
+  virtual void stop() = 0;
+
+  // Waits until there is a session with MDT0. Nothing: there is.
+  virtual std::optional<NoSession> waitForSession(std::chrono::milliseconds patience) = 0;
+  // Waits until every mutation handed over before has been answered, then ends the session: the MDS
+  // need not wait for its lease to run out. False: not within `patience`.
+  virtual bool end(std::chrono::milliseconds patience) = 0;
+  // The session may be over: an OSS says so. Asks the MDS now instead of at the next renewal.
+  virtual void checkSession() = 0;
+  // Where MDT0 is served, as far as the client knows now. Asks nobody.
+  virtual void servers(Answer<std::vector<HostPort>> answer) = 0;
+
+  // Runs what makes calls that nobody waits for: now, or with more of the kind within 10 ms, or at
+  // hurry().
+  virtual void soon(std::function<void()> calls) = 0;
+  virtual void hurry() = 0;
+
+  // kUrgent: for what a recall waits on; has slots that ordinary mutations cannot use up.
+  enum class Urgency { kOrdinary, kUrgent };
+  virtual void execute(Identity identity, Operation op, Answer<Outcome> answer,
+                       Urgency urgency = Urgency::kOrdinary) = 0;
+
+  // Answers when it is known of every change of the inode that has failed whether it happened; EIO:
+  // not within softTimeout. Asks nobody.
+  virtual void settled(InodeId inode, Answer<Done> answer) = 0;
+
+  virtual void lookup(InodeId parent, std::string name, Answer<LookedUp> answer) = 0;
+  virtual void getattr(InodeId inode, Answer<Node> answer) = 0;
+  // The same before the kernel reads pages that it keeps, although others may write the file.
+  // Without Node::mayFill it must forget them at once.
+  virtual void getattrToFill(InodeId inode, Answer<Node> answer) = 0;
+  // Something was written: answers when nobody keeps pages from before. False: need not be called
+  // any more, until MdsEvents::tellWrites.
+  virtual void wrote(InodeId inode, Answer<bool> answer) = 0;
+  virtual void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
+                       Answer<DirPage> answer) = 0;
+  virtual void readlink(InodeId inode, Answer<std::string> answer) = 0;
+  // What the MDT has of a file's data: where it ends, zeros follow.
+  virtual void read(InodeId inode, Answer<std::string> answer) = 0;
+  virtual void getxattr(InodeId inode, std::string name, Answer<std::string> answer) = 0;
+  virtual void listxattr(InodeId inode, Answer<std::vector<std::string>> answer) = 0;
+  // A page of the inode's names below `root`, after `after`.
+  virtual void names(InodeId inode, InodeId root, NameCursor after, Answer<NamesPage> answer) = 0;
+  virtual void statfs(Answer<FsStats> answer) = 0;
+  virtual void open(InodeId inode, bool writing, Answer<Node> answer) = 0;
+  virtual void release(InodeId inode, Answer<Done> answer) = 0;
+  virtual void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) = 0;
+
+  // `waits`: until it is granted, or given up; otherwise EAGAIN when it cannot be had now.
+  virtual std::shared_ptr<LockWait> lock(const FileLock& lock, bool waits, Answer<Done> answer) = 0;
+  // Of a lock that waits. Its answer comes soon: EINTR, or that it had been granted before.
+  virtual void giveUp(std::shared_ptr<LockWait> wait) = 0;
+  virtual void unlock(const FileLock& lock, Answer<Done> answer) = 0;
+  // The lock of another owner that this one would have to wait for, if there is one.
+  virtual void testLock(const FileLock& lock, Answer<std::optional<FileLock>> answer) = 0;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,534 @@
+#include "client/mds/mds_session.h"
+
+#include <kj/debug.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "client/mds/mds_wire.h"
+#include "protocol/reclaim_wire.h"
+#include "trainfs/base/exception_words.h"
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr auto kConnectPatience = 3 * kj::SECONDS;  // per server and step
+constexpr auto kRetryDelayMin = 50 * kj::MILLISECONDS;
+constexpr auto kRetryDelayMax = 1 * kj::SECONDS;
+// While servers answer, and none leads yet.
+constexpr auto kElectionDelayMax = 200 * kj::MILLISECONDS;
+// Where an MDT has several servers: requests without any answer, until the session is renewed; and
+// a renewal without one, until the others are asked who leads.
+constexpr auto kSilenceMax = 1 * kj::SECONDS, kRenewalSilenceMax = 500 * kj::MILLISECONDS;
+constexpr size_t kToldMax = 16;  // servers
+constexpr size_t kLingeringMax = 4'096;
+
+[[noreturn]] void refuse(kj::String reason) {
+  kj::throwFatalException(
+      kj::Exception(kj::Exception::Type::FAILED, __FILE__, __LINE__, kj::mv(reason)));
+}
+
+std::string nameOf(const HostPort& server) {
+  return server.host + ":" + std::to_string(server.port);
+}
+
+}  // namespace
+
+// What the MDS calls.
+class MdsSession::Callback final : public rpc::ClientCallback::Server {
+ public:
+  Callback(MdsSession& session, Connection& connection)
+      : session_(session), connection_(connection) {}
+
+  kj::Promise<void> recall(RecallContext context) override {
+    auto recalls = decodeRecalls(context.getParams().getRecalls());
+    context.releaseParams();
+    using Inodes = std::vector<InodeId>;
+    auto paf = kj::newPromiseAndFulfiller<Inodes>();
+    auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<Inodes>>>(kj::mv(paf.fulfiller));
+    auto begun = session_.leases_.beginRecall();
+    session_.events_.recalled(recalls, [&inbox = session_.inbox_, fulfiller](Inodes forgotten) {
+      inbox.post([fulfiller, forgotten = std::move(forgotten)]() mutable {
+        (*fulfiller)->fulfill(std::move(forgotten));
+      });
+    });
+    auto forgotten = co_await paf.promise;
+    session_.leases_.endRecall(recalls, begun);
+    std::erase_if(forgotten, [&](InodeId inode) { return inode.birthMdt() != session_.mdt_; });
+    auto opens = session_.events_.openAmong(forgotten);
+    encodeOpens(opens, context.getResults().initOpens(opens.size()));
+  }
+  kj::Promise<void> written(WrittenContext context) override {
+    InodeId inode{context.getParams().getInode()};
+    encodeReport(session_.events_.written(inode), context.getResults().initReport());
+    if (!session_.options_.writesBack) return kj::READY_NOW;
+    auto paf = kj::newPromiseAndFulfiller<void>();
+    auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(paf.fulfiller));
+    session_.events_.writeBack(
+        inode, [&inbox = session_.inbox_, fulfiller = std::move(fulfiller)]() mutable {
+          inbox.post([fulfiller = std::move(fulfiller)] { (*fulfiller)->fulfill(); });
+        });
+    return kj::mv(paf.promise);
+  }
+  kj::Promise<void> tellWrites(TellWritesContext context) override {
+    session_.events_.tellWrites(InodeId{context.getParams().getInode()});
+    return kj::READY_NOW;
+  }
+  kj::Promise<void> mapChanged(MapChangedContext context) override {
+    session_.takeMap(connection_, decodeMap(session_.mdt_, context.getParams().getMap()));
+    return kj::READY_NOW;
+  }
+
+ private:
+  MdsSession& session_;
+  Connection& connection_;  // which has this one
+};
+
+MdsSession::MdsSession(uint16_t mdt, std::vector<HostPort> servers, const MdsClientOptions& options,
+                       MdsEvents& events, MdsInbox& inbox, kj::AsyncIoContext& io,
+                       FirstSession onFirst)
+    : mdt_(mdt),
+      options_(options),
+      events_(events),
+      inbox_(inbox),
+      network_(io.provider->getNetwork()),
+      timer_(io.provider->getTimer()),
+      onFirst_(std::move(onFirst)),
+      given_(std::move(servers)),
+      tasks_(*this) {
+  tasks_.add(stayConnected());
+}
+
+MdsSession::~MdsSession() noexcept(false) {}
+
+void MdsSession::taskFailed(kj::Exception&& exception) {
+  spdlog::critical("the MDS thread failed: {}", kj::str(exception).cStr());
+  std::abort();  // a bug: going on would leave callers without an answer for ever
+}
+
+// ---- connecting ----
+
+kj::Promise<void> MdsSession::stayConnected() {
+  bool lost = false;
+  while (!ended_) {
+    auto connection = co_await findServer();
+    leader_.reset();
+    if (lost) spdlog::info("connected to the MDS again");
+    co_await renewUntilLost(*connection);
+    connection_ = nullptr;
+    connection->breakOff();
+    lost = true;
+  }
+}
+
+void MdsSession::Connection::breakOff() {
+  try {
+    stream->abortRead();
+  } catch (const kj::Exception&) {
+    // The socket is closed already, which the calls know, too.
+  }
+}
+
+kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
+  auto delay = kRetryDelayMin;
+  bool told = false;
+  for (;;) {
+    NoSession failure{.wrongServers = true};
+    bool answered = false;
+    for (auto& server : servers()) {
+      std::string reason;
+      try {
+        auto connection = co_await connectTo(server);
+        answered = true;
+        if (connection->wrong.empty()) {
+          co_await openSession(*connection);
+          co_return kj::mv(connection);
+        }
+        reason = "the MDS says: " + connection->wrong;
+      } catch (const kj::Exception& exception) {
+        reason = words(exception);
+        failure.wrongServers = false;
+      }
+      failure.reasons += (failure.reasons.empty() ? "" : "; ") + nameOf(server) + ": " + reason;
+    }
+    if (onFirst_) onFirst_(failure);
+    if (!told) spdlog::warn("no session with an MDS yet, trying on: {}", failure.reasons);
+    told = true;
+    co_await timer_.afterDelay(delay);
+    delay = kj::min(delay * 2, answered ? kElectionDelayMax : kRetryDelayMax);
+  }
+}
+
+// The one that is known to lead, those that were given, and those of which one of them has told.
+std::vector<HostPort> MdsSession::servers() const {
+  std::vector<HostPort> all;
+  auto add = [&](const HostPort& server) {
+    if (std::ranges::find(all, server) == all.end()) all.push_back(server);
+  };
+  if (leader_) add(*leader_);
+  for (auto& server : given_) add(server);
+  for (auto& server : told_) add(server);
+  return all;
+}
+
+void MdsSession::learnServers(capnp::List<capnp::Text>::Reader told) {
+  std::vector<HostPort> servers;
+  for (auto address : told) {
+    HostPort server;
+    if (servers.size() < kToldMax && parseHostPort(address.cStr(), kDefaultMdsPort, server))
+      servers.push_back(server);
+  }
+  told_ = std::move(servers);
+}
+
+kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::connectTo(const HostPort& server) {
+  auto address = co_await timer_.timeoutAfter(
+      kConnectPatience, network_.parseAddress(server.host.c_str(), server.port));
+  auto stream = co_await timer_.timeoutAfter(kConnectPatience, address->connect());
+  int yes = 1;
+  stream->setsockopt(IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+  auto connection = kj::refcounted<Connection>(kj::mv(stream));
+  auto request = connection->mds.helloRequest();
+  request.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto hello = co_await timer_.timeoutAfter(kConnectPatience, request.send());
+  if (hello.getProtocolVersion() != rpc::PROTOCOL_VERSION)
+    connection->wrong = fmt::format("it speaks version {} of the protocol, not {}",
+                                    hello.getProtocolVersion(), rpc::PROTOCOL_VERSION);
+  else if (hello.getFsname() != options_.fsname.c_str())
+    connection->wrong = fmt::format("it serves the file system '{}', not '{}'",
+                                    hello.getFsname().cStr(), options_.fsname);
+  else if (hello.getMdtIndex() != mdt_)
+    connection->wrong = fmt::format("it serves MDT{:04x}", hello.getMdtIndex());
+  else
+    learnServers(hello.getServers());
+  connection->term = hello.getTerm();
+  co_return kj::mv(connection);
+}
+
+kj::Promise<void> MdsSession::openSession(Connection& connection) {
+  for (;;) {
+    auto call = connection.mds.openSessionRequest();
+    auto request = call.initRequest();
+    request.setFsname(options_.fsname);
+    request.setClientName(options_.clientName);
+    request.setCallback(kj::heap<Callback>(*this, connection));
+    request.setResumeId(sessionId_);
+    request.setResumeEpoch(epoch_);
+    request.setResumption(++resumptions_);
+    request.setReadOnly(options_.readOnly);
+    request.setWritesBack(options_.writesBack);
+    auto opens = events_.openFiles(mdt_);
+    encodeOpens(opens, request.initOpens(opens.size()));
+    auto locks = events_.heldLocks(mdt_);
+    encodeLocks(locks, request.initLocks(locks.size()));
+    encodeUnanswered(creates_, request.initCreates(creates_.size()));
+    if (sessionId_ != 0) encodeReclaim(leases_.reclaim(), request);
+    auto asked = BootClock::now();
+    auto response = co_await timer_.timeoutAfter(term_ * 2 + kConnectPatience, call.send());
+    auto opened = response.getOpened();
+    bool fresh = sessionId_ == 0;
+    if (opened.getError() == ESTALE && !fresh) {
+      spdlog::warn("the session {} was evicted by the MDS; opening a new one", sessionId_);
+      sessionId_ = epoch_ = 0;
+      continue;
+    }
+    if (opened.getError() != 0)
+      refuse(kj::str("it gives no session: ", opened.getMessage(), " (",
+                     strerror(opened.getError()), ")"));
+    if (opened.getWritesBack() != options_.writesBack) {
+      co_await timer_.timeoutAfter(kConnectPatience, opened.getSession().endRequest().send());
+      refuse(kj::str("it is too old for the option writeback"));
+    }
+    adopt(connection, opened, fresh, asked);
+    co_return;
+  }
+}
+
+void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh,
+                       BootClock::time_point asked) {
+  auto map = decodeMap(mdt_, opened.getMap());
+  connection.session = opened.getSession();
+  connection.term = kj::max(connection.term, opened.getTerm());
+  sessionId_ = opened.getId();
+  epoch_ = opened.getEpoch();
+  term_ = kj::max(opened.getTermMilliseconds(), 100u) * kj::MILLISECONDS;
+  if (fresh) {
+    ++incarnation_;
+    slots_.restart();
+    leases_.clear();
+  }
+  connection_ = kj::addRef(connection);
+  if (options_.statistics != nullptr) ++options_.statistics->mdsConnections;
+  takeMap(connection, std::move(map));
+  events_.sessionOpened(SessionId{sessionId_}, epoch_, fresh, decodeInodes(opened.getRemoved()));
+  noteHeard(asked);
+  if (onFirst_) {
+    onFirst_(std::nullopt);
+    onFirst_ = nullptr;
+  }
+  auto waiting = std::move(awaitConnection_);
+  awaitConnection_.clear();
+  for (auto& fulfiller : waiting) fulfiller->fulfill();
+}
+
+void MdsSession::takeMap(Connection& connection, ClusterMap map) {
+  if (map.version < connection.mapVersion) return;  // overtaken on its way here
+  connection.mapVersion = map.version;
+  onMdts_(map.mdts);
+  events_.mapChanged(std::move(map));
+}
+
+kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
+  try {
+    for (;;) {
+      auto paf = kj::newPromiseAndFulfiller<void>();
+      renewNow_ = kj::mv(paf.fulfiller);
+      co_await timer_.afterDelay(term_ / 4)
+          .exclusiveJoin(kj::mv(paf.promise))
+          .exclusiveJoin(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
+            return KJ_EXCEPTION(DISCONNECTED, "the connection ended");
+          }));
+      auto asked = BootClock::now();
+      using Renewed = capnp::Response<rpc::Session::RenewResults>;
+      auto renewed =
+          co_await timer_.timeoutAfter(term_ / 2, connection.session->renewRequest().send())
+              .exclusiveJoin(replaced(connection.term).then([]() -> kj::Promise<Renewed> {
+                return KJ_EXCEPTION(DISCONNECTED, "it is silent, and another server leads now");
+              }));
+      if (!renewed.getValid()) break;  // resuming will say what became of the session
+      noteHeard(asked);
+    }
+    if (!ended_) spdlog::warn("the MDS does not know the session any more");
+  } catch (const kj::Exception& exception) {
+    if (!ended_) spdlog::warn("lost the MDS: {}", words(exception));
+  }
+}
+
+// A server that hangs, or whose machine has lost its power, does not close its connections. That it
+// is silent says little, so this waits for another one's word that it leads since.
+kj::Promise<void> MdsSession::replaced(uint64_t term) {
+  if (told_.empty()) co_await kj::Promise<void>(kj::NEVER_DONE);  // there is no other
+  co_await timer_.afterDelay(kRenewalSilenceMax);
+  kj::Promise<void> any = kj::NEVER_DONE;
+  for (auto& server : servers()) any = any.exclusiveJoin(beginsToLead(server, term));
+  co_await any;
+}
+
+// In a later term than that.
+kj::Promise<void> MdsSession::beginsToLead(HostPort server, uint64_t term) {
+  for (;;) {
+    try {
+      auto connection = co_await connectTo(server);
+      if (connection->wrong.empty() && connection->term > term) {
+        leader_ = server;
+        co_return;
+      }
+    } catch (const kj::Exception&) {
+      // It may be the one that is silent.
+    }
+    co_await timer_.afterDelay(kElectionDelayMax);
+  }
+}
+
+// The MDS's term began when it got what was sent then, or later. The last quarter is for what goes
+// on meanwhile: until the kernel has dropped what it caches, that is in use.
+void MdsSession::noteHeard(BootClock::time_point sent) {
+  auto until = sent + std::chrono::nanoseconds(term_ * 3 / 4 / kj::NANOSECONDS);
+  events_.trusted(mdt_, until);
+  auto left = std::max<int64_t>((until - BootClock::now()).count(), 0) * kj::NANOSECONDS;
+  lapse_ = timer_.afterDelay(left)
+               .then([this] { events_.lapsed(mdt_); })
+               .eagerlyEvaluate([this](kj::Exception&& e) { taskFailed(kj::mv(e)); });
+}
+
+void MdsSession::check() {
+  if (renewNow_.get() != nullptr) renewNow_->fulfill();
+}
+
+// It may be lost again before who waits for it has its turn: look, and wait once more.
+kj::Promise<void> MdsSession::nextConnection() {
+  auto paf = kj::newPromiseAndFulfiller<void>();
+  awaitConnection_.push_back(kj::mv(paf.fulfiller));
+  return kj::mv(paf.promise);
+}
+
+// ---- calls ----
+
+void MdsSession::submit(std::unique_ptr<MdsCall> call) {
+  tasks_.add(run(std::move(call)));
+}
+
+kj::Promise<void> MdsSession::run(std::unique_ptr<MdsCall> call) {
+  mutations_ += call->mutation;
+  bool turn = call->touched.empty() || co_await comesToItsTurn(*call);
+  if (turn && (!call->needsSlot() || co_await getsSlot(*call))) {
+    co_await attempts(*call);
+    if (call->givenUp) givenUp_.settled(call->touched);
+  }
+  if (!call->mutation) co_return;
+  if (--mutations_ == 0 && quiet_.get() != nullptr) quiet_->fulfill();
+}
+
+// False: given up meanwhile, never sent.
+kj::Promise<bool> MdsSession::comesToItsTurn(MdsCall& call) {
+  auto deadline = timer_.now() + options_.softTimeout.count() * kj::MILLISECONDS;
+  while (givenUp_.touchAny(call.touched)) {  // on soft mounts only
+    if (timer_.now() >= deadline) {
+      call.fail(EIO);
+      co_return false;
+    }
+    co_await givenUp_.nextSettled().exclusiveJoin(timer_.atTime(deadline));
+  }
+  co_return true;
+}
+
+// False: failed. On soft mounts changes that were given up keep theirs.
+kj::Promise<bool> MdsSession::getsSlot(MdsCall& call) {
+  auto slot = slots_.take(call.urgent);
+  if (options_.soft)
+    slot = timer_.timeoutAfter(options_.softTimeout.count() * kj::MILLISECONDS, kj::mv(slot));
+  try {
+    call.slot = co_await slot;
+    co_return true;
+  } catch (const kj::Exception&) {
+    call.fail(EIO);
+    co_return false;
+  }
+}
+
+void MdsSession::giveUp(MdsCall& call) {
+  if (call.givenUp) return;
+  call.givenUp = true;
+  givenUp_.add(call.touched);
+  call.fail(EIO);
+}
+
+void MdsSession::awaitAnswer() {
+  if (awaited_++ == 0) silentSince_ = timer_.now();
+  if (watchesSilence_ || told_.empty()) return;
+  watchesSilence_ = true;
+  tasks_.add(watchSilence());
+}
+
+void MdsSession::noteAnswer() {
+  --awaited_;
+  silentSince_ = timer_.now();
+}
+
+// A request may rightly wait, for another client to give something back for example. But whoever
+// leads answers a renewal at once.
+kj::Promise<void> MdsSession::watchSilence() {
+  while (awaited_ != 0) {
+    if (timer_.now() - silentSince_ >= kSilenceMax) {
+      check();
+      silentSince_ = timer_.now();
+    }
+    co_await timer_.atTime(silentSince_ + kSilenceMax);
+  }
+  watchesSilence_ = false;
+}
+
+// Sends the call until it is answered. A call that fails while the connection lives (the server
+// cannot answer now) is sent again after a while; with a lost connection, after the session is
+// resumed.
+kj::Promise<void> MdsSession::attempts(MdsCall& call) {
+  auto started = timer_.now();
+  auto delay = kRetryDelayMin;
+  uint32_t resent = 0;
+  uint64_t sentIn = 0;  // incarnation of the session it was sent in; 0: not sent
+  bool lingering = false;
+  KJ_DEFER(lingering_ -= lingering);
+  KJ_DEFER(if (call.opens) creates_.erase(call.slot.number()));
+  for (;;) {
+    while (connection_.get() == nullptr) {
+      if (!options_.soft || lingering || call.givenUp) {
+        co_await nextConnection();
+        continue;
+      }
+      auto patience = options_.softTimeout.count() * kj::MILLISECONDS - (timer_.now() - started);
+      bool inTime =
+          co_await nextConnection()
+              .then([] { return true; })
+              .exclusiveJoin(
+                  timer_.afterDelay(kj::max(patience, 0 * kj::SECONDS)).then([] { return false; }));
+      if (inTime) continue;
+      if (sentIn != 0 && call.mutation) {
+        giveUp(call);  // it may happen, and keeps its slot until its fate is known
+      } else {
+        call.fail(EIO);
+        if (!mayLinger(call, lingering)) co_return;
+      }
+    }
+    if (call.mutation && sentIn != 0 && sentIn != incarnation_) {
+      call.fail(EIO);  // sent in a session that is no more: whether it happened cannot be known
+      co_return;
+    }
+    if (sentIn != incarnation_ && call.mutation)
+      call.sequence = slots_.nextSequence(call.slot.number());
+    if (call.opens) creates_[call.slot.number()] = call.sequence;
+    sentIn = incarnation_;
+    bool disconnected;
+    auto sentAt = timer_.now();
+    try {
+      auto connection = kj::addRef(*connection_);
+      if (options_.statistics != nullptr && resent++ != 0) ++options_.statistics->mdsResent;
+      if (!call.waits) awaitAnswer();
+      KJ_DEFER(if (!call.waits) noteAnswer());
+      call.sent = MdsCall::Clock::now();
+      co_await call.send(*connection->session, leases_);
+      if (options_.statistics != nullptr) call.count(*options_.statistics);
+      co_return;
+    } catch (const kj::Exception& exception) {
+      disconnected = exception.getType() == kj::Exception::Type::DISCONNECTED;
+      if (exception.getType() == kj::Exception::Type::UNIMPLEMENTED) {
+        call.fail(EOPNOTSUPP);
+        co_return;
+      }
+      if (!disconnected && delay == kRetryDelayMin)
+        spdlog::warn("the MDS cannot answer now, asking again: {}", words(exception));
+    }
+    // What a `soft` mount bears is silence of the server, not of other clients.
+    if (call.waits && timer_.now() - sentAt > kRetryDelayMax) started = timer_.now();
+    if (!disconnected) check();
+    if (options_.soft && timer_.now() - started > options_.softTimeout.count() * kj::MILLISECONDS) {
+      if (call.mutation) {
+        giveUp(call);
+      } else {
+        call.fail(EIO);
+        if (!mayLinger(call, lingering)) co_return;
+      }
+    }
+    // Also after a lost connection, which the other end of it may learn of a little later.
+    co_await timer_.afterDelay(disconnected ? kRetryDelayMin : delay);
+    delay = kj::min(delay * 2, kRetryDelayMax);
+  }
+}
+
+// What failed is sent all the same, if it lingers: few enough do.
+bool MdsSession::mayLinger(const MdsCall& call, bool& lingering) {
+  if (!call.lingers || lingering) return lingering;
+  if (lingering_ == kLingeringMax) {
+    spdlog::error("a lock may stay at the MDS until this is unmounted: {} calls have failed so far",
+                  kLingeringMax);
+    return false;
+  }
+  ++lingering_;
+  return lingering = true;
+}
+
+kj::Promise<void> MdsSession::end() {
+  if (mutations_ != 0) {
+    auto paf = kj::newPromiseAndFulfiller<void>();
+    quiet_ = kj::mv(paf.fulfiller);
+    co_await paf.promise;
+  }
+  if (sessionId_ == 0) co_return;
+  while (connection_.get() == nullptr) co_await nextConnection();
+  ended_ = true;
+  co_await connection_->session->endRequest().send().ignoreResult();
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,37 @@
+// The sessions of a mount: one with MDT0 from the start, one with any other MDT from the first call
+// that is for it. Of the MDS thread.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "client/mds/mds_session.h"
+
+namespace trainfs::client {
+
+class MdsSessions {
+ public:
+  MdsSessions(const MdsClientOptions& options, MdsEvents& events, MdsInbox& inbox,
+              kj::AsyncIoContext& io, MdsSession::FirstSession onFirst);
+
+  void submit(std::unique_ptr<MdsCall> call) { of(call->mdt).submit(std::move(call)); }
+  void check();             // renew all now
+  kj::Promise<void> end();  // see MdsSession
+  // Of MDT0: those that it has told of, then those of the mount.
+  std::vector<HostPort> servers() const;
+
+ private:
+  MdsSession& of(uint16_t mdt);
+  void learn(const std::vector<MdtAddress>& mdts);
+  void learnOfMdt0(std::vector<HostPort> told);
+
+  const MdsClientOptions& options_;
+  MdsEvents& events_;
+  MdsInbox& inbox_;
+  kj::AsyncIoContext& io_;
+  std::map<uint16_t, std::vector<HostPort>> servers_;  // as MDT0 has told
+  std::map<uint16_t, std::unique_ptr<MdsSession>> sessions_;
+};
+
+}  // namespace trainfs::client

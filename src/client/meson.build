@@ -1,0 +1,23 @@
+# The data path: no kj.
+client_data_lib = static_library('client_data',
+  'base/statistics.cc',
+  'oss/address_resolver.cc', 'oss/borrowed_object.cc', 'oss/borrowed_objects.cc', 'oss/data_client.cc',
+  'oss/data_request.cc', 'oss/data_worker.cc', 'oss/oss_connection.cc', 'oss/oss_receiving.cc', 'oss/oss_sending.cc',
+  'oss/reply_buffer.cc', 'oss/request_router.cc',
+  dependencies: [base, dependency('threads')])
+client_data_dep = declare_dependency(link_with: client_data_lib, dependencies: base)
+
+# The client library: all that a program needs to use a file system without a mount.
+client_core_lib = static_library('client_core',
+  'base/buffer_pool.cc', 'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc',
+  'cache/forgotten.cc', 'cache/inode.cc', 'cache/inodes.cc', 'cache/kept_names.cc', 'cache/name_set.cc',
+  'cache/quota_rooms.cc',
+  'file/access_times.cc', 'file/append_turns.cc', 'file/file_attributes.cc', 'file/file_io.cc', 'file/file_locks.cc',
+  'file/file_on_mdt.cc', 'file/file_reports.cc', 'file/file_seek.cc', 'file/held_locks.cc', 'file/write_back.cc',
+  'mds/given_up_changes.cc', 'mds/held_leases.cc', 'mds/mds_call.cc', 'mds/mds_client.cc', 'mds/mds_inbox.cc',
+  'mds/mds_lock_call.cc', 'mds/mds_mutation.cc', 'mds/mds_releases.cc', 'mds/mds_session.cc', 'mds/mds_sessions.cc',
+  'mds/mds_slots.cc', 'mds/mds_wire.cc', 'mds/striped_directories.cc',
+  'prefetch/file_order.cc', 'prefetch/names_ahead.cc', 'prefetch/open_ahead.cc', 'prefetch/read_ahead.cc',
+  'prefetch/read_pattern.cc',
+  dependencies: [client_data_dep, striping, rpc])
+client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, striping, rpc])

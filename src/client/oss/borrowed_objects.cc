@@ -1,0 +1,289 @@
+#include "client/oss/borrowed_objects.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "trainfs/protocol/loan.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::client {
+
+BorrowedObjects::BorrowedObjects(SessionOf sessionOf)
+    : sessionOf_(std::move(sessionOf)), thread_([this] { run(); }) {}
+
+BorrowedObjects::~BorrowedObjects() {
+  {
+    std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  wake_.notify_one();
+  thread_.join();
+  for (auto& asked : asked_) asked.answer(nullptr);
+}
+
+void BorrowedObjects::setMap(const ClusterMap& map) {
+  std::lock_guard lock(mutex_);
+  for (auto& told : map.osts) {
+    if (told.ports.empty()) continue;
+    Ost& ost = osts_[told.index];
+    auto workers = static_cast<uint32_t>(told.ports.size());
+    if (ost.uuid == told.uuid && ost.workers == workers && ost.chainVersion == told.chainVersion)
+      continue;
+    ost = {.uuid = told.uuid, .workers = workers, .chainVersion = told.chainVersion};
+    giveBackOf(told.index);
+    lookAround_ = true;
+  }
+  if (lookAround_) wake_.notify_one();
+}
+
+// mutex_ held.
+void BorrowedObjects::giveBackOf(uint32_t ost) {
+  ++returns_;
+  std::erase_if(objects_, [=](auto& entry) { return entry.second.ost == ost; });
+}
+
+void BorrowedObjects::giveBack(uint16_t mdt) {
+  std::lock_guard lock(mutex_);
+  ++returns_;
+  std::erase_if(objects_, [=](auto& entry) { return entry.first.inode.birthMdt() == mdt; });
+}
+
+size_t BorrowedObjects::ostsHere() const {
+  std::shared_lock lock(mutex_);
+  return std::ranges::count_if(osts_, [](auto& entry) { return entry.second.isHere; });
+}
+
+bool BorrowedObjects::isHere(ChainId chain) const {
+  std::shared_lock lock(mutex_);
+  return lends(chain);
+}
+
+// mutex_ held, if only shared.
+bool BorrowedObjects::lends(ChainId chain) const {
+  auto ost = osts_.find(chain.value);
+  return ost != osts_.end() && ost->second.isHere;
+}
+
+// ---- reading ----
+
+bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into) {
+  auto object = find(extent);
+  if (!object) return false;
+  auto outcome = object->read(extent.objectOffsetBytes, into);
+  if (outcome == BorrowedObject::Outcome::kChanged) forgetChanged(extent.object, *object);
+  return outcome == BorrowedObject::Outcome::kRead;
+}
+
+// mutex_ held, if only shared.
+std::shared_ptr<const BorrowedObject> BorrowedObjects::use(const ObjectId& id) {
+  auto found = objects_.find(id);
+  if (found == objects_.end() || !found->second.object) return nullptr;
+  found->second.used.store(now(), std::memory_order_relaxed);
+  return found->second.object;
+}
+
+std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& extent) {
+  {
+    std::shared_lock lock(mutex_);
+    if (auto object = use(extent.object)) return object;
+    auto found = objects_.find(extent.object);
+    if (found != objects_.end() ? now() < found->second.askAgain
+                                : extent.objectOffsetBytes < kLeastOffsetBytes)
+      return nullptr;
+    if (!lends(extent.chain)) return nullptr;
+  }
+  want(extent);
+  return nullptr;
+}
+
+void BorrowedObjects::want(const ObjectExtent& extent) {
+  std::lock_guard lock(mutex_);
+  if (wanted_.size() >= kWantedMax) return;
+  Entry& entry = objects_[extent.object];
+  if (entry.object || now() < entry.askAgain) return;  // another thread was faster
+  entry.ost = extent.chain.value;
+  entry.askAgain = in(kIdleMax);  // by then it is answered, or given up
+  wanted_.push_back(extent.object);
+  wake_.notify_one();
+}
+
+void BorrowedObjects::forgetChanged(const ObjectId& id, const BorrowedObject& object) {
+  std::lock_guard lock(mutex_);
+  auto found = objects_.find(id);
+  if (found == objects_.end() || found->second.object.get() != &object) return;
+  found->second.object = nullptr;
+  found->second.askAgain = in(kAskAgain);
+}
+
+// ---- lending on ----
+
+void BorrowedObjects::lend(const ObjectRef& object, FileAnswer answer) {
+  if (auto file = fileOf(object.object)) return answer(std::move(file));
+  {
+    std::lock_guard lock(mutex_);
+    if (lends(object.chain) && asked_.size() < kWantedMax && !stopping_) {
+      asked_.push_back({object, std::move(answer)});
+      wake_.notify_one();
+      return;
+    }
+  }
+  answer(nullptr);
+}
+
+ObjectFile BorrowedObjects::fileOf(const ObjectId& id) {
+  std::shared_lock lock(mutex_);
+  auto object = use(id);
+  return !object || object->isForfeit() ? nullptr : ObjectFile(object, &object->file());
+}
+
+// Several may have asked for the same one.
+void BorrowedObjects::borrowFile(const Asked& asked) {
+  auto& [object, answer] = asked;
+  auto file = fileOf(object.object);
+  if (!file) {
+    {
+      std::lock_guard lock(mutex_);
+      objects_[object.object].ost = object.chain.value;
+    }
+    borrow(object.object);
+    file = fileOf(object.object);
+  }
+  answer(std::move(file));
+}
+
+// ---- borrowing ----
+
+void BorrowedObjects::run() {
+  auto tidyAt = Clock::now(), lookAt = tidyAt;
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    wake_.wait_until(lock, tidyAt, [this] {
+      return stopping_ || lookAround_ || !wanted_.empty() || !asked_.empty();
+    });
+    if (stopping_) break;
+    bool look = std::exchange(lookAround_, false);
+    std::optional<Asked> asked;  // somebody waits for it
+    std::optional<ObjectId> wanted;
+    if (!look && !asked_.empty()) {
+      asked = std::move(asked_.front());
+      asked_.pop_front();
+    } else if (!look && !wanted_.empty()) {
+      wanted = wanted_.front();
+      wanted_.pop_front();
+    }
+    lock.unlock();
+    auto now = Clock::now();
+    if (look || now >= lookAt) {
+      lookAround();
+      lookAt = now + kLookAround;
+    }
+    if (asked) borrowFile(*asked);
+    if (wanted) borrow(*wanted);
+    if (now >= tidyAt) {
+      tidyUp();
+      tidyAt = now + kTick;
+    }
+    lock.lock();
+  }
+}
+
+void BorrowedObjects::lookAround() {
+  std::map<uint32_t, Ost> osts;
+  {
+    std::shared_lock lock(mutex_);
+    osts = osts_;
+  }
+  for (auto& [index, ost] : osts) {
+    if (ost.isHere || ost.uuid.empty() || !connectToLender(ost.uuid, 0, kAnswerMax)) continue;
+    std::lock_guard lock(mutex_);
+    if (osts_[index].uuid == ost.uuid) osts_[index].isHere = true;
+  }
+}
+
+void BorrowedObjects::borrow(const ObjectId& id) {
+  uint32_t index;
+  Ost ost;
+  uint64_t returns;
+  {
+    std::shared_lock lock(mutex_);
+    auto found = objects_.find(id);
+    if (found == objects_.end()) return;  // given back meanwhile
+    index = found->second.ost;
+    ost = osts_[index];
+    returns = returns_;
+  }
+  auto session = sessionOf_(id.inode.birthMdt());
+  if (!session || !ost.isHere) return;
+  uint32_t worker = workerOf(id, ost.workers);
+  auto lender = lenderOf(index, ost.uuid, worker);
+  if (!lender) return lost(index);
+  LoanRequest request{
+      .session = session->id.value, .epoch = session->epoch, .chainVersion = ost.chainVersion};
+  std::memcpy(request.object, encodeObjectId(id).data(), sizeof request.object);
+  Loan loan;
+  auto status = trainfs::borrow(**lender, request, loan);
+  if (!status) shutdown(**lender, SHUT_RDWR);  // for all that share it; tidyUp() sees it
+
+  std::lock_guard lock(mutex_);
+  auto found = objects_.find(id);
+  if (found == objects_.end() || returns_ != returns) return;
+  found->second.askAgain = in(kAskAgain);
+  if (status != BulkStatus::kOk) return;
+  found->second.used = now();
+  found->second.object = std::make_shared<const BorrowedObject>(std::move(loan), lender);
+  makeRoom();
+}
+
+std::shared_ptr<const Descriptor> BorrowedObjects::lenderOf(uint32_t ost, const std::string& uuid,
+                                                            uint32_t worker) {
+  auto known = lenders_.find({ost, worker});
+  if (known != lenders_.end()) return known->second;
+  Descriptor lender = connectToLender(uuid, worker, kAnswerMax);
+  if (!lender) return nullptr;
+  auto shared = std::make_shared<const Descriptor>(std::move(lender));
+  lenders_.emplace(std::pair(ost, worker), shared);
+  return shared;
+}
+
+void BorrowedObjects::lost(uint32_t ost) {
+  std::lock_guard lock(mutex_);
+  osts_[ost].isHere = false;
+  giveBackOf(ost);
+}
+
+// What an OSS that has ended had lent; what was destroyed, and what nobody reads.
+void BorrowedObjects::tidyUp() {
+  std::erase_if(lenders_, [this](auto& entry) {
+    auto& [place, lender] = entry;
+    if (!isOver(**lender)) return false;
+    lost(place.first);
+    return true;
+  });
+  std::lock_guard lock(mutex_);
+  auto idleSince = in(-kIdleMax);
+  std::erase_if(objects_, [=, now = now()](auto& item) {
+    auto& entry = item.second;
+    if (!entry.object) return entry.askAgain < now;
+    return entry.used < idleSince || entry.object->isDestroyed();
+  });
+}
+
+// Those go that were read longest ago. mutex_ held.
+void BorrowedObjects::makeRoom() {
+  for (;;) {
+    size_t objects = 0, blocks = 0;
+    auto oldest = objects_.end();
+    for (auto at = objects_.begin(); at != objects_.end(); ++at) {
+      if (!at->second.object) continue;
+      ++objects;
+      blocks += at->second.object->blocks();
+      if (oldest == objects_.end() || at->second.used < oldest->second.used) oldest = at;
+    }
+    if (objects <= 1 || (objects <= kObjectsMax && blocks <= kBlocksMax)) return;
+    objects_.erase(oldest);
+  }
+}
+
+}  // namespace trainfs::client

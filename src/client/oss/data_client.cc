@@ -1,0 +1,194 @@
+#include "client/oss/data_client.h"
+
+#include <algorithm>
+#include <optional>
+#include <stdexcept>
+
+#include "client/oss/borrowed_objects.h"
+#include "client/oss/data_request.h"
+#include "client/oss/request_router.h"
+
+namespace trainfs::client {
+
+namespace {
+
+// Reads by itself what it can; cuts what else callers ask for into frames, for the router.
+class RoutedDataClient final : public DataClient {
+ public:
+  explicit RoutedDataClient(const DataClientOptions& options)
+      : router_(options), statistics_(options.statistics) {
+    router_.start();
+    if (options.localReads)
+      borrowed_.emplace([this](uint16_t mdt) { return router_.session(mdt); });
+  }
+  ~RoutedDataClient() override { router_.stop(); }
+
+  void setMap(ClusterMap map) override {
+    if (borrowed_) borrowed_->setMap(map);
+    router_.setMap(std::move(map));
+  }
+  void setSession(SessionId session, uint32_t epoch) override {
+    router_.setSession({session, epoch});
+    if (borrowed_) borrowed_->giveBack(session.mdt());
+  }
+  void sessionEnds() override { router_.sessionEnds(); }
+  void setRemoved(uint16_t mdt, std::vector<InodeId> inodes) override {
+    router_.setRemoved(mdt, std::move(inodes));
+    if (borrowed_) borrowed_->giveBack(mdt);
+  }
+  void onStaleSession(std::function<void()> callback) override {
+    router_.onStaleSession(std::move(callback));
+  }
+
+  size_t localOsts() const override { return borrowed_ ? borrowed_->ostsHere() : 0; }
+  bool isLocal(ChainId chain) const override { return borrowed_ && borrowed_->isHere(chain); }
+  void lend(const ObjectRef& object, std::function<void(ObjectFile)> answer) override {
+    if (!borrowed_) return answer(nullptr);
+    borrowed_->lend(object, std::move(answer));
+  }
+
+  void read(std::vector<ReadPiece> pieces, Completion done, Unwanted unwanted) override {
+    if (readLocally(pieces)) return done(Done{});
+    Plan plan(router_, BulkOp::kRead);
+    plan.operation().unwanted = std::move(unwanted);
+    plan.operation().done = std::move(done);
+    for (const ReadPiece& piece : pieces) {
+      plan.add(piece.extent,
+               {.flags = piece.mustExist ? kExtentMustExist : 0, .data = piece.data.data()},
+               piece.data.size());
+    }
+    plan.submit();
+  }
+
+  void write(std::vector<WritePiece> pieces, ChangeCompletion done, Unwanted unwanted,
+             Misplaced misplaced) override {
+    Plan plan(router_, BulkOp::kWrite, pieces.size(), std::move(done));
+    plan.operation().unwanted = std::move(unwanted);
+    plan.operation().misplaced = std::move(misplaced);
+    for (const WritePiece& piece : pieces)
+      plan.add(piece.extent, {.data = const_cast<std::byte*>(piece.data.data())},
+               piece.data.size());
+    plan.submit();
+  }
+
+  void withdraw() override { router_.withdraw(); }
+
+  void punch(std::vector<ObjectExtent> extents, ChangeCompletion done) override {
+    Plan plan(router_, BulkOp::kPunch, extents.size(), std::move(done));
+    for (const ObjectExtent& extent : extents) plan.add(extent, {}, extent.lengthBytes);
+    plan.submit();
+  }
+
+  void sync(std::vector<ObjectRef> objects, ChangeCompletion done) override {
+    Plan plan(router_, BulkOp::kSync, objects.size(), std::move(done));
+    for (const ObjectRef& object : objects) plan.addObject(object);
+    plan.submit();
+  }
+
+  void stat(std::vector<ObjectRef> objects, StatCompletion done) override {
+    Plan plan(router_, BulkOp::kStat);
+    plan.operation().statDone = std::move(done);
+    plan.operation().figures.resize(objects.size());
+    for (const ObjectRef& object : objects) plan.addObject(object);
+    plan.submit();
+  }
+
+  void seek(std::vector<SearchPiece> pieces, Sought sought, SeekCompletion done) override {
+    Plan plan(router_, sought == Sought::kData ? BulkOp::kSeekData : BulkOp::kSeekHole);
+    plan.operation().seekDone = std::move(done);
+    plan.operation().found.resize(pieces.size());
+    for (const SearchPiece& piece : pieces) plan.addPlace(piece);
+    plan.submit();
+  }
+
+ private:
+  // Takes out what it has read. True: that was all.
+  bool readLocally(std::vector<ReadPiece>& pieces) {
+    if (!borrowed_ || pieces.empty()) return false;
+    uint64_t bytes = 0;
+    std::erase_if(pieces, [&](const ReadPiece& piece) {
+      if (piece.data.size() != piece.extent.lengthBytes ||
+          !borrowed_->read(piece.extent, piece.data))
+        return false;
+      bytes += piece.data.size();
+      return true;
+    });
+    if (statistics_ != nullptr) statistics_->bytesReadLocally += bytes;
+    return pieces.empty();
+  }
+
+  // One call under construction.
+  class Plan {
+   public:
+    Plan(RequestRouter& router, BulkOp op)
+        : router_(router),
+          operation_(std::make_unique<Operation>()),
+          planner_(
+              router.pool(),
+              [&router](uint16_t mdt, ChainId chain) { return router.portCount(mdt, chain); },
+              operation_.get(), op) {}
+    Plan(RequestRouter& router, BulkOp op, size_t pieces, ChangeCompletion done)
+        : Plan(router, op) {
+      operation_->changeDone = std::move(done);
+      operation_->verifiers.resize(pieces);
+    }
+    Operation& operation() { return *operation_; }
+
+    // `memoryBytes` of memory for the extent: anything but its length is a bug of the caller.
+    void add(const ObjectExtent& extent, Slice slice, uint64_t memoryBytes) {
+      slice.piece = pieces_++;
+      bool valid = extent.lengthBytes == memoryBytes && extent.objectOffsetBytes <= kFileBytesMax &&
+                   extent.lengthBytes <= kFileBytesMax - extent.objectOffsetBytes;
+      if (!valid) error_ = EINVAL;
+      if (!valid || extent.lengthBytes == 0) return;
+      slice.object = extent.object;
+      slice.offsetBytes = extent.objectOffsetBytes;
+      planner_.add(extent.chain, extent.lengthBytes, slice);
+    }
+    void addObject(const ObjectRef& object) {
+      planner_.add(object.chain, 0, {.object = object.object, .piece = pieces_++});
+    }
+    void addPlace(const SearchPiece& piece) {
+      planner_.add(piece.extent.chain, 0,
+                   {.object = piece.extent.object,
+                    .offsetBytes = piece.extent.objectOffsetBytes,
+                    .flags = piece.mustExist ? kExtentMustExist : 0,
+                    .piece = pieces_++});
+    }
+
+    void submit() {
+      int error = 0;
+      RequestList requests;
+      if (error_ == 0) requests = planner_.finish(error);
+      if (error_ != 0) error = error_;
+      if (requests.empty()) {
+        router_.completeSoon(operation_.release(), error);
+      } else {
+        router_.submit(operation_.release(), std::move(requests));
+      }
+    }
+
+   private:
+    RequestRouter& router_;
+    std::unique_ptr<Operation> operation_;
+    FramePlanner planner_;
+    uint32_t pieces_ = 0;
+    int error_ = 0;
+  };
+
+  RequestRouter router_;
+  Statistics* const statistics_;
+  std::optional<BorrowedObjects> borrowed_;  // none: switched off
+};
+
+}  // namespace
+
+std::unique_ptr<DataClient> DataClient::create(const DataClientOptions& options) {
+  DataClientOptions checked = options;
+  checked.workers = std::clamp(options.workers, 1u, 16u);
+  checked.lanesPerWorker = std::clamp(options.lanesPerWorker, 1u, 8u);
+  checked.inFlightPerConnection = std::clamp(options.inFlightPerConnection, 1u, 1024u);
+  return std::make_unique<RoutedDataClient>(checked);
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,107 @@
+// Where requests go: the OSTs of the cluster maps, their connections, and the sessions that they
+// speak for, one with each MDT. Any thread.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <shared_mutex>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "client/oss/address_resolver.h"
+#include "client/oss/data_request.h"
+#include "trainfs/protocol/cluster_map.h"
+
+namespace trainfs::client {
+
+class DataWorker;
+class OssConnection;
+
+struct Session {
+  SessionId id;
+  uint32_t epoch = 0;
+  friend bool operator==(const Session&, const Session&) = default;
+};
+
+// Operations under way; further ones are answered EAGAIN. Callers bound theirs far below.
+inline constexpr uint32_t kOperationsMax = 65536;
+
+// Longest that a request waits before it is tried with whatever map there is.
+inline constexpr std::chrono::milliseconds kMapPoll{100};
+
+class RequestRouter {
+ public:
+  explicit RequestRouter(const DataClientOptions& options);
+  ~RequestRouter();
+  void start();
+  void stop();  // everything completes with ESHUTDOWN before it returns
+
+  void setMap(ClusterMap map);
+  void setSession(Session session);
+  void sessionEnds() { sessionEnds_.store(true, std::memory_order_release); }
+  void setRemoved(uint16_t mdt, std::vector<InodeId> inodes);
+  void onStaleSession(std::function<void()> callback);
+
+  // Data ports of the OST of a chain, as the MDT's map has it; 0: no such OST is known.
+  uint32_t portCount(uint16_t mdt, ChainId chain) const;
+  RequestPool& pool() { return pool_; }
+  // Sends each of an operation's new requests on its way, under numbers of their own.
+  void submit(Operation* operation, RequestList requests);
+  // Completes an operation that needs no server, on a worker thread.
+  void completeSoon(Operation* operation, int error);
+
+  // Requests of unwanted operations that were never sent end with EINTR.
+  void withdraw();
+
+  // ---- for the workers and connections ----
+  // To the best connection, or to a worker's parked ones when the OST is not known.
+  void route(Request* request);
+  std::optional<Session> session(uint16_t mdt) const;  // none yet, before the first setSession
+  bool isSessionEnding() const { return sessionEnds_.load(std::memory_order_acquire); }
+  // It must not be sent: it concerns an inode whose objects are gone, or is misplaced.
+  bool isRefused(const Request& request) const;
+  // An OSS says that this session is over; tells the owner, once per session and epoch.
+  void staleSession(Session session);
+  AddressResolver& resolver() { return resolver_; }
+  void operationDone() { operations_.fetch_sub(1, std::memory_order_relaxed); }
+
+ private:
+  // One OST, for files of one MDT. Connections by port and lane: [port * lanes + lane].
+  struct Endpoint {
+    uint32_t portCount = 0;
+    std::vector<std::unique_ptr<OssConnection>> connections;
+  };
+  using EndpointKey = std::pair<uint16_t, uint32_t>;  // MDT, OST
+  void updateEndpoint(uint16_t mdt, const OstAddress& ost);
+  OssConnection* choose(const Request& request);
+  void split(Request* request);
+  DataWorker& anyWorker(uint64_t hint) { return *workers_[hint % workers_.size()]; }
+  uint32_t lanes() const { return options_.workers * options_.lanesPerWorker; }
+
+  const DataClientOptions options_;
+  RequestPool pool_;
+  std::vector<std::unique_ptr<DataWorker>> workers_;
+  std::atomic<uint64_t> nextRequestId_{1};
+  std::atomic<uint32_t> operations_{0};
+
+  mutable std::shared_mutex endpointsMutex_;
+  std::map<EndpointKey, Endpoint> endpoints_;            // an OST that left the map stays
+  std::vector<std::unique_ptr<OssConnection>> retired_;  // of OSTs whose number of ports changed
+
+  mutable std::mutex sessionMutex_;
+  std::map<uint16_t, Session> sessions_;  // by MDT
+  std::set<uint64_t> reportedStale_;      // sessions
+  std::function<void()> onStaleSession_;
+  std::unordered_set<InodeId> removed_;
+  std::atomic<bool> anyRemoved_{false}, sessionEnds_{false};
+
+  // Last: its thread calls into connections.
+  AddressResolver resolver_;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,92 @@
+#include "client/prefetch/open_ahead.h"
+
+#include <dirent.h>
+
+#include <algorithm>
+
+#include "striping/layout.h"
+
+namespace trainfs::client {
+
+// What is on the MDT alone comes with its name.
+bool OpenAhead::isSmall(const Inode& inode) {
+  return inode.attributes.sizeBytes <= kSmallBytesMax && inode.layout &&
+         striping::anyExists(*inode.layout);
+}
+
+// One that is listed and in use stays, or a shuffled epoch over a few more would list them for
+// ever.
+OpenAhead::Directory* OpenAhead::use(InodeId id) {
+  ++reads_;
+  auto found = std::ranges::find(directories_, id, &Directory::id);
+  if (found == directories_.end()) {
+    if (directories_.size() < kDirectoriesMax) directories_.emplace_back();
+    found = std::prev(directories_.end());
+    if (found->reads >= kReadsPerPage && found->usedAt + kReadsUntilUnused > reads_) return nullptr;
+    *found = {id};
+  }
+  directories_.splice(directories_.begin(), directories_, found);
+  found->usedAt = reads_;
+  return &*found;
+}
+
+void OpenAhead::read(Inode& inode, size_t bytes) {
+  InodeId id;
+  {
+    std::lock_guard lock(inode.mutex);
+    if (!isSmall(inode) || (inode.readBytes += bytes) < inode.attributes.sizeBytes) return;
+    inode.readBytes = 0;
+    id = inode.parent;
+  }
+  if (id == kNoInode || !data_.isOn()) return;
+  std::unique_lock lock(mutex_);
+  auto* directory = use(id);
+  if (directory == nullptr) return;
+  if (directory->order) {
+    auto next = directory->order->note(inode.id);
+    lock.unlock();
+    for (auto& file : next) open(id, file);
+  } else if (++directory->reads % kReadsPerPage == 0 && !std::exchange(directory->listing, true)) {
+    uint64_t after = directory->cookie;
+    lock.unlock();
+    mds_.readdir(id, after, kPageNames, Listed::kNames,
+                 [=, this](Result<DirPage> page) { listed(id, after, page); });
+  }
+}
+
+void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) {
+  std::lock_guard lock(mutex_);
+  auto directory = std::ranges::find(directories_, id, &Directory::id);
+  if (directory == directories_.end() || directory->cookie != after) return;
+  if (!std::exchange(directory->listing, false) || !page) return;
+  for (std::string_view names = page->names; auto name = unpack(names);) {
+    directory->cookie = name->cookie;
+    if (name->type == DT_REG) directory->files.push_back({name->inode, std::string(name->name)});
+  }
+  if (page->end || ++directory->pages == kPagesMax)
+    directory->order.emplace(std::move(directory->files));
+}
+
+// The MDS is not asked for single files: NamesAhead has them after a few lookups.
+void OpenAhead::open(InodeId directory, const FileOrder::File& file) {
+  auto inode = inodes_.find(file.inode);
+  if (!inode) {
+    auto name = names_.peek(directory, file.name);
+    if (!name) return;
+    inode = inodes_.obtain(name->node.attributes.inode);
+    inodes_.take(*inode, name->node, name->askedAt);
+  }
+  std::unique_lock lock(inode->mutex);
+  bool small = isSmall(*inode);
+  lock.unlock();
+  if (small) data_.fetch(inode, {{0, kSmallBytesMax}});
+  inodes_.dropIfUnused(inode->id);  // later, if the kernel never comes to look it up
+}
+
+void OpenAhead::dropIdle() {
+  std::lock_guard lock(mutex_);
+  uint64_t before = std::exchange(droppedAt_, reads_);
+  directories_.remove_if([=](Directory& each) { return each.usedAt <= before; });
+}
+
+}  // namespace trainfs::client

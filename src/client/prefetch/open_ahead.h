@@ -1,0 +1,57 @@
+// Who reads one small file of a directory after another finds the next ones ready: attributes,
+// layout and data are here before he opens them. Any thread; nobody waits.
+//
+// It goes by what the kernel reads, not by what is opened: that may be in its cache. Names are only
+// hints here, and may be out of date.
+#pragma once
+
+#include <list>
+#include <mutex>
+#include <optional>
+
+#include "client/prefetch/file_order.h"
+#include "client/prefetch/names_ahead.h"
+#include "client/prefetch/read_ahead.h"
+
+namespace trainfs::client {
+
+class OpenAhead {
+ public:
+  OpenAhead(MdsClient& mds, Inodes& inodes, NamesAhead& names, ReadAhead& data)
+      : mds_(mds), inodes_(inodes), names_(names), data_(data) {}
+
+  void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
+  // Forgets directories where nothing was read since the last time. Now and then.
+  void dropIdle();
+
+ private:
+  static constexpr uint64_t kSmallBytesMax = 4 * kMiB;
+  static constexpr size_t kDirectoriesMax = 8, kReadsUntilUnused = 256;
+  // A directory is listed only as long as files are read there.
+  static constexpr size_t kReadsPerPage = 8;
+  static constexpr uint32_t kPageNames = 4096, kPagesMax = 16;  // others are not read ahead
+
+  struct Directory {
+    InodeId id;
+    uint64_t usedAt = 0;  // by reads_
+    bool listing = false;
+    size_t reads = 0, pages = 0;
+    uint64_t cookie = 0;  // of the last name listed
+    std::vector<FileOrder::File> files = {};
+    std::optional<FileOrder> order = {};  // of these, once all are there
+  };
+  static bool isSmall(const Inode& inode);  // its mutex held
+  Directory* use(InodeId id);               // null: there is no room. mutex_ held
+  void listed(InodeId id, uint64_t after, const Result<DirPage>& page);
+  void open(InodeId directory, const FileOrder::File& file);
+
+  MdsClient& mds_;
+  Inodes& inodes_;
+  NamesAhead& names_;
+  ReadAhead& data_;
+  std::mutex mutex_;
+  std::list<Directory> directories_;  // the last one used comes first
+  uint64_t reads_ = 0, droppedAt_ = 0;
+};
+
+}  // namespace trainfs::client

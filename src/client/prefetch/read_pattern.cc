@@ -1,0 +1,104 @@
+#include "client/prefetch/read_pattern.h"
+
+#include <algorithm>
+#include <cstdlib>
+
+namespace trainfs::client {
+
+namespace {
+
+// The kernel reads whole pages: by so much the places and lengths of equal records differ.
+constexpr int64_t kBlurBytes = 4096;
+constexpr int64_t kRecordsAheadMax = 16;
+// Of a run so small a part is read ahead, and is lost when it ends; in steps of whole requests.
+constexpr int64_t kRunShare = 4, kStepBytes = kMiB;
+// Beyond, sums of distances could overflow.
+constexpr uint64_t kPatternBytesMax = uint64_t{1} << 56;
+
+bool isAbout(int64_t one, int64_t other) {
+  return std::abs(one - other) <= kBlurBytes;
+}
+
+FileRange rangeOf(int64_t begin, int64_t end) {
+  return {static_cast<uint64_t>(begin), static_cast<uint64_t>(end - begin)};
+}
+
+}  // namespace
+
+std::vector<Expected> ReadPattern::note(FileRange range, Reach reach) {
+  if (range.lengthBytes == 0 || range.offsetBytes > kPatternBytesMax) return {};
+  Run read{.begin = static_cast<int64_t>(range.offsetBytes),
+           .end = static_cast<int64_t>(range.endBytes()),
+           .usedAt = ++reads_};
+  Run* run = extend(read);
+  if (run == nullptr) {
+    auto records = recordsAfter(read, static_cast<int64_t>(reach.stridedBytes));
+    *std::ranges::min_element(runs_, {}, &Run::usedAt) = read;
+    return records;
+  }
+  int64_t ahead = std::min<int64_t>(run->bytes() / kRunShare, reach.sequentialBytes);
+  int64_t from = std::max(run->end, run->aheadTo);
+  int64_t to = (run->end + ahead) / kStepBytes * kStepBytes;
+  if (ahead <= kStepBytes || to <= from) return {};
+  run->aheadTo = to;
+  return {{rangeOf(from, to)}};
+}
+
+// Requests overtake each other: one that comes late joins the runs on both its sides.
+ReadPattern::Run* ReadPattern::extend(const Run& read) {
+  Run* joined = nullptr;
+  Run whole = read;
+  for (auto& run : runs_) {
+    if (run.usedAt == 0 || (run.end != read.begin && run.begin != read.end)) continue;
+    whole.begin = std::min(whole.begin, run.begin);
+    whole.end = std::max(whole.end, run.end);
+    whole.aheadTo = std::max(whole.aheadTo, run.aheadTo);
+    whole.recordsAhead = std::max(whole.recordsAhead, run.recordsAhead);
+    whole.blurred |= run.blurred;
+    joined = &(run = {});
+  }
+  if (joined != nullptr) *joined = whole;
+  return joined;
+}
+
+const ReadPattern::Run* ReadPattern::recordAt(int64_t begin, int64_t bytes) const {
+  if (begin < -kBlurBytes) return nullptr;
+  auto found = std::ranges::find_if(runs_, [=](auto& run) {
+    return isAbout(run.begin, begin) && isAbout(run.bytes(), bytes) && run.usedAt != 0;
+  });
+  return found == runs_.end() ? nullptr : &*found;
+}
+
+// If `run` begins the fourth record in a row; of several such rows that which was read last.
+std::vector<Expected> ReadPattern::recordsAfter(Run& run, int64_t bytesMax) const {
+  const Run *first = nullptr, *second = nullptr, *third = nullptr;
+  for (auto& last : runs_) {
+    int64_t stride = run.begin - last.begin;
+    if (last.usedAt <= (third ? third->usedAt : 0) || std::abs(stride) <= last.bytes()) continue;
+    auto* before = recordAt(last.begin - stride, last.bytes());
+    if (!before || before->usedAt >= last.usedAt) continue;
+    auto* earliest = recordAt(before->begin - stride, last.bytes());
+    if (!earliest || earliest->usedAt >= before->usedAt) continue;
+    first = earliest, second = before, third = &last;
+  }
+  if (third == nullptr) return {};
+  auto [shortest, bytes] = std::minmax({first->bytes(), second->bytes(), third->bytes()});
+  int64_t stride = (run.begin - first->begin) / 3;
+  run.blurred = third->blurred || shortest != bytes || run.begin - third->begin != stride ||
+                second->begin - first->begin != stride;
+  run.recordsAhead = std::min({third->recordsAhead + 1, kRecordsAheadMax, bytesMax / bytes});
+  auto blurOf = [&](int64_t n) { return run.blurred ? (n / 3 + 2) * kBlurBytes : 0; };
+  // No further than one record can be told from the next.
+  while (run.recordsAhead > 0 && bytes + 3 * blurOf(run.recordsAhead) > std::abs(stride))
+    --run.recordsAhead;
+  std::vector<Expected> records;
+  for (int64_t n = std::max<int64_t>(third->recordsAhead, 1); n <= run.recordsAhead; ++n) {
+    int64_t begin = run.begin + n * stride, blur = blurOf(n);
+    if (begin < 0) break;
+    uint64_t spare = run.blurred ? 2 * blur + kBlurBytes : 0;
+    records.push_back({rangeOf(std::max<int64_t>(begin - blur, 0), begin + bytes + blur), spare});
+  }
+  return records;
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,20 @@
+// What goes around every handler of the FUSE table: which one a request began in, for the
+// statistics and the log, and that the handler has returned, for Request.
+#pragma once
+
+#include "client/base/statistics.h"
+#include "fuse_client/handlers/fuse_ops.h"
+
+namespace trainfs::client {
+
+// Wraps the handlers of the table, which must be complete. The table of the process: once.
+void countRequests(fuse_lowlevel_ops& ops);
+
+// What the handler that runs on this thread was called for.
+struct Beginning {
+  RequestKind kind = RequestKind::kOther;
+  fuse_ino_t node = 0;  // as the kernel numbers it; of names, the directory
+};
+Beginning requestBeginning();
+
+}  // namespace trainfs::client

@@ -1,0 +1,126 @@
+// FUSE handler for ioctl(2): the flags of files and directories (ioctl_iflags(2)), and the control
+// of a mount.
+#include <linux/fs.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "client/client.h"
+#include "client/file/file_flags.h"
+#include "fuse_client/handlers/fuse_ops.h"
+#include "fuse_client/handlers/fuse_request.h"
+
+namespace trainfs::client {
+
+namespace {
+
+void getFlags(fuse_req_t req, fuse_ino_t node) {
+  auto request = Request::begin(req);
+  auto inode = request->client().inodes().obtain(inodeOf(req, node));
+  request->client().files().attributes(inode, [request](Result<Inodes::Taken> taken) {
+    if (!taken) return request->error(taken.error().code());
+    uint32_t flags = taken->attributes.flags;
+    request->ioctlDone(std::as_bytes(std::span(&flags, 1)));
+  });
+}
+
+// The kernel has seen to it that the caller owns the file, and may change `i` and `a`.
+void change(const RequestPtr& request, const InodePtr& inode, const SetAttrOp& op) {
+  auto set = [=] { request->changeAttributes(inode, op, [request] { request->ioctlDone({}); }); };
+  // What was stored into a mapping before belongs to the file.
+  if (op.flags & FS_IMMUTABLE_FL)
+    request->client().invalidator().invalidatePages(inode->id, set);
+  else
+    set();
+}
+
+void setFlags(fuse_req_t req, fuse_ino_t node, uint32_t flags) {
+  auto request = Request::begin(req);
+  auto inode = request->client().inodes().obtain(inodeOf(req, node));
+  change(request, inode, {.inode = inode->id, .mask = kSetFlags, .flags = flags});
+}
+
+// ---- the same flags in the words of XFS, which the kernel asks for before it sets any, and the
+// project, which has no others ----
+
+constexpr std::pair<uint32_t, uint32_t> kExtendedFlags[] = {
+    {FS_XFLAG_IMMUTABLE, FS_IMMUTABLE_FL}, {FS_XFLAG_APPEND, FS_APPEND_FL},
+    {FS_XFLAG_SYNC, FS_SYNC_FL},           {FS_XFLAG_NOATIME, FS_NOATIME_FL},
+    {FS_XFLAG_NODUMP, FS_NODUMP_FL},       {FS_XFLAG_PROJINHERIT, FS_PROJINHERIT_FL}};
+
+fsxattr extendedOf(const Attributes& attributes) {
+  fsxattr extended{};
+  for (auto [extendedFlag, flag] : kExtendedFlags)
+    if (attributes.flags & flag) extended.fsx_xflags |= extendedFlag;
+  extended.fsx_projid = attributes.project;
+  return extended;
+}
+
+void getExtended(fuse_req_t req, fuse_ino_t node) {
+  auto request = Request::begin(req);
+  auto inode = request->client().inodes().obtain(inodeOf(req, node));
+  request->client().files().attributes(inode, [request](Result<Inodes::Taken> taken) {
+    if (!taken) return request->error(taken.error().code());
+    auto extended = extendedOf(taken->attributes);
+    request->ioctlDone(std::as_bytes(std::span(&extended, 1)));
+  });
+}
+
+// Flags that have no extended one stay as they are.
+void setExtended(fuse_req_t req, fuse_ino_t node, const fsxattr& extended) {
+  auto request = Request::begin(req);
+  auto inode = request->client().inodes().obtain(inodeOf(req, node));
+  uint32_t unknown = extended.fsx_xflags & ~uint32_t{FS_XFLAG_HASATTR};
+  SetAttrOp op{.inode = inode->id, .mask = kSetFlags | kSetProject, .project = extended.fsx_projid};
+  uint32_t replaced = 0;
+  for (auto [extendedFlag, flag] : kExtendedFlags) {
+    replaced |= flag;
+    if (extended.fsx_xflags & extendedFlag) op.flags |= flag;
+    unknown &= ~extendedFlag;
+  }
+  if (unknown != 0) return request->error(EOPNOTSUPP);
+  request->client().files().attributes(inode, [=](Result<Inodes::Taken> taken) mutable {
+    if (!taken) return request->error(taken.error().code());
+    op.flags |= taken->attributes.flags & ~replaced;
+    change(request, inode, op);
+  });
+}
+
+void wantMdt(fuse_req_t req, fuse_ino_t directory, const void* in) {
+  uint32_t mdt;
+  std::memcpy(&mdt, in, sizeof mdt);
+  if (mdt >= kMdtsMax) {
+    fuse_reply_err(req, ENODEV);
+    return;
+  }
+  auto& wanted = static_cast<Client*>(fuse_req_userdata(req))->wantedMdts();
+  wanted.want(fuse_req_ctx(req)->pid, inodeOf(req, directory), static_cast<uint16_t>(mdt));
+  fuse_reply_ioctl(req, 0, nullptr, 0);
+}
+
+void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info*, unsigned,
+           const void* in, size_t inBytes, size_t outBytes) {
+  uint32_t flags;
+  // The kernel sends an int for both, whatever size their numbers name.
+  if (command == FS_IOC_GETFLAGS && outBytes == sizeof flags) return getFlags(req, node);
+  if (command == FS_IOC_SETFLAGS && inBytes == sizeof flags) {
+    std::memcpy(&flags, in, sizeof flags);
+    return setFlags(req, node, flags);
+  }
+  if (command == FS_IOC_FSGETXATTR && outBytes == sizeof(fsxattr)) return getExtended(req, node);
+  if (command == FS_IOC_FSSETXATTR && inBytes == sizeof(fsxattr)) {
+    fsxattr extended;
+    std::memcpy(&extended, in, sizeof extended);
+    return setExtended(req, node, extended);
+  }
+  if (command == kWantMdt && inBytes == sizeof(uint32_t)) return wantMdt(req, node, in);
+  controlMount(req, node, command, in, inBytes, outBytes);
+}
+
+}  // namespace
+
+void addIoctlOps(fuse_lowlevel_ops& ops) {
+  ops.ioctl = ioctl;
+}
+
+}  // namespace trainfs::client

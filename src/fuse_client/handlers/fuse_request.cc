@@ -1,0 +1,418 @@
+#include "fuse_client/handlers/fuse_request.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "client/client.h"
+#include "fuse_client/handlers/fuse_counting.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr uint32_t kGroupsMax = 65536;         // NGROUPS_MAX
+constexpr uint32_t kPreferredBytes = 1 << 20;  // st_blksize
+// Of directories: readdir(3) asks for so much, and the kernel allocates it, for each request.
+constexpr uint32_t kPreferredListBytes = 128 << 10;
+
+// Of the handler that runs on this thread.
+thread_local RequestPtr begun;
+
+}  // namespace
+
+struct stat toStat(const Attributes& attributes) {
+  struct stat result{};
+  result.st_ino = attributes.inode.value;
+  result.st_mode = attributes.mode;
+  result.st_nlink = attributes.links;
+  result.st_uid = attributes.uid;
+  result.st_gid = attributes.gid;
+  result.st_rdev = attributes.device;
+  result.st_size = static_cast<off_t>(attributes.sizeBytes);
+  result.st_blksize = S_ISDIR(attributes.mode) ? kPreferredListBytes : kPreferredBytes;
+  result.st_blocks = static_cast<blkcnt_t>((attributes.usedBytes + 511) / 512);
+  result.st_atim = {attributes.atime.seconds, attributes.atime.nanoseconds};
+  result.st_mtim = {attributes.mtime.seconds, attributes.mtime.nanoseconds};
+  result.st_ctim = {attributes.ctime.seconds, attributes.ctime.nanoseconds};
+  return result;
+}
+
+namespace {
+
+struct statx_timestamp toTimestamp(const Time& time) {
+  return {.tv_sec = time.seconds, .tv_nsec = time.nanoseconds};
+}
+
+struct statx toStatx(const Attributes& attributes) {
+  auto plain = toStat(attributes);
+  struct statx result{};
+  result.stx_mask = STATX_BASIC_STATS | STATX_BTIME;
+  result.stx_blksize = static_cast<uint32_t>(plain.st_blksize);
+  result.stx_nlink = attributes.links;
+  result.stx_uid = attributes.uid;
+  result.stx_gid = attributes.gid;
+  result.stx_mode = static_cast<uint16_t>(attributes.mode);
+  result.stx_ino = plain.st_ino;
+  result.stx_size = attributes.sizeBytes;
+  result.stx_blocks = static_cast<uint64_t>(plain.st_blocks);
+  result.stx_atime = toTimestamp(attributes.atime);
+  result.stx_btime = toTimestamp(attributes.btime);
+  result.stx_ctime = toTimestamp(attributes.ctime);
+  result.stx_mtime = toTimestamp(attributes.mtime);
+  result.stx_rdev_major = major(plain.st_rdev);
+  result.stx_rdev_minor = minor(plain.st_rdev);
+  return result;
+}
+
+std::vector<uint32_t> groupsOf(fuse_req_t request) {
+  std::vector<uint32_t> groups(64);
+  int count = fuse_req_getgroups(request, static_cast<int>(groups.size()), groups.data());
+  if (count > static_cast<int>(groups.size())) {
+    groups.resize(std::min<uint32_t>(count, kGroupsMax));
+    count = fuse_req_getgroups(request, static_cast<int>(groups.size()), groups.data());
+  }
+  groups.resize(std::clamp<int>(count, 0, static_cast<int>(groups.size())));
+  return groups;
+}
+
+}  // namespace
+
+RequestPtr Request::begin(fuse_req_t raw, bool interruptible) {
+  auto& client = *static_cast<Client*>(fuse_req_userdata(raw));
+  auto request = std::make_shared<Request>(raw, client);
+  request->context_ = *fuse_req_ctx(raw);
+  auto beginning = requestBeginning();
+  request->kind_ = beginning.kind;
+  request->node_ = beginning.node;
+  request->interruptible_ = interruptible && request->context_.pid != 0;
+  if (request->interruptible_) begun = request;
+  return request;
+}
+
+void Request::handlerReturned() {
+  if (auto request = std::move(begun)) request->client_.inFlight().enter(*request);
+}
+
+Request::~Request() {
+  error(EIO);
+}  // dropped unanswered: the mount ends
+
+bool Request::claim(int error) {
+  if (answered_.exchange(true)) return false;
+  if (interruptible_) client_.inFlight().leave(*this);
+  auto took = std::chrono::steady_clock::now() - begunAt_;
+  client_.statistics().of(kind_).add(took, error != 0);
+  log(error, took);
+  place_.reset();
+  return true;
+}
+
+// Level debug tells of requests that failed, trace of all.
+void Request::log(int error, std::chrono::nanoseconds took) const {
+  auto level = error != 0 ? spdlog::level::debug : spdlog::level::trace;
+  if (!spdlog::should_log(level)) return;
+  spdlog::log(level, "{} in {:#x} by process {}: {} after {} us",
+              kRequestNames[static_cast<size_t>(kind_)], client_.inodes().ofNode(node_).value,
+              context_.pid, error != 0 ? std::strerror(error) : "done", took.count() / 1000);
+}
+
+BufferPool::Buffer Request::answerBuffer() {
+  char* memory;
+  size_t bytes;
+  if (fuse_req_get_payload(request_, &memory, &bytes, nullptr) != 0 || bytes < kRequestBytesMax)
+    return client_.buffers().takeShifted();
+  BufferPool::Buffer buffer(reinterpret_cast<std::byte*>(memory), [](std::byte*) {});
+  ringMemory_ = buffer;
+  return buffer;
+}
+
+void Request::giveUp() {
+  std::function<void()> hook;
+  {
+    std::lock_guard lock(giveUpMutex_);
+    givenUp_ = true;
+    hook.swap(giveUpHook_);
+  }
+  if (hook) hook();
+  if (ringMemory_.expired()) error(EINTR);
+}
+
+bool Request::onGiveUp(std::function<void()> hook) {
+  std::lock_guard lock(giveUpMutex_);
+  if (givenUp_) return false;
+  giveUpHook_ = std::move(hook);
+  return true;
+}
+
+void Request::change(std::function<void(Fate)> start) {
+  auto& abandoned = client_.abandonedChanges();
+  abandoned.afterAll([self = shared_from_this(), &abandoned, start = std::move(start)] {
+    // Of the end of the change and the death of its caller, whichever comes second sees the other.
+    auto first = std::make_shared<std::atomic_flag>();
+    bool wanted = self->onGiveUp([first, &abandoned, &names = self->client_.invalidator()] {
+      abandoned.add();
+      names.expireNames();
+      if (first->test_and_set()) abandoned.settled();
+    });
+    if (!wanted) return;
+    start(Fate(nullptr, [first, &abandoned](void*) {
+      if (first->test_and_set()) abandoned.settled();
+    }));
+  });
+}
+
+Identity Request::identity(Groups groups) {
+  Identity result{.uid = context_.uid, .gid = context_.gid, .groups = {}};
+  if (groups == Groups::kNo) return result;
+  if (!groups_) groups_ = groupsOf(request_);
+  result.groups = *groups_;
+  return result;
+}
+
+namespace {
+
+// In which names come or go.
+std::vector<InodeId> directoriesOf(const Operation& op) {
+  return std::visit(
+      [](auto& op) -> std::vector<InodeId> {
+        if constexpr (requires { op.newParent; })
+          if (op.newParent != op.parent) return {op.parent, op.newParent};
+        if constexpr (requires { op.parent; })
+          return {op.parent};
+        else
+          return {};
+      },
+      op);
+}
+
+}  // namespace
+
+void Request::execute(Identity identity, Operation op, Answer<Outcome> answer) {
+  auto& names = client_.inodes().names();
+  auto changing = std::make_shared<KeptNames::Changing>(names, directoriesOf(op));
+  change([self = shared_from_this(), changing, identity = std::move(identity), op = std::move(op),
+          answer = std::move(answer)](Fate fate) mutable {
+    auto run = [self, changing, askedAt = self->client_.inodes().now(), answer = std::move(answer),
+                fate](Result<Outcome> outcome) {
+      bool late = self->answered() && outcome.ok();
+      auto told = outcome ? std::move(outcome->directories) : std::vector<Node>();
+      self->client_.inodes().takeDirectories(changing->directories(), told, askedAt);
+      if (!outcome)
+        for (auto directory : changing->directories())
+          self->client_.inodes().names().doubt(directory);
+      answer(std::move(outcome));
+      if (!late) return;
+      self->client_.inodes().forgetAll();
+      self->client_.invalidator().invalidateAll([] {});
+    };
+    self->client_.mds().execute(std::move(identity), std::move(op), std::move(run));
+  });
+}
+
+void Request::create(CreateOp op, Answer<Outcome> answer) {
+  op.umask = context_.umask;
+  auto groups = op.mode & S_ISGID ? Groups::kYes : Groups::kNo;
+  execute(identity(groups), std::move(op), std::move(answer));
+}
+
+void Request::setAttributes(const InodePtr& inode, const SetAttrOp& op,
+                            Answer<Inodes::Taken> answer) {
+  // Who is not in the file's group cannot set the set-group-ID bit.
+  auto groups = (op.mask & kSetMode) && (op.mode & S_ISGID) ? Groups::kYes : Groups::kNo;
+  change([=, self = shared_from_this(), identity = identity(groups)](Fate fate) {
+    self->client_.files().setAttributes(
+        inode, identity, op,
+        [answer, fate](Result<Inodes::Taken> taken) { answer(std::move(taken)); });
+  });
+}
+
+void Request::changeAttributes(const InodePtr& inode, const SetAttrOp& op,
+                               std::function<void()> next) {
+  setAttributes(inode, op, [=, self = shared_from_this()](Result<Inodes::Taken> taken) {
+    if (!taken) return self->error(taken.error().code());
+    self->client_.invalidator().invalidateAttributes(inode->id, next);
+  });
+}
+
+void Request::error(int code) {
+  if (!claim(code)) return;
+  if (code == ESTALE && context_.pid != 0) client_.secondTries().refused(context_.pid);
+  fuse_reply_err(request_, code);
+}
+
+bool Request::succeed() {
+  return claim() && fuse_reply_err(request_, 0) == 0;
+}
+
+void Request::none() {
+  if (claim()) fuse_reply_none(request_);
+}
+
+namespace {
+
+// How long the kernel may keep attributes: not if they were recalled since they were taken.
+double attributesTimeout(Inode& inode, const Inodes::Taken& taken,
+                         const Coherence::Answering& answering) {
+  if (!taken.current || !answering.mayCache()) return 0.0;
+  std::lock_guard lock(inode.mutex);
+  // The kernel is not told when what the file takes has been measured.
+  bool last = inode.kept && inode.changedAt == taken.changedAt && !inode.isUnmeasured();
+  return last ? Coherence::kForeverSeconds : 0.0;
+}
+
+}  // namespace
+
+fuse_entry_param entryOf(Client& client, Inode& inode, const Inodes::Taken& taken,
+                         const ToldName& name, const Coherence::Answering& answering) {
+  fuse_entry_param entry{};
+  entry.ino = client.inodes().nodeOf(inode.id);
+  entry.generation = 0;  // numbers are never reused
+  entry.attr = toStat(taken.attributes);
+  auto what = S_ISDIR(entry.attr.st_mode) ? NameOf::kDirectory : NameOf::kOther;
+  client.toldDirectories().tell({name.directory, name.name},
+                                what == NameOf::kDirectory ? inode.id : kNoInode);
+  entry.entry_timeout = client.nameTimeout(name, what, answering);
+  entry.attr_timeout = attributesTimeout(inode, taken, answering);
+  return entry;
+}
+
+// The kernel takes over what an answer to a change says of an inode, even if it was made to forget
+// that since the answer left: only those to questions have a version to compare (fuse_iget() and
+// fuse_do_setattr() in fs/fuse). Of an inode that is new to it, see Invalidator::invalidate.
+Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
+  bool question = kind_ == RequestKind::kLookup || kind_ == RequestKind::kGetattr;
+  std::lock_guard lock(inode.mutex);
+  taken.current &= question || inode.lookups == 0;
+  return taken;
+}
+
+void Request::entry(const InodePtr& inode, Inodes::Taken taken, const ToldName& name) {
+  if (!claim()) return;
+  taken = withoutRace(*inode, taken);
+  client_.inodes().addLookup(inode);
+  Coherence::Answering answering(client_.coherence());
+  auto entry = entryOf(client_, *inode, taken, name, answering);
+  if (fuse_reply_entry(request_, &entry) != 0) client_.inodes().forget(inode->id, 1);
+}
+
+void Request::noEntry(const ToldName& name) {
+  if (!claim()) return;
+  client_.toldDirectories().tell({name.directory, name.name}, kNoInode);
+  Coherence::Answering answering(client_.coherence());
+  fuse_entry_param entry{.entry_timeout = client_.nameTimeout(name, NameOf::kOther, answering)};
+  if (entry.entry_timeout != 0.0)
+    fuse_reply_entry(request_, &entry);
+  else
+    fuse_reply_err(request_, ENOENT);
+}
+
+bool Request::created(const InodePtr& inode, Inodes::Taken taken, const ToldName& name,
+                      const fuse_file_info& file, const Coherence::Answering& answering) {
+  if (!claim()) return false;
+  taken = withoutRace(*inode, taken);
+  client_.inodes().addLookup(inode);
+  auto entry = entryOf(client_, *inode, taken, name, answering);
+  if (fuse_reply_create(request_, &entry, &file) == 0) return true;
+  client_.inodes().forget(inode->id, 1);
+  return false;
+}
+
+bool Request::opened(const fuse_file_info& file) {
+  return claim() && fuse_reply_open(request_, &file) == 0;
+}
+
+void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
+  if (!claim()) return;
+  auto attributes = toStat(taken.attributes);
+  Coherence::Answering answering(client_.coherence());
+  fuse_reply_attr(request_, &attributes,
+                  attributesTimeout(inode, withoutRace(inode, taken), answering));
+}
+
+void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {
+  if (!claim()) return;
+  auto attributes = toStatx(taken.attributes);
+  Coherence::Answering answering(client_.coherence());
+  fuse_reply_statx(request_, 0, &attributes, attributesTimeout(inode, taken, answering));
+}
+
+void Request::link(const std::string& target) {
+  if (claim()) fuse_reply_readlink(request_, target.c_str());
+}
+
+bool Request::bytes(std::span<const std::byte> data) {
+  return claim() &&
+         fuse_reply_buf(request_, reinterpret_cast<const char*>(data.data()), data.size()) == 0;
+}
+
+// Only of a single part libfuse sees that it is in the ring already.
+void Request::read(std::span<const iovec> parts) {
+  for (auto& part : parts) client_.statistics().of(kind_).bytes += part.iov_len;
+  if (parts.size() == 1)
+    bytes({static_cast<const std::byte*>(parts[0].iov_base), parts[0].iov_len});
+  else if (claim())
+    fuse_reply_iov(request_, parts.data(), static_cast<int>(parts.size()));
+}
+
+void Request::written(size_t bytes) {
+  client_.statistics().of(kind_).bytes += bytes;
+  if (claim()) fuse_reply_write(request_, bytes);
+}
+
+void Request::found(uint64_t offset) {
+  if (claim()) fuse_reply_lseek(request_, static_cast<off_t>(offset));
+}
+
+void Request::ioctlDone(std::span<const std::byte> result) {
+  if (claim()) fuse_reply_ioctl(request_, 0, result.data(), result.size());
+}
+
+void Request::statfs(const FsStats& stats) {
+  if (!claim()) return;
+  struct statvfs reply{};
+  reply.f_bsize = kPreferredBytes;
+  reply.f_frsize = 4096;
+  reply.f_blocks = stats.totalBytes / reply.f_frsize;
+  reply.f_bfree = stats.freeBytes / reply.f_frsize;
+  reply.f_bavail = stats.availableBytes / reply.f_frsize;
+  reply.f_files = stats.files;
+  reply.f_ffree = reply.f_favail = stats.freeFiles;
+  reply.f_namemax = kNameBytesMax;
+  fuse_reply_statfs(request_, &reply);
+}
+
+void Request::lock(const std::optional<FileLock>& found) {
+  if (!claim()) return;
+  struct flock reply{};
+  reply.l_type = F_UNLCK;
+  if (found) {
+    reply.l_type = found->mode == LockMode::kExclusive ? F_WRLCK : F_RDLCK;
+    reply.l_start = static_cast<off_t>(found->range.first);
+    bool toEnd = found->range.last == kLockLastByte;
+    reply.l_len = toEnd ? 0 : static_cast<off_t>(found->range.last - found->range.first + 1);
+    reply.l_pid = static_cast<pid_t>(found->process);
+  }
+  fuse_reply_lock(request_, &reply);
+}
+
+void Request::xattr(const std::string& value, size_t size) {
+  if (!claim()) return;
+  if (size == 0)
+    fuse_reply_xattr(request_, value.size());
+  else if (value.size() > size)
+    fuse_reply_err(request_, ERANGE);
+  else
+    fuse_reply_buf(request_, value.data(), value.size());
+}
+
+InodeId inodeOf(fuse_req_t request, fuse_ino_t node) {
+  return static_cast<Client*>(fuse_req_userdata(request))->inodes().ofNode(node);
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,85 @@
+// Makes the kernel forget what it caches of this mount. A thread of its own, because a notification
+// may wait for requests in flight, which no thread that answers requests may do.
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <thread>
+#include <unordered_set>
+
+#include "client/base/statistics.h"
+#include "client/cache/inodes.h"
+#include "fuse_client/kernel/name_invalidator.h"
+
+struct fuse_session;
+
+namespace trainfs::client {
+
+class Invalidator {
+ public:
+  Invalidator(Inodes& inodes, Statistics& statistics);
+  ~Invalidator();
+
+  // From then on there is a kernel to talk to. Before, invalidation has nothing to do. nullptr: no
+  // more.
+  void setSession(fuse_session* session);
+  // Whether the kernel can be told to look every name up again (Linux 6.16). Until setSession's
+  // caller has asked for that, it keeps none.
+  bool hasEpochs() const { return hasEpochs_; }
+  bool probeEpochs();
+  // Finds out whether it can be told to forget one name of the root, which has just been looked up
+  // and is not there: Linux 6.19 to 7.1 ignore that, and keep absent names. Until it is known that
+  // it can, all names go at once.
+  void probeSingleNames(const std::string& absent);
+  bool forgetsSingleNames() const { return forgetsSingleNames_; }
+
+  // Every name is looked up again when it is used next, and what is mounted on one goes. At once,
+  // from any thread but a request's.
+  void expireNames();
+  // What the kernel keeps of the inode's ACLs, and what it is being told of them right now: an
+  // answer that leaves afterwards serves who asked, and nobody else. At once, from any thread.
+  void forgetAcls(InodeId inode);
+  // Runs `done` afterwards. Pages wait for reads of them that are under way.
+  void invalidate(Inodes::Stale stale, std::function<void()> done);
+  void invalidateAttributes(InodeId inode, std::function<void()> done) {
+    invalidate({.attributes = {inode}}, std::move(done));
+  }
+  void invalidatePages(InodeId inode, std::function<void()> done) {
+    invalidate({.data = {inode}}, std::move(done));
+  }
+  // Some time soon.
+  void invalidatePages(InodeId inode);
+  // Names, attributes and pages of all inodes; then runs `done`.
+  void invalidateAll(std::function<void()> done);
+
+ private:
+  struct Job {
+    Inodes::Stale stale;
+    bool all = false;
+    std::function<void()> done;
+  };
+  enum class What { kAttributes, kPages };
+  void add(Job job);
+  void run();
+  void invalidate(fuse_session* session, std::deque<Job>& jobs);
+  void invalidate(fuse_session* session, InodeId inode, What what);
+  void invalidateNames(fuse_session* session, std::deque<Job>& jobs);
+
+  void raiseEpoch(fuse_session* session);
+
+  Inodes& inodes_;
+  Statistics& statistics_;
+  NameInvalidator names_{inodes_};
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<Job> jobs_;
+  std::unordered_set<InodeId> stalePages_;
+  fuse_session* session_ = nullptr;
+  bool busy_ = false, stopping_ = false;
+  std::atomic<bool> hasEpochs_{false}, forgetsSingleNames_{false};
+  std::thread thread_;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,14 @@
+#include "fuse_client/kernel/passage.h"
+
+#include "striping/layout.h"
+
+namespace trainfs::client {
+
+std::optional<ObjectRef> onlyObject(InodeId inode, const Layout& layout) {
+  if (layout.components.size() != 1 || layout.components[0].stripeCount != 1) return std::nullopt;
+  auto objects = striping::objectsOf(inode, layout, true);
+  if (objects.empty()) return std::nullopt;
+  return ObjectRef{objects[0].object, objects[0].chain};
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,123 @@
+#include "fuse_client/kernel/receive_loop.h"
+
+#define FUSE_USE_VERSION 318
+#include <fcntl.h>
+#include <fuse_lowlevel.h>
+#include <kj/debug.h>
+#include <linux/fuse.h>
+#include <pthread.h>
+#include <spdlog/spdlog.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+
+#include <cstring>
+#include <utility>
+
+namespace trainfs::client {
+
+namespace {
+
+// The buffer of the request that this thread is handling.
+thread_local BufferPool::Buffer current;
+
+constexpr int kLongRequestBytes = 256 * 1024;
+
+// What a request brings or asks for.
+size_t dataBytesOf(const fuse_buf& request) {
+  auto* header = static_cast<const fuse_in_header*>(request.mem);
+  if (header->opcode != FUSE_READ) return header->len;
+  return reinterpret_cast<const fuse_read_in*>(header + 1)->size;
+}
+
+}  // namespace
+
+BufferPool::Buffer ReceiveLoop::keep() {
+  KJ_REQUIRE(current != nullptr, "a write that was not received here, or is kept already");
+  return std::move(current);
+}
+
+ReceiveLoop::ReceiveLoop(fuse_session* session, BufferPool& buffers, uint32_t threads,
+                         uint32_t spinMicroseconds, std::function<void()> interrupted,
+                         std::function<void()> ended)
+    : session_(session),
+      buffers_(buffers),
+      interrupted_(std::move(interrupted)),
+      ended_(std::move(ended)),
+      epoll_(epoll_create1(EPOLL_CLOEXEC)),
+      stop_(eventfd(0, EFD_CLOEXEC)),
+      spinner_(spinMicroseconds) {
+  int device = fuse_session_fd(session_);
+  epoll_event all{.events = EPOLLIN}, one{.events = EPOLLIN | EPOLLONESHOT};
+  KJ_SYSCALL(fcntl(device, F_SETFL, O_NONBLOCK));
+  KJ_SYSCALL(epoll_ctl(*epoll_, EPOLL_CTL_ADD, *stop_, &all));
+  KJ_SYSCALL(epoll_ctl(*epoll_, EPOLL_CTL_ADD, device, &one));
+  for (uint32_t i = 0; i < threads; ++i) threads_.emplace_back([this] { run(); });
+}
+
+ReceiveLoop::~ReceiveLoop() {
+  fuse_session_exit(session_);
+  eventfd_write(*stop_, 1);
+  for (auto& thread : threads_) thread.join();
+}
+
+void ReceiveLoop::run() {
+  pthread_setname_np(pthread_self(), "fuse");
+  size_t dataBytes = 0;  // of the last request
+  bool wasLong = false;
+  while (!fuse_session_exited(session_)) {
+    if (!current) current = buffers_.take();
+    fuse_buf buffer{.mem = current.get(), .mem_size = buffers_.bufferBytes()};
+    int received = receiveSpinning(buffer, dataBytes);
+    if (received == -EAGAIN) received = receiveWhenWoken(buffer, wasLong);
+    if (received == -EINTR || received == -EAGAIN) continue;
+    if (received <= 0) {
+      if (received < 0) spdlog::error("/dev/fuse: {}", strerror(-received));
+      break;
+    }
+    dataBytes = dataBytesOf(buffer);
+    wasLong = received > kLongRequestBytes;
+    process(buffer);
+  }
+  current.reset();
+  fuse_session_exit(session_);
+  if (!told_.exchange(true)) ended_();
+}
+
+int ReceiveLoop::receiveSpinning(fuse_buf& into, size_t lastDataBytes) {
+  int received = -EAGAIN;
+  std::unique_lock lock(spinning_, std::try_to_lock);
+  if (!lock) return received;
+  spinner_.moved(lastDataBytes);
+  if (!spinner_.begins()) return received;
+  setWaking(false);
+  spinner_.until([&] { return (received = fuse_session_receive_buf(session_, &into)) != -EAGAIN; });
+  setWaking(true);
+  return received;
+}
+
+// Who lets the next one be woken before he has taken his request wakes him for nothing. That pays
+// where receiving is a long copy, of which several are to run at once.
+int ReceiveLoop::receiveWhenWoken(fuse_buf& into, bool mayBeLong) {
+  epoll_event event;
+  if (epoll_wait(*epoll_, &event, 1, -1) < 0) return -errno;
+  if (mayBeLong) setWaking(true);
+  int received = fuse_session_receive_buf(session_, &into);
+  if (!mayBeLong) setWaking(true);
+  return received;
+}
+
+void ReceiveLoop::setWaking(bool waking) {
+  epoll_event event{.events = waking ? EPOLLIN | EPOLLONESHOT : EPOLLONESHOT};
+  KJ_SYSCALL(epoll_ctl(*epoll_, EPOLL_CTL_MOD, fuse_session_fd(session_), &event));
+}
+
+// libfuse does not find the request of the ring that an interruption is about, and would keep the
+// interruption for ever. None needs an answer.
+void ReceiveLoop::process(fuse_buf& received) {
+  if (static_cast<const fuse_in_header*>(received.mem)->opcode == FUSE_INTERRUPT)
+    interrupted_();
+  else
+    fuse_session_process_buf(session_, &received);
+}
+
+}  // namespace trainfs::client

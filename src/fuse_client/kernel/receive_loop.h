@@ -1,0 +1,61 @@
+// The threads that receive requests from /dev/fuse: all of them, or, beside io_uring, those that do
+// not come through the kernel's rings (forgotten inodes, interruptions, the first ones of a mount).
+// They hand requests on and never wait for a server, so a few serve any number of callers; they
+// live as long as the mount.
+//
+// libfuse's own loop receives every request into one buffer per thread, which the next request
+// overwrites. Here a write keeps the buffer it came in until the OSTs have the data, and its thread
+// goes on with another: no copy. How many may do so, places.h says: there is always one to receive
+// the next request into.
+//
+// They wait in epoll, which wakes the one that came last, whose memory is in the caches; read(2)
+// would wake each in turn. While one of them spins, nobody is woken.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "client/base/buffer_pool.h"
+#include "trainfs/base/descriptor.h"
+#include "trainfs/base/spinner.h"
+
+struct fuse_buf;
+struct fuse_session;
+
+namespace trainfs::client {
+
+class ReceiveLoop {
+ public:
+  // `ended` runs once, on one of the threads, when the kernel has let the mount go.
+  // `interrupted`: a caller was hit by a signal while it waits.
+  ReceiveLoop(fuse_session* session, BufferPool& buffers, uint32_t threads,
+              uint32_t spinMicroseconds, std::function<void()> interrupted,
+              std::function<void()> ended);
+  ~ReceiveLoop();  // ends the threads
+
+  // Called by the handler of a write that one of these threads received: takes over the buffer that
+  // it came in.
+  static BufferPool::Buffer keep();
+
+ private:
+  void run();
+  // Bytes received, or -errno.
+  int receiveSpinning(fuse_buf& into, size_t lastDataBytes);
+  int receiveWhenWoken(fuse_buf& into, bool mayBeLong);
+  void setWaking(bool waking);  // whether the next request wakes a thread
+  void process(fuse_buf& received);
+
+  fuse_session* session_;
+  BufferPool& buffers_;
+  std::function<void()> interrupted_, ended_;
+  const Descriptor epoll_, stop_;
+  std::mutex spinning_;  // has who uses spinner_; never waited for
+  Spinner<> spinner_;
+  std::atomic<bool> told_{false};
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,44 @@
+// Which readers go past the kernel's page cache. To fill it costs several times what the read does,
+// and of a file on this machine it would be a second copy. But only it makes small reads cheap, and
+// mappings need it. The choice is made at open, before anybody has read: so large files are
+// streamed until they are seen to be read otherwise, or a second reader would fetch them over the
+// network again (what 2Q does: Johnson and Shasha, VLDB 1994). Any thread.
+#pragma once
+
+#include <atomic>
+
+#include "client/cache/inodes.h"
+#include "client/oss/data_client.h"
+#include "fuse_client/mount/mount_options.h"
+
+namespace trainfs::client {
+
+class Streaming {
+ public:
+  Streaming(Inodes& inodes, DataClient& data) : inodes_(inodes), data_(data) {}
+
+  void setWhich(Streamed which) { which_ = which; }
+  // For who opens it now, to read; his handle is counted already.
+  bool suits(Inode& file);
+
+  // Of a handle that is streamed.
+  void noteRead(OpenHandle& handle, size_t bytes);
+  // Each mmap(2) of such a handle drops the file's pages, also those of other processes.
+  void noteMapped(Inode& file) { wantPages(file); }
+
+ private:
+  static constexpr uint64_t kFileBytesLeast = 64 * kMiB;
+  static constexpr uint64_t kPassBytesLeast = 32 * kMiB;  // less is a look at a header, an index
+  // Shorter reads are faster through the page cache, even if it has to be filled.
+  static constexpr size_t kReadBytesLeast = 64 * kKiB;
+  static constexpr uint32_t kSmallReadsMax = 64;  // of a handle: a header, an index
+
+  bool isHere(InodeId file, const Layout& layout) const;
+  static InodeId wantPages(Inode& inode);  // returns its directory
+
+  Inodes& inodes_;
+  DataClient& data_;
+  std::atomic<Streamed> which_{Streamed::kNone};
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,84 @@
+#include "fuse_client/mount/abort_watch.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr const char* kName = "trainfs-abort";
+constexpr int kMainThreadEnded = SIGUSR1;
+
+sigset_t onlyThatSignal() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, kMainThreadEnded);
+  return signals;
+}
+
+// Of a fusectl of its own: whether there is one in the tree depends on the distribution. -1: errno
+// says why not.
+int openAbort(uint32_t connection) {
+  int context = fsopen("fusectl", FSOPEN_CLOEXEC);
+  if (context < 0) return -1;
+  int root = fsconfig(context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0
+                 ? fsmount(context, FSMOUNT_CLOEXEC, 0)
+                 : -1;
+  close(context);
+  if (root < 0) return -1;
+  auto path = std::to_string(connection) + "/abort";
+  int file = openat(root, path.c_str(), O_WRONLY | O_CLOEXEC);
+  int error = errno;
+  close(root);
+  errno = error;
+  return file;
+}
+
+// In a child of a process with threads: nothing but system calls. It keeps no descriptor but one,
+// for whoever waits for the end of a pipe.
+[[noreturn]] void becomeWatch(int file, pid_t client) {
+  auto signals = onlyThatSignal();
+  sigprocmask(SIG_BLOCK, &signals, nullptr);
+  prctl(PR_SET_PDEATHSIG, kMainThreadEnded);
+  if (getppid() != client) _exit(0);
+  dup2(file, STDIN_FILENO);
+  close_range(STDIN_FILENO + 1, ~0u, 0);
+  execl("/proc/self/exe", kName, nullptr);
+  _exit(1);
+}
+
+}  // namespace
+
+std::string startAbortWatch(uint32_t connection) {
+  int file = openAbort(connection);
+  if (file < 0) return std::string("fusectl: ") + std::strerror(errno);
+  auto client = getpid();
+  auto watch = fork();
+  if (watch == 0) becomeWatch(file, client);
+  int error = errno;
+  close(file);
+  return watch > 0 ? "" : std::string("fork: ") + std::strerror(error);
+}
+
+bool isAbortWatch(const char* programName) {
+  return std::strcmp(programName, kName) == 0;
+}
+
+int runAbortWatch() {
+  prctl(PR_SET_NAME, kName);  // otherwise ps, top and pgrep know it as "exe"
+  auto signals = onlyThatSignal();
+  int got = 0;
+  sigwait(&signals, &got);
+  // Of a client that has ended in order there is no connection any more.
+  (void)!write(STDIN_FILENO, "1", 1);
+  return 0;
+}
+
+}  // namespace trainfs::client

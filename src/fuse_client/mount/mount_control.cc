@@ -1,0 +1,43 @@
+#include "fuse_client/mount/mount_control.h"
+
+#include "trainfs/base/logging.h"
+
+namespace trainfs::client {
+
+void MountControl::onReadahead(std::function<std::string(uint32_t)> set) {
+  std::lock_guard lock(mutex_);
+  setReadahead_ = std::move(set);
+}
+
+void MountControl::onChange(std::function<void(const MountOptions&)> changed) {
+  std::lock_guard lock(mutex_);
+  changed_ = std::move(changed);
+}
+
+void MountControl::toggleDebug() {
+  std::lock_guard lock(mutex_);
+  trainfs::toggleDebug(options_.logLevel);
+}
+
+std::string MountControl::options() const {
+  std::lock_guard lock(mutex_);
+  return optionList(options_);
+}
+
+std::string MountControl::change(const std::string& list) {
+  std::lock_guard lock(mutex_);
+  MountOptions wanted = options_;
+  wanted.readOnly = false;  // the list says all
+  wanted.kernelOptions.clear();
+  if (auto wrong = parseOptionList(list, false, wanted); !wrong.empty()) return wrong;
+  if (auto wrong = checkRemount(options_, wanted); !wrong.empty()) return wrong;
+  if (wanted.readaheadKib != options_.readaheadKib && setReadahead_)
+    if (auto wrong = setReadahead_(wanted.readaheadKib); !wrong.empty()) return wrong;
+  setLogLevel(wanted.logLevel);
+  options_ = wanted;
+  if (changed_) changed_(options_);
+  spdlog::info("mount options are now {}", optionList(options_));
+  return {};
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,356 @@
+#include "fuse_client/mount/mount_options.h"
+
+#include <spdlog/fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstring>
+#include <functional>
+#include <span>
+#include <sstream>
+#include <string_view>
+
+#include "fuse_client/mount/mount_option_help.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/process/metrics.h"
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr const char* kUsage =
+    "usage: trainfs-client [-fnrsvwh] [--check] [-o OPTIONS] [--log-file FILE] [--log-level LEVEL] "
+    "HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY] MOUNTPOINT\n"
+    "Mounts a trainfs file system. See trainfs-client(8) and mount.trainfs(8).\n"
+    "  -f            stay in the foreground\n"
+    "  -v            say what of the kernel is in use, and why not\n"
+    "  -s            ignore unknown mount options\n"
+    "  -n            accepted for mount(8), without meaning\n"
+    "  -r, -w        as -o ro, -o rw\n"
+    "  --check       say whether the command line is right, and do nothing else\n"
+    "  -o OPTIONS    mount options, separated by commas\n"
+    "  --log-file FILE, --log-level trace|debug|info|warning|error|off\n"
+    "  --version, --help\n";
+
+// Options of mount(8) that mean nothing to the file system itself, or that FUSE always does that
+// way.
+constexpr std::string_view kIgnored[] = {
+    "defaults", "auto",       "noauto",        "user",       "nouser",     "users",
+    "nousers",  "owner",      "noowner",       "group",      "nogroup",    "_netdev",
+    "nofail",   "norelatime", "nostrictatime", "lazytime",   "nolazytime", "default_permissions",
+    "silent",   "loud",       "iversion",      "noiversion", "mand",       "nomand"};
+// Passed on. suid, dev and atime are what a mount starts from, so only their opposites change
+// anything, and they those.
+constexpr std::string_view kForKernel[] = {
+    "suid",    "nosuid", "dev",     "nodev",    "exec",       "noexec",    "sync",       "async",
+    "dirsync", "atime",  "noatime", "diratime", "nodiratime", "symfollow", "nosymfollow"};
+// There is one kind of access times, whichever is asked for.
+constexpr std::string_view kKindsOfAtime[] = {"relatime", "strictatime"};
+constexpr std::string_view kForOthersPrefix[] = {"x-", "X-", "comment="};
+// How the kernel shows a mount, which mount(8) hands back when it is to be changed.
+constexpr std::string_view kShownPrefix[] = {
+    "user_id=", "group_id=", "rootmode=", "fd=", "max_read=", "blksize="};
+constexpr std::string_view kForKernelPrefix[] = {
+    "context=", "fscontext=", "defcontext=", "rootcontext="};
+
+template <typename Range>
+bool contains(const Range& range, std::string_view text) {
+  return std::find(std::begin(range), std::end(range), text) != std::end(range);
+}
+
+bool startsWithAny(std::string_view text, std::span<const std::string_view> prefixes) {
+  return std::any_of(prefixes.begin(), prefixes.end(),
+                     [&](auto prefix) { return text.starts_with(prefix); });
+}
+
+std::string parseNumber(std::string_view name, std::string_view text, uint32_t least, uint32_t most,
+                        uint32_t& value) {
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error == std::errc() && end == text.data() + text.size() && value >= least && value <= most)
+    return {};
+  return "option " + std::string(name) + " takes a number from " + std::to_string(least) + " to " +
+         std::to_string(most) + ", not '" + std::string(text) + "'";
+}
+
+std::string parseSeconds(std::string_view name, std::string_view text,
+                         std::chrono::seconds& value) {
+  uint32_t seconds = 0;
+  auto wrong = parseNumber(name, text, 1, 86400, seconds);
+  if (wrong.empty()) value = std::chrono::seconds(seconds);
+  return wrong;
+}
+
+// In the order of their enumerations.
+constexpr std::array kUringModes = {"off", "auto", "on"};
+constexpr std::array kStreamed = {"auto", "local", "all", "none"};
+
+template <typename Enum>
+std::string parseChoice(std::string_view name, std::string_view text,
+                        std::span<const char* const> choices, Enum& value) {
+  auto chosen = std::ranges::find(choices, text);
+  if (chosen == choices.end())
+    return fmt::format("option {} takes {} or {}, not '{}'", name,
+                       fmt::join(choices.first(choices.size() - 1), ", "), choices.back(), text);
+  value = static_cast<Enum>(chosen - choices.begin());
+  return {};
+}
+
+std::string parseLookupCache(std::string_view text, MountOptions& options) {
+  if (text != "all" && text != "none")
+    return "option lookupcache takes all or none, not '" + std::string(text) + "'";
+  options.keepsNames = text == "all";
+  return {};
+}
+
+// Options of this program's own. nullopt: not one of them.
+std::optional<std::string> parseOwn(std::string_view name, std::string_view value,
+                                    MountOptions& options) {
+  if (name == "soft") return options.soft = true, "";
+  if (name == "hard") return options.soft = false, "";
+  if (name == "allow_other") return options.allowOther = true, "";
+  if (name == "noallow_other") return options.allowOther = false, "";
+  if (name == "flock") return options.locking = Locking::kCluster, "";
+  if (name == "localflock") return options.locking = Locking::kLocal, "";
+  if (name == "noflock") return options.locking = Locking::kNone, "";
+  if (name == "lookupcache") return parseLookupCache(value, options);
+  if (name == "uring") return parseChoice(name, value, kUringModes, options.uring);
+  if (name == "stream") return parseChoice(name, value, kStreamed, options.streamed);
+  if (name == "io_uring_q_depth")
+    return parseNumber(name, value, 16, 1024, options.uringQueueDepth);
+  if (name == "threads") return parseNumber(name, value, 1, 64, options.threads);
+  if (name == "data_workers") return parseNumber(name, value, 1, 16, options.dataWorkers);
+  if (name == "lanes") return parseNumber(name, value, 1, 8, options.lanes);
+  if (name == "spin_us")
+    return parseNumber(name, value, 0, kSpinMicrosecondsMax, options.spinMicroseconds);
+  if (name == "local_reads") return options.localReads = true, "";
+  if (name == "nolocal_reads") return options.localReads = false, "";
+  if (name == "passthrough") return options.passthrough = true, "";
+  if (name == "nopassthrough") return options.passthrough = false, "";
+  if (name == "writeback") return options.writesBack = true, "";
+  if (name == "nowriteback") return options.writesBack = false, "";
+  if (name == "readahead_kb") return parseNumber(name, value, 0, 1 << 20, options.readaheadKib);
+  if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
+  if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
+  if (name == "log_file") return options.logFile = value, "";
+  if (name == "metrics_listen") {
+    options.metricsListen = value;
+    bool right = !value.empty() && checkMetricsAddress(options.metricsListen).empty();
+    return right ? "" : "option metrics_listen takes HOST:PORT, not '" + std::string(value) + "'";
+  }
+  if (name == "log_level") {
+    if (!isLogLevel(std::string(value)))
+      return "option log_level does not know '" + std::string(value) + "'";
+    return options.logLevel = value, "";
+  }
+  return std::nullopt;
+}
+
+// What can be set when mounting only.
+template <typename Visit>
+void forEachFixed(Visit visit) {
+  visit("hard or soft", &MountOptions::soft);
+  visit("soft_timeout", &MountOptions::softTimeout);
+  visit("allow_other", &MountOptions::allowOther);
+  visit("flock, localflock or noflock", &MountOptions::locking);
+  visit("lookupcache", &MountOptions::keepsNames);
+  visit("uring", &MountOptions::uring);
+  visit("io_uring_q_depth", &MountOptions::uringQueueDepth);
+  visit("threads", &MountOptions::threads);
+  visit("data_workers", &MountOptions::dataWorkers);
+  visit("lanes", &MountOptions::lanes);
+  visit("spin_us", &MountOptions::spinMicroseconds);
+  visit("local_reads or nolocal_reads", &MountOptions::localReads);
+  visit("passthrough or nopassthrough", &MountOptions::passthrough);
+  visit("writeback or nowriteback", &MountOptions::writesBack);
+  visit("log_file", &MountOptions::logFile);
+  visit("metrics_listen", &MountOptions::metricsListen);
+}
+
+std::string parseOption(std::string_view option, bool sloppy, MountOptions& options) {
+  if (option.empty() || contains(kIgnored, option) || startsWithAny(option, kForOthersPrefix))
+    return {};
+  if (option == "ro" || option == "rw") {
+    options.readOnly = option == "ro";
+    return {};
+  }
+  if (option == "remount") return options.remount = true, "";
+  if (contains(kKindsOfAtime, option)) option = "atime";
+  if (startsWithAny(option, kShownPrefix)) return {};
+  if (contains(kForKernel, option) || startsWithAny(option, kForKernelPrefix)) {
+    std::erase(options.kernelOptions, "no" + std::string(option));
+    options.kernelOptions.emplace_back(option);
+    return {};
+  }
+  auto equals = option.find('=');
+  auto value = equals == option.npos ? std::string_view() : option.substr(equals + 1);
+  if (auto wrong = parseOwn(option.substr(0, equals), value, options)) return *wrong;
+  return sloppy ? std::string() : "unknown mount option '" + std::string(option) + "'";
+}
+
+}  // namespace
+
+std::string parseSource(const std::string& source, MountOptions& options) {
+  auto split = source.find(":/");
+  if (split == source.npos || split == 0)
+    return "'" + source +
+           "' is no trainfs source: it has the form HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY]";
+  options.source = source;
+  std::string name;
+  std::istringstream path(source.substr(split + 2));
+  std::getline(path, options.fsname, '/');
+  if (options.fsname.empty())
+    return "'" + source + "' names no file system: it has the form HOST:/FSNAME[/DIRECTORY]";
+  while (std::getline(path, name, '/')) {
+    if (name == "." || name == "..")
+      return "'" + source + "' goes by '" + name + "': say the directory itself";
+    if (!name.empty()) options.directory.push_back(name);
+  }
+  std::string_view rest = std::string_view(source).substr(0, split);
+  while (true) {
+    auto comma = rest.find(',');
+    std::string server(rest.substr(0, comma));
+    HostPort address;
+    if (!parseHostPort(server, kDefaultMdsPort, address) || address.port == 0)
+      return "'" + server + "' in '" + source + "' is no HOST[:PORT]";
+    options.servers.push_back(address);
+    if (comma == rest.npos) return {};
+    rest.remove_prefix(comma + 1);
+  }
+}
+
+std::string parseOptionList(const std::string& list, bool sloppy, MountOptions& options) {
+  // A value in double quotes, as SELinux contexts have it, may hold commas.
+  std::string option;
+  bool quoted = false;
+  for (size_t i = 0; i <= list.size(); ++i) {
+    if (i < list.size() && list[i] == '"') {
+      quoted = !quoted;
+    } else if (i == list.size() || (list[i] == ',' && !quoted)) {
+      if (auto wrong = parseOption(option, sloppy, options); !wrong.empty()) return wrong;
+      option.clear();
+      continue;
+    }
+    option += list[i];
+  }
+  return {};
+}
+
+std::string optionList(const MountOptions& options) {
+  auto number = [](uint64_t value) { return std::to_string(value); };
+  static constexpr const char* kLockings[] = {"flock", "localflock", "noflock"};
+  std::vector<std::pair<std::string, std::string>> all = {
+      {options.soft ? "soft" : "hard", ""},
+      {"soft_timeout", number(options.softTimeout.count())},
+      {"connect_timeout", number(options.connectTimeout.count())},
+      {options.allowOther ? "allow_other" : "noallow_other", ""},
+      {kLockings[static_cast<int>(options.locking)], ""},
+      {"lookupcache", options.keepsNames ? "all" : "none"},
+      {"uring", kUringModes[static_cast<int>(options.uring)]},
+      {"data_workers", number(options.dataWorkers)},
+      {"lanes", number(options.lanes)},
+      {"spin_us", number(options.spinMicroseconds)},
+      {options.localReads ? "local_reads" : "nolocal_reads", ""},
+      {options.passthrough ? "passthrough" : "nopassthrough", ""},
+      {options.writesBack ? "writeback" : "nowriteback", ""},
+      {"stream", kStreamed[static_cast<int>(options.streamed)]},
+      {"readahead_kb", number(options.readaheadKib)},
+      {"log_level", options.logLevel}};
+  if (options.uringQueueDepth != 0)
+    all.emplace_back("io_uring_q_depth", number(options.uringQueueDepth));
+  if (options.threads != 0) all.emplace_back("threads", number(options.threads));
+  if (!options.logFile.empty()) all.emplace_back("log_file", options.logFile);
+  if (!options.metricsListen.empty()) all.emplace_back("metrics_listen", options.metricsListen);
+  std::string list;
+  for (auto& [name, value] : all)
+    list += (list.empty() ? "" : ",") + name + (value.empty() ? "" : "=" + value);
+  return list;
+}
+
+std::string checkTogether(const MountOptions& options) {
+  if (!options.passthrough || (options.readOnly && options.localReads)) return {};
+  return "option passthrough is for read-only mounts (ro), with local_reads";
+}
+
+std::string checkRemount(const MountOptions& present, const MountOptions& wanted) {
+  std::string first;
+  forEachFixed([&](const char* name, auto member) {
+    if (first.empty() && wanted.*member != present.*member) first = name;
+  });
+  for (auto& option : wanted.kernelOptions)
+    if (first.empty() && startsWithAny(option, kForKernelPrefix)) first = option;
+  if (first.empty()) return checkTogether(wanted);
+  return "option " + first + " can be set when mounting only, not by remount";
+}
+
+std::vector<std::string> leaveFixed(const MountOptions& present, const MountOptions& listed,
+                                    MountOptions& wanted) {
+  std::vector<std::string> left;
+  forEachFixed([&](const char* name, auto member) {
+    if (wanted.*member == present.*member || wanted.*member != listed.*member) return;
+    wanted.*member = present.*member;
+    left.emplace_back(name);
+  });
+  std::erase_if(wanted.kernelOptions, [&](auto& option) {
+    return startsWithAny(option, kForKernelPrefix) && contains(listed.kernelOptions, option);
+  });
+  return left;
+}
+
+std::optional<MountUsage> parseMountOptions(int argc, const char* const* argv,
+                                            MountOptions& options) {
+  auto wrong = [](const std::string& text) {
+    return MountUsage{kExitUsage, "trainfs-client: " + text + "\nTry 'mount.trainfs --help'.\n"};
+  };
+  std::vector<std::string> places;
+  for (int i = 1; i < argc; ++i) {
+    std::string argument = argv[i];
+    auto takesValue = [&](const char* name, std::string& value) {
+      std::string assigned = std::string(name) + "=";
+      if (argument.starts_with(assigned)) return value = argument.substr(assigned.size()), true;
+      if (argument != name || i + 1 == argc) return false;
+      return value = argv[++i], true;
+    };
+    std::string value;
+    if (argument == "--check") {
+      options.checkOnly = true;
+      continue;
+    }
+    if (argument == "--help" || argument == "-h")
+      return MountUsage{0, std::string(kUsage) + kMountOptionHelp};
+    if (argument == "--version") return MountUsage{0, "trainfs-client " TRAINFS_VERSION "\n"};
+    if (takesValue("--log-file", options.logFile) || takesValue("--log-level", options.logLevel))
+      continue;
+    if (takesValue("-o", value)) {
+      options.lists.push_back(value);
+    } else if (argument.starts_with("-o") && argument.size() > 2) {
+      options.lists.push_back(argument.substr(2));
+    } else if (argument.size() > 1 && argument[0] == '-' &&
+               argument.find_first_not_of("fnrsvw", 1) == argument.npos) {
+      options.foreground |= argument.find('f') != argument.npos;
+      options.verbose |= argument.find('v') != argument.npos;
+      options.sloppy |= argument.find('s') != argument.npos;
+      if (argument.find('r') != argument.npos) options.lists.push_back("ro");
+      if (argument.find('w') != argument.npos) options.lists.push_back("rw");
+    } else if (argument.starts_with('-')) {
+      return wrong("unknown argument '" + argument + "'");
+    } else {
+      places.push_back(argument);
+    }
+  }
+  for (auto& list : options.lists)
+    if (auto text = parseOptionList(list, options.sloppy, options); !text.empty())
+      return wrong(text);
+  if (!isLogLevel(options.logLevel)) return wrong("unknown log level '" + options.logLevel + "'");
+  // Of a mount that is there, the place says all.
+  if (options.remount && places.size() == 1) places.insert(places.begin(), "");
+  if (places.size() != 2) return wrong("a source and a mount point are needed");
+  if (!places[0].empty() || !options.remount)
+    if (auto text = parseSource(places[0], options); !text.empty()) return wrong(text);
+  if (!options.remount)
+    if (auto text = checkTogether(options); !text.empty()) return wrong(text);
+  options.mountPoint = places[1];
+  return std::nullopt;
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,27 @@
+#include "mds/base/statistics.h"
+
+#include <capnp/schema.h>
+
+#include "mds.capnp.h"
+
+namespace trainfs::mds {
+
+std::string Statistics::text() const {
+  std::string text;
+  appendSince(text, since);
+  for (size_t i = 0; i < calls.size(); ++i)
+    appendTimer(text, std::string("request.") + kCallNames[i], calls[i]);
+  for (size_t i = 0; changeName(i) != nullptr; ++i)
+    appendTimer(text, std::string("change.") + changeName(i), changes[i]);
+  appendTimer(text, "storage.log", storage.log);
+  appendTimer(text, "storage.store", storage.store);
+  return text;
+}
+
+const char* changeName(size_t kind) {
+  auto kinds = capnp::Schema::from<rpc::Operation>().getUnionFields();
+  if (kind >= std::min<size_t>(kinds.size(), Statistics::kChangesMax)) return nullptr;
+  return kinds[static_cast<kj::uint>(kind)].getProto().getName().cStr();
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,82 @@
+// What a serving MDS counts. Written by its event loop, but for what its log's writer does; read by
+// any thread.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <string>
+
+#include "trainfs/base/counters.h"
+#include "trainfs/base/timer.h"
+
+namespace trainfs::mds {
+
+// Requests of sessions.
+enum class Call : uint8_t {
+  kExecute,
+  kLookup,
+  kGetattr,
+  kReaddir,
+  kOpen,
+  kRelease,
+  kInstantiate,
+  kReadlink,
+  kGetxattr,
+  kListxattr,
+  kStatfs,
+  kRenew,
+  kLock,  // without those that had to wait
+  kUnlock,
+  kTestLock,
+  kRead,  // data that is on the MDT
+};
+inline constexpr const char* kCallNames[] = {
+    "execute",  "lookup",    "getattr", "readdir", "open", "release", "instantiate", "readlink",
+    "getxattr", "listxattr", "statfs",  "renew",   "lock", "unlock",  "testLock",    "read"};
+
+// What many commands share: an entry of the log, and its transaction.
+struct StorageTimers {
+  Timer log;    // until it is on stable storage
+  Timer store;  // until it is applied
+};
+
+struct Statistics {
+  static constexpr size_t kChangesMax = 32;  // kinds of rpc::Operation
+
+  std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
+  std::array<Timer, std::size(kCallNames)> calls;
+  std::array<Timer, kChangesMax> changes;  // executes, by kind
+  StorageTimers storage;
+
+  // Once a second.
+  Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;
+
+  // For tfs.
+  std::string text() const;
+};
+
+// Of a kind of rpc::Operation; null: there is none of that number.
+const char* changeName(size_t kind);
+
+// Counts a call from here to the end of the scope.
+class Timed {
+ public:
+  Timed(Statistics& statistics, Call call) : timer_(statistics.calls[static_cast<size_t>(call)]) {}
+  ~Timed() { timer_.add(took(), failed_, parts_); }
+  Timed(const Timed&) = delete;
+
+  void answered(int error, const TimeParts& parts = {}) {
+    failed_ = error != 0;
+    parts_ = parts;
+  }
+  // So far.
+  std::chrono::nanoseconds took() const { return std::chrono::steady_clock::now() - begun_; }
+
+ private:
+  Timer& timer_;
+  bool failed_ = false;
+  TimeParts parts_;
+  const std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,77 @@
+#include "mds/cluster/choices.h"
+
+#include <algorithm>
+
+#include "mds/model/records.h"
+#include "mds/namespace/inode_numbers.h"
+#include "striping/pools.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+constexpr int64_t kFirstSecond = 1'767'225'600;  // 2026 began
+constexpr uint64_t kNumbersOfMdt = uint64_t{1} << 48;
+
+// A number that no earlier start of this MDT can have come to, as long as it made less than so many
+// inodes a second: if this is an older copy of it, the objects of what was made since are still on
+// the OSTs, and a new file must not find them.
+uint64_t leastInode(const View& view, Time now) {
+  uint64_t next = mds::nextInode(view).value;
+  if (now.seconds < kFirstSecond) return next;
+  auto ticks = static_cast<uint64_t>(now.seconds - kFirstSecond) * kInodesPerSecond +
+               now.nanoseconds * kInodesPerSecond / kNanosecondsPerSecond;
+  return std::max(next, next / kNumbersOfMdt * kNumbersOfMdt + ticks);
+}
+
+}  // namespace
+
+Choices::Choices(const View& view, const OstTable& osts, std::function<Time()> wallClock)
+    : osts_(osts),
+      wallClock_(std::move(wallClock)),
+      last_(lastCommandTime(view)),
+      nextInode_(leastInode(view, now())) {
+  // Files made one after another start at different OSTs over restarts, too.
+  turn_ = nextInode_;
+}
+
+Time Choices::now() {
+  last_ = std::max(last_, wallClock_());
+  return last_;
+}
+
+InodeId Choices::newInode() {
+  return InodeId{nextInode_++};
+}
+
+void Choices::skipInodes(InodeId next) {
+  nextInode_ = std::max(nextInode_, next.value);
+}
+
+Result<Layout> Choices::place(const Layout& layout) {
+  if (osts_.settling()) return striping::place(layout, {}, turn_);
+  auto pool = layout.components.empty() ? std::string() : layout.components[0].pool;
+  auto placed = striping::place(layout, candidates(pool), turn_++, imbalancePercent());
+  if (!placed && placed.error() == Errno(ENOSPC)) return layout;
+  return placed;
+}
+
+Result<std::vector<ChainId>> Choices::chains(const Component& component) {
+  return striping::chooseChains(component, candidates(component.pool), turn_++, imbalancePercent());
+}
+
+bool Choices::mustWait(const Component& component) const {
+  return osts_.settling() || !striping::anyServes(candidates(component.pool));
+}
+
+uint64_t Choices::imbalancePercent() const {
+  return osts_.config().valueOf(kQosThreshold, striping::kImbalancePercent);
+}
+
+std::vector<striping::OstSpace> Choices::candidates(const std::string& pool) const {
+  auto osts = osts_.space();
+  if (!pool.empty()) striping::keepToPool(osts, osts_.config().pools, pool);
+  return osts;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,202 @@
+#include "mds/cluster/mdt_table.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/quota.h"
+#include "mds/net/wire.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr kj::Duration kTellEvery = 2 * kj::SECONDS, kAnswerMax = 5 * kj::SECONDS;
+constexpr kj::Duration kLearnedPause = 100 * kj::MILLISECONDS;
+
+}  // namespace
+
+MdtTable::MdtTable(const Network& network, Store& store, OwnCommands& commands,
+                   const ServerOptions& options, std::function<std::vector<std::string>()> servers)
+    : network_(network),
+      timer_(network.timer),
+      store_(store),
+      commands_(commands),
+      options_(options),
+      servers_(std::move(servers)),
+      fsname_(fsname(*store_.snapshot())),
+      mdt_(mdtIndex(*store_.snapshot())) {
+  for (auto& record : mdts(*store_.snapshot()))
+    others_[record.index] = {record.servers, {.index = record.index, .active = false}};
+  if (mdt_ == 0) return;
+  auto& nodes = others_[0].servers;
+  for (auto& named : options_.mgsNodes)
+    if (std::ranges::find(nodes, named) == nodes.end()) nodes.push_back(named);
+}
+
+std::vector<std::string> MdtTable::servers(uint16_t mdt) const {
+  if (mdt == mdt_) return servers_();
+  auto found = others_.find(mdt);
+  return found == others_.end() ? std::vector<std::string>() : found->second.servers;
+}
+
+kj::Promise<std::vector<std::string>> MdtTable::findServers(uint16_t mdt) {
+  auto known = servers(mdt);
+  if (!known.empty() || mdt_ == 0) co_return known;
+  askNow_.notify();
+  bool told = co_await learned_.wait()
+                  .then([] { return true; })
+                  .exclusiveJoin(timer_.afterDelay(kAnswerMax).then([] { return false; }));
+  known = servers(mdt);
+  if (known.empty() && !told)
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "MDT0000 cannot be asked for an MDT", mdt));
+  co_return known;
+}
+
+TargetStatus MdtTable::own() const {
+  auto space = options_.space();
+  space.files = space.freeFiles + countInodes(*store_.snapshot());
+  return {mdt_, options_.targetUuid, options_.address, space};
+}
+
+std::vector<MdtAddress> MdtTable::addresses() const {
+  std::vector<MdtAddress> all;
+  for (auto& [index, mdt] : others_) all.push_back({index, mdt.servers, mdt.status.active});
+  all.push_back({mdt_, servers_(), true});
+  std::ranges::sort(all, {}, &MdtAddress::index);
+  return all;
+}
+
+uint16_t MdtTable::next() {
+  for (auto& [index, mdt] : others_)
+    if (index > last_ && mdt.status.active) return last_ = index;
+  return last_ = mdt_;
+}
+
+kj::Promise<void> MdtTable::run() {
+  if (mdt_ != 0) return keepRegistered();
+  auto watch = [](MdtTable& self) -> kj::Promise<void> {
+    for (;;) {
+      co_await self.timer_.afterDelay(kTellEvery);
+      self.expire();
+      self.onChange_();  // this MDT may have other replicas now
+    }
+  };
+  return watch(*this);
+}
+
+// ---- MDT0 ----
+
+kj::Promise<Status> MdtTable::heard(MdtRecord record, TargetStatus status) {
+  auto index = record.index;
+  auto servers = record.servers;
+  auto known = others_.find(index);
+  bool isNews =
+      known == others_.end() || known->second.servers != servers || !known->second.status.active;
+  if (isNews) {
+    auto outcome = co_await commands_.run(
+        RegisterMdtOp{.index = index, .id = record.id, .servers = record.servers});
+    if (outcome.error != 0) co_return Errno(outcome.error);
+  }
+  others_[index] = {std::move(servers), std::move(status), timer_.now()};
+  if (isNews) {
+    spdlog::info("MDT{:04x} serves at {}", index, others_[index].servers.front());
+    onChange_();
+  }
+  co_return Done{};
+}
+
+kj::Promise<void> MdtTable::othersLearned() {
+  onChange_();  // for OSTs and clients
+  const auto since = timer_.now();
+  auto isBehind = [=](auto& entry) {
+    return entry.second.status.active && entry.second.heardAt <= since;
+  };
+  while (mdt_ == 0 && std::ranges::any_of(others_, isBehind) && timer_.now() - since < kAnswerMax)
+    co_await timer_.afterDelay(kLearnedPause);
+}
+
+void MdtTable::expire() {
+  for (auto& [index, mdt] : others_) {
+    if (!mdt.status.active || timer_.now() - mdt.heardAt <= options_.ostTerm) continue;
+    mdt.status.active = false;
+    spdlog::warn("MDT{:04x} is away", index);
+    onChange_();
+  }
+}
+
+// ---- the others ----
+
+kj::Promise<void> MdtTable::keepRegistered() {
+  bool told = false;
+  for (size_t attempt = 0;; ++attempt) {
+    auto nodes = others_[0].servers;
+    KJ_REQUIRE(!nodes.empty(), "this target names no MGS (mgsnode)");
+    auto node = nodes[attempt % nodes.size()];
+    try {
+      co_await registerAt(node);
+    } catch (const kj::Exception& exception) {
+      if (!std::exchange(told, true))
+        spdlog::warn("MDT0000 does not answer at {}: {}; trying on", node, words(exception));
+    }
+    others_[0].status.active = false;
+    co_await timer_.afterDelay(options_.retryDelay);
+  }
+}
+
+// Until the connection is lost.
+kj::Promise<void> MdtTable::registerAt(const std::string& node) {
+  auto connection = co_await connectToServer(network_, node);
+  if (!connection->servers.empty()) others_[0].servers = connection->servers;
+  co_await keepTelling(connection->mds, node).exclusiveJoin(besides_(connection->mds));
+}
+
+kj::Promise<void> MdtTable::keepTelling(rpc::Mds::Client mdt0, std::string node) {
+  for (;;) {
+    auto request = mdt0.registerMdtRequest();
+    request.setFsname(fsname_.c_str());
+    request.setId(metadataId(*store_.snapshot()));
+    auto servers = servers_();
+    auto out = request.initServers(servers.size());
+    for (size_t i = 0; i < servers.size(); ++i) out.set(i, servers[i].c_str());
+    encode(own(), request.initStatus());
+    auto answer = co_await timer_.timeoutAfter(kAnswerMax, request.send());
+    KJ_REQUIRE(answer.getError() == 0, "MDT0000 refuses this MDT", answer.getMessage());
+    learn(answer, node);
+    co_await timer_.afterDelay(kTellEvery).exclusiveJoin(askNow_.wait());
+  }
+}
+
+// `node`: has answered.
+void MdtTable::learn(rpc::Mds::RegisterMdtResults::Reader answer, const std::string& node) {
+  bool isNews = false;
+  for (auto told : answer.getMdts()) {
+    if (told.getIndex() == mdt_ || told.getIndex() >= kMdtsMax) continue;
+    std::vector<std::string> servers;
+    for (auto server : told.getServers())
+      if (servers.size() < kMdtServersMax) servers.emplace_back(text(server));
+    // One that is alone may go by a name that only itself knows.
+    if (told.getIndex() == 0 && servers.size() == 1) servers = {node};
+    auto& mdt = others_[told.getIndex()];
+    isNews |= mdt.servers != servers || mdt.status.active != told.getActive();
+    mdt.servers = std::move(servers);
+    mdt.status.index = told.getIndex();
+    mdt.status.active = told.getActive();
+  }
+  rememberMdt0();
+  rootLayout_ = text(answer.getLayout());
+  learned_.notify();
+  if (isNews) onChange_();
+}
+
+// In the store, for whichever replica leads when all that mkfs has named are gone.
+void MdtTable::rememberMdt0() {
+  auto& servers = others_[0].servers;
+  auto stored = mdts(*store_.snapshot());
+  if (stored.empty() || !std::ranges::is_permutation(stored.front().servers, servers))
+    commands_.runSoon(RegisterMdtOp{.index = 0, .servers = servers}, kMdsItself);
+}
+
+}  // namespace trainfs::mds

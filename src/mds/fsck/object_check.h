@@ -1,0 +1,64 @@
+// Whether each file has its objects, and each object its file, while both go on changing. Or it
+// removes the objects that are certain to be nobody's. Works while somebody waits for what it
+// finds. Owned by the MDS event loop.
+#pragma once
+
+#include <kj/timer.h>
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "mds/cluster/cluster_map.h"
+#include "mds/store/store.h"
+
+namespace trainfs::mds {
+
+class ObjectCheck {
+ public:
+  enum class Task : uint8_t { kFind, kRemove };
+  // The path of a file, empty if it has none; to be found by those who read of it.
+  using PathOf = std::function<kj::Promise<std::string>(InodeId)>;
+  ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& timer, std::string fsname,
+              PathOf pathOf);
+
+  struct Found {
+    std::vector<std::string> problems;
+    uint64_t objects = 0;  // looked at, in all
+    bool end = false;
+  };
+  // What it finds in about a second. One call at a time.
+  kj::Promise<Found> next();
+
+ private:
+  using Objects = std::vector<ObjectId>;
+
+  kj::Promise<void> goOn(Found& found);
+  void nextFiles(std::map<uint32_t, Objects>& byOst);
+  kj::Promise<void> requireObjects(uint32_t ost, const Objects& objects, Found& found);
+  kj::Promise<void> requireFiles(uint32_t ost, Found& found);
+  // Those that no file was found to have.
+  kj::Promise<void> judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
+                          Found& found);
+  // Nothing: it is away, which is told once.
+  kj::Maybe<rpc::OssControl::Client> reach(uint32_t ost, Found& found);
+  void giveUp(uint32_t ost, const std::string& why, Found& found);
+
+  const Task task_;
+  Store& store_;
+  OstTable& osts_;
+  kj::Timer& timer_;
+  const std::string fsname_;
+  const PathOf pathOf_;
+  const uint16_t mdt_;
+  std::string from_;           // the next file's record; empty: all were looked at
+  std::deque<uint32_t> left_;  // OSTs whose objects were not all looked at
+  uint32_t place_ = 0;         // in the first of them
+  std::set<uint32_t> givenUp_;
+  uint64_t seen_ = 0;
+};
+
+}  // namespace trainfs::mds

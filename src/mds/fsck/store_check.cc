@@ -1,0 +1,283 @@
+#include "mds/fsck/store_check.h"
+
+#include <kj/exception.h>
+
+#include <algorithm>
+
+#include "mds/model/acl.h"
+#include "mds/model/command_record.h"
+#include "mds/namespace/directory.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/namespace.h"
+#include "mds/namespace/quota.h"
+#include "mds/namespace/recount.h"
+#include "trainfs/protocol/acl_names.h"
+
+namespace trainfs::mds {
+namespace {
+
+// How much more than was counted; wraps as the difference has to.
+int64_t beyond(uint64_t used, uint64_t counted) {
+  return static_cast<int64_t>(used - counted);
+}
+
+}  // namespace
+
+StoreCheck::StoreCheck(const View& view, Report report)
+    : view_(view), report_(std::move(report)), mdt_(mdtIndex(view)), nextInode_(nextInode(view)) {}
+
+bool StoreCheck::goOn(uint64_t records) {
+  bool all = true;
+  uint64_t end = seen_ + std::min(records, UINT64_MAX - seen_);
+  view_.scan(from_, "", [&](std::string_view key, std::string_view value) {
+    if (seen_ == end) {
+      from_ = key;
+      return all = false;
+    }
+    ++seen_;
+    key_ = key;
+    KJ_IF_MAYBE (damage, kj::runCatchingExceptions([&] { visit(key, value); }))
+      report_({damage->getDescription().cStr(), {.key = key_}});
+    return true;
+  });
+  if (all) checkUsages();
+  return !all;
+}
+
+void StoreCheck::problem(const std::string& what, uint64_t id) {
+  report_({what + " " + std::to_string(id), {.key = key_}});
+}
+
+void StoreCheck::visit(std::string_view key, std::string_view value) {
+  switch (key[0]) {
+    case 'I':
+      return visitInode(key, value);
+    case 'D':
+      return visitEntry(key, value);
+    case 'L':
+      return visitLink(key);
+    case 'X':
+      return visitXattr(key, value);
+    case 'O':
+    case 'W':
+      return visitRelation(key);
+    case 'S':
+      if (key[1] == 's') requireSession("slot of a missing session", sessionOfSlotKey(key).value);
+      return;
+    case 'G':
+      return visitGarbage(key, value);
+    case 'B':
+      return visitData(key, value);
+    case 'T':
+      return visitTruncation(key, value);
+    case 'Q':
+      return visitQuota(key, value);
+    case 'P':
+      return requirePromise(key, value);
+    case 'C':
+    case 'K':
+    case 'V':
+      return;
+    default:
+      problem("unknown key", static_cast<uint8_t>(key[0]));
+  }
+}
+
+// ---- inodes ----
+
+void StoreCheck::visitInode(std::string_view key, std::string_view value) {
+  InodeId inode = inodeOfKey(key);
+  auto record = decodeInode(inode, value);
+  if (inode.birthMdt() != mdt_) return checkPart(record);
+  if (nextInode_ <= inode) problem("inode beyond the counter", inode.value);
+  checkNames(record);
+  checkXattrs(record.attributes);
+  count(record.attributes);
+}
+
+// Of a directory of another MDT this one has some names.
+void StoreCheck::checkPart(const InodeRecord& record) {
+  InodeId inode = record.attributes.inode;
+  auto mdts = striping::mdtsOf(record.stripes, inode);
+  if (!record.isDirectory() || std::ranges::find(mdts, mdt_) == mdts.end())
+    return problem("inode of another MDT", inode.value);
+  if (record.attributes.links != countLinks(view_, record))
+    problem("wrong link count", inode.value);
+  checkXattrs(record.attributes);
+}
+
+// That every entry is known to its inode is seen at the entry; here, that there are no more and no
+// fewer.
+void StoreCheck::checkNames(const InodeRecord& record) {
+  InodeId inode = record.attributes.inode;
+  uint32_t links = countLinks(view_, record);
+  if (record.attributes.links != links) problem("wrong link count", inode.value);
+  if (record.parent != kNoInode && inode != kRootInode) {
+    if (record.isDirectory() && !isBelowRoot(view_, record))
+      problem("directory that is not below the root", inode.value);
+    requireEntry({record.parent, EntryPlace::fromCookie(record.place)}, inode);
+  }
+  bool isNamed = links != 0 && record.parent != kNoInode;
+  if (!isNamed && sessionsOf(view_, Relation::kOrphan, inode).empty())
+    problem("leaked inode", inode.value);
+}
+
+void StoreCheck::checkXattrs(const Attributes& attributes) {
+  auto present = presentXattrs(view_, attributes.inode);
+  if (attributes.absentXattrs & present.others)
+    problem("an extended attribute that is taken for absent", attributes.inode.value);
+  if (attributes.acls != present.acls)
+    problem("other ACLs than the inode says", attributes.inode.value);
+}
+
+void StoreCheck::count(const Attributes& attributes) {
+  auto add = [&](QuotaKind kind, uint32_t id) {
+    if (!isCounted(kind, id)) return;
+    auto& usage = used_[{kind, id}];
+    usage.bytes += attributes.usedBytes;
+    ++usage.inodes;
+  };
+  add(QuotaKind::kUser, attributes.uid);
+  add(QuotaKind::kGroup, attributes.gid);
+  add(QuotaKind::kProject, attributes.project);
+}
+
+void StoreCheck::visitXattr(std::string_view key, std::string_view value) {
+  InodeId inode = inodeIn(key);
+  requireInode("xattr of a missing inode", inode);
+  auto which = aclNamed(xattrName(key));
+  if (!which) return;
+  auto acl = decodeAcl(value);
+  if (!acl || encodeAcl(*acl) != value) return problem("damaged ACL", inode.value);
+  bool access = which == kHasAccessAcl;
+  auto record = findInode(view_, inode);
+  if (!record) return;
+  if (access && isMinimal(*acl)) problem("ACL that says what the mode says", inode.value);
+  if (access && permissionsOf(*acl) != (record->attributes.mode & 0777))
+    problem("mode and ACL differ", inode.value);
+  if (!access && !record->isDirectory()) problem("default ACL of no directory", inode.value);
+}
+
+// ---- names ----
+
+void StoreCheck::visitEntry(std::string_view key, std::string_view value) {
+  InodeId directory = inodeIn(key);
+  auto [place, name] = parseEntryKey(key);
+  auto entry = decodeEntry(value);
+  auto parent = findInode(view_, directory);
+  auto child = findInode(view_, entry.inode);
+  bool isHere = entry.inode.birthMdt() == mdt_;
+  if (!parent || !parent->isDirectory())
+    return problem("entry outside a directory", directory.value);
+  if (parent->attributes.links == 0) problem("entry in a removed directory", directory.value);
+  if (!child && isHere) return problem("entry without an inode", entry.inode.value);
+  if (place.hash != nameHash(parent->hashSeed, name)) problem("entry misplaced", entry.inode.value);
+  if (!hasNames(view_, *parent, place.hash)) problem("entry of another MDT", entry.inode.value);
+  auto sameHash = entryHashPrefix(directory, place.hash);
+  view_.scan(sameHash, sameHash, [&, name = name](std::string_view other, std::string_view) {
+    if (other >= key) return false;
+    if (parseEntryKey(other).name == name) problem("name twice", directory.value);
+    return true;
+  });
+  if (!isHere) return;
+  if (entry.type != child->attributes.mode >> 12) problem("entry of wrong type", entry.inode.value);
+  bool first = child->parent == directory && child->place == place.cookie();
+  bool further = view_.get(linkKey(entry.inode, {directory, place})).has_value();
+  if (first == further) problem(first ? "name known twice" : "name unknown", entry.inode.value);
+  if (child->isDirectory() && !first) problem("directory with another parent", entry.inode.value);
+}
+
+void StoreCheck::visitLink(std::string_view key) {
+  InodeId inode = inodeIn(key);
+  auto record = findInode(view_, inode);
+  if (!record || record->isDirectory()) problem("hard link of no file", inode.value);
+  requireEntry(placeOfLink(key), inode);
+}
+
+void StoreCheck::requireEntry(const NamePlace& at, InodeId inode) {
+  if (mdtOf(view_, at) == mdt_ && !isNamedAt(view_, at, inode))
+    problem("name that is none", inode.value);
+}
+
+// ---- the rest ----
+
+void StoreCheck::visitRelation(std::string_view key) {
+  auto [relation, session, inode] = parseRelationKey(key);
+  // Write marks of session 0 are the MDS's own.
+  if (relation != Relation::kWriter || session != kMdsItself)
+    requireSession("mark of a missing session", session.value);
+  requireInode("mark of a missing inode", inode);
+  if (!view_.get(bySessionKey(relation, session, inode)) ||
+      !view_.get(byInodeKey(relation, inode, session)))
+    problem("mark one way only", inode.value);
+  auto record = findInode(view_, inode);
+  if (relation == Relation::kOrphan && record && record->attributes.links != 0)
+    problem("orphan with links", inode.value);
+  if (relation == Relation::kWriter && record && !record->isRegular())
+    problem("write mark of no file", inode.value);
+}
+
+void StoreCheck::visitGarbage(std::string_view key, std::string_view value) {
+  auto inode = inodeOfGarbageKey(key);
+  if (isGarbageInUse(view_, key)) problem("objects in use are garbage", inode.value);
+  if (value.empty()) problem("empty garbage", inode.value);
+}
+
+void StoreCheck::visitData(std::string_view key, std::string_view value) {
+  InodeId inode = inodeIn(key);
+  auto record = findInode(view_, inode);
+  if (!record || !mayHaveOnMdt(*record, value.size()))
+    problem("data of no file", inode.value);
+  else if (record->attributes.sizeBytes < value.size())
+    problem("data beyond the end of file", inode.value);
+}
+
+void StoreCheck::visitTruncation(std::string_view key, std::string_view value) {
+  InodeId inode = inodeIn(key);
+  auto record = findInode(view_, inode);
+  if (!record || !record->isRegular()) problem("truncation of no file", inode.value);
+  auto command = decodeCommand(value);
+  auto* set = std::get_if<SetAttrOp>(&command.op);
+  if (set == nullptr || set->inode != inode || !(set->mask & kCutObjects))
+    problem("another command than a truncation", inode.value);
+}
+
+void StoreCheck::requirePromise(std::string_view key, std::string_view value) {
+  auto command = decodeCommand(value);
+  auto* promise = std::get_if<PrepareOp>(&command.op);
+  if (promise == nullptr || promise->transaction != transactionOfKey(key))
+    problem("another command than a promise", transactionOfKey(key));
+}
+
+void StoreCheck::visitQuota(std::string_view key, std::string_view value) {
+  auto quota = decodeQuota(idOfQuotaKey(key), value);
+  if (quota.bytes.isZero() && quota.inodes.isZero()) problem("quota of nothing", quota.id);
+  if (quota.bytes.used != 0 || quota.inodes.used != 0)
+    charged_[{static_cast<QuotaKind>(key[1]), quota.id}] = {quota.bytes.used, quota.inodes.used};
+}
+
+void StoreCheck::checkUsages() {
+  static constexpr const char* kOwners[] = {"user", "group", "project"};
+  auto all = charged_;
+  all.insert(used_.begin(), used_.end());
+  for (auto& [owner, _] : all) {
+    auto& [kind, id] = owner;
+    auto &charged = charged_[owner], &used = used_[owner];
+    if (charged == used) continue;
+    report_({"wrong usage of " + std::string(kOwners[static_cast<size_t>(kind)]) + " " +
+                 std::to_string(id),
+             {.key = quotaKey(kind, id),
+              .bytes = beyond(used.bytes, charged.bytes),
+              .inodes = beyond(used.inodes, charged.inodes)}});
+  }
+}
+
+void StoreCheck::requireInode(const char* what, InodeId inode) {
+  if (!view_.get(inodeKey(inode))) problem(what, inode.value);
+}
+
+void StoreCheck::requireSession(const char* what, uint64_t session) {
+  if (!view_.get(sessionKey({session}))) problem(what, session);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,138 @@
+#include "mds/namespace/cluster_config.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+#include <iterator>
+
+#include "mds/model/keys.h"
+#include "striping/layout.h"
+#include "trainfs/base/codec.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr uint8_t kConfigVersion = 1;
+constexpr size_t kParameterNameBytesMax = 255;
+
+// To `setstripe -p`.
+constexpr const char* kNoPool[] = {"inherit", "ignore", "none"};
+
+// What is in a sorted list under that name, or would come after it.
+auto placeOf(auto& list, const std::string& name) {
+  using Entry = std::remove_reference_t<decltype(list)>::value_type;
+  return std::ranges::lower_bound(list, name, {}, &Entry::name);
+}
+
+size_t membersOf(const ClusterConfig& config) {
+  size_t members = 0;
+  for (auto& pool : config.pools) members += pool.osts.size();
+  return members;
+}
+
+Refusal add(ClusterConfig& config, Pool& pool, const std::vector<uint32_t>& osts) {
+  std::vector<uint32_t> all;
+  std::ranges::set_union(pool.osts, osts, std::back_inserter(all));
+  size_t added = all.size() - pool.osts.size();
+  if (added == 0) return {EEXIST, "pool '" + pool.name + "' has these OSTs already"};
+  if (membersOf(config) + added > kPoolMembersMax) return {E2BIG, "the pools have too many OSTs"};
+  pool.osts = std::move(all);
+  return {};
+}
+
+Refusal remove(Pool& pool, const std::vector<uint32_t>& osts) {
+  std::vector<uint32_t> left;
+  std::ranges::set_difference(pool.osts, osts, std::back_inserter(left));
+  if (left.size() == pool.osts.size())
+    return {ENOENT, "pool '" + pool.name + "' has none of these OSTs"};
+  pool.osts = std::move(left);
+  return {};
+}
+
+}  // namespace
+
+std::string encodeClusterConfig(const ClusterConfig& config) {
+  Writer writer;
+  writer.put(kConfigVersion).put(config.version).put(static_cast<uint32_t>(config.pools.size()));
+  for (auto& pool : config.pools) {
+    writer.putString(pool.name).put(static_cast<uint32_t>(pool.osts.size()));
+    for (uint32_t ost : pool.osts) writer.put(ost);
+  }
+  writer.put(static_cast<uint32_t>(config.parameters.size()));
+  for (auto& parameter : config.parameters) writer.putString(parameter.name).put(parameter.value);
+  return writer.take();
+}
+
+ClusterConfig decodeClusterConfig(std::string_view bytes) {
+  Reader reader(bytes);
+  auto version = reader.get<uint8_t>();
+  KJ_REQUIRE(version <= kConfigVersion,
+             "a configuration of a newer version than this program knows", version, kConfigVersion);
+  ClusterConfig config{.version = reader.get<uint64_t>(), .pools = {}, .parameters = {}};
+  auto count = [&](size_t most) {
+    auto number = reader.get<uint32_t>();
+    if (number > most) reader.fail();
+    return reader.ok() ? number : 0;
+  };
+  for (auto pools = count(kPoolsMax); pools > 0 && reader.ok(); --pools) {
+    auto& pool = config.pools.emplace_back();
+    pool.name = reader.getString(kPoolNameBytesMax);
+    for (auto osts = count(kPoolMembersMax); osts > 0 && reader.ok(); --osts)
+      pool.osts.push_back(reader.get<uint32_t>());
+  }
+  for (auto parameters = count(kParametersMax); parameters > 0 && reader.ok(); --parameters) {
+    auto& parameter = config.parameters.emplace_back();
+    parameter.name = reader.getString(kParameterNameBytesMax);
+    parameter.value = reader.get<uint64_t>();
+  }
+  KJ_REQUIRE(version > 0 && reader.finished(), "a damaged configuration", bytes.size());
+  return config;
+}
+
+ClusterConfig clusterConfig(const View& view) {
+  auto record = view.get(kClusterConfigKey);
+  return record ? decodeClusterConfig(*record) : ClusterConfig();
+}
+
+Refusal changePool(ClusterConfig& config, const std::string& name, PoolChange change,
+                   const std::vector<uint32_t>& osts) {
+  auto place = placeOf(config.pools, name);
+  bool isThere = place != config.pools.end() && place->name == name;
+  if (change == PoolChange::kMake) {
+    if (name.empty()) return {EINVAL, "a pool needs a name"};
+    if (std::ranges::find(kNoPool, name) != std::end(kNoPool))
+      return {EINVAL, "'" + name + "' means that there is no pool"};
+    if (auto wrong = striping::checkPoolName(name); !wrong.empty()) return {EINVAL, wrong};
+    if (isThere) return {EEXIST, "pool '" + name + "' exists already"};
+    if (config.pools.size() >= kPoolsMax) return {E2BIG, "there are too many pools"};
+    config.pools.insert(place, {.name = name, .osts = {}});
+    return {};
+  }
+  if (!isThere) return {ENOENT, "pool '" + name + "' does not exist"};
+  if (change == PoolChange::kDestroy) {
+    if (!place->osts.empty())
+      return {ENOTEMPTY, "pool '" + name + "' has OSTs; remove them from it first"};
+    config.pools.erase(place);
+    return {};
+  }
+  auto sorted = osts;
+  std::ranges::sort(sorted);
+  sorted.erase(std::unique(sorted.begin(), sorted.end()), sorted.end());
+  return change == PoolChange::kAdd ? add(config, *place, sorted) : remove(*place, sorted);
+}
+
+Refusal setParameter(ClusterConfig& config, const std::string& name,
+                     std::optional<uint64_t> value) {
+  auto kind = std::ranges::find_if(kParameterKinds, [&](auto& each) { return each.name == name; });
+  if (kind == std::end(kParameterKinds)) return {ENOENT, "there is no parameter '" + name + "'"};
+  if (value && (*value < kind->least || *value > kind->most))
+    return {ERANGE,
+            name + " must be " + std::to_string(kind->least) + " to " + std::to_string(kind->most)};
+  auto place = placeOf(config.parameters, name);
+  bool isThere = place != config.parameters.end() && place->name == name;
+  if (isThere) config.parameters.erase(place);
+  if (value) config.parameters.insert(placeOf(config.parameters, name), {name, *value});
+  return {};
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,21 @@
+// An inode that comes into being: what it is like, what it has from its directory, whether it may.
+// Names and holders are its operation's business.
+#pragma once
+
+#include "mds/model/command.h"
+#include "mds/model/records.h"
+#include "mds/namespace/inode_acls.h"
+#include "mds/store/store.h"
+#include "trainfs/result.h"
+
+namespace trainfs::mds {
+
+// Changes nothing yet. EDQUOT; EIO: the number is in use.
+Result<InodeRecord> newInode(const CreateOp& op, const Command& command, const View& view,
+                             const InodeRecord& parent);
+// With its ACLs; counts what it takes.
+void putMadeInode(Txn& txn, const InodeRecord& record, const Xattrs& xattrs, Time now);
+void putNewInode(const CreateOp& op, const Command& command, Txn& txn, const InodeRecord& parent,
+                 InodeRecord record);
+
+}  // namespace trainfs::mds

@@ -1,0 +1,45 @@
+#include "mds/raft/replica_connection.h"
+
+#include <kj/debug.h>
+
+#include "mds/model/records.h"
+#include "mds/raft/replica_wire.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr kj::Duration kPatience = 3 * kj::SECONDS;  // with each step
+
+}  // namespace
+
+kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
+                                                        const std::string& address) {
+  auto& timer = network.timer;
+  auto stream = co_await timer.timeoutAfter(kPatience, network.connect(address));
+  auto connection = kj::heap<ReplicaConnection>(kj::mv(stream));
+  auto hello = connection->mds.helloRequest();
+  hello.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto greeting = co_await timer.timeoutAfter(kPatience, hello.send());
+  KJ_REQUIRE(greeting.getProtocolVersion() == rpc::PROTOCOL_VERSION,
+             "it speaks another version of the protocol", greeting.getProtocolVersion());
+  for (auto server : greeting.getServers())
+    if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
+  co_return kj::mv(connection);
+}
+
+kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
+                                                         const ReplicaIdentity& identity,
+                                                         const Member& to) {
+  auto connection = co_await connectToServer(network, to.address);
+  auto request = connection->mds.replicaRequest();
+  request.setFsname(identity.fsname.c_str());
+  request.setMdtIndex(identity.mdtIndex);
+  encode(identity.self, request.initFrom());
+  request.setTo(to.id);
+  auto response = co_await network.timer.timeoutAfter(kPatience, request.send());
+  KJ_REQUIRE(response.getError() == 0, "it refuses", response.getMessage());
+  connection->replica = response.getReplica();
+  co_return kj::mv(connection);
+}
+
+}  // namespace trainfs::mds

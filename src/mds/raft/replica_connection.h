@@ -1,0 +1,42 @@
+// A connection to another replica of the same MDT, with what it gives to replicas only.
+#pragma once
+
+#include <capnp/rpc-twoparty.h>
+#include <kj/async-io.h>
+
+#include <string>
+#include <vector>
+
+#include "mds.capnp.h"
+#include "mds/model/log_entry.h"
+#include "mds/net/network.h"
+
+namespace trainfs::mds {
+
+// Who asks.
+struct ReplicaIdentity {
+  Member self;
+  std::string fsname;
+  uint16_t mdtIndex = 0;
+};
+
+struct ReplicaConnection {
+  explicit ReplicaConnection(kj::Own<kj::AsyncIoStream> given)
+      : stream(kj::mv(given)), rpc(*stream), mds(rpc.bootstrap().castAs<rpc::Mds>()) {}
+
+  kj::Own<kj::AsyncIoStream> stream;
+  capnp::TwoPartyClient rpc;
+  trainfs::rpc::Mds::Client mds;
+  trainfs::rpc::Replica::Client replica = nullptr;
+  std::vector<std::string> servers;  // of its MDT, as it says; none if it is the only one
+};
+
+// Only greeted. Rejects when it cannot be reached within some seconds, or is of another version.
+kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
+                                                        const std::string& address);
+// Rejects as well when it is not that replica.
+kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
+                                                         const ReplicaIdentity& identity,
+                                                         const Member& to);
+
+}  // namespace trainfs::mds

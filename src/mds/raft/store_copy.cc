@@ -1,0 +1,90 @@
+#include "mds/raft/store_copy.h"
+
+#include <kj/debug.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include <filesystem>
+
+#include "mds/base/durable_files.h"
+#include "mds/log/checkpoint_file.h"
+#include "mds/namespace/namespace.h"
+#include "mds/net/wire.h"
+#include "mds/store/lmdb_store.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr kj::Duration kCopyAnswerMax = 30 * kj::SECONDS;
+
+std::string unfinishedOf(const std::string& directory) {
+  return directory + "/mdt.copy";
+}
+std::string finishedOf(const std::string& directory) {
+  return directory + "/mdt.new";
+}
+
+void remove(const std::string& path) {
+  std::error_code error;
+  std::filesystem::remove_all(path, error);
+  KJ_REQUIRE(!error, "cannot be removed", path, error.message());
+}
+
+void rename(const std::string& from, const std::string& to, const std::string& directory) {
+  KJ_SYSCALL(::rename(from.c_str(), to.c_str()), from);
+  syncDirectory(directory);
+}
+
+}  // namespace
+
+kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& identity,
+                            const Member& from, std::string directory, LmdbOptions options,
+                            Vote vote) {
+  auto& timer = network.timer;
+  auto connection = co_await connectToReplica(network, identity, from);
+  auto copy =
+      (co_await timer.timeoutAfter(kCopyAnswerMax, connection->replica.copyStoreRequest().send()))
+          .getCopy();
+  auto path = unfinishedOf(directory);
+  remove(path);
+  KJ_SYSCALL(mkdir(path.c_str(), 0700), path);
+  uint64_t bytes = 0;
+  {
+    options.create = true;
+    options.syncedCommits = false;
+    auto store = LmdbStore::open(path, options);
+    for (bool end = false; !end;) {
+      auto answer = co_await timer.timeoutAfter(kCopyAnswerMax, copy.nextRequest().send());
+      auto txn = store->begin();
+      for (auto pair : answer.getPairs()) {
+        txn->put(text(pair.getKey()), text(pair.getValue()));
+        bytes += pair.getKey().size() + pair.getValue().size();
+      }
+      txn->commit();
+      end = answer.getEnd();
+    }
+    auto pin = store->pin();
+    store->sync();
+    auto last = prefixOf(pin->view()).last;
+    KJ_REQUIRE(last.index != 0, "the other replica has nothing itself", from.address);
+    CheckpointFile(path).save({.appliedCount = appliedCount(pin->view()),
+                               .clean = true,
+                               .meta = pin->meta(),
+                               .vote = vote});
+    spdlog::info("got {} MiB of metadata from the replica at {}, up to entry {}", bytes / kMiB,
+                 from.address, last.index);
+  }
+  syncDirectory(path);
+  rename(path, finishedOf(directory), directory);
+}
+
+void adoptCopy(const std::string& directory) {
+  remove(unfinishedOf(directory));
+  auto finished = finishedOf(directory);
+  if (!std::filesystem::exists(finished)) return;
+  remove(directory + "/mdt");
+  rename(finished, directory + "/mdt", directory);
+}
+
+}  // namespace trainfs::mds

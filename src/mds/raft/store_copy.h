@@ -1,0 +1,27 @@
+// A replica that is too far behind for the log gets the store of another one, in pieces: it is made
+// beside the present one and then put in its place, so that a power cut leaves one of the two.
+// docs/formats/mdt.md.
+#pragma once
+
+#include <kj/async-io.h>
+
+#include <string>
+
+#include "mds/model/log_entry.h"
+#include "mds/raft/replica_connection.h"
+#include "mds/store/lmdb_store.h"
+
+namespace trainfs::mds {
+
+// `directory`: the target's own, in which `mdt` is the store. It is not touched, and must not be in
+// use. `options`: of the store. `vote`: this replica's, which must not forget it. Rejects when the
+// other one cannot give its store: nothing has changed then.
+kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& identity,
+                            const Member& from, std::string directory, LmdbOptions options,
+                            Vote vote);
+
+// Puts a complete copy in the place of the store, and removes an incomplete one. To be called
+// before the store is opened. Throws kj::Exception when the disk refuses.
+void adoptCopy(const std::string& directory);
+
+}  // namespace trainfs::mds

@@ -1,0 +1,86 @@
+#include "mds/rpc/config_rpc.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+
+#include "mds/net/wire.h"
+#include "protocol/config_wire.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+PoolChange decode(rpc::PoolChange in) {
+  KJ_REQUIRE(in <= rpc::PoolChange::DESTROY, "a change of a newer protocol");
+  return static_cast<PoolChange>(in);
+}
+
+class ConfigRpc final : public rpc::ConfigKeeper::Server {
+ public:
+  explicit ConfigRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  ~ConfigRpc() { core_->config.gone(this); }
+
+  kj::Promise<void> changePool(ChangePoolContext context) override {
+    return core_->guard(runChangePool(context));
+  }
+  kj::Promise<void> setParameter(SetParameterContext context) override {
+    return core_->guard(runSetParameter(context));
+  }
+  kj::Promise<void> follow(FollowContext context) override {
+    return core_->guard(runFollow(context));
+  }
+
+ private:
+  static void answerWith(const Refusal& refusal, auto& context) {
+    context.getResults().setError(refusal.error);
+    context.getResults().setMessage(refusal.message.c_str());
+  }
+
+  kj::Promise<void> runChangePool(ChangePoolContext context) {
+    core_->requireServing();
+    auto params = context.getParams();
+    std::string name(text(params.getPool()));
+    auto change = decode(params.getChange());
+    std::vector<uint32_t> osts;
+    for (uint32_t ost : params.getOsts()) osts.push_back(ost);
+    auto isMissing = [&](uint32_t ost) { return core_->osts.find(ost) == nullptr; };
+    if (auto missing = std::ranges::find_if(osts, isMissing); missing != osts.end())
+      co_return answerWith({ENOENT, "there is no " + ostName(core_->fsname, *missing)}, context);
+    auto refusal = co_await core_->config.change(
+        [&](ClusterConfig& config) { return mds::changePool(config, name, change, osts); });
+    if (refusal.error == 0) spdlog::info("pool {} has changed", name);
+    answerWith(refusal, context);
+  }
+
+  kj::Promise<void> runSetParameter(SetParameterContext context) {
+    core_->requireServing();
+    auto params = context.getParams();
+    std::string name(text(params.getName()));
+    std::optional<uint64_t> value;
+    if (!params.getIsDefault()) value = params.getValue();
+    auto refusal = co_await core_->config.change(
+        [&](ClusterConfig& config) { return mds::setParameter(config, name, value); });
+    if (refusal.error == 0)
+      spdlog::info("{} is {} now", name, value ? std::to_string(*value) : "the default");
+    answerWith(refusal, context);
+  }
+
+  kj::Promise<void> runFollow(FollowContext context) {
+    core_->requireServing();
+    auto known = context.getParams().getVersion();
+    core_->config.followed(this, known);
+    while (core_->osts.config().version == known) co_await core_->osts.changed();
+    encodeConfig(core_->osts.config(), context.getResults().initConfig());
+  }
+
+  std::shared_ptr<Core> core_;
+};
+
+}  // namespace
+
+rpc::ConfigKeeper::Client makeConfigRpc(std::shared_ptr<Core> core) {
+  return kj::heap<ConfigRpc>(std::move(core));
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,71 @@
+#include "mds/rpc/endpoint.h"
+
+#include <kj/debug.h>
+
+#include <utility>
+
+#include "mds/namespace/namespace.h"
+#include "mds/net/wire.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+Endpoint::Endpoint(const Network& network, Store& store, Replica& replica, const Member& self,
+                   Statistics& statistics, ServerOptions options)
+    : fsname(mds::fsname(*store.snapshot())),
+      mdtIndex(mds::mdtIndex(*store.snapshot())),
+      identity({.self = self, .fsname = fsname, .mdtIndex = mdtIndex}),
+      options(std::move(options)),
+      statistics(statistics),
+      store(store),
+      replica(replica),
+      membership(network, replica, identity) {}
+
+void Endpoint::stop() {
+  stopped = true;
+  if (core != nullptr) core->stop();
+  core = nullptr;
+  membership.stop();
+  copied.clear();
+  check = nullptr;
+}
+
+void Endpoint::requireRunning() const {
+  if (stopped) kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "this server is stopping"));
+}
+
+const std::shared_ptr<Core>& Endpoint::leading() const {
+  if (core == nullptr) kj::throwFatalException(refusal());
+  return core;
+}
+
+kj::Exception Endpoint::refusal() const {
+  if (stopped) return KJ_EXCEPTION(DISCONNECTED, "this server is stopping");
+  return KJ_EXCEPTION(DISCONNECTED, "another replica of this MDT leads, or none yet");
+}
+
+uint64_t Endpoint::leadingTerm() const {
+  return core != nullptr && replica.isServing() ? replica.term() : 0;
+}
+
+std::string Endpoint::wrongFsname(std::string_view given) const {
+  if (given == fsname) return {};
+  return fmt::format("this server has the file system \"{}\", not \"{}\"", fsname,
+                     given.substr(0, kTextBytesMax));
+}
+
+std::vector<std::string> Endpoint::servers() const {
+  if (replica.members().size() == 1) return {};
+  return replicas();
+}
+
+std::vector<std::string> Endpoint::replicas() const {
+  std::vector<std::string> addresses;
+  auto leader = replica.leader();
+  if (leader) addresses.push_back(leader->address);
+  for (auto& member : replica.members())
+    if (!leader || member.id != leader->id) addresses.push_back(member.address);
+  return addresses;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,498 @@
+#include "mds/rpc/mds_rpc.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "mds/cluster/ost_figures.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/quota.h"
+#include "mds/net/wire.h"
+#include "mds/raft/replica_wire.h"
+#include "mds/rpc/check_rpc.h"
+#include "mds/rpc/config_rpc.h"
+#include "mds/rpc/ost_rpc.h"
+#include "mds/rpc/peer_rpc.h"
+#include "mds/rpc/replica_rpc.h"
+#include "mds/rpc/session_rpc.h"
+#include "protocol/reclaim_wire.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/cluster_map.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+constexpr uint32_t kWaitingMax = 16;  // openSession and registerOst of one connection
+
+class MdsRpc final : public rpc::Mds::Server {
+ public:
+  MdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer, std::shared_ptr<bool> served)
+      : endpoint_(std::move(endpoint)), peer_(std::move(peer)), served_(std::move(served)) {}
+
+  kj::Promise<void> hello(HelloContext context) override {
+    endpoint_->requireRunning();
+    auto results = context.getResults();
+    results.setProtocolVersion(rpc::PROTOCOL_VERSION);
+    results.setFsname(endpoint_->fsname.c_str());
+    results.setMdtIndex(endpoint_->mdtIndex);
+    greetedIn_ = endpoint_->leadingTerm();
+    results.setTerm(*greetedIn_);
+    auto servers = endpoint_->servers();
+    auto out = results.initServers(servers.size());
+    for (size_t i = 0; i < servers.size(); ++i) out.set(i, servers[i].c_str());
+    return kj::READY_NOW;
+  }
+  // Clients ask one replica after the other: to throw would cost more than all else of a refusal.
+  kj::Promise<void> openSession(OpenSessionContext context) override {
+    auto core = endpoint_->core;
+    if (core == nullptr) return endpoint_->refusal();
+    // It may have been long on its way, and say nothing of what other leaders have lent meanwhile.
+    if (greetedIn_ && *greetedIn_ != endpoint_->leadingTerm())
+      return KJ_EXCEPTION(DISCONNECTED, "this server has begun to lead since it was greeted");
+    return core->guard(runOpenSession(context));
+  }
+  kj::Promise<void> registerOst(RegisterOstContext context) override {
+    auto core = endpoint_->leading();
+    return core->guard(runRegisterOst(context));
+  }
+  kj::Promise<void> status(StatusContext context) override;
+  kj::Promise<void> changelog(ChangelogContext context) override;
+  kj::Promise<void> changelogUsers(ChangelogUsersContext context) override;
+  kj::Promise<void> registerChangelog(RegisterChangelogContext context) override {
+    return runForRoot(context, &MdsRpc::runRegisterChangelog);
+  }
+  kj::Promise<void> deregisterChangelog(DeregisterChangelogContext context) override {
+    return runForRoot(context, &MdsRpc::runDeregisterChangelog);
+  }
+  kj::Promise<void> clearChangelog(ClearChangelogContext context) override {
+    return runForRoot(context, &MdsRpc::runClearChangelog);
+  }
+  kj::Promise<void> quotas(QuotasContext context) override;
+  kj::Promise<void> setQuota(SetQuotaContext context) override {
+    return runForRoot(context, &MdsRpc::runSetQuota);
+  }
+  kj::Promise<void> setQuotaGrace(SetQuotaGraceContext context) override {
+    return runForRoot(context, &MdsRpc::runSetQuotaGrace);
+  }
+  kj::Promise<void> replica(ReplicaContext context) override;
+  kj::Promise<void> replicas(ReplicasContext context) override;
+  kj::Promise<void> addReplica(AddReplicaContext context) override {
+    return runForRoot(context, &MdsRpc::runAddReplica);
+  }
+  kj::Promise<void> removeReplica(RemoveReplicaContext context) override {
+    return runForRoot(context, &MdsRpc::runRemoveReplica);
+  }
+  kj::Promise<void> registerMdt(RegisterMdtContext context) override {
+    return runForRoot(context, &MdsRpc::runRegisterMdt);
+  }
+  kj::Promise<void> peer(PeerContext context) override {
+    return runForRoot(context, &MdsRpc::runPeer);
+  }
+  kj::Promise<void> config(ConfigContext context) override {
+    return runForRoot(context, &MdsRpc::runConfig);
+  }
+  kj::Promise<void> checkStore(CheckStoreContext context) override;
+  kj::Promise<void> checkObjects(CheckObjectsContext context) override {
+    return check(context, makeObjectCheck);
+  }
+  kj::Promise<void> mendObjects(MendObjectsContext context) override {
+    return check(context, makeObjectMend);
+  }
+  kj::Promise<void> checkNames(CheckNamesContext context) override {
+    return check(context, makeNameCheck);
+  }
+  kj::Promise<void> mendNames(MendNamesContext context) override {
+    return check(context, makeNameMend);
+  }
+  kj::Promise<void> mendStore(MendStoreContext context) override;
+  kj::Promise<void> statistics(StatisticsContext context) override {
+    return runForRoot(context, &MdsRpc::runStatistics);
+  }
+  // Not guarded: it is answered when this replica does not lead any more.
+  kj::Promise<void> handOver(HandOverContext context) override {
+    if (!peer_.isRoot()) return refuse(context);
+    return runHandOver(context);
+  }
+
+ private:
+  // What the leader checks.
+  template <typename Context>
+  kj::Promise<void> check(Context context, rpc::Check::Client (*make)(std::shared_ptr<Core>)) {
+    auto core = endpoint_->leading();
+    if (!peer_.isRoot()) return refuse(context);
+    context.getResults().setCheck(make(std::move(core)));
+    return kj::READY_NOW;
+  }
+  // A call that may wait long, of which a connection has few at a time.
+  class Waiting {
+   public:
+    explicit Waiting(std::shared_ptr<uint32_t> count) : count_(std::move(count)) {
+      if (*count_ >= kWaitingMax)
+        kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many calls wait on one connection"));
+      ++*count_;
+    }
+    ~Waiting() { --*count_; }
+    KJ_DISALLOW_COPY_AND_MOVE(Waiting);
+
+   private:
+    std::shared_ptr<uint32_t> count_;
+  };
+
+  kj::Promise<void> runOpenSession(OpenSessionContext context);
+  kj::Promise<void> runRegisterOst(RegisterOstContext context);
+  kj::Promise<void> runRegisterChangelog(RegisterChangelogContext context);
+  kj::Promise<void> runDeregisterChangelog(DeregisterChangelogContext context);
+  kj::Promise<void> runClearChangelog(ClearChangelogContext context);
+  kj::Promise<void> runSetQuota(SetQuotaContext context);
+  kj::Promise<void> runSetQuotaGrace(SetQuotaGraceContext context);
+  kj::Promise<void> runAddReplica(AddReplicaContext context);
+  kj::Promise<void> runRemoveReplica(RemoveReplicaContext context);
+  kj::Promise<void> runHandOver(HandOverContext context);
+  kj::Promise<void> runRegisterMdt(RegisterMdtContext context);
+  kj::Promise<void> runPeer(PeerContext context);
+  kj::Promise<void> runConfig(ConfigContext context);
+  kj::Promise<void> runStatistics(StatisticsContext context);
+  static void answerWith(const Membership::Answer& answer, auto& context) {
+    context.getResults().setError(answer.error);
+    context.getResults().setMessage(answer.message.c_str());
+  }
+  static kj::Promise<void> refuse(auto& context) {
+    context.getResults().setError(EPERM);
+    return kj::READY_NOW;
+  }
+  template <typename Context>
+  kj::Promise<void> runForRoot(Context context, kj::Promise<void> (MdsRpc::*run)(Context)) {
+    auto core = endpoint_->leading();
+    if (!peer_.isRoot()) return refuse(context);
+    return core->guard((this->*run)(context));
+  }
+
+  std::shared_ptr<Endpoint> endpoint_;
+  const Peer peer_;
+  const std::shared_ptr<bool> served_;
+  std::optional<uint64_t> greetedIn_;  // the term that `hello` has told
+  std::shared_ptr<uint32_t> waiting_ = std::make_shared<uint32_t>(0);
+};
+
+kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto request = context.getParams().getRequest();
+  OpenedSession opened;
+  if (auto wrong = endpoint_->wrongFsname(text(request.getFsname())); !wrong.empty()) {
+    opened = {.error = EINVAL, .message = wrong};
+  } else if (request.getClientName().size() > kTextBytesMax || !request.hasCallback()) {
+    opened = {.error = EINVAL,
+              .message = "a session needs a callback and a name of at most 1024 bytes"};
+  } else if (request.getOpens().size() > kOpensPerSessionMax) {
+    opened = {.error = EINVAL, .message = "too many open files"};
+  } else if (request.getLocks().size() > kLocksClaimedMax) {
+    opened = {.error = EINVAL, .message = "too many locks"};
+  } else if (request.getCreates().size() > kSlotsPerSession) {
+    opened = {.error = EINVAL, .message = "too many requests without an answer"};
+  } else if (request.getResumeId() != 0) {
+    auto locks = decodeLocks(request.getLocks());
+    KJ_REQUIRE(locks.ok(), "a lock of no range");
+    opened = co_await core->service.resume({{request.getResumeId()},
+                                            request.getResumeEpoch(),
+                                            request.getResumption(),
+                                            decodeUnanswered(request.getCreates()),
+                                            decodeReclaim(request)},
+                                           decodeOpens(request.getOpens()), *std::move(locks),
+                                           request.getCallback());
+  } else {
+    OpenSessionOp client{std::string(text(request.getClientName())), request.getWritesBack()};
+    opened = co_await core->service.open(std::move(client), decodeOpens(request.getOpens()),
+                                         request.getCallback());
+  }
+  auto out = context.getResults().initOpened();
+  out.setError(opened.error);
+  out.setMessage(opened.message.c_str());
+  if (!opened.session) co_return;
+  *served_ = true;
+  auto& session = *opened.session;
+  out.setSession(makeSessionRpc(core, opened.session, opened.attachment));
+  out.setId(session.id.value);
+  out.setEpoch(session.epoch);
+  out.setWritesBack(session.writesBack);
+  out.setTerm(endpoint_->leadingTerm());
+  out.setTermMilliseconds(core->options.clientTerm / kj::MILLISECONDS);
+  auto removed = out.initRemoved(opened.removed.size());
+  for (uint32_t i = 0; i < opened.removed.size(); ++i) removed.set(i, opened.removed[i].value);
+  encode(core->osts.map(), out.initMap());
+}
+
+kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
+  Waiting waiting(waiting_);
+  bool leased =
+      co_await mds::registerOst(endpoint_, peer_.host, context.getParams(), context.getResults());
+  if (leased) *served_ = true;
+}
+
+kj::Promise<void> MdsRpc::status(StatusContext context) {
+  auto core = endpoint_->leading();
+  auto status = context.getResults().initStatus();
+  status.setFsname(core->fsname.c_str());
+  auto& others = core->mdts.others();
+  auto mdts = status.initMdts(others.size() + 1);
+  encode(core->mdts.own(), mdts[0]);
+  uint32_t next = 1;
+  for (auto& [index, mdt] : others) encode(mdt.status, mdts[next++]);
+
+  auto osts = status.initOsts(core->osts.all().size());
+  uint32_t i = 0;
+  for (auto& [index, ost] : core->osts.all())
+    encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active}, osts[i++]);
+  encode(core->osts.map(), status.initMap());
+
+  auto all = core->sessions.all();
+  auto sessions = status.initSessions(all.size());
+  for (size_t s = 0; s < all.size(); ++s) {
+    sessions[s].setId(all[s]->id.value);
+    sessions[s].setEpoch(all[s]->epoch);
+    sessions[s].setClientName(all[s]->clientName.c_str());
+    sessions[s].setConnected(all[s]->callback != nullptr);
+    sessions[s].setDelegations(core->leases.table().delegations(all[s]->id));
+  }
+  return core->guard(kj::READY_NOW);
+}
+
+// ---- the changelog ----
+
+kj::Promise<void> MdsRpc::changelog(ChangelogContext context) {
+  auto core = endpoint_->leading();
+  if (!peer_.isRoot()) return refuse(context);
+  auto params = context.getParams();
+  auto [changes, last] = core->changelog.read(params.getFirst(), params.getMost());
+  auto results = context.getResults();
+  auto out = results.initChanges(changes.size());
+  for (size_t i = 0; i < changes.size(); ++i) encode(changes[i], out[i]);
+  results.setLast(last);
+  return core->guard(kj::READY_NOW);
+}
+
+kj::Promise<void> MdsRpc::changelogUsers(ChangelogUsersContext context) {
+  auto core = endpoint_->leading();
+  if (!peer_.isRoot()) return refuse(context);
+  auto [users, last] = core->changelog.users();
+  auto results = context.getResults();
+  auto now = core->choices.now().seconds;
+  auto out = results.initUsers(users.size());
+  for (size_t i = 0; i < users.size(); ++i) {
+    out[i].setId(users[i].id);
+    out[i].setName(users[i].name.c_str());
+    out[i].setCleared(users[i].cleared);
+    out[i].setIdleSeconds(now - users[i].lastUse.seconds);
+  }
+  results.setLast(last);
+  return core->guard(kj::READY_NOW);
+}
+
+kj::Promise<void> MdsRpc::runRegisterChangelog(RegisterChangelogContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto user = co_await core->changelog.add(std::string(text(context.getParams().getName())));
+  context.getResults().setError(user.errnoOrZero());
+  if (user) context.getResults().setUser(*user);
+}
+
+kj::Promise<void> MdsRpc::runDeregisterChangelog(DeregisterChangelogContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto done = co_await core->changelog.remove(context.getParams().getUser());
+  context.getResults().setError(done.errnoOrZero());
+}
+
+kj::Promise<void> MdsRpc::runClearChangelog(ClearChangelogContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto params = context.getParams();
+  auto done = co_await core->changelog.clear(params.getUser(), params.getUpTo());
+  context.getResults().setError(done.errnoOrZero());
+}
+
+// ---- quotas ----
+
+kj::Promise<void> MdsRpc::quotas(QuotasContext context) {
+  auto core = endpoint_->leading();
+  auto params = context.getParams();
+  auto kind = decode(params.getKind());
+  auto view = core->store().snapshot();
+  auto found = mds::quotas(*view, kind, params.getFirst(), params.getMost());
+  auto grace = quotaGrace(*view, kind);
+  auto results = context.getResults();
+  auto out = results.initQuotas(found.size());
+  for (size_t i = 0; i < found.size(); ++i) encode(found[i], out[i]);
+  results.setGraceBytesSeconds(grace.bytesSeconds);
+  results.setGraceInodesSeconds(grace.inodesSeconds);
+  return core->guard(kj::READY_NOW);
+}
+
+kj::Promise<void> MdsRpc::runSetQuota(SetQuotaContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto params = context.getParams();
+  auto quota = params.getQuota();
+  auto outcome = co_await core->commands.run(SetQuotaOp{.kind = decode(params.getKind()),
+                                                        .id = quota.getId(),
+                                                        .bytesSoft = quota.getBytes().getSoft(),
+                                                        .bytesHard = quota.getBytes().getHard(),
+                                                        .inodesSoft = quota.getInodes().getSoft(),
+                                                        .inodesHard = quota.getInodes().getHard()});
+  context.getResults().setError(outcome.error);
+}
+
+kj::Promise<void> MdsRpc::runSetQuotaGrace(SetQuotaGraceContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto params = context.getParams();
+  auto outcome =
+      co_await core->commands.run(SetQuotaGraceOp{.kind = decode(params.getKind()),
+                                                  .bytesSeconds = params.getBytesSeconds(),
+                                                  .inodesSeconds = params.getInodesSeconds()});
+  context.getResults().setError(outcome.error);
+}
+
+// ---- replicas of this MDT ----
+
+kj::Promise<void> MdsRpc::replica(ReplicaContext context) {
+  endpoint_->requireRunning();
+  if (!peer_.isRoot()) return refuse(context);
+  auto params = context.getParams();
+  auto results = context.getResults();
+  auto& self = endpoint_->identity.self;
+  bool ours = text(params.getFsname()) == endpoint_->fsname &&
+              params.getMdtIndex() == endpoint_->mdtIndex && params.getTo() == self.id;
+  if (!ours) {
+    results.setError(EINVAL);
+    results.setMessage("there is another target at this address now");
+    return kj::READY_NOW;
+  }
+  results.setReplica(makeReplicaRpc(endpoint_, decode(params.getFrom())));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::replicas(ReplicasContext context) {
+  endpoint_->requireRunning();
+  if (!peer_.isRoot()) return refuse(context);
+  auto& replica = endpoint_->replica;
+  auto status = context.getResults().initStatus();
+  encode(endpoint_->identity.self, status.initSelf());
+  status.setFsname(endpoint_->fsname.c_str());
+  status.setMdtIndex(endpoint_->mdtIndex);
+  if (auto leader = replica.leader()) status.setLeader(leader->id);
+  auto members = replica.members();
+  encode(members, status.initMembers(members.size()));
+  status.setAppliedIndex(replica.appliedIndex());
+  status.setTerm(replica.term());
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::checkStore(CheckStoreContext context) {
+  endpoint_->requireRunning();
+  if (!peer_.isRoot()) return refuse(context);
+  context.getResults().setCheck(makeStoreCheck(endpoint_));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::mendStore(MendStoreContext context) {
+  endpoint_->leading();
+  if (!peer_.isRoot()) return refuse(context);
+  context.getResults().setCheck(makeStoreMend(endpoint_));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::runAddReplica(AddReplicaContext context) {
+  Waiting waiting(waiting_);
+  auto answer =
+      co_await endpoint_->membership.add(std::string(text(context.getParams().getAddress())));
+  // The next thing may be that the only server goes which the other MDTs know.
+  if (auto core = endpoint_->core; core && answer.error == 0) co_await core->mdts.othersLearned();
+  answerWith(answer, context);
+}
+
+kj::Promise<void> MdsRpc::runRemoveReplica(RemoveReplicaContext context) {
+  Waiting waiting(waiting_);
+  answerWith(co_await endpoint_->membership.remove(context.getParams().getReplica()), context);
+}
+
+kj::Promise<void> MdsRpc::runHandOver(HandOverContext context) {
+  endpoint_->leading();
+  Waiting waiting(waiting_);
+  answerWith(co_await endpoint_->membership.handOver(context.getParams().getReplica()), context);
+}
+
+// ---- other MDTs ----
+
+kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto params = context.getParams();
+  auto results = context.getResults();
+  auto in = params.getStatus();
+  auto refuse = [&](int error, const std::string& message) {
+    results.setError(error);
+    results.setMessage(message.c_str());
+  };
+  if (auto wrong = endpoint_->wrongFsname(text(params.getFsname())); !wrong.empty())
+    co_return refuse(EINVAL, wrong);
+  if (core->mdtIndex != 0) co_return refuse(EINVAL, "this server has another MDT than MDT0000");
+  MdtRecord record{
+      .index = static_cast<uint16_t>(in.getIndex()), .id = params.getId(), .servers = {}};
+  if (params.getServers().size() > kMdtServersMax) co_return refuse(EINVAL, "too many servers");
+  for (auto server : params.getServers()) record.servers.emplace_back(text(server));
+  auto good = co_await core->mdts.heard(std::move(record),
+                                        {in.getIndex(), std::string(text(in.getUuid())),
+                                         std::string(text(in.getAddress())), decodeSpace(in)});
+  if (good.errnoOrZero() == EEXIST)
+    co_return refuse(EEXIST, fmt::format("MDT{:04x} is there already, with other metadata; choose "
+                                         "another --index",
+                                         in.getIndex()));
+  if (!good) co_return refuse(good.errnoOrZero(), "malformed registration");
+  auto mdts = core->mdts.addresses();
+  encode(mdts, results.initMdts(mdts.size()));
+  if (auto root = findInode(*core->store().snapshot(), kRootInode))
+    results.setLayout(bytes(root->layout));
+}
+
+kj::Promise<void> MdsRpc::runPeer(PeerContext context) {
+  auto core = endpoint_->leading();
+  if (!endpoint_->wrongFsname(text(context.getParams().getFsname())).empty())
+    context.getResults().setError(EINVAL);
+  else
+    context.getResults().setPeer(makePeerRpc(core));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::runConfig(ConfigContext context) {
+  auto core = endpoint_->leading();
+  if (core->mdtIndex != 0)
+    context.getResults().setError(EINVAL);
+  else
+    context.getResults().setKeeper(makeConfigRpc(core));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::runStatistics(StatisticsContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  std::vector<uint32_t> indexes;
+  for (uint32_t index : context.getParams().getOsts()) indexes.push_back(index);
+  auto figures = co_await figuresOf(core->osts, core->timer(), std::move(indexes));
+  auto results = context.getResults();
+  results.setMdt(core->statistics.text().c_str());
+  auto osts = results.initOsts(figures.size());
+  for (size_t i = 0; i < figures.size(); ++i) {
+    osts[i].setError(figures[i].error);
+    osts[i].setText(figures[i].text.c_str());
+  }
+}
+
+}  // namespace
+
+rpc::Mds::Client makeMdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer,
+                            std::shared_ptr<bool> served) {
+  return kj::heap<MdsRpc>(std::move(endpoint), std::move(peer), std::move(served));
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,115 @@
+#include "mds/rpc/ost_rpc.h"
+
+#include "mds/net/wire.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/cluster_map.h"
+
+namespace trainfs::mds {
+namespace {
+
+std::string refusalOf(int error, const std::string& ost) {
+  if (error == EEXIST) return ost + " is another target already; choose another --index";
+  // Starts are random numbers: which of the two is older nobody can tell.
+  if (error == ESTALE)
+    return ost +
+           " and the metadata are not of the same time: either this is an older copy of the target "
+           "(start the newest instead, or, if that is lost, this one with --accept-older-copy), or "
+           "the MDS serves an older copy of the MDT, most likely if it refuses other OSTs, too "
+           "(leave the OSTs as they are and serve the newest MDT, or, if that is lost, start all "
+           "OSSes with --accept-older-copy)";
+  return "malformed registration";
+}
+
+// Held by an OSS for one OST; dropped with its connection.
+class OstLeaseRpc final : public rpc::OstLease::Server {
+ public:
+  OstLeaseRpc(std::shared_ptr<Core> core, uint32_t index, uint64_t registration)
+      : core_(std::move(core)), index_(index), registration_(registration) {}
+  ~OstLeaseRpc() { core_->osts.lost(index_, registration_, "its connection is lost"); }
+
+  kj::Promise<void> renew(RenewContext context) override {
+    core_->requireServing();
+    if (!core_->osts.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
+      kj::throwFatalException(
+          KJ_EXCEPTION(DISCONNECTED, "this lease is over: register again", index_));
+    auto results = context.getResults();
+    results.setChainVersion(core_->osts.find(index_)->record.chainVersion);
+    if (core_->mdtIndex == 0) {
+      auto mdts = core_->mdts.addresses();
+      encode(mdts, results.initMdts(mdts.size()));
+    }
+    return core_->guard(kj::READY_NOW);
+  }
+  kj::Promise<void> checkSession(CheckSessionContext context) override {
+    core_->requireServing();
+    auto params = context.getParams();
+    bool valid = core_->service.valid({params.getSession()}, params.getEpoch());
+    context.getResults().setValid(valid);
+    return core_->guard(kj::READY_NOW);
+  }
+
+ private:
+  std::shared_ptr<Core> core_;
+  const uint32_t index_;
+  const uint64_t registration_;
+};
+
+}  // namespace
+
+kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string host,
+                              rpc::Mds::RegisterOstParams::Reader params,
+                              rpc::Mds::RegisterOstResults::Builder results) {
+  auto core = endpoint->leading();
+  auto in = params.getRequest();
+  auto refuse = [&](int error, const std::string& message) {
+    spdlog::warn("refused OST {} of {}: {}", in.getIndex(), host, message);
+    results.setError(error);
+    results.setMessage(message.c_str());
+  };
+  if (auto wrong = endpoint->wrongFsname(text(in.getFsname())); !wrong.empty()) {
+    refuse(EINVAL, wrong);
+    co_return false;
+  }
+  if (in.getUuid().size() > kTextBytesMax || in.getHost().size() > kTextBytesMax ||
+      in.getNode().size() > kTextBytesMax || in.getRack().size() > kTextBytesMax ||
+      in.getPorts().size() > kOstPortsMax || !params.hasControl()) {
+    refuse(EINVAL, "a registration needs a control interface, and fields of sane length");
+    co_return false;
+  }
+
+  RegisterOstOp op{.index = in.getIndex(),
+                   .uuid = std::string(text(in.getUuid())),
+                   .host = in.getHost().size() == 0 ? host : std::string(text(in.getHost())),
+                   .start = in.getStart(),
+                   .acceptedStart = in.getAcceptedStart(),
+                   .olderCopy = in.getOlderCopy(),
+                   .node = std::string(text(in.getNode())),
+                   .rack = std::string(text(in.getRack()))};
+  for (uint16_t port : in.getPorts()) op.ports.push_back(port);
+  OstRecord record{.index = op.index,
+                   .uuid = op.uuid,
+                   .host = op.host,
+                   .ports = op.ports,
+                   .node = op.node,
+                   .rack = op.rack};
+  if (core->osts.servedElsewhere(record)) {
+    auto& there = core->osts.find(record.index)->record;
+    refuse(EBUSY, fmt::format("{} may still be served at {}:{}; two copies of a target must not be",
+                              ostName(core->fsname, record.index), there.host, there.ports[0]));
+    co_return false;
+  }
+  auto outcome = co_await core->commands.run(std::move(op));
+  if (outcome.error != 0) {
+    refuse(outcome.error, refusalOf(outcome.error, ostName(core->fsname, record.index)));
+    co_return false;
+  }
+  record.chainVersion = outcome.value;
+  auto registration =
+      core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()));
+  results.setLease(kj::heap<OstLeaseRpc>(core, record.index, registration));
+  results.setChainVersion(record.chainVersion);
+  results.setTermMilliseconds(core->options.ostTerm / kj::MILLISECONDS);
+  co_return true;
+}
+
+}  // namespace trainfs::mds

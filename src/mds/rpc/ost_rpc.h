@@ -1,0 +1,17 @@
+// How an OST comes to be served: it registers, and gets a lease that it renews.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "mds.capnp.h"
+#include "mds/rpc/endpoint.h"
+
+namespace trainfs::mds {
+
+// Answers an OSS that calls from `host`, a numeric address. Whether its OST has a lease now.
+kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string host,
+                              rpc::Mds::RegisterOstParams::Reader params,
+                              rpc::Mds::RegisterOstResults::Builder results);
+
+}  // namespace trainfs::mds

@@ -1,0 +1,98 @@
+#include "mds/rpc/replica_rpc.h"
+
+#include <kj/debug.h>
+
+#include <utility>
+
+#include "mds/namespace/namespace.h"
+#include "mds/net/wire.h"
+#include "mds/raft/replica_wire.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr uint32_t kCopiesMax = 2;       // at a time; each keeps a snapshot
+constexpr size_t kCopyBytes = 1 * kMiB;  // of one answer; a pair more at most
+
+class StoreCopyRpc final : public rpc::StoreCopy::Server {
+ public:
+  StoreCopyRpc(std::shared_ptr<Endpoint> endpoint, ReplicaId by)
+      : endpoint_(std::move(endpoint)), by_(by), number_(++endpoint_->copies) {
+    auto& snapshot = endpoint_->copied[number_] = endpoint_->store.snapshot();
+    lastIndex_ = prefixOf(*snapshot).last.index;
+  }
+  ~StoreCopyRpc() { endpoint_->copied.erase(number_); }
+
+  kj::Promise<void> next(NextContext context) override {
+    endpoint_->requireRunning();
+    endpoint_->replica.copying(by_, lastIndex_);
+    std::vector<std::pair<std::string_view, std::string_view>> pairs;  // the snapshot's
+    size_t bytesThere = 0;
+    bool end = true;
+    endpoint_->copied[number_]->scan(from_, "", [&](std::string_view key, std::string_view value) {
+      if (bytesThere >= kCopyBytes) return end = false;
+      bytesThere += key.size() + value.size();
+      pairs.emplace_back(key, value);
+      return true;
+    });
+    auto results = context.getResults();
+    results.setEnd(end);
+    auto out = results.initPairs(pairs.size());
+    for (size_t i = 0; i < pairs.size(); ++i) {
+      out[i].setKey(bytes(pairs[i].first));
+      out[i].setValue(bytes(pairs[i].second));
+    }
+    if (!pairs.empty()) from_ = std::string(pairs.back().first) + '\0';
+    return kj::READY_NOW;
+  }
+
+ private:
+  std::shared_ptr<Endpoint> endpoint_;
+  const ReplicaId by_;
+  const uint64_t number_;
+  uint64_t lastIndex_ = 0;  // the last entry that the snapshot has
+  std::string from_;
+};
+
+class ReplicaRpc final : public rpc::Replica::Server {
+ public:
+  ReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from)
+      : endpoint_(std::move(endpoint)), from_(from) {
+    auto& caller = endpoint_->callers[from.id];
+    caller.replica = from;
+    number_ = ++caller.connection;
+    endpoint_->membership.noteAddress(from);
+  }
+
+  kj::Promise<void> deliver(DeliverContext context) override {
+    endpoint_->requireRunning();
+    if (number_ != endpoint_->callers[from_.id].connection)
+      kj::throwFatalException(
+          KJ_EXCEPTION(DISCONNECTED, "this replica goes on over another connection"));
+    endpoint_->replica.receive(decode(context.getParams().getLetter(), from_));
+    return kj::READY_NOW;
+  }
+
+  kj::Promise<void> copyStore(CopyStoreContext context) override {
+    endpoint_->requireRunning();
+    if (endpoint_->copied.size() >= kCopiesMax)
+      kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "others copy this store now"));
+    spdlog::info("the replica at {} copies this store", from_.address);
+    context.getResults().setCopy(kj::heap<StoreCopyRpc>(endpoint_, from_.id));
+    return kj::READY_NOW;
+  }
+
+ private:
+  std::shared_ptr<Endpoint> endpoint_;
+  const Member from_;
+  uint64_t number_ = 0;
+};
+
+}  // namespace
+
+rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from) {
+  return kj::heap<ReplicaRpc>(std::move(endpoint), from);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,398 @@
+#include "mds/rpc/session_rpc.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "mds/net/wire.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+// What most answers take; larger ones get more. Not told, Cap'n Proto begins each with 8 KiB of
+// zeros.
+constexpr capnp::MessageSize kAnswerSize{128, 0};
+
+class SessionRpc final : public rpc::Session::Server {
+ public:
+  SessionRpc(std::shared_ptr<Core> core, std::shared_ptr<Session> session, uint64_t attachment)
+      : core_(std::move(core)), session_(std::move(session)), attachment_(attachment) {}
+  ~SessionRpc() { core_->service.detached(*session_, attachment_); }
+
+  kj::Promise<void> execute(ExecuteContext context) override { return start(runExecute(context)); }
+  kj::Promise<void> lookup(LookupContext context) override { return start(runLookup(context)); }
+  kj::Promise<void> getattr(GetattrContext context) override { return start(runGetattr(context)); }
+  kj::Promise<void> readdir(ReaddirContext context) override { return start(runReaddir(context)); }
+  kj::Promise<void> open(OpenContext context) override { return start(runOpen(context)); }
+  kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
+  kj::Promise<void> releaseMany(ReleaseManyContext context) override;
+  kj::Promise<void> end(EndContext context) override { return start(core_->service.end(session_)); }
+  kj::Promise<void> instantiate(InstantiateContext context) override {
+    return start(runInstantiate(context));
+  }
+  kj::Promise<void> lock(LockContext context) override { return start(runLock(context)); }
+  kj::Promise<void> testLock(TestLockContext context) override {
+    return start(runTestLock(context));
+  }
+  kj::Promise<void> wrote(WroteContext context) override { return start(runWrote(context)); }
+  kj::Promise<void> unlock(UnlockContext context) override;
+  kj::Promise<void> readlink(ReadlinkContext context) override;
+  kj::Promise<void> read(ReadContext context) override;
+  kj::Promise<void> getxattr(GetxattrContext context) override;
+  kj::Promise<void> listxattr(ListxattrContext context) override;
+  kj::Promise<void> statfs(StatfsContext context) override;
+  kj::Promise<void> renew(RenewContext context) override;
+  kj::Promise<void> map(MapContext context) override;
+  kj::Promise<void> names(NamesContext context) override { return start(runNames(context)); }
+
+ private:
+  // Counts a request of the session while it is worked on.
+  class InFlight {
+   public:
+    InFlight(SessionRpc& rpc, Call call)
+        : session_(rpc.session_), timed_(rpc.core_->statistics, call) {
+      rpc.requireLive();
+      if (session_->requestsInFlight >= kSlotsPerSession)
+        kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many requests of one session"));
+      ++session_->requestsInFlight;
+    }
+    ~InFlight() { --session_->requestsInFlight; }
+    KJ_DISALLOW_COPY_AND_MOVE(InFlight);
+
+    void answered(int error, const TimeParts& parts = {}) { timed_.answered(error, parts); }
+    std::chrono::nanoseconds took() const { return timed_.took(); }
+
+   private:
+    std::shared_ptr<Session> session_;
+    Timed timed_;
+  };
+
+  kj::Promise<void> start(kj::Promise<void> call) { return core_->guard(kj::mv(call)); }
+  void requireLive() const;
+  void requireLatest() const;
+
+  void logChange(size_t kind, int error, std::chrono::nanoseconds took) const;
+
+  kj::Promise<void> runExecute(ExecuteContext context);
+  kj::Promise<void> runLookup(LookupContext context);
+  kj::Promise<void> runGetattr(GetattrContext context);
+  kj::Promise<void> runReaddir(ReaddirContext context);
+  kj::Promise<void> runOpen(OpenContext context);
+  kj::Promise<void> runRelease(ReleaseContext context);
+  kj::Promise<void> runInstantiate(InstantiateContext context);
+  kj::Promise<void> runLock(LockContext context);
+  kj::Promise<void> runTestLock(TestLockContext context);
+  kj::Promise<void> runWrote(WroteContext context);
+  kj::Promise<void> runNames(NamesContext context);
+
+  // Last of all. For results with the fields error and took.
+  static void finish(auto& timed, int error, auto results) {
+    timed.answered(error);
+    results.setError(error);
+    results.setTook(timed.took().count());
+  }
+  // And node.
+  static void answer(InFlight& inFlight, const Result<Node>& node, auto results) {
+    if (node) encode(*node, results.initNode());
+    finish(inFlight, node.errnoOrZero(), results);
+  }
+
+  std::shared_ptr<Core> core_;
+  std::shared_ptr<Session> session_;
+  const uint64_t attachment_;
+};
+
+void SessionRpc::requireLive() const {
+  core_->requireServing();
+  if (session_->ending)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "this session has ended", session_->id.value));
+  requireLatest();
+}
+
+// What a lost connection still brings is answered over the new one. Done here, too, it might come
+// late: a release would take away what was opened since. A renewal is refused as well, because the
+// client would stay where nothing else is answered.
+void SessionRpc::requireLatest() const {
+  if (attachment_ != session_->attachment)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "this session goes on over another connection"));
+}
+
+// Level debug tells of changes that failed, trace of all.
+void SessionRpc::logChange(size_t kind, int error, std::chrono::nanoseconds took) const {
+  auto level = error != 0 ? spdlog::level::debug : spdlog::level::trace;
+  if (!spdlog::should_log(level)) return;
+  spdlog::log(level, "{} for {}: {} after {} us", changeName(kind), session_->clientName,
+              error != 0 ? std::strerror(error) : "done", took.count() / 1000);
+}
+
+kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
+  InFlight inFlight(*this, Call::kExecute);
+  auto params = context.getParams();
+  KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "no such slot", params.getSlot());
+  ChangeRequest request{.slot = params.getSlot(),
+                        .sequence = params.getSequence(),
+                        .identity = decode(params.getIdentity())};
+  auto kind = std::min<size_t>(params.getOp().which(), Statistics::kChangesMax - 1);
+  auto good = decode(params.getOp(), request);
+  context.releaseParams();
+  ChangeReply reply{.error = good.errnoOrZero()};
+  if (good) reply = co_await core_->operations.execute(session_, std::move(request));
+  auto took = inFlight.took();
+  inFlight.answered(reply.error, reply.time);
+  core_->statistics.changes[kind].add(took, reply.error != 0, reply.time);
+  logChange(kind, reply.error, took);
+  if (reply.sessionOver) core_->service.evict(session_, "it reused a slot with an old sequence");
+  // What an ended session has done nobody knows any more, so an error may be what that has left.
+  if (reply.error != 0) requireLive();
+  auto results = context.getResults(kAnswerSize);
+  results.setTook(took.count());
+  results.setDisk(reply.time.disk.count());
+  auto out = results.initReply();
+  out.setError(reply.error);
+  out.setExisted(reply.existed);
+  out.setKeepName(reply.keepName);
+  out.setKeepNames(reply.keepNames);
+  out.setRemoved(reply.removed.value);
+  if (reply.node) encode(*reply.node, out.initNode());
+  if (reply.exchanged) encode(*reply.exchanged, out.initExchanged());
+  auto directories = out.initDirectories(reply.directories.size());
+  for (size_t i = 0; i < reply.directories.size(); ++i)
+    encode(reply.directories[i], directories[i]);
+}
+
+kj::Promise<void> SessionRpc::runLookup(LookupContext context) {
+  InFlight inFlight(*this, Call::kLookup);
+  auto params = context.getParams();
+  auto found =
+      co_await core_->operations.lookup(session_, {params.getParent()}, text(params.getName()));
+  auto results = context.getResults(kAnswerSize);
+  results.setKeepName(found.keepName);
+  answer(inFlight, found.node, results);
+}
+
+kj::Promise<void> SessionRpc::runGetattr(GetattrContext context) {
+  InFlight inFlight(*this, Call::kGetattr);
+  InodeId inode{context.getParams().getInode()};
+  // First, so that what is told of the file's size is not older.
+  if (context.getParams().getFilling())
+    context.getResults().setMayFill(co_await core_->operations.fill(session_, inode));
+  answer(inFlight, co_await core_->operations.getattr(session_, inode),
+         context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
+  InFlight inFlight(*this, Call::kReaddir);
+  auto params = context.getParams();
+  auto page = co_await core_->operations.readdir(session_, {params.getInode()}, params.getCookie(),
+                                                 std::max(params.getEntriesMax(), 1u),
+                                                 params.getNamesOnly()  ? Listed::kNames
+                                                 : params.getWithData() ? Listed::kNodesWithData
+                                                                        : Listed::kNodes);
+  auto results = context.getResults();
+  if (!page) co_return finish(inFlight, page.errnoOrZero(), results);
+  results.setEnd(page->end);
+  results.setNext(page->next);
+  results.setKeepNames(page->keepNames);
+  if (params.getNamesOnly())
+    results.setNames(bytes(page->names));
+  else
+    encode(*page, results.initEntries(page->entries.size()));
+  finish(inFlight, 0, results);
+}
+
+kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
+  InFlight inFlight(*this, Call::kOpen);
+  auto params = context.getParams();
+  OpenedFile file{{params.getInode()}, params.getWriting()};
+  answer(inFlight, co_await core_->operations.open(session_, file), context.getResults());
+}
+
+kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
+  InFlight inFlight(*this, Call::kRelease);
+  auto done = co_await core_->operations.release(session_, {context.getParams().getInode()});
+  finish(inFlight, done.errnoOrZero(), context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
+  Timed timed(core_->statistics, Call::kRelease);
+  requireLive();
+  auto inodes = context.getParams().getInodes();
+  KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases at once", inodes.size());
+  std::vector<uint64_t> left;
+  for (uint64_t inode : inodes)
+    if (!core_->operations.releaseAtOnce(*session_, {inode})) left.push_back(inode);
+  auto results = context.getResults(kAnswerSize);
+  results.setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
+  finish(timed, 0, results);
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
+  InFlight inFlight(*this, Call::kInstantiate);
+  auto params = context.getParams();
+  auto node =
+      co_await core_->operations.instantiate(session_, {params.getInode()}, params.getComponent());
+  answer(inFlight, node, context.getResults());
+}
+
+kj::Promise<void> SessionRpc::runWrote(WroteContext context) {
+  requireLive();
+  InodeId inode{context.getParams().getInode()};
+  context.getResults().setGoOn(co_await core_->leases.wrote(session_->id, inode));
+}
+
+// What waits is not among the requests in flight, of which there are few: it may do so for days.
+// The lock service counts it; what waits for other clients to resume is bounded as all that a
+// connection was not answered yet.
+kj::Promise<void> SessionRpc::runLock(LockContext context) {
+  requireLive();
+  auto params = context.getParams();
+  auto wait = params.getWait();
+  bool givesUp = params.getGiveUp();
+  auto lock = decodeLock(params.getLock());
+  context.releaseParams();
+  auto results = context.getResults();
+  results.setError(lock.errnoOrZero());
+  if (!lock) co_return;
+  auto& locks = core_->locks;
+  if (wait == 0) {
+    co_await locks.settled();
+    InFlight inFlight(*this, Call::kLock);
+    int error = locks.tryLock(*session_, *lock);
+    inFlight.answered(error);
+    results.setError(error);
+  } else if (givesUp) {
+    results.setError(co_await locks.giveUp(session_, *lock, wait));
+  } else {
+    results.setError(co_await locks.lock(session_, *lock, wait));
+  }
+}
+
+kj::Promise<void> SessionRpc::unlock(UnlockContext context) {
+  Timed timed(core_->statistics, Call::kUnlock);
+  requireLive();
+  auto lock = decodeLock(context.getParams().getLock());
+  timed.answered(lock.errnoOrZero());
+  if (lock) core_->locks.unlock(*session_, *lock);
+  context.getResults().setError(lock.errnoOrZero());
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
+  requireLive();
+  auto lock = decodeLock(context.getParams().getLock());
+  context.releaseParams();
+  auto results = context.getResults();
+  results.setError(lock.errnoOrZero());
+  if (!lock) co_return;
+  co_await core_->locks.settled();
+  InFlight inFlight(*this, Call::kTestLock);
+  auto conflict = core_->locks.conflict(*session_, *lock);
+  results.setFound(conflict.has_value());
+  if (!conflict) co_return;
+  // Elsewhere the number means another process.
+  if (conflict->session != session_->id) conflict->lock.process = 0;
+  encodeLock(conflict->lock, results.initConflict());
+}
+
+kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
+  Timed timed(core_->statistics, Call::kReadlink);
+  requireLive();
+  auto target = core_->operations.readlink({context.getParams().getInode()});
+  auto results = context.getResults();
+  if (target) results.setTarget(bytes(*target));
+  finish(timed, target.errnoOrZero(), results);
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::read(ReadContext context) {
+  Timed timed(core_->statistics, Call::kRead);
+  requireLive();
+  auto data = core_->operations.read({context.getParams().getInode()});
+  auto results = context.getResults();
+  if (data) results.setData(bytes(*data));
+  finish(timed, data.errnoOrZero(), results);
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
+  Timed timed(core_->statistics, Call::kGetxattr);
+  requireLive();
+  auto params = context.getParams();
+  auto value = core_->operations.getxattr({params.getInode()}, text(params.getName()));
+  auto results = context.getResults();
+  if (value) results.setValue(bytes(*value));
+  finish(timed, value.errnoOrZero(), results);
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
+  Timed timed(core_->statistics, Call::kListxattr);
+  requireLive();
+  auto names = core_->operations.listxattr({context.getParams().getInode()});
+  auto results = context.getResults();
+  finish(timed, names.errnoOrZero(), results);
+  if (!names) return start(kj::READY_NOW);
+  auto list = results.initNames(names->size());
+  for (size_t i = 0; i < names->size(); ++i) list.set(i, (*names)[i].c_str());
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::runNames(NamesContext context) {
+  requireLive();
+  auto params = context.getParams();
+  auto after = params.getAfter();
+  auto page = co_await core_->operations.names({params.getInode()}, {params.getRoot()},
+                                               {after.getParent(), after.getPlace()});
+  auto results = context.getResults();
+  results.setError(page.errnoOrZero());
+  if (page) encode(*page, results);
+}
+
+// Data space is the OSTs', as far as they can be reached; inodes are the MDTs', as MDT0 has heard.
+kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
+  Timed timed(core_->statistics, Call::kStatfs);
+  requireLive();
+  Space space;
+  for (auto& [index, ost] : core_->osts.all()) {
+    if (!ost.active) continue;
+    space.totalBytes += ost.space.totalBytes;
+    space.freeBytes += ost.space.freeBytes;
+    space.availableBytes += ost.space.availableBytes;
+  }
+  auto mdt = core_->mdts.own().space;
+  space.files = mdt.files;
+  space.freeFiles = mdt.freeFiles;
+  for (auto& [index, other] : core_->mdts.others()) {
+    space.files += other.status.space.files;
+    space.freeFiles += other.status.space.freeFiles;
+  }
+  encodeSpace(space, context.getResults().initStats());
+  return start(kj::READY_NOW);
+}
+
+kj::Promise<void> SessionRpc::renew(RenewContext context) {
+  Timed timed(core_->statistics, Call::kRenew);
+  core_->requireServing();
+  requireLatest();
+  return start(core_->service.renew(session_).then(
+      [context](bool valid) mutable { context.getResults().setValid(valid); }));
+}
+
+kj::Promise<void> SessionRpc::map(MapContext context) {
+  requireLive();
+  encode(core_->osts.map(), context.getResults().initMap());
+  return start(kj::READY_NOW);
+}
+
+}  // namespace
+
+rpc::Session::Client makeSessionRpc(std::shared_ptr<Core> core, std::shared_ptr<Session> session,
+                                    uint64_t attachment) {
+  return kj::heap<SessionRpc>(std::move(core), std::move(session), attachment);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,111 @@
+#include "mds/service/core.h"
+
+#include <cstdlib>
+#include <utility>
+
+#include "mds/namespace/quota.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+Core::Core(const Parts& parts, ServerOptions given)
+    : store_(parts.store),
+      log_(parts.log),
+      timer_(parts.network.timer),
+      tasks_(kj::heap<kj::TaskSet>(static_cast<kj::TaskSet::ErrorHandler&>(*this))),
+      given_(std::move(given)),
+      options_(given_),
+      fsname(mds::fsname(*store_.snapshot())),
+      mdtIndex(mds::mdtIndex(*store_.snapshot())),
+      statistics(parts.statistics),
+      osts(*store_.snapshot(), timer_, options),
+      locks(sessions),
+      leases(sessions, osts, timer_, options, *tasks_),
+      choices(*store_.snapshot(), osts, options.wallClock),
+      commands(log_, choices, timer_, options, *tasks_),
+      glimpse(osts, timer_, options),
+      truncations(store_, log_, choices, osts, timer_, options, *tasks_),
+      recovery(store_, commands, glimpse, truncations, timer_, options),
+      reaper(store_, commands, osts, timer_, options),
+      ended(store_, commands, reaper, timer_, options),
+      changelog(store_, commands, choices, timer_, options),
+      mdts(parts.network, store_, commands, options, parts.servers),
+      config(store_, commands, osts, timer_),
+      quotas({store_, commands, mdts, timer_},
+             [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); }),
+      links(parts.network, mdts, fsname, options.silenceMax + options.patience),
+      coordinator({store_, log_, choices, commands, sessions, leases, names, promised, mdts, timer_,
+                   options, *tasks_},
+                  [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); }),
+      participant(
+          {store_, choices, commands, sessions, leases, names, promised, reaper, timer_},
+          [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); },
+          [this](TransactionId transaction, uint16_t mdt) {
+            return coordinator.fate(transaction, mdt);
+          }),
+      service({store_, commands, osts, sessions, names, locks, leases, recovery, reaper, ended,
+               timer_, options, *tasks_}),
+      operations({store_, log_, choices, osts, commands, sessions, leases, names, glimpse,
+                  truncations, recovery, reaper, mdts, promised, coordinator, participant}) {
+  osts.setMdts(mdts.addresses());
+  takeParameters();
+  osts.onChange([this] {
+    takeParameters();
+    service.pushMap();
+  });
+  mdts.onChange([this] { osts.setMdts(mdts.addresses()); });
+  mdts.besides([this](rpc::Mds::Client mdt0) { return config.follow(kj::mv(mdt0)); });
+  leases.onSilence([this](std::shared_ptr<Session> session, const char* why) {
+    service.evict(std::move(session), why);
+  });
+  truncations.onSizeToBeAsked([this] { recovery.kick(); });
+  tasks_->add(commands.runInTime());
+  tasks_->add(service.run());
+  tasks_->add(recovery.run());
+  tasks_->add(reaper.run());
+  tasks_->add(ended.run());
+  tasks_->add(changelog.run());
+  tasks_->add(mdts.run());
+  tasks_->add(participant.run());
+  tasks_->add(quotas.run());
+  coordinator.begin();
+}
+
+void Core::takeParameters() {
+  auto seconds = osts.config().valueOf(kEvictAfter, 0);
+  options_.silenceMax = given_.silenceMax;
+  if (seconds != 0) options_.silenceMax = seconds * kj::SECONDS;
+}
+
+PeerMdt& Core::peer(uint16_t mdt) {
+  if (mdt == mdtIndex) return participant;
+  return links.to(mdt);
+}
+
+void Core::requireServing() const {
+  if (stopped_) kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "this server is stopping"));
+}
+
+kj::Promise<void> Core::confirmed(kj::Promise<void> call) {
+  co_await call;
+  co_await log_.confirm();
+}
+
+void Core::stop() {
+  if (std::exchange(stopped_, true)) return;
+  service.stop();
+  calls_.cancel(KJ_EXCEPTION(DISCONNECTED, "this server is stopping"));
+  tasks_ = nullptr;
+  links.disconnect();
+}
+
+// The loops and the endings of sessions catch what they expect. What comes here is a damaged record
+// or a bug, and a server without its reaper or its watch over terms would be wrong slowly. Or
+// another server leads, and this core is about to be stopped.
+void Core::taskFailed(kj::Exception&& exception) {
+  if (!log_.isServing()) return;
+  spdlog::critical("a background task failed, stopping: {}", kj::str(exception).cStr());
+  std::abort();
+}
+
+}  // namespace trainfs::mds

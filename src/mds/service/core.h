@@ -1,0 +1,104 @@
+// Everything of a serving MDS but its connections, wired together. Owned by the MDS event loop;
+// shared by the RPC objects, so that a capability that outlives the server finds it stopped, not
+// gone.
+#pragma once
+
+#include <kj/async.h>
+#include <kj/timer.h>
+
+#include "mds/base/statistics.h"
+#include "mds/cluster/changelog_service.h"
+#include "mds/cluster/choices.h"
+#include "mds/cluster/cluster_map.h"
+#include "mds/cluster/config_service.h"
+#include "mds/cluster/mdt_table.h"
+#include "mds/cluster/own_commands.h"
+#include "mds/cluster/reaper.h"
+#include "mds/cluster/truncations.h"
+#include "mds/multi_mdt/coordinator.h"
+#include "mds/multi_mdt/mdt_links.h"
+#include "mds/multi_mdt/participant.h"
+#include "mds/multi_mdt/quota_exchange.h"
+#include "mds/service/operations.h"
+#include "mds/session/ended_sessions.h"
+#include "mds/session/glimpse.h"
+#include "mds/session/lease_service.h"
+#include "mds/session/lock_service.h"
+#include "mds/session/names_in_flight.h"
+#include "mds/session/session_service.h"
+#include "mds/session/session_table.h"
+#include "mds/session/size_recovery.h"
+
+namespace trainfs::mds {
+
+class Core final : private kj::TaskSet::ErrorHandler {
+ public:
+  struct Parts {
+    const Network& network;  // to other MDTs
+    Store& store;
+    Log& log;
+    Statistics& statistics;
+    std::function<std::vector<std::string>()> servers;  // of this MDT
+  };
+  // The statistics must stay until the end, the others until stop().
+  Core(const Parts& parts, ServerOptions options);
+
+  ~Core() noexcept(false) { stop(); }
+
+  // Every call that came over RPC runs under this: after stop() it is rejected and touches nothing.
+  // Its answer leaves when no other server can have answered anything that it does not know.
+  kj::Promise<void> guard(kj::Promise<void> call) { return calls_.wrap(confirmed(kj::mv(call))); }
+  void requireServing() const;
+  Store& store() { return store_; }
+  kj::Timer& timer() { return timer_; }
+  void stop();
+
+ private:
+  kj::Promise<void> confirmed(kj::Promise<void> call);
+  void taskFailed(kj::Exception&& exception) override;
+  void takeParameters();
+
+  Store& store_;
+  Log& log_;
+  kj::Timer& timer_;
+  kj::Own<kj::TaskSet> tasks_;
+  const ServerOptions given_;
+  ServerOptions options_;  // these, but for what is set for the whole cluster
+
+ public:
+  const ServerOptions& options = options_;
+  const std::string fsname;
+  const uint16_t mdtIndex;
+
+  Statistics& statistics;
+  OstTable osts;
+  SessionTable sessions;
+  LockService locks;
+  LeaseService leases;
+  Choices choices;
+  OwnCommands commands;
+  NamesInFlight names;
+  Glimpse glimpse;
+  Truncations truncations;
+  SizeRecovery recovery;
+  Reaper reaper;
+  EndedSessions ended;
+  ChangelogService changelog;
+  MdtTable mdts;
+  ConfigService config;
+  QuotaExchange quotas;
+  MdtLinks links;
+  PromisedInodes promised;
+  Coordinator coordinator;
+  Participant participant;
+  SessionService service;
+  Operations operations;
+
+ private:
+  PeerMdt& peer(uint16_t mdt);
+
+  kj::Canceler calls_;
+  bool stopped_ = false;
+};
+
+}  // namespace trainfs::mds

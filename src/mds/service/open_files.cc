@@ -1,0 +1,85 @@
+// Operations' dealings with open files.
+#include <sys/stat.h>
+
+#include "mds/namespace/inodes.h"
+#include "mds/service/operations.h"
+#include "mds/session/outdated.h"
+
+namespace trainfs::mds {
+
+kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, OpenedFile file) {
+  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  for (;;) {
+    while (parts_.names.doomed(file.inode)) co_await parts_.names.changed();
+    if (!file.writing) break;
+    if (claim.covers(outdatedByWriting(*parts_.store.snapshot(), file.inode))) break;
+    if (!co_await parts_.leases.recall(claim, file.inode)) co_return Errno(EINPROGRESS);
+  }
+  auto node = loadNode(*parts_.store.snapshot(), file.inode);
+  if (!node) co_return node.error();
+  // An orphan belongs to those who had it open when it was unlinked, also if only they knew.
+  if (node->attributes.links == 0 && !session->opens.contains(file.inode) &&
+      !isOrphanOf(*session, file.inode))
+    co_return Errno(ESTALE);
+  if (!parts_.sessions.opened(*session, file)) co_return Errno(ENFILE);
+  if (file.writing) {
+    parts_.leases.opened(session->id, file.inode);
+    auto outcome = co_await parts_.commands.run(OpenWriteOp{file.inode}, session->id);
+    if (outcome.error != 0) co_return Errno(outcome.error);
+  }
+  auto opened = co_await getattr(kj::mv(session), file.inode);
+  if (opened && file.writing) tellRoom(*opened);
+  co_return opened;
+}
+
+bool Operations::releaseAtOnce(Session& session, InodeId inode) {
+  if (parts_.names.doomed(inode)) return false;
+  auto view = parts_.store.snapshot();
+  auto record = findInode(*view, inode);
+  if (record && record->attributes.links == 0) return false;
+  // Not after a last report.
+  bool marked = record && related(*view, Relation::kWriter, session.id, inode);
+  view = nullptr;
+  parts_.sessions.released(session, inode);
+  if (marked) parts_.commands.runSoon(ReleaseOp{inode}, session.id);
+  return true;
+}
+
+kj::Promise<Status> Operations::release(std::shared_ptr<Session> session, InodeId inode) {
+  while (parts_.names.doomed(inode)) co_await parts_.names.changed();
+  if (releaseAtOnce(*session, inode)) co_return Done{};
+  parts_.sessions.released(*session, inode);
+  auto outcome = co_await parts_.commands.run(ReleaseOp{inode}, session->id);
+  if (outcome.inode == kNoInode) parts_.leases.table().forgetDirectory(inode);
+  parts_.reaper.kick();
+  if (outcome.error != 0) co_return Errno(outcome.error);
+  co_return Done{};
+}
+
+kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> session, InodeId inode,
+                                                  uint8_t component) {
+  for (;;) {
+    auto node = loadNode(*parts_.store.snapshot(), inode);
+    if (!node) co_return node.error();
+    auto layout = node->layout();
+    if (!S_ISREG(node->attributes.mode) || component >= layout.components.size())
+      co_return Errno(EINVAL);
+    auto& wanted = layout.components[component];
+    if (wanted.instantiated()) break;
+    // A pause for the writer instead of an error or a lopsided file; ends with the client's
+    // connection.
+    if (parts_.choices.mustWait(wanted)) {
+      co_await parts_.osts.changed();
+      continue;
+    }
+    auto chains = parts_.choices.chains(wanted);
+    if (!chains) co_return chains.error();
+    InstantiateOp op{.inode = inode, .component = component, .chains = *std::move(chains)};
+    auto outcome = co_await parts_.commands.run(std::move(op), session->id);
+    if (outcome.error != 0) co_return Errno(outcome.error);
+    break;
+  }
+  co_return co_await getattr(kj::mv(session), inode);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,374 @@
+#include "mds/service/operations.h"
+
+#include <dirent.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "mds/namespace/directory.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/quota.h"
+#include "mds/ops/state_machine.h"
+#include "mds/session/outdated.h"
+#include "striping/layout_text.h"
+#include "striping/pools.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+constexpr uint64_t kEndThisSession = 1;  // Outcome::value beside ESTALE, see state_machine.h
+
+// Between attempts while another change is in the way; each time up to twice as long.
+constexpr kj::Duration kPlanAnewDelayLeast = 2 * kj::MILLISECONDS,
+                       kPlanAnewDelayMost = 100 * kj::MILLISECONDS;
+
+bool makesGarbage(const Operation& op) {
+  return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op) ||
+         std::holds_alternative<SetLayoutOp>(op);
+}
+
+bool removesName(const Operation& op) {
+  return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RmdirOp>(op);
+}
+
+// What is made in it may inherit from its attributes.
+bool changesDirectory(const Operation& op, const View& view) {
+  auto record = findInode(view, inodeChangedBy(op));
+  return record && record->isDirectory();
+}
+
+bool cutsObjects(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  return set != nullptr && (set->mask & kCutObjects) != 0;
+}
+
+// The file whose size or objects it changes, so that it comes before a truncation or after it.
+InodeId fileShapedBy(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  auto* xattr = std::get_if<SetXattrOp>(&op);
+  if (set != nullptr && (set->mask & (kSetSize | kGrowSize))) return set->inode;
+  if (xattr != nullptr && xattr->name == kLayoutXattr) return xattr->inode;
+  return kNoInode;
+}
+
+// The names that are there afterwards and were not, or led to another inode. Two: of an exchange.
+std::vector<Outdated::Name> newNames(const Operation& op) {
+  if (auto* create = std::get_if<CreateOp>(&op); create != nullptr && !create->unnamed)
+    return {{create->parent, create->name}};
+  if (auto* link = std::get_if<LinkOp>(&op)) return {{link->parent, link->name}};
+  auto* rename = std::get_if<RenameOp>(&op);
+  if (rename == nullptr) return {};
+  std::vector<Outdated::Name> names{{rename->newParent, rename->newName}};
+  if (rename->exchange) names.push_back({rename->parent, rename->name});
+  return names;
+}
+
+}  // namespace
+
+kj::Promise<ChangeReply> Operations::execute(std::shared_ptr<Session> session,
+                                             ChangeRequest request) {
+  request.attachment = session->attachment;
+  if (parts_.mdts.several()) return insist(std::move(session), std::move(request));
+  return attempt(std::move(session), std::move(request));
+}
+
+kj::Promise<ChangeReply> Operations::insist(std::shared_ptr<Session> session,
+                                            ChangeRequest request) {
+  for (auto delay = kPlanAnewDelayLeast;; delay = std::min(2 * delay, kPlanAnewDelayMost)) {
+    auto reply = co_await attempt(session, request);
+    if (reply.error != kPlanAnew) co_return reply;
+    co_await parts_.mdts.pause(delay);
+  }
+}
+
+kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
+                                             ChangeRequest request) {
+  auto& truncations = parts_.truncations;
+  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  while (!isItsTurn(request.op, claim))
+    if (!co_await waitForTurn(request.op, claim)) co_return ChangeReply{.error = EINPROGRESS};
+  // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
+  if (session->attachment != request.attachment)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "this session goes on over another connection"));
+  auto hold = parts_.names.hold();
+  if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
+    co_return ChangeReply{.error = good.error().code()};
+
+  cutWhatOthersWrote(*session, request.op);
+  bool reap = makesGarbage(request.op);
+  bool report = std::holds_alternative<ReportOp>(request.op);
+  auto* create = std::get_if<CreateOp>(&request.op);
+  bool opens = create != nullptr && request.opening && S_ISREG(create->mode);
+  bool writing = opens && create->writing;
+  bool makesDirectory = create != nullptr && S_ISDIR(create->mode);
+  bool cuts = cutsObjects(request.op);
+  bool ofRoot = makesDirectory && create->parent == kRootInode;
+  if (ofRoot && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
+  bool joint =
+      parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, *session);
+  bool another = !joint && request.meant != kNoInode && claim.going() != request.meant;
+  if (another && !isRepeated(request, *session)) co_return ChangeReply{.error = ESTALE};
+  const auto names = newNames(request.op);
+  auto logged = std::chrono::steady_clock::now();
+  Command command{.session = session->id,
+                  .slot = request.slot,
+                  .sequence = request.sequence,
+                  .identity = std::move(request.identity),
+                  .now = parts_.choices.now(),
+                  .op = std::move(request.op)};
+  auto change = joint  ? parts_.coordinator.run({std::move(command), request.mdt,
+                                                 std::move(request.keepOpen), request.meant})
+                : cuts ? truncations.run(std::move(command))
+                       : parts_.log.append(std::move(command));
+  auto outcome = co_await change;
+  ChangeReply reply{.error = outcome.error, .existed = outcome.existed};
+  reply.time = {.queue = logged - request.received,
+                .disk = std::chrono::steady_clock::now() - logged};
+  reply.sessionOver = outcome.error == ESTALE && outcome.value == kEndThisSession;
+  if (reply.error != 0) co_return reply;
+  tellNames(*session, claim, reply);
+  if (reap) parts_.reaper.kick();
+  if (report && outcome.value == kSizeToBeAsked) parts_.recovery.kick();
+  if (opens) {
+    if (auto good = co_await created(session, outcome, writing); !good) {
+      // Without a name nobody could ever reach it again.
+      if (outcome.value == kMadeUnnamed) (void)co_await release(session, outcome.inode);
+      co_return ChangeReply{.error = good.error().code()};
+    }
+  }
+  if (outcome.inode == kNoInode) co_return reply;
+  // A recall waits for reports: these do not wait for OSTs that are away.
+  if (report && truncations.has(outcome.inode)) co_return reply;
+  bool others = false;
+  {
+    auto view = parts_.store.snapshot();
+    if (!parts_.mdts.isHere(outcome.inode))
+      reply.node = nodeElsewhere(outcome.inode);
+    else if (auto node = loadNode(*view, outcome.inode))
+      reply.node = node->stripes.empty() ? *std::move(node) : nodeElsewhere(outcome.inode, DT_DIR);
+    others = reply.node && writtenByOthers(*view, *session, *reply.node);
+    if (reply.node && !others) lend(*session, *reply.node);
+    // A repeated request is told what came of it, and the name may be another's by now.
+    auto kept = [&](auto& name) {
+      auto directory = loadDirectory(*view, name.directory, name.text);
+      auto entry = directory ? findEntry(*view, *directory, name.text) : std::nullopt;
+      bool isTold = entry && (entry->record.inode == outcome.inode || &name != &names.front());
+      return isTold && parts_.leases.keepName(*session, name.directory, name.text);
+    };
+    reply.keepName = !names.empty() && std::ranges::all_of(names, kept);
+    // Whose delegation covers it is another directory now.
+    if (names.size() == 2) {
+      auto other = mds::lookup(*view, names.back().directory, names.back().text);
+      if (other && !writtenByOthers(*view, *session, *other)) {
+        lend(*session, *other, names.back().directory);
+        reply.exchanged = *std::move(other);
+      }
+    }
+    reply.keepNames = makesDirectory && reply.node && !reply.node->elsewhere &&
+                      isEmpty(*view, outcome.inode) &&
+                      parts_.leases.keepNames(*session, outcome.inode);
+  }
+  if (others) (void)co_await settle(*session, *reply.node);
+  if (reply.node && (report || writing)) tellRoom(*reply.node);
+  co_return reply;
+}
+
+void Operations::tellNames(const Session& session, const LeaseService::Claim& claim,
+                           ChangeReply& reply) {
+  auto directories = claim.directories();
+  if (directories.empty()) return;
+  auto view = parts_.store.snapshot();
+  reply.removed = claim.going();
+  if (reply.removed != kNoInode) {
+    // If it lives on, the client may have pages of it for a moment: by another delegation, now.
+    if (auto left = loadNode(*view, reply.removed))
+      lend(session, *left);
+    else
+      parts_.leases.table().forgetDirectory(reply.removed);
+  }
+  for (auto directory : directories) {
+    auto node = loadNode(*view, directory);
+    if (!node || !node->stripes.empty()) continue;
+    lend(session, *node);
+    reply.directories.push_back(*std::move(node));
+  }
+}
+
+void Operations::tellRoom(Node& node) {
+  node.room = roomFor(*parts_.store.snapshot(), node.attributes, parts_.sessions.size(),
+                      parts_.choices.now());
+}
+
+bool Operations::isItsTurn(const Operation& op, LeaseService::Claim& claim) {
+  if (parts_.truncations.has(fileShapedBy(op)) || mustWaitForNames(op)) return false;
+  auto outdated = outdatedBy(*parts_.store.snapshot(), op);
+  return !isPromised(op, outdated) && claim.covers(std::move(outdated));
+}
+
+kj::Promise<bool> Operations::waitForTurn(const Operation& op, LeaseService::Claim& claim) {
+  auto& truncations = parts_.truncations;
+  const auto shaped = fileShapedBy(op);
+  for (auto deadline = truncations.deadline(); truncations.has(shaped);)
+    co_await truncations.changed(deadline);
+  while (mustWaitForNames(op)) co_await parts_.names.changed();
+  // By now the names may mean others than before the wait.
+  auto outdated = outdatedBy(*parts_.store.snapshot(), op);
+  if (isPromised(op, outdated)) {
+    co_await parts_.promised.changed();
+    co_return true;
+  }
+  claim.covers(std::move(outdated));
+  co_return co_await parts_.leases.recall(claim, fileHeldBy(op));
+}
+
+bool Operations::isPromised(const Operation& op, const Outdated& outdated) const {
+  if (!parts_.promised.any()) return false;
+  bool ofNames = !newNames(op).empty() || removesName(op);
+  if (!ofNames && !changesDirectory(op, *parts_.store.snapshot())) return false;
+  return std::ranges::any_of(outdated.inodes,
+                             [&](auto& changed) { return parts_.promised.has(changed.inode); });
+}
+
+// What prepare() refuses may have been done before, when there was nothing to refuse, and the
+// answer was lost: then the slot knows it, in every snapshot that has what was done. apply() gives
+// the answer.
+bool Operations::isRepeated(const ChangeRequest& request, const Session& session) {
+  Command command{.session = session.id, .slot = request.slot, .sequence = request.sequence};
+  return mds::isRepeated(command, *parts_.store.snapshot());
+}
+
+// The client has the file open from now on. Its mark is made again if a resumption in between has
+// taken the open for a lost one, or a release of a file that was there already is under way.
+kj::Promise<Status> Operations::created(std::shared_ptr<Session> session, Outcome made,
+                                        bool writing) {
+  if (!parts_.sessions.opened(*session, {made.inode, writing})) co_return Errno(ENFILE);
+  if (!writing) co_return Done{};
+  auto writers = writersOf(*parts_.store.snapshot(), made.inode);
+  if (!made.existed && std::ranges::find(writers, session->id) != writers.end()) co_return Done{};
+  auto outcome = co_await parts_.commands.run(OpenWriteOp{made.inode}, session->id);
+  if (outcome.error != 0) co_return Errno(outcome.error);
+  co_return Done{};
+}
+
+// Whoever removes a name must know which inode that is when its command is applied.
+bool Operations::mustWaitForNames(const Operation& op) const {
+  if (auto* unlink = std::get_if<UnlinkOp>(&op))
+    return parts_.names.has(unlink->parent, unlink->name);
+  if (auto* rmdir = std::get_if<RmdirOp>(&op)) return parts_.names.has(rmdir->parent, rmdir->name);
+  if (auto* rename = std::get_if<RenameOp>(&op))
+    return parts_.names.has(rename->parent, rename->name) ||
+           parts_.names.has(rename->newParent, rename->newName);
+  return false;
+}
+
+Status Operations::prepare(ChangeRequest& request, const Session& session,
+                           NamesInFlight::Hold& hold) {
+  if (auto* create = std::get_if<CreateOp>(&request.op)) {
+    if (!create->unnamed) hold.name(create->parent, create->name);
+    return prepareCreate(*create, request.layoutText);
+  }
+  if (auto* link = std::get_if<LinkOp>(&request.op)) {
+    hold.name(link->parent, link->name);
+  } else if (auto* rmdir = std::get_if<RmdirOp>(&request.op)) {
+    prepareRemoval(rmdir->parent, rmdir->name, request, session, hold, rmdir->holders);
+  } else if (auto* unlink = std::get_if<UnlinkOp>(&request.op)) {
+    prepareRemoval(unlink->parent, unlink->name, request, session, hold, unlink->holders);
+  } else if (auto* rename = std::get_if<RenameOp>(&request.op)) {
+    hold.name(rename->parent, rename->name);
+    if (rename->whiteout) rename->newInode = parts_.choices.newInode();
+    prepareRemoval(rename->newParent, rename->newName, request, session, hold, rename->holders);
+  } else {
+    return prepareLayout(request);
+  }
+  return Done{};
+}
+
+Status Operations::prepareCreate(CreateOp& op, const std::string& layoutText) {
+  op.newInode = parts_.choices.newInode();
+  bool regular = S_ISREG(op.mode);
+  if (!layoutText.empty()) {
+    auto parsed = striping::parseLayout(layoutText);
+    if (!parsed.error.empty()) return Errno(EINVAL);
+    op.layout = std::move(parsed.layout);
+  } else if (regular) {
+    op.layout = inheritedLayout(*parts_.store.snapshot(), op.parent, parts_.mdts.rootLayout());
+  }
+  if (!regular) return Done{};
+  auto placed = parts_.choices.place(op.layout);
+  if (!placed) return placed.error();
+  op.layout = *std::move(placed);
+  return Done{};
+}
+
+// The attribute trainfs.layout is not stored as one.
+Status Operations::prepareLayout(ChangeRequest& request) {
+  auto* set = std::get_if<SetXattrOp>(&request.op);
+  auto* remove = std::get_if<RemoveXattrOp>(&request.op);
+  if (remove != nullptr && remove->name == kLayoutXattr) {
+    request.op = SetLayoutOp{.inode = remove->inode};
+  } else if (set != nullptr && set->name == kLayoutXattr) {
+    auto node = loadNode(*parts_.store.snapshot(), set->inode);
+    if (!node) return node.error();
+    auto layout = newLayout(*node, set->value);
+    if (!layout) return layout.error();
+    request.op = SetLayoutOp{.inode = set->inode,
+                             .layout = *std::move(layout),
+                             .create = set->create,
+                             .replace = set->replace};
+  }
+  return Done{};
+}
+
+// A client that was alone with a file, and just about to be asked for it, takes the objects to end
+// where the file did.
+void Operations::cutWhatOthersWrote(const Session& session, Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  if (set == nullptr || !(set->mask & kSetSize) || (set->mask & kCutObjects)) return;
+  auto view = parts_.store.snapshot();
+  auto node = loadNode(*view, set->inode);
+  if (!node || !writtenByOthers(*view, session, *node)) return;
+  set->mask |= kCutObjects;
+  set->keepBytes = set->sizeBytes;
+}
+
+Result<Layout> Operations::newLayout(const Node& node, std::string_view text) {
+  auto parsed = striping::parseLayout(text);
+  if (!parsed.error.empty() || parsed.layout.components.empty()) return Errno(EINVAL);
+  if (!namesKnownOsts(parsed.layout)) return Errno(EINVAL);
+  if (!striping::checkPools(parsed.layout, parts_.osts.config().pools).empty())
+    return Errno(EINVAL);
+  if (!S_ISREG(node.attributes.mode)) return parsed.layout;
+  return parts_.choices.place(parsed.layout);
+}
+
+// A directory's default is not placed, and would make every create in it fail.
+bool Operations::namesKnownOsts(const Layout& layout) const {
+  auto& known = parts_.osts.all();
+  for (auto& component : layout.components) {
+    if (component.stripeOffset != kAnyOst && !known.contains(component.stripeOffset)) return false;
+    for (uint32_t ost : component.ostList)
+      if (!known.contains(ost)) return false;
+  }
+  return true;
+}
+
+void Operations::prepareRemoval(InodeId parent, const std::string& name,
+                                const ChangeRequest& request, const Session& session,
+                                NamesInFlight::Hold& hold,
+                                std::vector<std::pair<InodeId, SessionId>>& holders) {
+  hold.name(parent, name);
+  auto victim = mds::lookup(*parts_.store.snapshot(), parent, name);
+  if (!victim) return;  // apply() says why
+  InodeId inode = victim->attributes.inode;
+  hold.doom(inode);
+  for (auto holder : parts_.sessions.holders(inode)) holders.emplace_back(inode, holder);
+  auto& keepOpen = request.keepOpen;
+  if (std::find(keepOpen.begin(), keepOpen.end(), inode) != keepOpen.end())
+    holders.emplace_back(inode, session.id);
+  // An earlier release would take away what they are about to hold.
+  if (!holders.empty()) parts_.commands.runWhatWaits();
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,139 @@
+// What clients ask for, between the RPC edge and the log: choices of the leader, who holds what
+// open, and true sizes of files that others are writing. Plain structs in and out. Owned by the MDS
+// event loop. A snapshot is opened and dropped within one turn of it.
+#pragma once
+
+#include <kj/async.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "mds/cluster/own_commands.h"
+#include "mds/cluster/reaper.h"
+#include "mds/cluster/truncations.h"
+#include "mds/multi_mdt/coordinator.h"
+#include "mds/multi_mdt/participant.h"
+#include "mds/namespace/names.h"
+#include "mds/net/wire.h"
+#include "mds/session/lease_service.h"
+#include "mds/session/names_in_flight.h"
+#include "mds/session/session_table.h"
+#include "mds/session/size_recovery.h"
+#include "trainfs/base/timer.h"
+
+namespace trainfs::mds {
+
+// Files of one directory page that are glimpsed at the same time.
+inline constexpr size_t kGlimpsesAtOnce = 64;
+// For one question, if truncations come in between.
+inline constexpr int kGlimpsesOfOneFile = 4;
+
+struct ChangeReply {
+  int error = 0;
+  bool existed = false;
+  bool keepName = false;          // the new name, until it is recalled
+  bool keepNames = false;         // of the new directory, which has none
+  InodeId removed;                // has lost a name, and may be gone
+  std::optional<Node> node;       // the inode concerned, where there still is one
+  std::optional<Node> exchanged;  // for that one, and now has its old name
+  std::vector<Node> directories;  // that have gained or lost a name
+  bool sessionOver = false;       // the client broke the rules of its slots
+  TimeParts time;                 // disk: from its way into the log until it was applied
+};
+
+struct LookedUp {
+  Result<Node> node;
+  bool keepName = false;  // that it is there, or is not (ENOENT), until it is recalled
+};
+
+class Operations {
+ public:
+  struct Parts {
+    Store& store;
+    Log& log;
+    Choices& choices;
+    OstTable& osts;
+    OwnCommands& commands;
+    SessionTable& sessions;
+    LeaseService& leases;
+    NamesInFlight& names;
+    Glimpse& glimpse;
+    Truncations& truncations;
+    SizeRecovery& recovery;
+    Reaper& reaper;
+    MdtTable& mdts;
+    PromisedInodes& promised;
+    Coordinator& coordinator;
+    Participant& participant;
+  };
+  explicit Operations(const Parts& parts) : parts_(parts) {}
+
+  kj::Promise<ChangeReply> execute(std::shared_ptr<Session> session, ChangeRequest request);
+
+  kj::Promise<LookedUp> lookup(std::shared_ptr<Session> session, InodeId parent,
+                               std::string_view name);
+  kj::Promise<Result<Node>> getattr(std::shared_ptr<Session> session, InodeId inode);
+  // Whether pages of the file may be kept that are read from now on, although others write it.
+  kj::Promise<bool> fill(std::shared_ptr<Session> session, InodeId inode);
+  kj::Promise<Result<DirPage>> readdir(std::shared_ptr<Session> session, InodeId inode,
+                                       uint64_t cookie, uint32_t entriesMax, Listed listed);
+  kj::Promise<Result<Node>> open(std::shared_ptr<Session> session, OpenedFile file);
+  kj::Promise<Status> release(std::shared_ptr<Session> session, InodeId inode);
+  // False: it would have to wait, and nothing was done.
+  bool releaseAtOnce(Session& session, InodeId inode);
+  kj::Promise<Result<Node>> instantiate(std::shared_ptr<Session> session, InodeId inode,
+                                        uint8_t component);
+
+  Result<std::string> readlink(InodeId inode);
+  Result<std::string> read(InodeId inode);
+  Result<std::string> getxattr(InodeId inode, std::string_view name);
+  Result<std::vector<std::string>> listxattr(InodeId inode);
+  kj::Promise<Result<NamesPage>> names(InodeId inode, InodeId root, NameCursor after);
+
+ private:
+  // Once more while changes that several MDTs have a part in are in the way.
+  kj::Promise<ChangeReply> insist(std::shared_ptr<Session> session, ChangeRequest request);
+  kj::Promise<ChangeReply> attempt(std::shared_ptr<Session> session, ChangeRequest request);
+  bool isPromised(const Operation& op, const Outdated& outdated) const;
+  // Fills in what the leader chooses, and enters the names it will change in `hold`.
+  Status prepare(ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold);
+  bool isRepeated(const ChangeRequest& request, const Session& session);
+  Status prepareCreate(CreateOp& op, const std::string& layoutText);
+  Status prepareLayout(ChangeRequest& request);
+  void cutWhatOthersWrote(const Session& session, Operation& op);
+  Result<Layout> newLayout(const Node& node, std::string_view text);
+  bool namesKnownOsts(const Layout& layout) const;
+  void tellRoom(Node& node);  // for writers
+  // What has become of names, and of the directories that they are in.
+  void tellNames(const Session& session, const LeaseService::Claim& claim, ChangeReply& reply);
+  void prepareRemoval(InodeId parent, const std::string& name, const ChangeRequest& request,
+                      const Session& session, NamesInFlight::Hold& hold,
+                      std::vector<std::pair<InodeId, SessionId>>& holders);
+  bool mustWaitForNames(const Operation& op) const;
+  // Nothing is in the way of the change, and nobody else keeps what it makes out of date. True for
+  // this turn of the event loop only: it is to be in the log before that ends.
+  bool isItsTurn(const Operation& op, LeaseService::Claim& claim);
+  // Resolves when that may be so. False: see LeaseService::recall.
+  kj::Promise<bool> waitForTurn(const Operation& op, LeaseService::Claim& claim);
+  kj::Promise<Status> created(std::shared_ptr<Session> session, Outcome made, bool writing);
+
+  // Notes in the node that the session may keep it, if it may. The directory: by which it came to
+  // it, or else the first that names it.
+  void lend(const Session& session, Node& node, InodeId directory = kNoInode);
+  bool isOrphanOf(const Session& session, InodeId inode) const;
+  // Whether the record may lag behind what somebody else has written.
+  bool writtenByOthers(const View& view, const Session& session, const Node& node);
+  // Nothing: one of them does not answer any more.
+  std::optional<LeaseService::Writers> otherWriters(const Session& session, InodeId inode);
+  // Nothing: not all of the others say what they have written. Either way the OSTs have it then.
+  kj::Promise<std::optional<FileTruth>> askWriters(Session& asker, InodeId inode);
+  // EIO if part of the file cannot be looked at; then the node says what the rest does.
+  kj::Promise<Status> settle(Session& asker, Node& node);
+
+  Parts parts_;
+};
+
+}  // namespace trainfs::mds

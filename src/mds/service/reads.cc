@@ -1,0 +1,208 @@
+// What Operations answers to questions: nodes as they are, with the true sizes of files that others
+// are writing.
+#include <dirent.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "mds/namespace/directory.h"
+#include "mds/namespace/inodes.h"
+#include "mds/service/operations.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+// Whether a writer of the file has died, so that only the OSTs know its size.
+bool isSizeToBeAsked(const View& view, InodeId inode) {
+  return related(view, Relation::kWriter, kMdsItself, inode);
+}
+
+}  // namespace
+
+void Operations::lend(const Session& session, Node& node, InodeId directory) {
+  if (node.elsewhere) return;
+  const InodeId inode = node.attributes.inode;
+  // A file without links goes when those who have it open close it, and nobody else is asked then.
+  if (node.attributes.links == 0 && !isOrphanOf(session, inode)) return;
+  if (directory == kNoInode) directory = node.parent;
+  if (directory == kNoInode) directory = inode;
+  bool may = parts_.leases.keepInode(session, directory, inode);
+  node.lease = may ? directory : kNoInode;
+}
+
+kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, InodeId parent,
+                                         std::string_view name) {
+  if (parts_.promised.has(parent)) co_await parts_.participant.certain(parent);
+  auto view = parts_.store.snapshot();
+  LookedUp found{.node = mds::lookup(*view, parent, name)};
+  auto& node = found.node;
+  // Other MDTs' directories may have names of it that have come or gone.
+  if (node && parts_.participant.isUncertain(node->attributes.inode)) {
+    node = nodeElsewhere(node->attributes.inode, IFTODT(node->attributes.mode));
+    co_return found;
+  }
+  bool others = node && writtenByOthers(*view, *session, *node);
+  view = nullptr;
+  if (node || node.error() == Errno(ENOENT))
+    found.keepName = parts_.leases.keepName(*session, parent, std::string(name));
+  if (node && !others) lend(*session, *node, parent);
+  // What is damaged can be looked up all the same, and so be removed.
+  if (others) (void)co_await settle(*session, *node);
+  co_return found;
+}
+
+kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, InodeId inode) {
+  if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
+  auto view = parts_.store.snapshot();
+  auto node = loadNode(*view, inode);
+  bool others = node && writtenByOthers(*view, *session, *node);
+  view = nullptr;
+  if (node && !others) lend(*session, *node);
+  if (others) {
+    if (auto settled = co_await settle(*session, *node); !settled) co_return settled.error();
+  }
+  co_return node;
+}
+
+kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> session, InodeId inode,
+                                                 uint64_t cookie, uint32_t entriesMax,
+                                                 Listed listed) {
+  if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
+  auto view = parts_.store.snapshot();
+  auto page = mds::readdir(*view, inode, cookie, entriesMax, listed);
+  if (!page) co_return page;
+  std::vector<Node*> unsettled;
+  page->keepNames = parts_.leases.keepNames(*session, inode);
+  for (auto& entry : page->entries) {
+    if (parts_.participant.isUncertain(entry.inode))
+      entry.node = nodeElsewhere(entry.inode, IFTODT(entry.node.attributes.mode));
+    else if (writtenByOthers(*view, *session, entry.node))
+      unsettled.push_back(&entry.node);
+    else
+      lend(*session, entry.node, inode);
+  }
+  view = nullptr;
+  for (size_t begin = 0; begin < unsettled.size(); begin += kGlimpsesAtOnce) {
+    size_t count = std::min(kGlimpsesAtOnce, unsettled.size() - begin);
+    auto glimpses = kj::heapArrayBuilder<kj::Promise<Status>>(count);
+    for (size_t i = 0; i < count; ++i) glimpses.add(settle(*session, *unsettled[begin + i]));
+    co_await kj::joinPromisesFailFast(glimpses.finish());
+  }
+  co_return page;
+}
+
+Result<std::string> Operations::readlink(InodeId inode) {
+  return mds::readlink(*parts_.store.snapshot(), inode);
+}
+
+Result<std::string> Operations::read(InodeId inode) {
+  return mds::read(*parts_.store.snapshot(), inode);
+}
+
+Result<std::string> Operations::getxattr(InodeId inode, std::string_view name) {
+  return mds::getxattr(*parts_.store.snapshot(), inode, name);
+}
+
+Result<std::vector<std::string>> Operations::listxattr(InodeId inode) {
+  return mds::listxattr(*parts_.store.snapshot(), inode);
+}
+
+kj::Promise<Result<NamesPage>> Operations::names(InodeId inode, InodeId root, NameCursor after) {
+  auto found = namesOf(*parts_.store.snapshot(), inode, root, after);
+  if (!found) co_return found.error();
+  auto page = std::move(found->page);
+  auto names = std::exchange(page.names, {});
+  for (size_t i = 0; i < names.size(); ++i) {
+    auto& name = names[i];
+    if (auto& above = found->above[i]) {
+      auto way = co_await parts_.participant.pathFrom(*above, root);
+      if (!way) continue;  // it has gone meanwhile, or is not below the root
+      if (name.name.empty()) name.name = way->name;
+      bool fits = way->path.size() + name.path.size() <= kPathBytesMax;
+      name.path = fits ? way->path + name.path : std::string();
+    }
+    page.names.push_back(std::move(name));
+  }
+  co_return page;
+}
+
+bool Operations::isOrphanOf(const Session& session, InodeId inode) const {
+  return related(*parts_.store.snapshot(), Relation::kOrphan, session.id, inode);
+}
+
+bool Operations::writtenByOthers(const View& view, const Session& session, const Node& node) {
+  if (!S_ISREG(node.attributes.mode) || node.elsewhere) return false;
+  if (parts_.truncations.has(node.attributes.inode)) return true;
+  if (!parts_.sessions.mayBeOpen(node.attributes.inode) && !parts_.recovery.pending()) return false;
+  auto writers = writersOf(view, node.attributes.inode);
+  return std::any_of(writers.begin(), writers.end(),
+                     [&](SessionId writer) { return writer != session.id; });
+}
+
+std::optional<LeaseService::Writers> Operations::otherWriters(const Session& session,
+                                                              InodeId inode) {
+  LeaseService::Writers writers;
+  for (auto id : writersOf(*parts_.store.snapshot(), inode)) {
+    if (id == session.id || id == kMdsItself) continue;
+    auto writer = parts_.sessions.find(id);
+    if (!writer || writer->ending) return std::nullopt;
+    writers.push_back(std::move(writer));
+  }
+  return writers;
+}
+
+kj::Promise<bool> Operations::fill(std::shared_ptr<Session> session, InodeId inode) {
+  // Others may begin to write it meanwhile.
+  for (int attempt = 0; attempt < kGlimpsesOfOneFile; ++attempt) {
+    auto writers = otherWriters(*session, inode);
+    if (!writers || isSizeToBeAsked(*parts_.store.snapshot(), inode)) co_return false;
+    if (parts_.leases.fill(session->id, inode, *writers)) co_return true;
+    if (!co_await parts_.leases.haveTell(inode, std::move(*writers))) co_return false;
+  }
+  co_return false;
+}
+
+kj::Promise<std::optional<FileTruth>> Operations::askWriters(Session& asker, InodeId inode) {
+  if (auto writers = otherWriters(asker, inode))
+    if (auto told = co_await parts_.glimpse.askWriters(inode, std::move(*writers))) co_return told;
+  const auto writers = writersOf(*parts_.store.snapshot(), inode);
+  const auto deadline = parts_.glimpse.patience();
+  for (auto writer : writers)
+    if (writer != asker.id) co_await parts_.leases.writtenBack(writer, inode, deadline);
+  co_return std::nullopt;
+}
+
+kj::Promise<Status> Operations::settle(Session& asker, Node& node) {
+  const InodeId inode = node.attributes.inode;
+  auto& truncations = parts_.truncations;
+  const auto deadline = truncations.deadline();
+  for (int attempt = 0; attempt < kGlimpsesOfOneFile; ++attempt) {
+    while (truncations.has(inode)) co_await truncations.changed(deadline);
+    auto told = co_await askWriters(asker, inode);
+    {
+      auto view = parts_.store.snapshot();
+      auto present = loadNode(*view, inode);
+      if (!present) co_return present.error();
+      node = *std::move(present);
+      if (!writtenByOthers(*view, asker, node)) break;
+      bool wrote = told && (told->sizeBytes != 0 || told->mtime != Time{});
+      bool current = !wrote || told->settings == node.attributes.settings;
+      if (told && !told->overtaken && current && !isSizeToBeAsked(*view, inode)) {
+        mergeTruth(node, *told);
+        break;
+      }
+    }
+    auto begun = truncations.begun();
+    auto truth = co_await parts_.glimpse.ask(inode, node.layout(), parts_.glimpse.patience());
+    // The OSTs' clocks are others than the one that the writer will report by.
+    if (told && told->mtime != Time{}) truth.mtime = told->mtime;
+    mergeTruth(node, truth);
+    if (truth.error != 0) co_return Errno(EIO);
+    if (truncations.begun() == begun) break;
+    // Maybe of this file: then some objects may have told of before, and some of after.
+  }
+  co_return Done{};
+}
+
+}  // namespace trainfs::mds

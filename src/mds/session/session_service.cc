@@ -1,0 +1,344 @@
+#include "mds/session/session_service.h"
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/namespace.h"
+#include "mds/net/wire.h"
+#include "mds/session/outdated.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+OpenedSession refuse(int error, std::string message) {
+  return {.error = error, .message = std::move(message)};
+}
+
+std::string describe(const Session& session) {
+  return fmt::format("session {} ({})", session.id.value, session.clientName);
+}
+
+// What they have made the client has open, although it does not know yet.
+void addMade(const SessionService::Resumption& resumption, const View& view,
+             std::vector<OpenedFile>& opens) {
+  for (auto [number, sequence] : resumption.creates) {
+    auto bytes = view.get(slotKey(resumption.id, number));
+    auto slot = bytes ? decodeSlot(*bytes) : SlotRecord{};
+    auto inode = slot.outcome.inode;
+    if (slot.sequence == sequence && inode != kNoInode)
+      opens.push_back({inode, related(view, Relation::kWriter, resumption.id, inode)});
+  }
+}
+
+}  // namespace
+
+SessionService::SessionService(const Parts& parts)
+    : parts_(parts), fence_(parts.osts, parts.timer, parts.options) {
+  for (auto& record : sessions(*parts_.store.snapshot())) {
+    auto session = parts_.sessions.add(record, parts_.timer.now());
+    if (record.lapsed) {
+      session->lastRenewal -= parts_.options.clientTerm;
+      parts_.tasks.add(lapse(session));
+    }
+    parts_.leases.table().awaitReclaim(record.id);
+    spdlog::info("session {} ({}) may resume", record.id.value, record.clientName);
+  }
+}
+
+// ---- coming ----
+
+kj::Promise<OpenedSession> SessionService::open(OpenSessionOp client, std::vector<OpenedFile> opens,
+                                                rpc::ClientCallback::Client callback) {
+  size_t there = parts_.sessions.size() + admitting_;
+  if (there >= parts_.options.sessionsMax)
+    co_return refuse(EAGAIN, fmt::format("there are {} clients already", there));
+  // From here on it happens, whether the client still waits or not: the log cannot be asked to
+  // forget.
+  ++admitting_;
+  auto admitted = admit(std::move(client), std::move(opens), kj::mv(callback)).fork();
+  parts_.tasks.add(admitted.addBranch().ignoreResult().catch_([](kj::Exception&&) {}));
+  co_return co_await admitted.addBranch();
+}
+
+kj::Promise<OpenedSession> SessionService::admit(OpenSessionOp client,
+                                                 std::vector<OpenedFile> opens,
+                                                 rpc::ClientCallback::Client callback) {
+  auto& sessions = parts_.sessions;
+  auto outcome =
+      co_await parts_.commands.run(std::move(client)).attach(kj::defer([this] { --admitting_; }));
+  if (outcome.error != 0) co_return refuse(outcome.error, "the client's name is too long");
+  auto records = mds::sessions(*parts_.store.snapshot());
+  auto record = std::find_if(records.begin(), records.end(), [&](const SessionRecord& record) {
+    return record.id.value == outcome.value;
+  });
+  KJ_ASSERT(record != records.end(), "a new session is not in the store", outcome.value);
+
+  auto session = sessions.add(*record, parts_.timer.now());
+  auto attachment = attach(*session, kj::mv(callback));
+  // After an eviction a client opens a new session with files still open.
+  sessions.known(*session, opens);
+  auto removed = co_await closeRemoved(session);
+  co_await writeAgain(session);
+  if (!co_await renew(session)) co_return refuse(EAGAIN, "other clients have taken too long");
+  spdlog::info("{} opened", describe(*session));
+  if (!removed.empty())
+    spdlog::info("{} has {} files open that were removed", describe(*session), removed.size());
+  co_return OpenedSession{
+      .session = session, .attachment = attachment, .removed = std::move(removed)};
+}
+
+// What was removed after the session before this one had ended: nobody kept it for this client, so
+// its objects are gone, or will be when those who did keep it have closed it. What is removed from
+// now on is kept, for the session is known to have it open; what was decided before is waited for.
+kj::Promise<std::vector<InodeId>> SessionService::closeRemoved(std::shared_ptr<Session> session) {
+  std::vector<InodeId> opens, removed;
+  for (auto [inode, writing] : session->opens) opens.push_back(inode);
+  for (auto inode : opens)
+    while (parts_.names.doomed(inode)) co_await parts_.names.changed();
+  {
+    auto view = parts_.store.snapshot();
+    auto kept = orphansOf(*view, session->id);
+    std::unordered_set<InodeId> ours(kept.begin(), kept.end());
+    for (auto inode : opens) {
+      auto record = findInode(*view, inode);
+      bool there = record && (record->attributes.links != 0 || ours.contains(inode));
+      if (!there) removed.push_back(inode);
+    }
+  }
+  for (auto inode : removed) parts_.sessions.released(*session, inode);
+  co_return removed;
+}
+
+// What it has open for writing others may have begun to keep since the session before this one.
+kj::Promise<void> SessionService::writeAgain(std::shared_ptr<Session> session) {
+  auto outdated = [&] {
+    Outdated all;
+    auto view = parts_.store.snapshot();
+    for (auto [inode, writing] : session->opens)
+      if (writing) all.inodes.push_back(outdatedByWriting(*view, inode).inodes.front());
+    return all;
+  };
+  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  while (!claim.covers(outdated())) co_await parts_.leases.recall(claim);
+  co_await reconcile(session);
+}
+
+kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
+                                                  std::vector<OpenedFile> opens,
+                                                  std::vector<FileLock> locks,
+                                                  rpc::ClientCallback::Client callback) {
+  if (!valid(resumption.id, resumption.epoch)) {
+    spdlog::info("session {} wanted to resume but has ended", resumption.id.value);
+    co_return refuse(ESTALE, "the session has ended: it was silent too long, or was evicted");
+  }
+  auto session = parts_.sessions.find(resumption.id);
+  // One that was long on its way, over a connection that the client has given up: its list of open
+  // files is old, and the client is elsewhere.
+  if (resumption.number != 0 && resumption.number <= session->lastResumption)
+    kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the client has resumed again since",
+                                         resumption.number, session->lastResumption));
+  session->lastResumption = resumption.number;
+  if (!session->known && !parts_.locks.reclaim(*session, locks)) {
+    evict(session, "it claims locks that another client has");
+    co_return refuse(ESTALE, "the session has ended: it claims locks that another client has");
+  }
+  auto& leases = parts_.leases.table();
+  if (!session->known && !(resumption.reclaim && leases.reclaim(session->id, *resumption.reclaim)))
+    spdlog::info("{} reclaims nothing, and will be asked for all it keeps", describe(*session));
+  auto attachment = attach(*session, kj::mv(callback));
+  addMade(resumption, *parts_.store.snapshot(), opens);
+  parts_.sessions.known(*session, opens);
+  co_await reconcile(session);
+  if (!co_await renew(session)) co_return refuse(ESTALE, "the session has ended: it was evicted");
+  spdlog::info("{} resumed with {} open files and {} delegations", describe(*session),
+               session->opens.size(), leases.delegations(session->id));
+  co_return OpenedSession{.session = session, .attachment = attachment};
+}
+
+// Brings the store in line with what the client says it has open. Goes on when nobody waits for it
+// any more, and before the next one begins: that one looks into the store for what this one does.
+kj::Promise<void> SessionService::reconcile(std::shared_ptr<Session> session) {
+  while (session->reconciling) co_await parts_.sessions.changed();
+  session->reconciling = true;
+  auto reconciled = reconcileNow(session)
+                        .attach(kj::defer([this, session] {
+                          session->reconciling = false;
+                          parts_.sessions.notify();
+                        }))
+                        .fork();
+  parts_.tasks.add(reconciled.addBranch().catch_([](kj::Exception&&) {}));
+  co_await reconciled.addBranch();
+}
+
+kj::Promise<void> SessionService::reconcileNow(std::shared_ptr<Session> session) {
+  co_await parts_.commands.settled();
+  std::vector<InodeId> written, dropped;
+  std::vector<Operation> changes;
+  {
+    auto view = parts_.store.snapshot();
+    written = writtenBy(*view, session->id);
+    dropped = orphansOf(*view, session->id);
+  }
+  std::unordered_set<InodeId> marked(written.begin(), written.end());
+  for (auto [inode, writing] : session->opens)
+    if (writing && !marked.contains(inode)) changes.push_back(OpenWriteOp{inode});
+  auto isOpen = [&](InodeId inode) { return session->opens.contains(inode); };
+  std::erase_if(dropped, isOpen);
+  std::erase_if(written, isOpen);
+  dropped.insert(dropped.end(), written.begin(), written.end());
+  for (auto inode : dropped) changes.push_back(ReleaseOp{inode});
+
+  // Files it wrote and lost without a report: their sizes are open.
+  co_await parts_.recovery.takeOver(std::move(written));
+  co_await parts_.commands.runAll(std::move(changes), session->id);
+  if (!dropped.empty()) parts_.reaper.kick();
+}
+
+uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client callback) {
+  session.callback = kj::mv(callback);
+  session.lastRenewal = parts_.timer.now();
+  return ++session.attachment;
+}
+
+kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
+  if (session->ending) co_return false;
+  session->lastRenewal = parts_.timer.now();
+  if (session->lapsed) parts_.sessions.notify();
+  while (session->lapsed && !session->ending) co_await parts_.sessions.changed();
+  co_return !session->ending;
+}
+
+bool SessionService::isInTerm(const Session& session) const {
+  return parts_.timer.now() < session.lastRenewal + parts_.options.clientTerm;
+}
+
+// From the end of its term until it is heard of again. Who leads next knows of no renewal, and
+// would have to give a client that died a minute ago a whole term.
+kj::Promise<void> SessionService::lapse(std::shared_ptr<Session> session) {
+  session->lapsed = true;
+  co_await noteLapse(*session, true);
+  while (!session->ending && !isInTerm(*session)) co_await parts_.sessions.changed();
+  co_await noteLapse(*session, false);
+  session->lapsed = false;
+  parts_.sessions.notify();
+}
+
+kj::Promise<void> SessionService::noteLapse(Session& session, bool lapsed) {
+  while (!session.ending) {
+    auto outcome = co_await parts_.commands.run(LapseOp{session.id, lapsed});
+    if (outcome.error == 0) break;
+    co_await parts_.timer.afterDelay(parts_.options.retryDelay);
+  }
+}
+
+void SessionService::detached(Session& session, uint64_t attachment) {
+  if (session.attachment != attachment || session.ending) return;
+  session.callback = nullptr;
+  spdlog::info("{} lost its connection", describe(session));
+  parts_.sessions.notify();
+}
+
+bool SessionService::valid(SessionId id, uint32_t epoch) const {
+  auto session = parts_.sessions.find(id);
+  return session && session->epoch == epoch && !session->ending;
+}
+
+// ---- going ----
+
+kj::Promise<void> SessionService::end(std::shared_ptr<Session> session) {
+  if (!session->ending) {
+    spdlog::info("{} ended", describe(*session));
+    session->ending = true;
+    session->callback = nullptr;
+    parts_.tasks.add(insistOnFinish(session));
+  }
+  while (parts_.sessions.find(session->id) == session) co_await parts_.sessions.changed();
+}
+
+void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
+  if (session->ending) return;
+  spdlog::warn("{} is evicted: {}", describe(*session), why);
+  session->ending = true;
+  session->callback = nullptr;
+  if (!isInTerm(*session)) return parts_.tasks.add(insistOnFinish(kj::mv(session)));
+  auto termEnds = session->lastRenewal + parts_.options.clientTerm;
+  parts_.tasks.add(
+      parts_.timer.atTime(termEnds).then([this, session] { return insistOnFinish(session); }));
+}
+
+kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session) {
+  co_await fence_.everywhere(session->id, session->epoch);
+  co_await parts_.commands.settled();
+  co_await parts_.recovery.takeOver(session->id);
+  co_await parts_.commands.run(EndSessionOp{session->id});
+  parts_.locks.drop(session->id);
+  parts_.leases.drop(session->id);
+  parts_.sessions.erase(session->id);
+  parts_.ended.kick();
+  parts_.reaper.kick();
+}
+
+kj::Promise<void> SessionService::insistOnFinish(std::shared_ptr<Session> session) {
+  for (;;) {
+    try {
+      co_await finish(session);
+      co_return;
+    } catch (const kj::Exception& e) {
+      spdlog::error("{} cannot be ended: {}", describe(*session), words(e));
+    }
+    co_await parts_.timer.afterDelay(parts_.options.clientTerm);
+  }
+}
+
+// ---- as long as the server runs ----
+
+kj::Promise<void> SessionService::run() {
+  for (;;) {
+    co_await parts_.timer.afterDelay(parts_.options.tick);
+    parts_.osts.expire();
+    auto now = parts_.timer.now();
+    auto all = parts_.sessions.all();
+    // If nobody is heard, it may be this server that is cut off.
+    auto lastHeard = kj::origin<kj::TimePoint>();
+    for (auto& session : all) lastHeard = std::max(lastHeard, session->lastRenewal);
+    for (auto& session : all) {
+      auto silence = now - session->lastRenewal;
+      if (silence > parts_.options.silenceMax)
+        evict(session, "it was silent too long");
+      else if (silence > parts_.options.clientTerm && parts_.locks.wantedFrom(*session))
+        evict(session, "it is silent, and others wait for its locks");
+      else if (!session->lapsed && !session->ending &&
+               lastHeard > session->lastRenewal + parts_.options.clientTerm)
+        parts_.tasks.add(lapse(session));
+    }
+  }
+}
+
+void SessionService::pushMap() {
+  if (stopped_) return;
+  for (auto& session : parts_.sessions.all())
+    if (session->callback != nullptr && !session->pushingMap) parts_.tasks.add(pushMapTo(session));
+}
+
+// One map at a time is on its way to a client; what changes meanwhile goes in the next.
+kj::Promise<void> SessionService::pushMapTo(std::shared_ptr<Session> session) {
+  session->pushingMap = true;
+  KJ_DEFER(session->pushingMap = false);
+  for (uint64_t sent = 0; sent != parts_.osts.version();) {
+    auto callback = KJ_UNWRAP_OR(session->callback, co_return);
+    sent = parts_.osts.version();
+    auto request = callback.mapChangedRequest();
+    encode(parts_.osts.map(), request.initMap());
+    try {
+      co_await request.send();
+    } catch (const kj::Exception&) {
+      co_return;  // gone: it gets the map when it resumes
+    }
+  }
+}
+
+}  // namespace trainfs::mds

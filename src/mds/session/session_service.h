@@ -1,0 +1,108 @@
+// Sessions come, resume, and end. Owned by the MDS event loop.
+#pragma once
+
+#include <kj/timer.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "mds/cluster/fence.h"
+#include "mds/cluster/own_commands.h"
+#include "mds/cluster/reaper.h"
+#include "mds/session/ended_sessions.h"
+#include "mds/session/lease_service.h"
+#include "mds/session/lock_service.h"
+#include "mds/session/names_in_flight.h"
+#include "mds/session/session_table.h"
+#include "mds/session/size_recovery.h"
+
+namespace trainfs::mds {
+
+struct OpenedSession {
+  int error = 0;
+  std::string message;
+  std::shared_ptr<Session> session;
+  uint64_t attachment = 0;
+  // Of a new session: what its client has open, and others have removed.
+  std::vector<InodeId> removed;
+};
+
+class SessionService {
+ public:
+  struct Parts {
+    Store& store;
+    OwnCommands& commands;
+    OstTable& osts;
+    SessionTable& sessions;
+    NamesInFlight& names;
+    LockService& locks;
+    LeaseService& leases;
+    SizeRecovery& recovery;
+    Reaper& reaper;
+    EndedSessions& ended;
+    kj::Timer& timer;
+    const ServerOptions& options;
+    kj::TaskSet& tasks;  // for what nobody waits for; outlived by all parts
+  };
+  explicit SessionService(const Parts& parts);
+
+  // The promise may be dropped.
+  kj::Promise<OpenedSession> open(OpenSessionOp client, std::vector<OpenedFile> opens,
+                                  rpc::ClientCallback::Client callback);
+  struct Resumption {
+    SessionId id;
+    uint32_t epoch = 0;
+    uint64_t number = 0;  // the client counts them; 0: it does not
+    // Slots and sequences of creates that open the file, and have not been answered.
+    std::vector<std::pair<uint16_t, uint64_t>> creates = {};
+    std::optional<Reclaim> reclaim = {};  // nothing: the client may keep anything
+  };
+  // Throws kj::Exception of type DISCONNECTED when a later one has come before it.
+  kj::Promise<OpenedSession> resume(Resumption resumption, std::vector<OpenedFile> opens,
+                                    std::vector<FileLock> locks,
+                                    rpc::ClientCallback::Client callback);
+
+  // False: it is ending.
+  kj::Promise<bool> renew(std::shared_ptr<Session> session);
+  // The connection of that attachment is lost. The session stays until its silence is too long.
+  void detached(Session& session, uint64_t attachment);
+  // The client's own will. It waits for nothing here any more, but requests of callers that were
+  // killed may still lie at OSTs, so these are told as of an eviction.
+  kj::Promise<void> end(std::shared_ptr<Session> session);
+  // Returns at once; the session is fenced and ended in the background, when its term is over: the
+  // client may not hear of it, and rely on its caches until then.
+  void evict(std::shared_ptr<Session> session, const char* why);
+  bool valid(SessionId id, uint32_t epoch) const;
+
+  // Sends the cluster map to everybody who has an older one.
+  void pushMap();
+  // Nothing new is begun: the tasks are about to be dropped.
+  void stop() { stopped_ = true; }
+  // Watches the terms, as long as the server runs.
+  kj::Promise<void> run();
+
+ private:
+  kj::Promise<OpenedSession> admit(OpenSessionOp client, std::vector<OpenedFile> opens,
+                                   rpc::ClientCallback::Client callback);
+  kj::Promise<std::vector<InodeId>> closeRemoved(std::shared_ptr<Session> session);
+  kj::Promise<void> writeAgain(std::shared_ptr<Session> session);
+  bool isInTerm(const Session& session) const;
+  kj::Promise<void> lapse(std::shared_ptr<Session> session);
+  kj::Promise<void> noteLapse(Session& session, bool lapsed);
+  kj::Promise<void> finish(std::shared_ptr<Session> session);
+  kj::Promise<void> insistOnFinish(std::shared_ptr<Session> session);
+  kj::Promise<void> reconcile(std::shared_ptr<Session> session);
+  kj::Promise<void> reconcileNow(std::shared_ptr<Session> session);
+  kj::Promise<void> pushMapTo(std::shared_ptr<Session> session);
+  uint64_t attach(Session& session, rpc::ClientCallback::Client callback);
+
+  Parts parts_;
+  Fence fence_;
+  uint32_t admitting_ = 0;  // not in the table yet
+  bool stopped_ = false;
+};
+
+}  // namespace trainfs::mds

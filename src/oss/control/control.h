@@ -1,0 +1,116 @@
+// The OSS's side of the control plane: keeps every OST registered with every MDT, asks them about
+// their sessions on behalf of the data workers, and carries out what they order (oss.capnp).
+//
+// Belongs to the main thread and its kj event loop, but for check(). The only kj user in the OSS,
+// with control_rpc and main.
+#pragma once
+
+#include <capnp/rpc-twoparty.h>
+#include <kj/async-io.h>
+
+#include <map>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "mds.capnp.h"
+#include "oss.capnp.h"
+#include "oss/data/data_worker.h"
+#include "trainfs/base/config.h"
+
+namespace trainfs::oss {
+
+class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler {
+ public:
+  struct Config {
+    std::string advertisedHost;   // empty: the address by which this process reaches the MDS
+    std::vector<uint16_t> ports;  // of the data workers
+    bool acceptOlderCopy = false;
+    std::string node, rack;  // for the cluster map
+  };
+
+  Control(kj::Network& network, kj::Timer& timer, Config config,
+          std::span<const std::unique_ptr<Ost>> osts, SessionTable& sessions);
+  ~Control();
+
+  // Serves with these workers until `stop` resolves: then true. False: a bug ended it.
+  kj::Promise<bool> run(std::span<const std::unique_ptr<WorkerThread>> workers,
+                        kj::Promise<void> stop);
+
+  // What is asked and will be asked gets no answer from the MDS any more. After run().
+  void endChecks();
+
+  void check(uint32_t ost, SessionId session, uint32_t epoch,
+             std::function<void(Verdict)> done) override;
+
+ private:
+  struct Check {
+    uint32_t ost;
+    SessionId session;
+    uint32_t epoch;
+    std::function<void(Verdict)> done;
+  };
+  static constexpr kj::Duration kConnectMax = 5 * kj::SECONDS;
+  static constexpr kj::Duration kCallMax = 10 * kj::SECONDS;
+  // For what is answered from memory, where another server may lead by now.
+  static constexpr kj::Duration kSilenceMax = 2 * kj::SECONDS;
+  static constexpr kj::Duration kCheckMax = 5 * kj::SECONDS;
+  static constexpr kj::Duration kRenewEvery = 2 * kj::SECONDS;
+  static constexpr kj::Duration kBackoffLeast = 200 * kj::MILLISECONDS;
+  static constexpr kj::Duration kBackoffMost = 300 * kj::MILLISECONDS;  // clients wait for us then
+  static constexpr kj::Duration kRefusedMax = 30 * kj::SECONDS;  // then the MDS is asked again
+
+  // An OST and an MDT. The MDS may move from one server to another.
+  struct Registration {
+    uint32_t number = 0;  // of the OST
+    uint16_t mdt = 0;
+    std::string node;                             // HOST:PORT that was asked last
+    std::vector<std::string> servers;             // of the MDT, as MDT0 says; none of MDT0 itself
+    std::vector<std::string> told;                // the same, by the last server that answered
+    std::optional<rpc::OstLease::Client> client;  // none: not registered
+    uint32_t termMilliseconds = 0;
+    bool reported = false;  // that the MDS is away: once is enough
+    std::string refusal;    // reported, likewise
+  };
+
+  Lease& leaseOf(const Registration& own) { return osts_[own.number]->leases[own.mdt]; }
+  std::vector<std::string> nodesOf(const Registration& own) const;
+  kj::Duration patienceWith(const Registration& own) const;
+  kj::Promise<void> keepRegistered(Registration& own);
+  kj::Promise<void> holdRegistration(Registration& own, std::string node);
+  // Returns 0, or the errno with which the MDS refuses the OST.
+  kj::Promise<int> registerOst(Registration& own, rpc::Mds::Client mds, std::string localHost);
+  using Registered = capnp::Response<rpc::Mds::RegisterOstResults>;
+  kj::Promise<Registered> offerStart(const Registration& own, rpc::Mds::Client mds,
+                                     std::string host);
+  kj::Promise<void> renew(Registration& own);
+  void learnMdts(uint32_t number, capnp::List<rpc::Mdt>::Reader mdts);
+  void learnOfMdt0(Registration& own, std::vector<std::string> servers);
+  static std::chrono::steady_clock::time_point endOfLease(
+      const Registration& own, std::chrono::steady_clock::time_point sent);
+  bool fillStats(uint32_t number, rpc::OstStats::Builder stats);
+  kj::Promise<void> answerChecks();
+  kj::Promise<void> answer(Check check);
+  void taskFailed(kj::Exception&& exception) override;
+
+  kj::Network& network_;
+  kj::Timer& timer_;
+  const Config config_;
+  const std::span<const std::unique_ptr<Ost>> osts_;
+  SessionTable& sessions_;
+  std::span<const std::unique_ptr<WorkerThread>> workers_;
+  std::map<std::pair<uint32_t, uint16_t>, Registration> registrations_;  // by OST and MDT
+  kj::Own<kj::PromiseFulfiller<void>> fatal_;
+
+  std::mutex mutex_;                                     // guards what follows
+  std::vector<Check> checks_;                            // at most one per connection
+  kj::Own<kj::CrossThreadPromiseFulfiller<void>> wake_;  // null: nobody waits
+  bool ended_ = false;
+
+  kj::TaskSet tasks_;  // last: it uses all of the above
+};
+
+}  // namespace trainfs::oss

@@ -1,0 +1,44 @@
+// One bulk request from its frame to its reply. Belongs to one data worker.
+#pragma once
+
+#include <chrono>
+#include <variant>
+#include <vector>
+
+#include "oss/loop/buffer_pool.h"
+#include "oss/store/object_store.h"
+#include "trainfs/protocol/bulk.h"
+
+namespace trainfs::oss {
+
+struct Request {
+  BulkHeader header;
+  std::vector<BulkExtent> extents;
+  std::vector<uint64_t> sums;  // of a write's payload
+  BufferPool::Buffer buffer;   // a write's payload; room for what a read reads
+  size_t charge = 0;           // see Reply
+  Admission admission;
+  std::chrono::steady_clock::time_point received;  // less what it waited for its buffer
+  std::chrono::nanoseconds stored{0};              // in the object store
+
+  // Bytes of buffer that the request needs, known from its checked head.
+  static size_t bufferBytes(const BulkHeader& header, std::span<const BulkExtent> extents);
+};
+
+// A frame on its way out. What is memory of `payload` is in `buffer`.
+struct Reply {
+  std::vector<std::byte> head;
+  std::vector<std::variant<std::span<const std::byte>, CachedRange>> payload;
+  BufferPool::Buffer buffer;
+  size_t charge = 0;  // what its request takes of its connection's share of the buffers
+};
+
+// Answers `request` with a status and nothing else.
+Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode = 0);
+
+// Runs an admitted request (not a hello) against the objects of its OST. Its buffer goes back to
+// the pool as soon as nobody needs it.
+Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ostName,
+                    Request& request);
+
+}  // namespace trainfs::oss

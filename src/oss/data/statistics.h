@@ -1,0 +1,33 @@
+// What a data worker counts. Written by that worker's thread, read by any.
+#pragma once
+
+#include <array>
+#include <string>
+#include <vector>
+
+#include "trainfs/base/counters.h"
+#include "trainfs/base/timer.h"
+#include "trainfs/protocol/bulk.h"
+
+namespace trainfs::oss {
+
+struct WorkerStatistics {
+  struct Operation {
+    Timer timer;      // from the request's last byte to its reply, sending not included
+    Counter refused;  // answered with no errno: come again, stale session or chain, bad sum
+  };
+  using Operations = std::array<Operation, kBulkOpsEnd>;  // by BulkOp
+
+  explicit WorkerStatistics(size_t osts) : osts(osts) {}
+
+  std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
+  std::vector<Operations> osts;
+
+  // Once a second.
+  Gauge connections, executing, dirtyObjects, openDescriptors;
+};
+
+// The requests of one OST, for tfs. Timers of several workers have the same names.
+void append(std::string& text, const WorkerStatistics::Operations& operations);
+
+}  // namespace trainfs::oss

@@ -1,0 +1,23 @@
+#include "oss/loop/cached_range.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <vector>
+
+namespace trainfs::oss {
+
+// Not cachestat(2), which also counts pages that the disk has yet to fill.
+bool isCached(int file, FileRange range) {
+  static const uint64_t pageBytes = sysconf(_SC_PAGESIZE);
+  uint64_t begin = range.offsetBytes / pageBytes * pageBytes, bytes = range.endBytes() - begin;
+  void* mapping = mmap(nullptr, bytes, PROT_READ, MAP_SHARED, file, static_cast<off_t>(begin));
+  if (mapping == MAP_FAILED) return false;
+  std::vector<unsigned char> pages((bytes + pageBytes - 1) / pageBytes);
+  bool told = mincore(mapping, bytes, pages.data()) == 0;
+  munmap(mapping, bytes);
+  return told && std::ranges::all_of(pages, [](unsigned char page) { return page & 1; });
+}
+
+}  // namespace trainfs::oss

@@ -1,0 +1,49 @@
+// Writes to a stream socket: memory in as few messages as can be, ranges of files without a copy.
+// Belongs to a reactor; one call at a time. False always means that the connection is broken.
+#pragma once
+
+#include <sys/uio.h>
+
+#include <chrono>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "oss/loop/cached_range.h"
+#include "oss/loop/reactor.h"
+
+namespace trainfs::oss {
+
+class SocketWriter {
+ public:
+  using Instant = std::chrono::steady_clock::time_point;
+
+  // The socket stays the caller's. sendfile(2) has no flags: so it has O_NONBLOCK, and SIGPIPE
+  // is ignored or blocked.
+  SocketWriter(Reactor& reactor, int socket) : reactor_(reactor), socket_(socket) {}
+
+  // It stays where it is until it is sent.
+  void add(std::span<const std::byte> memory);
+  size_t added() const { return pieces_.size(); }  // pieces; at most IOV_MAX
+  Task<bool> flush() { return sendAdded(0); }
+  // After what was added. What the file does not give any more is sent as zeros, so that the stream
+  // stays whole.
+  Task<bool> send(const CachedRange& cached);
+
+  // For the peer to take something.
+  std::optional<Instant> waitingSince() const { return waitingSince_; }
+
+ private:
+  static constexpr std::chrono::milliseconds kPause{10};
+
+  Task<bool> sendAdded(int flags);
+  Task<bool> sendZeros(uint64_t bytes);
+  Task<> waitForRoom();
+
+  Reactor& reactor_;
+  const int socket_;
+  std::vector<iovec> pieces_;
+  std::optional<Instant> waitingSince_;
+};
+
+}  // namespace trainfs::oss

@@ -1,0 +1,116 @@
+#include "oss/store/object_record.h"
+
+#include <algorithm>
+
+#include "trainfs/base/codec.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+constexpr uint8_t kRecordVersion = 1;
+constexpr uint8_t kRecordDirty = 1;
+constexpr size_t kHeadBytes = 24;
+
+// 48 bits, from the lowest: 6 for the unit, a power of two of blocks; 21 for the first one, and 21
+// for the one past the last, where all ones are the end of the object. 0: all of it. The unit is
+// the smallest for which both are at most kUnitsMax: so what is decoded is encoded as it was.
+constexpr uint64_t kUnitsMax = 1u << 20, kToTheEnd = (1u << 21) - 1;
+
+uint64_t encodeRange(BlockRange range) {
+  if (range == BlockRange{}) return 0;
+  if (range.empty()) range = {1, 1};
+  bool open = range.end == ~uint64_t{0};
+  uint64_t unit = 0, last = open ? range.first : range.end - 1;
+  while ((last >> unit) + 1 > kUnitsMax) ++unit;
+  uint64_t end = open ? kToTheEnd : (last >> unit) + 1;
+  return unit | range.first >> unit << 6 | end << 27;
+}
+
+BlockRange decodeRange(uint64_t bits) {
+  if (bits == 0) return {};
+  uint64_t unit = bits & 63, first = bits >> 6 & kToTheEnd, end = bits >> 27;
+  return {first << unit, end == kToTheEnd ? ~uint64_t{0} : end << unit};
+}
+
+}  // namespace
+
+uint64_t unchangedBytes(const ObjectRecord& record) {
+  uint64_t blocks = blocksOf(record.sizeBytes);
+  if (!record.dirty || record.changed.end < blocks) return record.sizeBytes;
+  return std::min(record.sizeBytes, std::min(record.changed.first, blocks) * kBlockBytes);
+}
+
+BlockRange storedRange(BlockRange changed) {
+  return decodeRange(encodeRange(changed));
+}
+
+std::string encodeRecord(const StoredRecord& stored) {
+  Writer writer;
+  writer.put(kRecordVersion).put(static_cast<uint8_t>(stored.record.dirty ? kRecordDirty : 0));
+  uint64_t changed = stored.record.dirty ? encodeRange(stored.record.changed) : 0;
+  writer.put(static_cast<uint16_t>(changed)).put(static_cast<uint32_t>(changed >> 16));
+  writer.put(stored.record.version).put(stored.record.sizeBytes);
+  return writer.take() + encodeSums(stored.firstSums);
+}
+
+std::optional<StoredRecord> decodeRecord(std::string_view bytes) {
+  Reader reader(bytes);
+  if (reader.get<uint8_t>() != kRecordVersion) return std::nullopt;
+  auto flags = reader.get<uint8_t>();
+  uint64_t changed = reader.get<uint16_t>();
+  changed |= uint64_t{reader.get<uint32_t>()} << 16;
+  StoredRecord stored;
+  stored.record.dirty = flags & kRecordDirty;
+  stored.record.changed = decodeRange(changed);
+  bool known = (flags & ~kRecordDirty) == 0 && (stored.record.dirty || changed == 0);
+  if (!known || encodeRange(stored.record.changed) != changed) return std::nullopt;
+  stored.record.version = reader.get<uint64_t>();
+  stored.record.sizeBytes = reader.get<uint64_t>();
+  if (!reader.ok()) return std::nullopt;
+  auto sums = decodeSums(bytes.substr(kHeadBytes));
+  if (!sums) return std::nullopt;
+  stored.firstSums = std::move(*sums);
+  return stored;
+}
+
+std::string encodeSums(const std::vector<uint64_t>& sums) {
+  Writer writer;
+  for (uint64_t sum : sums) writer.put(sum);
+  return writer.take();
+}
+
+std::optional<std::vector<uint64_t>> decodeSums(std::string_view bytes) {
+  size_t count = bytes.size() / sizeof(uint64_t);
+  if (bytes.size() % sizeof(uint64_t) != 0 || count > kChunkBlocks) return std::nullopt;
+  Reader reader(bytes);
+  std::vector<uint64_t> sums(count);
+  for (auto& sum : sums) sum = reader.get<uint64_t>();
+  return sums;
+}
+
+std::string encodeRun(const StoredRun& run) {
+  return Writer().put(run.boot).put(run.verifier).put(static_cast<uint8_t>(run.serving)).take();
+}
+
+std::optional<StoredRun> decodeRun(std::string_view bytes) {
+  Reader reader(bytes);
+  StoredRun run{.boot = reader.get<uint64_t>(), .verifier = reader.get<uint64_t>()};
+  uint8_t serving = reader.get<uint8_t>();
+  if (!reader.finished() || serving > 1) return std::nullopt;
+  run.serving = serving != 0;
+  return run;
+}
+
+std::string encodeStart(const StoredStart& start) {
+  return Writer().put(start.accepted).put(start.current).take();
+}
+
+std::optional<StoredStart> decodeStart(std::string_view bytes) {
+  Reader reader(bytes);
+  StoredStart start{.accepted = reader.get<uint64_t>(), .current = reader.get<uint64_t>()};
+  if (!reader.finished() || start.current == 0) return std::nullopt;
+  return start;
+}
+
+}  // namespace trainfs::oss

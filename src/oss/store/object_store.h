@@ -1,0 +1,285 @@
+// The objects of one OST that belong to one data worker: files of raw bytes under DIR/objects,
+// their sums, and which of them are durably clean. Format and rules: docs/formats/ost.md.
+//
+// Everything runs on the worker's reactor; an object's state has no mutex. Requests in flight for
+// one object have the effect of some order of them; which one, when they touch the same blocks, is
+// open. Errors are errnos for the client; EIO always comes with a log line that names the object.
+// EAGAIN: the OST's lease ran out, or the registration is over in which the change was admitted,
+// before it could begin; nothing was done.
+#pragma once
+
+#include <algorithm>
+#include <bitset>
+#include <chrono>
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <unordered_map>
+
+#include "oss/loop/cached_range.h"
+#include "oss/loop/reactor.h"
+#include "oss/store/block_sums.h"
+#include "oss/store/lease.h"
+#include "oss/store/object_index.h"
+#include "oss/store/range_lock.h"
+#include "trainfs/protocol/loan.h"
+#include "trainfs/result.h"
+
+namespace trainfs::oss {
+
+struct ObjectStoreLimits {
+  size_t descriptors = 16384;            // open object files
+  size_t objects = 32768;                // states in memory; more only while they are in use
+  size_t chunks = 16384;                 // of sums, 4 KiB each, likewise
+  size_t dirtyObjects = 12288;           // then writes wait for the cleaner; below `descriptors`
+  size_t failedObjects = 1024;           // whose flush failed; with more the OST gives up
+  std::chrono::milliseconds idle{5000};  // unchanged for so long: cleaned in the background
+  uint64_t streamedBytes = 32 * kMiB;    // into one object: then it is flushed behind the writer
+};
+
+class ObjectStore {
+ public:
+  // `name` is the OST's, for the log. What is passed by reference outlives the store. The store
+  // may go only when nothing runs in it.
+  ObjectStore(Reactor& reactor, ObjectIndex& index, std::string directory, std::string name,
+              const ObjectStoreLimits& limits = {});
+  ~ObjectStore();
+  ObjectStore(const ObjectStore&) = delete;
+
+  struct Slice {
+    bool missing = false;             // no such object
+    std::span<const std::byte> data;  // what was there of the range, within `room`
+    CachedRange cached;               // or where that is; keeps the object's state and descriptor
+    std::vector<uint64_t> sums;       // of its pieces
+
+    uint64_t lengthBytes() const { return data.size() + cached.range.lengthBytes; }
+  };
+  enum class Reading : uint8_t {
+    kInPlace,   // whole blocks of a clean object stay in the page cache, if they are there
+    kCopied,    // whole blocks are the reader's to verify
+    kVerified,  // copied, and all compared with the sums at rest
+  };
+  // room: roomFor(range) bytes, which belong to the caller.
+  Task<Result<Slice>> read(ObjectId id, FileRange range, std::span<std::byte> room,
+                           Reading reading);
+  static size_t roomFor(FileRange range);
+
+  // Makes the object if need be. pieceSums: of the data's pieces, verified by the caller.
+  Task<Status> write(ObjectId id, uint64_t offsetBytes, std::span<const std::byte> data,
+                     const uint64_t* pieceSums, Admission admission);
+
+  struct Figures {
+    bool exists = false;
+    uint64_t sizeBytes = 0, usedBytes = 0;
+    Time mtime;
+  };
+  // Each tells whether the object exists; none makes one.
+  using Existed = Result<bool>;
+  Task<Existed> punch(ObjectId id, FileRange range, Admission admission);
+  Task<Existed> truncate(ObjectId id, uint64_t sizeBytes, Admission admission);
+  Task<Existed> sync(ObjectId id);
+  Task<Result<Figures>> stat(ObjectId id);
+  struct Place {
+    bool exists = false;
+    std::optional<uint64_t> offsetBytes;  // none: nothing of that kind from there on
+  };
+  // The first data or hole from `offsetBytes` on. The object's end is a hole.
+  Task<Result<Place>> seek(ObjectId id, uint64_t offsetBytes, Sought sought);
+  // What a reader on this machine needs to do without this store. ENOENT, EFBIG.
+  Task<Result<Loan>> lend(ObjectId id);
+  // Durably gone when it returns.
+  Task<Status> destroy(ObjectId id);
+
+  // Cleans what an earlier server left dirty, unless it is known here and so the business of
+  // tick().
+  Task<Status> cleanLeftover(ObjectId id);
+  // To be called about once a second: cleans what was left alone for a while.
+  void tick();
+  // Cleans all that is dirty now. False: some could not be (logged).
+  Task<bool> cleanAll();
+
+  // See ObjectIndex.
+  uint64_t verifier() const { return index_.verifier(); }
+  size_t dirtyObjects() const { return dirtyCount_; }
+  size_t failedObjects() const { return failedCount_; }
+  size_t openDescriptors() const { return openFiles_.size(); }
+
+ private:
+  using Instant = std::chrono::steady_clock::time_point;
+
+  // The outcome of something that several wait for.
+  struct Round {
+    explicit Round(Reactor& reactor) : done(reactor) {}
+    Event done;
+    Status status = Done{};
+  };
+
+  struct Object {
+    Object(Reactor& reactor, ObjectId id)
+        : id(id), locks(reactor), loading(reactor, 1), flushing(reactor, 1) {}
+    const ObjectId id;
+    enum class Presence : uint8_t { kUnknown, kMissing, kHere } presence = Presence::kUnknown;
+    bool dirty = false;          // the sums at rest are durably in doubt
+    bool failed = false;         // dirty, and its disk may have lost writes: neither changed nor
+                                 // synced any more
+    bool hasRecord = false;      // in the index
+    BlockRange marked{0, 0};     // there, as changed
+    uint64_t atRestBlocks = 0;   // there, with sums
+    bool changedHere = false;    // since its last flush, by this process
+    bool entryUnsynced = false;  // the file's name may not survive a power cut yet
+    bool cleaning = false;       // by the background cleaner
+    int fd = -1;
+    uint64_t sizeBytes = 0;
+    uint64_t version = 0;
+    BlockSums sums;
+    RangeLocks locks;
+    Permits loading;   // who loads, opens or marks it
+    Permits flushing;  // or closing for good: the kernel tells only one of what it could not write
+    bool flushingBehind = false;
+    uint64_t streamedBytes = 0;  // since the last flush began
+    std::shared_ptr<Round> nextSync;
+    uint32_t pins = 0;
+    size_t chunksCounted = 0;
+    Instant changed;
+    uint32_t cleaningFailures = 0;        // in a row
+    Instant retryAt;                      // then
+    std::list<Object*>* queue = nullptr;  // dirty_ or stuck_, when it is in one
+    std::list<Object*>::iterator inStates, inOpenFiles, inQueue;  // the last two when fd/queue
+    bool missing() const { return presence != Presence::kHere; }
+  };
+
+  // Keeps an object's state and descriptor.
+  class Pin {
+   public:
+    Pin(ObjectStore& store, Object& object) : store_(store), object_(object) { ++object_.pins; }
+    Pin(const Pin&) = delete;
+    ~Pin() { store_.unpin(object_); }
+    Object* operator->() const { return &object_; }
+    Object& operator*() const { return object_; }
+
+   private:
+    ObjectStore& store_;
+    Object& object_;
+  };
+
+  // -- object_store_state.cc: what is in memory and open --
+  Object& stateOf(ObjectId id);
+  void unpin(Object& object);
+  void evict();
+  void forget(Object& object);
+  void setFile(Object& object, int fd);
+  void closeFile(Object& object);
+  Task<Status> ensureLoaded(Object& object);
+  Task<Status> load(Object& object);
+  Status loadRecord(Object& object, uint64_t fileBytes);
+  void foundDirty(Object& object, uint64_t sizeBytes);
+  Task<Status> create(Object& object);
+  Task<> createIfNew(Object& object, Admission admission);
+  void created(Object& object, int fd);
+  Status ensureChunks(Object& object, uint64_t firstBlock, uint64_t endBlock);
+  Result<std::vector<uint64_t>> storedSums(const Object& object, uint64_t chunk);
+  std::string directoryPath(uint16_t directory) const;
+  std::string pathOf(ObjectId id) const;
+  static uint16_t directoryOf(ObjectId id);
+  int makeDirectories(uint16_t directory) const;
+
+  // -- object_store.cc: requests --
+  Task<Status> writeHeld(Object& object, FileRange range, std::span<const std::byte> data,
+                         const uint64_t* pieceSums, Admission admission);
+  Task<Status> waitForRoom();
+  std::optional<Slice> inPlace(Object& object, FileRange wanted);
+  Result<Slice> sumSlice(Object& object, FileRange wanted, FileRange read,
+                         std::span<const std::byte> data, bool verify);
+  Task<Result<size_t>> readFully(int fd, uint64_t offsetBytes, std::span<std::byte> room);
+  Task<Status> writeFully(int fd, uint64_t offsetBytes, std::span<const std::byte> data);
+  Task<Status> truncateHeld(Object& object, uint64_t sizeBytes, Admission admission);
+  Task<Status> punchHeld(Object& object, FileRange range, uint64_t freedEnd, Admission admission);
+
+  // -- object_store_sync.cc: what is durable --
+  // Before the first change to a clean state, or to other blocks of it; also forgets the sums at
+  // rest of the chunks [dropFirst, dropEnd), which are among those.
+  Task<Status> beginChange(Object& object, Admission admission, BlockRange changed,
+                           uint64_t dropFirst = 0, uint64_t dropEnd = 0);
+  static BlockRange changedAtRest(const Object& object, BlockRange changed);
+  static BlockRange toMark(const Object& object, BlockRange changed);
+  Status mayChange(const Object& object, Admission admission);
+  void setDirty(Object& object);
+  void noteChanged(Object& object);
+  void setClean(Object& object);
+  void setFailed(Object& object);
+  void putInto(std::list<Object*>* queue, Object& object);
+  Task<Status> syncRound(Object& object);
+  Task<Status> makeClean(Object& object);
+  Task<Status> flush(Object& object);
+  Task<Status> flushData(Object& object);
+  void noteStreamed(Object& object, uint64_t bytes);
+  Task<> flushBehind(Object& object);
+  void endCleaning();
+  Task<Status> commit(IndexChange change);
+  Task<Status> syncDirectory(uint16_t directory);
+  Task<Status> syncDirectoryNow(uint16_t directory);
+  Task<Status> syncPath(std::string path);
+  void startCleaning();
+  void retryStuck();
+  Task<> cleanInBackground(Object& object);
+  Task<> cleanOne(ObjectId id, Permits& permits);
+  Task<Status> destroyHeld(Object& object);
+
+  // -- object_store_sums.cc: sums made from files, and checked with them --
+  Status findDoubtful(Object& object);
+  template <typename Use>
+  Task<Status> readPiece(Object& object, uint64_t offsetBytes, size_t bytes, Use use);
+  Task<Status> sumPiece(Object& object, uint64_t block);
+  Task<> sumAhead(Object& object);
+  Task<Status> sumUnknown(Object& object);
+  Status compare(const Object& object, uint64_t block, uint64_t found, uint64_t known) const;
+  Task<Status> verifyBlock(Object& object, uint64_t block);
+  // Before [offset, end) changes, growth included: of the blocks at both edges.
+  Task<Status> verifyEdges(Object& object, uint64_t offsetBytes, uint64_t endBytes);
+
+  struct DirectorySync {
+    explicit DirectorySync(Reactor& reactor) : turn(reactor, 1) {}
+    Permits turn;
+    std::shared_ptr<Round> next;
+  };
+  static constexpr uint32_t kCleaningMax = 16;
+  // An object that cannot be made clean is tried again after a second, then two, up to 64.
+  static constexpr uint32_t kRetryDoublingsMax = 6;
+  static constexpr uint32_t kScratchMax = 4;
+  static constexpr uint64_t kInPlaceBytesLeast = 256 * kKiB;
+  static constexpr size_t kPieceBlocks = 16;     // summed with one read
+  static constexpr size_t kChunksKeptMax = 256;  // of one object: beyond, it is cleaned early
+
+  Reactor& reactor_;
+  ObjectIndex& index_;
+  ObjectIndex::Reader reader_;
+  const std::string directory_, name_;
+  const ObjectStoreLimits limits_;
+
+  std::unordered_map<ObjectId, std::unique_ptr<Object>> objects_;
+  std::list<Object*> states_;     // least recently used first
+  std::list<Object*> openFiles_;  // likewise
+  size_t chunksHeld_ = 0;
+
+  std::list<Object*> dirty_;  // least recently changed first; not those being cleaned
+  std::list<Object*> stuck_;  // dirty, too, but could not be made clean
+  size_t dirtyCount_ = 0;     // with those being cleaned, without those that failed
+  size_t failedCount_ = 0;
+  uint32_t cleaning_ = 0;
+  bool urgent_ = false;            // clean without waiting for idleness
+  Status cleaningError_ = Done{};  // the last one
+  Event cleaned_;                  // pulses when an object was, or could not be
+
+  // A piece each, for re-reading what is to be summed. Who has it waits for the disk only: see
+  // BufferPool.
+  Permits scratchPermits_;
+  std::vector<std::unique_ptr<std::byte[]>> scratch_;
+
+  std::map<uint16_t, DirectorySync> directorySyncs_;
+  std::bitset<65536> durableDirectories_;
+};
+
+}  // namespace trainfs::oss

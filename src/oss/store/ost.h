@@ -1,0 +1,33 @@
+// One OST of this process: what its control and the data workers share about it.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "oss/store/lease.h"
+#include "oss/store/object_index.h"
+#include "trainfs/process/mgs_nodes.h"
+#include "trainfs/process/target.h"
+
+namespace trainfs::oss {
+
+struct Ost {
+  Target target;
+  std::string name;       // "trainfs-OST0003"
+  std::string directory;  // of the target
+  std::unique_ptr<ObjectIndex> index;
+  std::unique_ptr<MgsNodes> mgsNodes;  // of the control thread
+
+  // Written by the control thread.
+  std::atomic<uint32_t> chainVersion{0};
+  std::array<Lease, kMdtsMax> leases;  // by the index of the MDT
+
+  // Some object may be dirty that no worker's cleaner knows of, or can make clean.
+  std::atomic<bool> unclean{false};
+  std::atomic<uint64_t> leftovers{0};  // about: see Leftovers
+};
+
+}  // namespace trainfs::oss

@@ -1,0 +1,174 @@
+#include "trainfs/process/metrics.h"
+
+#include <prometheus/collectable.h>
+#include <prometheus/exposer.h>
+#include <prometheus/metric_family.h>
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <stdexcept>
+#include <utility>
+
+#include "trainfs/base/host_port.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs {
+
+namespace {
+
+// A connection occupies a thread until its request is there, and those that wait are taken in their
+// order. So a scrape waits for the connections before it, and those are bounded: 129 of them hold
+// 16 threads for 8 s if all of them are silent, and Prometheus waits for 10. (The kernel makes
+// further ones try again.)
+const std::vector<std::string> kCivetwebLimits = {
+    "num_threads",        "16",    //
+    "connection_queue",   "16",    // accepted ones; further ones wait in the backlog
+    "listen_backlog",     "96",    //
+    "request_timeout_ms", "1000",  // for all of a request, and for each standstill of the reply
+    "enable_keep_alive",  "no",    // one request for each connection
+};
+
+// Of a timer's buckets, those whose ends are told: 16 us, 64 us, ... 4.2 s.
+constexpr std::array<size_t, 10> kBoundsTold = {4, 6, 8, 10, 12, 14, 16, 18, 20, 22};
+
+double seconds(const Timer::Number& nanoseconds) {
+  return static_cast<double>(nanoseconds.load(std::memory_order_relaxed)) / 1e9;
+}
+
+prometheus::ClientMetric labelled(const MetricsPage::Labels& labels) {
+  prometheus::ClientMetric metric;
+  for (auto& [name, value] : labels) metric.label.push_back({name, value});
+  return metric;
+}
+
+class Page final : public prometheus::Collectable {
+ public:
+  explicit Page(std::function<std::vector<prometheus::MetricFamily>()> collect)
+      : collect_(std::move(collect)) {}
+  std::vector<prometheus::MetricFamily> Collect() const override { return collect_(); }
+
+ private:
+  std::function<std::vector<prometheus::MetricFamily>()> collect_;
+};
+
+// As civetweb has it, which does not know "*".
+std::string listenText(const std::string& at) {
+  HostPort place;
+  parseHostPort(at, 0, place);
+  return place.host == "*" ? "+" + std::to_string(place.port) : hostPortText(place);
+}
+
+std::vector<std::string> civetwebOptions(const std::string& at) {
+  std::vector<std::string> options = {"listening_ports", listenText(at)};
+  options.insert(options.end(), kCivetwebLimits.begin(), kCivetwebLimits.end());
+  return options;
+}
+
+}  // namespace
+
+struct MetricsPage::Families {
+  std::map<std::string, prometheus::MetricFamily> byName;
+
+  std::vector<prometheus::ClientMetric>& of(const std::string& name, const std::string& help,
+                                            prometheus::MetricType type) {
+    auto& family = byName[name];
+    if (family.metric.empty()) family = {name, help, type, {}};
+    return family.metric;
+  }
+};
+
+MetricsPage::MetricsPage() : families_(std::make_unique<Families>()) {}
+MetricsPage::~MetricsPage() = default;
+
+void MetricsPage::counter(const std::string& name, const std::string& help, const Labels& labels,
+                          uint64_t value) {
+  auto metric = labelled(labels);
+  metric.counter.value = static_cast<double>(value);
+  families_->of(name, help, prometheus::MetricType::Counter).push_back(std::move(metric));
+}
+
+void MetricsPage::gauge(const std::string& name, const std::string& help, const Labels& labels,
+                        double value) {
+  auto metric = labelled(labels);
+  metric.gauge.value = value;
+  families_->of(name, help, prometheus::MetricType::Gauge).push_back(std::move(metric));
+}
+
+void MetricsPage::timer(const std::string& name, const std::string& help, const Labels& labels,
+                        const Timer& timer) {
+  auto metric = labelled(labels);
+  auto& histogram = metric.histogram;
+  for (size_t i = 0; i < Timer::kBuckets; ++i) {
+    histogram.sample_count += timer.buckets[i].load(std::memory_order_relaxed);
+    if (std::ranges::find(kBoundsTold, i) != kBoundsTold.end())
+      histogram.bucket.push_back({.cumulative_count = histogram.sample_count,
+                                  .upper_bound = static_cast<double>(uint64_t{1} << i) / 1e6});
+  }
+  histogram.bucket.push_back({.cumulative_count = histogram.sample_count,
+                              .upper_bound = std::numeric_limits<double>::infinity()});
+  histogram.sample_sum = seconds(timer.nanoseconds);
+  families_->of(name + "_seconds", help, prometheus::MetricType::Histogram)
+      .push_back(std::move(metric));
+  counter(name + "_errors_total", "Those that ended with an error.", labels,
+          timer.errors.load(std::memory_order_relaxed));
+  auto part = [&](const char* which, const Timer::Number& nanoseconds) {
+    if (nanoseconds.load(std::memory_order_relaxed) == 0) return;
+    auto metric = labelled(labels);
+    metric.label.push_back({"part", which});
+    metric.counter.value = seconds(nanoseconds);
+    families_
+        ->of(name + "_part_seconds_total", "What is known of where that time went.",
+             prometheus::MetricType::Counter)
+        .push_back(std::move(metric));
+  };
+  part("queue", timer.queue);
+  part("wire", timer.wire);
+  part("server", timer.server);
+  part("disk", timer.disk);
+}
+
+struct MetricsEndpoint::Impl {
+  std::shared_ptr<Page> page;
+  prometheus::Exposer exposer;
+};
+
+MetricsEndpoint::MetricsEndpoint(const std::string& at, std::function<void(MetricsPage&)> fill) {
+  auto collect = [fill = std::move(fill)] {
+    MetricsPage page;
+    fill(page);
+    std::vector<prometheus::MetricFamily> families;
+    for (auto& [name, family] : page.families_->byName) families.push_back(std::move(family));
+    return families;
+  };
+  try {
+    impl_.reset(new Impl{std::make_shared<Page>(std::move(collect)),
+                         prometheus::Exposer(civetwebOptions(at))});
+  } catch (const std::exception& error) {
+    throw std::runtime_error("metrics: cannot listen on " + at + ": " + error.what());
+  }
+  impl_->exposer.RegisterCollectable(impl_->page);
+}
+
+MetricsEndpoint::~MetricsEndpoint() = default;
+
+uint16_t MetricsEndpoint::port() const {
+  return static_cast<uint16_t>(impl_->exposer.GetListeningPorts().front());
+}
+
+std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,
+                                              std::function<void(MetricsPage&)> fill) {
+  if (at.empty()) return nullptr;
+  auto endpoint = std::make_unique<MetricsEndpoint>(at, std::move(fill));
+  spdlog::info("metrics are at port {}", endpoint->port());
+  return endpoint;
+}
+
+std::string checkMetricsAddress(const std::string& at) {
+  HostPort place;
+  bool whole = at.empty() || (parseHostPort(at, 0, place) && at.rfind(':') != at.npos &&
+                              at.back() != ']' && at != place.host);
+  return whole ? "" : "must be HOST:PORT";
+}
+
+}  // namespace trainfs

@@ -1,0 +1,12 @@
+// The cluster's configuration on the wire, for both of its ends. Pure.
+#pragma once
+
+#include "cluster_config.capnp.h"
+#include "trainfs/protocol/cluster_config.h"
+
+namespace trainfs {
+
+void encodeConfig(const ClusterConfig& in, rpc::ClusterConfig::Builder out);
+ClusterConfig decodeConfig(rpc::ClusterConfig::Reader in);
+
+}  // namespace trainfs

@@ -1,2 +1,0 @@
-# What directory_histories.sh relies on: histories that are right are found so, and others refused.
-python3 "$ROOT/test/lib/name_space_test.py"

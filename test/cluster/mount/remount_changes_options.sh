@@ -1,0 +1,78 @@
+# mount -o remount: ro and rw, flags of all file systems, log level and read-ahead; another option is refused by name.
+# Alone: it puts the helper into /sbin, for a while.
+. "$ROOT/test/cluster/lib.sh"
+. "$ROOT/test/lib/harness/mount.sh"
+start_cluster 2
+install_helper
+there=$WORK/there
+mkdir "$there"
+at_exit+=("umount -q $there")
+PATH=$build/src/fuse_client:$PATH mount -t trainfs -o "noatime,log_file=$WORK/log" "$(mds_address):/trainfs" "$there"
+options() { awk -v at="$there" '$5 == at {print $6}' /proc/self/mountinfo; }
+has() { [[ ,$(options), == *",$1,"* ]] || fail "$1 is not among the options $(options)"; }
+remount() { timeout 60 mount -o "remount,$1" "$there"; }
+
+echo before >"$there/file"
+remount ro
+has ro; has noatime
+expect before cat "$there/file"
+touch "$there/file" 2>/dev/null && fail "written on a read-only mount"
+remount log_level=debug  # a read-only mount stays one
+has ro
+remount rw,noexec,readahead_kb=256
+has rw; has noexec; has noatime
+echo after >"$there/file"
+expect after cat "$mnt/file"
+readahead() { cat "/sys/class/bdi/$(mountpoint -d "$there")/read_ahead_kb"; }
+expect 256 readahead
+grep -q "log_level=debug" "$WORK/log" || fail "$(cat "$WORK/log")"
+
+refused() { # refused OPTION WORDS
+  local said before
+  before=$(options)
+  said=$(remount "$1" 2>&1) && fail "remount,$1 was accepted"
+  [[ $said == *"$2"* ]] || fail "remount,$1: $said"
+  expect "$before" options
+}
+refused threads=7,ro "option threads can be set when mounting only"
+refused soft "option hard or soft"
+refused nonsense "'nonsense'"
+exec 3>>"$there/file"
+refused ro,readahead_kb=512 "open for writing"
+expect 256 readahead
+exec 3>&-
+remount nodiratime,atime
+has relatime; has nodiratime; has noexec
+remount exec
+[[ $(options) != *noexec* ]] || fail "$(options)"
+remount noatime,diratime
+has noatime
+[[ $(options) != *nodiratime* ]] || fail "$(options)"
+# mount(8) adds what fstab has: a line that was edited since is for the next mount, and does not keep this one writable.
+echo "$(mds_address):/trainfs $there trainfs noatime,log_file=$WORK/log,threads=7,soft_timeout=99 0 0" >"$WORK/fstab"
+said=$(LIBMOUNT_FSTAB=$WORK/fstab remount ro 2>&1) || fail "remount,ro with another line in fstab: $said"
+[[ $said == *"threads is as in fstab from the next mount on"* ]] || fail "$said"
+has ro
+LIBMOUNT_FSTAB=$WORK/fstab remount rw 2>/dev/null
+has rw
+# SIGUSR2 is for debugging, and back, as for servers: what fails is told.
+client=$(pgrep -f "trainfs-client.*$there")
+told() { grep -c "rmdir in .* by process .*: Directory not empty" "$WORK/log"; }
+remount log_level=info
+mkdir -p "$there/full/one"
+rmdir "$there/full" 2>/dev/null || expect 0 told
+kill -USR2 "$client"
+until_true 10 grep -q "change the log level: debug" "$WORK/log"
+rmdir "$there/full" 2>/dev/null || expect 1 told
+kill -USR2 "$client"
+until_true 10 grep -q "change the log level: info" "$WORK/log"
+rmdir "$there/full" 2>/dev/null || expect 1 told
+mv "$WORK/log" "$WORK/log.1"
+kill -HUP "$(pgrep -f "trainfs-client.*$there")"
+until_true 10 test -e "$WORK/log"
+umount "$there"
+# An orderly end is no news of servers.
+until_true 10 grep -q unmounted "$WORK/log"
+grep -h "OST.*connecting again" "$WORK/log" && fail "servers are missed at the end"
+said=$(timeout 60 "$build/tools/mount.trainfs" "$(mds_address):/trainfs" "$there" -o remount,ro 2>&1) && fail "nothing was remounted"
+[[ $said == *"no trainfs is mounted at $there"* ]] || fail "$said"

@@ -1,0 +1,72 @@
+// One of each operation that the MDT's log may hold, with nothing left at its default where it
+// could be lost unseen.
+#pragma once
+
+#include <sys/stat.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "mds/model/command.h"
+#include "striping/placement.h"
+
+namespace trainfs::mds {
+
+inline std::vector<Operation> oneOfEachOperation() {
+  auto layout = *striping::place(
+      striping::defaultLayout(),
+      {{.index = 0, .active = true, .totalBytes = kGiB, .availableBytes = kGiB}}, 0);
+  std::vector<std::pair<InodeId, SessionId>> holders{{{7}, {8}}, {{9}, {10}}};
+  Parts parts{{{{1}, "name", 2, {3}, {4}, 5}},
+              {{{6}, {{7}, 8}, {{9}, 10}}},
+              {{{11}, "record", {{"name", "value"}}}},
+              {{{{12}, "record", {{"name", "value"}}},
+                {{0, 1}},
+                {{0, 2}, {3, 4}},
+                {13, 14},
+                {15, 16},
+                17,
+                18,
+                {{"key", "entry"}}}},
+              {{19}},
+              true};
+  return {CreateOp{{1}, "n", S_IFREG | 0644, 022, 5, "t", false, true, true, true, {3}, layout},
+          LinkOp{{1}, {2}, "n"},
+          UnlinkOp{{1}, "n", holders},
+          RmdirOp{{1}, "n", holders},
+          RenameOp{{1}, "a", {2}, "b", true, true, holders, true, {3}},
+          SetAttrOp{{1}, 3, 4, 5, 6, 7, {8, 9}, {-10, 11}, 12, 13, 14},
+          SetXattrOp{{1}, "n", std::string("v\0w", 3), true, true},
+          RemoveXattrOp{{1}, "n"},
+          SetLayoutOp{{1}, layout, true, true},
+          ReportOp{{1}, 2, 3, {4, 5}, {{6, 7}, {8, 9}}, true, true, 10, true},
+          OpenWriteOp{{1}},
+          InstantiateOp{{1}, 2, {{3}, {4}}},
+          ReleaseOp{{1}},
+          OpenSessionOp{"client", true},
+          EndSessionOp{{1}},
+          ReapedOp{{1}, 2},
+          RegisterOstOp{1, "uuid", "host", {2, 3}, 4, 5, true, "node", "rack"},
+          RegisterChangelogOp{"n"},
+          DeregisterChangelogOp{1},
+          ClearChangelogOp{1, 2},
+          TrimChangelogOp{},
+          BeginTruncationOp{{{1}, 2, 3, 4, 5, 6, {7, 8}, {9, 10}, 11, 12, 13}, 14, 15},
+          EndTruncationOp{{1}, 2},
+          AccessedOp{{{{1}, {2, 3}, 4}, {{5}, {6, 7}, 8}}},
+          SetQuotaOp{QuotaKind::kGroup, 1, 2, 3, 4, 5},
+          SetQuotaGraceOp{QuotaKind::kProject, 1, 2},
+          MendOp{"key", -1, 2, {3}},
+          PrepareOp{7, parts},
+          SettleOp{7, true, {{{1}, {2}}}},
+          DecideOp{8, "asked", parts, {{{1}, {2}}}, {1, 2}, {3}, {4}, true},
+          ForgetDecisionOp{9},
+          RegisterMdtOp{1, 2, {"host:1"}},
+          ConfigureOp{"config"},
+          CountElsewhereOp{QuotaKind::kGroup, {{1, 2, 3}, {4, 5, 6}}},
+          WriteOp{{1}, 2, std::string("d\0e", 3), true, true},
+          LapseOp{{1}, true}};
+}
+
+}  // namespace trainfs::mds

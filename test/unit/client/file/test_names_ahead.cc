@@ -1,0 +1,24 @@
+// When pages of names are fetched ahead. What they answer: test/cluster/data_path/names_ahead.sh.
+#include "client/prefetch/names_ahead.h"
+#include "unit/client/fakes/file_io_fixture.h"
+
+using namespace trainfs;
+using namespace trainfs::client;
+using namespace trainfs::client::test;
+
+TEST_CASE("no page of names is fetched for which there is no room", "[client]") {
+  FileFixture f;
+  NamesAhead names(f.mds, f.inodes, f.coherence);
+  uint64_t fetched = 0;
+  f.mds.listing = [&](uint32_t entriesMax) {
+    DirPage page{.keepNames = true};
+    while (page.entries.size() < entriesMax) {
+      ++fetched;
+      page.entries.push_back({std::to_string(fetched), fetched, f.mds.node});
+    }
+    return page;
+  };
+  for (int i = 0; i < 400; ++i) names.lookedUp(kRootInode);
+  CHECK(fetched > 60'000);
+  CHECK(fetched <= 65'536);
+}

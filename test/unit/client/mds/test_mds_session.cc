@@ -1,0 +1,117 @@
+// The MDS session on a loop of the test's own, which takes one turn at a time.
+#include <catch2/catch_test_macros.hpp>
+
+#include "client/mds/mds_session.h"
+#include "unit/client/fakes/fake_mds_server.h"
+
+using namespace trainfs;
+using namespace trainfs::client;
+using namespace trainfs::client::test;
+
+namespace {
+
+class Deaf final : public MdsEvents {
+ public:
+  void sessionOpened(SessionId, uint32_t, bool, std::vector<InodeId>) override {}
+  void mapChanged(ClusterMap) override {}
+  void recalled(const std::vector<Recall>&, Forgotten done) override { done({}); }
+  void trusted(uint16_t, BootClock::time_point) override {}
+  void lapsed(uint16_t) override {}
+  void tellWrites(InodeId) override {}
+  void writeBack(InodeId, std::function<void()> done) override { done(); }
+  ReportOp written(InodeId inode) override { return {.inode = inode}; }
+  std::vector<OpenFile> openFiles(uint16_t) override { return {}; }
+  std::vector<OpenFile> openAmong(const std::vector<InodeId>&) override { return {}; }
+  std::vector<FileLock> heldLocks(uint16_t) override { return {}; }
+};
+
+struct Question final : MdsCall {
+  explicit Question(int& answers) : answers(answers) {}
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override {
+    return session.getattrRequest().send().then([this](auto&&) { ++answers; });
+  }
+  void fail(int) override {}
+  int& answers;
+};
+
+struct Loop {
+  explicit Loop(std::function<void(World&)> prepare = [](World&) {}) {
+    world.change([&] { prepare(world); });
+  }
+
+  kj::AsyncIoContext io = kj::setupAsyncIo();
+  World world;
+  FakeServer server{world};
+  MdsClientOptions options{
+      .servers = {{"127.0.0.1", server.port()}}, .fsname = "testfs", .clientName = "test"};
+  Deaf events;
+  MdsInbox inbox;
+  bool open = false;
+  MdsSession session{
+      0, options.servers, options, events, inbox, io, [this](auto failure) { open = !failure; }};
+
+  // False: not within its time.
+  template <typename Condition>
+  bool runUntil(Condition condition, uint32_t turnsAtOnce = kj::maxValue) {
+    auto end = std::chrono::steady_clock::now() + kPatience;
+    while (!condition()) {
+      if (std::chrono::steady_clock::now() > end) return false;
+      turns += io.waitScope.poll(turnsAtOnce);
+    }
+    return true;
+  }
+  uint32_t turns = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a call that comes as the session turns out to be over is answered", "[client]") {
+  for (uint32_t later = 0; later < 40; ++later) {
+    INFO(later << " turns after the last of the renewal's request");
+    Loop loop;
+    REQUIRE(loop.runUntil([&] { return loop.open; }));
+    loop.world.change([&] { loop.world.forgetsSessions = true; });
+    loop.session.check();
+    loop.io.waitScope.poll();
+    REQUIRE(loop.world.await([&] { return loop.world.renewals == 1; }));
+    loop.turns = 0;
+    REQUIRE(loop.runUntil([&] { return loop.turns >= later; }, 1));
+    int answers = 0;
+    loop.session.submit(std::make_unique<Question>(answers));
+    REQUIRE(loop.runUntil([&] { return answers == 1; }));
+  }
+}
+
+// Its renewals would be given up after 30 s, longer than the test has patience.
+TEST_CASE("a silent server is left for one that leads in a later term, and for no other",
+          "[client]") {
+  World next;
+  FakeServer other(next);
+  Loop loop([&](World& world) {
+    world.termMilliseconds = 60'000;
+    world.term = 5;
+    world.servers = {"127.0.0.1:" + std::to_string(other.port())};
+  });
+  REQUIRE(loop.runUntil([&] { return loop.open; }));
+  auto seen = [](World& world, uint32_t World::* count) {
+    std::lock_guard lock(world.mutex);
+    return world.*count;
+  };
+
+  // A question waits, for which there may be a reason: renewals say whether the server is there.
+  next.change([&] { next.term = 5; });
+  loop.world.change([&] { loop.world.answersQuestions = false; });
+  int answers = 0;
+  loop.session.submit(std::make_unique<Question>(answers));
+  REQUIRE(loop.runUntil([&] { return seen(loop.world, &World::renewals) >= 2; }));
+
+  loop.world.change([&] { loop.world.silent = true; });
+  uint32_t asked = seen(next, &World::hellos);
+  REQUIRE(loop.runUntil([&] { return seen(next, &World::hellos) >= asked + 3; }));
+  CHECK(seen(next, &World::resumed) == 0);
+  CHECK(answers == 0);
+
+  next.change([&] { next.term = 6; });
+  REQUIRE(loop.runUntil([&] { return answers == 1; }));
+  CHECK(seen(next, &World::resumed) == 1);
+}

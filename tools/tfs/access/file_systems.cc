@@ -1,0 +1,78 @@
+#include "tfs/access/file_systems.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <cstring>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "tfs/access/mount_attributes.h"
+#include "tfs/cli/command.h"
+
+namespace trainfs::tfs {
+
+int forEachMount(const char* command, const std::vector<std::string>& paths,
+                 const std::function<int(const Mount&)>& use) {
+  auto mounts = trainfsMounts();
+  int result = 0;
+  auto note = [&result](int code) {
+    if (result == 0) result = code;
+  };
+  std::vector<const Mount*> chosen;
+  for (const std::string& path : paths) {
+    if (const Mount* mount = mountOf(mounts, path))
+      chosen.push_back(mount);
+    else
+      note(failure(command, "'" + path + "' is not on a mounted trainfs file system", ENOTTY));
+  }
+  if (paths.empty())
+    for (const Mount& mount : mounts) chosen.push_back(&mount);
+  if (chosen.empty() && paths.empty())
+    return failure(command, "no trainfs file system is mounted", ENODEV);
+  std::set<const Mount*> seen;
+  for (const Mount* mount : chosen)
+    if (seen.insert(mount).second) note(use(withPresentServers(*mount)));
+  return result;
+}
+
+int forEachSource(const char* command, const std::vector<std::string>& words,
+                  const std::function<int(const Mount&)>& use) {
+  bool isSource = words.size() == 1 && words[0][0] != '/' && words[0].find(":/") != words[0].npos;
+  return isSource ? use(mountFrom(words[0])) : forEachMount(command, words, use);
+}
+
+int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
+                      const std::function<int(const Mount&, const ClusterStatus&)>& use) {
+  return forEachMount(command, paths,
+                      [&use](const Mount& mount) { return use(mount, askCluster(mount)); });
+}
+
+int unreachable(const char* command, const Mount& mount, const ClusterStatus& status) {
+  return failure(command, mount.point + ": cannot ask the MDS: " + status.error, ENOTCONN);
+}
+
+std::string targetLabel(const std::string& fsname, const char* kind, uint32_t index) {
+  return fmt::format("{}-{}{:04x}", fsname, kind, index);
+}
+
+nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
+                          const TargetStatus& target) {
+  nlohmann::json shown = {{"fsname", status.fsname},
+                          {"name", targetLabel(status.fsname, kind, target.index)},
+                          {"index", target.index},
+                          {"uuid", target.uuid},
+                          {"address", target.address},
+                          {"active", target.active},
+                          {"total_bytes", target.totalBytes},
+                          {"free_bytes", target.freeBytes},
+                          {"available_bytes", target.availableBytes},
+                          {"inodes", target.files},
+                          {"free_inodes", target.freeFiles}};
+  if (kind[0] == 'O') {
+    shown["node"] = target.node;
+    shown["rack"] = target.rack;
+  }
+  return shown;
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,89 @@
+#include "tfs/access/mds_connection.h"
+
+#include <algorithm>
+
+#include "tfs/access/cluster.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/host_port.h"
+#include "trainfs/protocol/reserved_port.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr kj::Duration kPause = 200 * kj::MILLISECONDS;
+constexpr size_t kServersMax = 16;
+
+void learn(std::vector<MdsAddress>& servers, const std::vector<MdsAddress>& told) {
+  for (auto& server : told)
+    if (std::ranges::find(servers, server) == servers.end() && servers.size() < kServersMax)
+      servers.push_back(server);
+}
+
+}  // namespace
+
+MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server,
+                             const std::string& fsname, AskAs who, kj::Duration patience)
+    : io_(io),
+      timer_(io.provider->getTimer()),
+      fsname_(fsname),
+      patience_(patience),
+      deadline_(timer_.now() + patience) {
+  auto address = bounded(io.provider->getNetwork().parseAddress(server.host.c_str(), server.port));
+  stream_ = bounded(who == AskAs::kRoot ? connectFromReservedPort(io, kj::mv(address))
+                                        : address->connect().attach(kj::mv(address)));
+  client_ = kj::heap<capnp::TwoPartyClient>(*stream_);
+  greet();
+}
+
+void MdsConnection::greet() {
+  auto hello = mds().helloRequest();
+  hello.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto greeting = call(hello);
+  KJ_REQUIRE(greeting.getProtocolVersion() == rpc::PROTOCOL_VERSION,
+             "it speaks another version of the protocol", greeting.getProtocolVersion());
+  KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(), "it serves another file system",
+             greeting.getFsname());
+  mdtIndex_ = greeting.getMdtIndex();
+  servers_.clear();
+  for (auto server : greeting.getServers()) {
+    HostPort at;
+    if (parseHostPort(server.cStr(), kDefaultMdsPort, at)) servers_.push_back({at.host, at.port});
+  }
+}
+
+void MdsConnection::pause() {
+  timer_.afterDelay(kPause).wait(io_.waitScope);
+  deadline_ = timer_.now() + patience_;
+}
+
+std::string askServers(const Mount& mount,
+                       const std::function<void(MdsConnection&, const MdsAddress&)>& question,
+                       AskAs who) {
+  if (mount.servers.empty() && mount.source.find(":/") != std::string::npos)
+    return "MDT0 was started a moment ago, and does not know yet where another MDT is served";
+  if (mount.servers.empty())
+    return "the source of the mount, '" + mount.source + "', is not HOST[,HOST...]:/FSNAME";
+  auto io = kj::setupAsyncIo();
+  auto patience = kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
+  std::string errors;
+  auto servers = mount.servers;
+  for (size_t i = 0; i < servers.size(); ++i) {
+    auto server = servers[i];
+    try {
+      MdsConnection connection(io, server, mount.fsname, who, patience);
+      learn(servers, connection.servers());
+      question(connection, server);
+      return {};
+    } catch (const kj::Exception& exception) {
+      errors += (errors.empty() ? "" : "; ") + nameOf(server) + ": " + words(exception);
+    }
+  }
+  return errors;
+}
+
+std::string nameOf(const MdsAddress& server) {
+  bool v6 = server.host.find(':') != std::string::npos;
+  return (v6 ? "[" + server.host + "]" : server.host) + ":" + std::to_string(server.port);
+}
+
+}  // namespace trainfs::tfs

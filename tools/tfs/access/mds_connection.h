@@ -1,0 +1,76 @@
+// A connection of tfs to one MDS: greeted, checked to serve the file system, with a bound on the
+// time that everything on it takes together. With cluster.cc, changelog_client.cc and
+// quota_client.cc all of tfs that knows kj. Throws kj::Exception.
+#pragma once
+
+#include <capnp/rpc-twoparty.h>
+#include <kj/async-io.h>
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "mds.capnp.h"
+#include "tfs/access/mounts.h"
+
+namespace trainfs::tfs {
+
+// Some questions an MDS answers to root only, whom it knows by the port.
+enum class AskAs { kAnybody, kRoot };
+
+class MdsConnection {
+  auto bounded(auto promise) {
+    return timer_.timeoutAt(deadline_, kj::mv(promise)).wait(io_.waitScope);
+  }
+
+ public:
+  MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, const std::string& fsname,
+                AskAs who, kj::Duration patience);
+
+  rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
+  uint16_t mdtIndex() const { return mdtIndex_; }
+  // All servers of the MDT, as this one says; none if it is the only one.
+  const std::vector<MdsAddress>& servers() const { return servers_; }
+
+  template <typename Request>
+  auto call(Request&& request) {
+    return bounded(request.send());
+  }
+  // The same of one that may take as long as it likes, while the server answers other questions.
+  template <typename Request>
+  auto callWithPatience(Request&& request) {
+    auto promise = request.send();
+    while (!promise.poll(io_.waitScope)) {
+      pause();
+      greet();
+    }
+    return promise.wait(io_.waitScope);
+  }
+  // Between questions that go on and on; the bound begins anew.
+  void pause();
+
+ private:
+  void greet();
+
+  kj::AsyncIoContext& io_;
+  kj::Timer& timer_;
+  const std::string fsname_;
+  const kj::Duration patience_;
+  kj::TimePoint deadline_;
+  kj::Own<kj::AsyncIoStream> stream_;
+  kj::Own<capnp::TwoPartyClient> client_;
+  uint16_t mdtIndex_ = 0;
+  std::vector<MdsAddress> servers_;
+};
+
+// Asks the servers of the mount, and those of which they tell, one after another until one has
+// answered: an exception of `question` is no answer. Returns nothing then; else why nobody has, for
+// a person to read.
+std::string askServers(const Mount& mount,
+                       const std::function<void(MdsConnection&, const MdsAddress&)>& question,
+                       AskAs who = AskAs::kAnybody);
+
+// HOST:PORT, an IPv6 address in brackets.
+std::string nameOf(const MdsAddress& server);
+
+}  // namespace trainfs::tfs

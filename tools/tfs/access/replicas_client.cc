@@ -1,0 +1,217 @@
+#include "tfs/access/replicas_client.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <functional>
+#include <utility>
+
+#include "tfs/access/mds_connection.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/host_port.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr kj::Duration kReplicaPatience = 2 * kj::SECONDS;
+constexpr kj::Duration kWorkPatience = 10 * kj::SECONDS;  // with a server that has work to do
+
+std::string roleOf(rpc::Role role) {
+  switch (role) {
+    case rpc::Role::STANDBY:
+      return "standby";
+    case rpc::Role::VOTER:
+      return "voter";
+    case rpc::Role::SPARE:
+      return "spare";
+  }
+  return "unknown";
+}
+
+MdsAddress addressOf(const std::string& text) {
+  HostPort at;
+  KJ_REQUIRE(parseHostPort(text, kDefaultMdsPort, at), "not HOST[:PORT]", text);
+  return {at.host, at.port};
+}
+
+// What a replica knows, and of itself for certain.
+struct View {
+  uint64_t self = 0, leader = 0, appliedIndex = 0, term = 0;
+  uint32_t mdt = 0;
+  std::vector<ReplicaState> members;
+};
+
+View ask(MdsConnection& connection) {
+  auto response = connection.call(connection.mds().replicasRequest());
+  KJ_REQUIRE(response.getError() == 0, "only root may ask for this");
+  auto status = response.getStatus();
+  View view{.self = status.getSelf().getId(),
+            .leader = status.getLeader(),
+            .appliedIndex = status.getAppliedIndex(),
+            .term = status.getTerm(),
+            .mdt = status.getMdtIndex()};
+  for (auto member : status.getMembers())
+    view.members.push_back({.id = member.getId(),
+                            .address = member.getAddress().cStr(),
+                            .role = roleOf(member.getRole())});
+  return view;
+}
+
+constexpr const char* kNoLeader = "no replica leads now: are more than half of them there?";
+
+const ReplicaState* leaderOf(const ReplicasAnswer& there) {
+  auto leader = std::ranges::find(there.replicas, "leader", &ReplicaState::role);
+  return leader == there.replicas.end() ? nullptr : &*leader;
+}
+
+// Asks the one that leads, which the others know.
+ReplicaChange change(const Mount& mount,
+                     const std::function<ReplicaChange(MdsConnection&)>& question) {
+  auto there = askReplicas(mount);
+  if (!there.error.empty()) return {ENOTCONN, there.error};
+  auto* leader = leaderOf(there);
+  if (leader == nullptr) return {EAGAIN, kNoLeader};
+  try {
+    auto io = kj::setupAsyncIo();
+    MdsConnection connection(io, leader->reachedAt, mount.fsname, AskAs::kRoot, kWorkPatience);
+    return question(connection);
+  } catch (const kj::Exception& exception) {
+    return {ENOTCONN, leader->address + ": " + words(exception)};
+  }
+}
+
+template <typename Request>
+ReplicaChange answerTo(MdsConnection& connection, Request&& request) {
+  auto response = connection.callWithPatience(request);
+  return {response.getError(), response.getMessage().cStr()};
+}
+
+// `begin` makes the request for the check.
+template <typename Begin>
+std::string follow(const Mount& mount, const ReplicaState& replica, const Findings& tell,
+                   const Begin& begin) {
+  try {
+    auto io = kj::setupAsyncIo();
+    MdsConnection connection(io, replica.reachedAt, mount.fsname, AskAs::kRoot, kWorkPatience);
+    auto response = connection.call(begin(connection.mds()));
+    if (response.getError() != 0) return "only root may ask for this";
+    auto check = response.getCheck();
+    uint64_t before = 0;
+    for (bool end = false; !end; connection.pause()) {
+      auto found = connection.callWithPatience(check.nextRequest());
+      std::vector<std::string> problems;
+      for (auto problem : found.getProblems()) problems.emplace_back(problem.cStr());
+      tell(problems, found.getSeen() - std::exchange(before, found.getSeen()));
+      end = found.getEnd();
+    }
+    return {};
+  } catch (const kj::Exception& exception) {
+    return words(exception);
+  }
+}
+
+}  // namespace
+
+ReplicasAnswer askReplicas(const Mount& mount) {
+  ReplicasAnswer answer;
+  View first;
+  MdsAddress firstAt;
+  answer.error = askServers(
+      mount,
+      [&](MdsConnection& connection, const MdsAddress& server) {
+        first = ask(connection);
+        KJ_REQUIRE(!first.members.empty(), "an empty replica, which knows of no other");
+        firstAt = server;
+      },
+      AskAs::kRoot);
+  answer.mdt = first.mdt;
+  answer.replicas = first.members;
+  uint64_t newestTerm = 0;
+  ReplicaState* leader = nullptr;
+  for (auto& replica : answer.replicas) {
+    View view = first;
+    replica.reachedAt = firstAt;
+    try {
+      if (replica.id != first.self) {
+        replica.reachedAt = addressOf(replica.address);
+        auto io = kj::setupAsyncIo();
+        MdsConnection connection(io, replica.reachedAt, mount.fsname, AskAs::kRoot,
+                                 kReplicaPatience);
+        view = ask(connection);
+      }
+    } catch (const kj::Exception& exception) {
+      replica.error = words(exception);
+      continue;
+    }
+    replica.appliedIndex = view.appliedIndex;
+    if (view.leader != view.self || view.term <= newestTerm) continue;
+    newestTerm = view.term;
+    leader = &replica;
+  }
+  if (leader != nullptr) leader->role = "leader";
+  return answer;
+}
+
+ReplicaChange addReplica(const Mount& mount, const std::string& address) {
+  return change(mount, [&](MdsConnection& connection) {
+    auto request = connection.mds().addReplicaRequest();
+    request.setAddress(address.c_str());
+    return answerTo(connection, request);
+  });
+}
+
+ReplicaChange removeReplica(const Mount& mount, uint64_t id) {
+  return change(mount, [&](MdsConnection& connection) {
+    auto request = connection.mds().removeReplicaRequest();
+    request.setReplica(id);
+    return answerTo(connection, request);
+  });
+}
+
+ReplicaChange handOver(const Mount& mount, uint64_t id) {
+  return change(mount, [&](MdsConnection& connection) {
+    auto request = connection.mds().handOverRequest();
+    request.setReplica(id);
+    return answerTo(connection, request);
+  });
+}
+
+std::string checkCopy(const Mount& mount, const ReplicaState& replica, const Findings& tell) {
+  return follow(mount, replica, tell, [](rpc::Mds::Client mds) { return mds.checkStoreRequest(); });
+}
+
+namespace {
+
+std::string followLeader(const Mount& mount, const ReplicasAnswer& there, const Findings& tell,
+                         auto ask) {
+  auto* leader = leaderOf(there);
+  return leader == nullptr ? kNoLeader : follow(mount, *leader, tell, ask);
+}
+
+}  // namespace
+
+std::string mendCopies(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
+  return followLeader(mount, there, tell,
+                      [](rpc::Mds::Client mds) { return mds.mendStoreRequest(); });
+}
+
+std::string checkObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
+  return followLeader(mount, there, tell,
+                      [](rpc::Mds::Client mds) { return mds.checkObjectsRequest(); });
+}
+
+std::string mendNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
+  return followLeader(mount, there, tell,
+                      [](rpc::Mds::Client mds) { return mds.mendNamesRequest(); });
+}
+
+std::string mendObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
+  return followLeader(mount, there, tell,
+                      [](rpc::Mds::Client mds) { return mds.mendObjectsRequest(); });
+}
+
+std::string checkNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
+  return followLeader(mount, there, tell,
+                      [](rpc::Mds::Client mds) { return mds.checkNamesRequest(); });
+}
+
+}  // namespace trainfs::tfs

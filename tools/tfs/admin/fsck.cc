@@ -1,0 +1,176 @@
+// tfs fsck: whether the metadata is sound, in each copy of it, and the OSTs have what it says.
+#include <cerrno>
+#include <cstdio>
+#include <functional>
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/access/replicas_client.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/progress.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "fsck";
+// What one MDT has put right may show what another one has to.
+constexpr int kRepairRoundsMax = 8;
+
+constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
+                                   {"repair", no_argument, nullptr, kLongRepair},
+                                   {"help", no_argument, nullptr, kLongHelp},
+                                   {nullptr, 0, nullptr, 0}};
+
+// What is checked, and in what words.
+struct Checked {
+  std::string name;    // "trainfs-MDT0000 at mds1:7171"
+  const char* things;  // that are looked at
+  nlohmann::json told;
+};
+
+// `check` is given who listens, and returns nothing, or why it did not end.
+int follow(Checked checked, const std::function<std::string(const Findings&)>& check,
+           nlohmann::json* all) {
+  uint64_t seen = 0;
+  nlohmann::json problems = nlohmann::json::array();
+  std::string error;
+  {
+    Progress progress(checked.things);
+    error = check([&](const std::vector<std::string>& found, uint64_t more) {
+      seen += more;
+      progress.look(more);
+      for (auto& problem : found) {
+        problems.push_back(problem);
+        if (all != nullptr) continue;
+        hideProgress();
+        std::printf("%s: %s\n", checked.name.c_str(), problem.c_str());
+      }
+    });
+  }
+  if (all != nullptr) {
+    checked.told.update({{checked.things, seen}, {"problems", problems}, {"reason", error}});
+    all->push_back(std::move(checked.told));
+  } else if (error.empty()) {
+    std::printf("%s: %llu %s, %zu problems\n", checked.name.c_str(),
+                static_cast<unsigned long long>(seen), checked.things, problems.size());
+  }
+  if (!error.empty()) return failure(kName, checked.name + ": " + error, ENOTCONN);
+  return problems.empty() ? 0 : EUCLEAN;
+}
+
+using Mender = std::string (*)(const Mount& mount, const ReplicasAnswer& there,
+                               const Findings& tell);
+
+// Tells what it puts right; what is left is found by the checks afterwards. EUCLEAN: something was.
+int repairMdt(const Mount& mount, const char* things, Mender mend, nlohmann::json* all) {
+  auto there = askReplicas(mount);
+  if (!there.error.empty()) return failure(kName, mount.source + ": " + there.error, ENOTCONN);
+  auto label = targetLabel(mount.fsname, "MDT", there.mdt);
+  nlohmann::json told = {{"fsname", mount.fsname}, {"mdt", label}, {"repair", true}};
+  return follow(
+      {label + " (repair)", things, told}, [&](auto& tell) { return mend(mount, there, tell); },
+      all);
+}
+
+// Returns 0, or the first error that kept it from looking.
+int repairAll(const std::vector<Mount>& mdts, nlohmann::json* all) {
+  int code = 0;
+  auto repair = [&](const char* things, Mender mend) {
+    bool found = false;
+    for (auto& mdt : mdts) {
+      int one = repairMdt(mdt, things, mend, all);
+      found |= one == EUCLEAN;
+      if (code == 0 && one != EUCLEAN) code = one;
+    }
+    return found;
+  };
+  const bool several = mdts.size() > 1;
+  for (int round = 0; round < kRepairRoundsMax; ++round) {
+    bool found = repair("records", mendCopies);
+    if (several) found |= repair("names", mendNames);
+    if (!several || !found) break;
+  }
+  // A name that was not looked at may be all that tells of a file whose inode is lost.
+  if (code == 0)
+    repair("objects", mendObjects);
+  else
+    warning(kName, "no objects are removed, because not all metadata could be repaired");
+  return code;
+}
+
+int checkMdt(const Mount& mount, bool several, nlohmann::json* all) {
+  auto there = askReplicas(mount);
+  if (!there.error.empty()) return failure(kName, mount.source + ": " + there.error, ENOTCONN);
+  auto label = targetLabel(mount.fsname, "MDT", there.mdt);
+  nlohmann::json told = {{"fsname", mount.fsname}, {"mdt", label}};
+  int code = 0;
+  auto note = [&code](int one) { code = code == 0 ? one : code; };
+  for (auto& replica : there.replicas) {
+    told["address"] = replica.address;
+    note(follow(
+        {label + " at " + replica.address, "records", told},
+        [&](auto& tell) {
+          return replica.error.empty() ? checkCopy(mount, replica, tell) : replica.error;
+        },
+        all));
+  }
+  told.erase("address");
+  note(follow(
+      {label, "objects", told}, [&](auto& tell) { return checkObjects(mount, there, tell); }, all));
+  if (several)
+    note(follow(
+        {label, "names", told}, [&](auto& tell) { return checkNames(mount, there, tell); }, all));
+  return code;
+}
+
+int checkAll(const Mount& mount, bool repair, nlohmann::json* all) {
+  auto mdts = eachMdt(mount);
+  int code = repair ? repairAll(mdts, all) : 0;
+  for (auto& mdt : mdts) {
+    int one = checkMdt(mdt, mdts.size() > 1, all);
+    if (code == 0) code = one;
+  }
+  return code;
+}
+
+int run(int argc, char** argv) {
+  bool json = false, repair = false;
+  OptionReader reader(argc, argv, ":h", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
+    if (option == kLongHelp) return std::fputs(kFsck.help, stdout), 0;
+    json |= option == kLongJson;
+    repair |= option == kLongRepair;
+  }
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  nlohmann::json all = nlohmann::json::array();
+  int result = forEachSource(kName, words, [&](const Mount& mount) {
+    return checkAll(mount, repair, json ? &all : nullptr);
+  });
+  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  return result;
+}
+
+constexpr const char* kHelp =
+    R"(Usage: tfs fsck [--repair] [--json] [PATH|SOURCE]...
+Checks the metadata while it is in use: names, inodes, link counts, attributes, quotas and what belongs to clients; of
+an MDT with several servers, each copy. Then, whether the OSTs have the objects of all files, and no others; and whether
+different MDTs agree on names and inodes. Changes nothing unless it is to repair. Only root may do this.
+
+PATH is on the file system; SOURCE is what one mounts, HOST[,HOST...]:/FSNAME. Without either, all that are mounted are
+checked. Exits with 0 if nothing is wrong, with 117 if something is.
+
+      --repair           first put right what is wrong in the metadata, and what MDTs do not agree on; files that have lost
+                         their name go to lost+found in the root directory. Then remove objects that are certain to be no file's
+      --json             as JSON
+
+Examples:
+  tfs fsck /mnt/trainfs
+)";
+
+}  // namespace
+
+const Command kFsck = {kName, "check the metadata and the objects of files", kHelp, run};
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,160 @@
+// tfs mds: the servers that keep copies of the metadata.
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/access/replicas_client.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "trainfs/base/host_port.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "mds";
+
+constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
+                                   {"help", no_argument, nullptr, kLongHelp},
+                                   {nullptr, 0, nullptr, 0}};
+
+nlohmann::json replicaJson(const Mount& mount, uint32_t mdt, const ReplicaState& replica) {
+  return {{"fsname", mount.fsname},
+          {"mdt", targetLabel(mount.fsname, "MDT", mdt)},
+          {"address", replica.address},
+          {"replica", replica.id},
+          {"role", replica.role},
+          {"active", replica.error.empty()},
+          {"applied_index", replica.appliedIndex},
+          {"reason", replica.error}};
+}
+
+void print(const ReplicaState& replica) {
+  std::printf("%-24s %-8s ", replica.address.c_str(), replica.role.c_str());
+  if (replica.error.empty())
+    std::printf("%llu\n", static_cast<unsigned long long>(replica.appliedIndex));
+  else
+    std::printf("inactive: %s\n", replica.error.c_str());
+}
+
+int status(const std::vector<std::string>& words, bool json) {
+  nlohmann::json all = nlohmann::json::array();
+  int result = forEachSource(kName, words, [&](const Mount& mount) {
+    auto answer = askReplicas(mount);
+    if (!answer.error.empty()) return failure(kName, mount.source + ": " + answer.error, ENOTCONN);
+    int code = 0;
+    if (!json) std::printf("%s:\n", targetLabel(mount.fsname, "MDT", answer.mdt).c_str());
+    for (auto& replica : answer.replicas) {
+      if (!replica.error.empty()) code = ENOTCONN;
+      if (json)
+        all.push_back(replicaJson(mount, answer.mdt, replica));
+      else
+        print(replica);
+    }
+    return code;
+  });
+  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  return result;
+}
+
+std::string normal(const std::string& address) {
+  HostPort at;
+  return parseHostPort(address, kDefaultMdsPort, at) ? hostPortText(at) : address;
+}
+
+// By the address that status shows. Null: there is none.
+const ReplicaState* replicaAt(const ReplicasAnswer& answer, const std::string& address) {
+  auto found = std::ranges::find(answer.replicas, normal(address), &ReplicaState::address);
+  return found == answer.replicas.end() ? nullptr : &*found;
+}
+
+int noReplica(const std::string& address) {
+  return failure(kName, "there is no replica at " + address, ENOENT);
+}
+
+int tell(const ReplicaChange& change) {
+  if (change.code != 0) return failure(kName, change.message, change.code);
+  return 0;
+}
+
+int add(const Mount& mount, const std::string& address) {
+  std::fprintf(stderr, "copying the metadata to %s ...\n", address.c_str());
+  return tell(addReplica(mount, normal(address)));
+}
+
+int transfer(const Mount& mount, const std::string& address) {
+  if (address.empty()) return tell(handOver(mount, 0));
+  auto answer = askReplicas(mount);
+  auto* found = replicaAt(answer, address);
+  return found == nullptr ? noReplica(address) : tell(handOver(mount, found->id));
+}
+
+int remove(const Mount& mount, const std::string& address) {
+  auto answer = askReplicas(mount);
+  if (!answer.error.empty()) return failure(kName, answer.error, ENOTCONN);
+  auto* found = replicaAt(answer, address);
+  if (found == nullptr) return noReplica(address);
+  if (found->role == "leader" && answer.replicas.size() > 1)
+    if (int code = transfer(mount, ""); code != 0) return code;
+  return tell(removeReplica(mount, found->id));
+}
+
+int run(int argc, char** argv) {
+  bool json = false;
+  OptionReader reader(argc, argv, ":h", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
+    if (option != kLongJson) return std::fputs(kMds.help, stdout), 0;
+    json = true;
+  }
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  std::string verb = words.empty() ? "" : words[0];
+  bool changes = verb == "add" || verb == "remove" || verb == "transfer";
+  if (!changes && verb != "status") return usageError(kName, "say status, add, remove or transfer");
+  words.erase(words.begin());
+  if (!changes) return status(words, json);
+
+  std::string address;
+  bool given = !words.empty() && words[0].find('/') == std::string::npos;
+  if (given) address = words[0], words.erase(words.begin());
+  if (!given && verb != "transfer") return usageError(kName, "the server's HOST[:PORT] is missing");
+  std::vector<Mount> mounts;
+  auto take = [&](const Mount& mount) { return mounts.push_back(mount), 0; };
+  if (int code = forEachSource(kName, words, take); code != 0) return code;
+  if (mounts.size() > 1)
+    return usageError(kName, "say which file system: a path on it, or HOST:/FSNAME");
+  if (verb == "add") return add(mounts[0], address);
+  return verb == "remove" ? remove(mounts[0], address) : transfer(mounts[0], address);
+}
+
+constexpr const char* kHelp = R"(Usage: tfs mds status [--json] [PATH|SOURCE]
+       tfs mds add HOST[:PORT] [PATH|SOURCE]
+       tfs mds remove HOST[:PORT] [PATH|SOURCE]
+       tfs mds transfer [HOST[:PORT]] [PATH|SOURCE]
+Shows and changes which servers keep a copy of the metadata. One of them leads and answers clients; if it is lost,
+another one does, as long as more than half of them are there: so have 3, or 5. Only root may do this.
+
+  status      address, role and place in the log of each
+  add         gives an empty copy (mkfs.trainfs --mdt --replica), which that server serves, everything there is,
+              then a vote. Returns when that is done
+  remove      that server is not needed any more, and may be switched off
+  transfer    lets that one lead, or any other, before a server is stopped
+
+PATH is on the file system; SOURCE is what one mounts, HOST[,HOST...]:/FSNAME. Neither is needed where one trainfs
+file system is mounted.
+
+      --json             status as JSON
+
+Examples:
+  tfs mds add mds2 mds1:/trainfs
+  tfs mds status
+)";
+
+}  // namespace
+
+const Command kMds = {kName, "which servers keep the metadata", kHelp, run};
+
+}  // namespace trainfs::tfs

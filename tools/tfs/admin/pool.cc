@@ -1,0 +1,192 @@
+// tfs pool: sets of OSTs that layouts may keep to.
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "tfs/access/config_client.h"
+#include "tfs/access/file_systems.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/ost_names.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "pool";
+
+constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
+                                   {"help", no_argument, nullptr, kLongHelp},
+                                   {nullptr, 0, nullptr, 0}};
+
+struct Verb {
+  const char* name;
+  PoolChange change;
+  bool takesOsts;
+};
+constexpr Verb kVerbs[] = {{"new", PoolChange::kMake, false},
+                           {"add", PoolChange::kAdd, true},
+                           {"remove", PoolChange::kRemove, true},
+                           {"destroy", PoolChange::kDestroy, false}};
+
+// FSNAME.POOL, or POOL in whichever file system is meant.
+struct PoolName {
+  std::string fsname, pool;
+  explicit PoolName(const std::string& word) {
+    auto dot = word.find('.');
+    if (dot != word.npos) fsname = word.substr(0, dot);
+    pool = word.substr(dot == word.npos ? 0 : dot + 1);
+  }
+  bool isOf(const Mount& mount) const { return fsname.empty() || fsname == mount.fsname; }
+};
+
+// A path, or what one mounts: has a slash, and not in brackets, as OST[0-a/2].
+bool isPlace(const std::string& word) {
+  auto slash = word.find('/');
+  auto bracket = word.rfind('[', slash);
+  return slash != word.npos && (bracket == word.npos || word.find(']', bracket) < slash);
+}
+
+std::vector<std::string> takePlaces(std::vector<std::string>& words) {
+  std::vector<std::string> places;
+  while (!words.empty() && isPlace(words.back())) {
+    places.insert(places.begin(), words.back());
+    words.pop_back();
+  }
+  return places;
+}
+
+// Each file system once, wherever it is mounted.
+int forEachOnce(const std::vector<std::string>& places,
+                const std::function<int(const Mount&)>& use) {
+  std::set<std::string> seen;
+  return forEachSource(kName, places, [&](const Mount& mount) {
+    return seen.insert(mount.source).second ? use(mount) : 0;
+  });
+}
+
+// ---- list ----
+
+std::vector<std::string> namesOf(const Pool& pool, const std::string& fsname) {
+  std::vector<std::string> names;
+  for (uint32_t ost : pool.osts) names.push_back(targetLabel(fsname, "OST", ost));
+  return names;
+}
+
+void print(const std::string& fsname, const std::vector<Pool>& pools) {
+  std::printf("Pools from %s:\n", fsname.c_str());
+  for (auto& pool : pools) std::printf("%s.%s\n", fsname.c_str(), pool.name.c_str());
+}
+
+void print(const std::string& fsname, const Pool& pool) {
+  std::printf("Pool: %s.%s\n", fsname.c_str(), pool.name.c_str());
+  for (auto& name : namesOf(pool, fsname)) std::printf("%s_UUID\n", name.c_str());
+}
+
+// `wanted` may also be the file system's own name, as lfs has it.
+int list(const std::vector<std::string>& places, const std::string& wanted, bool json) {
+  nlohmann::json all = nlohmann::json::array();
+  bool known = wanted.empty();
+  int result = forEachOnce(places, [&](const Mount& mount) {
+    PoolName name(wanted);
+    bool whole = wanted.empty() || wanted == mount.fsname;
+    if (!whole && !name.isOf(mount)) return 0;
+    auto status = askCluster(mount);
+    if (!status.error.empty()) return unreachable(kName, mount, status);
+    known |= whole;
+    if (whole && !json) print(status.fsname, status.config.pools);
+    for (auto& pool : status.config.pools) {
+      if (!whole && pool.name != name.pool) continue;
+      known = true;
+      if (json)
+        all.push_back({{"fsname", status.fsname},
+                       {"pool", pool.name},
+                       {"osts", namesOf(pool, status.fsname)}});
+      else if (!whole)
+        print(status.fsname, pool);
+    }
+    return 0;
+  });
+  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (result == 0 && !known) return failure(kName, "there is no pool '" + wanted + "'", ENOENT);
+  return result;
+}
+
+// ---- changes ----
+
+int change(const Verb& verb, const std::vector<std::string>& places,
+           const std::vector<std::string>& words) {
+  if (words.empty()) return usageError(kName, "the pool's name is missing");
+  if (verb.takesOsts != (words.size() > 1))
+    return usageError(kName, verb.takesOsts ? "say which OSTs" : "there are too many arguments");
+  PoolName name(words[0]);
+  std::vector<Mount> mounts;
+  int code = forEachOnce(places, [&](const Mount& mount) {
+    if (name.isOf(mount)) mounts.push_back(mount);
+    return 0;
+  });
+  if (code != 0) return code;
+  if (mounts.size() != 1)
+    return usageError(kName, "say which file system: a path on it, or HOST:/FSNAME");
+  std::vector<uint32_t> osts;
+  for (size_t i = 1; i < words.size(); ++i)
+    if (auto wrong = parseOstNames(words[i], mounts[0].fsname, osts); !wrong.empty())
+      return usageError(kName, wrong);
+  auto answer = changePool(mounts[0], name.pool, verb.change, osts);
+  return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+}
+
+// Also as pool_new and so on.
+int run(int argc, char** argv) {
+  bool json = false;
+  OptionReader reader(argc, argv, ":h", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
+    if (option != kLongJson) return std::fputs(kPool.help, stdout), 0;
+    json = true;
+  }
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  if (const char* verb = std::strchr(argv[0], '_')) words.insert(words.begin(), verb + 1);
+  std::string given = words.empty() ? "" : words[0];
+  if (!words.empty()) words.erase(words.begin());
+  auto places = takePlaces(words);
+  if (given == "list") {
+    if (words.size() > 1) return usageError(kName, "there are too many arguments");
+    return list(places, words.empty() ? "" : words[0], json);
+  }
+  for (auto& verb : kVerbs)
+    if (given == verb.name) return change(verb, places, words);
+  return usageError(kName, "say list, new, add, remove or destroy");
+}
+
+constexpr const char* kHelp = R"(Usage: tfs pool list [--json] [[FSNAME.]POOL] [PATH|SOURCE]
+       tfs pool new [FSNAME.]POOL [PATH|SOURCE]
+       tfs pool add [FSNAME.]POOL OST... [PATH|SOURCE]
+       tfs pool remove [FSNAME.]POOL OST... [PATH|SOURCE]
+       tfs pool destroy [FSNAME.]POOL [PATH|SOURCE]
+Shows and changes pools: named sets of OSTs that 'tfs setstripe -p' keeps new files to. Only root may change them. What has
+been written stays where it is. The names of Lustre's commands, pool_list, pool_new and so on, mean the same.
+
+  list        the pools of the file system, or the OSTs of one
+  new         a pool without OSTs
+  add         OST0003, trainfs-OST0003 or OST[0-a/2]: from 0 to a, each second one. Numbers are hexadecimal, as in names
+  remove      the same the other way round
+  destroy     a pool without OSTs; files that ask for it may use any OST then
+
+PATH is on the file system; SOURCE is what one mounts, HOST[,HOST...]:/FSNAME. Neither is needed where one trainfs
+file system is mounted.
+
+      --json             the list as JSON
+
+Examples:
+  tfs pool new flash
+  tfs pool add flash OST[0-3]
+  tfs setstripe -p flash /mnt/trainfs/checkpoints
+)";
+
+}  // namespace
+
+const Command kPool = {kName, "name sets of OSTs for files to keep to", kHelp, run};
+
+}  // namespace trainfs::tfs

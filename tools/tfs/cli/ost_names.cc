@@ -1,0 +1,69 @@
+#include "tfs/cli/ost_names.h"
+
+#include <charconv>
+#include <string_view>
+
+#include "trainfs/types.h"
+
+namespace trainfs::tfs {
+namespace {
+
+bool takePrefix(std::string_view& text, std::string_view prefix) {
+  if (!text.starts_with(prefix)) return false;
+  text.remove_prefix(prefix.size());
+  return true;
+}
+
+bool takeSuffix(std::string_view& text, std::string_view suffix) {
+  if (!text.ends_with(suffix)) return false;
+  text.remove_suffix(suffix.size());
+  return true;
+}
+
+bool takeNumber(std::string_view& text, int base, uint32_t& number) {
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  text.remove_prefix(end - text.data());
+  return error == std::errc();
+}
+
+// FIRST, FIRST-LAST or FIRST-LAST/STEP.
+bool takeRange(std::string_view& text, std::vector<uint32_t>& osts) {
+  uint32_t first = 0, last = 0, step = 1;
+  if (!takeNumber(text, 16, first)) return false;
+  last = first;
+  if (takePrefix(text, "-")) {
+    if (!takeNumber(text, 16, last)) return false;
+    if (takePrefix(text, "/") && !takeNumber(text, 10, step)) return false;
+  }
+  if (last < first || last >= kSingleOstChains || step == 0) return false;
+  for (uint64_t index = first; index <= last; index += step)
+    osts.push_back(static_cast<uint32_t>(index));
+  return true;
+}
+
+bool takeIndexes(std::string_view text, std::vector<uint32_t>& osts) {
+  if (!takePrefix(text, "[")) {
+    uint32_t index = 0;
+    if (!takeNumber(text, 16, index) || !text.empty() || index >= kSingleOstChains) return false;
+    osts.push_back(index);
+    return true;
+  }
+  if (!takeSuffix(text, "]")) return false;
+  do {
+    if (!takeRange(text, osts)) return false;
+  } while (takePrefix(text, ","));
+  return text.empty();
+}
+
+}  // namespace
+
+std::string parseOstNames(const std::string& word, const std::string& fsname,
+                          std::vector<uint32_t>& osts) {
+  std::string_view text = word;
+  takePrefix(text, fsname + "-");
+  takeSuffix(text, "_UUID");
+  if (takePrefix(text, "OST") && takeIndexes(text, osts)) return {};
+  return "'" + word + "' names no OST: OST0003, " + fsname + "-OST0003, OST[0-a/2]";
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,40 @@
+#include "tfs/cli/progress.h"
+
+#include <unistd.h>
+
+#include <cinttypes>
+#include <cstdio>
+#include <utility>
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr std::chrono::seconds kFirstAfter{1};
+constexpr std::chrono::milliseconds kAgainAfter{200};
+
+bool shown = false;  // the terminal's last line is ours
+
+}  // namespace
+
+Progress::Progress(const char* things)
+    : things_(things), wanted_(isatty(STDERR_FILENO)), next_(Clock::now() + kFirstAfter) {}
+
+Progress::~Progress() {
+  hideProgress();
+}
+
+void Progress::look(uint64_t more) {
+  seen_ += more;
+  if (!wanted_) return;
+  auto now = Clock::now();
+  if (now < next_) return;
+  next_ = now + kAgainAfter;
+  shown = true;
+  std::fprintf(stderr, "%" PRIu64 " %s\r", seen_, things_);
+}
+
+void hideProgress() {
+  if (std::exchange(shown, false)) std::fputs("\033[K", stderr);
+}
+
+}  // namespace trainfs::tfs

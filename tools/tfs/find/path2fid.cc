@@ -1,0 +1,235 @@
+// tfs path2fid, tfs fid2path: between names and what they name.
+#include <sys/stat.h>
+
+#include <cstdio>
+#include <cstring>
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/mount_attributes.h"
+#include "tfs/access/mounts.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/layout/fid.h"
+
+namespace trainfs::tfs {
+namespace {
+
+std::string namesError(int code) {
+  switch (code) {
+    case EPERM:
+      return "only the superuser may ask for names";
+    case ESTALE:
+      return "there is no such file";
+    case ENOTTY:
+      return "the mount does not tell names: its trainfs-client is an older one";
+    default:
+      return std::strerror(code);
+  }
+}
+
+// ---- path2fid ----
+
+struct PathRequest {
+  bool parents = false, json = false;
+  std::vector<Mount> mounts;
+};
+
+int printFid(const std::string& path, const PathRequest& request, bool several,
+             nlohmann::json& all) {
+  const char* name = kPath2fid.name;
+  struct stat status{};
+  if (lstat(path.c_str(), &status) != 0)
+    return failure(name, "'" + path + "': " + std::strerror(errno), errno);
+  const Mount* mount = mountOf(request.mounts, path);
+  if (mount == nullptr)
+    return failure(name, "'" + path + "' is not on a mounted trainfs file system", ENOTTY);
+  InodeId inode{status.st_ino};
+  std::vector<NameOf> names;
+  if (request.parents) {
+    auto found = readNames(mount->point, inode);
+    if (!found)
+      return failure(name, "'" + path + "': " + namesError(found.error().code()),
+                     found.error().code());
+    names = *std::move(found);
+  }
+  nlohmann::json parents = nlohmann::json::array();
+  std::string line;
+  for (const NameOf& at : names) {
+    if (at.parent == kNoInode) continue;
+    parents.push_back({{"fid", formatFid(at.parent)}, {"name", at.name}});
+    line += (line.empty() ? "" : "\t") + formatFid(at.parent) + "/" + at.name;
+  }
+  if (request.json) {
+    nlohmann::json entry = {{"path", path}, {"fid", formatFid(inode)}};
+    if (request.parents) entry["parents"] = parents;
+    all.push_back(entry);
+    return 0;
+  }
+  if (!request.parents) line = formatFid(inode);
+  std::printf("%s%s%s\n", several ? path.c_str() : "", several ? ": " : "", line.c_str());
+  return 0;
+}
+
+int runPath2fid(int argc, char** argv) {
+  constexpr option kLongOptions[] = {{"parents", no_argument, nullptr, 'p'},
+                                     {"json", no_argument, nullptr, kLongJson},
+                                     {"help", no_argument, nullptr, kLongHelp},
+                                     {nullptr, 0, nullptr, 0}};
+  PathRequest request;
+  OptionReader reader(argc, argv, ":hp", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kPath2fid.name, reader.complaint(option));
+    if (option == 'h' || option == kLongHelp) return std::fputs(kPath2fid.help, stdout), 0;
+    (option == 'p' ? request.parents : request.json) = true;
+  }
+  std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
+  if (paths.empty()) return usageError(kPath2fid.name, "PATH must be specified");
+  request.mounts = trainfsMounts();
+  nlohmann::json all = nlohmann::json::array();
+  int result = 0;
+  for (const std::string& path : paths) {
+    int code = printFid(path, request, paths.size() > 1, all);
+    if (result == 0) result = code;
+  }
+  if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
+  return result;
+}
+
+// ---- fid2path ----
+
+struct FidRequest {
+  bool printFid = false, nameOnly = false, nul = false, json = false;
+  std::vector<Mount> mounts;  // of one name: they may show different parts of a file system
+};
+
+std::string shown(const NameOf& name, const Mount& mount, const FidRequest& request) {
+  if (request.nameOnly) return name.parent == kNoInode ? "/" : name.name;
+  size_t above = mount.root == "/" ? 0 : mount.root.size();
+  return mount.point + (name.path == "/" ? "" : name.path.substr(above));
+}
+
+// Of what the mount shows; never none.
+Result<std::vector<NameOf>> namesOn(const Mount& mount, InodeId inode) {
+  auto names = readNames(mount.point, inode);
+  if (!names) return names;
+  std::erase_if(*names, [&](const NameOf& found) {
+    return !found.path.empty() && !isBelow(found.path, mount.root);
+  });
+  if (names->empty()) return Errno(ENOENT);
+  return names;
+}
+
+int printPaths(const std::string& text, const FidRequest& request, nlohmann::json& all) {
+  const char* name = kFid2path.name;
+  InodeId inode;
+  if (!parseFid(text, inode))
+    return failure(name, "'" + text + "' is not a FID: [0x0:0x2:0x0]", EINVAL);
+  const Mount* mount = &request.mounts.front();
+  auto names = namesOn(*mount, inode);
+  for (size_t i = 1; !names && i < request.mounts.size(); i++) {
+    mount = &request.mounts[i];
+    names = namesOn(*mount, inode);
+  }
+  if (!names) {
+    int code = names.error().code();
+    auto why = code == ENOENT ? "it is not below " + mount->point : namesError(code);
+    return failure(name, text + ": " + why, code);
+  }
+  int result = 0;
+  nlohmann::json paths = nlohmann::json::array();
+  for (const NameOf& found : *names) {
+    if (found.path.empty() && !request.nameOnly) {
+      result = failure(name, text + ": a path is longer than 16 KiB", ENAMETOOLONG);
+      continue;
+    }
+    auto path = shown(found, *mount, request);
+    paths.push_back(path);
+    if (request.json) continue;
+    if (request.printFid) std::printf("%s ", formatFid(inode).c_str());
+    std::printf("%s%c", path.c_str(), request.nul ? '\0' : '\n');
+  }
+  if (request.json) all.push_back({{"fid", formatFid(inode)}, {"paths", paths}});
+  return result;
+}
+
+// Mounts by the file system's name, or the one that a path lies on. Returns 0 or the status to end
+// with.
+int findMounts(const std::string& where, std::vector<Mount>& chosen) {
+  auto mounts = trainfsMounts();
+  for (const Mount& mount : mounts)
+    if (mount.fsname == where) chosen.push_back(mount);
+  if (!chosen.empty()) return 0;
+  // Any word is a path in the current directory: a misspelt name must not be taken for one.
+  struct stat status{};
+  if (where.find('/') == where.npos && lstat(where.c_str(), &status) != 0)
+    return failure(kFid2path.name, "no file system '" + where + "' is mounted here", ENODEV);
+  const Mount* found = mountOf(mounts, where);
+  if (found == nullptr)
+    return failure(kFid2path.name, "'" + where + "' is not on a mounted trainfs file system",
+                   ENOTTY);
+  chosen.push_back(*found);
+  return 0;
+}
+
+int runFid2path(int argc, char** argv) {
+  constexpr option kLongOptions[] = {
+      {"print-fid", no_argument, nullptr, 'f'},  {"name", no_argument, nullptr, 'n'},
+      {"print0", no_argument, nullptr, '0'},     {"json", no_argument, nullptr, kLongJson},
+      {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
+  const char* name = kFid2path.name;
+  FidRequest request;
+  OptionReader reader(argc, argv, ":hfn0", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(name, reader.complaint(option));
+    if (option == 'h' || option == kLongHelp) return std::fputs(kFid2path.help, stdout), 0;
+    (option == 'f'   ? request.printFid
+     : option == 'n' ? request.nameOnly
+     : option == '0' ? request.nul
+                     : request.json) = true;
+  }
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  if (words.size() < 2) return usageError(name, "a mount and a FID must be specified");
+  if (int code = findMounts(words[0], request.mounts); code != 0) return code;
+  nlohmann::json all = nlohmann::json::array();
+  int result = 0;
+  for (size_t i = 1; i < words.size(); i++) {
+    int code = printPaths(words[i], request, all);
+    if (result == 0) result = code;
+  }
+  if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
+  return result;
+}
+
+}  // namespace
+
+const Command kPath2fid = {"path2fid", "show the FID of a file",
+                           R"(Usage: tfs path2fid [--parents] [--json] PATH...
+Prints the FID of each PATH, which stays the same whatever the file is renamed to. A symbolic link is itself.
+
+  -p, --parents          instead, for each hard link, the FID of its directory and its name there (superuser only)
+      --json             as JSON: path, fid, and with --parents fid and name of each
+
+Examples:
+  tfs path2fid /mnt/trainfs/corpus.bin
+  tfs path2fid --parents /mnt/trainfs/corpus.bin    all its names
+)",
+                           runPath2fid};
+
+const Command kFid2path = {"fid2path", "show the paths of a FID",
+                           R"(Usage: tfs fid2path [OPTION]... FSNAME|PATH FID...
+Prints every path (hard link) of the file or directory that has that FID, in the file system FSNAME or the one
+that PATH lies on, which must be mounted here. Brackets around a FID may be left out. Superuser only, because it
+sees past the permissions of directories.
+
+  -f, --print-fid        the FID before each path
+  -n, --name             the last component of each path only
+  -0, --print0           a NUL behind each path instead of a newline
+      --json             as JSON: fid, paths
+
+Examples:
+  tfs fid2path trainfs '[0x0:0x2a:0x0]'                  quoted: to the shell brackets are a pattern
+  tfs fid2path /mnt/trainfs 0x0:0x2a:0x0 0x0:0x2b:0x0
+)",
+                           runFid2path};
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,108 @@
+#include "tfs/layout/directory_names.h"
+
+#include <sys/xattr.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+
+#include "striping/directory_stripes.h"
+#include "tfs/access/cluster.h"
+#include "tfs/access/mount_attributes.h"
+#include "tfs/access/mounts.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr size_t kTextBytesMax = 32 * kKiB;  // kDirectoryStripesMax of them need less
+
+Errno lastError() {
+  bool elsewhere = errno == EOPNOTSUPP || errno == ENOSYS;
+  return Errno(elsewhere ? ENOTTY : errno == ENODATA ? ENOTDIR : errno);
+}
+
+// "1,2". None: it is no such list.
+std::vector<uint16_t> parseList(std::string text) {
+  if (text.find(' ') != text.npos) return {};
+  std::ranges::replace(text, ',', ' ');
+  return striping::parseMdts(text);
+}
+
+bool parseCount(const std::string& text, int& count) {
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+  bool whole = error == std::errc() && end == text.data() + text.size();
+  return whole && (count == -1 || (count >= 1 && count <= static_cast<int>(kMdtsMax)));
+}
+
+}  // namespace
+
+Result<DirectoryStripes> readStripes(const std::string& path) {
+  std::string text(kTextBytesMax, '\0');
+  auto length = getxattr(path.c_str(), striping::kStripesXattr, text.data(), text.size());
+  if (length < 0) return lastError();
+  text.resize(static_cast<size_t>(length));
+  auto stripes = striping::parseStripes(text);
+  if (stripes.empty()) return Errno(EPROTO);
+  return stripes;
+}
+
+Status spreadNames(const std::string& path, const std::vector<uint16_t>& mdts) {
+  auto wanted = striping::evenStripes(mdts);
+  auto text = striping::formatMdts(mdts);
+  for (;;) {
+    auto now = readStripes(path);
+    if (!now) return now.error();
+    if (*now == wanted) return Done{};
+    if (setxattr(path.c_str(), striping::kStripesXattr, text.data(), text.size(), 0) != 0)
+      return lastError();
+  }
+}
+
+std::vector<uint16_t> chooseMdts(const std::string& path, const MdtChoice& choice,
+                                 std::string& why) {
+  auto& [given, count] = choice;
+  if (given.size() > 1 || count == 1) return given;
+  auto mounts = trainfsMounts();
+  auto* mount = mountOf(mounts, path);
+  auto status = mount == nullptr ? ClusterStatus{.error = "it is not mounted"}
+                                 : askCluster(withPresentServers(*mount));
+  if (!status.error.empty()) {
+    why = "cannot tell which MDTs there are: " + status.error;
+    return {};
+  }
+  std::vector<uint16_t> mdts;
+  for (auto& mdt : status.mdts)
+    if (mdt.active) mdts.push_back(static_cast<uint16_t>(mdt.index));
+  if (auto first = std::ranges::find(mdts, given.front()); first != mdts.end())
+    std::ranges::rotate(mdts, first);
+  if (count > static_cast<int>(mdts.size())) {
+    why = "only " + std::to_string(mdts.size()) + " MDTs serve";
+    return {};
+  }
+  if (count > 0) mdts.resize(static_cast<size_t>(count));
+  return mdts;
+}
+
+std::string MdtChoice::take(char option, const std::string& text) {
+  auto wrong = [&](const char* wanted) {
+    return std::string("-") + option + " takes " + wanted + ", not '" + text + "'";
+  };
+  if (option == 'c') return parseCount(text, count) ? "" : wrong("a number of MDTs");
+  mdts = parseList(text);
+  return mdts.empty() ? wrong("indices of MDTs") : "";
+}
+
+std::string mdtError(int code) {
+  if (code == ENODEV) return "the file system has no such MDT (see 'tfs mdts')";
+  if (code == ENOTTY) return "not on a mounted trainfs file system";
+  return std::strerror(code);
+}
+
+std::string namesError(int code) {
+  if (code == EINVAL) return "the root directory stays where it is";
+  if (code == EPERM) return "only root and its owner may do that";
+  return mdtError(code);
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,168 @@
+// tfs getstripe: how files are laid out, and what new files in a directory get.
+#include <dirent.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/mount_attributes.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/tree_walk.h"
+#include "tfs/layout/getstripe_options.h"
+#include "tfs/layout/layout_xattr.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "getstripe";
+
+class Getstripe {
+ public:
+  explicit Getstripe(const GetstripeRequest& request) : request_(request) {}
+
+  int run() {
+    TreeWalk walk([this](const Visit& visit) { return look(visit); },
+                  [this](const std::string& path, int error) { fail(path, error); });
+    for (const std::string& path : request_.paths) {
+      named_ = &path;
+      walk.run(isLinkToFollow(path) ? path + "/" : path);
+    }
+    hideProgress();
+    if (request_.json) std::fputs(printed_ ? "\n]\n" : "[]\n", stdout);
+    return result_;
+  }
+
+ private:
+  // To a directory, which the walk would not enter through it.
+  bool isLinkToFollow(const std::string& path) const {
+    struct stat status{};
+    return request_.followSymlinks && lstat(path.c_str(), &status) == 0 &&
+           S_ISLNK(status.st_mode) && stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode);
+  }
+
+  void fail(const std::string& path, int code) {
+    hideProgress();
+    std::fprintf(stderr, "tfs: %s for '%s' failed: %s\n", kName, path.c_str(),
+                 layoutError(code).c_str());
+    if (result_ == 0) result_ = code;
+  }
+
+  // True: go into the directory.
+  bool look(const Visit& visit) {
+    bool named = visit.depth == 0;
+    bool link = visit.type == DT_LNK && request_.followSymlinks;
+    std::string from = visit.reachable();
+    const std::string& path = named ? *named_ : visit.path;
+    struct stat status{};
+    if ((link ? stat : lstat)(from.c_str(), &status) != 0) {
+      // A file that went away while we walked is no error, and a link may lead nowhere.
+      if (named || (errno != ENOENT && !link)) fail(path, errno);
+      return false;
+    }
+    if (!S_ISDIR(status.st_mode)) return showFile(path, from, {status.st_ino}), false;
+    // Below a named directory a link may lead anywhere, back up or out: only files are shown
+    // through one.
+    if (link) return false;
+    bool shown = showDirectory(path, from, status);
+    return shown && (request_.depthMax < 0 || visit.depth < unsigned(request_.depthMax));
+  }
+
+  void showFile(const std::string& path, const std::string& from, InodeId inode) {
+    auto layout = readLayout(from, request_.followSymlinks);
+    if (!layout && layout.error() != Errno(ENODATA)) return fail(path, layout.error().code());
+    if (layout && !layout->components.empty()) return print({path, inode, false, false, *layout});
+    if (request_.json || request_.selection.ost) return;
+    hideProgress();
+    std::printf("%s has no stripe info\n", path.c_str());
+  }
+
+  bool showDirectory(const std::string& path, const std::string& from, const struct stat& status) {
+    auto layout = readLayout(from);
+    bool inherited = layout.errnoOrZero() == ENODATA || (layout && layout->components.empty());
+    if (inherited) layout = defaultOf(from, status.st_dev);
+    if (!layout) return fail(path, layout.error().code()), false;
+    print({path, {status.st_ino}, true, inherited, *layout});
+    return true;
+  }
+
+  // What directories without a layout of their own give their files.
+  Result<Layout> defaultOf(const std::string& directory, dev_t device) {
+    if (auto known = defaults_.find(device); known != defaults_.end()) return known->second;
+    auto layout = readDefaultLayout(directory);
+    if (layout) defaults_[device] = *layout;
+    return layout;
+  }
+
+  void print(const Striped& striped) {
+    if (!isSelected(striped, request_.selection)) return;
+    hideProgress();
+    if (request_.json) {
+      std::printf("%s%s", printed_ ? ",\n" : "[\n", jsonLine(stripedJson(striped)).c_str());
+    } else if (!request_.mdtIndex) {
+      std::string text = formatStriped(striped, request_.selection);
+      std::fwrite(text.data(), 1, text.size(), stdout);
+    } else if (request_.selection.showPath) {
+      std::printf("%s\nmdt_index:\t%u\n", striped.path.c_str(), striped.inode.birthMdt());
+    } else {
+      std::printf("%u\n", striped.inode.birthMdt());
+    }
+    printed_ = true;
+  }
+
+  const GetstripeRequest& request_;
+  const std::string* named_ = nullptr;  // on the command line
+  std::map<dev_t, Layout> defaults_;    // of file systems
+  bool printed_ = false;
+  int result_ = 0;
+};
+
+int run(int argc, char** argv) {
+  auto request = parseGetstripe(argc, argv);
+  if (request.help) return std::fputs(kGetstripe.help, stdout), 0;
+  if (!request.error.empty()) return usageError(kName, request.error);
+  return Getstripe(request).run();
+}
+
+constexpr const char* kHelp =
+    R"(Usage: tfs getstripe [OPTION]... PATH...
+Shows how files are laid over OSTs. For a directory: what new files in it get, then all that is in it.
+
+One value alone (of composite files: of the last component that has objects):
+  -c, --stripe-count     -S, --stripe-size      -i, --stripe-index  first OST
+  -p, --pool             -L, --layout           -g, --generation
+  -F, --fid              -m, --mdt-index        -N, --mirror-count
+      --component-count  -I, --component-id         --component-flags
+      --component-start  -E, --component-end
+
+Only some components, with the value attached:
+  -I2, --component-id=2      --component-flags=init      (or ^init)
+  -E[+-]64M, --component-end=[+-]64M      --component-start=[+-]0
+
+  -d, --directory        the directory itself only
+  -r, --recursive        everything below, too
+  -O, --ost OST          only what has an object on that OST: 3 or trainfs-OST0003
+  -q, --quiet            only objects
+  -v, --verbose          also file identifiers
+  -R, --raw              what is set on a directory, without defaults filled in
+  -y, --yaml             as YAML
+      --json             as JSON
+      --hex-idx          OST indices in hexadecimal
+      --no-follow        do not follow symbolic links
+
+Examples:
+  tfs getstripe /mnt/trainfs/corpus.bin          everything about one file
+  tfs getstripe -c /mnt/trainfs/corpus.bin       its stripe count
+  tfs getstripe -d /mnt/trainfs                  what new files get
+  tfs getstripe -r -O 2 /mnt/trainfs             all files with data on OST 2
+An object's file on its OST is named by group and objid, 16 hexadecimal digits each.
+)";
+
+}  // namespace
+
+const Command kGetstripe = {kName, "show the layout of files, and the default of directories",
+                            kHelp, run};
+
+}  // namespace trainfs::tfs

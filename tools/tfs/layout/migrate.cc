@@ -1,0 +1,92 @@
+// tfs migrate: the names of directories move to other MDTs.
+#include <dirent.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include "tfs/cli/command.h"
+#include "tfs/cli/tree_walk.h"
+#include "tfs/layout/directory_names.h"
+
+namespace trainfs::tfs {
+namespace {
+
+struct Request {
+  MdtChoice where;
+  bool alone = false;
+};
+
+int migrate(const std::string& start, const Request& request) {
+  int result = 0;
+  auto fail = [&](const std::string& path, const std::string& what, int code) {
+    hideProgress();
+    failure(kMigrate.name, "'" + path + "': " + what, code);
+    if (result == 0) result = code;
+  };
+  struct stat status{};
+  if (lstat(start.c_str(), &status) == 0 && !S_ISDIR(status.st_mode)) errno = ENOTDIR;
+  if (!S_ISDIR(status.st_mode)) return fail(start, std::strerror(errno), errno), result;
+  std::string why;
+  auto mdts = chooseMdts(start, request.where, why);
+  if (mdts.empty()) return fail(start, why, ENODEV), result;
+  TreeWalk walk(
+      [&](const Visit& visit) {
+        if (visit.type != DT_DIR) return false;
+        auto moved = spreadNames(visit.reachable(), mdts);
+        if (!moved) fail(visit.path, namesError(moved.error().code()), moved.error().code());
+        return !request.alone;
+      },
+      [&](const std::string& path, int error) { fail(path, std::strerror(error), error); });
+  walk.run(start);
+  return result;
+}
+
+int runMigrate(int argc, char** argv) {
+  constexpr option kLongOptions[] = {{"mdt-index", required_argument, nullptr, 'm'},
+                                     {"mdt-count", required_argument, nullptr, 'c'},
+                                     {"directory", no_argument, nullptr, 'd'},
+                                     {"help", no_argument, nullptr, kLongHelp},
+                                     {nullptr, 0, nullptr, 0}};
+  Request request;
+  OptionReader reader(argc, argv, ":hm:c:d", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kMigrate.name, reader.complaint(option));
+    if (option == 'h' || option == kLongHelp) return std::fputs(kMigrate.help, stdout), 0;
+    if (option == 'd') {
+      request.alone = true;
+    } else if (auto wrong = request.where.take(static_cast<char>(option), reader.argument());
+               !wrong.empty()) {
+      return usageError(kMigrate.name, wrong);
+    }
+  }
+  if (request.where.mdts.empty()) return usageError(kMigrate.name, "to which MDT (-m)?");
+  if (reader.firstPositional() == argc) return usageError(kMigrate.name, "which directory?");
+  int result = 0;
+  for (int i = reader.firstPositional(); i < argc; ++i) {
+    int error = migrate(argv[i], request);
+    if (result == 0) result = error;
+  }
+  return result;
+}
+
+}  // namespace
+
+const Command kMigrate = {"migrate", "move directories to other MDTs",
+                          R"(Usage: tfs migrate -m INDEX[,INDEX...] [-c COUNT] [-d] DIRECTORY...
+Moves the names of directories, and of all that are below them, to other metadata targets (MDTs), while they are in use.
+What is made there from now on is on the new MDT. Inodes that there are stay where they were made.
+
+  -m, --mdt-index=INDEX  the MDT; of several each gets as many names
+  -c, --mdt-count=COUNT  as many MDTs, from that one on; -1: all
+  -d, --directory        only the directories themselves, not those below
+
+It can be broken off at any time, and taken up again by the same command.
+
+Example:
+  tfs migrate -m 1 /mnt/trainfs/run42
+)",
+                          runMigrate};
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,188 @@
+// tfs project: which project files belong to, and so whose quota they use.
+#include <dirent.h>
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/mounts.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/tree_walk.h"
+#include "tfs/quota/project_options.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "project";
+
+std::string projectError(int code) {
+  if (code == ENOTTY) return "the mount knows no projects: an older trainfs-client";
+  return std::strerror(code);
+}
+
+// Open, as the project can be asked for and set through a descriptor only.
+class OpenFile {
+ public:
+  explicit OpenFile(const Visit& visit) {
+    const char* name = visit.directory == AT_FDCWD ? visit.path.c_str() : visit.name.c_str();
+    fd_ = openat(visit.directory, name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+  }
+  ~OpenFile() {
+    if (fd_ >= 0) close(fd_);
+  }
+  OpenFile(const OpenFile&) = delete;
+  OpenFile& operator=(const OpenFile&) = delete;
+
+  // 0, or an errno.
+  int read(fsxattr& attributes) const {
+    return fd_ >= 0 && ioctl(fd_, FS_IOC_FSGETXATTR, &attributes) == 0 ? 0 : errno;
+  }
+  int write(const fsxattr& attributes) const {
+    return ioctl(fd_, FS_IOC_FSSETXATTR, &attributes) == 0 ? 0 : errno;
+  }
+
+ private:
+  int fd_;
+};
+
+class ProjectWalk {
+ public:
+  explicit ProjectWalk(const ProjectRequest& request) : request_(request) {}
+
+  int run() {
+    TreeWalk walk([this](const Visit& visit) { return look(visit); },
+                  [this](const std::string& path, int error) { complain(path, error); });
+    auto mounts = trainfsMounts();
+    for (const std::string& path : request_.paths) {
+      expected_ = request_.project;
+      if (mountOf(mounts, path) != nullptr)
+        walk.run(path);
+      else
+        note(failure(kName, "'" + path + "' is not on a mounted trainfs file system", ENOTTY));
+    }
+    return result_;
+  }
+
+ private:
+  void note(int code) {
+    if (result_ == 0) result_ = code;
+  }
+  void complain(const std::string& path, int error) {
+    note(failure(kName, "'" + path + "': " + projectError(error), error));
+  }
+
+  // True: go into the directory.
+  bool look(const Visit& visit) {
+    bool start = visit.depth == 0;
+    bool enter = visit.depth < request_.depthMax;
+    // As lfs: the list of a directory is that of its entries.
+    if (request_.action == ProjectRequest::kList && start && visit.type == DT_DIR && enter)
+      return true;
+    if (visit.type != DT_DIR && visit.type != DT_REG) {
+      // Below the start there may be anything.
+      if (start)
+        note(failure(kName, "'" + visit.path + "' is no file and no directory", EOPNOTSUPP));
+      return false;
+    }
+    int error = treat(visit);
+    bool wentAway = !start && error == ENOENT;
+    if (error != 0 && !wentAway) complain(visit.path, error);
+    return enter && (error == 0 || !start);
+  }
+
+  int treat(const Visit& visit) {
+    OpenFile file(visit);
+    fsxattr now{};
+    if (int error = file.read(now)) return error;
+    if (request_.action == ProjectRequest::kList) return print(visit, now), 0;
+    if (request_.action == ProjectRequest::kCheck) return check(visit, now), 0;
+    fsxattr wanted = now;
+    if (request_.action == ProjectRequest::kClear) {
+      wanted.fsx_xflags &= ~FS_XFLAG_PROJINHERIT;
+      if (!request_.keep) wanted.fsx_projid = 0;
+    } else {
+      if (request_.inherit && visit.type == DT_DIR) wanted.fsx_xflags |= FS_XFLAG_PROJINHERIT;
+      wanted.fsx_projid = request_.project.value_or(now.fsx_projid);
+    }
+    bool same = wanted.fsx_xflags == now.fsx_xflags && wanted.fsx_projid == now.fsx_projid;
+    return same ? 0 : file.write(wanted);
+  }
+
+  static bool inherits(const fsxattr& file) {
+    return (file.fsx_xflags & FS_XFLAG_PROJINHERIT) != 0;
+  }
+
+  void print(const Visit& visit, const fsxattr& file) {
+    hideProgress();
+    if (!request_.json) {
+      std::printf("%5u %c %s\n", file.fsx_projid, inherits(file) ? 'P' : '-', visit.path.c_str());
+      return;
+    }
+    nlohmann::json json = {
+        {"path", visit.path}, {"project", file.fsx_projid}, {"inherit", inherits(file)}};
+    std::printf("%s\n", jsonLine(json).c_str());
+  }
+
+  void check(const Visit& visit, const fsxattr& file) {
+    if (!expected_) expected_ = file.fsx_projid;
+    bool flagMissing = visit.type == DT_DIR && !inherits(file);
+    bool other = file.fsx_projid != *expected_;
+    if (!flagMissing && !other) return;
+    hideProgress();
+    const char* path = visit.path.c_str();
+    if (request_.json) return print(visit, file);
+    if (request_.nul) return static_cast<void>(std::printf("%s%c", path, '\0'));
+    if (flagMissing) std::printf("%s - project inheritance flag is not set\n", path);
+    if (other)
+      std::printf("%s - project identifier is not set (inode=%u, tree=%u)\n", path, file.fsx_projid,
+                  *expected_);
+  }
+
+  const ProjectRequest& request_;
+  std::optional<uint32_t> expected_;  // by kCheck
+  int result_ = 0;
+};
+
+int run(int argc, char** argv) {
+  auto request = parseProject(argc, argv);
+  if (request.help) return std::fputs(kProject.help, stdout), 0;
+  if (!request.error.empty()) return usageError(kName, request.error);
+  return ProjectWalk(request).run();
+}
+
+constexpr const char* kHelp =
+    R"(Usage: tfs project [-d | -r] [--json] PATH...
+       tfs project [-p ID] [-s] [-d | -r] PATH...
+       tfs project -c [-p ID] [-d | -r] [-0 | --json] PATH...
+       tfs project -C [-k] [-d | -r] PATH...
+Shows, sets, checks or clears the project of files and directories: a number, whose quota all that has it uses, whoever
+owns it. Of a directory: with what is directly in it. The list has number, P if new files in that directory get its
+project, and path.
+
+  -p, --proj-inherit ID  set this project: a number, or a name from /etc/projid
+  -s, --set-inherit, --inherit    new files in these directories get their project
+  -c, --check            print what has another project than ID, else than PATH, and directories without P
+  -0, --print0           a NUL behind each path, and nothing else
+  -C, --clear            project 0, which is none, and no P
+  -k, --keep             clear P only
+  -d, --directory        the directory itself only
+  -r, --recursive        everything below, too
+      --json             as JSON, one object (line) for each file
+
+Examples:
+  tfs project -srp 1000 /mnt/trainfs/vision      all in it, and what comes later
+  tfs setquota -p 1000 -B 10T /mnt/trainfs       what that may use
+  tfs project -cr /mnt/trainfs/vision            is anything left out?
+)";
+
+}  // namespace
+
+const Command kProject = {kName, "show and set which project files belong to", kHelp, run};
+
+}  // namespace trainfs::tfs

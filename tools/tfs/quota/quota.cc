@@ -1,0 +1,249 @@
+// tfs quota: what users, groups and projects use, and how much they may.
+#include <unistd.h>
+
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <ctime>
+#include <nlohmann/json.hpp>
+#include <optional>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/durations.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/quota/quota_client.h"
+#include "tfs/quota/quota_format.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "quota";
+
+constexpr option kLongOptions[] = {
+    {"all", no_argument, nullptr, 'a'},        {"end-qid", required_argument, nullptr, 'e'},
+    {"group", no_argument, nullptr, 'g'},      {"human-readable", no_argument, nullptr, 'h'},
+    {"num", no_argument, nullptr, 'n'},        {"projid", no_argument, nullptr, 'p'},
+    {"quiet", no_argument, nullptr, 'q'},      {"start-qid", required_argument, nullptr, 's'},
+    {"times", no_argument, nullptr, 't'},      {"user", no_argument, nullptr, 'u'},
+    {"verbose", no_argument, nullptr, 'v'},    {"json", no_argument, nullptr, kLongJson},
+    {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
+constexpr const char* kShortOptions = ":ae:ghnpqs:tuv";
+
+struct Request {
+  std::optional<QuotaKind> kind;
+  bool all = false, times = false;
+  uint32_t first = 0, last = UINT32_MAX;  // of all
+  bool human = false, numbers = false, quiet = false;
+  bool json = false, help = false;
+};
+
+std::string takeKind(QuotaKind kind, Request& request) {
+  if (request.kind) return "only one of -u, -g and -p may be given";
+  request.kind = kind;
+  return {};
+}
+
+std::string takeId(const std::string& text, uint32_t& id) {
+  const char* end = text.data() + text.size();
+  auto [behind, error] = std::from_chars(text.data(), end, id);
+  return error == std::errc() && behind == end ? ""
+                                               : "invalid id '" + text + "': a number is wanted";
+}
+
+std::string take(int option, const OptionReader& reader, Request& request) {
+  switch (option) {
+    case 'a':
+      request.all = true;
+      return {};
+    case 'e':
+      return takeId(reader.argument(), request.last);
+    case 's':
+      return takeId(reader.argument(), request.first);
+    case 'u':
+      return takeKind(QuotaKind::kUser, request);
+    case 'g':
+      return takeKind(QuotaKind::kGroup, request);
+    case 'p':
+      return takeKind(QuotaKind::kProject, request);
+    case 'h':
+      request.human = true;
+      return {};
+    case 'n':
+      request.numbers = true;
+      return {};
+    case 'q':
+      request.quiet = true;
+      return {};
+    case 't':
+      request.times = true;
+      return {};
+    case 'v':  // the MDS keeps account: no target has figures of its own
+      return {};
+    case kLongJson:
+      request.json = true;
+      return {};
+    default:
+      request.help = true;
+      return {};
+  }
+}
+
+class Report {
+ public:
+  Report(const Request& request, std::vector<Mount> mounts)
+      : request_(request), mounts_(std::move(mounts)) {}
+
+  void showTimes(QuotaKind kind) {
+    ask(kind, 0, 0, [&](const Mount& mount, const QuotaAnswer& answer) {
+      all_.push_back({{"mounted_on", mount.point},
+                      {"type", kindName(kind)},
+                      {"block_grace_seconds", answer.graceBytesSeconds},
+                      {"inode_grace_seconds", answer.graceInodesSeconds}});
+      text_ += "Block grace time: " + formatDuration(answer.graceBytesSeconds) +
+               "; Inode grace time: " + formatDuration(answer.graceInodesSeconds) + "\n";
+    });
+  }
+
+  void showOne(QuotaOwner owner) {
+    std::string name = ownerName(owner), rows;
+    ask(owner.kind, owner.id, owner.id, [&](const Mount& mount, const QuotaAnswer& answer) {
+      Quota nothing{.id = owner.id};
+      rows += row(mount, owner.kind, name, answer.quotas.empty() ? nothing : answer.quotas[0]);
+    });
+    addTable(quotaTitle(owner, name, table()), rows);
+  }
+
+  void showAll(QuotaKind kind) {
+    std::string rows;
+    ask(kind, request_.first, request_.last, [&](const Mount& mount, const QuotaAnswer& answer) {
+      for (const Quota& quota : answer.quotas) {
+        auto name = request_.numbers ? std::to_string(quota.id) : ownerName({kind, quota.id});
+        rows += row(mount, kind, name, quota);
+      }
+    });
+    addTable(quotaTitle({kind, 0}, "", table()), rows);
+  }
+
+  int finish() {
+    std::fputs(request_.json ? (jsonBlock(all_) + "\n").c_str() : text_.c_str(), stdout);
+    return result_;
+  }
+
+ private:
+  QuotaTable table() const { return {.human = request_.human, .owners = request_.all}; }
+
+  std::string row(const Mount& mount, QuotaKind kind, const std::string& name, const Quota& quota) {
+    if (request_.json) all_.push_back(quotaJson(mount.point, kind, name, quota));
+    return quotaRow(mount.point, name, quota, std::time(nullptr), table());
+  }
+
+  void addTable(const std::string& title, const std::string& rows) {
+    bool unanswered = rows.empty() && result_ != 0;
+    if (!request_.quiet && !unanswered) text_ += title;
+    text_ += rows;
+  }
+
+  // Each file system. One that did not answer is not asked again.
+  void ask(QuotaKind kind, uint32_t first, uint32_t last,
+           const std::function<void(const Mount&, const QuotaAnswer&)>& use) {
+    std::vector<Mount> answering;
+    for (const Mount& mount : mounts_) {
+      auto answer = readQuotas(mount, kind, first, last);
+      if (answer.error.empty()) {
+        use(mount, answer);
+        answering.push_back(mount);
+      } else {
+        result_ = failure(kName, mount.point + ": cannot ask the MDS: " + answer.error, ENOTCONN);
+      }
+    }
+    mounts_ = std::move(answering);
+  }
+
+  const Request& request_;
+  std::vector<Mount> mounts_;
+  std::string text_;
+  nlohmann::json all_ = nlohmann::json::array();
+  int result_ = 0;
+};
+
+int show(const Request& request, const std::vector<QuotaOwner>& owners,
+         const std::vector<std::string>& paths) {
+  std::vector<Mount> mounts;
+  int result = forEachMount(kName, paths, [&mounts](const Mount& mount) {
+    mounts.push_back(mount);
+    return 0;
+  });
+  if (mounts.empty()) return result;
+  Report report(request, std::move(mounts));
+  if (request.times)
+    report.showTimes(*request.kind);
+  else if (request.all)
+    report.showAll(*request.kind);
+  for (QuotaOwner owner : owners) report.showOne(owner);
+  int unanswered = report.finish();
+  return result != 0 ? result : unanswered;
+}
+
+int run(int argc, char** argv) {
+  Request request;
+  std::string error;
+  OptionReader reader(argc, argv, kShortOptions, kLongOptions);
+  for (int option; (option = reader.next()) != -1 && error.empty();) {
+    bool wrong = option == '?' || option == ':';
+    error = wrong ? reader.complaint(option) : take(option, reader, request);
+    if (request.help) return std::fputs(kQuota.help, stdout), 0;
+  }
+  if (!error.empty()) return usageError(kName, error);
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  if (request.all && request.times) return usageError(kName, "-a and -t exclude each other");
+  if (request.all || request.times) {
+    if (!request.kind) return usageError(kName, "with -a and -t one of -u, -g and -p is wanted");
+    return show(request, {}, words);
+  }
+  if (!request.kind)
+    return show(request, {{QuotaKind::kUser, geteuid()}, {QuotaKind::kGroup, getegid()}}, words);
+  std::string kind = kindName(*request.kind);
+  if (words.empty()) return usageError(kName, "which " + kind + "? A name or number is wanted");
+  auto id = parseOwnerId(*request.kind, words[0]);
+  if (!id) return usageError(kName, "there is no " + kind + " '" + words[0] + "'");
+  words.erase(words.begin());
+  return show(request, {{*request.kind, *id}}, words);
+}
+
+constexpr const char* kHelp =
+    R"(Usage: tfs quota [-hq] [--json] [{-u | -g | -p} NAME] [PATH]...
+       tfs quota -a {-u | -g | -p} [-hnq] [--json] [-s ID] [-e ID] [PATH]...
+       tfs quota -t {-u | -g | -p} [--json] [PATH]...
+Shows what a user, a group or a project uses and how much it may: of the file system that PATH lies on, or of all that
+are mounted. Without -u, -g and -p: what you and your group do. NAME may be a number.
+
+  -u, --user             of the user NAME
+  -g, --group            of the group NAME
+  -p, --projid           of the project NAME: see tfs project
+  -a, --all              of all that use something or have a limit
+  -s, --start-qid ID     of all from this number on
+  -e, --end-qid ID       of all up to this number
+  -n, --num              of all: numbers, not names
+  -t, --times            how long more than a soft limit may be used
+  -h, --human-readable   1.5G: powers of 1024; else kbytes are KiB
+  -q, --quiet            no headings
+      --json             as JSON, in bytes
+  -v, --verbose          accepted for compatibility
+
+bquota and iquota are the soft limits of space and of inodes, blimit and ilimit the hard ones, 0 is none. A * marks
+what has passed a limit. bgrace and igrace say how long that may go on; once it is expired, nothing more can be written
+or created until less than the soft limit is used.
+
+Examples:
+  tfs quota -h /mnt/trainfs                  what I use and may
+  tfs quota -u bob /mnt/trainfs
+  tfs quota -a -p -h /mnt/trainfs            all projects
+  tfs quota -a -u --json /mnt/trainfs | jq -r '.[] | [.bytes.used, .name] | @tsv' | sort -rn | head
+)";
+
+}  // namespace
+
+const Command kQuota = {kName, "show what is used, and how much may be", kHelp, run};
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,129 @@
+#include "tfs/quota/quota_client.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "tfs/access/cluster.h"
+#include "tfs/access/mds_connection.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr uint64_t kQuotasAtOnce = 4096;
+
+rpc::QuotaKind encode(QuotaKind kind) {
+  constexpr rpc::QuotaKind kKinds[] = {rpc::QuotaKind::USER, rpc::QuotaKind::GROUP,
+                                       rpc::QuotaKind::PROJECT};
+  return kKinds[static_cast<int>(kind)];
+}
+
+QuotaOf decode(rpc::QuotaOf::Reader in) {
+  return {in.getUsed(), in.getSoft(), in.getHard(), in.getGraceEnds()};
+}
+
+void encode(const QuotaOf& quota, rpc::QuotaOf::Builder out) {
+  out.setSoft(quota.soft);
+  out.setHard(quota.hard);
+}
+
+// Some from `first` on, added to the answer. Each time a connection of its own: what can be asked
+// on one is bounded.
+void readSome(const Mount& mount, QuotaKind kind, uint64_t first, uint64_t most,
+              QuotaAnswer& answer) {
+  answer.error = askServers(mount, [&](MdsConnection& connection, const MdsAddress&) {
+    auto request = connection.mds().quotasRequest();
+    request.setKind(encode(kind));
+    request.setFirst(static_cast<uint32_t>(first));
+    request.setMost(static_cast<uint32_t>(most));
+    auto results = connection.call(request);
+    std::vector<Quota> some;
+    for (auto quota : results.getQuotas()) {
+      KJ_REQUIRE(quota.getId() >= (some.empty() ? first : some.back().id + uint64_t{1}),
+                 "its quotas are not in order", quota.getId());
+      some.push_back({quota.getId(), decode(quota.getBytes()), decode(quota.getInodes())});
+    }
+    answer.quotas.insert(answer.quotas.end(), some.begin(), some.end());
+    answer.graceBytesSeconds = results.getGraceBytesSeconds();
+    answer.graceInodesSeconds = results.getGraceInodesSeconds();
+  });
+}
+
+QuotaAnswer readMdt(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last) {
+  QuotaAnswer answer;
+  for (uint64_t next = first; next <= last; next = answer.quotas.back().id + uint64_t{1}) {
+    size_t before = answer.quotas.size();
+    readSome(mount, kind, next, std::min(kQuotasAtOnce, last - next + 1), answer);
+    if (!answer.error.empty() || answer.quotas.size() == before) break;
+  }
+  std::erase_if(answer.quotas, [last](const Quota& quota) { return quota.id > last; });
+  return answer;
+}
+
+void add(QuotaOf& sum, const QuotaOf& more) {
+  sum.used += more.used;
+  bool sooner = sum.graceEnds == 0 || more.graceEnds < sum.graceEnds;
+  if (more.graceEnds != 0 && sooner) sum.graceEnds = more.graceEnds;
+}
+
+void add(std::vector<Quota>& sums, const std::vector<Quota>& more) {
+  for (auto& quota : more) {
+    auto at = std::ranges::lower_bound(sums, quota.id, {}, &Quota::id);
+    if (at == sums.end() || at->id != quota.id) {
+      sums.insert(at, quota);
+    } else {
+      add(at->bytes, quota.bytes);
+      add(at->inodes, quota.inodes);
+    }
+  }
+}
+
+// Until one refuses.
+QuotaAnswer setOnAll(const Mount& mount, const std::function<int(MdsConnection&)>& set) {
+  QuotaAnswer answer;
+  for (auto& mdt : eachMdt(mount)) {
+    answer.error = askServers(
+        mdt, [&](MdsConnection& connection, const MdsAddress&) { answer.code = set(connection); },
+        AskAs::kRoot);
+    if (!answer.error.empty() || answer.code != 0) break;
+  }
+  return answer;
+}
+
+}  // namespace
+
+QuotaAnswer readQuotas(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last) {
+  QuotaAnswer sum;
+  for (auto& mdt : eachMdt(mount)) {
+    auto answer = readMdt(mdt, kind, first, last);
+    if (!answer.error.empty()) return answer;
+    sum.graceBytesSeconds = answer.graceBytesSeconds;
+    sum.graceInodesSeconds = answer.graceInodesSeconds;
+    add(sum.quotas, answer.quotas);
+  }
+  return sum;
+}
+
+QuotaAnswer setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
+  return setOnAll(mount, [&](MdsConnection& connection) {
+    auto request = connection.mds().setQuotaRequest();
+    request.setKind(encode(kind));
+    auto out = request.initQuota();
+    out.setId(quota.id);
+    encode(quota.bytes, out.initBytes());
+    encode(quota.inodes, out.initInodes());
+    return connection.call(request).getError();
+  });
+}
+
+QuotaAnswer setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
+                          uint64_t inodesSeconds) {
+  return setOnAll(mount, [&](MdsConnection& connection) {
+    auto request = connection.mds().setQuotaGraceRequest();
+    request.setKind(encode(kind));
+    request.setBytesSeconds(bytesSeconds);
+    request.setInodesSeconds(inodesSeconds);
+    return connection.call(request).getError();
+  });
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,87 @@
+// tfs setquota: how much users, groups and projects may use.
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/cli/command.h"
+#include "tfs/quota/quota_client.h"
+#include "tfs/quota/setquota_options.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "setquota";
+
+// 0, or the exit code of a complaint.
+int complain(const Mount& mount, const QuotaAnswer& answer) {
+  if (!answer.error.empty())
+    return failure(kName, mount.point + ": cannot ask the MDS: " + answer.error, ENOTCONN);
+  if (answer.code == 0) return 0;
+  return failure(kName, mount.point + ": " + std::strerror(answer.code), answer.code);
+}
+
+int setGraces(const Mount& mount, const SetquotaRequest& request) {
+  QuotaKind kind = request.owner.kind;
+  auto now = readQuotas(mount, kind, 0, 0);
+  if (int code = complain(mount, now)) return code;
+  return complain(
+      mount, setQuotaGrace(mount, kind, request.bytes.graceSeconds.value_or(now.graceBytesSeconds),
+                           request.inodes.graceSeconds.value_or(now.graceInodesSeconds)));
+}
+
+int setLimits(const Mount& mount, const SetquotaRequest& request) {
+  QuotaOwner owner = request.owner;
+  auto now = readQuotas(mount, owner.kind, owner.id, owner.id);
+  if (int code = complain(mount, now)) return code;
+  Quota quota{.id = owner.id};
+  if (!now.quotas.empty()) quota = now.quotas[0];
+  auto error = changeLimits(request, quota);
+  if (!error.empty()) return failure(kName, error, EINVAL);
+  return complain(mount, setQuota(mount, owner.kind, quota));
+}
+
+int run(int argc, char** argv) {
+  auto request = parseSetquota(argc, argv);
+  if (request.help) return std::fputs(kSetquota.help, stdout), 0;
+  if (!request.error.empty()) return usageError(kName, request.error);
+  // The MDS does not know who asks it.
+  if (geteuid() != 0) return failure(kName, "only the superuser may set quotas", EPERM);
+  return forEachMount(kName, {request.path}, [&request](const Mount& mount) {
+    return request.times ? setGraces(mount, request) : setLimits(mount, request);
+  });
+}
+
+constexpr const char* kHelp =
+    R"(Usage: tfs setquota {-u | -g | -p} NAME [-b SIZE] [-B SIZE] [-i COUNT] [-I COUNT] PATH
+       tfs setquota -t {-u | -g | -p} [-b TIME] [-i TIME] PATH
+Limits what a user, a group or a project may use of the file system that PATH lies on. What is not given stays as it
+is; 0 is no limit. More than a soft limit may be used for a time, the grace, and never more than a hard one. With -t:
+sets the graces, of all users, groups or projects.
+
+  -u, --user NAME        the user, by name or number
+  -g, --group NAME       the group
+  -p, --projid NAME      the project: see tfs project
+  -b, --block-softlimit SIZE    space: KiB, or with k M G T P E
+  -B, --block-hardlimit SIZE
+  -i, --inode-softlimit COUNT   files, directories and all else that has an inode
+  -I, --inode-hardlimit COUNT
+  -t, --times            graces: seconds, or like 1w2d3h4m5s
+  -b, --block-grace TIME        of space
+  -i, --inode-grace TIME        of inodes
+      --help             this text
+
+Examples:
+  tfs setquota -u bob -b 900G -B 1T /mnt/trainfs
+  tfs setquota -p 1000 -B 10T -I 5M /mnt/trainfs
+  tfs setquota -u bob -b 0 -B 0 -i 0 -I 0 /mnt/trainfs       no limits any more
+  tfs setquota -t -u -b 2w -i 2w /mnt/trainfs
+)";
+
+}  // namespace
+
+const Command kSetquota = {kName, "limit what users, groups and projects may use", kHelp, run};
+
+}  // namespace trainfs::tfs
