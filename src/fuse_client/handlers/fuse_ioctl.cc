@@ -9,6 +9,7 @@
 #include "client/file/file_flags.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
 

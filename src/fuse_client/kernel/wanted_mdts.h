@@ -2,17 +2,12 @@
 // it, and checks his permissions. Any thread.
 #pragma once
 
-#include <sys/ioctl.h>
-
 #include <deque>
 #include <mutex>
 
 #include "trainfs/types.h"
 
 namespace trainfs::client {
-
-// By ioctl(2) on the directory in which the same thread then calls mkdir(2).
-inline constexpr unsigned kWantMdt = _IOW('t', 0x73, uint32_t);
 
 class WantedMdts {
  public:

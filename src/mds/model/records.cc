@@ -251,22 +251,4 @@ uint64_t decodeNumber(std::string_view key, std::string_view bytes) {
   return number;
 }
 
-void requireFormat(const View& view, std::string_view where) {
-  auto refuse = [&](const std::string& why) {
-    auto text = kj::heapString(std::string(where) + ": " + why);
-    kj::throwFatalException(
-        kj::Exception(kj::Exception::Type::FAILED, __FILE__, __LINE__, kj::mv(text)));
-  };
-  auto bytes = view.get(kFormatVersionKey);
-  if (!bytes) refuse("not formatted as a metadata target; use mkfs.trainfs");
-  auto version = decodeNumber(kFormatVersionKey, *bytes);
-  auto versions = "version " + std::to_string(version) + ", this program reads " +
-                  std::to_string(kFormatVersionOldest) + " to " + std::to_string(kFormatVersion);
-  if (version == 0) refuse("damaged metadata target: format " + versions);
-  if (version > kFormatVersion) refuse("the metadata target has a newer format: " + versions);
-  if (version < kFormatVersionOldest)
-    refuse("the metadata target was made by an earlier trainfs: format " + versions +
-           "; copy its files with that one, and make the target anew with mkfs.trainfs");
-}
-
 }  // namespace trainfs::mds

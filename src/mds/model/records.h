@@ -6,10 +6,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "mds/model/command.h"
 #include "mds/model/log_entry.h"
-#include "mds/namespace/namespace.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -70,12 +70,32 @@ struct SlotRecord {
 std::string encodeSlot(const SlotRecord& slot);
 SlotRecord decodeSlot(std::string_view bytes);
 
+struct SessionRecord {
+  SessionId id;
+  uint32_t epoch = 0;
+  std::string clientName;
+  bool lapsed = false;      // its term is over, and no renewal is answered while this is said
+  bool writesBack = false;  // the OSTs may lack what its client has written
+};
 std::string encodeSession(const SessionRecord& session);
 SessionRecord decodeSession(SessionId id, std::string_view bytes);
 
+struct OstRecord {
+  uint32_t index = 0;
+  std::string uuid, host;
+  std::vector<uint16_t> ports;
+  uint32_t chainVersion = 0;
+  uint64_t start = 0;  // of the OST, the last that was accepted
+  std::string node, rack;
+};
 std::string encodeOst(const OstRecord& ost);
 OstRecord decodeOst(std::string_view bytes);
 
+struct MdtRecord {
+  uint16_t index = 0;
+  uint64_t id = 0;  // of its metadata
+  std::vector<std::string> servers;
+};
 std::string encodeMdt(const MdtRecord& mdt);
 MdtRecord decodeMdt(std::string_view bytes);
 
@@ -86,8 +106,5 @@ std::string encodeNumber(uint64_t number);
 std::string encodePosition(const LogPosition& position);
 LogPosition decodePosition(std::string_view bytes);
 uint64_t decodeNumber(std::string_view key, std::string_view bytes);
-
-// Throws unless the store has been formatted, in a version that this program knows.
-void requireFormat(const View& view, std::string_view where);
 
 }  // namespace trainfs::mds

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "mds/cluster/mdt_table.h"
-#include "mds/txn/peer_mdt.h"
+#include "mds/multi_mdt/peer_mdt_interface.h"
 
 namespace trainfs::mds {
 

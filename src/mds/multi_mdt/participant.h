@@ -12,12 +12,12 @@
 #include "mds/cluster/choices.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/cluster/reaper.h"
+#include "mds/multi_mdt/peer_mdt_interface.h"
 #include "mds/multi_mdt/promised_inodes.h"
 #include "mds/session/lease_service.h"
 #include "mds/session/names_in_flight.h"
 #include "mds/session/session_table.h"
 #include "mds/txn/parts.h"
-#include "mds/txn/peer_mdt.h"
 
 namespace trainfs::mds {
 

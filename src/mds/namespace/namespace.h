@@ -9,6 +9,7 @@
 
 #include "mds/model/command.h"
 #include "mds/model/log_entry.h"
+#include "mds/model/records.h"
 #include "mds/store/store.h"
 #include "striping/layout_text.h"
 #include "trainfs/protocol/packed_names.h"
@@ -81,13 +82,6 @@ Layout inheritedLayout(const View& view, InodeId dir, std::string_view ofRoot);
 
 // ---- for the server and the reaper ----
 
-struct SessionRecord {
-  SessionId id;
-  uint32_t epoch = 0;
-  std::string clientName;
-  bool lapsed = false;      // its term is over, and no renewal is answered while this is said
-  bool writesBack = false;  // the OSTs may lack what its client has written
-};
 std::vector<SessionRecord> sessions(const View& view);
 
 // One that has ended and of which there are still marks or holds. Looks at each session, not at all
@@ -113,21 +107,8 @@ std::vector<Garbage> garbage(const View& view, size_t most, const Garbage* after
 std::vector<Command> truncations(const View& view);
 bool truncating(const View& view, InodeId inode);
 
-struct OstRecord {
-  uint32_t index = 0;
-  std::string uuid, host;
-  std::vector<uint16_t> ports;
-  uint32_t chainVersion = 0;
-  uint64_t start = 0;  // of the OST, the last that was accepted
-  std::string node, rack;
-};
 std::vector<OstRecord> osts(const View& view);
 
-struct MdtRecord {
-  uint16_t index = 0;
-  uint64_t id = 0;  // of its metadata
-  std::vector<std::string> servers;
-};
 std::vector<MdtRecord> mdts(const View& view);  // the others that MDT0 knows
 uint64_t metadataId(const View& view);          // 0: made before there were several MDTs
 

@@ -7,14 +7,14 @@
 #include <vector>
 
 #include "mds.capnp.h"
-#include "mds/cluster/cluster_map.h"
 #include "mds/model/command.h"
 #include "mds/namespace/changelog.h"
 #include "mds/namespace/names.h"
 #include "mds/namespace/namespace.h"
-#include "mds/session/session_table.h"
 #include "mds/txn/peer_mdt.h"
 #include "protocol/lock_wire.h"
+#include "trainfs/base/space.h"
+#include "trainfs/protocol/cluster_map.h"
 #include "trainfs/protocol/recall.h"
 #include "trainfs/result.h"
 
@@ -29,6 +29,11 @@ inline constexpr size_t kLayoutTextBytesMax = 256 * kKiB;
 inline constexpr size_t kExistsMax = kComponentsMax * kStripesMax;
 
 inline constexpr uint16_t kAnyMdt = 0xffff;  // for a new directory: whichever this one likes
+
+struct OpenedFile {
+  InodeId inode;
+  bool writing = false;
+};
 
 // A request of a client to change something, as it came: what the leader has to choose is not in it
 // yet.

@@ -14,6 +14,7 @@
 #include "mds.capnp.h"
 #include "mds/base/condition.h"
 #include "mds/namespace/namespace.h"
+#include "mds/net/wire.h"
 #include "trainfs/protocol/recall.h"
 
 namespace trainfs::mds {
@@ -23,11 +24,6 @@ inline constexpr size_t kOpensPerSessionMax = 1u << 20;
 // How long a client that writes a file may take to answer a question about it. Then the MDS does
 // without, unless the client writes back.
 inline constexpr auto kWriterPatience = 1 * kj::SECONDS;
-
-struct OpenedFile {
-  InodeId inode;
-  bool writing = false;
-};
 
 struct Session {
   SessionId id;

@@ -74,4 +74,7 @@ class LmdbStore final : public Store {
   std::unique_ptr<Environment> environment_;
 };
 
+// Throws unless the store has been formatted, in a version that this program knows.
+void requireFormat(const View& view, std::string_view where);
+
 }  // namespace trainfs::mds

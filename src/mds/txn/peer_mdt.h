@@ -1,12 +1,9 @@
-// What the leader of one MDT asks that of another, mostly about a change that both have a part in
-// (mdt_peer.capnp). Every MDT answers itself in the same way. A promise that rejects: it cannot be
-// reached, or does not lead.
+// The values that MDTs exchange to plan and commit a cross-MDT transaction (mdt_peer.capnp).
 #pragma once
-
-#include <kj/async.h>
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "mds/model/command.h"
 #include "mds/model/quota_record.h"
@@ -42,32 +39,5 @@ struct NamedInode {
   InodeId inode;
 };
 enum class Fate : uint8_t { kOpen, kDecided, kDropped };  // as in mdt_peer.capnp
-
-class PeerMdt {
- public:
-  virtual ~PeerMdt() noexcept(false) = default;
-
-  // For who plans. kPlanAnew (parts.h): it is about to change.
-  virtual kj::Promise<Result<SeenName>> seeName(InodeId directory, std::string name) = 0;
-  virtual kj::Promise<Result<SeenInode>> seeInode(InodeId inode) = 0;
-  virtual kj::Promise<Result<SeenNames>> seeNames(InodeId directory, uint64_t first,
-                                                  uint64_t end) = 0;
-  virtual kj::Promise<Result<Ascent>> ascend(InodeId directory, InodeId wanted) = 0;
-  virtual kj::Promise<Result<Way>> path(NamePlace at, InodeId root) = 0;  // the whole way
-  virtual kj::Promise<InodeId> newInode() = 0;
-
-  // For who checks. Those of these names that the directory, or the inode, does not have.
-  virtual kj::Promise<std::vector<NamedInode>> unknownOf(std::vector<NamedInode> names) = 0;
-
-  // For who leads the change.
-  virtual kj::Promise<Status> prepare(TransactionId transaction, Parts parts) = 0;
-  virtual kj::Promise<void> settle(TransactionId transaction, bool decided) = 0;
-  // Of the MDT that leads it: what has become of a part that `mdt` has promised.
-  virtual kj::Promise<Fate> fate(TransactionId transaction, uint16_t mdt) = 0;
-
-  // For limits, which are one for all MDTs. Who has one there, with what he uses there, from
-  // `first` on: at most kQuotasAtOnce.
-  virtual kj::Promise<Quotas> limitedQuotas(QuotaOwner first) = 0;
-};
 
 }  // namespace trainfs::mds

@@ -10,9 +10,9 @@
 #include <filesystem>
 #include <optional>
 
-#include "fuse_client/kernel/wanted_mdts.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/directory_names.h"
+#include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::tfs {
 namespace {
