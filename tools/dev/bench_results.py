@@ -7,7 +7,7 @@ import shutil
 import statistics
 import subprocess
 
-ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 PACKAGES = ("glusterfs-server", "moosefs-master", "ceph-mds")
 
 

@@ -38,7 +38,7 @@ import tempfile
 import bench_report
 from bench_results import Results, machine
 
-TOOLS = os.path.dirname(os.path.realpath(__file__))
+TOOLS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 BENCH = os.path.join(os.path.dirname(TOOLS), "test/bench")
 PEERS = {  # name -> programs that it needs
     "glusterfs": ("glusterd", "gluster", "mount.glusterfs"),
