@@ -208,7 +208,7 @@ std::string ProgramOptions::Impl::missingPositional() const {
     auto& entry = entries.find(key)->second;
     if (!std::get<Texts>(entry.target).value->empty()) continue;
     if (configPath.empty())
-      return name + " is required, as an argument or as '" + key + "' of the configuration file";
+      return name + " is required, as an argument or as '" + key + "' in the configuration file";
     return configPath + ": key '" + key + "' is missing, and no " + name +
            " is given on the command line";
   }
@@ -220,10 +220,11 @@ ProgramOptions::ProgramOptions(std::string program, std::string description)
   impl_->app.set_version_flag("--version", impl_->program + " (trainfs) " + TRAINFS_VERSION);
   impl_->app
       .add_option("--config", impl_->configPath,
-                  "TOML file with values for these options; flags win")
+                  "read options from this TOML file; command-line options take precedence")
       ->take_last()
       ->type_name("FILE");
-  add("log-level", impl_->logLevel, "trace, debug, info, warning, error or off", checkLogLevel);
+  add("log-level", impl_->logLevel, "log level: trace, debug, info, warning, error or off",
+      checkLogLevel);
   impl_->entries.find("log-level")->second.live = true;
 }
 
@@ -234,10 +235,10 @@ void ProgramOptions::addExamples(const std::string& lines) {
 }
 
 void ProgramOptions::addForDaemon() {
-  add("log-file", impl_->logFile, "append the log to this file; default: standard error");
+  add("log-file", impl_->logFile, "append the log to this file (default: standard error)");
   impl_->entries.find("log-file")->second.live = true;
   impl_->app.add_flag("--check-config", impl_->checkOnly,
-                      "say whether options and configuration file are right, and do nothing else");
+                      "validate the options and the configuration file, then exit");
 }
 
 void ProgramOptions::add(const std::string& name, std::string& value, const std::string& help,
@@ -315,7 +316,7 @@ std::optional<ProgramOptions::Exit> ProgramOptions::parse(int argc, const char* 
     return fail(wrong + " (see " + impl_->program + " --help)");
   if (impl_->checkOnly)
     return Exit{
-        0, (impl_->configPath.empty() ? "the command line" : impl_->configPath) + " is right\n"};
+        0, (impl_->configPath.empty() ? "the command line" : impl_->configPath) + " is valid\n"};
   return std::nullopt;
 }
 
@@ -347,7 +348,7 @@ void ProgramOptions::reread() {
   if (wrong.empty() && !impl.logFile.empty()) wrong = logTo(impl.logFile);
   if (!wrong.empty()) {
     impl.logLevel = levelBefore, impl.logFile = fileBefore;
-    spdlog::error("{}; everything stays as it was", wrong);
+    spdlog::error("{}; the configuration was not reloaded", wrong);
     return;
   }
   setLogLevel(impl.logLevel);
@@ -355,8 +356,8 @@ void ProgramOptions::reread() {
   for (auto& [name, entry] : impl.entries)
     if (!entry.live && entry.option->count() == 0 && values[name] != impl.fileValues[name])
       later += (later.empty() ? "" : ", ") + name;
-  spdlog::info("asked to read the configuration again: log level {}{}{}", impl.logLevel,
-               later.empty() ? "" : "; changed, but only from the next start on: ", later);
+  spdlog::info("configuration reloaded: log level {}{}{}", impl.logLevel,
+               later.empty() ? "" : "; these changes take effect after a restart: ", later);
 }
 
 void ProgramOptions::toggleDebug() {

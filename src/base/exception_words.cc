@@ -46,7 +46,7 @@ std::string words(const kj::Exception& exception) {
   text = text.substr(0, text.find(".  "));  // advice to programmers
   while (drop(text, "remote exception: ")) {
   }
-  if (text == "operation timed out") return "no answer in time";
+  if (text == "operation timed out") return "timed out waiting for a reply";
   if (text.starts_with("expected ") && text.find("; ") != text.npos) nextPart(text);
   dropCall(text);
   std::string said = withoutStop(nextPart(text));

@@ -67,7 +67,7 @@ bool isAnyHost(const std::string& host) {
 
 std::string checkReachableHost(const std::string& text) {
   bool right = text.empty() || ((isHost(text) || isV6(text)) && !isAnyHost(text));
-  return right ? "" : "must be a name or an address of one host, without a port";
+  return right ? "" : "must be the name or address of a single host, without a port";
 }
 
 std::string hostPortText(const HostPort& at) {

@@ -115,7 +115,7 @@ void showThreadNames() {
 void toggleDebug(const std::string& level) {
   bool back = spdlog::default_logger_raw()->level() == spdlog::level::debug;
   setLogLevel("debug");  // for the line that follows
-  spdlog::info("asked to change the log level: {}", back ? level : "debug");
+  spdlog::info("log level changed to {}", back ? level : "debug");
   if (back) setLogLevel(level);
 }
 

@@ -40,8 +40,8 @@ Ring::Ring(uint32_t entries, uint32_t spinMicroseconds) : spinner_(spinMicroseco
   }
   if (result == -EPERM || result == -ENOSYS)
     fail(-result,
-         "this process may not use io_uring, which it needs; to allow it, see the sysctl "
-         "kernel.io_uring_disabled and, in a container, its seccomp filter");
+         "io_uring is required, but this process is not allowed to use it; check the sysctl "
+         "kernel.io_uring_disabled and, in a container, the seccomp filter");
   if (result < 0) fail(-result, "io_uring_setup");
 }
 

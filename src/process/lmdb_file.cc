@@ -131,7 +131,7 @@ void lostPage(int signal, siginfo_t* info, void*) {
     named = true;
   });
   if (!named) say("a page of a mapped file");
-  say(" cannot be read: the file is damaged or was cut off, or the disk failed (SIGBUS)\n");
+  say(" cannot be read: the file is corrupt or truncated, or the disk failed (SIGBUS)\n");
   die(signal, info, whenPageIsLost);
 }
 
@@ -147,8 +147,7 @@ void nameSuspects(const char* what) {
 
 void badAddress(int signal, siginfo_t* info, void*) {
   if (info->si_code > 0)
-    nameSuspects(
-        "a bad address was used (SIGSEGV); if it was LMDB that did, this file is damaged: ");
+    nameSuspects("segmentation fault (SIGSEGV); if it occurred in LMDB, this file is corrupt: ");
   die(signal, info, whenAddressIsBad);
 }
 
@@ -157,14 +156,14 @@ void badAddress(int signal, siginfo_t* info, void*) {
 void aborted(int signal, siginfo_t* info, void*) {
   if (info->si_pid == getpid())
     nameSuspects(
-        "the process gives up (SIGABRT); if LMDB wrote over its memory, this file is damaged: ");
+        "aborted (SIGABRT); if LMDB overwrote the memory of the process, this file is corrupt: ");
   die(signal, info, whenAborted);
 }
 
 void assertionFailed(MDB_env* environment, const char* what) {
   const char* directory = "?";
   mdb_env_get_path(environment, &directory);
-  spdlog::critical("{}/data.mdb is damaged: LMDB: {}", directory, what);
+  spdlog::critical("{}/data.mdb is corrupt: LMDB: {}", directory, what);
 }
 
 }  // namespace
@@ -185,7 +184,7 @@ std::string checkLmdbFile(const std::string& directory) {
   // part reads as zeros, and the list of free pages would be believed with zeros in it.
   bool wholePages = there % pageBytes == 0;
   if (wholePages && claimed - there <= claimed / 2 && readableByAChild(directory)) return "";
-  return path + ": cut off: it has " + std::to_string(there) + " bytes, and pages up to byte " +
+  return path + ": truncated: it has " + std::to_string(there) + " bytes, but pages up to byte " +
          std::to_string(claimed) + " are in use";
 }
 

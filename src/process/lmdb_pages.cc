@@ -49,7 +49,7 @@ class PageWalk {
     for (auto& table : meta.tables) {
       ofFreePages_ = &table == &meta.tables[0];
       if (table.root == kNoPage) continue;
-      require(table.depth >= 1 && table.depth <= kDepthMax, 0, "tells of a tree that cannot be");
+      require(table.depth >= 1 && table.depth <= kDepthMax, 0, "has an invalid tree depth");
       meet(table.root, 0);
       walk(table.root, table.depth, {});
     }
@@ -69,7 +69,7 @@ class PageWalk {
     pageBytes_ = first.tables[0].pad;
     require(
         first.magic == kLmdbMagic && pageBytes_ >= sizeof first && pageBytes_ <= kLmdbPageBytesMax,
-        0, "is no meta page");
+        0, "is not a meta page");
     auto second = valueAt<LmdbMeta>(read(1, sizeof(LmdbMeta)));
     auto& newest = second.transaction > first.transaction ? second : first;
     // The last ones may be free, and never written.
@@ -101,12 +101,12 @@ class PageWalk {
     require(head.number == number && head.flags == (isLeaf ? kLeafPage : kBranchPage) &&
                 head.lower >= sizeof head + 2 * nodesLeast && head.lower % 2 == 0 &&
                 head.lower <= head.upper && head.upper <= page.size(),
-            number, "has a wrong head");
+            number, "has an invalid header");
     std::vector<Node> nodes;
     for (size_t slot = sizeof head; slot < head.lower; slot += 2) {
       size_t at = valueAt<uint16_t>(page, slot);
       require(at >= head.upper && at + sizeof(NodeHead) <= page.size(), number,
-              "has a record outside of it");
+              "has a record outside the page");
       auto node = valueAt<NodeHead>(page, at);
       auto rest = page.substr(at + sizeof node);
       require(node.keyBytes <= rest.size(), number, "has a key that is too long");
@@ -124,7 +124,7 @@ class PageWalk {
     for (size_t i = first; i < nodes.size(); ++i) {
       auto key = nodes[i].key;
       require(ofFreePages_ ? key.size() == sizeof(uint64_t) : !key.empty(), number,
-              "has a key of a wrong length");
+              "has a key of invalid length");
       bool follows =
           i == first ? !keys.first || !isLess(key, *keys.first) : isLess(nodes[i - 1].key, key);
       require(follows && (!keys.end || isLess(key, *keys.end)), number, "has keys out of order");
@@ -134,7 +134,7 @@ class PageWalk {
   void checkValue(const Node& node, uint64_t leaf) {
     const uint64_t bytes = node.head.low;
     const bool overflows = node.head.flags == kValueOverflows;
-    require(overflows || node.head.flags == 0, leaf, "has a record of an unknown kind");
+    require(overflows || node.head.flags == 0, leaf, "has a record of an unknown type");
     require((overflows ? sizeof(uint64_t) : bytes) <= node.rest.size(), leaf,
             "has a value that is too long");
     if (!overflows) {
@@ -148,7 +148,7 @@ class PageWalk {
     uint64_t pages = head.lower | uint64_t{head.upper} << 16;
     require(
         head.number == first && head.flags == kOverflowPage && value.size() <= pages * pageBytes_,
-        first, "has a wrong head");
+        first, "has an invalid header");
     for (uint64_t i = 1; i < pages; ++i) meet(first + i, first);
     if (ofFreePages_) meetFree(std::string_view(value).substr(sizeof head), first);
   }
@@ -156,19 +156,20 @@ class PageWalk {
   // How many, then their numbers.
   void meetFree(std::string_view list, uint64_t page) {
     size_t places = list.size() / sizeof(uint64_t);
-    require(places != 0 && valueAt<uint64_t>(list) < places, page, "has a list that is too long");
+    require(places != 0 && valueAt<uint64_t>(list) < places, page,
+            "has a free list that is too long");
     for (size_t i = 1; i <= valueAt<uint64_t>(list); ++i)
       meet(valueAt<uint64_t>(list, i * sizeof(uint64_t)), page);
   }
 
   void meet(uint64_t page, uint64_t from) {
-    require(page >= kMetaPages && page < met_.size(), from, "leads out of the file");
-    require(!met_[page], page, "is used twice, or is used and free");
+    require(page >= kMetaPages && page < met_.size(), from, "refers to a page outside the file");
+    require(!met_[page], page, "is used twice, or is both used and free");
     met_[page] = true;
   }
 
   std::string read(uint64_t page, uint64_t bytes) {
-    require(page * pageBytes_ + bytes <= fileBytes_, page, "is cut off");
+    require(page * pageBytes_ + bytes <= fileBytes_, page, "is truncated");
     std::string content(bytes, '\0');
     file_.seekg(page * pageBytes_).read(content.data(), bytes);
     require(file_.good(), page, "cannot be read");

@@ -110,7 +110,7 @@ void MetricsPage::timer(const std::string& name, const std::string& help, const 
   histogram.sample_sum = seconds(timer.nanoseconds);
   families_->of(name + "_seconds", help, prometheus::MetricType::Histogram)
       .push_back(std::move(metric));
-  counter(name + "_errors_total", "Those that ended with an error.", labels,
+  counter(name + "_errors_total", "Number of operations that failed.", labels,
           timer.errors.load(std::memory_order_relaxed));
   auto part = [&](const char* which, const Timer::Number& nanoseconds) {
     if (nanoseconds.load(std::memory_order_relaxed) == 0) return;
@@ -118,7 +118,8 @@ void MetricsPage::timer(const std::string& name, const std::string& help, const 
     metric.label.push_back({"part", which});
     metric.counter.value = seconds(nanoseconds);
     families_
-        ->of(name + "_part_seconds_total", "What is known of where that time went.",
+        ->of(name + "_part_seconds_total",
+             "Time spent in the operations, by part, where it is known.",
              prometheus::MetricType::Counter)
         .push_back(std::move(metric));
   };
@@ -160,7 +161,7 @@ std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,
                                               std::function<void(MetricsPage&)> fill) {
   if (at.empty()) return nullptr;
   auto endpoint = std::make_unique<MetricsEndpoint>(at, std::move(fill));
-  spdlog::info("metrics are at port {}", endpoint->port());
+  spdlog::info("serving metrics on port {}", endpoint->port());
   return endpoint;
 }
 

@@ -49,7 +49,7 @@ void MgsNodes::learn(const std::vector<std::string>& present) {
   saving_ = std::async(std::launch::async, [directory = directory_, target = target_] {
     auto wrong = saveTarget(directory, target);
     if (!wrong.empty())
-      spdlog::warn("{} may not find the MDS at its next start: {}", targetName(target), wrong);
+      spdlog::warn("{} may not find the MDS after a restart: {}", targetName(target), wrong);
   });
 }
 

@@ -119,8 +119,8 @@ uint32_t readIndex(KeyReader& keys) {
 std::string readKeys(KeyReader& keys, Target& target) {
   int64_t version = keys.require<int64_t>("version");
   if (keys.ok() && version != kTargetVersion)
-    keys.fail("version", "is " + std::to_string(version) + ", only " +
-                             std::to_string(kTargetVersion) + " is known here");
+    keys.fail("version", "is " + std::to_string(version) + ", but only " +
+                             std::to_string(kTargetVersion) + " is supported");
   // What an unknown version has further down is not ours to judge.
   if (!keys.ok()) return keys.finish();
   auto kind = keys.require<std::string>("kind");
@@ -144,7 +144,7 @@ std::string encodeNodes(const std::string& key, const std::vector<std::string>& 
 
 std::string checkNodes(const std::string& key, const std::vector<std::string>& nodes) {
   if (nodes.size() > kMgsNodesMax)
-    return key + " has " + std::to_string(nodes.size()) + " entries, at most " +
+    return key + " has " + std::to_string(nodes.size()) + " entries, the limit is " +
            std::to_string(kMgsNodesMax);
   for (auto& node : nodes)
     if (auto wrong = checkMgsNode(node); !wrong.empty()) return key + " '" + node + "' " + wrong;
@@ -192,10 +192,11 @@ std::string checkTarget(const Target& target) {
     return "index " + std::to_string(target.index) + " is out of range, 0 to " +
            std::to_string(indexMax);
   if (!isUuid(target.uuid)) return "uuid '" + target.uuid + "' is not a UUID";
-  if (target.mgs && !mdt) return "mgs is for an MDT";
-  if (target.mgs && target.index != 0) return "mgs is for the MDT of index 0";
+  if (target.mgs && !mdt) return "mgs is only valid for an MDT";
+  if (target.mgs && target.index != 0) return "mgs is only valid for the MDT with index 0";
   bool needsMgs = !target.mgs;
-  if (needsMgs && target.mgsNodes.empty()) return "mgsnode is missing: where is the MGS?";
+  if (needsMgs && target.mgsNodes.empty())
+    return "mgsnode is missing: the address of the MGS is required";
   auto wrong = checkNodes("mgsnode", target.mgsNodes);
   return wrong.empty() ? checkNodes("mgsnode_learnt", target.learntMgsNodes) : wrong;
 }
@@ -233,7 +234,7 @@ std::string loadTarget(const std::string& directory, Target& target) {
   if (wrong.empty()) return decodeTarget(content, path, target);
   bool unformatted =
       access(directory.c_str(), F_OK) == 0 && access(path.c_str(), F_OK) != 0 && errno == ENOENT;
-  return wrong + (unformatted ? "; mkfs.trainfs makes a directory a target" : "");
+  return wrong + (unformatted ? "; format the directory with mkfs.trainfs first" : "");
 }
 
 std::string saveTarget(const std::string& directory, const Target& target) {

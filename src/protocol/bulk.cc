@@ -99,8 +99,7 @@ std::string checkRequestExtent(BulkOp op, const BulkExtent& extent) {
 
 std::string checkExtent(const BulkHeader& header, const BulkExtent& extent) {
   bool reply = header.flags & kBulkReply;
-  if (extent.verifier != 0 && !(reply && isChangeOrSync(header.op)))
-    return "a verifier where none belongs";
+  if (extent.verifier != 0 && !(reply && isChangeOrSync(header.op))) return "unexpected verifier";
   if (decodeObjectId(extent.object).inode == kNoInode) return "inode 0";
   if (extent.offsetBytes > kFileBytesMax)
     return "offset " + number(extent.offsetBytes) + " too large";
@@ -130,7 +129,7 @@ std::string checkTotals(const BulkHeader& header, const Totals& totals) {
     return frameName(header) + ": payload of " + number(header.payloadBytes) +
            " bytes, extents of " + number(totals.bytes);
   if (header.sumCount != totals.pieces)
-    return frameName(header) + ": " + number(header.sumCount) + " sums for " +
+    return frameName(header) + ": " + number(header.sumCount) + " checksums for " +
            number(totals.pieces) + " pieces";
   return "";
 }
@@ -155,7 +154,7 @@ std::string checkCounts(const BulkHeader& header) {
            number(most);
   bool payload = carriesPayload(header);
   if (header.sumCount > (payload ? kBulkSumsMax : 0))
-    return number(header.sumCount) + " sums, at most " + number(payload ? kBulkSumsMax : 0);
+    return number(header.sumCount) + " checksums, at most " + number(payload ? kBulkSumsMax : 0);
   if (header.payloadBytes > (payload ? kBulkPayloadBytesMax : 0))
     return "payload of " + number(header.payloadBytes) + " bytes, at most " +
            number(payload ? kBulkPayloadBytesMax : 0);
@@ -209,8 +208,8 @@ void sealHead(BulkHeader& header, std::span<const std::byte> tail) {
 std::string checkHeader(const BulkHeader& header) {
   if (header.magic != kBulkMagic) return "not a bulk frame: magic " + number(header.magic);
   if (header.version != kBulkVersion)
-    return "bulk frame version " + number(header.version) + ", only " + number(kBulkVersion) +
-           " is known here";
+    return "bulk frame version " + number(header.version) + ", but only " + number(kBulkVersion) +
+           " is supported";
   if (opName(header.op) == nullptr)
     return "unknown operation " + number(static_cast<uint8_t>(header.op));
   if (header.flags & ~kBulkReply)
@@ -228,9 +227,9 @@ size_t tailBytes(const BulkHeader& header) {
 std::string checkHead(const BulkHeader& header, std::span<const std::byte> tail) {
   if (auto wrong = checkHeader(header); !wrong.empty()) return wrong;
   if (tail.size() != tailBytes(header))
-    return frameName(header) + ": " + number(tail.size()) + " bytes of extents and sums, must be " +
-           number(tailBytes(header));
-  if (headSum(header, tail) != header.sum) return frameName(header) + ": head sum does not match";
+    return frameName(header) + ": " + number(tail.size()) +
+           " bytes of extents and checksums, must be " + number(tailBytes(header));
+  if (headSum(header, tail) != header.sum) return frameName(header) + ": header checksum mismatch";
   Totals totals;
   for (uint32_t i = 0; i < header.extentCount; ++i) {
     BulkExtent extent;

@@ -21,9 +21,9 @@ constexpr uint16_t kFirstPort = 600, kPorts = 1024 - kFirstPort;  // as bindresv
 // An address as kj prints it: numbers, which nobody has to be asked for.
 SocketAddress parse(const std::string& text) {
   HostPort place;
-  KJ_REQUIRE(parseHostPort(text, 0, place), "no numeric address", text.c_str());
+  KJ_REQUIRE(parseHostPort(text, 0, place), "not a numeric address", text.c_str());
   auto address = numericAddress(place.host, place.port);
-  KJ_REQUIRE(address.has_value(), "no numeric address", text.c_str());
+  KJ_REQUIRE(address.has_value(), "not a numeric address", text.c_str());
   return *address;
 }
 
@@ -69,7 +69,7 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> connectFromReservedPort(kj::AsyncIoConte
       failure = kj::cp(exception);
     }
   }
-  kj::throwFatalException(kj::mv(KJ_REQUIRE_NONNULL(failure, "an address of nothing")));
+  kj::throwFatalException(kj::mv(KJ_REQUIRE_NONNULL(failure, "no address to connect to")));
 }
 
 }  // namespace trainfs

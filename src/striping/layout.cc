@@ -64,7 +64,7 @@ void splitComponent(InodeId inode, const Layout& layout, size_t index, uint64_t 
 std::string checkOsts(const Component& component) {
   const auto& osts = component.ostList;
   if (!osts.empty() && osts.size() != component.stripeCount)
-    return "stripe count is not the number of OSTs listed";
+    return "stripe count does not match the number of OSTs listed";
   for (uint32_t ost : osts)
     if (ost >= kSingleOstChains) return "OST index " + std::to_string(ost) + " is too large";
   if (std::set<uint32_t>(osts.begin(), osts.end()).size() != osts.size())
@@ -75,24 +75,24 @@ std::string checkOsts(const Component& component) {
 }
 
 std::string checkOnMdt(const Component& component) {
-  if (component.startBytes != 0) return "only the first one can be on the MDT";
-  if (component.endBytes > kMdtBytesMax) return "the MDT takes at most 64K of a file";
+  if (component.startBytes != 0) return "only the first component can be on the MDT";
+  if (component.endBytes > kMdtBytesMax) return "a component on the MDT is limited to 64K";
   bool striped = component.stripeCount != 1 || component.stripeOffset != kAnyOst ||
                  !component.pool.empty() || !component.ostList.empty() ||
                  !component.chains.empty() || !component.exists.empty();
-  return striped ? "what is on the MDT has no stripes, OSTs or pool" : "";
+  return striped ? "a component on the MDT cannot have stripes, OSTs or a pool" : "";
 }
 
 std::string checkComponent(const Component& component) {
   if (component.pattern != Pattern::kRaid0 && !component.isOnMdt()) return "unknown pattern";
   if (component.isOnMdt())
     if (auto error = checkOnMdt(component); !error.empty()) return error;
-  if (component.endBytes <= component.startBytes) return "end is not beyond start";
+  if (component.endBytes <= component.startBytes) return "end is not greater than start";
   if (component.stripeBytes == 0 || component.stripeBytes % kBlockBytes != 0)
     return "stripe size is not a multiple of 64K";
   if (component.stripeBytes > kStripeBytesMax) return "stripe size is greater than 4G";
   if (component.endBytes != kExtentEof) {
-    if (component.endBytes > kFileBytesMax + 1) return "end is beyond the greatest file size";
+    if (component.endBytes > kFileBytesMax + 1) return "end exceeds the maximum file size";
     if (component.endBytes % component.stripeBytes != 0)
       return "end is not a multiple of the stripe size";
   }
@@ -100,9 +100,9 @@ std::string checkComponent(const Component& component) {
   if (component.stripeCount == 0 || (!all && component.stripeCount > kStripesMax))
     return "stripe count is not between 1 and " + std::to_string(kStripesMax);
   if (!component.chains.empty() && component.chains.size() != component.stripeCount)
-    return "stripe count is not the number of chains";
+    return "stripe count does not match the number of chains";
   if (!component.exists.empty() && component.exists.size() != component.chains.size())
-    return "existence is not known per chain";
+    return "'exists' does not have one value per chain";
   if (auto error = checkPoolName(component.pool); !error.empty()) return error;
   return checkOsts(component);
 }
@@ -135,7 +135,7 @@ std::string checkLayout(const Layout& layout) {
     const Component& component = layout.components[i];
     std::string error = checkComponent(component);
     if (error.empty() && component.startBytes != expectedStart)
-      error = i == 0 ? "start is not 0" : "start is not where the one before ends";
+      error = i == 0 ? "start is not 0" : "start is not the end of the previous component";
     if (!error.empty()) return "component " + std::to_string(i + 1) + ": " + error;
     expectedStart = component.endBytes;
   }

@@ -98,7 +98,7 @@ std::string parseFields(std::string_view text, Line& line) {
     if (key.size() == field.size()) return "'" + std::string(field) + "' is not KEY=VALUE";
     bool known = false;
     bool good = parseField(key, value, line, known);
-    if (!known) return "there is no field '" + std::string(key) + "'";
+    if (!known) return "unknown field '" + std::string(key) + "'";
     if (!good) return "bad " + std::string(key) + " '" + std::string(value) + "'";
     if (std::find(seen.begin(), seen.end(), key) != seen.end())
       return "'" + std::string(key) + "' is given twice";
@@ -124,7 +124,7 @@ Component complete(Line line, uint64_t endBefore, StateFields state) {
 
 std::string parseInto(std::string_view text, StateFields state, Layout& layout) {
   constexpr std::string_view kGeneration = "generation=";
-  if (text.size() > kLayoutTextBytesMax) return "the text is too long";
+  if (text.size() > kLayoutTextBytesMax) return "the layout text is too long";
   bool first = true;
   while (!text.empty()) {
     auto row = cut(text, '\n');
@@ -145,7 +145,7 @@ std::string parseInto(std::string_view text, StateFields state, Layout& layout) 
     uint64_t endBefore = layout.components.empty() ? 0 : layout.components.back().endBytes;
     layout.components.push_back(complete(std::move(line), endBefore, state));
   }
-  if (layout.components.empty()) return "there is no component";
+  if (layout.components.empty()) return "the layout has no components";
   return checkLayout(layout);
 }
 

@@ -14,7 +14,7 @@ std::string checkPool(const Component& component, const std::vector<Pool>& pools
   if (component.stripeOffset != kAnyOst) wanted.push_back(component.stripeOffset);
   for (uint32_t ost : wanted)
     if (!std::ranges::binary_search(pool->osts, ost))
-      return name + "does not have OST " + std::to_string(ost);
+      return name + "does not contain OST " + std::to_string(ost);
   return {};
 }
 

@@ -101,19 +101,21 @@ Request parse(int argc, char** argv) {
   Request request;
   ProgramOptions options("mkfs.trainfs",
                          "Formats a directory as a target of a trainfs file system.");
-  options.add("fsname", request.target.fsname, "name of the file system, 1 to 8 characters",
-              checkFsname);
-  options.add("mdt", mdt, "a metadata target");
-  options.add("ost", ost, "an object storage target");
-  options.add("mgs", request.target.mgs, "with --mdt: it also holds the cluster map");
+  options.add("fsname", request.target.fsname, "file system name, 1 to 8 characters", checkFsname);
+  options.add("mdt", mdt, "format a metadata target");
+  options.add("ost", ost, "format an object storage target");
+  options.add("mgs", request.target.mgs,
+              "with --mdt: also store the cluster map (MGS) on this target");
   options.add("replica", request.replica,
-              "with --mdt: a further copy of an MDT that there is, for 'tfs mds add' to fill");
-  options.add("index", index, "number of the target; an MDT's default is 0", 0, UINT16_MAX);
-  options.add("mgsnode", mgsNodes, "where the MGS is, HOST[:PORT][,...]; may be repeated",
+              "with --mdt: format an empty replica of an existing MDT, for 'tfs mds add'");
+  options.add("index", index, "target index (default for an MDT: 0)", 0, UINT16_MAX);
+  options.add("mgsnode", mgsNodes, "address of the MGS, HOST[:PORT][,...]; may be repeated",
               checkMgsNodes);
-  options.add("reformat", request.reformat, "format again what is a trainfs target already");
-  options.add("dry-run,-n,--dryrun", request.dryRun, "say what would be done, and do nothing");
-  options.addPositional("directory", directories, "where the target is to be", 1);
+  options.add("reformat", request.reformat,
+              "overwrite an existing trainfs target, destroying its data");
+  options.add("dry-run,-n,--dryrun", request.dryRun,
+              "print what would be done without changing anything");
+  options.addPositional("directory", directories, "directory to format", 1);
   options.addExamples(
       "  mkfs.trainfs --fsname=trainfs --mdt --mgs /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --mdt --replica /srv/trainfs/mdt0\n"
@@ -121,11 +123,11 @@ Request parse(int argc, char** argv) {
       "  mkfs.trainfs -n --fsname=trainfs --ost --index=1 --mgsnode=mds1 /srv/trainfs/ost1\n");
   options.parseOrExit(argc, argv);
 
-  if (directories.size() != 1) usage("one directory at a time");
-  if (mdt == ost) usage("say either --mdt or --ost");
+  if (directories.size() != 1) usage("specify exactly one directory");
+  if (mdt == ost) usage("specify either --mdt or --ost");
   if (request.target.fsname.empty()) usage("--fsname is missing");
-  if (ost && !index) usage("--index is missing: each OST has its own");
-  if (ost && request.replica) usage("--replica is of MDTs");
+  if (ost && !index) usage("--index is missing: each OST needs a unique index");
+  if (ost && request.replica) usage("--replica requires --mdt");
   request.directory = directories[0];
   request.target.kind = mdt ? Target::Kind::kMdt : Target::Kind::kOst;
   request.target.index = index.value_or(0);
@@ -171,7 +173,7 @@ std::string fileSystemOf(const std::string& directory) {
   char type[32];
   std::snprintf(type, sizeof type, "type 0x%x", magic);
   std::string name = untried != nullptr ? untried : type;
-  std::fprintf(stderr, "mkfs.trainfs: %s: warning: on %s; trainfs is tried on ext4 and xfs only\n",
+  std::fprintf(stderr, "mkfs.trainfs: %s: warning: on %s; trainfs is tested only on ext4 and xfs\n",
                directory.c_str(), name.c_str());
   return name;
 }
@@ -216,22 +218,23 @@ Found look(const std::string& directory) {
   if (Target target; found.target)
     found.name = loadTarget(directory, target).empty()
                      ? "target " + targetName(target)
-                     : "a target with a damaged " + std::string(kTargetFile);
+                     : "a target with a corrupt " + std::string(kTargetFile);
   return found;
 }
 
 void requireUsable(const Request& request, const Found& found) {
   if (!request.reformat) {
     if (found.target)
-      throw Failure("is " + found.name + " already; --reformat destroys it and starts anew");
+      throw Failure("is " + found.name +
+                    " already; use --reformat to destroy it and format it again");
     if (found.unfinished)
       throw Failure("holds a target whose formatting was interrupted; use --reformat");
     auto& what = found.places.empty() ? found.foreign : found.places[0];
-    if (!what.empty()) throw Failure("is not empty: there is '" + what + "'");
+    if (!what.empty()) throw Failure("is not empty: it contains '" + what + "'");
   }
   // Without a target file, a directory called `objects` may be anybody's.
   if (!found.ours() && !found.places.empty())
-    throw Failure("'" + found.places[0] + "' is in the way, and is not of a trainfs target");
+    throw Failure("'" + found.places[0] + "' already exists and is not part of a trainfs target");
 }
 
 // ---- Changing it ----
@@ -331,7 +334,7 @@ void format(const Request& request) {
   writeDraft(request);
   if (found.ours()) {
     std::printf("removing %s\n",
-                found.target ? found.name.c_str() : "what an interrupted format left");
+                found.target ? found.name.c_str() : "the remains of an interrupted format");
     std::fflush(stdout);
     removePlaces(request, found);
   }

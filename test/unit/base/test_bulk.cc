@@ -232,9 +232,9 @@ TEST_CASE("extents that lie are refused", "[bulk]") {
   CHECK(refused({"flags", "extent 1: unknown flags", BulkOp::kRead, kBulkReply,
                  [](Frame& f) { f.extents[1].flags = 4; }}));
   for (BulkOp op : {BulkOp::kRead, BulkOp::kWrite, BulkOp::kSync})
-    CHECK(refused({"verifier in request", "a verifier where none belongs", op, 0,
+    CHECK(refused({"verifier in request", "unexpected verifier", op, 0,
                    [](Frame& f) { f.extents[0].verifier = 1; }}));
-  CHECK(refused({"verifier in read", "a verifier where none belongs", BulkOp::kRead, kBulkReply,
+  CHECK(refused({"verifier in read", "unexpected verifier", BulkOp::kRead, kBulkReply,
                  [](Frame& f) { f.extents[0].verifier = 1; }}));
   CHECK(refused({"verify a write", "unknown flags 4", BulkOp::kWrite, 0,
                  [](Frame& f) { f.extents[0].flags = kExtentVerify; }}));
@@ -267,8 +267,8 @@ TEST_CASE("payload and sums must be what the extents say", "[bulk]") {
         f.header.sumCount += change;
       };
     };
-    CHECK(refused({"fewer sums", "sums for", op, flags, sums(-1)}));
-    CHECK(refused({"more sums", "sums for", op, flags, sums(1)}));
+    CHECK(refused({"fewer sums", "checksums for", op, flags, sums(-1)}));
+    CHECK(refused({"more sums", "checksums for", op, flags, sums(1)}));
   }
 }
 
@@ -279,7 +279,8 @@ TEST_CASE("a tail of another length than the header says is refused", "[bulk]") 
     auto other = bytes;
     other.resize(bytes.size() + change);
     sealHead(frame.header, bytes);
-    CHECK(checkHead(frame.header, other).find("bytes of extents and sums") != std::string::npos);
+    CHECK(checkHead(frame.header, other).find("bytes of extents and checksums") !=
+          std::string::npos);
   }
 }
 

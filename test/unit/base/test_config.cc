@@ -184,7 +184,7 @@ TEST_CASE("a check says what is wrong, or that nothing is, and starts nothing", 
   auto exit = good.run({"--config", file, "--check-config", "t"});
   REQUIRE(exit);
   CHECK(exit->status == 0);
-  CHECK(exit->text == file + " is right\n");
+  CHECK(exit->text == file + " is valid\n");
   contains(
       Program().refusal({"--config", dir.write("d.toml", "listen = 1"), "--check-config", "t"}),
       "d.toml:1: ");
@@ -214,7 +214,7 @@ TEST_CASE("the file may have what else are arguments without a name", "[config]"
   Server argued({"--config", file, "/argument", "c"});
   CHECK(argued.wrong == "");
   CHECK(argued.targets == List{"/argument", "c"});
-  contains(Server({}).wrong, "DIR is required, as an argument or as 'target' of the configuration");
+  contains(Server({}).wrong, "DIR is required, as an argument or as 'target' in the configuration");
   auto empty = dir.write("empty.toml", "");
   contains(Server({"--config", empty}).wrong,
            empty + ": key 'target' is missing, and no DIR is given on the command line");

@@ -40,7 +40,7 @@ TEST_CASE("words leave out the program's text and keep what it was about") {
 TEST_CASE("words of peers and of timers") {
   CHECK(wordsOf("remote exception: remote exception: too many calls\nstack: 1 2") ==
         "too many calls");
-  CHECK(wordsOf("operation timed out") == "no answer in time");
+  CHECK(wordsOf("operation timed out") == "timed out waiting for a reply");
   CHECK(wordsOf("Message is too large.  To increase the limit, see ReaderOptions.") ==
         "Message is too large");
   CHECK(wordsOf("one (of two) may be served at a:7; both must not") ==

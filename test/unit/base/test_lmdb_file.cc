@@ -112,7 +112,7 @@ TEST_CASE("an index that was cut off is refused by name, wherever the cut is") {
     if (wrong.empty()) {
       CHECK(outcome == 0);  // what is missing was free
     } else {
-      CHECK(wrong.starts_with(file + ": cut off"));
+      CHECK(wrong.starts_with(file + ": truncated"));
       CHECK(outcome == 1);
     }
   }
@@ -127,7 +127,7 @@ TEST_CASE("an index whose last page is there in part is cut off, though it can b
   for (uint64_t missing : {1, 19, 512, 4095}) {
     fs::copy_file(directory / "kept", file, fs::copy_options::overwrite_existing);
     fs::resize_file(file, whole - missing);
-    CHECK(checkLmdbFile(directory / "index").starts_with(file + ": cut off"));
+    CHECK(checkLmdbFile(directory / "index").starts_with(file + ": truncated"));
   }
 }
 
@@ -226,6 +226,6 @@ TEST_CASE("an index of a newer format is refused by name and left as it is") {
   std::string said;
   CHECK(openInChild(directory / "index", said) == 1);
   CHECK(said ==
-        "object index " + directory / "index" + " has format version 2, only 1 is known here");
+        "object index " + directory / "index" + " has format version 2, but only 1 is supported");
   CHECK(directory.read("index/data.mdb") == newer);
 }

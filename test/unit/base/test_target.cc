@@ -129,13 +129,13 @@ TEST_CASE("a target that breaks a limit is neither saved nor loaded", "[target]"
   refused("out of range, 0 to 65534", [](Target& t) { t.index = 65535; }, goodOst());
   refused("out of range, 0 to 255", [](Target& t) { t.index = 256, t.mgs = false; }, goodMdt());
   refused("UUID", [](Target& t) { t.uuid = "x"; }, goodOst());
-  refused("mgs is for an MDT", [](Target& t) { t.mgs = true; }, goodOst());
-  refused("MDT of index 0", [](Target& t) { t.index = 1; }, goodMdt());
+  refused("mgs is only valid for an MDT", [](Target& t) { t.mgs = true; }, goodOst());
+  refused("MDT with index 0", [](Target& t) { t.index = 1; }, goodMdt());
   refused("mgsnode is missing", [](Target& t) { t.mgsNodes.clear(); }, goodOst());
   refused("mgsnode is missing", [](Target& t) { t.mgs = false; }, goodMdt());
   for (const char* node : {"", ":7171", "host:", "host:0", "host:99999", "a b", "*"})
     refused("must be HOST[:PORT]", [&](Target& t) { t.mgsNodes = {node}; }, goodOst());
-  refused("at most 64", [](Target& t) { t.mgsNodes.assign(65, "host"); }, goodOst());
+  refused("the limit is 64", [](Target& t) { t.mgsNodes.assign(65, "host"); }, goodOst());
   refused("mgsnode_learnt 'a b' must be", [](Target& t) { t.learntMgsNodes = {"a b"}; }, goodOst());
 }
 
@@ -149,7 +149,7 @@ TEST_CASE("a damaged target file is refused with its name and the place", "[targ
   CHECK(loadText(kGoodText + std::string(65 * 1024, '#')).find("larger than") != std::string::npos);
   CHECK(loadText(kGoodText + "extra = 1\n").find(":8: key 'extra' is unknown") !=
         std::string::npos);
-  CHECK(loadText(replaced(kGoodText, "version = 1", "version = 2")).find("only 1 is known") !=
+  CHECK(loadText(replaced(kGoodText, "version = 1", "version = 2")).find("only 1 is supported") !=
         std::string::npos);
   CHECK(loadText(replaced(kGoodText, "\"ost\"", "\"mgt\""))
             .find(":2: key 'kind' is 'mgt', must be 'mdt' or 'ost'") != std::string::npos);

@@ -156,7 +156,7 @@ TEST_CASE("checkLayout says what is wrong and in which component") {
   REQUIRE_FALSE(broken([](Component& c) { c.endBytes = 5 * kMiB; }).empty());
   REQUIRE_FALSE(broken([](Component& c) { c.endBytes = 0; }).empty());
   REQUIRE(broken([](Component& c) { c.pattern = Pattern::kMdt; }) ==
-          "component 1: the MDT takes at most 64K of a file");
+          "component 1: a component on the MDT is limited to 64K");
   auto onMdt = [&](auto change) {
     return broken([&](Component& c) {
       c.pattern = Pattern::kMdt;
@@ -168,7 +168,7 @@ TEST_CASE("checkLayout says what is wrong and in which component") {
   for (auto& error : {onMdt([](Component& c) { c.stripeCount = 2; }),
                       onMdt([](Component& c) { c.pool = "flash"; }),
                       onMdt([](Component& c) { c.chains = {{0}}; })})
-    REQUIRE(error == "component 1: what is on the MDT has no stripes, OSTs or pool");
+    REQUIRE(error == "component 1: a component on the MDT cannot have stripes, OSTs or a pool");
   REQUIRE_FALSE(broken([](Component& c) { c.pool = "sixteen-letters-"; }).empty());
   REQUIRE_FALSE(broken([](Component& c) { c.pool = "a b"; }).empty());
   REQUIRE_FALSE(broken([](Component& c) { c.ostList = {1, 2}; }).empty());

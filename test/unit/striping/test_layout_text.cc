@@ -62,10 +62,10 @@ TEST_CASE("a default stripe size shrinks to fit the component's end") {
 
 TEST_CASE("bad text is refused with the field's name") {
   auto error = [](std::string_view text) { return parseLayout(text).error; };
-  REQUIRE(error("") == "there is no component");
-  REQUIRE(error("generation=1") == "there is no component");
+  REQUIRE(error("") == "the layout has no components");
+  REQUIRE(error("generation=1") == "the layout has no components");
   REQUIRE(error("generation=x\nend=eof") == "bad generation 'x'");
-  REQUIRE(error("stripes=4") == "component 1: there is no field 'stripes'");
+  REQUIRE(error("stripes=4") == "component 1: unknown field 'stripes'");
   REQUIRE(error("stripe_count") == "component 1: 'stripe_count' is not KEY=VALUE");
   REQUIRE(error("stripe_count=") == "component 1: bad stripe_count ''");
   REQUIRE(error("stripe_count=4x") == "component 1: bad stripe_count '4x'");
@@ -78,8 +78,8 @@ TEST_CASE("bad text is refused with the field's name") {
   REQUIRE(error("pattern=raid6") == "component 1: bad pattern 'raid6'");
   REQUIRE(error("pool=a/b") == "component 1: bad pool 'a/b'");
   REQUIRE(error("stripe_size=100K") == "component 1: stripe size is not a multiple of 64K");
-  REQUIRE(error("end=eof\nend=eof") == "component 2: end is not beyond start");
-  REQUIRE(error(std::string(kLayoutTextBytesMax + 1, ' ')) == "the text is too long");
+  REQUIRE(error("end=eof\nend=eof") == "component 2: end is not greater than start");
+  REQUIRE(error(std::string(kLayoutTextBytesMax + 1, ' ')) == "the layout text is too long");
   std::string many;
   for (int i = 1; i <= 33; i++) many += "end=" + std::to_string(i) + "M\n";
   REQUIRE(error(many) == "component 33: too many components");

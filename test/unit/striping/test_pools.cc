@@ -60,5 +60,5 @@ TEST_CASE("what is wrong with a layout's pool is said") {
   layout.components[0].stripeOffset = 3;
   REQUIRE(checkPools(layout, kPools) == "");
   layout.components[0].ostList = {1, 2};
-  REQUIRE(checkPools(layout, kPools) == "pool 'flash' does not have OST 2");
+  REQUIRE(checkPools(layout, kPools) == "pool 'flash' does not contain OST 2");
 }

@@ -47,14 +47,14 @@ prints 'removing target trainfs-OST0012$'
 expect 0 $ost --reformat ost18
 [ ! -e ost18/mdt ] && [ -d ost18/objects ] || fail "wrong removal"
 echo garbage >ost18/trainfs-target.toml
-expect 1 $ost ost18; says 'damaged'
+expect 1 $ost ost18; says 'corrupt'
 expect 0 $ost --reformat ost18
 
 # Foreign data.
 mkdir foreign; echo mine >foreign/x
-expect 1 $ost foreign; says "foreign: is not empty: there is 'x'"
+expect 1 $ost foreign; says "foreign: is not empty: it contains 'x'"
 mkdir foreign/objects; echo mine >foreign/objects/y
-expect 1 $ost --reformat foreign; says "'objects' is in the way"
+expect 1 $ost --reformat foreign; says "'objects' already exists and is not part of a trainfs target"
 [ "$(cat foreign/objects/y)" = mine ] && [ ! -e foreign/trainfs-target.toml ] || fail "harmed foreign data"
 mkdir -p disk/lost+found
 expect 0 $ost disk
@@ -64,7 +64,7 @@ mkdir cut; touch cut/trainfs-target.toml.new
 expect 1 $ost cut; says 'interrupted'
 mkdir cut/objects; touch cut/objects/z
 expect 0 $ost --reformat cut
-prints 'removing what an interrupted format left'
+prints 'removing the remains of an interrupted format'
 [ "$(listed cut)" = "$(printf 'cut/index\ncut/objects\ncut/trainfs-target.toml')" ] || fail "leftovers"
 
 # A target in use.
@@ -95,8 +95,8 @@ refused 'index' --fsname=trainfs --ost --index=-1 --mgsnode=h dry
 refused 'mgsnode' --fsname=trainfs --ost --index=1 dry
 refused 'mgsnode' --fsname=trainfs --ost --index=1 --mgsnode=h, dry
 refused 'mgsnode' --fsname=trainfs --ost --index=1 --mgsnode=h:0 dry
-refused 'mgs is for an MDT' --fsname=trainfs --ost --mgs --index=1 --mgsnode=h dry
-refused 'MDT of index 0' --fsname=trainfs --mdt --mgs --index=1 dry
+refused 'mgs is only valid for an MDT' --fsname=trainfs --ost --mgs --index=1 --mgsnode=h dry
+refused 'MDT with index 0' --fsname=trainfs --mdt --mgs --index=1 dry
 refused 'mgsnode is missing' --fsname=trainfs --mdt --index=1 dry
 printf 'mdt = true\nfsname = "ninechars"\n' >wrong.toml
 refused "wrong.toml:2: key 'fsname' is 'ninechars', must be" --config=wrong.toml dry
