@@ -35,38 +35,46 @@ struct Config {
 
 void declare(ProgramOptions& options, Config& config) {
   options.addForDaemon();
-  options.add("listen", config.listen,
-              "address to listen on, HOST[:PORT]: one port per target from PORT on; 0: any",
-              checkListenAddress);
+  options.add(
+      "listen", config.listen,
+      "listen on HOST[:PORT]; targets use consecutive ports starting at PORT (0: any free port)",
+      checkListenAddress);
   options.add("advertise", config.advertise,
-              "host by which other replicas and clients reach this server; default: that of "
-              "--listen, or else the name of this host",
+              "host that clients and other replicas use to reach this server (default: the host of "
+              "--listen, or else this machine's host name)",
               checkReachableHost);
-  options.add("client-term", config.clientTermSeconds,
-              "seconds that a client may rely on its caches after its last renewal", 1, 600);
+  options.add(
+      "client-term", config.clientTermSeconds,
+      "client lease duration in seconds: how long a client may use its caches after a renewal", 1,
+      600);
   options.add("ost-term", config.ostTermSeconds,
-              "seconds that an OST may serve after its last renewal", 5, 600);
+              "OST lease duration in seconds: how long an OST may serve after a renewal", 5, 600);
   options.add("evict-after", config.silenceSeconds,
-              "seconds of silence after which a client is evicted", 1, 86400);
-  options.add("max-connections", config.connectionsMax, "connections at a time", 1, 65536);
-  options.add("max-clients", config.sessionsMax, "sessions of clients at a time", 1, 65536);
+              "evict a client that has been unresponsive for this many seconds", 1, 86400);
+  options.add("max-connections", config.connectionsMax, "maximum number of connections", 1, 65536);
+  options.add("max-clients", config.sessionsMax, "maximum number of client sessions", 1, 65536);
   options.add("map-size", config.mapGigabytes,
-              "GiB of address space for the store, the most that it can grow to", 1, 16384);
+              "maximum size of the metadata store in GiB (reserved as address space)", 1, 16384);
   options.add("reserve", config.reserveMegabytes,
-              "MiB of disk kept for the store: with less, only what frees something is done", 64,
-              65536);
-  options.add("changelog-max", config.changelogThousands,
-              "thousand records that a user of the changelog may fall behind", 1, 1000000);
-  options.add("changelog-idle", config.changelogIdleDays,
-              "days after which a user of the changelog that clears nothing is deregistered", 1,
-              3650);
+              "disk space in MiB reserved for the metadata store; with less free space, only "
+              "operations that free space are accepted",
+              64, 65536);
+  options.add(
+      "changelog-max", config.changelogThousands,
+      "deregister a changelog user that falls behind by more than this many thousand records", 1,
+      1000000);
+  options.add(
+      "changelog-idle", config.changelogIdleDays,
+      "deregister a changelog user that has records to clear and is idle for this many days", 1,
+      3650);
   options.add("metrics-listen", config.metricsListen,
-              "HOST:PORT of an HTTP endpoint for Prometheus; default: none", checkMetricsAddress);
+              "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
+              checkMetricsAddress);
   options.add("check", config.check,
-              "look whether the metadata is sound, tell what is not, and serve nobody; status 1 if "
-              "anything is not");
-  options.addPositional("DIR", config.directories, "targets, made by mkfs.trainfs --mdt", 1,
-                        "target");
+              "check the metadata for consistency, print the problems and exit (status 1 if there "
+              "are any)");
+  options.addPositional("DIR", config.directories,
+                        "target directories, formatted with mkfs.trainfs --mdt", 1, "target");
 }
 
 ServerOptions serverOptions(const Config& config) {
@@ -93,7 +101,7 @@ Target loadMdt(const std::string& directory) {
   Target target;
   if (auto wrong = loadTarget(directory, target); !wrong.empty()) throw std::runtime_error(wrong);
   if (target.kind != Target::Kind::kMdt)
-    throw std::runtime_error(directory + ": " + targetName(target) + " is no metadata target");
+    throw std::runtime_error(directory + ": " + targetName(target) + " is not a metadata target");
   return target;
 }
 
@@ -104,7 +112,7 @@ void requireTogether(const MdtConfig& one, const MdtConfig& other) {
     throw std::runtime_error(both + " belong to different file systems");
   if (one.target.index == other.target.index)
     throw std::runtime_error(both + " are both " + targetName(one.target) +
-                             ": each of its replicas needs a server of its own");
+                             ": each replica of an MDT needs its own server");
 }
 
 std::vector<MdtConfig> loadMdts(const Config& config) {
@@ -113,7 +121,7 @@ std::vector<MdtConfig> loadMdts(const Config& config) {
   HostPort at;
   parseHostPort(config.listen, kDefaultMdsPort, at);
   if (at.port + config.directories.size() - 1 > 65535)
-    throw std::runtime_error("ports beyond 65535");
+    throw std::runtime_error("the port range extends beyond 65535; choose a lower first port");
   std::vector<MdtConfig> mdts;
   for (auto& directory : config.directories) {
     MdtConfig mdt{directory,        loadMdt(directory),     at,

@@ -69,7 +69,7 @@ std::unique_ptr<Journal> openJournal(const MdtConfig& mdt) {
   auto journal = Journal::open(mdt.directory + "/mdt", mdt.journal, replicaOf(mdt));
   auto view = journal->store().snapshot();
   KJ_REQUIRE(fsname(*view) == mdt.target.fsname && mdtIndex(*view) == mdt.target.index,
-             "the metadata is that of another target", mdt.target.fsname, mdt.target.index);
+             "the metadata store belongs to another target", mdt.target.fsname, mdt.target.index);
   return journal;
 }
 
@@ -119,7 +119,8 @@ kj::Promise<void> ServedMdt::copyWhenNeeded(Replica& replica, Journal& journal) 
     co_await copyStore(network_, identity_, source, mdt_.directory, mdt_.journal.store,
                        journal.vote());
   } catch (const kj::Exception& exception) {
-    spdlog::warn("no copy from the replica at {}: {}", source.address, words(exception));
+    spdlog::warn("cannot copy the metadata from the replica at {}: {}", source.address,
+                 words(exception));
   }
 }
 
@@ -145,13 +146,13 @@ kj::Promise<void> ServedMdt::handOver(Replica& replica) {
   for (;;) {
     auto leader = replica.leader();
     if (leader && leader->id != identity_.self.id) {
-      spdlog::info("handed over to the replica at {}", leader->address);
+      spdlog::info("transferred leadership to the replica at {}", leader->address);
       co_return;
     }
     if (timer.now() >= end) break;
     co_await timer.afterDelay(kLookForLeader);
   }
-  spdlog::info("no other replica took over in time");
+  spdlog::info("no other replica took over as leader in time");
 }
 
 }  // namespace trainfs::mds

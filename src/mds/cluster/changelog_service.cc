@@ -18,7 +18,7 @@ ChangelogService::Users ChangelogService::users() {
 kj::Promise<Result<uint32_t>> ChangelogService::add(std::string name) {
   auto outcome = co_await commands_.run(RegisterChangelogOp{name});
   if (outcome.error != 0) co_return Errno(outcome.error);
-  spdlog::info("changelog user cl{} ({}) is registered", outcome.value,
+  spdlog::info("changelog user cl{} ({}) registered", outcome.value,
                name.empty() ? "no name" : name);
   co_return static_cast<uint32_t>(outcome.value);
 }
@@ -26,7 +26,7 @@ kj::Promise<Result<uint32_t>> ChangelogService::add(std::string name) {
 kj::Promise<Status> ChangelogService::remove(uint32_t user) {
   auto outcome = co_await commands_.run(DeregisterChangelogOp{user});
   if (outcome.error != 0) co_return Errno(outcome.error);
-  spdlog::info("changelog user cl{} is deregistered", user);
+  spdlog::info("changelog user cl{} deregistered", user);
   cleared_.notify();
   co_return Done{};
 }
@@ -44,7 +44,7 @@ kj::Promise<void> ChangelogService::run() {
       co_await removeLaggards();
       while (hasClearedChanges(*store_.snapshot())) co_await trim();
     } catch (const kj::Exception& e) {
-      spdlog::error("the changelog cannot be looked after: {}", words(e));
+      spdlog::error("changelog maintenance failed: {}", words(e));
     }
     co_await cleared_.wait().exclusiveJoin(timer_.afterDelay(pause_));
   }
@@ -69,8 +69,8 @@ kj::Promise<void> ChangelogService::removeLaggards() {
     bool idleTooLong = behind != 0 && idle > idleMax_;
     if (behind <= recordsMax_ && !idleTooLong) continue;
     spdlog::warn(
-        "changelog user cl{} ({}) has {} records to clear and was last heard of {} s ago: it is "
-        "deregistered",
+        "deregistering changelog user cl{} ({}): it has {} uncleared records and was last active "
+        "{} s ago (see --changelog-max and --changelog-idle)",
         user.id, user.name, behind, idle / kj::SECONDS);
     (void)co_await remove(user.id);  // somebody else may just have done it
   }

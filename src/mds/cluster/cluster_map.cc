@@ -28,7 +28,7 @@ uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control,
   ost.leaseUntil = timer_.now() + term_;
   ost.registration = ++registrations_;
   lastRegistration_ = timer_.now();
-  spdlog::info("{} serves at {} ({} data ports)", ostName(fsname_, ost.record.index),
+  spdlog::info("{} is up at {} ({} data ports)", ostName(fsname_, ost.record.index),
                ost.record.host, ost.record.ports.size());
   newVersion();
   return ost.registration;
@@ -55,7 +55,7 @@ void OstTable::expire() {
   bool othersAreAway = mostAreBack() && lastRegistration_ + kLastOneMax <= now;
   for (auto& [index, ost] : osts_) {
     bool over = ost.leaseUntil <= now;
-    if (over && ost.active) deactivate(ost, "its lease ran out");
+    if (over && ost.active) deactivate(ost, "its lease expired");
     if ((over || othersAreAway) && std::exchange(ost.awaited, false)) changed_.notify();
   }
 }
@@ -137,7 +137,7 @@ std::vector<striping::OstSpace> OstTable::space() const {
 void OstTable::deactivate(Ost& ost, const char* why) {
   ost.active = false;
   ost.control = nullptr;
-  spdlog::warn("{} is away: {}", ostName(fsname_, ost.record.index), why);
+  spdlog::warn("{} is down: {}", ostName(fsname_, ost.record.index), why);
   newVersion();
 }
 

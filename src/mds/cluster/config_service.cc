@@ -52,14 +52,15 @@ void ConfigService::gone(const void* follower) {
 
 kj::Promise<void> ConfigService::follow(rpc::Mds::Client mdt0) {
   auto answer = co_await mdt0.configRequest().send();
-  KJ_REQUIRE(answer.getError() == 0, "MDT0000 does not tell the configuration", answer.getError());
+  KJ_REQUIRE(answer.getError() == 0, "cannot get the cluster configuration from MDT0000",
+             answer.getError());
   auto keeper = answer.getKeeper();
   for (;;) {
     auto request = keeper.followRequest();
     request.setVersion(osts_.config().version);
     auto news = co_await request.send();
     int error = co_await store(decodeConfig(news.getConfig()));
-    KJ_REQUIRE(error == 0, "the configuration cannot be stored", error);
+    KJ_REQUIRE(error == 0, "cannot store the cluster configuration", error);
   }
 }
 

@@ -23,7 +23,7 @@ kj::Promise<void> Fence::at(uint32_t index, SessionId session, uint32_t epoch) {
         co_await timer_.timeoutAfter(options_.ostTerm, request.send().ignoreResult());
         co_return;
       } catch (const kj::Exception& e) {
-        spdlog::warn("OST {} has not fenced session {}: {}", index, session.value, words(e));
+        spdlog::warn("cannot fence session {} on OST {}: {}", session.value, index, words(e));
       }
     }
     const Ost& ost = *osts_.find(index);

@@ -51,7 +51,8 @@ kj::Promise<std::vector<std::string>> MdtTable::findServers(uint16_t mdt) {
                   .exclusiveJoin(timer_.afterDelay(kAnswerMax).then([] { return false; }));
   known = servers(mdt);
   if (known.empty() && !told)
-    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "MDT0000 cannot be asked for an MDT", mdt));
+    kj::throwFatalException(
+        KJ_EXCEPTION(OVERLOADED, "cannot reach MDT0000 to look up the address of an MDT", mdt));
   co_return known;
 }
 
@@ -102,7 +103,7 @@ kj::Promise<Status> MdtTable::heard(MdtRecord record, TargetStatus status) {
   }
   others_[index] = {std::move(servers), std::move(status), timer_.now()};
   if (isNews) {
-    spdlog::info("MDT{:04x} serves at {}", index, others_[index].servers.front());
+    spdlog::info("MDT{:04x} is up at {}", index, others_[index].servers.front());
     onChange_();
   }
   co_return Done{};
@@ -122,7 +123,7 @@ void MdtTable::expire() {
   for (auto& [index, mdt] : others_) {
     if (!mdt.status.active || timer_.now() - mdt.heardAt <= options_.ostTerm) continue;
     mdt.status.active = false;
-    spdlog::warn("MDT{:04x} is away", index);
+    spdlog::warn("MDT{:04x} is down", index);
     onChange_();
   }
 }
@@ -133,13 +134,13 @@ kj::Promise<void> MdtTable::keepRegistered() {
   bool told = false;
   for (size_t attempt = 0;; ++attempt) {
     auto nodes = others_[0].servers;
-    KJ_REQUIRE(!nodes.empty(), "this target names no MGS (mgsnode)");
+    KJ_REQUIRE(!nodes.empty(), "this target has no MGS address (mgsnode)");
     auto node = nodes[attempt % nodes.size()];
     try {
       co_await registerAt(node);
     } catch (const kj::Exception& exception) {
       if (!std::exchange(told, true))
-        spdlog::warn("MDT0000 does not answer at {}: {}; trying on", node, words(exception));
+        spdlog::warn("cannot reach MDT0000 at {}: {}; retrying", node, words(exception));
     }
     others_[0].status.active = false;
     co_await timer_.afterDelay(options_.retryDelay);
@@ -163,7 +164,7 @@ kj::Promise<void> MdtTable::keepTelling(rpc::Mds::Client mdt0, std::string node)
     for (size_t i = 0; i < servers.size(); ++i) out.set(i, servers[i].c_str());
     encode(own(), request.initStatus());
     auto answer = co_await timer_.timeoutAfter(kAnswerMax, request.send());
-    KJ_REQUIRE(answer.getError() == 0, "MDT0000 refuses this MDT", answer.getMessage());
+    KJ_REQUIRE(answer.getError() == 0, "MDT0000 refused to register this MDT", answer.getMessage());
     learn(answer, node);
     co_await timer_.afterDelay(kTellEvery).exclusiveJoin(askNow_.wait());
   }

@@ -89,7 +89,7 @@ kj::Promise<bool> Reaper::destroyOn(uint32_t index, std::vector<ObjectId> object
     co_await destroy(KJ_UNWRAP_OR(osts_.control(index), co_return false), timer_, objects);
     co_return true;
   } catch (const kj::Exception& e) {
-    spdlog::warn("objects on OST {} are not destroyed yet: {}", index, words(e));
+    spdlog::warn("cannot destroy objects on OST {} yet: {}", index, words(e));
   }
   co_return false;
 }

@@ -29,7 +29,7 @@ Truncations::Truncations(Store& store, Log& log, Choices& choices, OstTable& ost
       options_(options),
       tasks_(tasks) {
   auto left = truncations(*store_.snapshot());
-  if (!left.empty()) spdlog::info("going on with {} truncations", left.size());
+  if (!left.empty()) spdlog::info("resuming {} unfinished truncations", left.size());
   for (auto& command : left) {
     auto entry = enter(setOf(command).inode);
     tasks_.add(carryOn(std::move(command), kj::mv(entry)));
@@ -53,13 +53,13 @@ void Truncations::leave(InodeId inode, UnderWay& entry, Outcome outcome) {
 kj::Promise<void> Truncations::changed(kj::TimePoint deadline) {
   if (timer_.now() >= deadline)
     kj::throwFatalException(
-        KJ_EXCEPTION(OVERLOADED, "a file's truncation waits for an OST that is away"));
+        KJ_EXCEPTION(OVERLOADED, "truncation is waiting for an OST that is down"));
   co_await changed_.wait().exclusiveJoin(timer_.atTime(deadline));
 }
 
 kj::Promise<Outcome> Truncations::run(Command command) {
   InodeId inode = setOf(command).inode;
-  KJ_REQUIRE(!has(inode), "a file's truncation began within another", inode.value);
+  KJ_REQUIRE(!has(inode), "a truncation of this inode is already in progress", inode.value);
   if (isRepeated(command, *store_.snapshot())) co_return co_await log_.append(kj::mv(command));
   auto entry = enter(inode);
   tasks_.add(begin(kj::mv(command), entry));
@@ -99,7 +99,7 @@ kj::Promise<Outcome> Truncations::cutAndApply(Command command) {
       command.session = kMdsItself;
       command.slot = kNoSlot;
     } else {
-      spdlog::debug("inode {:#x}: its truncation cannot be applied yet: {}", set.inode.value,
+      spdlog::debug("inode {:#x}: cannot apply the truncation yet: {}", set.inode.value,
                     strerror(outcome.error));  // the store is full
       co_await timer_.afterDelay(options_.retryDelay);
     }
@@ -137,7 +137,7 @@ kj::Promise<int> Truncations::cutObjects(const SetAttrOp& set) {
   for (int each : co_await kj::joinPromises(calls.finish()))
     if (each != 0) error = each;
   if (error != 0)
-    spdlog::error("inode {:#x}: part of it cannot be truncated: {}", set.inode.value,
+    spdlog::error("inode {:#x}: cannot truncate one of its objects: {}", set.inode.value,
                   strerror(error));
   co_return error;
 }
@@ -151,7 +151,7 @@ kj::Promise<int> Truncations::cutOn(uint32_t index, Cuts cuts) {
       try {
         co_return co_await cut(*control, cuts).exclusiveJoin(registrationOver(index, registration));
       } catch (const kj::Exception& e) {
-        spdlog::debug("objects on OST {} are not cut yet: {}", index, words(e));
+        spdlog::debug("cannot truncate objects on OST {} yet: {}", index, words(e));
       }
     }
     co_await osts_.changed().exclusiveJoin(timer_.afterDelay(options_.retryDelay));
@@ -162,7 +162,7 @@ kj::Promise<int> Truncations::registrationOver(uint32_t index, uint64_t registra
   for (;;) {
     auto* ost = osts_.find(index);
     if (ost == nullptr || !ost->active || ost->registration != registration)
-      kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the OST's registration is over", index));
+      kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the OST is no longer registered", index));
     co_await osts_.changed();
   }
 }
@@ -179,7 +179,7 @@ kj::Promise<int> Truncations::cut(rpc::OssControl::Client control, const Cuts& c
       list[i].setSizeBytes(cuts[begin + i].sizeBytes);
     }
     auto response = co_await request.send();
-    KJ_REQUIRE(response.getErrors().size() == count, "an OST answered for other objects");
+    KJ_REQUIRE(response.getErrors().size() == count, "OST reply has the wrong number of objects");
     for (int each : response.getErrors())
       if (each != 0) error = each;
   }

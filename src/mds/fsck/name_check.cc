@@ -104,15 +104,16 @@ kj::Promise<void> NameCheck::require(uint16_t mdt, std::vector<NamedInode> names
     }
   }
   if (!error.empty()) {
-    found.problems.push_back(
-        fmt::format("{} names could not be checked with MDT{:04x}: {}", names.size(), mdt, error));
+    found.problems.push_back(fmt::format(
+        "{} directory entries could not be checked with MDT{:04x}: {}", names.size(), mdt, error));
     co_return;
   }
   for (auto& name : names) {
     auto key = keyOf(name);
     if (key.empty()) continue;
     auto problem = fmt::format(
-        "inode {} and its name in directory {}, one of which MDT{:04x} has, do not know each other",
+        "inode {} and its entry in directory {} do not refer to each other (one of them is on "
+        "MDT{:04x})",
         name.inode.value, name.at.parent.value, mdt);
     if (key[0] == 'D') problem += fmt::format(": {}", parseEntryKey(key).name);
     co_await tell(std::move(problem), std::move(key), found);
@@ -142,8 +143,8 @@ kj::Promise<void> NameCheck::requireAgreement(InodeId inode, Found& found) {
   }
   auto record = findInode(*parts_.store.snapshot(), inode);
   bool isNamed = record && (record->parent != kNoInode || inode.birthMdt() != mdt_);
-  auto problem = isNamed ? fmt::format("MDTs do not agree on directory {}", inode.value)
-                         : fmt::format("inode {} has no name", inode.value);
+  auto problem = isNamed ? fmt::format("directory {} is inconsistent between MDTs", inode.value)
+                         : fmt::format("inode {} has no directory entry", inode.value);
   co_await tell(std::move(problem), inodeKey(inode), found);
 }
 
@@ -164,7 +165,7 @@ kj::Promise<void> NameCheck::mend(std::string key) {
       auto outcome = co_await parts_.coordinator.run(std::move(request));
       error = outcome.error;
     } catch (const kj::Exception& exception) {
-      spdlog::warn("what MDTs do not agree on cannot be mended: {}", words(exception));
+      spdlog::warn("cannot repair an inconsistency between MDTs: {}", words(exception));
     }
     if (error != 0 && error != kPlanAnew) co_return;
     if (error == 0) continue;

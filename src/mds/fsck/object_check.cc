@@ -108,7 +108,7 @@ void ObjectCheck::giveUp(uint32_t ost, const std::string& why, Found& found) {
 kj::Maybe<rpc::OssControl::Client> ObjectCheck::reach(uint32_t ost, Found& found) {
   if (givenUp_.contains(ost)) return nullptr;
   auto control = osts_.control(ost);
-  if (control == nullptr) giveUp(ost, "it is away", found);
+  if (control == nullptr) giveUp(ost, "it is down", found);
   return control;
 }
 
@@ -143,7 +143,7 @@ kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const Objects& objec
     for (auto& one : lost)
       found.problems.push_back(fmt::format(
           "{} ({}) is {} on {}", describe(one.object), co_await pathOf_(one.object.inode),
-          one.error == 0 ? "missing" : "damaged", ostName(fsname_, ost)));
+          one.error == 0 ? "missing" : "corrupt", ostName(fsname_, ost)));
   } catch (const kj::Exception& e) {
     giveUp(ost, words(e), found);
   }
@@ -160,7 +160,7 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
     {
       auto view = store_.snapshot();
       for (auto id : list.getObjects()) {
-        KJ_REQUIRE(id.size() == kObjectIdBytes, "an OST listed something else than objects");
+        KJ_REQUIRE(id.size() == kObjectIdBytes, "OST returned a malformed object list");
         auto object = decodeObjectId(id.begin());
         if (object.inode.birthMdt() != mdt_) continue;  // another MDT's check looks at it
         if (task_ == Task::kRemove) ++seen_;
@@ -187,10 +187,10 @@ kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssContr
   auto tell = [&](const Objects& objects, const char* why) {
     for (auto& object : objects)
       found.problems.push_back(
-          fmt::format("{} is on {}, and {}", describe(object), ostName(fsname_, ost), why));
+          fmt::format("{} is on {}, but {}", describe(object), ostName(fsname_, ost), why));
   };
-  tell(nobodys, "no file has it");
-  if (task_ == Task::kFind) tell(unknown, "its file is not known");
+  tell(nobodys, "no file refers to it");
+  if (task_ == Task::kFind) tell(unknown, "its file is unknown");
 }
 
 }  // namespace trainfs::mds

@@ -42,7 +42,7 @@ void RunningCheck::run() {
     }
   });
   KJ_IF_MAYBE (exception, failure)
-    report({std::string("the check cannot go on: ") + exception->getDescription().cStr(), {}});
+    report({std::string("check aborted: ") + exception->getDescription().cStr(), {}});
   std::lock_guard lock(mutex_);
   found_.end = true;
 }

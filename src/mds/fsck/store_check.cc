@@ -62,7 +62,9 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     case 'W':
       return visitRelation(key);
     case 'S':
-      if (key[1] == 's') requireSession("slot of a missing session", sessionOfSlotKey(key).value);
+      if (key[1] == 's')
+        requireSession("reply slot belongs to a missing session: session",
+                       sessionOfSlotKey(key).value);
       return;
     case 'G':
       return visitGarbage(key, value);
@@ -79,7 +81,7 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     case 'V':
       return;
     default:
-      problem("unknown key", static_cast<uint8_t>(key[0]));
+      problem("unknown key type", static_cast<uint8_t>(key[0]));
   }
 }
 
@@ -89,7 +91,7 @@ void StoreCheck::visitInode(std::string_view key, std::string_view value) {
   InodeId inode = inodeOfKey(key);
   auto record = decodeInode(inode, value);
   if (inode.birthMdt() != mdt_) return checkPart(record);
-  if (nextInode_ <= inode) problem("inode beyond the counter", inode.value);
+  if (nextInode_ <= inode) problem("inode number was never allocated: inode", inode.value);
   checkNames(record);
   checkXattrs(record.attributes);
   count(record.attributes);
@@ -100,9 +102,9 @@ void StoreCheck::checkPart(const InodeRecord& record) {
   InodeId inode = record.attributes.inode;
   auto mdts = striping::mdtsOf(record.stripes, inode);
   if (!record.isDirectory() || std::ranges::find(mdts, mdt_) == mdts.end())
-    return problem("inode of another MDT", inode.value);
+    return problem("inode belongs to another MDT: inode", inode.value);
   if (record.attributes.links != countLinks(view_, record))
-    problem("wrong link count", inode.value);
+    problem("wrong link count: inode", inode.value);
   checkXattrs(record.attributes);
 }
 
@@ -111,10 +113,10 @@ void StoreCheck::checkPart(const InodeRecord& record) {
 void StoreCheck::checkNames(const InodeRecord& record) {
   InodeId inode = record.attributes.inode;
   uint32_t links = countLinks(view_, record);
-  if (record.attributes.links != links) problem("wrong link count", inode.value);
+  if (record.attributes.links != links) problem("wrong link count: inode", inode.value);
   if (record.parent != kNoInode && inode != kRootInode) {
     if (record.isDirectory() && !isBelowRoot(view_, record))
-      problem("directory that is not below the root", inode.value);
+      problem("directory is not reachable from the root: inode", inode.value);
     requireEntry({record.parent, EntryPlace::fromCookie(record.place)}, inode);
   }
   bool isNamed = links != 0 && record.parent != kNoInode;
@@ -125,9 +127,9 @@ void StoreCheck::checkNames(const InodeRecord& record) {
 void StoreCheck::checkXattrs(const Attributes& attributes) {
   auto present = presentXattrs(view_, attributes.inode);
   if (attributes.absentXattrs & present.others)
-    problem("an extended attribute that is taken for absent", attributes.inode.value);
+    problem("extended attribute exists but is flagged as absent: inode", attributes.inode.value);
   if (attributes.acls != present.acls)
-    problem("other ACLs than the inode says", attributes.inode.value);
+    problem("ACL flags do not match the stored ACLs: inode", attributes.inode.value);
 }
 
 void StoreCheck::count(const Attributes& attributes) {
@@ -144,18 +146,20 @@ void StoreCheck::count(const Attributes& attributes) {
 
 void StoreCheck::visitXattr(std::string_view key, std::string_view value) {
   InodeId inode = inodeIn(key);
-  requireInode("xattr of a missing inode", inode);
+  requireInode("extended attribute belongs to a missing inode: inode", inode);
   auto which = aclNamed(xattrName(key));
   if (!which) return;
   auto acl = decodeAcl(value);
-  if (!acl || encodeAcl(*acl) != value) return problem("damaged ACL", inode.value);
+  if (!acl || encodeAcl(*acl) != value) return problem("corrupt ACL: inode", inode.value);
   bool access = which == kHasAccessAcl;
   auto record = findInode(view_, inode);
   if (!record) return;
-  if (access && isMinimal(*acl)) problem("ACL that says what the mode says", inode.value);
+  if (access && isMinimal(*acl))
+    problem("redundant ACL that is equivalent to the mode: inode", inode.value);
   if (access && permissionsOf(*acl) != (record->attributes.mode & 0777))
-    problem("mode and ACL differ", inode.value);
-  if (!access && !record->isDirectory()) problem("default ACL of no directory", inode.value);
+    problem("mode does not match the ACL: inode", inode.value);
+  if (!access && !record->isDirectory())
+    problem("default ACL on a non-directory: inode", inode.value);
 }
 
 // ---- names ----
@@ -168,35 +172,47 @@ void StoreCheck::visitEntry(std::string_view key, std::string_view value) {
   auto child = findInode(view_, entry.inode);
   bool isHere = entry.inode.birthMdt() == mdt_;
   if (!parent || !parent->isDirectory())
-    return problem("entry outside a directory", directory.value);
-  if (parent->attributes.links == 0) problem("entry in a removed directory", directory.value);
-  if (!child && isHere) return problem("entry without an inode", entry.inode.value);
-  if (place.hash != nameHash(parent->hashSeed, name)) problem("entry misplaced", entry.inode.value);
-  if (!hasNames(view_, *parent, place.hash)) problem("entry of another MDT", entry.inode.value);
+    return problem("parent of a directory entry is missing or not a directory: inode",
+                   directory.value);
+  if (parent->attributes.links == 0)
+    problem("entry in a removed directory: inode", directory.value);
+  if (!child && isHere)
+    return problem("directory entry refers to a missing inode: inode", entry.inode.value);
+  if (place.hash != nameHash(parent->hashSeed, name))
+    problem("directory entry is stored under the wrong hash: inode", entry.inode.value);
+  if (!hasNames(view_, *parent, place.hash))
+    problem("directory entry belongs to another MDT: inode", entry.inode.value);
   auto sameHash = entryHashPrefix(directory, place.hash);
   view_.scan(sameHash, sameHash, [&, name = name](std::string_view other, std::string_view) {
     if (other >= key) return false;
-    if (parseEntryKey(other).name == name) problem("name twice", directory.value);
+    if (parseEntryKey(other).name == name)
+      problem("duplicate name in a directory: inode", directory.value);
     return true;
   });
   if (!isHere) return;
-  if (entry.type != child->attributes.mode >> 12) problem("entry of wrong type", entry.inode.value);
+  if (entry.type != child->attributes.mode >> 12)
+    problem("directory entry has the wrong file type: inode", entry.inode.value);
   bool first = child->parent == directory && child->place == place.cookie();
   bool further = view_.get(linkKey(entry.inode, {directory, place})).has_value();
-  if (first == further) problem(first ? "name known twice" : "name unknown", entry.inode.value);
-  if (child->isDirectory() && !first) problem("directory with another parent", entry.inode.value);
+  if (first == further)
+    problem(first ? "duplicate back reference to a directory entry: inode"
+                  : "missing back reference to a directory entry: inode",
+            entry.inode.value);
+  if (child->isDirectory() && !first)
+    problem("directory has the wrong parent: inode", entry.inode.value);
 }
 
 void StoreCheck::visitLink(std::string_view key) {
   InodeId inode = inodeIn(key);
   auto record = findInode(view_, inode);
-  if (!record || record->isDirectory()) problem("hard link of no file", inode.value);
+  if (!record || record->isDirectory())
+    problem("hard link to a missing inode or a directory: inode", inode.value);
   requireEntry(placeOfLink(key), inode);
 }
 
 void StoreCheck::requireEntry(const NamePlace& at, InodeId inode) {
   if (mdtOf(view_, at) == mdt_ && !isNamedAt(view_, at, inode))
-    problem("name that is none", inode.value);
+    problem("back reference to a missing directory entry: inode", inode.value);
 }
 
 // ---- the rest ----
@@ -205,53 +221,55 @@ void StoreCheck::visitRelation(std::string_view key) {
   auto [relation, session, inode] = parseRelationKey(key);
   // Write marks of session 0 are the MDS's own.
   if (relation != Relation::kWriter || session != kMdsItself)
-    requireSession("mark of a missing session", session.value);
-  requireInode("mark of a missing inode", inode);
+    requireSession("orphan or writer record belongs to a missing session: session", session.value);
+  requireInode("orphan or writer record belongs to a missing inode: inode", inode);
   if (!view_.get(bySessionKey(relation, session, inode)) ||
       !view_.get(byInodeKey(relation, inode, session)))
-    problem("mark one way only", inode.value);
+    problem("orphan or writer record is in only one of its two indexes: inode", inode.value);
   auto record = findInode(view_, inode);
   if (relation == Relation::kOrphan && record && record->attributes.links != 0)
-    problem("orphan with links", inode.value);
+    problem("orphan has a nonzero link count: inode", inode.value);
   if (relation == Relation::kWriter && record && !record->isRegular())
-    problem("write mark of no file", inode.value);
+    problem("writer record for a non-regular file: inode", inode.value);
 }
 
 void StoreCheck::visitGarbage(std::string_view key, std::string_view value) {
   auto inode = inodeOfGarbageKey(key);
-  if (isGarbageInUse(view_, key)) problem("objects in use are garbage", inode.value);
-  if (value.empty()) problem("empty garbage", inode.value);
+  if (isGarbageInUse(view_, key))
+    problem("objects in use are queued for deletion: inode", inode.value);
+  if (value.empty()) problem("empty object deletion record: inode", inode.value);
 }
 
 void StoreCheck::visitData(std::string_view key, std::string_view value) {
   InodeId inode = inodeIn(key);
   auto record = findInode(view_, inode);
   if (!record || !mayHaveOnMdt(*record, value.size()))
-    problem("data of no file", inode.value);
+    problem("data on the MDT has no matching file: inode", inode.value);
   else if (record->attributes.sizeBytes < value.size())
-    problem("data beyond the end of file", inode.value);
+    problem("data on the MDT extends beyond the end of the file: inode", inode.value);
 }
 
 void StoreCheck::visitTruncation(std::string_view key, std::string_view value) {
   InodeId inode = inodeIn(key);
   auto record = findInode(view_, inode);
-  if (!record || !record->isRegular()) problem("truncation of no file", inode.value);
+  if (!record || !record->isRegular())
+    problem("pending truncation of a missing or non-regular file: inode", inode.value);
   auto command = decodeCommand(value);
   auto* set = std::get_if<SetAttrOp>(&command.op);
   if (set == nullptr || set->inode != inode || !(set->mask & kCutObjects))
-    problem("another command than a truncation", inode.value);
+    problem("truncation record holds the wrong command: inode", inode.value);
 }
 
 void StoreCheck::requirePromise(std::string_view key, std::string_view value) {
   auto command = decodeCommand(value);
   auto* promise = std::get_if<PrepareOp>(&command.op);
   if (promise == nullptr || promise->transaction != transactionOfKey(key))
-    problem("another command than a promise", transactionOfKey(key));
+    problem("prepare record holds the wrong command: transaction", transactionOfKey(key));
 }
 
 void StoreCheck::visitQuota(std::string_view key, std::string_view value) {
   auto quota = decodeQuota(idOfQuotaKey(key), value);
-  if (quota.bytes.isZero() && quota.inodes.isZero()) problem("quota of nothing", quota.id);
+  if (quota.bytes.isZero() && quota.inodes.isZero()) problem("empty quota record: ID", quota.id);
   if (quota.bytes.used != 0 || quota.inodes.used != 0)
     charged_[{static_cast<QuotaKind>(key[1]), quota.id}] = {quota.bytes.used, quota.inodes.used};
 }
@@ -264,7 +282,7 @@ void StoreCheck::checkUsages() {
     auto& [kind, id] = owner;
     auto &charged = charged_[owner], &used = used_[owner];
     if (charged == used) continue;
-    report_({"wrong usage of " + std::string(kOwners[static_cast<size_t>(kind)]) + " " +
+    report_({"wrong quota usage: " + std::string(kOwners[static_cast<size_t>(kind)]) + " " +
                  std::to_string(id),
              {.key = quotaKey(kind, id),
               .bytes = beyond(used.bytes, charged.bytes),

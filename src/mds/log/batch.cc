@@ -23,7 +23,7 @@ bool applyAll(Txn& txn, const std::vector<const Command*>& commands,
       throw;  // no property of the command: applied again, it might succeed
     } catch (kj::Exception& exception) {
       if (isFull(exception)) throw;
-      spdlog::error("a command could not be applied: {}", exception.getDescription().cStr());
+      spdlog::error("cannot apply a command: {}", exception.getDescription().cStr());
       results[i].failure = kj::mv(exception);
       return false;
     }

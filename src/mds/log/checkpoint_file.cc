@@ -58,12 +58,13 @@ std::optional<Saved> decode(std::string_view bytes, const std::string& path, uin
   }
   auto sum = reader.get<uint64_t>();
   KJ_REQUIRE(magic != kMagic || version <= kVersion,
-             "a checkpoint of a newer version than this program knows", path, version, kVersion);
+             "the checkpoint has a newer version than this program supports", path, version,
+             kVersion);
   KJ_REQUIRE(magic == kMagic && reader.ok() && sum == XXH3_64bits(bytes.data(), summed),
-             "the checkpoint is damaged", path, offset);
+             "the checkpoint is corrupt", path, offset);
   KJ_REQUIRE(version > 1 || saved.checkpoint.clean,
-             "the trainfs-mds before this version was not stopped in order, and only it reads its "
-             "log: start and stop that one once more",
+             "the previous version of trainfs-mds did not shut down cleanly, and this version "
+             "cannot read its log; start the previous version and shut it down cleanly",
              path);
   return saved;
 }

@@ -34,8 +34,8 @@ Journal::~Journal() {
   thread_.join();
   auto failure = kj::runCatchingExceptions([&] { saveCheckpoint(true); });
   KJ_IF_MAYBE (exception, failure)
-    spdlog::error("the last checkpoint of {} failed, the next start recovers: {}", directory_,
-                  exception->getDescription().cStr());
+    spdlog::error("the final checkpoint of {} failed; the next start will recover from the log: {}",
+                  directory_, exception->getDescription().cStr());
 }
 
 // No checkpoint: as mkfs has left it, with everything on disk.
@@ -49,7 +49,7 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   KJ_REQUIRE(last.has_value() || applied == 0, "the checkpoint of this metadata store is missing",
              directory_ + "/checkpoint");
   KJ_REQUIRE(!last || applied == last->appliedCount,
-             "the checkpoint is that of another metadata store", directory_ + "/checkpoint",
+             "the checkpoint belongs to another metadata store", directory_ + "/checkpoint",
              last->appliedCount, applied);
   // What goes back to the store as it was made must find it whole, whatever is written into it now.
   if (!last) saveFile({.appliedCount = applied, .meta = pin_->meta()});
@@ -60,7 +60,7 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   logOptions.needsCut = [this] { askForCheckpoint(); };
   log_ = std::make_unique<SegmentLog>(directory_ + "/log", snapshot_.last.index, logOptions);
   KJ_REQUIRE(last.has_value() || log_->lastIndex() <= snapshot_.last.index,
-             "there is a log of commands, but no checkpoint", directory_ + "/checkpoint");
+             "the log exists, but its checkpoint is missing", directory_ + "/checkpoint");
   if (last) vote_ = last->vote;
   vote_.term = std::max(vote_.term, snapshot_.last.term);
   saveCheckpoint(false);

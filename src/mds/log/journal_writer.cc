@@ -20,7 +20,7 @@ constexpr auto kRoomPause = std::chrono::seconds(1);
 JournalWriter::JournalWriter(Journal& journal, StorageTimers* timers)
     : journal_(journal), timers_(timers), answering_(nullptr) {
   answering_ = answerForever().eagerlyEvaluate([](kj::Exception&& e) {
-    spdlog::critical("the log cannot answer any more: {}", words(e));
+    spdlog::critical("cannot deliver the results of log writes, stopping: {}", words(e));
     std::abort();
   });
   writer_ = std::thread([this] { write(); });
@@ -110,7 +110,7 @@ void JournalWriter::write() {
     }
     KJ_IF_MAYBE (exception, kj::runCatchingExceptions([&] { job.act(); })) {
       // What is on disk is unknown: answering either way could be wrong. A restart finds out.
-      spdlog::critical("the metadata store refused a commit, stopping: {}", words(*exception));
+      spdlog::critical("cannot commit to the metadata store, stopping: {}", words(*exception));
       std::abort();
     }
     std::lock_guard lock(mutex_);
@@ -134,11 +134,11 @@ void JournalWriter::look() {
   }
   if (room == room_.exchange(room)) return;
   if (room == Room::kPlenty)
-    spdlog::warn("the metadata store has room again");
+    spdlog::warn("the metadata store has free space again");
   else
-    spdlog::error("the metadata store is full: {}", room == Room::kReserve
-                                                        ? "it takes only what frees something"
-                                                        : "even its reserve is used up");
+    spdlog::error("the metadata store is full: {}",
+                  room == Room::kReserve ? "only operations that free space are accepted"
+                                         : "its reserve is also exhausted");
 }
 
 // What was committed and does not fit waits until it does: the reserve was taken by others. If the
@@ -160,7 +160,7 @@ std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const L
       return results;
     } catch (kj::Exception& e) {
       if (e.getType() != kj::Exception::Type::OVERLOADED) throw;
-      spdlog::warn("commands wait for room: {}", words(e));
+      spdlog::warn("commands are waiting for free space: {}", words(e));
     }
     journal_.checkpoint();  // what was freed since the last one can be used then
     look();

@@ -55,12 +55,12 @@ std::optional<SegmentHead> decodeSegmentHead(std::string_view bytes, std::string
   SegmentHead decoded{
       .version = version, .sequence = reader.get<uint64_t>(), .seed = reader.get<uint64_t>()};
   auto sum = reader.get<uint64_t>();
-  KJ_REQUIRE(magic == kSegmentMagic, "a damaged segment of the log: its head is none",
+  KJ_REQUIRE(magic == kSegmentMagic, "corrupt log segment: bad magic number in the header",
              std::string(path));
-  KJ_REQUIRE(version <= kLogVersion, "a log of a newer version than this program knows",
+  KJ_REQUIRE(version <= kLogVersion, "the log has a newer version than this program supports",
              std::string(path), version, kLogVersion);
   KJ_REQUIRE(reader.finished() && sum == XXH3_64bits(head.data(), kHeadBytes - sizeof sum),
-             "a damaged segment of the log: the sum of its head is wrong", std::string(path));
+             "corrupt log segment: header checksum mismatch", std::string(path));
   return decoded;
 }
 

@@ -47,7 +47,7 @@ SegmentLog::SegmentLog(std::string directory, uint64_t appliedIndex,
   if (mkdir(directory_.c_str(), 0700) == 0)
     syncDirectory(std::filesystem::path(directory_).parent_path());
   else
-    KJ_REQUIRE(errno == EEXIST, "the log's directory cannot be made", directory_, errno);
+    KJ_REQUIRE(errno == EEXIST, "cannot create the log directory", directory_, errno);
   openSegments();
   load(appliedIndex);
   while (segments_.size() < options_.segmentsLeast) makeSegment();
@@ -68,7 +68,7 @@ void SegmentLog::openSegments() {
     if (!ours) continue;  // such as one that was not finished: makeSegment() writes it anew
     KJ_SYSCALL(segment->fd = ::open(segment->path.c_str(), O_RDWR | O_CLOEXEC), segment->path);
     auto head = readAt(segment->fd, 0, kSegmentHeadBytes, segment->path);
-    KJ_REQUIRE(head.size() == kSegmentHeadBytes, "a segment of the log is cut off", segment->path);
+    KJ_REQUIRE(head.size() == kSegmentHeadBytes, "a log segment is truncated", segment->path);
     if (auto decoded = decodeSegmentHead(head, segment->path)) {
       segment->sequence = decoded->sequence;
       segment->seed = decoded->seed;
@@ -138,7 +138,7 @@ void SegmentLog::loadSegment(const std::shared_ptr<Segment>& segment, uint64_t a
                  : tornAt.empty() ? segment->path
                                   : tornAt;
     KJ_REQUIRE(record->firstIndex <= std::max(next, appliedIndex + 1),
-               "the log is damaged: commands are missing that later ones followed", where, next,
+               "the log is corrupt: entries are missing from the middle", where, next,
                record->firstIndex);
     for (uint64_t index = record->firstIndex; auto& entry : record->entries)
       enter(index++, {.segment = segment,
@@ -237,7 +237,7 @@ void SegmentLog::append(uint64_t firstIndex, const std::vector<LogEntry>& entrie
       startSegment();
       many = thatFit(rest);
     }
-    KJ_REQUIRE(many > 0, "an entry longer than a segment", firstIndex);
+    KJ_REQUIRE(many > 0, "a log entry is larger than a segment", firstIndex);
     write(firstIndex, rest.first(many));
     firstIndex += many;
     rest = rest.subspan(many);

@@ -273,14 +273,15 @@ Command decodeCommand(std::string_view bytes) {
   Decoder decoder(bytes);
   uint8_t version = 0, number = 0;
   decoder(version);
-  KJ_REQUIRE(version <= kCommandVersion, "a command of a newer version than this program knows",
-             version, kCommandVersion);
+  KJ_REQUIRE(version <= kCommandVersion,
+             "the command has a newer version than this program supports", version,
+             kCommandVersion);
   decoder.setVersion(version);
   decoder(number, command.session, command.slot, command.sequence, who.uid, who.gid, who.groups,
           command.now);
   bool known = decodeOperation(number, decoder, command.op,
                                std::make_index_sequence<std::variant_size_v<Operation>>());
-  KJ_REQUIRE(version >= kCommandVersionOldest && known && decoder.finished(), "a damaged command",
+  KJ_REQUIRE(version >= kCommandVersionOldest && known && decoder.finished(), "corrupt command",
              bytes.size(), number);
   return command;
 }

@@ -34,7 +34,7 @@ std::string relationPrefix(Relation relation, char direction, uint64_t number) {
 }
 
 void requireRelation(std::string_view key) {
-  KJ_REQUIRE(key.size() == 2 + 8 + 8, "orphan or write mark with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 2 + 8 + 8, "corrupt key of an orphan or writer record", key.size());
 }
 
 }  // namespace
@@ -46,12 +46,12 @@ std::string inodesPrefix() {
   return "I";
 }
 InodeId inodeOfKey(std::string_view inodeKey) {
-  KJ_REQUIRE(inodeKey.size() == 1 + 8, "inode with a damaged key", inodeKey.size());
+  KJ_REQUIRE(inodeKey.size() == 1 + 8, "corrupt inode key", inodeKey.size());
   return {readBigEndian(inodeKey.substr(1))};
 }
 
 InodeId inodeIn(std::string_view key) {
-  KJ_REQUIRE(key.size() >= 1 + 8, "a key without its inode", key.size());
+  KJ_REQUIRE(key.size() >= 1 + 8, "corrupt key: too short for an inode number", key.size());
   return {readBigEndian(key.substr(1, 8))};
 }
 
@@ -76,7 +76,7 @@ std::string entryKey(InodeId directory, EntryPlace place, std::string_view name)
 }
 
 ParsedEntryKey parseEntryKey(std::string_view key) {
-  KJ_REQUIRE(key.size() > kEntryHeadBytes && key[0] == 'D', "directory entry with a damaged key",
+  KJ_REQUIRE(key.size() > kEntryHeadBytes && key[0] == 'D', "corrupt directory entry key",
              key.size());
   return {
       {readBigEndian(key.substr(9, 6)), static_cast<uint16_t>(readBigEndian(key.substr(15, 2)))},
@@ -98,7 +98,7 @@ std::string linkKey(InodeId inode, const NamePlace& at) {
   return key;
 }
 NamePlace placeOfLink(std::string_view key) {
-  KJ_REQUIRE(key.size() == kLinkKeyBytes, "hard link with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == kLinkKeyBytes, "corrupt hard link key", key.size());
   return {
       {readBigEndian(key.substr(9, 8))},
       {readBigEndian(key.substr(17, 6)), static_cast<uint16_t>(readBigEndian(key.substr(23, 2)))}};
@@ -111,7 +111,7 @@ std::string xattrKey(InodeId inode, std::string_view name) {
   return xattrPrefix(inode).append(name);
 }
 std::string_view xattrName(std::string_view key) {
-  KJ_REQUIRE(key.size() > 1 + 8, "extended attribute with a damaged key", key.size());
+  KJ_REQUIRE(key.size() > 1 + 8, "corrupt extended attribute key", key.size());
   return key.substr(9);
 }
 
@@ -160,7 +160,7 @@ std::string sessionKey(SessionId session) {
   return tagged("Sr", session.value);
 }
 SessionId sessionOfKey(std::string_view key) {
-  KJ_REQUIRE(key.size() == 2 + 8, "session with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 2 + 8, "corrupt session key", key.size());
   return {readBigEndian(key.substr(2))};
 }
 std::string slotsPrefix(SessionId session) {
@@ -173,7 +173,7 @@ std::string slotKey(SessionId session, uint16_t slot) {
 }
 
 SessionId sessionOfSlotKey(std::string_view key) {
-  KJ_REQUIRE(key.size() == 2 + 8 + 2, "slot with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 2 + 8 + 2, "corrupt reply slot key", key.size());
   return {readBigEndian(key.substr(2, 8))};
 }
 
@@ -200,7 +200,7 @@ std::string decisionKey(uint64_t transaction) {
   return tagged("V", transaction);
 }
 uint64_t transactionOfKey(std::string_view key) {
-  KJ_REQUIRE(key.size() == 1 + 8, "a change of several MDTs with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 1 + 8, "corrupt cross-MDT transaction key", key.size());
   return readBigEndian(key.substr(1));
 }
 
@@ -213,7 +213,7 @@ std::string quotaKey(QuotaKind kind, uint32_t id) {
   return key;
 }
 uint32_t idOfQuotaKey(std::string_view key) {
-  KJ_REQUIRE(key.size() == 2 + 4, "quota with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 2 + 4, "corrupt quota key", key.size());
   return static_cast<uint32_t>(readBigEndian(key.substr(2)));
 }
 std::string quotaGraceKey(QuotaKind kind) {
@@ -227,7 +227,7 @@ std::string changeKey(uint64_t index) {
   return tagged("K", index);
 }
 uint64_t indexOfChangeKey(std::string_view key) {
-  KJ_REQUIRE(key.size() == 1 + 8, "changelog record with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 1 + 8, "corrupt changelog record key", key.size());
   return readBigEndian(key.substr(1));
 }
 
@@ -237,7 +237,7 @@ std::string garbageKey(InodeId inode, uint32_t generation) {
   return key;
 }
 InodeId inodeOfGarbageKey(std::string_view key) {
-  KJ_REQUIRE(key.size() == 1 + 8 + 4, "garbage with a damaged key", key.size());
+  KJ_REQUIRE(key.size() == 1 + 8 + 4, "corrupt key of an object deletion record", key.size());
   return {readBigEndian(key.substr(1, 8))};
 }
 

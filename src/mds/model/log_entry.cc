@@ -18,8 +18,7 @@ std::vector<std::string_view> commandsIn(const LogEntry& entry) {
   size_t bytes = entry.bytes->size();
   Reader reader(*entry.bytes);
   while (reader.ok() && !reader.finished()) commands.push_back(reader.getString(bytes));
-  KJ_REQUIRE(reader.finished() && !commands.empty(), "a damaged entry of the log", entry.term,
-             bytes);
+  KJ_REQUIRE(reader.finished() && !commands.empty(), "corrupt log entry", entry.term, bytes);
   return commands;
 }
 

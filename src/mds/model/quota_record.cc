@@ -11,9 +11,10 @@ constexpr uint8_t kQuotaVersion = 2;
 
 uint8_t requireVersion(Reader& reader, uint32_t id) {
   auto version = reader.get<uint8_t>();
-  KJ_REQUIRE(version <= kQuotaVersion, "quota of a newer version than this program knows", id,
-             version, kQuotaVersion);
-  KJ_REQUIRE(version != 0, "damaged quota: no version that there is", id);
+  KJ_REQUIRE(version <= kQuotaVersion,
+             "the quota record has a newer version than this program supports", id, version,
+             kQuotaVersion);
+  KJ_REQUIRE(version != 0, "corrupt quota record: invalid version", id);
   return version;
 }
 
@@ -38,7 +39,7 @@ Quota decodeQuota(uint32_t id, std::string_view bytes) {
     of->graceEnds = reader.get<int64_t>();
     if (version >= 2) of->elsewhere = reader.get<uint64_t>();
   }
-  KJ_REQUIRE(reader.finished(), "damaged quota", id, bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt quota record", id, bytes.size());
   return quota;
 }
 
@@ -52,7 +53,7 @@ QuotaGrace decodeQuotaGrace(std::string_view bytes) {
   QuotaGrace grace;
   grace.bytesSeconds = reader.get<uint64_t>();
   grace.inodesSeconds = reader.get<uint64_t>();
-  KJ_REQUIRE(reader.finished(), "damaged grace of quotas", bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt quota grace period record", bytes.size());
   return grace;
 }
 

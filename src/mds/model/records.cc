@@ -21,9 +21,9 @@ constexpr size_t kRecordTextBytesMax = 256 * kKiB;  // a layout of kStripesMax s
 uint8_t requireVersion(Reader& reader, uint8_t known, const char* what, uint64_t id,
                        uint8_t oldest = 1) {
   auto version = reader.get<uint8_t>();
-  KJ_REQUIRE(version <= known, "record of a newer version than this program knows", what, id,
-             version, known);
-  KJ_REQUIRE(version >= oldest, "damaged record: no version that there is", what, id, version);
+  KJ_REQUIRE(version <= known, "the record has a newer version than this program supports", what,
+             id, version, known);
+  KJ_REQUIRE(version >= oldest, "corrupt record: invalid version", what, id, version);
   return version;
 }
 
@@ -90,18 +90,18 @@ InodeRecord decodeInode(InodeId inode, std::string_view bytes) {
   }
   a.setAt = version >= 6 ? getTime(reader) : a.ctime;  // or before
   auto stripes = version >= 7 ? reader.get<uint16_t>() : uint16_t{0};
-  KJ_REQUIRE(stripes <= kDirectoryStripesMax, "damaged inode record", inode.value, stripes);
+  KJ_REQUIRE(stripes <= kDirectoryStripesMax, "corrupt inode record", inode.value, stripes);
   for (uint16_t i = 0; i < stripes; ++i) {
     auto first = reader.get<uint64_t>();
     record.stripes.push_back({first, reader.get<uint16_t>()});
   }
-  KJ_REQUIRE(reader.finished() && linkable <= 1, "damaged inode record", inode.value, bytes.size());
+  KJ_REQUIRE(reader.finished() && linkable <= 1, "corrupt inode record", inode.value, bytes.size());
   return record;
 }
 
 Layout decodeLayoutOf(InodeId inode, std::string_view layoutRecord) {
   auto layout = striping::decodeLayout(layoutRecord);
-  KJ_REQUIRE(layout.ok(), "damaged layout record, or of a newer version", inode.value,
+  KJ_REQUIRE(layout.ok(), "the layout record is corrupt or has a newer version", inode.value,
              layoutRecord.size());
   return *std::move(layout);
 }
@@ -120,7 +120,7 @@ EntryRecord decodeEntry(std::string_view bytes) {
   entry.inode = {reader.get<uint64_t>()};
   entry.mdt = reader.get<uint16_t>();
   entry.type = reader.get<uint8_t>();
-  KJ_REQUIRE(reader.finished(), "damaged directory entry", bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt directory entry", bytes.size());
   return entry;
 }
 
@@ -141,7 +141,7 @@ SlotRecord decodeSlot(std::string_view bytes) {
   slot.outcome.inode = {reader.get<uint64_t>()};
   slot.outcome.existed = reader.get<uint8_t>() != 0;
   slot.outcome.value = reader.get<uint64_t>();
-  KJ_REQUIRE(reader.finished(), "damaged slot record", bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt reply slot record", bytes.size());
   return slot;
 }
 
@@ -162,7 +162,7 @@ SessionRecord decodeSession(SessionId id, std::string_view bytes) {
   session.clientName = reader.getString(kClientNameBytesMax);
   if (version >= 2) session.lapsed = reader.get<uint8_t>() != 0;
   if (version >= 3) session.writesBack = reader.get<uint8_t>() != 0;
-  KJ_REQUIRE(reader.finished(), "damaged session record", id.value, bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt session record", id.value, bytes.size());
   return session;
 }
 
@@ -186,13 +186,13 @@ OstRecord decodeOst(std::string_view bytes) {
   ost.uuid = reader.getString(kOstTextBytesMax);
   ost.host = reader.getString(kOstTextBytesMax);
   auto ports = reader.get<uint16_t>();
-  KJ_REQUIRE(ports <= kOstPortsMax, "damaged OST record: too many ports", ost.index, ports);
+  KJ_REQUIRE(ports <= kOstPortsMax, "corrupt OST record: too many ports", ost.index, ports);
   for (uint16_t i = 0; i < ports; i++) ost.ports.push_back(reader.get<uint16_t>());
   if (version >= 3) {
     ost.node = reader.getString(kOstTextBytesMax);
     ost.rack = reader.getString(kOstTextBytesMax);
   }
-  KJ_REQUIRE(reader.finished(), "damaged OST record", ost.index, bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt OST record", ost.index, bytes.size());
   return ost;
 }
 
@@ -209,10 +209,10 @@ MdtRecord decodeMdt(std::string_view bytes) {
   requireVersion(reader, kMdtVersion, "MDT", 0);
   MdtRecord mdt{.index = reader.get<uint16_t>(), .id = reader.get<uint64_t>(), .servers = {}};
   auto servers = reader.get<uint16_t>();
-  KJ_REQUIRE(servers <= kMdtServersMax, "damaged MDT record: too many servers", mdt.index, servers);
+  KJ_REQUIRE(servers <= kMdtServersMax, "corrupt MDT record: too many servers", mdt.index, servers);
   for (uint16_t i = 0; i < servers; i++)
     mdt.servers.emplace_back(reader.getString(kOstTextBytesMax));
-  KJ_REQUIRE(reader.finished(), "damaged MDT record", mdt.index, bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt MDT record", mdt.index, bytes.size());
   return mdt;
 }
 
@@ -225,7 +225,7 @@ std::string encodeTime(Time time) {
 Time decodeTime(std::string_view bytes) {
   Reader reader(bytes);
   auto time = getTime(reader);
-  KJ_REQUIRE(reader.finished(), "damaged time", bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt timestamp record", bytes.size());
   return time;
 }
 
@@ -240,14 +240,14 @@ std::string encodePosition(const LogPosition& position) {
 LogPosition decodePosition(std::string_view bytes) {
   Reader reader(bytes);
   LogPosition position{.index = reader.get<uint64_t>(), .term = reader.get<uint64_t>()};
-  KJ_REQUIRE(reader.finished(), "a damaged position in the log", bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt log position record", bytes.size());
   return position;
 }
 
 uint64_t decodeNumber(std::string_view key, std::string_view bytes) {
   Reader reader(bytes);
   auto number = reader.get<uint64_t>();
-  KJ_REQUIRE(reader.finished(), "damaged number", std::string(key), bytes.size());
+  KJ_REQUIRE(reader.finished(), "corrupt number record", std::string(key), bytes.size());
   return number;
 }
 

@@ -194,8 +194,9 @@ kj::Promise<void> Coordinator::tell(Decision decision,
         break;
       } catch (const kj::Exception& exception) {
         if (!std::exchange(told, true))
-          spdlog::warn("MDT{:04x} cannot be told of a change: {}; trying on", mdt,
-                       words(exception));
+          spdlog::warn(
+              "cannot send the outcome of a cross-MDT transaction to MDT{:04x}: {}; retrying", mdt,
+              words(exception));
       }
       co_await services_.timer.afterDelay(services_.options.retryDelay);
     }

@@ -126,7 +126,8 @@ class MdtLinks::Link final : public PeerMdt {
     request.setTransaction(transaction);
     request.setMdt(mdt);
     auto answer = co_await ask(peer, request.send());
-    KJ_REQUIRE(answer.getFate() <= rpc::Fate::DROPPED, "an answer of a newer protocol");
+    KJ_REQUIRE(answer.getFate() <= rpc::Fate::DROPPED,
+               "unknown transaction outcome in a reply (newer protocol version)");
     co_return static_cast<Fate>(answer.getFate());
   }
 
@@ -150,14 +151,14 @@ class MdtLinks::Link final : public PeerMdt {
     if (peer_ != nullptr) co_return peer_;
     std::string reasons;
     auto servers = co_await links_.mdts_.findServers(mdt_);
-    if (servers.empty()) reasons = "MDT0000 has not told where it is";
+    if (servers.empty()) reasons = "MDT0000 has not reported its address";
     for (auto& server : servers) {
       try {
         auto connection = co_await connectToServer(links_.network_, server);
         auto request = connection->mds.peerRequest();
         request.setFsname(links_.fsname_.c_str());
         auto answer = co_await timer().timeoutAfter(links_.answerMax_, request.send());
-        KJ_REQUIRE(answer.getError() == 0, "it refuses", answer.getError());
+        KJ_REQUIRE(answer.getError() == 0, "the server refused the request", answer.getError());
         auto client = answer.getPeer();
         peer_ = std::make_shared<Peer>(kj::mv(connection), kj::mv(client));
         co_return peer_;
@@ -166,7 +167,7 @@ class MdtLinks::Link final : public PeerMdt {
       }
     }
     kj::throwFatalException(
-        KJ_EXCEPTION(OVERLOADED, "another MDT cannot be reached", mdt_, reasons.c_str()));
+        KJ_EXCEPTION(OVERLOADED, "cannot reach another MDT", mdt_, reasons.c_str()));
   }
 
   template <typename Results>

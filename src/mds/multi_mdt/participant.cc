@@ -219,7 +219,7 @@ kj::Promise<std::vector<NewInodePart>> Participant::copies(const Parts& parts) {
       auto seen = co_await peers_(directory.birthMdt()).seeInode(directory);
       if (seen) {
         copies.push_back({directory, encodeInode(seen->record), std::move(seen->acls)});
-        KJ_ON_SCOPE_FAILURE(spdlog::error("MDT{:04x} tells rubbish of directory {:x}",
+        KJ_ON_SCOPE_FAILURE(spdlog::error("MDT{:04x} sent a malformed record for directory {:x}",
                                           directory.birthMdt(), directory.value));
         requireWellFormed(copies.back());
       }
@@ -254,8 +254,8 @@ kj::Promise<void> Participant::run() {
         auto fate = co_await peers_(leader).fate(transaction, mdt_);
         if (fate != Fate::kOpen) co_await settle(transaction, fate == Fate::kDecided);
       } catch (const kj::Exception& exception) {
-        spdlog::debug("MDT{:04x} does not say what became of a change: {}", leader,
-                      words(exception));
+        spdlog::debug("cannot get the outcome of a cross-MDT transaction from MDT{:04x}: {}",
+                      leader, words(exception));
       }
     }
   }

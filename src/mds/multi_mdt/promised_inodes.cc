@@ -18,7 +18,8 @@ bool PromisedInodes::hasAny(const std::set<InodeId>& inodes) const {
 
 PromisedInodes::Hold PromisedInodes::take(std::set<InodeId> inodes) {
   for (auto inode : inodes)
-    KJ_REQUIRE(state_->taken.insert(inode).second, "an inode is promised twice", inode.value);
+    KJ_REQUIRE(state_->taken.insert(inode).second, "an inode is in two prepared transactions",
+               inode.value);
   return {state_, std::move(inodes)};
 }
 

@@ -66,7 +66,7 @@ kj::Promise<bool> QuotaExchange::ask(uint16_t mdt) {
     told_[mdt] = std::move(all);
     co_return true;
   } catch (const kj::Exception& exception) {
-    spdlog::debug("MDT{:04x} does not tell of its quotas: {}", mdt, words(exception));
+    spdlog::debug("cannot get the quotas of MDT{:04x}: {}", mdt, words(exception));
   }
   co_return false;
 }

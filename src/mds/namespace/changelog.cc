@@ -46,7 +46,8 @@ ChangeRecord decodeChange(uint64_t index, std::string_view bytes) {
   ChangeRecord change{.index = index};
   Reader reader(bytes);
   auto version = reader.get<uint8_t>();
-  KJ_REQUIRE(version <= kChangeVersion, "a changelog record of a newer version", index, version);
+  KJ_REQUIRE(version <= kChangeVersion,
+             "the changelog record has a newer version than this program supports", index, version);
   change.type = static_cast<ChangeType>(reader.get<uint8_t>());
   change.time = getTime(reader);
   change.lastLink = reader.get<uint8_t>() != 0;
@@ -60,7 +61,7 @@ ChangeRecord decodeChange(uint64_t index, std::string_view bytes) {
   change.sourceParent = {reader.get<uint64_t>()};
   change.sourceName = reader.getString(kNameBytesMax);
   change.xattr = reader.getString(kXattrNameBytesMax);
-  KJ_REQUIRE(version != 0 && reader.finished(), "damaged changelog record", index, bytes.size());
+  KJ_REQUIRE(version != 0 && reader.finished(), "corrupt changelog record", index, bytes.size());
   return change;
 }
 
@@ -102,7 +103,8 @@ ChangelogUsers changelogUsers(const View& view) {
   if (!bytes) return all;
   Reader reader(*bytes);
   auto version = reader.get<uint8_t>();
-  KJ_REQUIRE(version <= kUsersVersion, "changelog users of a newer version", version);
+  KJ_REQUIRE(version <= kUsersVersion,
+             "the list of changelog users has a newer version than this program supports", version);
   auto count = reader.get<uint32_t>();
   for (uint32_t i = 0; i < count && reader.ok(); ++i) {
     ChangelogUser user{.id = reader.get<uint32_t>(), .name = {}, .lastUse = {}};
@@ -111,8 +113,7 @@ ChangelogUsers changelogUsers(const View& view) {
     user.lastUse = getTime(reader);
     all.users.push_back(std::move(user));
   }
-  KJ_REQUIRE(version != 0 && reader.finished(), "damaged record of the changelog's users",
-             bytes->size());
+  KJ_REQUIRE(version != 0 && reader.finished(), "corrupt list of changelog users", bytes->size());
   return all;
 }
 

@@ -34,8 +34,9 @@ Refusal add(ClusterConfig& config, Pool& pool, const std::vector<uint32_t>& osts
   std::vector<uint32_t> all;
   std::ranges::set_union(pool.osts, osts, std::back_inserter(all));
   size_t added = all.size() - pool.osts.size();
-  if (added == 0) return {EEXIST, "pool '" + pool.name + "' has these OSTs already"};
-  if (membersOf(config) + added > kPoolMembersMax) return {E2BIG, "the pools have too many OSTs"};
+  if (added == 0) return {EEXIST, "pool '" + pool.name + "' already contains these OSTs"};
+  if (membersOf(config) + added > kPoolMembersMax)
+    return {E2BIG, "too many OSTs in all pools combined"};
   pool.osts = std::move(all);
   return {};
 }
@@ -44,7 +45,7 @@ Refusal remove(Pool& pool, const std::vector<uint32_t>& osts) {
   std::vector<uint32_t> left;
   std::ranges::set_difference(pool.osts, osts, std::back_inserter(left));
   if (left.size() == pool.osts.size())
-    return {ENOENT, "pool '" + pool.name + "' has none of these OSTs"};
+    return {ENOENT, "pool '" + pool.name + "' contains none of these OSTs"};
   pool.osts = std::move(left);
   return {};
 }
@@ -67,7 +68,8 @@ ClusterConfig decodeClusterConfig(std::string_view bytes) {
   Reader reader(bytes);
   auto version = reader.get<uint8_t>();
   KJ_REQUIRE(version <= kConfigVersion,
-             "a configuration of a newer version than this program knows", version, kConfigVersion);
+             "the cluster configuration has a newer version than this program supports", version,
+             kConfigVersion);
   ClusterConfig config{.version = reader.get<uint64_t>(), .pools = {}, .parameters = {}};
   auto count = [&](size_t most) {
     auto number = reader.get<uint32_t>();
@@ -85,7 +87,7 @@ ClusterConfig decodeClusterConfig(std::string_view bytes) {
     parameter.name = reader.getString(kParameterNameBytesMax);
     parameter.value = reader.get<uint64_t>();
   }
-  KJ_REQUIRE(version > 0 && reader.finished(), "a damaged configuration", bytes.size());
+  KJ_REQUIRE(version > 0 && reader.finished(), "corrupt cluster configuration", bytes.size());
   return config;
 }
 
@@ -99,19 +101,19 @@ Refusal changePool(ClusterConfig& config, const std::string& name, PoolChange ch
   auto place = placeOf(config.pools, name);
   bool isThere = place != config.pools.end() && place->name == name;
   if (change == PoolChange::kMake) {
-    if (name.empty()) return {EINVAL, "a pool needs a name"};
+    if (name.empty()) return {EINVAL, "the pool name is empty"};
     if (std::ranges::find(kNoPool, name) != std::end(kNoPool))
-      return {EINVAL, "'" + name + "' means that there is no pool"};
+      return {EINVAL, "'" + name + "' is a reserved name that means no pool"};
     if (auto wrong = striping::checkPoolName(name); !wrong.empty()) return {EINVAL, wrong};
-    if (isThere) return {EEXIST, "pool '" + name + "' exists already"};
-    if (config.pools.size() >= kPoolsMax) return {E2BIG, "there are too many pools"};
+    if (isThere) return {EEXIST, "pool '" + name + "' already exists"};
+    if (config.pools.size() >= kPoolsMax) return {E2BIG, "too many pools"};
     config.pools.insert(place, {.name = name, .osts = {}});
     return {};
   }
   if (!isThere) return {ENOENT, "pool '" + name + "' does not exist"};
   if (change == PoolChange::kDestroy) {
     if (!place->osts.empty())
-      return {ENOTEMPTY, "pool '" + name + "' has OSTs; remove them from it first"};
+      return {ENOTEMPTY, "pool '" + name + "' is not empty; remove its OSTs first"};
     config.pools.erase(place);
     return {};
   }
@@ -124,7 +126,7 @@ Refusal changePool(ClusterConfig& config, const std::string& name, PoolChange ch
 Refusal setParameter(ClusterConfig& config, const std::string& name,
                      std::optional<uint64_t> value) {
   auto kind = std::ranges::find_if(kParameterKinds, [&](auto& each) { return each.name == name; });
-  if (kind == std::end(kParameterKinds)) return {ENOENT, "there is no parameter '" + name + "'"};
+  if (kind == std::end(kParameterKinds)) return {ENOENT, "unknown parameter '" + name + "'"};
   if (value && (*value < kind->least || *value > kind->most))
     return {ERANGE,
             name + " must be " + std::to_string(kind->least) + " to " + std::to_string(kind->most)};

@@ -18,9 +18,9 @@ std::string keyOf(const InodeRecord& record, AclBits which) {
 
 Acl loadAcl(const View& view, const InodeRecord& record, AclBits which) {
   auto value = view.get(keyOf(record, which));
-  KJ_REQUIRE(value.has_value(), "an ACL is lost", record.attributes.inode.value);
+  KJ_REQUIRE(value.has_value(), "the ACL of an inode is missing", record.attributes.inode.value);
   auto acl = decodeAcl(*value);
-  KJ_REQUIRE(acl.ok(), "a damaged ACL", record.attributes.inode.value);
+  KJ_REQUIRE(acl.ok(), "corrupt ACL", record.attributes.inode.value);
   return *std::move(acl);
 }
 

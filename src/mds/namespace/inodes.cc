@@ -84,7 +84,8 @@ void touchDirectory(InodeRecord& directory, Time now) {
 
 bool dropLink(Txn& txn, InodeRecord record, const Holders& holders, Time now) {
   auto& attributes = record.attributes;
-  KJ_REQUIRE(attributes.links > 0, "a link to an inode without links", attributes.inode.value);
+  KJ_REQUIRE(attributes.links > 0, "a link refers to an inode whose link count is 0",
+             attributes.inode.value);
   attributes.links = record.isDirectory() ? 0 : attributes.links - 1;
   touch(attributes, now);
   bool kept = attributes.links > 0;
@@ -155,8 +156,8 @@ void releaseHold(Txn& txn, SessionId session, InodeId inode, Time now) {
   unrelate(txn, Relation::kOrphan, session, inode);
   if (!sessionsOf(txn, Relation::kOrphan, inode).empty()) return;
   auto record = findInode(txn, inode);
-  KJ_REQUIRE(record.has_value() && record->attributes.links == 0, "an orphan that is none",
-             inode.value);
+  KJ_REQUIRE(record.has_value() && record->attributes.links == 0,
+             "an orphan record refers to a missing or linked inode", inode.value);
   destroy(txn, *record, now);
 }
 

@@ -70,7 +70,8 @@ class NameFinder {
       }
       auto entry = entryAt(view_, at);
       if (!entry && first) return Errno(ENOENT);
-      KJ_REQUIRE(entry.has_value(), "an inode's name is not in its directory", at.parent.value);
+      KJ_REQUIRE(entry.has_value(), "the entry of an inode is missing from its directory",
+                 at.parent.value);
       std::string name(parseEntryKey(entry->key).name);
       way.path.insert(0, "/" + name);
       if (first) way.name = std::move(name);
@@ -83,7 +84,7 @@ class NameFinder {
         return way;
       }
       auto record = findInode(view_, at.parent);
-      KJ_REQUIRE(record.has_value(), "a directory without its parent", at.parent.value);
+      KJ_REQUIRE(record.has_value(), "the parent of a directory is missing", at.parent.value);
       at = {record->parent, EntryPlace::fromCookie(record->place)};
     }
   }
@@ -112,7 +113,9 @@ void dropName(Txn& txn, InodeRecord& record, const NamePlace& at) {
   record.parent = kNoInode;
   record.place = 0;
   if (record.isDirectory() || record.attributes.links < 2) return;
-  KJ_REQUIRE(takeFurtherName(txn, record), "more links than names", record.attributes.inode.value);
+  KJ_REQUIRE(takeFurtherName(txn, record),
+             "the link count of an inode exceeds its number of directory entries",
+             record.attributes.inode.value);
 }
 
 void dropWrongNames(Txn& txn, InodeRecord& record) {

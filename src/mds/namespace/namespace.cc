@@ -39,14 +39,15 @@ Node requireNode(const View& view, const EntryRecord& entry) {
   auto record = findInode(view, entry.inode);
   if (!record && entry.inode.birthMdt() != mdtIndex(view))
     return nodeElsewhere(entry.inode, entry.type);
-  KJ_REQUIRE(record.has_value(), "a directory entry without its inode", entry.inode.value);
+  KJ_REQUIRE(record.has_value(), "a directory entry refers to a missing inode", entry.inode.value);
   if (!record->stripes.empty()) return nodeElsewhere(entry.inode, entry.type);
   return toNode(view, *record);
 }
 
 uint64_t number(const View& view, std::string_view key) {
   auto bytes = view.get(key);
-  KJ_REQUIRE(bytes.has_value(), "the metadata store lacks a number", std::string(key));
+  KJ_REQUIRE(bytes.has_value(), "a number record is missing from the metadata store",
+             std::string(key));
   return decodeNumber(key, *bytes);
 }
 
@@ -168,7 +169,7 @@ Layout inheritedLayout(const View& view, InodeId dir, std::string_view ofRoot) {
   }
   if (ofRoot.empty()) return striping::defaultLayout();
   auto layout = striping::decodeLayout(ofRoot);
-  KJ_REQUIRE(layout.ok(), "the root's default layout is damaged");
+  KJ_REQUIRE(layout.ok(), "the default layout of the root directory is corrupt");
   return *std::move(layout);
 }
 
@@ -218,7 +219,8 @@ std::vector<Garbage> garbage(const View& view, size_t most, const Garbage* after
     if (all.size() == most) return false;
     InodeId inode = inodeOfGarbageKey(key);
     auto layout = striping::decodeLayout(value);
-    KJ_REQUIRE(layout.ok(), "damaged garbage record, or of a newer version", inode.value);
+    KJ_REQUIRE(layout.ok(), "the object deletion record is corrupt or has a newer version",
+               inode.value);
     all.push_back({inode, *std::move(layout)});
     return true;
   });
@@ -287,7 +289,7 @@ std::optional<Decision> decision(const View& view, TransactionId transaction) {
   Reader reader(*bytes);
   for (size_t i = 0; i < bytes->size() / sizeof(uint16_t); ++i)
     decision.others.push_back(reader.get<uint16_t>());
-  KJ_REQUIRE(reader.finished(), "a damaged decision", transaction);
+  KJ_REQUIRE(reader.finished(), "corrupt outcome record of a cross-MDT transaction", transaction);
   return decision;
 }
 
@@ -297,7 +299,7 @@ InodeId nextInode(const View& view) {
 
 Time lastCommandTime(const View& view) {
   auto bytes = view.get(kClockKey);
-  KJ_REQUIRE(bytes.has_value(), "the metadata store has no clock");
+  KJ_REQUIRE(bytes.has_value(), "the clock record is missing from the metadata store");
   return decodeTime(*bytes);
 }
 
@@ -309,7 +311,7 @@ LogPrefix prefixOf(const View& view) {
   auto position = view.get(kPositionKey), members = view.get(kMembersKey);
   if (!position || decodePosition(*position).index == 0) return {};
   KJ_REQUIRE(members.has_value() && members->size() > sizeof(uint64_t),
-             "the metadata store does not know its replicas");
+             "the replica list is missing from the metadata store");
   return {.last = decodePosition(*position),
           .members = decodeMembers(members->substr(sizeof(uint64_t))),
           .membersIndex = decodeNumber(kMembersKey, members->substr(0, sizeof(uint64_t)))};
@@ -321,7 +323,7 @@ uint16_t mdtIndex(const View& view) {
 
 std::string fsname(const View& view) {
   auto name = view.get(kFsnameKey);
-  KJ_REQUIRE(name.has_value(), "the metadata store lacks the file system's name");
+  KJ_REQUIRE(name.has_value(), "the file system name is missing from the metadata store");
   return std::string(*name);
 }
 

@@ -13,7 +13,8 @@ namespace {
 
 kj::Promise<kj::Own<kj::AsyncIoStream>> connect(kj::AsyncIoContext& io, std::string address) {
   HostPort at;
-  KJ_REQUIRE(parseHostPort(address, kDefaultMdsPort, at), "not HOST[:PORT]", address);
+  KJ_REQUIRE(parseHostPort(address, kDefaultMdsPort, at), "the address is not HOST[:PORT]",
+             address);
   auto to = co_await io.provider->getNetwork().parseAddress(at.host.c_str(), at.port);
   auto stream = co_await connectFromReservedPort(io, kj::mv(to));
   int yes = 1;

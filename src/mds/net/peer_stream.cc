@@ -20,7 +20,7 @@ size_t bytesOf(PeerStream::Segments segments) {
 // A browser, a port scanner, a program that wants another port.
 kj::Exception speaksNoTrainfs(const kj::Exception& exception) {
   return {exception.getType(), __FILE__, __LINE__,
-          kj::str("it sent no message of trainfs' protocol: ", words(exception).c_str())};
+          kj::str("the peer does not speak the trainfs protocol: ", words(exception).c_str())};
 }
 
 }  // namespace
@@ -36,14 +36,15 @@ PeerStream::PeerStream(kj::AsyncIoStream& stream, kj::Timer& timer, Patience pat
 kj::Promise<void> PeerStream::watch(capnp::TwoPartyVatNetwork& network) {
   network_ = &network;
   co_await timer_.afterDelay(patience_.first);
-  KJ_REQUIRE(messages_ > 0, "no message came", patience_.first);
+  KJ_REQUIRE(messages_ > 0, "timed out waiting for the first message", patience_.first);
   for (;;) {
     co_await timer_.afterDelay(patience_.next / 4);
     auto now = timer_.now();
     KJ_REQUIRE(writingBytes_ == 0 || now - writingSince_ < patience_.next,
-               "it does not take its answers", network.getCurrentQueueSize() + writingBytes_);
-    KJ_REQUIRE(heldBack_ || now - listeningSince_ < patience_.next, "it has been silent",
-               now - listeningSince_);
+               "the peer is not reading its replies",
+               network.getCurrentQueueSize() + writingBytes_);
+    KJ_REQUIRE(heldBack_ || now - listeningSince_ < patience_.next,
+               "the connection was idle for too long", now - listeningSince_);
   }
 }
 

@@ -195,7 +195,7 @@ Status decode(rpc::Operation::Reader in, ChangeRequest& out) {
     case rpc::Operation::WRITE:
       return decodeWrite(in.getWrite(), out);
   }
-  KJ_FAIL_REQUIRE("an operation of a newer protocol", static_cast<uint16_t>(in.which()));
+  KJ_FAIL_REQUIRE("unknown operation (newer protocol version)", static_cast<uint16_t>(in.which()));
 }
 
 Identity decode(rpc::Identity::Reader in) {
@@ -347,7 +347,8 @@ void encode(const TargetStatus& in, rpc::TargetStatus::Builder out) {
 }
 
 QuotaKind decode(rpc::QuotaKind in) {
-  KJ_REQUIRE(static_cast<size_t>(in) < std::size(kQuotaKinds), "a quota of a newer protocol");
+  KJ_REQUIRE(static_cast<size_t>(in) < std::size(kQuotaKinds),
+             "unknown quota type (newer protocol version)");
   return static_cast<QuotaKind>(in);
 }
 

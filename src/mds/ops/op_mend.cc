@@ -110,7 +110,8 @@ class Mender {
 
   void enter(const InodeRecord& directory, const std::string& name, InodeRecord& child) {
     auto key = freeEntryKey(txn_, directory, name);
-    KJ_REQUIRE(key.ok(), "a directory has no place for a name", directory.attributes.inode.value);
+    KJ_REQUIRE(key.ok(), "no free slot for an entry in the directory",
+               directory.attributes.inode.value);
     txn_.put(*key, encodeEntry(entryFor(child)));
     addName(txn_, child, placeOfEntry(*key));
   }
@@ -164,7 +165,7 @@ class Mender {
 
   InodeRecord lostFound() {
     auto root = findInode(txn_, kRootInode);
-    KJ_REQUIRE(root.has_value(), "there is no root directory");
+    KJ_REQUIRE(root.has_value(), "the root directory is missing");
     std::string name = "lost+found";
     for (; auto entry = findEntry(txn_, *root, name); name += '~') {
       auto there = findInode(txn_, entry->record.inode);
@@ -174,7 +175,7 @@ class Mender {
     CreateOp make{
         .parent = kRootInode, .name = name, .mode = S_IFDIR | 0700, .newInode = op_.newInode};
     auto made = mds::run(make, command_, txn_);
-    KJ_REQUIRE(made.ok(), "lost+found cannot be made", made.errnoOrZero());
+    KJ_REQUIRE(made.ok(), "cannot create lost+found", made.errnoOrZero());
     return *findInode(txn_, op_.newInode);
   }
 

@@ -39,7 +39,7 @@ bool isWithin(const View& view, InodeRecord directory, InodeId ancestor) {
     if (directory.attributes.inode == ancestor) return true;
     if (directory.attributes.inode == kRootInode) return false;
     auto parent = findInode(view, directory.parent);
-    KJ_REQUIRE(parent.has_value(), "a directory without its parent",
+    KJ_REQUIRE(parent.has_value(), "the parent of a directory is missing",
                directory.attributes.inode.value);
     directory = *std::move(parent);
   }

@@ -49,7 +49,7 @@ InodeRecord newRoot(uint64_t hashSeed, Time now) {
 
 // What every store has.
 void writeIdentity(Txn& txn, const std::string& fsname, uint16_t mdtIndex, Time now) {
-  KJ_REQUIRE(!txn.get(kFormatVersionKey).has_value(), "this metadata store is formatted already");
+  KJ_REQUIRE(!txn.get(kFormatVersionKey).has_value(), "this metadata store is already formatted");
   txn.put(kFormatVersionKey, encodeNumber(kFormatVersion));
   txn.put(kFsnameKey, fsname);
   txn.put(kMdtIndexKey, encodeNumber(mdtIndex));

@@ -128,8 +128,8 @@ raft_configuration toLibrary(const Members& members) {
     int failure = raft_configuration_add(&configuration, member.id, member.address.c_str(),
                                          static_cast<int>(member.role));
     if (failure != 0) raft_configuration_close(&configuration);
-    KJ_REQUIRE(failure == 0, "these cannot be replicas of one MDT", raft_strerror(failure),
-               member.id, member.address);
+    KJ_REQUIRE(failure == 0, "invalid replica list for this MDT", raft_strerror(failure), member.id,
+               member.address);
   }
   return configuration;
 }
@@ -148,7 +148,7 @@ std::string encodeMembers(const Members& members) {
   raft_buffer buffer{};
   int failure = raft_configuration_encode(&configuration, &buffer);
   raft_configuration_close(&configuration);
-  KJ_REQUIRE(failure == 0, "replicas cannot be written down", raft_strerror(failure));
+  KJ_REQUIRE(failure == 0, "cannot encode the replica list", raft_strerror(failure));
   std::string bytes(static_cast<char*>(buffer.base), buffer.len);
   raft_free(buffer.base);
   return bytes;
@@ -167,7 +167,7 @@ Members decodeMembers(std::string_view bytes) {
     members.push_back(std::move(member));
   }
   KJ_REQUIRE(reader.ok() && !members.empty() && encodeMembers(members) == bytes,
-             "a damaged list of replicas");
+             "corrupt replica list");
   return members;
 }
 

@@ -35,13 +35,13 @@ Membership::Membership(const Network& network, Replica& replica, ReplicaIdentity
       tasks_(kj::heap<kj::TaskSet>(static_cast<kj::TaskSet::ErrorHandler&>(*this))) {}
 
 void Membership::taskFailed(kj::Exception&& exception) {
-  spdlog::warn("the address of a replica was not corrected: {}", words(exception));
+  spdlog::warn("cannot update the address of a replica: {}", words(exception));
 }
 
 // ---- adding ----
 
 kj::Promise<Membership::Answer> Membership::add(std::string address) {
-  if (changing_) co_return Answer{EBUSY, "another change of this MDT's replicas is under way"};
+  if (changing_) co_return Answer{EBUSY, "another membership change of this MDT is in progress"};
   changing_ = true;
   KJ_DEFER(changing_ = false);
   Candidate candidate;
@@ -54,15 +54,15 @@ kj::Promise<Membership::Answer> Membership::add(std::string address) {
   auto there = replica_.members();
   auto* known = find(there, candidate.member.id);
   if (known != nullptr && known->role == Member::Role::kVoter && known->address == address)
-    co_return Answer{EEXIST, address + " is a replica of this MDT already"};
+    co_return Answer{EEXIST, address + " is already a replica of this MDT"};
   try {
     if (known == nullptr) co_await setRole(candidate.member, Member::Role::kStandby);
     co_await fill(candidate.member);
     co_await setRole(candidate.member, Member::Role::kVoter);
   } catch (const kj::Exception& exception) {
-    co_return Answer{EAGAIN, address + " has no vote yet: " + words(exception)};
+    co_return Answer{EAGAIN, address + " is not a voter yet: " + words(exception)};
   }
-  spdlog::info("the replica at {} has the whole MDT now, and a vote", address);
+  spdlog::info("the replica at {} has caught up and is now a voter", address);
   co_return Answer{};
 }
 
@@ -70,16 +70,17 @@ kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
   auto connection = co_await connectToServer(network_, address);
   auto& timer = network_.timer;
   auto response = co_await timer.timeoutAfter(kAnswerMax, connection->mds.replicasRequest().send());
-  KJ_REQUIRE(response.getError() == 0, "it does not take this server for one of root's");
+  KJ_REQUIRE(response.getError() == 0, "it does not accept this server as privileged (root)");
   auto status = response.getStatus();
   Candidate candidate{.member = decode(status.getSelf())};
   candidate.member.address = address;
   if (text(status.getFsname()) != identity_.fsname)
-    candidate.wrong = "it is of the file system " + std::string(text(status.getFsname()));
+    candidate.wrong = "it belongs to file system " + std::string(text(status.getFsname()));
   else if (status.getMdtIndex() != identity_.mdtIndex)
-    candidate.wrong = "it is of MDT " + std::to_string(status.getMdtIndex());
+    candidate.wrong = "it belongs to MDT " + std::to_string(status.getMdtIndex());
   else if (status.getAppliedIndex() != 0 && !find(replica_.members(), candidate.member.id))
-    candidate.wrong = "it has metadata of its own; make an empty one with mkfs.trainfs --replica";
+    candidate.wrong =
+        "it already holds metadata; format an empty replica with mkfs.trainfs --replica";
   co_return candidate;
 }
 
@@ -106,7 +107,7 @@ kj::Promise<void> Membership::fill(Member member) {
     co_await network_.timer.afterDelay(kPause);
   }
   KJ_REQUIRE(co_await replica_.caughtUp(member.id),
-             "it does not keep up with the changes; try again when there are fewer");
+             "it cannot catch up with the log; try again under a lighter load");
 }
 
 kj::Promise<void> Membership::setRole(Member member, Member::Role role) {
@@ -127,7 +128,7 @@ kj::Promise<void> Membership::correctAddress(Member replica) {
     if (!changing_) {
       changing_ = true;
       KJ_DEFER(changing_ = false);
-      spdlog::info("the replica at {} is at {} now", known->address, replica.address);
+      spdlog::info("the replica at {} moved to {}", known->address, replica.address);
       co_await setRole(replica, known->role);
       co_return;
     }
@@ -136,26 +137,28 @@ kj::Promise<void> Membership::correctAddress(Member replica) {
 }
 
 kj::Promise<Membership::Answer> Membership::remove(ReplicaId replica) {
-  if (changing_) co_return Answer{EBUSY, "another change of this MDT's replicas is under way"};
+  if (changing_) co_return Answer{EBUSY, "another membership change of this MDT is in progress"};
   auto members = replica_.members();
   auto* known = find(members, replica);
   if (known == nullptr) co_return Answer{ENOENT, "this MDT has no such replica"};
   if (known->role == Member::Role::kVoter && voters(members) == 1)
     co_return Answer{EINVAL, "it is the only replica of this MDT"};
   if (replica == identity_.self.id)
-    co_return Answer{EINVAL, "it leads: let another one do that first"};
+    co_return Answer{EINVAL, "it is the leader; transfer leadership to another replica first"};
   changing_ = true;
   KJ_DEFER(changing_ = false);
   auto address = known->address;
   std::erase_if(members, [&](auto& one) { return one.id == replica; });
   if (!replica_.hears(members))
-    co_return Answer{EBUSY, "too few of the others answer to go on without it: start them first"};
+    co_return Answer{EBUSY,
+                     "too few of the other replicas are reachable to form a quorum without it; "
+                     "start them first"};
   try {
     co_await replica_.changeMembers(std::move(members));
   } catch (const kj::Exception& exception) {
     co_return Answer{EAGAIN, words(exception)};
   }
-  spdlog::info("{} is no replica of this MDT any more", address);
+  spdlog::info("{} is no longer a replica of this MDT", address);
   co_return Answer{};
 }
 
@@ -163,7 +166,7 @@ kj::Promise<Membership::Answer> Membership::handOver(ReplicaId to) {
   auto members = replica_.members();
   auto* known = find(members, to);
   if (to != 0 && (known == nullptr || known->role != Member::Role::kVoter))
-    co_return Answer{ENOENT, "this MDT has no such replica with a vote"};
+    co_return Answer{ENOENT, "this MDT has no such voting replica"};
   if (to == identity_.self.id) co_return Answer{};
   auto& timer = network_.timer;
   const auto begin = timer.now();
@@ -171,10 +174,11 @@ kj::Promise<Membership::Answer> Membership::handOver(ReplicaId to) {
     // An election's time is all that it is given. If it needs that long, it is asked again.
     asked |= replica_.handOver(to);
     bool isOver = timer.now() - begin >= (asked ? kHandOverMax : kHandOverAgain);
-    if (isOver && asked) co_return Answer{ETIMEDOUT, "the other replica did not take over"};
+    if (isOver && asked)
+      co_return Answer{ETIMEDOUT, "the other replica did not take over as leader in time"};
     if (isOver)
-      co_return Answer{EBUSY,
-                       to == 0 ? "no other replica answers" : known->address + " does not answer"};
+      co_return Answer{
+          EBUSY, to == 0 ? "no other replica is reachable" : known->address + " is unreachable"};
     co_await replica_.changed().exclusiveJoin(timer.afterDelay(kHandOverAgain));
   }
   co_return Answer{};

@@ -41,7 +41,7 @@ bool grows(const Operation& op) {
 }
 
 kj::Exception deposed() {
-  return KJ_EXCEPTION(DISCONNECTED, "another replica of this MDT leads, or none yet");
+  return KJ_EXCEPTION(DISCONNECTED, "this replica is not the leader of the MDT");
 }
 
 }  // namespace
@@ -83,7 +83,7 @@ void Replica::start() {
   for (uint64_t index = first; index < tailFirst_; ++index) {
     auto entry = storage_.head(index);
     if (entry && entry->kind == LogEntry::Kind::kMembers) entry = storage_.read(index);
-    KJ_REQUIRE(entry.has_value(), "an entry of the log cannot be read", index);
+    KJ_REQUIRE(entry.has_value(), "cannot read a log entry", index);
     entries.push_back(std::move(*entry));
   }
   handle(consensus_.start(now(), storage_.vote(), snapshot, first, std::move(entries)));
@@ -145,7 +145,7 @@ void Replica::receive(ReplicaLetter letter) {
   if (copyFrom_) return;
   auto effects = consensus_.receive(now(), letter.from, letter.head, std::move(letter.entries));
   if (!effects) {
-    spdlog::warn("a message of the replica at {} makes no sense", letter.from.address);
+    spdlog::warn("ignoring an invalid Raft message from the replica at {}", letter.from.address);
     return;
   }
   auto leader = consensus_.leader();
@@ -188,7 +188,7 @@ void Replica::applyCommitted() {
   while (asked_ < last && asked_ < applied_ + kApplyingMax) {
     uint64_t index = ++asked_;
     auto entry = entryAt(index);
-    KJ_REQUIRE(entry.has_value(), "a committed entry is not in the log", index);
+    KJ_REQUIRE(entry.has_value(), "a committed entry is missing from the log", index);
     std::vector<Command> commands;
     if (auto own = proposed_.find(index); own != proposed_.end())
       commands = std::move(own->second.commands);
@@ -252,7 +252,7 @@ bool Replica::isLastOwn() {
 // The library does so by itself only where a new leader does not know whether all is committed.
 void Replica::addBarrier() {
   auto effects = consensus_.submit(now(), LogEntry::Kind::kBarrier, nullptr);
-  KJ_REQUIRE(effects.has_value(), "a leader refuses an entry of its own");
+  KJ_REQUIRE(effects.has_value(), "the leader cannot append its own barrier entry");
   handle(std::move(*effects));
 }
 
@@ -290,9 +290,9 @@ kj::Promise<Outcome> Replica::append(Command command) {
   if (!serving_) return deposed();
   auto bytes = encodeCommand(command);
   if (bytes.size() > kCommandBytesMax)
-    return KJ_EXCEPTION(FAILED, "a command too long for the log", bytes.size());
+    return KJ_EXCEPTION(FAILED, "the command is too large for the log", bytes.size());
   if (waiting_.size() >= kLogWaitingMax || waitingBytes_ + bytes.size() > kLogWaitingBytesMax)
-    return KJ_EXCEPTION(OVERLOADED, "too many commands wait for the log", waiting_.size(),
+    return KJ_EXCEPTION(OVERLOADED, "too many commands are queued for the log", waiting_.size(),
                         waitingBytes_);
   auto answer = kj::newPromiseAndFulfiller<Outcome>();
   waitingBytes_ += bytes.size();
@@ -386,7 +386,7 @@ kj::Promise<void> Replica::changeMembers(Members members) {
   if (!serving_) return deposed();
   auto effects = consensus_.submit(now(), LogEntry::Kind::kMembers,
                                    std::make_shared<std::string>(encodeMembers(members)));
-  if (!effects) return KJ_EXCEPTION(FAILED, "another change of this MDT's replicas is under way");
+  if (!effects) return KJ_EXCEPTION(FAILED, "another membership change of this MDT is in progress");
   auto done = kj::newPromiseAndFulfiller<void>();
   changes_[consensus_.lastIndex()] = kj::mv(done.fulfiller);
   handle(std::move(*effects));
@@ -481,7 +481,7 @@ kj::Promise<void> Replica::confirm() {
 }
 
 void Replica::taskFailed(kj::Exception&& exception) {
-  spdlog::critical("a replica cannot go on, stopping: {}", words(exception));
+  spdlog::critical("fatal error in the replica, stopping: {}", words(exception));
   std::abort();
 }
 

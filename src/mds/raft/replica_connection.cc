@@ -21,7 +21,7 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
   hello.setProtocolVersion(rpc::PROTOCOL_VERSION);
   auto greeting = co_await timer.timeoutAfter(kPatience, hello.send());
   KJ_REQUIRE(greeting.getProtocolVersion() == rpc::PROTOCOL_VERSION,
-             "it speaks another version of the protocol", greeting.getProtocolVersion());
+             "the replica uses a different protocol version", greeting.getProtocolVersion());
   for (auto server : greeting.getServers())
     if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
   co_return kj::mv(connection);
@@ -37,7 +37,7 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
   encode(identity.self, request.initFrom());
   request.setTo(to.id);
   auto response = co_await network.timer.timeoutAfter(kPatience, request.send());
-  KJ_REQUIRE(response.getError() == 0, "it refuses", response.getMessage());
+  KJ_REQUIRE(response.getError() == 0, "the replica refused the request", response.getMessage());
   connection->replica = response.getReplica();
   co_return kj::mv(connection);
 }

@@ -46,11 +46,11 @@ class ReplicaLinks::Link {
         auto connection = co_await connectToReplica(network_, identity_, to_);
         reached = true;
         if (std::exchange(told, false))
-          spdlog::info("the replica at {} can be reached again", to_.address);
+          spdlog::info("the replica at {} is reachable again", to_.address);
         co_await deliver(*connection);
       } catch (const kj::Exception& exception) {
         if (!std::exchange(told, true))
-          spdlog::warn("the replica at {} cannot be reached: {}", to_.address, words(exception));
+          spdlog::warn("the replica at {} is unreachable: {}", to_.address, words(exception));
       }
       waiting_.clear();
       co_await timer_.afterDelay(reached ? kReconnectDelay : kRetryDelay);
@@ -74,8 +74,9 @@ class ReplicaLinks::Link {
   // Until the connection is lost, which an answer that does not come means, too.
   kj::Promise<void> deliver(ReplicaConnection& connection) {
     UnderWay underWay(more_);
-    underWay.tasks.add(connection.rpc.onDisconnect().then(
-        []() -> kj::Promise<void> { return KJ_EXCEPTION(DISCONNECTED, "the connection ended"); }));
+    underWay.tasks.add(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
+      return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
+    }));
     while (!moved_) {
       KJ_IF_MAYBE (failure, underWay.failure) kj::throwFatalException(kj::mv(*failure));
       if (waiting_.empty() || underWay.letters == kUnderWayMax) {

@@ -26,7 +26,7 @@ void encode(const Members& in, capnp::List<rpc::Member>::Builder out) {
 
 Member decode(rpc::Member::Reader in) {
   auto role = static_cast<Member::Role>(in.getRole());
-  KJ_REQUIRE(role <= Member::Role::kSpare, "a replica with an unknown role", in.getId());
+  KJ_REQUIRE(role <= Member::Role::kSpare, "unknown replica role", in.getId());
   return {.id = in.getId(), .address = std::string(text(in.getAddress())), .role = role};
 }
 
@@ -51,7 +51,7 @@ ReplicaLetter decode(rpc::Letter::Reader in, const Member& from) {
   for (auto entry : in.getEntries()) {
     auto kind = static_cast<LogEntry::Kind>(entry.getKind());
     KJ_REQUIRE(kind >= LogEntry::Kind::kCommands && kind <= LogEntry::Kind::kMembers,
-               "an entry of an unknown kind", entry.getKind());
+               "unknown log entry type", entry.getKind());
     letter.entries.push_back({.term = entry.getTerm(), .kind = kind});
     if (entry.hasBytes())
       letter.entries.back().bytes = std::make_shared<std::string>(text(entry.getBytes()));

@@ -28,7 +28,7 @@ std::string finishedOf(const std::string& directory) {
 void remove(const std::string& path) {
   std::error_code error;
   std::filesystem::remove_all(path, error);
-  KJ_REQUIRE(!error, "cannot be removed", path, error.message());
+  KJ_REQUIRE(!error, "cannot remove a path", path, error.message());
 }
 
 void rename(const std::string& from, const std::string& to, const std::string& directory) {
@@ -67,13 +67,13 @@ kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& ident
     auto pin = store->pin();
     store->sync();
     auto last = prefixOf(pin->view()).last;
-    KJ_REQUIRE(last.index != 0, "the other replica has nothing itself", from.address);
+    KJ_REQUIRE(last.index != 0, "the source replica has no metadata to copy", from.address);
     CheckpointFile(path).save({.appliedCount = appliedCount(pin->view()),
                                .clean = true,
                                .meta = pin->meta(),
                                .vote = vote});
-    spdlog::info("got {} MiB of metadata from the replica at {}, up to entry {}", bytes / kMiB,
-                 from.address, last.index);
+    spdlog::info("copied {} MiB of metadata from the replica at {}, up to log entry {}",
+                 bytes / kMiB, from.address, last.index);
   }
   syncDirectory(path);
   rename(path, finishedOf(directory), directory);

@@ -22,7 +22,7 @@ std::vector<std::string> texts(const std::vector<StoreCheck::Problem>& problems)
 
 void requireOnlyCheck(const Endpoint& endpoint) {
   if (endpoint.check != nullptr)
-    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "this store is being checked already"));
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "a check of this MDT is already running"));
 }
 
 void answer(const std::vector<std::string>& problems, uint64_t seen, bool end,
@@ -58,7 +58,8 @@ class LeaderCheckRpc : public rpc::Check::Server {
 
   kj::Promise<void> next(NextContext context) final {
     core_->requireServing();
-    KJ_REQUIRE(!std::exchange(busy_, true), "the last answer is not there yet");
+    KJ_REQUIRE(!std::exchange(busy_, true),
+               "the previous request of this check is still in progress");
     return core_->guard(run(context)).attach(kj::defer([this] { busy_ = false; }));
   }
 
@@ -128,7 +129,7 @@ class ObjectCheckRpc final : public LeaderCheckRpc {
  private:
   kj::Promise<std::string> pathOf(InodeId inode) {
     auto page = co_await core_->operations.names(inode, kRootInode, {});
-    co_return page && !page->names.empty() ? page->names[0].path : "without a name";
+    co_return page && !page->names.empty() ? page->names[0].path : "path unknown";
   }
   kj::Promise<void> run(NextContext context) override {
     auto found = co_await check_.next();

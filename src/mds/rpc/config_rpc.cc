@@ -12,7 +12,7 @@ namespace trainfs::mds {
 namespace {
 
 PoolChange decode(rpc::PoolChange in) {
-  KJ_REQUIRE(in <= rpc::PoolChange::DESTROY, "a change of a newer protocol");
+  KJ_REQUIRE(in <= rpc::PoolChange::DESTROY, "unknown pool operation (newer protocol version)");
   return static_cast<PoolChange>(in);
 }
 
@@ -49,7 +49,7 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
       co_return answerWith({ENOENT, "there is no " + ostName(core_->fsname, *missing)}, context);
     auto refusal = co_await core_->config.change(
         [&](ClusterConfig& config) { return mds::changePool(config, name, change, osts); });
-    if (refusal.error == 0) spdlog::info("pool {} has changed", name);
+    if (refusal.error == 0) spdlog::info("pool {} changed", name);
     answerWith(refusal, context);
   }
 
@@ -62,7 +62,7 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     auto refusal = co_await core_->config.change(
         [&](ClusterConfig& config) { return mds::setParameter(config, name, value); });
     if (refusal.error == 0)
-      spdlog::info("{} is {} now", name, value ? std::to_string(*value) : "the default");
+      spdlog::info("parameter {} set to {}", name, value ? std::to_string(*value) : "the default");
     answerWith(refusal, context);
   }
 

@@ -41,7 +41,7 @@ const std::shared_ptr<Core>& Endpoint::leading() const {
 
 kj::Exception Endpoint::refusal() const {
   if (stopped) return KJ_EXCEPTION(DISCONNECTED, "this server is stopping");
-  return KJ_EXCEPTION(DISCONNECTED, "another replica of this MDT leads, or none yet");
+  return KJ_EXCEPTION(DISCONNECTED, "this replica is not the leader of the MDT");
 }
 
 uint64_t Endpoint::leadingTerm() const {
@@ -50,7 +50,7 @@ uint64_t Endpoint::leadingTerm() const {
 
 std::string Endpoint::wrongFsname(std::string_view given) const {
   if (given == fsname) return {};
-  return fmt::format("this server has the file system \"{}\", not \"{}\"", fsname,
+  return fmt::format("this server serves file system \"{}\", not \"{}\"", fsname,
                      given.substr(0, kTextBytesMax));
 }
 

@@ -48,7 +48,8 @@ class MdsRpc final : public rpc::Mds::Server {
     if (core == nullptr) return endpoint_->refusal();
     // It may have been long on its way, and say nothing of what other leaders have lent meanwhile.
     if (greetedIn_ && *greetedIn_ != endpoint_->leadingTerm())
-      return KJ_EXCEPTION(DISCONNECTED, "this server has begun to lead since it was greeted");
+      return KJ_EXCEPTION(DISCONNECTED,
+                          "this server became the leader after the connection handshake");
     return core->guard(runOpenSession(context));
   }
   kj::Promise<void> registerOst(RegisterOstContext context) override {
@@ -128,7 +129,8 @@ class MdsRpc final : public rpc::Mds::Server {
    public:
     explicit Waiting(std::shared_ptr<uint32_t> count) : count_(std::move(count)) {
       if (*count_ >= kWaitingMax)
-        kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many calls wait on one connection"));
+        kj::throwFatalException(
+            KJ_EXCEPTION(OVERLOADED, "too many pending requests on one connection"));
       ++*count_;
     }
     ~Waiting() { --*count_; }
@@ -189,10 +191,10 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   } else if (request.getLocks().size() > kLocksClaimedMax) {
     opened = {.error = EINVAL, .message = "too many locks"};
   } else if (request.getCreates().size() > kSlotsPerSession) {
-    opened = {.error = EINVAL, .message = "too many requests without an answer"};
+    opened = {.error = EINVAL, .message = "too many unacknowledged requests"};
   } else if (request.getResumeId() != 0) {
     auto locks = decodeLocks(request.getLocks());
-    KJ_REQUIRE(locks.ok(), "a lock of no range");
+    KJ_REQUIRE(locks.ok(), "invalid lock range");
     opened = co_await core->service.resume({{request.getResumeId()},
                                             request.getResumeEpoch(),
                                             request.getResumption(),
@@ -365,7 +367,7 @@ kj::Promise<void> MdsRpc::replica(ReplicaContext context) {
               params.getMdtIndex() == endpoint_->mdtIndex && params.getTo() == self.id;
   if (!ours) {
     results.setError(EINVAL);
-    results.setMessage("there is another target at this address now");
+    results.setMessage("this address now belongs to a different target");
     return kj::READY_NOW;
   }
   results.setReplica(makeReplicaRpc(endpoint_, decode(params.getFrom())));
@@ -436,7 +438,7 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   };
   if (auto wrong = endpoint_->wrongFsname(text(params.getFsname())); !wrong.empty())
     co_return refuse(EINVAL, wrong);
-  if (core->mdtIndex != 0) co_return refuse(EINVAL, "this server has another MDT than MDT0000");
+  if (core->mdtIndex != 0) co_return refuse(EINVAL, "this server does not serve MDT0000");
   MdtRecord record{
       .index = static_cast<uint16_t>(in.getIndex()), .id = params.getId(), .servers = {}};
   if (params.getServers().size() > kMdtServersMax) co_return refuse(EINVAL, "too many servers");
@@ -445,9 +447,11 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
                                         {in.getIndex(), std::string(text(in.getUuid())),
                                          std::string(text(in.getAddress())), decodeSpace(in)});
   if (good.errnoOrZero() == EEXIST)
-    co_return refuse(EEXIST, fmt::format("MDT{:04x} is there already, with other metadata; choose "
-                                         "another --index",
-                                         in.getIndex()));
+    co_return refuse(
+        EEXIST,
+        fmt::format(
+            "MDT{:04x} is already registered with different metadata; choose another --index",
+            in.getIndex()));
   if (!good) co_return refuse(good.errnoOrZero(), "malformed registration");
   auto mdts = core->mdts.addresses();
   encode(mdts, results.initMdts(mdts.size()));

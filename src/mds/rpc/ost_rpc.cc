@@ -8,15 +8,16 @@ namespace trainfs::mds {
 namespace {
 
 std::string refusalOf(int error, const std::string& ost) {
-  if (error == EEXIST) return ost + " is another target already; choose another --index";
+  if (error == EEXIST)
+    return ost + " is already registered as a different target; choose another --index";
   // Starts are random numbers: which of the two is older nobody can tell.
   if (error == ESTALE)
     return ost +
-           " and the metadata are not of the same time: either this is an older copy of the target "
-           "(start the newest instead, or, if that is lost, this one with --accept-older-copy), or "
-           "the MDS serves an older copy of the MDT, most likely if it refuses other OSTs, too "
-           "(leave the OSTs as they are and serve the newest MDT, or, if that is lost, start all "
-           "OSSes with --accept-older-copy)";
+           " and the MDT are out of sync: one of them is an older copy. If it is this OST, start "
+           "its newest copy instead or, if that is lost, start this one with --accept-older-copy. "
+           "If it is the MDT (likely if the MDS also refuses other OSTs), leave the OSTs as they "
+           "are and serve the newest copy of the MDT or, if that is lost, start all OSSes with "
+           "--accept-older-copy";
   return "malformed registration";
 }
 
@@ -25,13 +26,13 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
  public:
   OstLeaseRpc(std::shared_ptr<Core> core, uint32_t index, uint64_t registration)
       : core_(std::move(core)), index_(index), registration_(registration) {}
-  ~OstLeaseRpc() { core_->osts.lost(index_, registration_, "its connection is lost"); }
+  ~OstLeaseRpc() { core_->osts.lost(index_, registration_, "its connection was lost"); }
 
   kj::Promise<void> renew(RenewContext context) override {
     core_->requireServing();
     if (!core_->osts.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
       kj::throwFatalException(
-          KJ_EXCEPTION(DISCONNECTED, "this lease is over: register again", index_));
+          KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
     auto results = context.getResults();
     results.setChainVersion(core_->osts.find(index_)->record.chainVersion);
     if (core_->mdtIndex == 0) {
@@ -62,7 +63,7 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
   auto core = endpoint->leading();
   auto in = params.getRequest();
   auto refuse = [&](int error, const std::string& message) {
-    spdlog::warn("refused OST {} of {}: {}", in.getIndex(), host, message);
+    spdlog::warn("refused to register OST {} from {}: {}", in.getIndex(), host, message);
     results.setError(error);
     results.setMessage(message.c_str());
   };
@@ -73,7 +74,9 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
   if (in.getUuid().size() > kTextBytesMax || in.getHost().size() > kTextBytesMax ||
       in.getNode().size() > kTextBytesMax || in.getRack().size() > kTextBytesMax ||
       in.getPorts().size() > kOstPortsMax || !params.hasControl()) {
-    refuse(EINVAL, "a registration needs a control interface, and fields of sane length");
+    refuse(EINVAL,
+           "malformed registration: the control interface is missing or a field has an invalid "
+           "length");
     co_return false;
   }
 
@@ -94,8 +97,11 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
                    .rack = op.rack};
   if (core->osts.servedElsewhere(record)) {
     auto& there = core->osts.find(record.index)->record;
-    refuse(EBUSY, fmt::format("{} may still be served at {}:{}; two copies of a target must not be",
-                              ostName(core->fsname, record.index), there.host, there.ports[0]));
+    refuse(
+        EBUSY,
+        fmt::format(
+            "{} may still be served at {}:{}; two copies of a target must not run at the same time",
+            ostName(core->fsname, record.index), there.host, there.ports[0]));
     co_return false;
   }
   auto outcome = co_await core->commands.run(std::move(op));

@@ -120,7 +120,7 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     auto command = decodeCommand(text(params.getParts()));
     auto* promise = std::get_if<PrepareOp>(&command.op);
     KJ_REQUIRE(promise != nullptr && promise->transaction == params.getTransaction(),
-               "another command than a promise");
+               "the command is not the prepare command of this transaction");
     auto transaction = promise->transaction;
     auto made = co_await participant().prepare(transaction, std::move(promise->parts));
     context.getResults().setError(made.errnoOrZero());

@@ -69,7 +69,7 @@ class ReplicaRpc final : public rpc::Replica::Server {
     endpoint_->requireRunning();
     if (number_ != endpoint_->callers[from_.id].connection)
       kj::throwFatalException(
-          KJ_EXCEPTION(DISCONNECTED, "this replica goes on over another connection"));
+          KJ_EXCEPTION(DISCONNECTED, "the replica has switched to a newer connection"));
     endpoint_->replica.receive(decode(context.getParams().getLetter(), from_));
     return kj::READY_NOW;
   }
@@ -77,8 +77,9 @@ class ReplicaRpc final : public rpc::Replica::Server {
   kj::Promise<void> copyStore(CopyStoreContext context) override {
     endpoint_->requireRunning();
     if (endpoint_->copied.size() >= kCopiesMax)
-      kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "others copy this store now"));
-    spdlog::info("the replica at {} copies this store", from_.address);
+      kj::throwFatalException(
+          KJ_EXCEPTION(OVERLOADED, "other replicas are already copying this metadata store"));
+    spdlog::info("the replica at {} is copying this metadata store", from_.address);
     context.getResults().setCopy(kj::heap<StoreCopyRpc>(endpoint_, from_.id));
     return kj::READY_NOW;
   }

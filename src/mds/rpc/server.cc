@@ -104,7 +104,7 @@ Server::Server(const Parts& parts, ServerOptions options)
       following_(nullptr),
       tasks_(*this) {
   following_ = followRole().eagerlyEvaluate([](kj::Exception&& e) {
-    spdlog::critical("a server that does not know whether it leads stops: {}", words(e));
+    spdlog::critical("cannot track the Raft role of this server, stopping: {}", words(e));
     std::abort();
   });
   accepting_ = acceptForever().eagerlyEvaluate([](kj::Exception&& e) {
@@ -128,7 +128,7 @@ kj::Promise<void> Server::followRole() {
     endpoint_->membership.noteAddress(endpoint_->identity.self);
     for (auto& [id, caller] : endpoint_->callers) endpoint_->membership.noteAddress(caller.replica);
     while (replica.isServing()) co_await replica.changed();
-    spdlog::warn("this replica does not lead any more");
+    spdlog::warn("this replica is no longer the leader");
     auto core = std::exchange(endpoint_->core, nullptr);
     core->stop();
     endpoint_->deposed.notify();
@@ -185,7 +185,7 @@ kj::Promise<void> Server::acceptForever() {
     }
     KJ_IF_MAYBE (e, failure) {
       // Out of descriptors, or a peer that was gone again: both pass.
-      spdlog::error("a connection was not accepted: {}", words(*e));
+      spdlog::error("cannot accept a connection: {}", words(*e));
       co_await timer_.afterDelay(endpoint_->options.retryDelay);
       continue;
     }
@@ -200,8 +200,10 @@ kj::Promise<void> Server::acceptForever() {
 void Server::noteRefusal(kj::AsyncIoStream& stream) {
   ++refusals_;
   if (timer_.now() < nextRefusalTold_) return;
-  spdlog::warn("refused {} connections, the last one of {}: there are {} already, the most allowed",
-               refusals_, peerOf(stream).host, connections_);
+  spdlog::warn(
+      "refused {} connections, most recently from {}: the limit of {} connections is reached (see "
+      "--max-connections)",
+      refusals_, peerOf(stream).host, connections_);
   nextRefusalTold_ = timer_.now() + kTellRefusalsEvery;
   refusals_ = 0;
 }
@@ -220,7 +222,7 @@ kj::Promise<void> Server::serve(kj::Own<kj::AsyncIoStream> stream) {
     peer = connection.peer.host;
     co_await connection.run();
   } catch (const kj::Exception& e) {
-    spdlog::warn("the connection of {} is closed: {}", peer, words(e));
+    spdlog::warn("closed the connection from {}: {}", peer, words(e));
   }
 }
 

@@ -54,7 +54,8 @@ class SessionRpc final : public rpc::Session::Server {
         : session_(rpc.session_), timed_(rpc.core_->statistics, call) {
       rpc.requireLive();
       if (session_->requestsInFlight >= kSlotsPerSession)
-        kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many requests of one session"));
+        kj::throwFatalException(
+            KJ_EXCEPTION(OVERLOADED, "too many pending requests in one session"));
       ++session_->requestsInFlight;
     }
     ~InFlight() { --session_->requestsInFlight; }
@@ -117,7 +118,7 @@ void SessionRpc::requireLive() const {
 void SessionRpc::requireLatest() const {
   if (attachment_ != session_->attachment)
     kj::throwFatalException(
-        KJ_EXCEPTION(DISCONNECTED, "this session goes on over another connection"));
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
 }
 
 // Level debug tells of changes that failed, trace of all.
@@ -131,7 +132,7 @@ void SessionRpc::logChange(size_t kind, int error, std::chrono::nanoseconds took
 kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
   InFlight inFlight(*this, Call::kExecute);
   auto params = context.getParams();
-  KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "no such slot", params.getSlot());
+  KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
   ChangeRequest request{.slot = params.getSlot(),
                         .sequence = params.getSequence(),
                         .identity = decode(params.getIdentity())};
@@ -144,7 +145,8 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
   inFlight.answered(reply.error, reply.time);
   core_->statistics.changes[kind].add(took, reply.error != 0, reply.time);
   logChange(kind, reply.error, took);
-  if (reply.sessionOver) core_->service.evict(session_, "it reused a slot with an old sequence");
+  if (reply.sessionOver)
+    core_->service.evict(session_, "it reused a request slot with an old sequence number");
   // What an ended session has done nobody knows any more, so an error may be what that has left.
   if (reply.error != 0) requireLive();
   auto results = context.getResults(kAnswerSize);
@@ -220,7 +222,7 @@ kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
   Timed timed(core_->statistics, Call::kRelease);
   requireLive();
   auto inodes = context.getParams().getInodes();
-  KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases at once", inodes.size());
+  KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases in one request", inodes.size());
   std::vector<uint64_t> left;
   for (uint64_t inode : inodes)
     if (!core_->operations.releaseAtOnce(*session_, {inode})) left.push_back(inode);

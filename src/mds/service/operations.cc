@@ -91,7 +91,7 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
   // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
   if (session->attachment != request.attachment)
     kj::throwFatalException(
-        KJ_EXCEPTION(DISCONNECTED, "this session goes on over another connection"));
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
   auto hold = parts_.names.hold();
   if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
     co_return ChangeReply{.error = good.error().code()};

@@ -17,7 +17,7 @@ kj::Promise<void> EndedSessions::run() {
       co_await releaseAll(*session);
       continue;
     } catch (const kj::Exception& e) {
-      spdlog::error("what session {} held cannot be released: {}", session->value, words(e));
+      spdlog::error("cannot release the resources of session {}: {}", session->value, words(e));
     }
     co_await timer_.afterDelay(retryDelay_);
   }

@@ -101,7 +101,7 @@ kj::Promise<std::vector<Glimpse::Found>> Glimpse::askOst(uint32_t index,
     }
     if (timer_.now() >= deadline)
       kj::throwFatalException(
-          KJ_EXCEPTION(OVERLOADED, "an OST that holds part of a file is away", index));
+          KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file is down", index));
     co_await osts_.changed().exclusiveJoin(timer_.afterDelay(options_.retryDelay));
   }
 }
@@ -118,7 +118,7 @@ kj::Promise<std::vector<Glimpse::Found>> Glimpse::stat(rpc::OssControl::Client c
       list.set(i, kj::arrayPtr(id.data(), id.size()));
     }
     auto response = co_await request.send();
-    KJ_REQUIRE(response.getResults().size() == count, "an OST answered for other objects");
+    KJ_REQUIRE(response.getResults().size() == count, "OST reply has the wrong number of objects");
     for (size_t i = 0; i < count; ++i) {
       auto stat = response.getResults()[i];
       found.push_back({objects[begin + i],

@@ -111,7 +111,7 @@ kj::Promise<void> LeaseService::insist(LeaseTable::Keepers keepers, const Outdat
     // term.
     auto deadline = std::min(session->lastRenewal + options_.clientTerm, latest);
     if (deadline <= timer_.now()) {
-      evict_(session, "it did not give up its caches in time");
+      evict_(session, "it did not respond to a cache recall in time");
       continue;
     }
     ask(session, std::move(recalls), outdated);
@@ -176,7 +176,7 @@ kj::Promise<void> LeaseService::send(std::shared_ptr<Session> session, std::vect
       co_return;
     }
   } catch (const kj::Exception& e) {
-    spdlog::info("session {} ({}) did not answer a recall: {}", session->id.value,
+    spdlog::info("session {} ({}) did not acknowledge a recall: {}", session->id.value,
                  session->clientName, words(e));
     co_return;  // it is asked again when it is back
   }
@@ -261,10 +261,11 @@ kj::Promise<void> LeaseService::writtenBack(SessionId writer, InodeId file,
     auto session = sessions_.find(writer);
     if (!session || !session->writesBack) co_return;
     if (deadline <= timer_.now())
-      kj::throwFatalException(
-          KJ_EXCEPTION(OVERLOADED, "a client has not written a file back", session->clientName));
+      kj::throwFatalException(KJ_EXCEPTION(
+          OVERLOADED, "timed out waiting for a client to flush a file", session->clientName));
     auto termEnds = session->lastRenewal + options_.clientTerm;
-    if (termEnds <= timer_.now()) evict_(session, "it is silent, and others wait for its writes");
+    if (termEnds <= timer_.now())
+      evict_(session, "it is unresponsive, and other clients are waiting for its writes");
     KJ_IF_MAYBE (callback, session->callback) {
       auto late = timer_.atTime(std::min(termEnds, deadline)).then([] { return false; });
       if (co_await askWritten(*callback, file).exclusiveJoin(kj::mv(late))) co_return;

@@ -7,7 +7,7 @@ namespace trainfs::mds {
 namespace {
 
 kj::Exception waitIsOver() {
-  return KJ_EXCEPTION(DISCONNECTED, "this wait has ended, or goes on over another call");
+  return KJ_EXCEPTION(DISCONNECTED, "the lock wait has ended or was replaced by a newer request");
 }
 
 }  // namespace

@@ -55,7 +55,9 @@ kj::Promise<OpenedSession> SessionService::open(OpenSessionOp client, std::vecto
                                                 rpc::ClientCallback::Client callback) {
   size_t there = parts_.sessions.size() + admitting_;
   if (there >= parts_.options.sessionsMax)
-    co_return refuse(EAGAIN, fmt::format("there are {} clients already", there));
+    co_return refuse(
+        EAGAIN, fmt::format("the limit of {} clients is reached (see --max-clients of trainfs-mds)",
+                            there));
   // From here on it happens, whether the client still waits or not: the log cannot be asked to
   // forget.
   ++admitting_;
@@ -70,7 +72,7 @@ kj::Promise<OpenedSession> SessionService::admit(OpenSessionOp client,
   auto& sessions = parts_.sessions;
   auto outcome =
       co_await parts_.commands.run(std::move(client)).attach(kj::defer([this] { --admitting_; }));
-  if (outcome.error != 0) co_return refuse(outcome.error, "the client's name is too long");
+  if (outcome.error != 0) co_return refuse(outcome.error, "the client name is too long");
   auto records = mds::sessions(*parts_.store.snapshot());
   auto record = std::find_if(records.begin(), records.end(), [&](const SessionRecord& record) {
     return record.id.value == outcome.value;
@@ -83,10 +85,10 @@ kj::Promise<OpenedSession> SessionService::admit(OpenSessionOp client,
   sessions.known(*session, opens);
   auto removed = co_await closeRemoved(session);
   co_await writeAgain(session);
-  if (!co_await renew(session)) co_return refuse(EAGAIN, "other clients have taken too long");
+  if (!co_await renew(session)) co_return refuse(EAGAIN, "timed out waiting for other clients");
   spdlog::info("{} opened", describe(*session));
   if (!removed.empty())
-    spdlog::info("{} has {} files open that were removed", describe(*session), removed.size());
+    spdlog::info("{} has {} open files that were deleted", describe(*session), removed.size());
   co_return OpenedSession{
       .session = session, .attachment = attachment, .removed = std::move(removed)};
 }
@@ -132,23 +134,24 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
                                                   std::vector<FileLock> locks,
                                                   rpc::ClientCallback::Client callback) {
   if (!valid(resumption.id, resumption.epoch)) {
-    spdlog::info("session {} wanted to resume but has ended", resumption.id.value);
-    co_return refuse(ESTALE, "the session has ended: it was silent too long, or was evicted");
+    spdlog::info("session {} cannot resume because it has ended", resumption.id.value);
+    co_return refuse(ESTALE, "the session has ended: it timed out or was evicted");
   }
   auto session = parts_.sessions.find(resumption.id);
   // One that was long on its way, over a connection that the client has given up: its list of open
   // files is old, and the client is elsewhere.
   if (resumption.number != 0 && resumption.number <= session->lastResumption)
-    kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the client has resumed again since",
+    kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED,
+                                         "the client has already resumed on a newer connection",
                                          resumption.number, session->lastResumption));
   session->lastResumption = resumption.number;
   if (!session->known && !parts_.locks.reclaim(*session, locks)) {
-    evict(session, "it claims locks that another client has");
-    co_return refuse(ESTALE, "the session has ended: it claims locks that another client has");
+    evict(session, "it reclaimed locks that another client holds");
+    co_return refuse(ESTALE, "the session has ended: it reclaimed locks that another client holds");
   }
   auto& leases = parts_.leases.table();
   if (!session->known && !(resumption.reclaim && leases.reclaim(session->id, *resumption.reclaim)))
-    spdlog::info("{} reclaims nothing, and will be asked for all it keeps", describe(*session));
+    spdlog::info("{} reclaimed no leases; its whole cache will be recalled", describe(*session));
   auto attachment = attach(*session, kj::mv(callback));
   addMade(resumption, *parts_.store.snapshot(), opens);
   parts_.sessions.known(*session, opens);
@@ -288,7 +291,7 @@ kj::Promise<void> SessionService::insistOnFinish(std::shared_ptr<Session> sessio
       co_await finish(session);
       co_return;
     } catch (const kj::Exception& e) {
-      spdlog::error("{} cannot be ended: {}", describe(*session), words(e));
+      spdlog::error("cannot end {}: {}", describe(*session), words(e));
     }
     co_await parts_.timer.afterDelay(parts_.options.clientTerm);
   }
@@ -308,9 +311,9 @@ kj::Promise<void> SessionService::run() {
     for (auto& session : all) {
       auto silence = now - session->lastRenewal;
       if (silence > parts_.options.silenceMax)
-        evict(session, "it was silent too long");
+        evict(session, "it was unresponsive for too long");
       else if (silence > parts_.options.clientTerm && parts_.locks.wantedFrom(*session))
-        evict(session, "it is silent, and others wait for its locks");
+        evict(session, "it is unresponsive, and other clients are waiting for its locks");
       else if (!session->lapsed && !session->ending &&
                lastHeard > session->lastRenewal + parts_.options.clientTerm)
         parts_.tasks.add(lapse(session));

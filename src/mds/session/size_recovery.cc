@@ -42,7 +42,7 @@ kj::Promise<void> SizeRecovery::run() {
       co_await work_.wait();
       continue;
     }
-    spdlog::info("asking the OSTs for the sizes of {} files", files.size());
+    spdlog::info("recovering the sizes of {} files from the OSTs", files.size());
     bool progress = false;
     for (size_t begin = 0; begin < files.size(); begin += kRecoveriesAtOnce) {
       size_t count = std::min(kRecoveriesAtOnce, files.size() - begin);
@@ -63,12 +63,13 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
     try {
       truth = co_await glimpse_.ask(inode, node->layout(), glimpse_.patience());
     } catch (const kj::Exception& e) {
-      spdlog::warn("the size of inode {:#x} stays open: {}", inode.value, words(e));
+      spdlog::warn("cannot recover the size of inode {:#x} yet: {}", inode.value, words(e));
       co_return false;
     }
     if (truth.error != 0)
-      spdlog::error("inode {:#x}: part of it cannot be looked at: its size is what the rest says",
-                    inode.value);
+      spdlog::error(
+          "inode {:#x}: cannot stat one of its objects; computing its size from the other objects",
+          inode.value);
     ReportOp report{.inode = inode,
                     .sizeBytes = truth.sizeBytes,
                     .usedBytes = truth.usedBytes,

@@ -19,7 +19,7 @@ constexpr uint64_t kNoneShare = 16;
 MDB_envinfo infoOf(MDB_env* env) {
   MDB_envinfo info{};
   int code = mdb_env_info(env, &info);
-  KJ_REQUIRE(code == 0, "the metadata store cannot be asked for its size", mdb_strerror(code));
+  KJ_REQUIRE(code == 0, "cannot get the size of the metadata store", mdb_strerror(code));
   return info;
 }
 

@@ -149,7 +149,8 @@ constexpr uint32_t kMagic = 0xbeefc0de, kVersion = 1;
 template <typename T>
 T field(std::string_view meta, size_t offset) {
   T value;
-  KJ_REQUIRE(offset + sizeof value <= meta.size(), "a meta page of the store is cut off");
+  KJ_REQUIRE(offset + sizeof value <= meta.size(),
+             "a meta page of the metadata store is truncated");
   std::memcpy(&value, meta.data() + offset, sizeof value);
   return value;
 }
@@ -177,8 +178,8 @@ class LmdbPin final : public Pin {
     meta_ = readAt(fd, number % 2 * environment_.pageBytes + meta::kOffsetInPage, meta::kBytes,
                    environment_.dataPath);
     KJ_REQUIRE(meta::sound(meta_) && meta::transaction(meta_) == number,
-               "this version of LMDB keeps its meta pages in a way that is not known here",
-               environment_.dataPath, mdb_version(nullptr, nullptr, nullptr));
+               "this LMDB version has an unsupported meta page layout", environment_.dataPath,
+               mdb_version(nullptr, nullptr, nullptr));
     environment_.pinned.insert(number);
   }
   ~LmdbPin() override {
@@ -257,7 +258,7 @@ void lockDirectory(Environment& environment) {
 // Both pages become the checkpoint's, so that nothing of what was committed later is left to find.
 void restoreMeta(const Environment& environment, std::string_view meta) {
   const auto& path = environment.dataPath;
-  KJ_REQUIRE(meta::sound(meta), "the checkpoint's meta page is none", path);
+  KJ_REQUIRE(meta::sound(meta), "the meta page in the checkpoint is invalid", path);
   int fd;
   KJ_SYSCALL(fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC), path);
   KJ_DEFER(close(fd));
@@ -273,12 +274,12 @@ void requireWhole(const Environment& environment) {
   KJ_SYSCALL(fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC), path);
   KJ_DEFER(close(fd));
   auto first = readAt(fd, meta::kOffsetInPage, meta::kBytes, path);
-  KJ_REQUIRE(meta::sound(first), "the metadata store is damaged: its first page is no LMDB's",
-             path);
+  KJ_REQUIRE(meta::sound(first),
+             "the metadata store is corrupt: its first page is not an LMDB meta page", path);
   auto bytes = meta::pageBytes(first);
   auto second = readAt(fd, bytes + meta::kOffsetInPage, meta::kBytes, path);
-  KJ_REQUIRE(meta::sound(second), "the metadata store is damaged: its second page is no LMDB's",
-             path);
+  KJ_REQUIRE(meta::sound(second),
+             "the metadata store is corrupt: its second page is not an LMDB meta page", path);
   if (auto wrong = checkLmdbFile(environment.directory); !wrong.empty())
     KJ_FAIL_REQUIRE("the metadata store cannot be opened", wrong);
 }
@@ -289,13 +290,13 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
   nameAssertions(environment.env);
   check(mdb_env_set_mapsize(environment.env, options.mapBytes), environment, "set the map size");
   check(mdb_env_set_maxreaders(environment.env, options.snapshotsMax), environment,
-        "set the readers");
+        "set the maximum number of readers");
   // NORDAHEAD: the store may be larger than memory, and its reads are not sequential.
   unsigned flags = MDB_NOTLS | MDB_NORDAHEAD | (options.syncedCommits ? 0 : MDB_NOSYNC);
   int code = mdb_env_open(environment.env, directory.c_str(), flags, 0600);
   KJ_REQUIRE(code == 0, "the metadata store cannot be opened", directory, mdb_strerror(code));
   int stale = 0;
-  check(mdb_reader_check(environment.env, &stale), environment, "clear readers that died");
+  check(mdb_reader_check(environment.env, &stale), environment, "clear stale readers");
   MDB_txn* txn = nullptr;
   check(mdb_txn_begin(environment.env, nullptr, 0, &txn), environment, "open the database");
   code = mdb_dbi_open(txn, nullptr, 0, &environment.dbi);
@@ -303,7 +304,7 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
   check(code, environment, "open the database");
   check(commitLmdb(txn), environment, "open the database");
   MDB_stat stat{};
-  check(mdb_env_stat(environment.env, &stat), environment, "ask for the size of pages");
+  check(mdb_env_stat(environment.env, &stat), environment, "get the page size");
   environment.pageBytes = stat.ms_psize;
   environment.room =
       std::make_unique<LmdbRoom>(environment.env, stat.ms_psize, options.reserveBytes);
@@ -313,7 +314,7 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
 
 std::unique_ptr<LmdbStore> LmdbStore::open(const std::string& directory, const Options& options) {
   bool there = access((directory + "/data.mdb").c_str(), F_OK) == 0;
-  KJ_REQUIRE(there || options.create, "no metadata store here; make one with mkfs.trainfs",
+  KJ_REQUIRE(there || options.create, "no metadata store found; create one with mkfs.trainfs",
              directory);
   auto environment = std::make_unique<Environment>();
   environment->directory = directory;
@@ -323,7 +324,7 @@ std::unique_ptr<LmdbStore> LmdbStore::open(const std::string& directory, const O
   if (!options.meta.empty()) restoreMeta(*environment, options.meta);
   if (there) requireWhole(*environment);
   if (auto wrong = there && options.checkPages ? checkLmdbPages(directory) : ""; !wrong.empty())
-    KJ_FAIL_REQUIRE("the metadata store is damaged", wrong);
+    KJ_FAIL_REQUIRE("the metadata store is corrupt", wrong);
   openEnvironment(*environment, options);
   if (!there) syncDirectory(directory);
   std::unique_ptr<LmdbStore> store(new LmdbStore(std::move(environment)));
@@ -375,11 +376,11 @@ void requireFormat(const View& view, std::string_view where) {
   auto version = decodeNumber(kFormatVersionKey, *bytes);
   auto versions = "version " + std::to_string(version) + ", this program reads " +
                   std::to_string(kFormatVersionOldest) + " to " + std::to_string(kFormatVersion);
-  if (version == 0) refuse("damaged metadata target: format " + versions);
+  if (version == 0) refuse("corrupt metadata target: format " + versions);
   if (version > kFormatVersion) refuse("the metadata target has a newer format: " + versions);
   if (version < kFormatVersionOldest)
-    refuse("the metadata target was made by an earlier trainfs: format " + versions +
-           "; copy its files with that one, and make the target anew with mkfs.trainfs");
+    refuse("the metadata target was created by an older trainfs: format " + versions +
+           "; copy its files out with that version, then reformat the target with mkfs.trainfs");
 }
 
 }  // namespace trainfs::mds

@@ -43,11 +43,13 @@ bool isAsPlanned(const EntryPart& part, const View& view) {
 // A directory counts the ".." of those in it.
 void change(const EntryPart& part, Txn& txn, Time now) {
   auto directory = findInode(txn, part.directory);
-  KJ_REQUIRE(directory.has_value(), "a promised directory is gone", part.directory.value);
+  KJ_REQUIRE(directory.has_value(), "a directory in a prepared transaction is missing",
+             part.directory.value);
   auto place = EntryPlace::fromCookie(part.place);
   if (part.before != kNoInode) {
     auto entry = entryAt(txn, {part.directory, place});
-    KJ_REQUIRE(entry.has_value(), "a promised name is gone", part.directory.value);
+    KJ_REQUIRE(entry.has_value(), "a directory entry in a prepared transaction is missing",
+               part.directory.value);
     directory->attributes.links -= isDirectory(entry->record.type);
   }
   auto key = entryKey(part.directory, place, part.name);
@@ -78,7 +80,7 @@ bool isAsPlanned(const InodePart& part, const View& view) {
 void change(const InodePart& part, const Holders& holders, Txn& txn, Time now) {
   if (part.isMissed()) return missNumber(txn, part.inode);
   auto record = findInode(txn, part.inode);
-  KJ_REQUIRE(record.has_value(), "a promised inode is gone", part.inode.value);
+  KJ_REQUIRE(record.has_value(), "an inode in a prepared transaction is missing", part.inode.value);
   auto lost = placeOf(part.lost), gained = placeOf(part.gained);
   if (part.gained.first == kNoInode) {
     dropName(txn, *record, lost);
@@ -114,7 +116,8 @@ std::set<InodeId> inodesIn(const Parts& parts) {
 void requireWellFormed(const NewInodePart& part) {
   decodeInode(part.inode, part.record);
   for (auto& [name, value] : part.xattrs)
-    KJ_REQUIRE(name.size() <= kXattrNameBytesMax, "an attribute's name is too long", name.size());
+    KJ_REQUIRE(name.size() <= kXattrNameBytesMax, "an extended attribute name is too long",
+               name.size());
 }
 
 void requireWellFormed(const Parts& parts) {
@@ -124,7 +127,8 @@ void requireWellFormed(const Parts& parts) {
     if (!part.directory.record.empty()) requireWellFormed(part.directory);
     for (auto& [key, entry] : part.entries) {
       requireName(parseEntryKey(key).name);
-      KJ_REQUIRE(placeOfEntry(key).parent == part.directory.inode, "a name of another directory");
+      KJ_REQUIRE(placeOfEntry(key).parent == part.directory.inode,
+                 "the entry belongs to another directory");
       decodeEntry(entry);
     }
   }

@@ -103,7 +103,8 @@ void change(const StripesPart& part, Txn& txn) {
 
 void takeCopy(Txn& txn, const NewInodePart& directory) {
   auto own = findInode(txn, directory.inode);
-  KJ_REQUIRE(own.has_value(), "a promised directory is gone", directory.inode.value);
+  KJ_REQUIRE(own.has_value(), "a directory in a prepared transaction is missing",
+             directory.inode.value);
   auto copy = decodeInode(directory.inode, directory.record);
   // Names that came or went here have changed these; unless the time has been set since.
   forgetName(copy);

@@ -125,7 +125,7 @@ TEST_CASE("a store of version 1 is refused by name", "[mds][names]") {
     FAIL("it was taken");
   } catch (const kj::Exception& exception) {
     std::string said = exception.getDescription().cStr();
-    CHECK(said.find("earlier trainfs") != said.npos);
+    CHECK(said.find("older trainfs") != said.npos);
     CHECK(said.find("/targets/mdt0") != said.npos);
   }
 }

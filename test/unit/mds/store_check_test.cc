@@ -65,18 +65,18 @@ struct Damage {
 };
 
 const Damage kDamages[] = {
-    {"entry without an inode",
+    {"directory entry refers to a missing inode",
      [](Tree& t) { t.change([&](Txn& txn) { txn.erase(inodeKey(t.file)); }); }},
-    {"name that is none",
+    {"back reference to a missing directory entry",
      [](Tree& t) {
        auto entry = t.entryOf(t.file);
        t.change([&](Txn& txn) { txn.erase(entry); });
      }},
-    {"name unknown",
+    {"missing back reference to a directory entry",
      [](Tree& t) { t.edit(t.file, [](auto& record) { record.place += 1 << 15; }); }},
     {"wrong link count",
      [](Tree& t) { t.edit(t.below, [](auto& record) { ++record.attributes.links; }); }},
-    {"directory that is not below the root",
+    {"directory is not reachable from the root",
      [](Tree& t) { t.edit(t.directory, [&](auto& record) { record.parent = t.below; }); }},
     {"leaked inode",
      [](Tree& t) {
@@ -86,23 +86,23 @@ const Damage kDamages[] = {
          putInode(txn, record);
        });
      }},
-    {"inode beyond the counter",
+    {"inode number was never allocated",
      [](Tree& t) {
        t.change([&](Txn& txn) { txn.put(kNextInodeKey, encodeNumber(t.file.value)); });
      }},
-    {"xattr of a missing inode",
+    {"extended attribute belongs to a missing inode",
      [](Tree& t) { t.change([&](Txn& txn) { txn.put(xattrKey({99}, "user.a"), "value"); }); }},
-    {"other ACLs than the inode says",
+    {"ACL flags do not match the stored ACLs",
      [](Tree& t) { t.edit(t.file, [](auto& record) { record.attributes.acls = 1; }); }},
-    {"mark one way only",
+    {"is in only one of its two indexes",
      [](Tree& t) {
        t.change([&](Txn& txn) { txn.put(bySessionKey(Relation::kWriter, t.session, t.file), {}); });
      }},
-    {"slot of a missing session",
+    {"reply slot belongs to a missing session",
      [](Tree& t) {
        t.change([&](Txn& txn) { txn.put(slotKey({999}, 0), encodeSlot({.sequence = 1})); });
      }},
-    {"wrong usage of user",
+    {"wrong quota usage: user",
      [](Tree& t) {
        t.change([&](Txn& txn) {
          auto quota = quotaOf(txn, QuotaKind::kUser, 0);
@@ -110,14 +110,14 @@ const Damage kDamages[] = {
          txn.put(quotaKey(QuotaKind::kUser, 0), encodeQuota(quota));
        });
      }},
-    {"data of no file",
+    {"data on the MDT has no matching file",
      [](Tree& t) { t.change([&](Txn& txn) { txn.put(dataKey(t.file), "data"); }); }},
-    {"data beyond the end of file",
+    {"data on the MDT extends beyond the end of the file",
      [](Tree& t) {
        t.edit(t.file, [](auto& record) { record.layout = striping::encodeLayout(layoutOnMdt()); });
        t.change([&](Txn& txn) { txn.put(dataKey(t.file), "data"); });
      }},
-    {"record of a newer version",
+    {"record has a newer version",
      [](Tree& t) { t.change([&](Txn& txn) { txn.put(inodeKey(t.file), "?"); }); }},
 };
 
@@ -142,9 +142,9 @@ TEST_CASE("each kind of damage that can be read is put right, and no file is los
     damage.make(tree);
     INFO(damage.found);
     auto left = mend(tree);
-    bool unreadable = std::string(damage.found) == "record of a newer version";
+    bool unreadable = std::string(damage.found) == "record has a newer version";
     CHECK(left.empty() == !unreadable);
-    bool lost = damage.found == std::string("entry without an inode");
+    bool lost = damage.found == std::string("directory entry refers to a missing inode");
     CHECK(isAccountedFor(*tree.view(), tree.file) == !lost);
     if (unreadable || lost) continue;
     CHECK(tree.attributes(tree.file).links == 1);

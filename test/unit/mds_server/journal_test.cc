@@ -202,7 +202,7 @@ TEST_CASE("a damaged record that others follow is refused, with file and offset"
   overwriteIn(dir / "log/1000", offset + 40, "bad!");
   auto message = failureOf([&] { Journal::open(dir.path(), smallJournal(), kOnlyReplica); });
   INFO(message);
-  CHECK(message.find("the log is damaged") != std::string::npos);
+  CHECK(message.find("the log is corrupt") != std::string::npos);
   CHECK(message.find("log/1000, offset " + std::to_string(offset)) != std::string::npos);
 }
 
@@ -223,17 +223,17 @@ TEST_CASE("a checkpoint or a log that is damaged, missing or newer is refused by
   CHECK(refusal("version of the log").find("newer") != std::string::npos);
   copyTarget(good.path(), dir.path());
   overwriteIn(dir / "log/1000", 10, "damage");
-  CHECK(refusal("head of the log").find("head") != std::string::npos);
+  CHECK(refusal("head of the log").find("header") != std::string::npos);
   copyTarget(good.path(), dir.path());
   overwriteIn(dir / "checkpoint", 4096 + 4, {"\xff\0\0\0", 4});  // the first one is in there
   CHECK(refusal("version of the checkpoint").find("newer") != std::string::npos);
   overwriteIn(dir / "checkpoint", 4096, "damaged");
-  CHECK(refusal("the checkpoint").find("damaged") != std::string::npos);
+  CHECK(refusal("the checkpoint").find("corrupt") != std::string::npos);
   std::filesystem::remove(dir / "checkpoint");
   CHECK(refusal("no checkpoint").find("checkpoint") != std::string::npos);
   copyTarget(good.path(), dir.path());
   std::filesystem::resize_file(dir / "data.mdb", 2 * 4096);
-  CHECK(refusal("store cut off").find("cut off") != std::string::npos);
+  CHECK(refusal("store cut off").find("truncated") != std::string::npos);
   copyTarget(good.path(), dir.path());
   auto io = kj::setupAsyncIo();
   CHECK(entries(ServedJournal(io, dir.path(), smallJournal()).store()) == 5);
@@ -250,7 +250,7 @@ TEST_CASE("a checkpoint with one damaged place is not taken for the one before i
     overwriteIn(copy / "checkpoint", place + 20, "damaged");
     auto message = failureOf([&] { Journal::open(copy.path(), smallJournal(), kOnlyReplica); });
     INFO(message);
-    CHECK(message.find("damaged") != std::string::npos);
+    CHECK(message.find("corrupt") != std::string::npos);
     CHECK(message.find(copy / "checkpoint") != std::string::npos);
   }
 }

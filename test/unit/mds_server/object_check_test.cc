@@ -72,7 +72,7 @@ TEST_CASE("each file has its objects, and each object its file") {
     REQUIRE(found.size() == 2);
     CHECK(found[0].find(objects[0] + " of inode") != std::string::npos);
     CHECK(found[0].find("(/f) is missing on") != std::string::npos);
-    CHECK(found[1].find("(/g) is damaged on") != std::string::npos);
+    CHECK(found[1].find("(/g) is corrupt on") != std::string::npos);
     CHECK(removeObjects(fixture).empty());
     CHECK(ost.notes->destroyed.empty());
   }
@@ -153,7 +153,8 @@ TEST_CASE("damaged metadata is put right while clients go on, and they forget wh
     auto answer = connection.mds.mendStoreRequest().send().wait(fixture.io.waitScope);
     return follow(fixture, answer.getCheck()).problems;
   };
-  CHECK(mend() == std::vector{"name that is none " + std::to_string(file.value)});
+  CHECK(mend() == std::vector{"back reference to a missing directory entry: inode " +
+                              std::to_string(file.value)});
   CHECK(std::ranges::count(client.notes->recalls, Recall{Kept::kEverything, kNoInode}) == 1);
   CHECK(problemsOf(*fixture.store.snapshot()).empty());
   auto lost = client.lookup("lost+found").getNode().getAttributes().getInode();

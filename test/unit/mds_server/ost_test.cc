@@ -51,7 +51,7 @@ TEST_CASE("an older copy of a target is not taken") {
   for (int attempt = 0; attempt < 2; ++attempt) {
     CHECK(copy.registerOst() == ESTALE);
     CHECK(copy.message.find("trainfs-OST0003") == 0);
-    CHECK(copy.message.find("this is an older copy") != std::string::npos);
+    CHECK(copy.message.find("one of them is an older copy") != std::string::npos);
     fixture.restart();
   }
   // The answer was lost: the OST does not know yet that this start was accepted.

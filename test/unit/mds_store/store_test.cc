@@ -160,7 +160,7 @@ TEST_CASE("an LMDB store says why it does not open", "[mds]") {
     return LmdbStore::open(directory.path(), {.mapBytes = 16 * kMiB, .create = create});
   };
   auto failure = [&] { return failureOf([&] { open(false); }); };
-  CHECK(failure().find("no metadata store here") != std::string::npos);
+  CHECK(failure().find("no metadata store found") != std::string::npos);
   CHECK(failure().find(directory.path()) != std::string::npos);
   {
     auto store = open(true);
