@@ -37,33 +37,36 @@ struct Config {
 std::string checkPlaceName(const std::string& name) {
   constexpr size_t kBytesMax = 255;
   bool plain = std::ranges::all_of(name, [](unsigned char c) { return c > ' ' && c != 0x7f; });
-  return plain && name.size() <= kBytesMax ? "" : "must be at most 255 bytes, without blanks";
+  return plain && name.size() <= kBytesMax ? "" : "must be at most 255 bytes, without whitespace";
 }
 
 void declare(ProgramOptions& options, Config& config) {
   options.addForDaemon();
   options.add("data-listen", config.dataListen,
-              "address of the data ports, HOST[:PORT]: one port per worker from PORT on; 0: any",
+              "listen for data on HOST[:PORT]; workers use consecutive ports starting at PORT (0: "
+              "any free port)",
               checkListenAddress);
   options.add("advertise", config.advertise,
-              "host by which clients reach the data ports; default: the address that this server "
-              "has towards the MDS",
+              "host that clients use to reach the data ports (default: the local address of the "
+              "connection to the MDS)",
               checkReachableHost);
   options.add("node", config.node,
-              "name of this machine in the cluster map; default: its host name", checkPlaceName);
-  options.add("rack", config.rack,
-              "name of the rack that it is in, or of whatever else fails as one", checkPlaceName);
-  options.add("workers", config.workers, "data worker threads", 1, kOstPortsMax);
-  options.add("max-connections", config.connectionsMax, "client connections at a time", 16, 65536);
+              "name of this machine in the cluster map (default: its host name)", checkPlaceName);
+  options.add("rack", config.rack, "name of this machine's rack or other failure domain",
+              checkPlaceName);
+  options.add("workers", config.workers, "number of data worker threads", 1, kOstPortsMax);
+  options.add("max-connections", config.connectionsMax, "maximum number of client connections", 16,
+              65536);
   options.add("spin-us", config.spinMicroseconds,
-              "microseconds that a busy worker looks for more before it sleeps", 0,
+              "microseconds that a busy worker polls for more work before it sleeps", 0,
               kSpinMicrosecondsMax);
   options.add("accept-older-copy", config.acceptOlderCopy,
-              "serve copies of targets although newer ones were served, which are lost");
+              "serve an older copy of a target; use this only if the newer copy is lost");
   options.add("metrics-listen", config.metricsListen,
-              "HOST:PORT of an HTTP endpoint for Prometheus; default: none", checkMetricsAddress);
-  options.addPositional("DIR", config.directories, "targets, made by mkfs.trainfs --ost", 1,
-                        "targets");
+              "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
+              checkMetricsAddress);
+  options.addPositional("DIR", config.directories,
+                        "target directories, formatted with mkfs.trainfs --ost", 1, "targets");
 }
 
 // Made anew, an index would take whatever the objects hold now for right.
@@ -75,7 +78,7 @@ void requireIndexOfObjects(const std::string& directory) {
   bool objects =
       fs::exists(directory + "/objects", none) && !fs::is_empty(directory + "/objects", none);
   if (!index && objects)
-    throw std::runtime_error(file + " is missing or empty, but there are objects that it is about");
+    throw std::runtime_error(file + " is missing or empty, but the target contains objects");
 }
 
 std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock) {
@@ -88,7 +91,7 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock) {
   if (ost->target.kind != Target::Kind::kOst)
     throw std::runtime_error(directory + " is not an OST but " + targetName(ost->target));
   if (ost->target.mgsNodes.empty())
-    throw std::runtime_error(directory + "/" + kTargetFile + " names no MDS (mgsnode)");
+    throw std::runtime_error(directory + "/" + kTargetFile + " has no MDS address (mgsnode)");
   ost->name = targetName(ost->target);
   ost->directory = directory;
   ost->mgsNodes = std::make_unique<MgsNodes>(directory, ost->target);
@@ -126,7 +129,8 @@ struct DataPorts {
 DataPorts openPorts(const Config& config) {
   HostPort place;
   parseHostPort(config.dataListen, kDefaultOssDataPort, place);
-  if (place.port + config.workers - 1 > 65535) throw std::runtime_error("ports beyond 65535");
+  if (place.port + config.workers - 1 > 65535)
+    throw std::runtime_error("the port range extends beyond 65535; choose a lower first port");
   DataPorts ports{place.host, {}};
   for (uint32_t i = 0; i < config.workers; ++i)
     ports.listeners.push_back(listenOn(place.host, place.port == 0 ? 0 : place.port + i));

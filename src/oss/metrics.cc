@@ -14,19 +14,21 @@ void fillOst(MetricsPage& page, const Ost& ost) {
     registrations += lease.registration();
     serving &= lease.registration() == 0 || lease.holds();
   }
-  page.gauge("trainfs_ost_serving", "1 while the OST has a lease of each MDT.", labels, serving);
-  page.counter("trainfs_ost_registrations_total", "Registrations with an MDT.", labels,
+  page.gauge("trainfs_ost_serving", "1 while the OST holds a lease from every MDT, otherwise 0.",
+             labels, serving);
+  page.counter("trainfs_ost_registrations_total",
+               "Number of times the OST has registered with an MDT.", labels,
                static_cast<double>(registrations));
   page.gauge("trainfs_ost_leftover_objects",
-             "Objects of a server that did not stop in order, still to be made clean.", labels,
+             "Number of dirty objects still to be recovered after an unclean shutdown.", labels,
              static_cast<double>(ost.leftovers));
   auto space = spaceOf(ost.directory);
   if (!space) return;
   page.gauge("trainfs_ost_capacity_bytes", "Size of the OST's file system.", labels,
              static_cast<double>(space->totalBytes));
-  page.gauge("trainfs_ost_available_bytes", "What is left for objects.", labels,
+  page.gauge("trainfs_ost_available_bytes", "Free space available for objects.", labels,
              static_cast<double>(space->availableBytes));
-  page.gauge("trainfs_ost_files_free", "Objects that can still be made.", labels,
+  page.gauge("trainfs_ost_files_free", "Number of objects that can still be created.", labels,
              static_cast<double>(space->freeFiles));
 }
 
@@ -39,23 +41,25 @@ void fillOperations(MetricsPage& page, MetricsPage::Labels labels,
   for (auto& [op, name] : kBulkOpNames) {
     labels["op"] = name;
     auto& operation = operations[static_cast<size_t>(op)];
-    page.timer("trainfs_oss_request", "Requests executed, by how long it took.", labels,
-               operation.timer);
+    page.timer("trainfs_oss_request", "Latency of executed requests.", labels, operation.timer);
     page.counter("trainfs_oss_requests_refused_total",
-                 "Requests sent back: lease, session, chain or a sum was not right.", labels,
-                 operation.refused.value());
+                 "Requests rejected because of an expired lease, a stale session or chain, or a "
+                 "checksum mismatch.",
+                 labels, operation.refused.value());
   }
 }
 
 void fillWorker(MetricsPage& page, const std::string& number, const WorkerStatistics& figures) {
   MetricsPage::Labels labels{{"worker", number}};
-  page.gauge("trainfs_oss_connections", "Connections of clients.", labels,
+  page.gauge("trainfs_oss_connections", "Number of client connections.", labels,
              static_cast<double>(figures.connections.value()));
-  page.gauge("trainfs_oss_requests_executing", "Requests being executed, and waiting for others.",
-             labels, static_cast<double>(figures.executing.value()));
-  page.gauge("trainfs_oss_dirty_objects", "Objects that would be summed anew after a crash.",
-             labels, static_cast<double>(figures.dirtyObjects.value()));
-  page.gauge("trainfs_oss_open_descriptors", "Files of objects that are open.", labels,
+  page.gauge("trainfs_oss_requests_executing",
+             "Number of requests that are executing or waiting for other requests.", labels,
+             static_cast<double>(figures.executing.value()));
+  page.gauge("trainfs_oss_dirty_objects",
+             "Number of objects whose checksums would be recomputed after a crash.", labels,
+             static_cast<double>(figures.dirtyObjects.value()));
+  page.gauge("trainfs_oss_open_descriptors", "Number of open object files.", labels,
              static_cast<double>(figures.openDescriptors.value()));
 }
 

@@ -35,7 +35,7 @@ kj::Promise<void> durably(std::function<void(ObjectIndex::Done)> change) {
       std::make_shared<kj::Own<kj::CrossThreadPromiseFulfiller<void>>>(kj::mv(noted.fulfiller));
   change([fulfiller](int error) {
     if (error == 0) return (*fulfiller)->fulfill();
-    (*fulfiller)->reject(KJ_EXCEPTION(FAILED, "the object index cannot be written", error));
+    (*fulfiller)->reject(KJ_EXCEPTION(FAILED, "cannot write the object index", error));
   });
   co_await noted.promise;
 }
@@ -88,7 +88,7 @@ kj::Promise<bool> Control::run(std::span<const std::unique_ptr<WorkerThread>> wo
 
 void Control::taskFailed(kj::Exception&& exception) {
   // Every task handles what a peer or the network can do; what is left is a bug.
-  spdlog::critical("control: {}", words(exception));
+  spdlog::critical("a control task failed, stopping: {}", words(exception));
   fatal_->fulfill();
 }
 
@@ -119,8 +119,8 @@ kj::Promise<void> Control::keepRegistered(Registration& own) {
     own.client.reset();
     if (why.empty()) continue;  // refused, and told
     if (served || !own.reported)
-      spdlog::warn("{}: no connection with the MDS{} at {}: {}; trying on", ost.name,
-                   ofMdt(own.mdt), node, why);
+      spdlog::warn("{}: no connection to the MDS{} at {}: {}; retrying", ost.name, ofMdt(own.mdt),
+                   node, why);
     else
       spdlog::debug("{}: MDS{} at {}: {}", ost.name, ofMdt(own.mdt), node, why);
     own.reported = true;
@@ -162,8 +162,8 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
   helloRequest.setProtocolVersion(rpc::PROTOCOL_VERSION);
   auto hello = co_await timer_.timeoutAfter(patienceWith(own), helloRequest.send());
   KJ_REQUIRE(hello.getProtocolVersion() == rpc::PROTOCOL_VERSION,
-             "the MDS speaks another version of the protocol", hello.getProtocolVersion());
-  KJ_REQUIRE(hello.getMdtIndex() == own.mdt, "it serves another MDT", hello.getMdtIndex());
+             "the MDS uses a different protocol version", hello.getProtocolVersion());
+  KJ_REQUIRE(hello.getMdtIndex() == own.mdt, "the MDS serves a different MDT", hello.getMdtIndex());
   own.told = namesIn(hello.getServers());
 
   std::string host = config_.advertisedHost.empty() ? localHost : config_.advertisedHost;
@@ -181,7 +181,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
     std::string refusal = response.getMessage().cStr();
     auto level = response.getError() == EBUSY ? spdlog::level::warn : spdlog::level::err;
     if (refusal != own.refusal)
-      spdlog::log(level, "{}: the MDS{} refuses this target, asking again: {}", ost.name,
+      spdlog::log(level, "{}: the MDS{} refused to register this target, retrying: {}", ost.name,
                   ofMdt(own.mdt), refusal);
     own.refusal = refusal;
     co_return response.getError();
@@ -314,7 +314,8 @@ kj::Promise<void> Control::answer(Check check) {
     auto response = co_await timer_.timeoutAfter(kCheckMax, request.send());
     verdict = response.getValid() ? Verdict::kValid : Verdict::kInvalid;
   } catch (const kj::Exception& exception) {
-    spdlog::warn("asking the MDS about session {:x}: {}", check.session.value, words(exception));
+    spdlog::warn("cannot verify session {:x} with the MDS: {}", check.session.value,
+                 words(exception));
   }
 }
 

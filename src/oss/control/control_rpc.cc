@@ -67,7 +67,7 @@ kj::Promise<T> runOn(WorkerThread& worker, std::function<Task<T>(DataWorker&)> s
 }
 
 ObjectId decodeObject(capnp::Data::Reader data) {
-  KJ_REQUIRE(data.size() == kObjectIdBytes, "an object id has 16 bytes", data.size());
+  KJ_REQUIRE(data.size() == kObjectIdBytes, "an object ID must be 16 bytes long", data.size());
   return decodeObjectId(data.begin());
 }
 
@@ -151,7 +151,7 @@ class OssControlServer final : public rpc::OssControl::Server {
       for (auto& [place, figures] : part) {
         auto out = results[place];
         if (!figures) {
-          KJ_REQUIRE(!mayPass(figures.error()), "an object cannot be looked at now",
+          KJ_REQUIRE(!mayPass(figures.error()), "temporarily unable to stat an object",
                      objectIdHex(objects[place]).c_str(), strerror(figures.error().code()));
           out.setError(figures.error().code());
           continue;
@@ -179,7 +179,7 @@ class OssControlServer final : public rpc::OssControl::Server {
 
   kj::Promise<void> truncate(TruncateContext context) override {
     auto admission = lease_.admission();  // what comes later is not the caller's
-    KJ_REQUIRE(admission.holds(), "the lease of this OST has run out");
+    KJ_REQUIRE(admission.holds(), "the lease of this OST has expired");
     auto list = context.getParams().getCuts();
     std::vector<Cuts> byWorker(workers_.size());
     std::vector<std::vector<uint32_t>> places(workers_.size());  // in that list
@@ -200,7 +200,8 @@ class OssControlServer final : public rpc::OssControl::Server {
     for (size_t worker = 0; worker < parts.size(); ++worker) {
       for (size_t i = 0; i < parts[worker].size(); ++i) {
         auto& status = parts[worker][i];
-        KJ_REQUIRE(status.ok() || !mayPass(status.error()), "an object cannot be cut now",
+        KJ_REQUIRE(status.ok() || !mayPass(status.error()),
+                   "temporarily unable to truncate an object",
                    objectIdHex(byWorker[worker][i].object).c_str(), strerror(status.errnoOrZero()));
         errors.set(places[worker][i], status.errnoOrZero());
       }
@@ -217,7 +218,7 @@ class OssControlServer final : public rpc::OssControl::Server {
 
   kj::Promise<void> list(ListContext context) override {
     if (std::exchange(listing_, true))
-      kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "objects are being listed already"));
+      kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "an object listing is already in progress"));
     KJ_DEFER(listing_ = false);
     auto place = context.getParams().getPlace();
     auto list = co_await Outcome<Result<ObjectList>>::of([&](auto outcome) {
@@ -225,7 +226,7 @@ class OssControlServer final : public rpc::OssControl::Server {
         outcome->settle(listObjects(directory, place));
       });
     });
-    KJ_REQUIRE(list.ok(), "the objects cannot be listed", strerror(list.errnoOrZero()));
+    KJ_REQUIRE(list.ok(), "cannot list the objects", strerror(list.errnoOrZero()));
     auto results = context.getResults();
     results.setNext(list->next);
     auto objects = results.initObjects(list->objects.size());

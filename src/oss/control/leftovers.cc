@@ -44,8 +44,7 @@ Leftovers::Leftovers(Ost& ost, Workers workers)
         try {
           run(stop);
         } catch (const std::exception& exception) {
-          spdlog::error("{}: looking for objects that are not clean: {}", ost_.name,
-                        exception.what());
+          spdlog::error("{}: cannot scan for dirty objects: {}", ost_.name, exception.what());
         }
       }) {}
 
@@ -70,8 +69,7 @@ uint64_t Leftovers::forEach(const std::stop_token& stop,
     at.increment(error);
   }
   if (error && error != std::errc::no_such_file_or_directory) {
-    spdlog::error("{}: looking for objects below {}/objects: {}", ost_.name, ost_.directory,
-                  error.message());
+    spdlog::error("{}: cannot scan {}/objects: {}", ost_.name, ost_.directory, error.message());
     ++failures;
   }
   return failures;
@@ -91,7 +89,7 @@ bool Leftovers::clean(const std::stop_token& stop, const ObjectId& object) {
 void Leftovers::run(const std::stop_token& stop) {
   using Clock = std::chrono::steady_clock;
   forEach(stop, [&](const ObjectId&) { ++ost_.leftovers; });
-  spdlog::info("{}: its last server did not stop in order; making {} objects clean", ost_.name,
+  spdlog::info("{}: unclean shutdown detected; recovering {} dirty objects", ost_.name,
                ost_.leftovers.load());
   uint64_t cleaned = 0, failures = 0;
   failures += forEach(stop, [&](const ObjectId& object) {
@@ -105,8 +103,8 @@ void Leftovers::run(const std::stop_token& stop) {
   ost_.leftovers = failures;
   if (failures == 0) ost_.unclean = false;
   spdlog::log(failures == 0 ? spdlog::level::info : spdlog::level::err,
-              "{}: {} objects that its last server left were made clean, {} could not be",
-              ost_.name, cleaned, failures);
+              "{}: recovered {} dirty objects after an unclean shutdown, {} failed", ost_.name,
+              cleaned, failures);
 }
 
 }  // namespace trainfs::oss

@@ -57,10 +57,12 @@ void Connection::finish() {
 void Connection::closeIfStalled(Instant now) {
   bool idle = greeted_ && reader_.betweenFrames();
   if (receiving_ && !idle && now - receivingSince_ > (greeted_ ? kStallMax : kGreetingMax))
-    close(greeted_ ? "stopped in the middle of a frame" : "no hello came");
+    close(greeted_ ? "the client stalled in the middle of a frame"
+                   : "timed out waiting for the hello");
   if (greeting_ && !greeted_ && !finishing_ && peerIsGone())
-    close("its peer did not wait for the answer to its hello");
-  if (now - writer_.waitingSince().value_or(now) > kStallMax) close("does not take its replies");
+    close("the client disconnected before the reply to its hello");
+  if (now - writer_.waitingSince().value_or(now) > kStallMax)
+    close("the client is not reading its replies");
 }
 
 // Nobody receives from it while its hello waits, maybe for a disk.
@@ -117,18 +119,18 @@ Task<bool> Connection::receiveMore() {
     co_return true;
   }
   if (!closing_ && !finishing_ && (result < 0 || !reader_.betweenFrames()))
-    close(result < 0 ? std::strerror(-result) : "ended in the middle of a frame");
+    close(result < 0 ? std::strerror(-result) : "end of stream in the middle of a frame");
   co_return false;
 }
 
 Task<> Connection::handleFrame() {
   const BulkHeader& header = reader_.header();
   if (header.op == BulkOp::kHello) {
-    if (greeted_) co_return close("a second hello");
+    if (greeted_) co_return close("duplicate hello");
     co_await handleHello(header);
     co_return;
   }
-  if (!greeted_) co_return close("a request before the hello");
+  if (!greeted_) co_return close("request received before the hello");
   auto request = std::make_unique<Request>();
   request->header = header;
   request->extents.assign(reader_.extents().begin(), reader_.extents().end());
@@ -214,7 +216,7 @@ Task<> Connection::serve(std::unique_ptr<Request> request, BulkStatus admitted) 
 void Connection::log(const BulkHeader& request, const BulkHeader& answer,
                      std::chrono::nanoseconds took) const {
   static constexpr const char* kStatusNames[] = {
-      "done", "error", "stale session", "stale chain", "damaged on the way", "come again"};
+      "done", "error", "stale session", "stale chain", "checksum mismatch in transit", "retry"};
   auto level = answer.status != BulkStatus::kOk ? spdlog::level::debug : spdlog::level::trace;
   if (!spdlog::should_log(level)) return;
   auto* name = "request";
@@ -258,7 +260,7 @@ void Connection::requestOver(size_t charge) {
 Task<> Connection::send() {
   while (true) {
     if (closing_ || (!replies_.empty() && !co_await sendSome())) {
-      close("sending failed");
+      close("send failed");
       for (; !replies_.empty(); replies_.pop_front()) requestOver(replies_.front().charge);
     }
     if (!replies_.empty()) continue;

@@ -146,7 +146,7 @@ bool DataWorker::owns(const ObjectId& object) const {
 void DataWorker::run() {
   using Clock = std::chrono::steady_clock;
   if (auto missing = reactor_.ring().missingFlags(); config_.number == 0 && !missing.empty())
-    spdlog::info("io_uring works without {}; from Linux 6.1 on it is faster", missing);
+    spdlog::info("this kernel's io_uring lacks {}; Linux 6.1 or later is faster", missing);
   spawn(accept());
   for (auto& lender : lenders_) lender.tick();
   auto nextTick = Clock::now() + kTick;
@@ -188,7 +188,7 @@ Task<> DataWorker::accept() {
     if (socket >= 0) {
       admit(socket);
     } else if (!stopping_ && socket != -EINTR && socket != -ECONNABORTED) {
-      spdlog::error("accept: {}", std::strerror(-socket));
+      spdlog::error("cannot accept a connection: {}", std::strerror(-socket));
       co_await ticked_;  // out of descriptors or memory: later
     }
   }
@@ -198,7 +198,8 @@ Task<> DataWorker::accept() {
 void DataWorker::admit(int socket) {
   std::string peer = peerName(socket);
   if (stopping_ || connections_.size() >= config_.connectionsMax) {
-    spdlog::warn("{}: refused, there are {} connections", peer, connections_.size());
+    spdlog::warn("{}: refused, this worker already has {} connections (see --max-connections)",
+                 peer, connections_.size());
     close(socket);
     return;
   }
@@ -250,7 +251,7 @@ Task<> DataWorker::replaceOlder(const Connection& connection) {
                 serial = connection.serial()](const Connection& other) {
     return other.session() == session && other.lane() == lane && other.serial() < serial;
   };
-  co_await closeAndWait(older, "replaced by a newer one", &connection);
+  co_await closeAndWait(older, "replaced by a newer connection", &connection);
 }
 
 Task<> DataWorker::fence(SessionId session, uint32_t epoch) {
@@ -316,7 +317,7 @@ Task<> DataWorker::cleanStores() {
   for (size_t i = 0; i < stores_.size(); ++i) {
     if (co_await stores_[i]->cleanAll()) continue;
     osts_[i]->unclean = true;
-    spdlog::warn("{}: {} objects could not be made clean", osts_[i]->name,
+    spdlog::warn("{}: {} dirty objects could not be flushed", osts_[i]->name,
                  stores_[i]->dirtyObjects() + stores_[i]->failedObjects());
   }
   cleaned_ = true;
@@ -330,7 +331,7 @@ void DataWorker::shutDown() {
   auto deadline = Clock::now() + kFinishMax;
   reactor_.runUntil([&] {
     if (Clock::now() > deadline)
-      for (auto& connection : connections_) connection->close("this server stops");
+      for (auto& connection : connections_) connection->close("this server is stopping");
     return connections_.empty();
   });
   ticked_.pulse();

@@ -34,7 +34,7 @@ FrameReader::Step FrameReader::readHeader() {
   if (available() < sizeof header_) return Step::kMore;
   std::memcpy(&header_, buffer_.data() + begin_, sizeof header_);
   if (auto wrong = checkHeader(header_); !wrong.empty()) return broken(std::move(wrong));
-  if (header_.flags & kBulkReply) return broken("a reply where a request is due");
+  if (header_.flags & kBulkReply) return broken("received a reply instead of a request");
   begin_ += sizeof header_;
   state_ = State::kTail;
   return readTail();

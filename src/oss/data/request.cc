@@ -94,7 +94,7 @@ class ExtentRun {
   void missing() {
     outcome_.extent.flags = kExtentMissing;
     if (!(extent_.flags & kExtentMustExist)) return;
-    spdlog::error("{}: object {} is not here, but must exist", ostName_, objectIdHex(object_));
+    spdlog::error("{}: object {} should exist but is missing", ostName_, objectIdHex(object_));
     outcome_.error = EIO;
   }
 

@@ -15,7 +15,7 @@ BufferPool::BufferPool(Reactor& reactor)
   void* mapping = mmap(nullptr, mappedBytes_, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (mapping == MAP_FAILED)
-    throw std::system_error(errno, std::generic_category(), "mapping of the buffer pool");
+    throw std::system_error(errno, std::generic_category(), "cannot map the buffer pool");
   mapping_ = static_cast<std::byte*>(mapping);
   std::byte* next = mapping_;
   for (size_t i = 0; i < kClasses.size(); ++i)

@@ -83,7 +83,7 @@ int ObjectIndex::errnoOf(int code, const char* what) const {
 ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot)
     : directory_(directory), note_(note) {
   if (mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST)
-    throw std::runtime_error("cannot make " + directory + ": " + std::strerror(errno));
+    throw std::runtime_error("cannot create " + directory + ": " + std::strerror(errno));
   try {
     open(boot);
   } catch (...) {
@@ -119,13 +119,13 @@ void ObjectIndex::open(uint64_t boot) {
     bool inMemory = run.boot == boot && note_.read() == run.verifier;
     bool kept = run.verifier != 0 && (!run.serving || inMemory);
     verifier_ = kept ? run.verifier : randomNumber();
-    check(storeRun(transaction, {boot, verifier_, true}), "write run");
+    check(storeRun(transaction, {boot, verifier_, true}), "write the run record");
     loadStarts(transaction);
   } catch (...) {
     mdb_txn_abort(transaction);
     throw;
   }
-  check(commitLmdb(transaction), "commit run");
+  check(commitLmdb(transaction), "commit the run record");
   note_.write(verifier_);
 }
 
@@ -139,14 +139,15 @@ void ObjectIndex::checkFormat(MDB_txn* transaction) {
   if (code == MDB_SUCCESS) {
     auto version = trainfs::Reader(bytesOf(value)).get<uint32_t>();
     if (version != kIndexVersion)
-      fail(" has format version " + std::to_string(version) + ", only " +
-           std::to_string(kIndexVersion) + " is known here");
+      fail(" has format version " + std::to_string(version) + ", but only " +
+           std::to_string(kIndexVersion) + " is supported");
     return;
   }
   std::string version = Writer().put(kIndexVersion).take();
   value = valueOf(version);
   if (code == MDB_NOTFOUND) code = mdb_put(transaction, table_, &keyValue, &value, 0);
-  if (code != MDB_SUCCESS) fail(std::string(": format version: ") + mdb_strerror(code));
+  if (code != MDB_SUCCESS)
+    fail(std::string(": cannot read the format version: ") + mdb_strerror(code));
 }
 
 StoredRun ObjectIndex::loadRun(MDB_txn* transaction) {
@@ -171,17 +172,18 @@ void ObjectIndex::loadStarts(MDB_txn* transaction) {
     int code = mdb_get(transaction, table_, &keyValue, &value);
     if (code == MDB_NOTFOUND) continue;
     if (code != MDB_SUCCESS)
-      throw std::runtime_error("object index " + directory_ + ": start: " + mdb_strerror(code));
+      throw std::runtime_error("object index " + directory_ +
+                               ": cannot access the start record: " + mdb_strerror(code));
     auto stored = decodeStart(bytesOf(value));
-    if (!stored)
-      throw std::runtime_error("object index " + directory_ + ": damaged record of starts");
+    if (!stored) throw std::runtime_error("object index " + directory_ + ": corrupt start record");
     auto& start = starts_[mdt];
     start = {*stored, stored->accepted != stored->current};
     if (start.isLeftover) continue;
     start.stored.current = randomNumber();
     code = storeStart(transaction, mdt, start.stored);
     if (code != MDB_SUCCESS)
-      throw std::runtime_error("object index " + directory_ + ": start: " + mdb_strerror(code));
+      throw std::runtime_error("object index " + directory_ +
+                               ": cannot access the start record: " + mdb_strerror(code));
   }
 }
 
@@ -448,7 +450,7 @@ Result<ObjectIndex::Found> ObjectIndex::Reader::find(const ObjectId& object) {
   auto bytes = get(keyOf(object));
   if (!bytes) return bytes.error();
   if (auto stored = decodeRecord(*bytes)) return std::move(*stored);
-  spdlog::error("object index {}: record of object {} is not readable (version {})",
+  spdlog::error("object index {}: cannot decode the record of object {} (version {})",
                 index_.directory_, objectIdHex(object),
                 bytes->empty() ? 0 : static_cast<uint8_t>((*bytes)[0]));
   return Errno(EIO);
@@ -459,8 +461,8 @@ Result<std::vector<uint64_t>> ObjectIndex::Reader::sums(const ObjectId& object, 
   if (!bytes && bytes.error() == Errno(ENOENT)) return std::vector<uint64_t>{};
   if (!bytes) return bytes.error();
   if (auto sums = decodeSums(*bytes)) return std::move(*sums);
-  spdlog::error("object index {}: sums of object {}, chunk {}, are not readable", index_.directory_,
-                objectIdHex(object), chunk);
+  spdlog::error("object index {}: cannot decode the checksums of object {}, chunk {}",
+                index_.directory_, objectIdHex(object), chunk);
   return Errno(EIO);
 }
 

@@ -34,7 +34,7 @@ Result<ObjectList> listObjects(const std::string& target, uint32_t place) {
   for (; place < end && list.objects.size() < kObjectsInPart; ++place) {
     auto path = objectDirectory(target, static_cast<uint16_t>(place));
     if (auto error = read(path, list.objects)) {
-      spdlog::error("{}: objects cannot be listed: {}", path, error.message());
+      spdlog::error("{}: cannot list objects: {}", path, error.message());
       return Errno(error.value());
     }
   }

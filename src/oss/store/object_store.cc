@@ -90,8 +90,8 @@ Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
   if (object->sums.get(blocks.end - 1)) to = std::min(blocks.end * kBlockBytes, object->sizeBytes);
   auto bytes = co_await readFully(object->fd, from, room.first(to - from));
   if (!bytes || *bytes < to - from) {
-    spdlog::error("{}: object {}: reading {} bytes at {}: {}", name_, objectIdHex(id), to - from,
-                  from, bytes ? "file is too short" : strerror(bytes.error().code()));
+    spdlog::error("{}: object {}: cannot read {} bytes at offset {}: {}", name_, objectIdHex(id),
+                  to - from, from, bytes ? "file is too short" : strerror(bytes.error().code()));
     co_return Errno(EIO);
   }
   // A sync may have let go of them meanwhile.
@@ -204,8 +204,9 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
     struct stat attributes;
     if (newSize > oldSize)
       newSize = fstat(object.fd, &attributes) == 0 ? attributes.st_size : oldSize;
-    spdlog::error("{}: object {}: writing {} bytes at {}: {}", name_, objectIdHex(object.id),
-                  range.lengthBytes, range.offsetBytes, strerror(status.error().code()));
+    spdlog::error("{}: object {}: cannot write {} bytes at offset {}: {}", name_,
+                  objectIdHex(object.id), range.lengthBytes, range.offsetBytes,
+                  strerror(status.error().code()));
   }
   if (!sums)
     object.sums.doubtAll();  // the bytes are there, and what is known may be of those before
@@ -263,8 +264,8 @@ Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t fr
   noteChanged(object);
   if (result < 0) {
     object.sums.doubtAll();
-    spdlog::error("{}: object {}: punching {} bytes at {}: {}", name_, objectIdHex(object.id),
-                  range.lengthBytes, range.offsetBytes, strerror(-result));
+    spdlog::error("{}: object {}: cannot punch {} bytes at offset {}: {}", name_,
+                  objectIdHex(object.id), range.lengthBytes, range.offsetBytes, strerror(-result));
     co_return Errno(-result);
   }
   Status sums = ensureSums();
@@ -304,7 +305,7 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
   if (ftruncate(object.fd, sizeBytes) != 0) {
     int error = errno;
     if (shrinks) object.sums.doubtAll();
-    spdlog::error("{}: object {}: setting its size from {} to {}: {}", name_,
+    spdlog::error("{}: object {}: cannot change its size from {} to {}: {}", name_,
                   objectIdHex(object.id), object.sizeBytes, sizeBytes, strerror(error));
     co_return Errno(error);
   }
@@ -348,7 +349,7 @@ Task<Result<ObjectStore::Place>> ObjectStore::seek(ObjectId id, uint64_t offsetB
   // What a file lost at its end is no hole: who copies it would take it for zeros.
   bool whole = result == 0 && static_cast<uint64_t>(attributes.st_size) >= size;
   if (!whole || (found < 0 && errno != ENXIO)) {
-    spdlog::error("{}: object {}: looking for {} from {} on: {}", name_, objectIdHex(id),
+    spdlog::error("{}: object {}: cannot seek to {} from offset {}: {}", name_, objectIdHex(id),
                   hole ? "a hole" : "data", offsetBytes,
                   whole || result != 0 ? strerror(errno) : "file is too short");
     co_return Errno(EIO);

@@ -159,7 +159,7 @@ Task<Status> ObjectStore::load(Object& object) {
       object.presence = Object::Presence::kMissing;
       co_return Done{};
     }
-    spdlog::error("{}: object {} is known here, but its file is gone", name_,
+    spdlog::error("{}: object {} is in the index, but its file is missing", name_,
                   objectIdHex(object.id));
     co_return Errno(EIO);
   }
@@ -193,7 +193,7 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
   auto& record = found->record;
   uint64_t least = unchangedBytes(record);
   if (record.dirty ? fileBytes < least : fileBytes != least)
-    spdlog::error("{}: object {} should have {} bytes, its file has {}", name_,
+    spdlog::error("{}: object {} should have {} bytes, but its file has {}", name_,
                   objectIdHex(object.id), least, fileBytes);
   object.version = record.version;
   object.atRestBlocks = blocksOf(record.sizeBytes);
@@ -231,7 +231,7 @@ Task<Status> ObjectStore::create(Object& object) {
     fd = co_await reactor_.operate(open);
   }
   if (fd < 0) {
-    spdlog::error("{}: cannot make object {}: {}", name_, objectIdHex(object.id), strerror(-fd));
+    spdlog::error("{}: cannot create object {}: {}", name_, objectIdHex(object.id), strerror(-fd));
     co_return Errno(-fd);
   }
   created(object, fd);

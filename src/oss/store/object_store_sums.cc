@@ -25,8 +25,8 @@ Status ObjectStore::findDoubtful(Object& object) {
     off_t data = lseek(object.fd, static_cast<off_t>(at), SEEK_DATA);
     if (data < 0 && errno == ENXIO) break;
     if (data < 0) {
-      spdlog::error("{}: object {}: looking for data from {} on: {}", name_, objectIdHex(object.id),
-                    at, strerror(errno));
+      spdlog::error("{}: object {}: cannot seek to data from offset {}: {}", name_,
+                    objectIdHex(object.id), at, strerror(errno));
       return Errno(EIO);
     }
     uint64_t chunk = data / kChunkBytes;
@@ -51,8 +51,9 @@ Task<Status> ObjectStore::readPiece(Object& object, uint64_t offsetBytes, size_t
   scratch_.push_back(std::move(memory));
   scratchPermits_.release();
   if (whole) co_return Done{};
-  spdlog::error("{}: object {}: summing {} bytes at {}: {}", name_, objectIdHex(object.id), bytes,
-                offsetBytes, found ? "file is too short" : strerror(found.error().code()));
+  spdlog::error("{}: object {}: cannot checksum {} bytes at offset {}: {}", name_,
+                objectIdHex(object.id), bytes, offsetBytes,
+                found ? "file is too short" : strerror(found.error().code()));
   co_return Errno(EIO);
 }
 
@@ -107,8 +108,8 @@ Task<Status> ObjectStore::sumUnknown(Object& object) {
 Status ObjectStore::compare(const Object& object, uint64_t block, uint64_t found,
                             uint64_t known) const {
   if (found == known) return Done{};
-  spdlog::error("{}: object {}, block {}: damaged at rest: sum {:016x}, should be {:016x}", name_,
-                objectIdHex(object.id), block, found, known);
+  spdlog::error("{}: object {}, block {}: checksum mismatch on disk: got {:016x}, expected {:016x}",
+                name_, objectIdHex(object.id), block, found, known);
   return Errno(EIO);
 }
 

@@ -86,7 +86,7 @@ Task<Status> ObjectStore::beginChange(Object& object, Admission admission, Block
 // Asked right before a change: a request may have waited long for its turn.
 Status ObjectStore::mayChange(const Object& object, Admission admission) {
   if (object.failed || index_.givenUp()) {
-    spdlog::error("{}: object {}: not changed, because {} lost writes", name_,
+    spdlog::error("{}: object {}: modification refused because {} lost writes", name_,
                   objectIdHex(object.id), object.failed ? "it" : "this OST");
     return Errno(EIO);
   }
@@ -128,12 +128,14 @@ void ObjectStore::setFailed(Object& object) {
   putInto(nullptr, object);
   index_.disownUnsynced();
   spdlog::critical(
-      "{}: object {}: writes of it may be lost; it is neither changed nor synced any more "
-      "until the next start",
+      "{}: object {}: writes may have been lost; modifications and syncs of this object are "
+      "refused until the server restarts",
       name_, objectIdHex(object.id));
   if (failedCount_ <= limits_.failedObjects || index_.givenUp()) return;
-  spdlog::critical("{}: more than {} objects lost writes; nothing is changed any more", name_,
-                   limits_.failedObjects);
+  spdlog::critical(
+      "{}: more than {} objects lost writes; all modifications are refused until the server "
+      "restarts",
+      name_, limits_.failedObjects);
   index_.giveUp();
 }
 
@@ -208,7 +210,7 @@ Task<Status> ObjectStore::flush(Object& object) {
 Task<Status> ObjectStore::makeClean(Object& object) {
   if (!object.dirty || object.missing()) co_return Done{};
   if (object.failed || index_.givenUp()) {
-    spdlog::error("{}: object {}: not synced, because {} lost writes", name_,
+    spdlog::error("{}: object {}: sync refused because {} lost writes", name_,
                   objectIdHex(object.id), object.failed ? "it" : "this OST");
     co_return Errno(EIO);
   }
@@ -279,7 +281,7 @@ Task<Status> ObjectStore::syncPath(std::string path) {
   // Whose names were lost cannot be told, nor asked again.
   if (fd >= 0) index_.giveUp(), index_.disownUnsynced();
   spdlog::critical("{}: fsync of {}: {}{}", name_, path, strerror(-result),
-                   fd >= 0 ? "; nothing is changed any more until the next start" : "");
+                   fd >= 0 ? "; all modifications are refused until the server restarts" : "");
   co_return Errno(-result);
 }
 

@@ -28,8 +28,8 @@ void VerifierNote::write(uint64_t verifier) const {
   if (fd >= 0) close(fd);
   if (whole) return;
   spdlog::warn(
-      "cannot write {}: {}; if this server is killed, clients are told that writes may be lost "
-      "that are not",
+      "cannot write {}: {}; if this server is killed, clients will be told that writes may have "
+      "been lost even if none were",
       path_, strerror(error));
 }
 
