@@ -35,7 +35,7 @@ ROUND_SECONDS = 1200  # for whatever else may hang
 KILL_AFTER_SECONDS = (0.1, 6.0)
 DOWN_SECONDS = (0.0, 3.0)  # how long the victim stays down
 LEDGERS = 3
-NEVER_LOGGED = (" [critical] ", "damaged")  # of processes that nothing happens to but kill -9
+NEVER_LOGGED = (" [critical] ", "damaged", "corrupt", "checksum mismatch")  # of processes that nothing happens to but kill -9
 FRESH_MODE, MODES = 0o600, (0o600, 0o640, 0o644, 0o700, 0o755)
 
 

@@ -28,7 +28,7 @@ PYTHON
 for each in mds oss; do
   sed 's/^#\([a-z-]* = \)/\1/' "$WORK/build/systemd/$each.toml.example" >"$WORK/$each.toml"
   grep -q '^metrics-listen' "$WORK/$each.toml" || fail "$(cat "$WORK/$each.toml")"
-  expect "$WORK/$each.toml is right" "$build/src/$each/trainfs-$each" "--config=$WORK/$each.toml" --check-config
+  expect "$WORK/$each.toml is valid" "$build/src/$each/trainfs-$each" "--config=$WORK/$each.toml" --check-config
 done
 command -v systemd-analyze >/dev/null || skip "there is no systemd-analyze: the units are not verified"
 mkdir "$WORK/units"

@@ -18,12 +18,12 @@ data-listen = "*:0"
 log-file = "$WORK/oss.log"
 metrics-listen = "localhost:0"
 TOML
-expect "$WORK/mdt0.toml is right" "$mds" "--config=$WORK/mdt0.toml" --check-config
+expect "$WORK/mdt0.toml is valid" "$mds" "--config=$WORK/mdt0.toml" --check-config
 sed 's/^listen/lisen/' "$WORK/mdt0.toml" >"$WORK/wrong.toml"
 expect "trainfs-mds: $WORK/wrong.toml:2: key 'lisen' is unknown; did you mean 'listen'?" \
   "$mds" "--config=$WORK/wrong.toml" --check-config
 { cat "$WORK/ost0.toml"; echo 'advertise = "oss1:7180"'; } >"$WORK/wrong.toml"
-expect "trainfs-oss: $WORK/wrong.toml:5: key 'advertise' is 'oss1:7180', must be a name or an address of one host, without a port" \
+expect "trainfs-oss: $WORK/wrong.toml:5: key 'advertise' is 'oss1:7180', must be the name or address of a single host, without a port" \
   "$oss" "--config=$WORK/wrong.toml" --check-config
 
 # A service manager: writes what it is told into a file, a message a line.
@@ -49,7 +49,7 @@ run() { # run PROGRAM NAME: the server of NAME.toml, until it says that it serve
   until_true 30 grep -q "^READY=1 STATUS=" "$WORK/told"
 }
 metric() { # metric LOG NAME: its value
-  python3 - "$(sed -n 's/.*metrics are at port //p' "$1" | head -n 1)" "$2" <<'PYTHON'
+  python3 - "$(sed -n 's/.*serving metrics on port //p' "$1" | head -n 1)" "$2" <<'PYTHON'
 import sys, urllib.request
 port, name = sys.argv[1:]
 for line in urllib.request.urlopen(f"http://localhost:{port}/metrics", timeout=10).read().decode().splitlines():
@@ -85,19 +85,19 @@ for each in "mds mdt0" "oss ost0"; do
   # SIGUSR2: debugging, and back.
   for level in debug info; do
     kill -USR2 $server
-    until_true 10 grep -q "asked to change the log level: $level" "$log"
+    until_true 10 grep -q "log level changed to $level" "$log"
   done
   # SIGHUP: the level, a new log file, and which keys wait; then a wrong file, which changes nothing.
   echo 'log-level = "debug"' >>"$WORK/$2.toml"
   echo 'max-connections = 77' >>"$WORK/$2.toml"
   mv "$log" "$log.1"
   kill -HUP $server
-  until_true 10 grep -q "log level debug; changed, but only from the next start on: max-connections" "$log"
+  until_true 10 grep -q "log level debug; these changes take effect after a restart: max-connections" "$log"
   until_true 10 grep -q "^RELOADING=1 MONOTONIC_USEC=[0-9]" "$WORK/told"
   expect 2 grep -c "^READY=1" "$WORK/told"
   echo 'nonsense = 1' >>"$WORK/$2.toml"
   kill -HUP $server
-  until_true 10 grep -q "key 'nonsense' is unknown.*everything stays as it was" "$log"
+  until_true 10 grep -q "key 'nonsense' is unknown.*the configuration was not reloaded" "$log"
   kill $server
   wait $server || fail "$1 ended with status $?"
   until_true 10 grep -q "^STOPPING=1" "$WORK/told"

@@ -32,7 +32,7 @@ minicluster start ost1
 is_wrong || fail "it is content: $(cat "$WORK/out")"
 cat "$WORK/out"
 grep -q "object $(printf %016x "$lost").* of inode $lost (/5) is .* on trainfs-OST0001" "$WORK/out" || fail "the lost object is not told"
-grep -q "object ${stray##*/} of inode $gone is on trainfs-OST0000, and no file has it" "$WORK/out" || fail "the stray one is not told"
+grep -q "object ${stray##*/} of inode $gone is on trainfs-OST0000, but no file refers to it" "$WORK/out" || fail "the stray one is not told"
 grep -q "objects, 2 problems" "$WORK/out" || fail "there is more"
 
 # One is removed, while files are made, written and removed; the other cannot be made up.
@@ -67,4 +67,4 @@ cat "$mnt/5" >/dev/null 2>&1 && fail "a file without an object can be read"
 
 minicluster stop ost1
 is_wrong || fail "it is content without an OST"
-grep -q "trainfs-OST0001 could not be checked: it is away" "$WORK/out" || fail "$(cat "$WORK/out")"
+grep -q "trainfs-OST0001 could not be checked: it is down" "$WORK/out" || fail "$(cat "$WORK/out")"

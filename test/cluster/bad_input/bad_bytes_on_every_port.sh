@@ -123,7 +123,7 @@ peer.close()
 # ---- what came of it ----
 def given_up():
     with open(f"{cluster.dir}/log/{ost}.log") as log:
-        return "does not take its replies" in log.read()
+        return "is not reading its replies" in log.read()
 # 60 seconds, counted anew when the kernel takes some more of what is sent. Whoever read before that would take them after all.
 until(given_up, max(1, opened + 180 - time.monotonic()), f"{ost}: a client that takes no replies is given up")
 deaf.close()

@@ -74,7 +74,7 @@ for round in $(seq 8); do
   fi
   timeout 120 "$ROOT/tools/minicluster" down "$cluster" >/dev/null 2>&1 || true
   if grep -q "SIGSEGV\|AddressSanitizer\|terminate called" "$cluster"/log/*.log; then fail "round $round: $what: a crash"; fi
-  echo "round $round: $what: $(cat "$cluster"/log/{mds0,ost0}.log | grep -ci 'critical\|damaged\|MDB_\|cannot be read' || true) lines about it"
+  echo "round $round: $what: $(cat "$cluster"/log/{mds0,ost0}.log | grep -ci 'critical\|corrupt\|checksum mismatch\|MDB_\|cannot be read' || true) lines about it"
 done
 restore
 minicluster up >/dev/null

@@ -20,7 +20,7 @@ refused() {
   rm -f "$WORK/said" # what the last one said is not this one's
   "$@" >"$WORK/said" 2>&1 & local server=$!
   at_exit+=("kill -9 $server")
-  until_true 60 grep -q "the MDS refuses this target, asking again: .*$text" "$WORK/said"
+  until_true 60 grep -q "the MDS refused to register this target, retrying: .*$text" "$WORK/said"
   kill $server && wait $server || fail "$*: ended with $?: $(cat "$WORK/said")"
 }
 data=(--data-listen=127.0.0.1:0 --advertise=127.0.0.1)
@@ -33,13 +33,13 @@ for name in "" ninechars a/b 'a b' ä; do
 done
 [ -z "$(ls -A "$WORK/none")" ] || fail "mkfs.trainfs left something"
 new_ost other "$WORK/foreign" 7
-refused 'this server has the file system "trainfs", not "other"' "$oss" "${data[@]}" "$WORK/foreign"
+refused 'this server serves file system "trainfs", not "other"' "$oss" "${data[@]}" "$WORK/foreign"
 mkdir "$WORK/mount"
 refuses 60 1 "it serves the file system 'trainfs', not 'other'" "$client" 127.0.0.1:"$port":/other "$WORK/mount"
 
 # ---- an OST of another file system, or formatted anew under an index that is taken ----
 new_ost trainfs "$WORK/again" 1
-refused "trainfs-OST0001 is another target already" "$oss" "${data[@]}" "$WORK/again"
+refused "trainfs-OST0001 is already registered as a different target" "$oss" "${data[@]}" "$WORK/again"
 refuses 60 1 "belong to different file systems" "$oss" "${data[@]}" "$WORK/again" "$WORK/foreign"
 new_ost trainfs "$WORK/twice" 1
 refuses 60 1 "have the same index" "$oss" "${data[@]}" "$WORK/again" "$WORK/twice"
@@ -51,7 +51,7 @@ refuses 20 1 "in use by another process" "$mkfs" --reformat --fsname=trainfs --o
 mkdir "$WORK/mdt"
 "$mkfs" --fsname=trainfs --mdt --mgs "$WORK/mdt" >/dev/null
 refuses 20 1 "is not an OST but trainfs-MDT0000" "$oss" "${data[@]}" "$WORK/mdt"
-refuses 20 1 "trainfs-OST0000 is no metadata target" "$mds" --listen=127.0.0.1:0 "$cluster/ost0"
+refuses 20 1 "trainfs-OST0000 is not a metadata target" "$mds" --listen=127.0.0.1:0 "$cluster/ost0"
 refuses 20 1 "No such file or directory" "$oss" "${data[@]}" "$WORK/none"
 
 # ---- MDTs that one server cannot have together ----
@@ -60,10 +60,10 @@ mkdir "$WORK/replica"
 "$mkfs" --fsname=trainfs --mdt --replica "$WORK/replica" >/dev/null
 new_mdt trainfs 1 "$WORK/mdt1"
 new_mdt other 1 "$WORK/other1"
-refuses 20 1 "are both trainfs-MDT0000: each of its replicas needs a server of its own" \
+refuses 20 1 "are both trainfs-MDT0000: each replica of an MDT needs its own server" \
   "$mds" --listen=127.0.0.1:0 "$WORK/mdt" "$WORK/mdt1" "$WORK/replica"
 refuses 20 1 "belong to different file systems" "$mds" --listen=127.0.0.1:0 "$WORK/mdt" "$WORK/other1"
-refuses 20 1 "ports beyond 65535" "$mds" --listen=127.0.0.1:65535 "$WORK/mdt" "$WORK/mdt1"
+refuses 20 1 "the port range extends beyond 65535" "$mds" --listen=127.0.0.1:65535 "$WORK/mdt" "$WORK/mdt1"
 # The second one's port is taken: the first does not go on without it.
 refuses 20 1 "cannot serve on 127.0.0.1:$port: Address already in use" "$mds" --listen=127.0.0.1:$((port - 1)) "$WORK/mdt" "$WORK/mdt1"
 
@@ -88,13 +88,13 @@ mkdir "$mnt/new"
 echo newer >"$mnt/new/file"; sync "$mnt/new/file"
 minicluster stop ost1
 for attempt in 1 2; do
-  refused "trainfs-OST0001 and the metadata are not of the same time: either this is an older copy" "$oss" "${data[@]}" "$WORK/older"
+  refused "trainfs-OST0001 and the MDT are out of sync: one of them is an older copy" "$oss" "${data[@]}" "$WORK/older"
 done
 # A start that no MDS has answered does not shut out the next ones.
 minicluster kill mds0
 "$oss" "${data[@]}" "$cluster/ost1" >"$WORK/alone.log" 2>&1 & alone=$!
 at_exit+=("kill -9 $alone")
-until_true 30 grep -q "no connection with the MDS" "$WORK/alone.log"
+until_true 30 grep -q "no connection to the MDS" "$WORK/alone.log"
 kill -9 $alone; wait $alone || true
 minicluster start mds0
 for attempt in 1 2; do
@@ -102,7 +102,7 @@ for attempt in 1 2; do
   expect newer cat "$mnt/new/file"
   minicluster stop ost1
 done
-refused "this is an older copy" "$oss" "${data[@]}" "$WORK/older"
+refused "one of them is an older copy" "$oss" "${data[@]}" "$WORK/older"
 # serve_once DIRECTORY: the operator says that this copy is wanted.
 serve_once() {
   rm -f "$WORK/once.log"
@@ -112,7 +112,7 @@ serve_once() {
   kill $once; wait $once || fail "it did not stop in order: $(cat "$WORK/once.log")"
 }
 serve_once "$WORK/older"
-refused "this is an older copy" "$oss" "${data[@]}" "$cluster/ost1"
+refused "one of them is an older copy" "$oss" "${data[@]}" "$cluster/ost1"
 serve_once "$cluster/ost1"
 minicluster start ost1
 expect newer cat "$mnt/new/file"
@@ -128,7 +128,7 @@ running=$(cat "$cluster/run/ost1")
 minicluster stop mds0
 mv "$cluster/mds0" "$WORK/newest-mdt"; mv "$WORK/older-mdt" "$cluster/mds0"
 minicluster start mds0
-until_true 60 grep -q "refuses this target.*or the MDS serves an older copy of the MDT" "$cluster/log/ost1.log"
+until_true 60 grep -q "refused to register this target.*an older copy.*If it is the MDT" "$cluster/log/ost1.log"
 minicluster stop mds0
 mv "$cluster/mds0" "$WORK/older-mdt"; mv "$WORK/newest-mdt" "$cluster/mds0"
 minicluster start mds0
@@ -137,7 +137,7 @@ expect "$running" cat "$cluster/run/ost1"
 
 cp -a "$cluster/mds0" "$WORK/mds-copy"
 sed -i 's/fsname = "trainfs"/fsname = "other"/' "$WORK/mds-copy/trainfs-target.toml"
-refuses 20 1 "the metadata is that of another target" "$mds" --listen=127.0.0.1:0 "$WORK/mds-copy"
+refuses 20 1 "the metadata store belongs to another target" "$mds" --listen=127.0.0.1:0 "$WORK/mds-copy"
 
 # ---- target files that are damaged ----
 for text in "" "version = 2" "version = 1" 'version = "1"' "$(printf 'version = 1\nkind = "x"')" "$(head -c 200 /dev/urandom | base64)"; do

@@ -29,7 +29,7 @@ for number in $(seq 0 15); do
     cmp -s <(part "$mnt/flipped" "$number") <(part "$WORK/wanted" "$number") || fail "block $number beside $block is not right"
   fi
 done
-line="object ${object##*/}, block $block: damaged at rest: sum [0-9a-f]\{16\}, should be [0-9a-f]\{16\}"
+line="object ${object##*/}, block $block: checksum mismatch on disk: got [0-9a-f]\{16\}, expected [0-9a-f]\{16\}"
 grep -q "$line" "$cluster/log/ost0.log" || fail "no line in the log: $line"
 
 # Through the page cache, too, and what is before the damage is there.
@@ -53,4 +53,4 @@ minicluster start ost0
 minicluster remount "$mnt"
 ! cat "$mnt/flipped" >/dev/null 2>"$WORK/error" || fail "a file without its object was read"
 grep -q "Input/output error" "$WORK/error" || fail "not EIO: $(cat "$WORK/error")"
-grep -q "object ${object##*/} is known here, but its file is gone" "$cluster/log/ost0.log" || fail "no line about the missing object"
+grep -q "object ${object##*/} is in the index, but its file is missing" "$cluster/log/ost0.log" || fail "no line about the missing object"

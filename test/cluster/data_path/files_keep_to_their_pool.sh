@@ -18,7 +18,7 @@ refused "pool 'flash' does not exist" "$tfs" setstripe -p flash "$mnt/fast"
 refused "there is no pool 'flash'" "$tfs" pool list flash "$mnt"
 refused "does not exist" "$tfs" pool add flash OST0001 "$mnt"
 "$tfs" pool new flash "$mnt"
-refused "exists already" "$tfs" pool_new trainfs.flash "$mnt"
+refused "already exists" "$tfs" pool_new trainfs.flash "$mnt"
 refused "pool 'flash' has no OSTs" "$tfs" setstripe -p flash "$mnt/file"
 [ ! -e "$mnt/file" ] || fail "a file without its layout stayed"
 refused "there is no trainfs-OST0007" "$tfs" pool add flash 'OST[1-7/6]' "$mnt"
@@ -31,7 +31,7 @@ trainfs-OST0003_UUID" "$tfs" pool list trainfs.flash "$mnt"
 refused "only root" setpriv --reuid=65534 --clear-groups "$tfs" pool destroy flash "$mnt"
 
 "$tfs" setstripe -p flash "$mnt/fast"
-refused "does not have OST 2" "$tfs" setstripe -p flash -i 2 "$mnt/fast"
+refused "does not contain OST 2" "$tfs" setstripe -p flash -i 2 "$mnt/fast"
 touch "$mnt/fast"/{1..8}
 expect "1 3" osts_of "$mnt/fast"/*
 expect "$mnt/fast" "$tfs" find "$mnt" -maxdepth 1 -pool flash
@@ -61,7 +61,7 @@ wait
 expect 1 osts_of "$mnt"/*/late
 
 # What its files do without it.
-refused "remove them from it first" "$tfs" pool destroy flash "$mnt"
+refused "remove its OSTs first" "$tfs" pool destroy flash "$mnt"
 "$tfs" pool remove flash trainfs-OST0001_UUID "$mnt"
 "$tfs" pool destroy flash "$mnt"
 touch "$mnt/fast"/any{1..8}

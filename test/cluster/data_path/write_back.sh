@@ -62,7 +62,7 @@ done
 
 freeze_with lost
 expect "$stored" cat "$b/log"
-grep -q "others wait for its writes" "$cluster/log/mds0.log" || fail "the writer was not evicted"
+grep -q "other clients are waiting for its writes" "$cluster/log/mds0.log" || fail "the writer was not evicted"
 printf newer >>"$b/log"
 thaw
 tell fsync EIO

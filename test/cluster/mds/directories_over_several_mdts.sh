@@ -112,4 +112,4 @@ rm -r "$cluster/mdt1"
 cp -a "$WORK/copy" "$cluster/mdt1"
 minicluster start mdt1
 "$tfs" fsck "$mnt" >"$WORK/out" && fail "it is content: $(cat "$WORK/out")"
-grep -q "and its name in directory 1, one of which MDT0001 has, do not know each other" "$WORK/out" || fail "$(cat "$WORK/out")"
+grep -q "and its entry in directory 1 do not refer to each other (one of them is on MDT0001)" "$WORK/out" || fail "$(cat "$WORK/out")"

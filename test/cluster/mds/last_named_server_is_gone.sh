@@ -62,4 +62,4 @@ late_at=$(address "$cluster/log/late.log") mdt1_at=$(address "$cluster/log/mdt1.
 "$tfs" mds add "$late_at" "$mdt1_at:/trainfs"
 "$tfs" mds remove "$mdt1_at" "$mdt1_at:/trainfs"
 minicluster stop mdt1
-until_true 30 grep -q "MDT0001 serves at $late_at" "$second_log"
+until_true 30 grep -q "MDT0001 is up at $late_at" "$second_log"

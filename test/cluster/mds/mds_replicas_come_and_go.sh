@@ -38,7 +38,7 @@ before=$(told)
 is_told() { [ "$(told)" -gt "$before" ]; }
 until_true 10 is_told
 
-refuses "is a replica of this MDT already" "$tfs" mds add "$away" "$mnt"
+refuses "is already a replica of this MDT" "$tfs" mds add "$away" "$mnt"
 refuses "there is no replica" "$tfs" mds remove 127.0.0.1:1 "$mnt"
 refuses "Connection refused" "$tfs" mds add 127.0.0.1:1 "$mnt"
 

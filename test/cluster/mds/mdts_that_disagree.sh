@@ -11,7 +11,7 @@ repair() {
   cat "$WORK/repair"
   # Objects are what is left: of files that were made since the copy.
   "$tfs" fsck "$mnt" >"$WORK/out" 2>&1 || true
-  grep -Ev "its file is not known|, [0-9]+ problems$" "$WORK/out" && fail "not all is put right: $(cat "$WORK/repair")"
+  grep -Ev "its file is unknown|, [0-9]+ problems$" "$WORK/out" && fail "not all is put right: $(cat "$WORK/repair")"
   grep -q "objects, 0 problems" "$WORK/out" || fail "it did not look at objects"
 }
 lost() { find "$mnt"/lost+found -name "$1" 2>/dev/null | wc -l; }

@@ -6,7 +6,7 @@ there=$WORK/there client=$build/src/fuse_client/trainfs-client
 mkdir "$there"
 "$client" -o "metrics_listen=localhost:0,log_file=$WORK/log" "$(mds_address):/trainfs" "$there"
 at_exit+=("umount -q $there")
-port=$(sed -n 's/.*metrics are at port //p' "$WORK/log")
+port=$(sed -n 's/.*serving metrics on port //p' "$WORK/log")
 [ -n "$port" ] || fail "$(cat "$WORK/log")"
 grep -q "metrics" "$cluster/log/client0.log" && fail "the other mount has an endpoint, too"
 

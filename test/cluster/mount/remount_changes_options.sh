@@ -62,10 +62,10 @@ remount log_level=info
 mkdir -p "$there/full/one"
 rmdir "$there/full" 2>/dev/null || expect 0 told
 kill -USR2 "$client"
-until_true 10 grep -q "change the log level: debug" "$WORK/log"
+until_true 10 grep -q "log level changed to debug" "$WORK/log"
 rmdir "$there/full" 2>/dev/null || expect 1 told
 kill -USR2 "$client"
-until_true 10 grep -q "change the log level: info" "$WORK/log"
+until_true 10 grep -q "log level changed to info" "$WORK/log"
 rmdir "$there/full" 2>/dev/null || expect 1 told
 mv "$WORK/log" "$WORK/log.1"
 kill -HUP "$(pgrep -f "trainfs-client.*$there")"

@@ -29,4 +29,4 @@ exec 3>&-
 minicluster remount "$mnt"
 expect before cat "$mnt/held"
 for name in $(seq 0 29); do cmp "$WORK/$name" "$mnt/$name"; done
-! grep "damaged" "$cluster/log/ost0.log" || fail "a dirty object was reported"
+! grep "checksum mismatch\|corrupt" "$cluster/log/ost0.log" || fail "a dirty object was reported"

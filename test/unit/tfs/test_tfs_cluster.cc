@@ -135,7 +135,7 @@ TEST_CASE("an MDS that does not answer is given up in time") {
   Server server(true);
   auto begin = std::chrono::steady_clock::now();
   auto status = askCluster(mountOn({server.port()}));
-  REQUIRE(status.error.find("no answer in time") != std::string::npos);
+  REQUIRE(status.error.find("timed out waiting for a reply") != std::string::npos);
   REQUIRE(std::chrono::steady_clock::now() - begin < kPatience * 3);
 }
 

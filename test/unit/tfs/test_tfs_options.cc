@@ -128,8 +128,8 @@ TEST_CASE("setstripe says what is wrong with a command line") {
   REQUIRE(error("-p sixteen-letters- f").find("invalid pool name") == 0);
   REQUIRE(error("-E 100K f").find("invalid component end '100K'") == 0);
   REQUIRE(error("-E 0 f").find("invalid component end '0'") == 0);
-  REQUIRE(error("-E 64M -E 32M f") == "invalid layout: component 2: end is not beyond start");
-  REQUIRE(error("-E -1 -E -1 f") == "invalid layout: component 2: end is not beyond start");
+  REQUIRE(error("-E 64M -E 32M f") == "invalid layout: component 2: end is not greater than start");
+  REQUIRE(error("-E -1 -E -1 f") == "invalid layout: component 2: end is not greater than start");
   REQUIRE(error("-E 1M -S 4M f") ==
           "invalid layout: component 1: end is not a multiple of the stripe size");
   REQUIRE(error("-d -c 1 f").find("option -d is mutually exclusive") == 0);
