@@ -45,24 +45,23 @@ const Command* find(const char* name) {
 
 void printHelp(FILE* out) {
   std::fputs(
-      "Usage: tfs COMMAND [OPTION]... [ARGUMENT]...\n"
-      "Looks after a trainfs file system. Commands, options and output are those of Lustre's "
-      "lfs.\n\n",
+      "Usage: tfs COMMAND [OPTION]... [ARGUMENT]...\nManages a trainfs file system. Commands, "
+      "options and output follow Lustre's lfs.\n\n",
       out);
   for (const Command* command : kCommands)
     std::fprintf(out, "  %-21s %s\n", command->name, command->summary);
   std::fputs(
-      "  help                  how to use one of them: tfs help setstripe\n"
+      "  help                  show the help for a command: tfs help setstripe\n"
       "\n"
       "First steps:\n"
-      "  tfs df -h                            how full the file system is\n"
-      "  tfs setstripe -c 4 DIRECTORY         new files in it go over 4 OSTs\n"
-      "  tfs getstripe FILE                   where a file's data is\n"
-      "  tfs find DIRECTORY -size +1G -ost 3  large files with data on OST 3\n"
-      "  tfs quota -h DIRECTORY               what I use, and how much I may\n"
-      "  tfs check all                        are the servers there?\n"
-      "  tfs stats --interval 1               what the mounts are doing\n"
-      "More: tfs COMMAND --help, man tfs\n",
+      "  tfs df -h                            show used and free space\n"
+      "  tfs setstripe -c 4 DIRECTORY         stripe new files over 4 OSTs\n"
+      "  tfs getstripe FILE                   show which OSTs store a file\n"
+      "  tfs find DIRECTORY -size +1G -ost 3  find large files with data on OST 3\n"
+      "  tfs quota -h DIRECTORY               show your usage and limits\n"
+      "  tfs check all                        check that the servers respond\n"
+      "  tfs stats --interval 1               watch client statistics\n"
+      "See also: tfs COMMAND --help, man tfs\n",
       out);
 }
 
@@ -70,7 +69,7 @@ int help(const char* name) {
   if (name == nullptr) return printHelp(stdout), 0;
   const Command* command = find(name);
   if (command == nullptr) {
-    std::fprintf(stderr, "tfs help: there is no command '%s'\n", name);
+    std::fprintf(stderr, "tfs help: unknown command '%s'\n", name);
     return kExitUsage;
   }
   return std::fputs(command->help, stdout), 0;
@@ -84,7 +83,7 @@ int run(int argc, char** argv) {
   if (name[0] == '\0') return printHelp(stderr), kExitUsage;
   const Command* command = find(name);
   if (command == nullptr) {
-    std::fprintf(stderr, "tfs: there is no command '%s'\nTry 'tfs --help'.\n", name);
+    std::fprintf(stderr, "tfs: unknown command '%s'\nTry 'tfs --help'.\n", name);
     return kExitUsage;
   }
   return command->run(argc - 1, argv + 1);
@@ -98,6 +97,6 @@ int main(int argc, char** argv) {
   // A list that ends at a full disk must not be taken for all of it.
   bool written = std::fflush(stdout) == 0 && !std::ferror(stdout);
   if (written) return result;
-  std::fputs("tfs: not all of the output could be written\n", stderr);
+  std::fputs("tfs: write error: the output is incomplete\n", stderr);
   return result != 0 ? result : EIO;
 }

@@ -126,9 +126,9 @@ TEST_CASE("every MDS that failed is named with its reason") {
   REQUIRE(status.error == "127.0.0.1:" + std::to_string(dead.port()) + ": Connection refused");
   Server server;
   status = askCluster(mountOn({server.port()}, "other"));
-  REQUIRE(status.error.find("it serves another file system") != std::string::npos);
+  REQUIRE(status.error.find("belongs to a different file system") != std::string::npos);
   REQUIRE(askCluster({.point = "/m", .source = "odd"}).error ==
-          "the source of the mount, 'odd', is not HOST[,HOST...]:/FSNAME");
+          "the mount source 'odd' is not of the form HOST[,HOST...]:/FSNAME");
 }
 
 TEST_CASE("an MDS that does not answer is given up in time") {

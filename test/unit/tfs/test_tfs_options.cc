@@ -116,13 +116,13 @@ TEST_CASE("setstripe says what is wrong with a command line") {
   REQUIRE(error("-c") == "option '-c' needs a value");
   REQUIRE(error("-S 100K f") == "invalid stripe size '100K': it must be a multiple of 64K");
   REQUIRE(error("-S -1 f") == "invalid stripe size '-1': it must be a multiple of 64K");
-  REQUIRE(error("-S 8G f") == "invalid stripe size '8G': at most 4G");
+  REQUIRE(error("-S 8G f") == "invalid stripe size '8G': the limit is 4G");
   REQUIRE(error("-i 70000 f") == "invalid stripe offset '70000'");
   for (const char* list : {"1,", ",1", "1,,2", "3-1", "a", "-1", "1-", "70000", "0-9999", "''"})
     REQUIRE(error(std::string("-o ") + list + " f").find("invalid OST target(s)") == 0);
   REQUIRE(error("-o 1,1 f") ==
           "invalid OST target(s) '1,1': OST 1 twice; overstriping (-C) is not supported");
-  REQUIRE(error("-o 1,2 -c 3 f") == "stripe count 3 is not the number of OSTs listed (2)");
+  REQUIRE(error("-o 1,2 -c 3 f") == "stripe count 3 does not match the number of OSTs listed (2)");
   REQUIRE(error("-o 1,2 -i 3 f") == "stripe offset 3 is not in the list of OSTs");
   REQUIRE(error("-p a/b f").find("invalid pool name 'a/b'") == 0);
   REQUIRE(error("-p sixteen-letters- f").find("invalid pool name") == 0);
@@ -138,10 +138,10 @@ TEST_CASE("setstripe says what is wrong with a command line") {
   REQUIRE(error("--mirror-count f").find("mirrors (-N) are not supported") == 0);
   for (const char* wrong : {"-L mdt f", "-E 1M -L mdt -E -1 f"})
     REQUIRE(error(wrong) ==
-            "-L mdt wants to know with -E how much of a file the MDT takes: at most 64K");
-  REQUIRE(error("-E 64K -L mdt -S 64K f").find("-L mdt and -S exclude each other") == 0);
-  REQUIRE(error("-E 64K -E 128K -L mdt f").find("-L mdt wants to know") == 0);
-  REQUIRE(error("-L raid6 f") == "layout 'raid6' is unknown; there are 'raid0' and 'mdt'");
+            "-L mdt requires -E with the size to store on the MDT: the limit is 64K");
+  REQUIRE(error("-E 64K -L mdt -S 64K f").find("-L mdt and -S are mutually exclusive") == 0);
+  REQUIRE(error("-E 64K -E 128K -L mdt f").find("-L mdt requires -E") == 0);
+  REQUIRE(error("-L raid6 f") == "layout 'raid6' is unknown; expected 'raid0' or 'mdt'");
   REQUIRE(error("--comp-add -E -1 f").find("option '--comp-add' is not supported") == 0);
   REQUIRE(error("--nonsense f") == "unrecognized option '--nonsense'");
   REQUIRE(error("-qc 1 f") == "unrecognized option '-q'");

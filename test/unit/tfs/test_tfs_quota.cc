@@ -122,7 +122,7 @@ TEST_CASE("setquota changes the limits that are given, and only those") {
   REQUIRE(limitsAfter("-B 0 -b 1T").bytes.soft == uint64_t{1} << 40);
   Quota quota{.id = 7, .bytes = {0, 1 * kMiB, 2 * kMiB, 0}, .inodes = {}};
   REQUIRE(changeLimits(setquota("-u 7 -B 1000 /mnt"), quota) ==
-          "the hard limit of bytes, 1024000, would be below the soft one, 1048576");
+          "the hard limit for bytes, 1024000, would be below the soft limit, 1048576");
 }
 
 TEST_CASE("setquota -t takes times, and no name") {

@@ -16,15 +16,17 @@ ConfigAnswer askKeeper(const Mount& mount, const Ask& ask) {
     auto opened = connection.call(connection.mds().configRequest());
     if (opened.getError() != 0) {
       bool notRoot = opened.getError() == EPERM;
-      answer = {opened.getError(), notRoot ? "only root may change this"
-                                           : "this is not the server of MDT0000, which keeps it"};
+      answer = {opened.getError(),
+                notRoot
+                    ? "only root may change the cluster configuration"
+                    : "this server does not serve MDT0000, which stores the cluster configuration"};
       return;
     }
     auto response = connection.call(ask(opened.getKeeper()));
     answer = {response.getError(), response.getMessage().cStr()};
   };
   auto error = askServers(mount, question, AskAs::kRoot);
-  if (!error.empty()) return {ENOTCONN, "cannot ask the MDS: " + error};
+  if (!error.empty()) return {ENOTCONN, "cannot query the MDS: " + error};
   return answer;
 }
 

@@ -48,7 +48,7 @@ int forEachFileSystem(const char* command, const std::vector<std::string>& paths
 }
 
 int unreachable(const char* command, const Mount& mount, const ClusterStatus& status) {
-  return failure(command, mount.point + ": cannot ask the MDS: " + status.error, ENOTCONN);
+  return failure(command, mount.point + ": cannot query the MDS: " + status.error, ENOTCONN);
 }
 
 std::string targetLabel(const std::string& fsname, const char* kind, uint32_t index) {

@@ -40,9 +40,9 @@ void MdsConnection::greet() {
   hello.setProtocolVersion(rpc::PROTOCOL_VERSION);
   auto greeting = call(hello);
   KJ_REQUIRE(greeting.getProtocolVersion() == rpc::PROTOCOL_VERSION,
-             "it speaks another version of the protocol", greeting.getProtocolVersion());
-  KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(), "it serves another file system",
-             greeting.getFsname());
+             "the server uses a different protocol version", greeting.getProtocolVersion());
+  KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),
+             "the server belongs to a different file system", greeting.getFsname());
   mdtIndex_ = greeting.getMdtIndex();
   servers_.clear();
   for (auto server : greeting.getServers()) {
@@ -60,9 +60,9 @@ std::string askServers(const Mount& mount,
                        const std::function<void(MdsConnection&, const MdsAddress&)>& question,
                        AskAs who) {
   if (mount.servers.empty() && mount.source.find(":/") != std::string::npos)
-    return "MDT0 was started a moment ago, and does not know yet where another MDT is served";
+    return "MDT0000 has just started and does not know the address of another MDT yet; try again";
   if (mount.servers.empty())
-    return "the source of the mount, '" + mount.source + "', is not HOST[,HOST...]:/FSNAME";
+    return "the mount source '" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME";
   auto io = kj::setupAsyncIo();
   auto patience = kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
   std::string errors;

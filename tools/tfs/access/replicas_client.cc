@@ -29,7 +29,7 @@ std::string roleOf(rpc::Role role) {
 
 MdsAddress addressOf(const std::string& text) {
   HostPort at;
-  KJ_REQUIRE(parseHostPort(text, kDefaultMdsPort, at), "not HOST[:PORT]", text);
+  KJ_REQUIRE(parseHostPort(text, kDefaultMdsPort, at), "not a valid HOST[:PORT]", text);
   return {at.host, at.port};
 }
 
@@ -42,7 +42,7 @@ struct View {
 
 View ask(MdsConnection& connection) {
   auto response = connection.call(connection.mds().replicasRequest());
-  KJ_REQUIRE(response.getError() == 0, "only root may ask for this");
+  KJ_REQUIRE(response.getError() == 0, "only root may run this command");
   auto status = response.getStatus();
   View view{.self = status.getSelf().getId(),
             .leader = status.getLeader(),
@@ -56,7 +56,8 @@ View ask(MdsConnection& connection) {
   return view;
 }
 
-constexpr const char* kNoLeader = "no replica leads now: are more than half of them there?";
+constexpr const char* kNoLeader =
+    "no replica is the leader; check that a majority of the replicas are up";
 
 const ReplicaState* leaderOf(const ReplicasAnswer& there) {
   auto leader = std::ranges::find(there.replicas, "leader", &ReplicaState::role);
@@ -93,7 +94,7 @@ std::string follow(const Mount& mount, const ReplicaState& replica, const Findin
     auto io = kj::setupAsyncIo();
     MdsConnection connection(io, replica.reachedAt, mount.fsname, AskAs::kRoot, kWorkPatience);
     auto response = connection.call(begin(connection.mds()));
-    if (response.getError() != 0) return "only root may ask for this";
+    if (response.getError() != 0) return "only root may run this command";
     auto check = response.getCheck();
     uint64_t before = 0;
     for (bool end = false; !end; connection.pause()) {
@@ -119,7 +120,7 @@ ReplicasAnswer askReplicas(const Mount& mount) {
       mount,
       [&](MdsConnection& connection, const MdsAddress& server) {
         first = ask(connection);
-        KJ_REQUIRE(!first.members.empty(), "an empty replica, which knows of no other");
+        KJ_REQUIRE(!first.members.empty(), "the replica is empty and knows no other replicas");
         firstAt = server;
       },
       AskAs::kRoot);

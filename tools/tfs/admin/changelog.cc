@@ -64,9 +64,10 @@ int findMdt(const Command& command, const std::string& word, Mdt& mdt) {
   }
   const Mount* mount = mountOf(mounts, word);
   if (mount == nullptr)
-    return failure(command.name,
-                   "'" + word + "' is no MDT, like trainfs-MDT0000, and no path on trainfs",
-                   ENODEV);
+    return failure(
+        command.name,
+        "'" + word + "' is neither an MDT name (such as trainfs-MDT0000) nor a path on trainfs",
+        ENODEV);
   mdt.mount = withPresentServers(*mount);
   mdt.name = targetLabel(mount->fsname, "MDT", 0);
   return 0;
@@ -89,18 +90,18 @@ bool parseUser(const std::string& text, uint32_t& user) {
 int complain(const Command& command, const Mdt& mdt, const std::string& user,
              const ChangelogAnswer& answer) {
   if (!answer.error.empty())
-    return failure(command.name, mdt.name + ": cannot ask the MDS: " + answer.error, ENOTCONN);
+    return failure(command.name, mdt.name + ": cannot query the MDS: " + answer.error, ENOTCONN);
   switch (answer.code) {
     case 0:
       return 0;
     case ENOENT:
       return failure(command.name, mdt.name + " has no changelog user " + user, ENOENT);
     case EEXIST:
-      return failure(command.name, "a changelog user '" + user + "' is registered already", EEXIST);
+      return failure(command.name, "changelog user '" + user + "' is already registered", EEXIST);
     case EPERM:
-      return failure(command.name, "only root may have the changelog of " + mdt.name, EPERM);
+      return failure(command.name, "only root may access the changelog of " + mdt.name, EPERM);
     case EINVAL:
-      return failure(command.name, "there is no such record yet", EINVAL);
+      return failure(command.name, "that changelog record does not exist yet", EINVAL);
     default:
       return failure(command.name, mdt.name + ": " + std::strerror(answer.code), answer.code);
   }
@@ -176,10 +177,10 @@ int runChangelog(int argc, char** argv) {
   }
   std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
   if (words.empty() || words.size() > 3)
-    return usageError(kChangelog.name, "MDT [START [END]] is wanted");
+    return usageError(kChangelog.name, "expected MDT [START [END]]");
   if ((words.size() > 1 && !parseNumber(words[1], reading.first)) ||
       (words.size() > 2 && !parseNumber(words[2], reading.last)))
-    return usageError(kChangelog.name, "START and END are indexes of records");
+    return usageError(kChangelog.name, "START and END must be record indexes");
   if (reading.last == 0) reading.last = UINT64_MAX;  // as lfs
   Mdt mdt;
   if (int code = findMdt(kChangelog, words[0], mdt)) return code;
@@ -205,7 +206,7 @@ int runRegister(int argc, char** argv) {
     if (option == kLongJson) json = true;
   }
   if (argc - reader.firstPositional() != 1)
-    return usageError(kChangelogRegister.name, "one MDT is wanted");
+    return usageError(kChangelogRegister.name, "exactly one MDT must be specified");
   Mdt mdt;
   if (int code = findMdt(kChangelogRegister, argv[reader.firstPositional()], mdt)) return code;
   auto answer = registerUser(mdt.mount, mdt.index, name);
@@ -230,7 +231,7 @@ int forUser(const Command& command, int argc, char** argv, const std::string& wa
   std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
   uint32_t user = 0;
   if (words.size() != count || !parseUser(words[1], user))
-    return usageError(command.name, wanted + " is wanted, USER like cl1");
+    return usageError(command.name, wanted + " must be specified; USER is an ID such as cl1");
   Mdt mdt;
   if (int code = findMdt(command, words[0], mdt)) return code;
   return run(mdt, user, words);
@@ -250,7 +251,7 @@ int runClear(int argc, char** argv) {
   auto clear = [](const Mdt& mdt, uint32_t user, const std::vector<std::string>& words) {
     uint64_t upTo = 0;
     if (!parseNumber(words[2], upTo))
-      return usageError(kChangelogClear.name, "END is the index of a record, or 0");
+      return usageError(kChangelogClear.name, "END must be a record index or 0");
     auto answer = clearChanges(mdt.mount, mdt.index, user, upTo);
     return complain(kChangelogClear, mdt, words[1], answer);
   };
@@ -259,22 +260,26 @@ int runClear(int argc, char** argv) {
 
 }  // namespace
 
-const Command kChangelog = {"changelog", "show what has changed, for programs that follow",
+const Command kChangelog = {"changelog", "print the changelog of an MDT",
                             R"(Usage: tfs changelog [-f] [--json] MDT [START [END]]
        tfs changelog --users [--json] MDT
-Prints what has changed on MDT, a line for each change, from record START (the oldest that is there) to END (the
-newest). Changes are recorded while somebody is registered: see changelog_register. The file system must be mounted
-here; the MDS is asked directly. MDT is a name like trainfs-MDT0000, or a path: the first MDT of what it lies on. Who
-reads must clear what it has seen, or the MDS deregisters it in the end.
+Prints the changelog of MDT, one record per line, from index START (default: the oldest) to END
+(default: the newest). The MDS records changes only while a changelog user is registered: see
+changelog_register. A user must clear the records that it has processed, or the MDS eventually
+deregisters it.
 
-  -f, --follow           then wait for more, until Ctrl-C
-  -u, --users            instead: who is registered, and up to which record each has cleared
-      --json             as JSON, one object (line) for each record
+MDT is a name such as trainfs-MDT0000, or a path, which selects the first MDT of its file system.
+The file system must be mounted on this node, although tfs queries the MDS directly.
 
-A line: index, type, time and day (UTC), flags (0x1: the last link went), t=[what changed], ef= and u=UID:GID who
-asked, x=the extended attribute, p=[directory] name, and of a rename s=[what moved] sp=[from directory] old name; its
-t= is what was replaced. Types: CREAT MKDIR HLINK SLINK MKNOD UNLNK RMDIR RENME CLOSE (it had been written) LYOUT TRUNC
-SATTR XATTR MTIME.
+  -f, --follow           wait for new records until interrupted
+  -u, --users            list the registered users and the last record that each has cleared
+      --json             print one JSON object per record, one per line
+
+Fields: index, type, time and date (UTC), flags (0x1: the last link was removed), t=[target FID],
+ef=extra flags, u=UID:GID of the caller, x=extended attribute, p=[parent FID] name. A rename adds
+s=[FID of the renamed file] sp=[old parent FID] old name, and its t= is the replaced file.
+Types: CREAT MKDIR HLINK SLINK MKNOD UNLNK RMDIR RENME CLOSE (after a write) LYOUT TRUNC SATTR
+XATTR MTIME.
 
 Examples:
   tfs changelog trainfs-MDT0000
@@ -282,38 +287,38 @@ Examples:
 )",
                             runChangelog};
 
-const Command kChangelogRegister = {"changelog_register", "ask for changes to be recorded",
+const Command kChangelogRegister = {"changelog_register", "register a changelog user",
                                     R"(Usage: tfs changelog_register [-n | --json] [-u NAME] MDT
-Registers a user of the changelog of MDT and prints its id, like cl1. From then on every change is recorded, and kept
-until each user has cleared it.
+Registers a changelog user on MDT and prints its ID, such as cl1. From then on the MDS records
+every change, and keeps each record until all users have cleared it.
 
-  -u, --user NAME        a name to tell it by in the list of users; no two may have the same
-  -n, --nameonly         print the id only
-      --json             as JSON: mdt, id, name
+  -u, --user NAME        a unique name to show in the list of users
+  -n, --nameonly         print only the ID
+      --json             print JSON: mdt, id, name
 
 Example:
   id=$(tfs changelog_register -n -u my-indexer trainfs-MDT0000)
 )",
                                     runRegister};
 
-const Command kChangelogDeregister = {"changelog_deregister", "no longer ask for changes",
+const Command kChangelogDeregister = {"changelog_deregister", "deregister a changelog user",
                                       R"(Usage: tfs changelog_deregister MDT USER
-Ends what changelog_register began: records that only USER had not cleared are erased, and after the last user nothing
-is recorded any more.
+Deregisters the changelog user USER. The MDS deletes the records that all other users have
+cleared. It stops recording changes when the last user is deregistered.
 
-      --help             this text
+      --help             print this help
 
 Example:
   tfs changelog_deregister trainfs-MDT0000 cl1
 )",
                                       runDeregister};
 
-const Command kChangelogClear = {"changelog_clear", "tell that changes have been seen",
+const Command kChangelogClear = {"changelog_clear", "mark changelog records as processed",
                                  R"(Usage: tfs changelog_clear MDT USER END
-USER needs no record up to END any more, this one included; 0: up to the newest. A record is erased when every user has
-cleared it.
+Marks the records up to and including index END as processed by USER. An END of 0 means the newest
+record. The MDS deletes a record once every user has cleared it.
 
-      --help             this text
+      --help             print this help
 
 Example:
   tfs changelog_clear trainfs-MDT0000 cl1 1199

@@ -31,7 +31,8 @@ ChangelogAnswer ask(const Mount& mount, uint16_t mdt,
                     const std::function<void(MdsConnection&, ChangelogAnswer&)>& question) {
   ChangelogAnswer answer;
   auto check = [&](MdsConnection& connection, const MdsAddress&) {
-    KJ_REQUIRE(connection.mdtIndex() == mdt, "it serves another MDT", connection.mdtIndex());
+    KJ_REQUIRE(connection.mdtIndex() == mdt, "the server serves a different MDT",
+               connection.mdtIndex());
     question(connection, answer);
   };
   answer.error = askServers(mount, check, AskAs::kRoot);
@@ -46,7 +47,8 @@ ChangelogAnswer readChanges(const Mount& mount, uint16_t mdt, uint64_t first) {
     request.setFirst(first);
     request.setMost(kChangesAtOnce);
     auto results = connection.call(request);
-    KJ_REQUIRE(results.getChanges().size() <= kChangesAtOnce, "it sent more than it was asked for");
+    KJ_REQUIRE(results.getChanges().size() <= kChangesAtOnce,
+               "the server sent more records than requested");
     for (auto change : results.getChanges()) answer.changes.push_back(decode(change));
     answer.last = results.getLast();
     answer.code = results.getError();

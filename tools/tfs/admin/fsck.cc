@@ -95,7 +95,7 @@ int repairAll(const std::vector<Mount>& mdts, nlohmann::json* all) {
   if (code == 0)
     repair("objects", mendObjects);
   else
-    warning(kName, "no objects are removed, because not all metadata could be repaired");
+    warning(kName, "not removing any objects, because the metadata repair is incomplete");
   return code;
 }
 
@@ -154,16 +154,19 @@ int run(int argc, char** argv) {
 
 constexpr const char* kHelp =
     R"(Usage: tfs fsck [--repair] [--json] [PATH|SOURCE]...
-Checks the metadata while it is in use: names, inodes, link counts, attributes, quotas and what belongs to clients; of
-an MDT with several servers, each copy. Then, whether the OSTs have the objects of all files, and no others; and whether
-different MDTs agree on names and inodes. Changes nothing unless it is to repair. Only root may do this.
+Checks a file system while it is in use. On every replica of each MDT it checks directory entries,
+inodes, link counts, attributes, quotas and client state. It then checks the OSTs for missing and
+orphaned objects, and that directory entries and inodes are consistent across MDTs. It modifies
+nothing without --repair. Requires root.
 
-PATH is on the file system; SOURCE is what one mounts, HOST[,HOST...]:/FSNAME. Without either, all that are mounted are
-checked. Exits with 0 if nothing is wrong, with 117 if something is.
+PATH is any path on the file system. SOURCE is a mount source, HOST[,HOST...]:/FSNAME. The default
+is all mounted trainfs file systems. The exit status is 0 if the file system is consistent, and 117
+if problems were found.
 
-      --repair           first put right what is wrong in the metadata, and what MDTs do not agree on; files that have lost
-                         their name go to lost+found in the root directory. Then remove objects that are certain to be no file's
-      --json             as JSON
+      --repair           first repair the metadata, including inconsistencies between MDTs; files
+                         with no directory entry go to lost+found in the root directory. Then
+                         remove objects that are certain to belong to no file
+      --json             print JSON
 
 Examples:
   tfs fsck /mnt/trainfs
@@ -171,6 +174,6 @@ Examples:
 
 }  // namespace
 
-const Command kFsck = {kName, "check the metadata and the objects of files", kHelp, run};
+const Command kFsck = {kName, "check and repair metadata and objects", kHelp, run};
 
 }  // namespace trainfs::tfs

@@ -72,7 +72,7 @@ const ReplicaState* replicaAt(const ReplicasAnswer& answer, const std::string& a
 }
 
 int noReplica(const std::string& address) {
-  return failure(kName, "there is no replica at " + address, ENOENT);
+  return failure(kName, "no replica at " + address, ENOENT);
 }
 
 int tell(const ReplicaChange& change) {
@@ -113,19 +113,21 @@ int run(int argc, char** argv) {
   std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
   std::string verb = words.empty() ? "" : words[0];
   bool changes = verb == "add" || verb == "remove" || verb == "transfer";
-  if (!changes && verb != "status") return usageError(kName, "say status, add, remove or transfer");
+  if (!changes && verb != "status")
+    return usageError(kName, "expected a subcommand: status, add, remove or transfer");
   words.erase(words.begin());
   if (!changes) return status(words, json);
 
   std::string address;
   bool given = !words.empty() && words[0].find('/') == std::string::npos;
   if (given) address = words[0], words.erase(words.begin());
-  if (!given && verb != "transfer") return usageError(kName, "the server's HOST[:PORT] is missing");
+  if (!given && verb != "transfer")
+    return usageError(kName, "the server's HOST[:PORT] must be specified");
   std::vector<Mount> mounts;
   auto take = [&](const Mount& mount) { return mounts.push_back(mount), 0; };
   if (int code = forEachSource(kName, words, take); code != 0) return code;
   if (mounts.size() > 1)
-    return usageError(kName, "say which file system: a path on it, or HOST:/FSNAME");
+    return usageError(kName, "specify one file system: a path on it, or HOST:/FSNAME");
   if (verb == "add") return add(mounts[0], address);
   return verb == "remove" ? remove(mounts[0], address) : transfer(mounts[0], address);
 }
@@ -134,19 +136,21 @@ constexpr const char* kHelp = R"(Usage: tfs mds status [--json] [PATH|SOURCE]
        tfs mds add HOST[:PORT] [PATH|SOURCE]
        tfs mds remove HOST[:PORT] [PATH|SOURCE]
        tfs mds transfer [HOST[:PORT]] [PATH|SOURCE]
-Shows and changes which servers keep a copy of the metadata. One of them leads and answers clients; if it is lost,
-another one does, as long as more than half of them are there: so have 3, or 5. Only root may do this.
+Shows and changes the servers that replicate the metadata. One replica is the leader and serves
+clients. If it fails, another takes over, provided that a majority of the replicas are up. Use 3 or
+5 replicas. Requires root.
 
-  status      address, role and place in the log of each
-  add         gives an empty copy (mkfs.trainfs --mdt --replica), which that server serves, everything there is,
-              then a vote. Returns when that is done
-  remove      that server is not needed any more, and may be switched off
-  transfer    lets that one lead, or any other, before a server is stopped
+  status      show the address, role and log position of each replica
+  add         copy the metadata to the server's empty replica (mkfs.trainfs --mdt --replica), then
+              make it a voting member; returns when both are done
+  remove      remove the server's replica from the group; the server can then be shut down
+  transfer    transfer leadership to the given server, or to any other; use it before you stop
+              the leader
 
-PATH is on the file system; SOURCE is what one mounts, HOST[,HOST...]:/FSNAME. Neither is needed where one trainfs
-file system is mounted.
+PATH is any path on the file system. SOURCE is a mount source, HOST[,HOST...]:/FSNAME. Both are
+optional if exactly one trainfs file system is mounted.
 
-      --json             status as JSON
+      --json             print the status as JSON
 
 Examples:
   tfs mds add mds2 mds1:/trainfs
@@ -155,6 +159,6 @@ Examples:
 
 }  // namespace
 
-const Command kMds = {kName, "which servers keep the metadata", kHelp, run};
+const Command kMds = {kName, "show and change the metadata replicas", kHelp, run};
 
 }  // namespace trainfs::tfs

@@ -51,7 +51,7 @@ int get(int argc, char** argv) {
   auto names = takeNames(words);
   for (auto& name : names)
     if (std::ranges::none_of(kParameterKinds, [&](auto& kind) { return name == kind.name; }))
-      return failure(command, "there is no parameter '" + name + "'", ENOENT);
+      return failure(command, "unknown parameter '" + name + "'", ENOENT);
   nlohmann::json all = nlohmann::json::array();
   int result = forEachSource(command, words, [&](const Mount& mount) {
     auto status = askCluster(mount);
@@ -101,7 +101,7 @@ int set(int argc, char** argv) {
   for (auto& word : takeNames(words))
     if (!parseAssignment(word, assignments.emplace_back()))
       return usageError(command, "'" + word + "' is not NAME=NUMBER or NAME=default");
-  if (assignments.empty()) return usageError(command, "say what to set: NAME=VALUE");
+  if (assignments.empty()) return usageError(command, "NAME=VALUE must be specified");
   return forEachSource(command, words, [&](const Mount& mount) {
     for (auto& [name, value] : assignments)
       if (auto answer = setParameter(mount, name, value); answer.code != 0)
@@ -112,33 +112,36 @@ int set(int argc, char** argv) {
 
 }  // namespace
 
-const Command kGetParam = {"get_param", "show what is set for the whole cluster",
+const Command kGetParam = {"get_param", "show cluster-wide parameters",
                            R"(Usage: tfs get_param [--json] [NAME]... [PATH|SOURCE]
-Shows the parameters that hold for the whole cluster, or those that are named: NAME=VALUE, or NAME=default.
+Prints the named cluster-wide parameters, or all of them, as NAME=VALUE or NAME=default.
 
-  evict-after            seconds of silence after which a client is evicted
-  qos-threshold-rr       percent by which the free space of OSTs may differ while they get new files in turn
+  evict-after            seconds without contact after which the MDS evicts a client
+  qos-threshold-rr       difference in OST free space, in percent, up to which new files are
+                         placed round-robin
 
-      --json             as JSON
+      --json             print JSON
 
 Example:
   tfs get_param evict-after
 )",
                            get};
 
-const Command kSetParam = {"set_param", "set something for the whole cluster",
+const Command kSetParam = {"set_param", "set cluster-wide parameters",
                            R"(Usage: tfs set_param NAME=VALUE... [PATH|SOURCE]
-Sets parameters for the whole cluster, at once and for good. Only root may do this. NAME=default takes the setting back.
+Sets cluster-wide parameters. Changes are persistent and take effect immediately. NAME=default
+restores the default. Requires root.
 
-  evict-after=SECONDS    silence after which a client is evicted, 1 to 86400; default: option --evict-after of each
-                         trainfs-mds
-  qos-threshold-rr=N     new files go to OSTs in turn while their free space differs by no more than N percent, then more to
-                         those with more space; default: 17. 100: always in turn
+  evict-after=SECONDS    time without contact after which the MDS evicts a client, 1 to 86400
+                         (default: the --evict-after option of each trainfs-mds)
+  qos-threshold-rr=N     place new files round-robin while the free space of the OSTs differs by
+                         at most N percent; above that, prefer OSTs with more free space
+                         (default: 17; 100 means always round-robin)
 
-  -P                     accepted for compatibility: everything is permanent
+  -P                     accepted for compatibility; all changes are persistent
 
 Examples:
-  tfs set_param evict-after=600          while the network is being worked on
+  tfs set_param evict-after=600          during network maintenance
   tfs set_param evict-after=default
 )",
                            set};

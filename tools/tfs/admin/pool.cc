@@ -109,7 +109,7 @@ int list(const std::vector<std::string>& places, const std::string& wanted, bool
     return 0;
   });
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
-  if (result == 0 && !known) return failure(kName, "there is no pool '" + wanted + "'", ENOENT);
+  if (result == 0 && !known) return failure(kName, "no such pool '" + wanted + "'", ENOENT);
   return result;
 }
 
@@ -117,9 +117,10 @@ int list(const std::vector<std::string>& places, const std::string& wanted, bool
 
 int change(const Verb& verb, const std::vector<std::string>& places,
            const std::vector<std::string>& words) {
-  if (words.empty()) return usageError(kName, "the pool's name is missing");
+  if (words.empty()) return usageError(kName, "a pool name must be specified");
   if (verb.takesOsts != (words.size() > 1))
-    return usageError(kName, verb.takesOsts ? "say which OSTs" : "there are too many arguments");
+    return usageError(kName,
+                      verb.takesOsts ? "at least one OST must be specified" : "too many arguments");
   PoolName name(words[0]);
   std::vector<Mount> mounts;
   int code = forEachOnce(places, [&](const Mount& mount) {
@@ -128,7 +129,7 @@ int change(const Verb& verb, const std::vector<std::string>& places,
   });
   if (code != 0) return code;
   if (mounts.size() != 1)
-    return usageError(kName, "say which file system: a path on it, or HOST:/FSNAME");
+    return usageError(kName, "specify one file system: a path on it, or HOST:/FSNAME");
   std::vector<uint32_t> osts;
   for (size_t i = 1; i < words.size(); ++i)
     if (auto wrong = parseOstNames(words[i], mounts[0].fsname, osts); !wrong.empty())
@@ -152,12 +153,12 @@ int run(int argc, char** argv) {
   if (!words.empty()) words.erase(words.begin());
   auto places = takePlaces(words);
   if (given == "list") {
-    if (words.size() > 1) return usageError(kName, "there are too many arguments");
+    if (words.size() > 1) return usageError(kName, "too many arguments");
     return list(places, words.empty() ? "" : words[0], json);
   }
   for (auto& verb : kVerbs)
     if (given == verb.name) return change(verb, places, words);
-  return usageError(kName, "say list, new, add, remove or destroy");
+  return usageError(kName, "expected a subcommand: list, new, add, remove or destroy");
 }
 
 constexpr const char* kHelp = R"(Usage: tfs pool list [--json] [[FSNAME.]POOL] [PATH|SOURCE]
@@ -165,19 +166,21 @@ constexpr const char* kHelp = R"(Usage: tfs pool list [--json] [[FSNAME.]POOL] [
        tfs pool add [FSNAME.]POOL OST... [PATH|SOURCE]
        tfs pool remove [FSNAME.]POOL OST... [PATH|SOURCE]
        tfs pool destroy [FSNAME.]POOL [PATH|SOURCE]
-Shows and changes pools: named sets of OSTs that 'tfs setstripe -p' keeps new files to. Only root may change them. What has
-been written stays where it is. The names of Lustre's commands, pool_list, pool_new and so on, mean the same.
+Shows and changes OST pools. A pool is a named set of OSTs; 'tfs setstripe -p' restricts new files
+to one. Changing a pool requires root and does not move existing data. Lustre's command names
+(pool_list, pool_new and so on) also work.
 
-  list        the pools of the file system, or the OSTs of one
-  new         a pool without OSTs
-  add         OST0003, trainfs-OST0003 or OST[0-a/2]: from 0 to a, each second one. Numbers are hexadecimal, as in names
-  remove      the same the other way round
-  destroy     a pool without OSTs; files that ask for it may use any OST then
+  list        list the pools of the file system, or the OSTs of one pool
+  new         create an empty pool
+  add         add OSTs to a pool: OST0003, trainfs-OST0003, or a range such as OST[0-a/2] (every
+              second OST from 0 to a); indexes are hexadecimal
+  remove      remove OSTs from a pool; same syntax as add
+  destroy     delete an empty pool; layouts that name it may then use any OST
 
-PATH is on the file system; SOURCE is what one mounts, HOST[,HOST...]:/FSNAME. Neither is needed where one trainfs
-file system is mounted.
+PATH is any path on the file system. SOURCE is a mount source, HOST[,HOST...]:/FSNAME. Both are
+optional if exactly one trainfs file system is mounted.
 
-      --json             the list as JSON
+      --json             print the list as JSON
 
 Examples:
   tfs pool new flash
@@ -187,6 +190,6 @@ Examples:
 
 }  // namespace
 
-const Command kPool = {kName, "name sets of OSTs for files to keep to", kHelp, run};
+const Command kPool = {kName, "show and change OST pools", kHelp, run};
 
 }  // namespace trainfs::tfs

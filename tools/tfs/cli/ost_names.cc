@@ -63,7 +63,7 @@ std::string parseOstNames(const std::string& word, const std::string& fsname,
   takePrefix(text, fsname + "-");
   takeSuffix(text, "_UUID");
   if (takePrefix(text, "OST") && takeIndexes(text, osts)) return {};
-  return "'" + word + "' names no OST: OST0003, " + fsname + "-OST0003, OST[0-a/2]";
+  return "'" + word + "' is not an OST name; examples: OST0003, " + fsname + "-OST0003, OST[0-a/2]";
 }
 
 }  // namespace trainfs::tfs

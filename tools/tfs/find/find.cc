@@ -137,36 +137,40 @@ int run(int argc, char** argv) {
 }  // namespace
 
 const Command kFind = {
-    "find", "look for files by name, attributes and layout",
+    "find", "find files by name, attributes and layout",
     R"(Usage: tfs find [PATH]... [[!] TEST]... [-maxdepth N] [-mindepth N] [-print0 | --json]
-Prints the files below each PATH (.) for which all tests hold; ! in front of a test negates it. Options may begin with
-one or two dashes. +N means more than N, -N less, N alone exactly, in whole units: a size is rounded up (1 byte is 1M),
-a time down (after 36 hours it is 1 day). Symbolic links are not followed. Prints what it has found as it goes, and exits with 1 if
-something could not be read.
+Prints the files under each PATH (default: .) that match all tests. A ! before a test negates it.
+Options take one or two dashes. Symbolic links are not followed. Matches are printed as they are
+found. The exit status is 1 if a file or directory could not be read.
 
-  -type, -t T            b, c, d, f, l, p or s
-  -name, -n PATTERN      the last component, as the shell matches; -iname: whatever the case
-  -size, -s [+-]N        bytes, or with k M G T P E, c (bytes), b (512 bytes)
-  -mtime, -M [+-]N       last changed N days ago; or with s m h d w y
-  -atime, -A; -ctime, -C the same for last access and last change of status
-  -newer FILE            changed later than FILE; -anewer, -cnewer: accessed, changed status
-  -user, -u; -group, -g  owner, by name or number; also -uid, -gid
++N means more than N, -N less than N, and N exactly N, in whole units. Sizes are rounded up (1 byte
+matches 1M) and ages are rounded down (36 hours match 1 day).
+
+  -type, -t T            file type: b, c, d, f, l, p or s
+  -name, -n PATTERN      base name matches a shell pattern; -iname ignores case
+  -size, -s [+-]N        size in bytes, or with a suffix: k M G T P E, c (bytes), b (512 bytes)
+  -mtime, -M [+-]N       modified N days ago, or with a suffix: s m h d w y
+  -atime, -A; -ctime, -C the same for the access time and the status change time
+  -newer FILE            modified later than FILE; -anewer, -cnewer: accessed, status changed
+  -user, -u; -group, -g  owner or group, by name or ID; also -uid, -gid
   -links [+-]N           number of hard links
-  -perm MODE             octal: exactly; -MODE: all of these bits; /MODE: any of them
-  -empty                 a file without data, a directory without entries
-  -ost, -O LIST          has objects on one of these OSTs: 0,2 or names as tfs osts shows
-  -stripe-count, -c [+-]N    of the last component that has objects; of a directory: its own default
-  -stripe-size, -S [+-]N     the same, in bytes or with a unit
-  -pool NAME             a component asks for that pool
-  -layout, -L WHERE      a component is on OSTs (raid0), or on the MDT (mdt)
-  -maxdepth, -D N; -mindepth N    levels below PATH
-  -print, -p; -print0, -P    a NUL behind each path instead of a newline
-      --json             as JSON, one object (line) for each file: path, fid and attributes, times in UTC
+  -perm MODE             exactly this octal mode; -MODE: all of these bits; /MODE: any of them
+  -empty                 empty file or directory
+  -ost, -O LIST          has an object on one of these OSTs: indexes (0,2) or names from 'tfs osts'
+  -stripe-count, -c [+-]N    stripe count of the last component that has objects, or of a
+                             directory's own default layout
+  -stripe-size, -S [+-]N     the same for the stripe size, in bytes or with a suffix
+  -pool NAME             a component uses this pool
+  -layout, -L WHERE      a component is stored on OSTs (raid0) or on the MDT (mdt)
+  -maxdepth, -D N; -mindepth N    maximum and minimum depth below PATH
+  -print, -p; -print0, -P    end each path with a newline (default) or with a NUL
+      --json             print one JSON object per file and line: path, fid and attributes;
+                         times are in UTC
   -lazy                  accepted for compatibility
 
 Examples:
   tfs find /mnt/trainfs -type f -size +1G -stripe-count 1        large files on one OST
-  tfs find /mnt/trainfs -ost 3 -print0 | xargs -0 cp -t /safe    what is on OST 3
+  tfs find /mnt/trainfs -ost 3 -print0 | xargs -0 cp -t /safe    copy files with data on OST 3
   tfs find /mnt/trainfs -type f --json | jq -s 'map(.size) | add'
   tfs find /mnt/trainfs/tmp -type f -mtime +30 ! -name '*.keep'
 )",

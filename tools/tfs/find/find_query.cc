@@ -36,7 +36,7 @@ class Parser {
       if (!takeValue(word, equals, value)) return;
       Test made;
       if (!make(value, context_, made))
-        return fail("invalid value '" + value + "' of '-" + name + "'" + hint(name));
+        return fail("invalid value '" + value + "' for '-" + name + "'" + hint(name));
       return add(std::move(made));
     }
     takeSetting(word, name, equals);
@@ -51,7 +51,7 @@ class Parser {
 
   void takeSetting(const std::string& word, const std::string& name, size_t equals) {
     if (negated_)
-      return fail("'" + negation_ + "' must stand before a test, not before '" + word + "'");
+      return fail("'" + negation_ + "' must be followed by a test, not by '" + word + "'");
     if (name == "print" || name == "p" || name == "lazy" || name == "a" || name == "and") return;
     if (name == "print0" || name == "P" || name == "0") {
       query_.nul = true;
@@ -81,7 +81,7 @@ class Parser {
     if (name == "newer" || name == "anewer" || name == "cnewer")
       return std::string(": ") + std::strerror(errno);
     if (name == "ost" || name == "obd" || name == "O")
-      return ": an index or a name as 'tfs osts' shows, several with commas";
+      return ": expected a comma-separated list of OST indexes or names (see 'tfs osts')";
     return {};
   }
 
@@ -98,8 +98,8 @@ class Parser {
   }
 
   void finish() {
-    if (query_.nul && query_.json) return fail("-print0 and --json exclude each other");
-    if (negated_) return fail("'" + negation_ + "' must stand before a test");
+    if (query_.nul && query_.json) return fail("-print0 and --json are mutually exclusive");
+    if (negated_) return fail("'" + negation_ + "' must be followed by a test");
     if (query_.depthMin > query_.depthMax) fail("-mindepth is greater than -maxdepth");
     if (query_.paths.empty()) query_.paths.push_back(".");
   }

@@ -17,11 +17,11 @@ namespace {
 std::string namesError(int code) {
   switch (code) {
     case EPERM:
-      return "only the superuser may ask for names";
+      return "only root may look up the paths of a FID";
     case ESTALE:
-      return "there is no such file";
+      return "no such file";
     case ENOTTY:
-      return "the mount does not tell names: its trainfs-client is an older one";
+      return "the mount's trainfs-client is too old to look up the paths of a FID";
     default:
       return std::strerror(code);
   }
@@ -123,7 +123,7 @@ int printPaths(const std::string& text, const FidRequest& request, nlohmann::jso
   const char* name = kFid2path.name;
   InodeId inode;
   if (!parseFid(text, inode))
-    return failure(name, "'" + text + "' is not a FID: [0x0:0x2:0x0]", EINVAL);
+    return failure(name, "'" + text + "' is not a FID such as [0x0:0x2:0x0]", EINVAL);
   const Mount* mount = &request.mounts.front();
   auto names = namesOn(*mount, inode);
   for (size_t i = 1; !names && i < request.mounts.size(); i++) {
@@ -132,7 +132,7 @@ int printPaths(const std::string& text, const FidRequest& request, nlohmann::jso
   }
   if (!names) {
     int code = names.error().code();
-    auto why = code == ENOENT ? "it is not below " + mount->point : namesError(code);
+    auto why = code == ENOENT ? "the file is not under " + mount->point : namesError(code);
     return failure(name, text + ": " + why, code);
   }
   int result = 0;
@@ -204,30 +204,31 @@ int runFid2path(int argc, char** argv) {
 
 const Command kPath2fid = {"path2fid", "show the FID of a file",
                            R"(Usage: tfs path2fid [--parents] [--json] PATH...
-Prints the FID of each PATH, which stays the same whatever the file is renamed to. A symbolic link is itself.
+Prints the file identifier (FID) of each PATH. A FID does not change when the file is renamed.
+Symbolic links are not followed.
 
-  -p, --parents          instead, for each hard link, the FID of its directory and its name there (superuser only)
-      --json             as JSON: path, fid, and with --parents fid and name of each
+  -p, --parents          print the parent FID and the name of each hard link (requires root)
+      --json             print JSON: path, fid and, with --parents, the fid and name of each link
 
 Examples:
   tfs path2fid /mnt/trainfs/corpus.bin
-  tfs path2fid --parents /mnt/trainfs/corpus.bin    all its names
+  tfs path2fid --parents /mnt/trainfs/corpus.bin    list all its hard links
 )",
                            runPath2fid};
 
 const Command kFid2path = {"fid2path", "show the paths of a FID",
                            R"(Usage: tfs fid2path [OPTION]... FSNAME|PATH FID...
-Prints every path (hard link) of the file or directory that has that FID, in the file system FSNAME or the one
-that PATH lies on, which must be mounted here. Brackets around a FID may be left out. Superuser only, because it
-sees past the permissions of directories.
+Prints every path (hard link) of the file or directory with the given FID. The file system is
+FSNAME, or the one that contains PATH, and must be mounted on this node. The brackets around a FID
+are optional. Requires root, because the lookup bypasses directory permissions.
 
-  -f, --print-fid        the FID before each path
-  -n, --name             the last component of each path only
-  -0, --print0           a NUL behind each path instead of a newline
-      --json             as JSON: fid, paths
+  -f, --print-fid        print the FID before each path
+  -n, --name             print only the last component of each path
+  -0, --print0           end each path with a NUL instead of a newline
+      --json             print JSON: fid, paths
 
 Examples:
-  tfs fid2path trainfs '[0x0:0x2a:0x0]'                  quoted: to the shell brackets are a pattern
+  tfs fid2path trainfs '[0x0:0x2a:0x0]'                  quote brackets to prevent shell globbing
   tfs fid2path /mnt/trainfs 0x0:0x2a:0x0 0x0:0x2b:0x0
 )",
                            runFid2path};

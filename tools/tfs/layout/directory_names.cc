@@ -65,10 +65,10 @@ std::vector<uint16_t> chooseMdts(const std::string& path, const MdtChoice& choic
   if (given.size() > 1 || count == 1) return given;
   auto mounts = trainfsMounts();
   auto* mount = mountOf(mounts, path);
-  auto status = mount == nullptr ? ClusterStatus{.error = "it is not mounted"}
+  auto status = mount == nullptr ? ClusterStatus{.error = "the file system is not mounted"}
                                  : askCluster(withPresentServers(*mount));
   if (!status.error.empty()) {
-    why = "cannot tell which MDTs there are: " + status.error;
+    why = "cannot list the MDTs: " + status.error;
     return {};
   }
   std::vector<uint16_t> mdts;
@@ -77,7 +77,7 @@ std::vector<uint16_t> chooseMdts(const std::string& path, const MdtChoice& choic
   if (auto first = std::ranges::find(mdts, given.front()); first != mdts.end())
     std::ranges::rotate(mdts, first);
   if (count > static_cast<int>(mdts.size())) {
-    why = "only " + std::to_string(mdts.size()) + " MDTs serve";
+    why = "only " + std::to_string(mdts.size()) + " MDTs are active";
     return {};
   }
   if (count > 0) mdts.resize(static_cast<size_t>(count));
@@ -90,7 +90,7 @@ std::string MdtChoice::take(char option, const std::string& text) {
   };
   if (option == 'c') return parseCount(text, count) ? "" : wrong("a number of MDTs");
   mdts = parseList(text);
-  return mdts.empty() ? wrong("indices of MDTs") : "";
+  return mdts.empty() ? wrong("a list of MDT indexes") : "";
 }
 
 std::string mdtError(int code) {
@@ -100,8 +100,8 @@ std::string mdtError(int code) {
 }
 
 std::string namesError(int code) {
-  if (code == EINVAL) return "the root directory stays where it is";
-  if (code == EPERM) return "only root and its owner may do that";
+  if (code == EINVAL) return "the root directory cannot be migrated";
+  if (code == EPERM) return "only root or the directory's owner may change its MDTs";
   return mdtError(code);
 }
 

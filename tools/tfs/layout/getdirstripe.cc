@@ -72,7 +72,7 @@ int runGetdirstripe(int argc, char** argv) {
     (option == kLongJson ? json : indexOnly) = true;
   }
   int first = reader.firstPositional();
-  if (first == argc) return usageError(kGetdirstripe.name, "which directory?");
+  if (first == argc) return usageError(kGetdirstripe.name, "DIRECTORY must be specified");
   nlohmann::json all = nlohmann::json::array();
   int result = 0;
   for (int i = first; i < argc; ++i) {
@@ -85,12 +85,12 @@ int runGetdirstripe(int argc, char** argv) {
 
 }  // namespace
 
-const Command kGetdirstripe = {"getdirstripe", "show which MDTs have a directory",
+const Command kGetdirstripe = {"getdirstripe", "show which MDTs store a directory",
                                R"(Usage: tfs getdirstripe [-m] [--json] DIRECTORY...
-Shows on which metadata targets (MDTs) the names of a directory are.
+Shows which metadata targets (MDTs) store the entries of each DIRECTORY.
 
-  -m, -i, --mdt-index    only the index of the first
-      --json             as JSON
+  -m, -i, --mdt-index    print only the index of the first MDT
+      --json             print JSON
 
 Example:
   tfs getdirstripe /mnt/trainfs/run42

@@ -128,41 +128,41 @@ int run(int argc, char** argv) {
 
 constexpr const char* kHelp =
     R"(Usage: tfs getstripe [OPTION]... PATH...
-Shows how files are laid over OSTs. For a directory: what new files in it get, then all that is in it.
+Shows how files are striped over OSTs. For a directory, shows the default layout for new files,
+then the layout of each entry.
 
-One value alone (of composite files: of the last component that has objects):
+Print a single field (for a composite layout, from the last component that has objects):
   -c, --stripe-count     -S, --stripe-size      -i, --stripe-index  first OST
   -p, --pool             -L, --layout           -g, --generation
   -F, --fid              -m, --mdt-index        -N, --mirror-count
       --component-count  -I, --component-id         --component-flags
       --component-start  -E, --component-end
 
-Only some components, with the value attached:
+Select components (attach the value to the option):
   -I2, --component-id=2      --component-flags=init      (or ^init)
   -E[+-]64M, --component-end=[+-]64M      --component-start=[+-]0
 
-  -d, --directory        the directory itself only
-  -r, --recursive        everything below, too
-  -O, --ost OST          only what has an object on that OST: 3 or trainfs-OST0003
-  -q, --quiet            only objects
-  -v, --verbose          also file identifiers
-  -R, --raw              what is set on a directory, without defaults filled in
-  -y, --yaml             as YAML
-      --json             as JSON
-      --hex-idx          OST indices in hexadecimal
+  -d, --directory        show only the directory, not its entries
+  -r, --recursive        descend into subdirectories
+  -O, --ost OST          show only files with an object on this OST: 3 or trainfs-OST0003
+  -q, --quiet            show only the objects
+  -v, --verbose          also show file identifiers (FIDs)
+  -R, --raw              show a directory's layout as set, without filling in defaults
+  -y, --yaml             print YAML
+      --json             print JSON
+      --hex-idx          print OST indexes in hexadecimal
       --no-follow        do not follow symbolic links
 
 Examples:
-  tfs getstripe /mnt/trainfs/corpus.bin          everything about one file
+  tfs getstripe /mnt/trainfs/corpus.bin          the full layout of a file
   tfs getstripe -c /mnt/trainfs/corpus.bin       its stripe count
-  tfs getstripe -d /mnt/trainfs                  what new files get
+  tfs getstripe -d /mnt/trainfs                  the default layout for new files
   tfs getstripe -r -O 2 /mnt/trainfs             all files with data on OST 2
-An object's file on its OST is named by group and objid, 16 hexadecimal digits each.
+On the OST, an object's file name consists of its group and objid, 16 hexadecimal digits each.
 )";
 
 }  // namespace
 
-const Command kGetstripe = {kName, "show the layout of files, and the default of directories",
-                            kHelp, run};
+const Command kGetstripe = {kName, "show file layouts and directory default layouts", kHelp, run};
 
 }  // namespace trainfs::tfs

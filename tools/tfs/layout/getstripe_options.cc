@@ -118,7 +118,7 @@ std::string takeFilter(int option, const std::string& value, Selection& selectio
   if (option == kLongComponentStart) return takeBound(value, selection.componentStart);
   if (option == kLongComponentFlags) {
     if (value != "init" && value != "^init")
-      return "bad component flags '" + value + "': there are 'init' and '^init'";
+      return "bad component flags '" + value + "': expected 'init' or '^init'";
     selection.initialized = value == "init";
     return {};
   }

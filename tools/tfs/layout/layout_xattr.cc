@@ -49,9 +49,9 @@ std::string layoutError(int code) {
     case EBUSY:
       return "another client is writing the file";
     case EINVAL:
-      return "the layout was refused: does it name an OST that does not exist?";
+      return "the layout was rejected; check that its OSTs exist (see 'tfs osts')";
     case EPROTO:
-      return "the layout is damaged or of a newer version than this tfs";
+      return "the layout is corrupt, or its format is too new for this tfs";
     default:
       return std::strerror(code);
   }

@@ -61,8 +61,10 @@ int runMigrate(int argc, char** argv) {
       return usageError(kMigrate.name, wrong);
     }
   }
-  if (request.where.mdts.empty()) return usageError(kMigrate.name, "to which MDT (-m)?");
-  if (reader.firstPositional() == argc) return usageError(kMigrate.name, "which directory?");
+  if (request.where.mdts.empty())
+    return usageError(kMigrate.name, "the destination MDT must be specified with -m");
+  if (reader.firstPositional() == argc)
+    return usageError(kMigrate.name, "DIRECTORY must be specified");
   int result = 0;
   for (int i = reader.firstPositional(); i < argc; ++i) {
     int error = migrate(argv[i], request);
@@ -75,14 +77,14 @@ int runMigrate(int argc, char** argv) {
 
 const Command kMigrate = {"migrate", "move directories to other MDTs",
                           R"(Usage: tfs migrate -m INDEX[,INDEX...] [-c COUNT] [-d] DIRECTORY...
-Moves the names of directories, and of all that are below them, to other metadata targets (MDTs), while they are in use.
-What is made there from now on is on the new MDT. Inodes that there are stay where they were made.
+Moves the entries of each DIRECTORY and its subdirectories to other metadata targets (MDTs). The
+directories can stay in use. New files are created on the new MDT; existing inodes do not move.
 
-  -m, --mdt-index=INDEX  the MDT; of several each gets as many names
-  -c, --mdt-count=COUNT  as many MDTs, from that one on; -1: all
-  -d, --directory        only the directories themselves, not those below
+  -m, --mdt-index=INDEX  destination MDT; with several, the entries are spread evenly
+  -c, --mdt-count=COUNT  stripe over COUNT MDTs, starting at INDEX; -1 means all
+  -d, --directory        do not migrate subdirectories
 
-It can be broken off at any time, and taken up again by the same command.
+You can interrupt a migration at any time. Run the same command again to resume it.
 
 Example:
   tfs migrate -m 1 /mnt/trainfs/run42

@@ -33,7 +33,7 @@ struct MakeRequest {
 // The directory is there, and has no names yet.
 int spread(const std::string& path, const MakeRequest& request) {
   auto fail = [&](const std::string& what, int code) {
-    return failure(kMkdir.name, "'" + path + "' is on one MDT: " + what, code);
+    return failure(kMkdir.name, "'" + path + "' was created, but not striped: " + what, code);
   };
   auto where = request.where;
   if (where.mdts.empty()) {
@@ -94,7 +94,8 @@ int runMkdir(int argc, char** argv) {
       request.modeGiven = true;
     }
   }
-  if (reader.firstPositional() == argc) return usageError(kMkdir.name, "which directory?");
+  if (reader.firstPositional() == argc)
+    return usageError(kMkdir.name, "DIRECTORY must be specified");
   int result = 0;
   for (int i = reader.firstPositional(); i < argc; ++i) {
     int error = make(argv[i], request);
@@ -105,15 +106,15 @@ int runMkdir(int argc, char** argv) {
 
 }  // namespace
 
-const Command kMkdir = {"mkdir", "make a directory on a chosen MDT",
+const Command kMkdir = {"mkdir", "create a directory on chosen MDTs",
                         R"(Usage: tfs mkdir [-i INDEX[,INDEX...]] [-c COUNT] [-m MODE] DIRECTORY...
-Makes directories, as mkdir(1) does, on the metadata target (MDT) of that index. What is made in a directory is on its
-MDT; so directories of different jobs on different MDTs do not wait for each other. A directory of very many names may be
-spread over several MDTs: each has those of certain hashes.
+Creates directories, like mkdir(1), on a chosen metadata target (MDT). Files are created on the MDT
+of their directory, so jobs whose directories are on different MDTs do not wait for each other. A
+very large directory can be striped over several MDTs, which divide its entries by name hash.
 
-  -i, --mdt-index=INDEX  the MDT, or several; without it: whichever trainfs likes
-  -c, --mdt-count=COUNT  as many MDTs, from that one on; -1: all
-  -m, --mode=MODE        permissions, octal, whatever the umask is
+  -i, --mdt-index=INDEX  the MDT, or a list of MDTs (default: chosen by trainfs)
+  -c, --mdt-count=COUNT  stripe over COUNT MDTs, starting at INDEX; -1 means all
+  -m, --mode=MODE        permissions in octal; the umask is ignored
 
 Examples:
   tfs mkdir -i 1 /mnt/trainfs/run42

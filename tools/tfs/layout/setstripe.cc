@@ -113,33 +113,35 @@ constexpr const char* kHelp =
     R"(Usage: tfs setstripe [OPTION]... PATH...
        tfs setstripe -E END [OPTION]... [-E END [OPTION]...]... PATH...
        tfs setstripe -d DIRECTORY...
-Says how files are laid over OSTs. A PATH that does not exist becomes an empty file with that layout; an
-empty file gets it; a directory makes it the default of the files created in it from then on.
+Sets how files are striped over OSTs. If PATH does not exist, creates an empty file with the
+layout. If PATH is an empty file, sets its layout. If PATH is a directory, sets the default layout
+for new files in it.
 
-  -c, --stripe-count N   spread over N OSTs; -1: all; 0 or not given: 1
-  -S, --stripe-size SIZE bytes on one OST before the next one; a multiple of 64K; default 4M
-  -i, --stripe-index N   first OST; -1 or not given: the servers choose (recommended)
-  -o, --ost LIST         exactly these OSTs, in this order: 0,2 or 4-7; may be given several times
-  -p, --pool NAME        only OSTs of that pool, see 'tfs pool'
+  -c, --stripe-count N   stripe over N OSTs; -1 means all; 0 means the default, 1
+  -S, --stripe-size SIZE bytes stored on one OST before the next; a multiple of 64K (default: 4M)
+  -i, --stripe-index N   first OST; -1 lets the MDS choose (default, recommended)
+  -o, --ost LIST         use exactly these OSTs, in this order: 0,2 or 4-7; can be repeated
+  -p, --pool NAME        use only OSTs in this pool (see 'tfs pool')
   -E, --component-end END
-                         what stands before the next -E holds for the file up to END (256M, 1G, -1: the
-                         end); later components inherit -c, -S and -p from the one before
-  -L, --layout WHERE     raid0: on OSTs; mdt: with the names, on the MDT, after -E 64K only
-  -d, --delete           a directory goes back to the default of the file system
-      --copy=PATH        take the layout of PATH
+                         start a component that ends at offset END (256M, 1G, or -1 for the end
+                         of the file). The options up to the next -E apply to it. Later
+                         components inherit -c, -S and -p from the previous one
+  -L, --layout WHERE     raid0: store data on OSTs; mdt: store it on the MDT (only after -E 64K)
+  -d, --delete           remove a directory's default layout; the file system default then applies
+      --copy=PATH        copy the layout of PATH
       --mode=MODE        permissions of a new file (octal)
 
 Examples:
-  tfs setstripe -c 4 -S 1M /mnt/trainfs/checkpoints     new files there go over 4 OSTs
-  tfs setstripe -c -1 /mnt/trainfs/corpus.bin           one big file over all OSTs
+  tfs setstripe -c 4 -S 1M /mnt/trainfs/checkpoints     stripe new files over 4 OSTs
+  tfs setstripe -c -1 /mnt/trainfs/corpus.bin           stripe one large file over all OSTs
   tfs setstripe -E 64M -c 1 -E -1 -c 8 /mnt/trainfs     small files on one OST, large ones on more
-  tfs setstripe -E 64K -L mdt -E -1 /mnt/trainfs/labels  small files are read together with their names
-  tfs setstripe -d /mnt/trainfs/checkpoints             as if nothing had been set
+  tfs setstripe -E 64K -L mdt -E -1 /mnt/trainfs/labels  store small files on the MDT
+  tfs setstripe -d /mnt/trainfs/checkpoints             remove the default layout
 )";
 
 }  // namespace
 
-const Command kSetstripe = {kName, "lay out a new file, or set the default of a directory", kHelp,
-                            run};
+const Command kSetstripe = {kName, "set the layout of a new file or a directory's default layout",
+                            kHelp, run};
 
 }  // namespace trainfs::tfs

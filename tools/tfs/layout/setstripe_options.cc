@@ -103,7 +103,7 @@ std::string Parser::takeSize(const std::string& value) {
   uint64_t bytes = 0;
   if (!parseStripeSize(value, bytes) || bytes % kBlockBytes != 0)
     return "invalid stripe size '" + value + "': it must be a multiple of 64K";
-  if (bytes > kStripeBytesMax) return "invalid stripe size '" + value + "': at most 4G";
+  if (bytes > kStripeBytesMax) return "invalid stripe size '" + value + "': the limit is 4G";
   if (bytes == 0)
     current_.stripeBytes.reset();
   else
@@ -137,11 +137,11 @@ std::string Parser::takeOsts(const std::string& value) {
         (!parseInteger(item.substr(dash + 1), 0, kSingleOstChains - 1, last) || last < first))
       return wrong;
     for (long ost = first; ost <= last; ost++) {
-      if (current_.osts.size() == kStripesMax) return wrong + ": too many";
+      if (current_.osts.size() == kStripesMax) return wrong + ": too many OSTs";
       auto index = static_cast<uint32_t>(ost);
       if (std::find(current_.osts.begin(), current_.osts.end(), index) != current_.osts.end())
         return wrong + ": OST " + std::to_string(ost) +
-               " twice; overstriping (-C) is not supported";
+               " is listed twice; overstriping (-C) is not supported";
       current_.osts.push_back(index);
     }
   }
@@ -207,9 +207,9 @@ std::string Parser::take(int option, const std::string& value) {
     case 'L':
       current_.onMdt = value == "mdt";
       if (value == "raid0" || value == "mdt") return {};
-      return "layout '" + value + "' is unknown; there are 'raid0' and 'mdt'";
+      return "layout '" + value + "' is unknown; expected 'raid0' or 'mdt'";
     case 'N':
-      return "mirrors (-N) are not supported: files have one replica yet";
+      return "mirrors (-N) are not supported: file data has a single replica";
     case 'C':
       return "overstriping (-C) is not supported: a file has one stripe per OST";
     case 'z':
@@ -239,16 +239,17 @@ std::string Parser::finishComponent() {
   component.pool = current_.pool;
   if (current_.onMdt) {
     if (!current_.end || *current_.end > kMdtBytesMax)
-      return "-L mdt wants to know with -E how much of a file the MDT takes: at most 64K";
-    if (current_.stripeBytes) return "-L mdt and -S exclude each other: there are no stripes";
+      return "-L mdt requires -E with the size to store on the MDT: the limit is 64K";
+    if (current_.stripeBytes)
+      return "-L mdt and -S are mutually exclusive: data on the MDT is not striped";
     component.pattern = Pattern::kMdt;
   }
   auto& osts = current_.osts;
   if (!osts.empty()) {
     uint32_t count = component.stripeCount;
     if (current_.stripeCount && count != kStripeCountAll && count != osts.size())
-      return "stripe count " + std::to_string(count) + " is not the number of OSTs listed (" +
-             std::to_string(osts.size()) + ")";
+      return "stripe count " + std::to_string(count) +
+             " does not match the number of OSTs listed (" + std::to_string(osts.size()) + ")";
     component.stripeCount = static_cast<uint32_t>(osts.size());
     if (current_.stripeOffset) {
       auto first = std::find(osts.begin(), osts.end(), *current_.stripeOffset);

@@ -22,7 +22,7 @@ namespace {
 constexpr const char* kName = "project";
 
 std::string projectError(int code) {
-  if (code == ENOTTY) return "the mount knows no projects: an older trainfs-client";
+  if (code == ENOTTY) return "the mount's trainfs-client is too old to support projects";
   return std::strerror(code);
 }
 
@@ -87,7 +87,7 @@ class ProjectWalk {
     if (visit.type != DT_DIR && visit.type != DT_REG) {
       // Below the start there may be anything.
       if (start)
-        note(failure(kName, "'" + visit.path + "' is no file and no directory", EOPNOTSUPP));
+        note(failure(kName, "'" + visit.path + "' is neither a file nor a directory", EOPNOTSUPP));
       return false;
     }
     int error = treat(visit);
@@ -161,28 +161,30 @@ constexpr const char* kHelp =
        tfs project [-p ID] [-s] [-d | -r] PATH...
        tfs project -c [-p ID] [-d | -r] [-0 | --json] PATH...
        tfs project -C [-k] [-d | -r] PATH...
-Shows, sets, checks or clears the project of files and directories: a number, whose quota all that has it uses, whoever
-owns it. Of a directory: with what is directly in it. The list has number, P if new files in that directory get its
-project, and path.
+Lists, sets, checks or clears the project ID of files and directories. A file counts against its
+project's quota regardless of its owner. For a directory, the command also covers its direct
+entries. The list shows the project ID, the inherit flag (P: new files in the directory inherit its
+project) and the path.
 
-  -p, --proj-inherit ID  set this project: a number, or a name from /etc/projid
-  -s, --set-inherit, --inherit    new files in these directories get their project
-  -c, --check            print what has another project than ID, else than PATH, and directories without P
-  -0, --print0           a NUL behind each path, and nothing else
-  -C, --clear            project 0, which is none, and no P
-  -k, --keep             clear P only
-  -d, --directory        the directory itself only
-  -r, --recursive        everything below, too
-      --json             as JSON, one object (line) for each file
+  -p, --proj-inherit ID  set the project: a number, or a name from /etc/projid
+  -s, --set-inherit, --inherit    set the inherit flag on directories
+  -c, --check            list files whose project differs from ID (default: the project of PATH),
+                         and directories without the inherit flag
+  -0, --print0           print only paths, each followed by a NUL
+  -C, --clear            set the project to 0 (none) and clear the inherit flag
+  -k, --keep             keep the project and clear only the inherit flag
+  -d, --directory        act only on the directory, not on its entries
+  -r, --recursive        descend into subdirectories
+      --json             print one JSON object per file, one per line
 
 Examples:
-  tfs project -srp 1000 /mnt/trainfs/vision      all in it, and what comes later
-  tfs setquota -p 1000 -B 10T /mnt/trainfs       what that may use
-  tfs project -cr /mnt/trainfs/vision            is anything left out?
+  tfs project -srp 1000 /mnt/trainfs/vision      assign existing and new files to project 1000
+  tfs setquota -p 1000 -B 10T /mnt/trainfs       limit the project to 10 TiB
+  tfs project -cr /mnt/trainfs/vision            list files that are not in the project
 )";
 
 }  // namespace
 
-const Command kProject = {kName, "show and set which project files belong to", kHelp, run};
+const Command kProject = {kName, "show and set the project ID of files", kHelp, run};
 
 }  // namespace trainfs::tfs

@@ -24,7 +24,7 @@ struct Given {
 std::string takeProject(const std::string& text, ProjectRequest& request) {
   request.project = parseOwnerId(QuotaKind::kProject, text);
   if (request.project) return {};
-  return "there is no project '" + text + "': a number is wanted, or a name from /etc/projid";
+  return "unknown project '" + text + "': expected a number or a name from /etc/projid";
 }
 
 std::string take(int option, const OptionReader& reader, ProjectRequest& request, Given& given) {
@@ -63,12 +63,13 @@ std::string take(int option, const OptionReader& reader, ProjectRequest& request
 
 // What does not go together.
 std::string contradiction(const ProjectRequest& request, const Given& given) {
-  if (given.check + given.clear + request.inherit > 1) return "-c, -C and -s exclude each other";
-  if (request.nul && !given.check) return "-0 goes with -c only";
-  if (request.keep && !given.clear) return "-k goes with -C only";
-  if (request.project && given.clear) return "-p does not go with -C, which sets project 0";
+  if (given.check + given.clear + request.inherit > 1)
+    return "-c, -C and -s are mutually exclusive";
+  if (request.nul && !given.check) return "-0 requires -c";
+  if (request.keep && !given.clear) return "-k requires -C";
+  if (request.project && given.clear) return "-p cannot be used with -C, which sets project 0";
   bool prints = request.action == ProjectRequest::kList || given.check;
-  if (request.json && !prints) return "--json goes with lists and -c only";
+  if (request.json && !prints) return "--json can be used only when listing or with -c";
   return {};
 }
 

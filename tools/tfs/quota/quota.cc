@@ -48,7 +48,7 @@ std::string takeId(const std::string& text, uint32_t& id) {
   const char* end = text.data() + text.size();
   auto [behind, error] = std::from_chars(text.data(), end, id);
   return error == std::errc() && behind == end ? ""
-                                               : "invalid id '" + text + "': a number is wanted";
+                                               : "invalid id '" + text + "': expected a number";
 }
 
 std::string take(int option, const OptionReader& reader, Request& request) {
@@ -154,7 +154,7 @@ class Report {
         use(mount, answer);
         answering.push_back(mount);
       } else {
-        result_ = failure(kName, mount.point + ": cannot ask the MDS: " + answer.error, ENOTCONN);
+        result_ = failure(kName, mount.point + ": cannot query the MDS: " + answer.error, ENOTCONN);
       }
     }
     mounts_ = std::move(answering);
@@ -196,17 +196,17 @@ int run(int argc, char** argv) {
   }
   if (!error.empty()) return usageError(kName, error);
   std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  if (request.all && request.times) return usageError(kName, "-a and -t exclude each other");
+  if (request.all && request.times) return usageError(kName, "-a and -t are mutually exclusive");
   if (request.all || request.times) {
-    if (!request.kind) return usageError(kName, "with -a and -t one of -u, -g and -p is wanted");
+    if (!request.kind) return usageError(kName, "-a and -t require one of -u, -g and -p");
     return show(request, {}, words);
   }
   if (!request.kind)
     return show(request, {{QuotaKind::kUser, geteuid()}, {QuotaKind::kGroup, getegid()}}, words);
   std::string kind = kindName(*request.kind);
-  if (words.empty()) return usageError(kName, "which " + kind + "? A name or number is wanted");
+  if (words.empty()) return usageError(kName, "a " + kind + " name or ID must be specified");
   auto id = parseOwnerId(*request.kind, words[0]);
-  if (!id) return usageError(kName, "there is no " + kind + " '" + words[0] + "'");
+  if (!id) return usageError(kName, "unknown " + kind + " '" + words[0] + "'");
   words.erase(words.begin());
   return show(request, {{*request.kind, *id}}, words);
 }
@@ -215,28 +215,29 @@ constexpr const char* kHelp =
     R"(Usage: tfs quota [-hq] [--json] [{-u | -g | -p} NAME] [PATH]...
        tfs quota -a {-u | -g | -p} [-hnq] [--json] [-s ID] [-e ID] [PATH]...
        tfs quota -t {-u | -g | -p} [--json] [PATH]...
-Shows what a user, a group or a project uses and how much it may: of the file system that PATH lies on, or of all that
-are mounted. Without -u, -g and -p: what you and your group do. NAME may be a number.
+Shows the usage and limits of a user, group or project on the file system that contains PATH
+(default: all mounted trainfs file systems). Without -u, -g or -p, shows your own user and group.
+NAME can be a numeric ID.
 
-  -u, --user             of the user NAME
-  -g, --group            of the group NAME
-  -p, --projid           of the project NAME: see tfs project
-  -a, --all              of all that use something or have a limit
-  -s, --start-qid ID     of all from this number on
-  -e, --end-qid ID       of all up to this number
-  -n, --num              of all: numbers, not names
-  -t, --times            how long more than a soft limit may be used
-  -h, --human-readable   1.5G: powers of 1024; else kbytes are KiB
-  -q, --quiet            no headings
-      --json             as JSON, in bytes
+  -u, --user             show the quota of user NAME
+  -g, --group            show the quota of group NAME
+  -p, --projid           show the quota of project NAME (see 'tfs project')
+  -a, --all              show every ID that has usage or a limit
+  -s, --start-qid ID     with -a, start at this ID
+  -e, --end-qid ID       with -a, end at this ID
+  -n, --num              with -a, print numeric IDs instead of names
+  -t, --times            show the grace periods: how long a soft limit may be exceeded
+  -h, --human-readable   print sizes in powers of 1024, such as 1.5G (default: KiB)
+  -q, --quiet            omit the headings
+      --json             print JSON, with sizes in bytes
   -v, --verbose          accepted for compatibility
 
-bquota and iquota are the soft limits of space and of inodes, blimit and ilimit the hard ones, 0 is none. A * marks
-what has passed a limit. bgrace and igrace say how long that may go on; once it is expired, nothing more can be written
-or created until less than the soft limit is used.
+bquota and iquota are the soft limits for space and inodes; blimit and ilimit are the hard limits.
+0 means no limit. A * marks usage that exceeds a limit. bgrace and igrace show the remaining grace
+time. After it expires, writes or creates fail until usage falls below the soft limit.
 
 Examples:
-  tfs quota -h /mnt/trainfs                  what I use and may
+  tfs quota -h /mnt/trainfs                  your usage and limits
   tfs quota -u bob /mnt/trainfs
   tfs quota -a -p -h /mnt/trainfs            all projects
   tfs quota -a -u --json /mnt/trainfs | jq -r '.[] | [.bytes.used, .name] | @tsv' | sort -rn | head
@@ -244,6 +245,6 @@ Examples:
 
 }  // namespace
 
-const Command kQuota = {kName, "show what is used, and how much may be", kHelp, run};
+const Command kQuota = {kName, "show quota usage and limits", kHelp, run};
 
 }  // namespace trainfs::tfs

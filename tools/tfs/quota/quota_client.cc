@@ -39,7 +39,7 @@ void readSome(const Mount& mount, QuotaKind kind, uint64_t first, uint64_t most,
     std::vector<Quota> some;
     for (auto quota : results.getQuotas()) {
       KJ_REQUIRE(quota.getId() >= (some.empty() ? first : some.back().id + uint64_t{1}),
-                 "its quotas are not in order", quota.getId());
+                 "the server sent quota records out of order", quota.getId());
       some.push_back({quota.getId(), decode(quota.getBytes()), decode(quota.getInodes())});
     }
     answer.quotas.insert(answer.quotas.end(), some.begin(), some.end());

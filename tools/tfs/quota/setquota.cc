@@ -18,7 +18,7 @@ constexpr const char* kName = "setquota";
 // 0, or the exit code of a complaint.
 int complain(const Mount& mount, const QuotaAnswer& answer) {
   if (!answer.error.empty())
-    return failure(kName, mount.point + ": cannot ask the MDS: " + answer.error, ENOTCONN);
+    return failure(kName, mount.point + ": cannot query the MDS: " + answer.error, ENOTCONN);
   if (answer.code == 0) return 0;
   return failure(kName, mount.point + ": " + std::strerror(answer.code), answer.code);
 }
@@ -48,7 +48,7 @@ int run(int argc, char** argv) {
   if (request.help) return std::fputs(kSetquota.help, stdout), 0;
   if (!request.error.empty()) return usageError(kName, request.error);
   // The MDS does not know who asks it.
-  if (geteuid() != 0) return failure(kName, "only the superuser may set quotas", EPERM);
+  if (geteuid() != 0) return failure(kName, "only root may set quotas", EPERM);
   return forEachMount(kName, {request.path}, [&request](const Mount& mount) {
     return request.times ? setGraces(mount, request) : setLimits(mount, request);
   });
@@ -57,31 +57,32 @@ int run(int argc, char** argv) {
 constexpr const char* kHelp =
     R"(Usage: tfs setquota {-u | -g | -p} NAME [-b SIZE] [-B SIZE] [-i COUNT] [-I COUNT] PATH
        tfs setquota -t {-u | -g | -p} [-b TIME] [-i TIME] PATH
-Limits what a user, a group or a project may use of the file system that PATH lies on. What is not given stays as it
-is; 0 is no limit. More than a soft limit may be used for a time, the grace, and never more than a hard one. With -t:
-sets the graces, of all users, groups or projects.
+Sets the quota limits of a user, group or project on the file system that contains PATH. Limits
+that you omit are unchanged, and 0 means no limit. Usage may exceed a soft limit during the grace
+period, but may not exceed a hard limit. With -t, sets the grace periods for all users, groups or
+projects.
 
-  -u, --user NAME        the user, by name or number
+  -u, --user NAME        the user, by name or ID
   -g, --group NAME       the group
-  -p, --projid NAME      the project: see tfs project
-  -b, --block-softlimit SIZE    space: KiB, or with k M G T P E
+  -p, --projid NAME      the project (see 'tfs project')
+  -b, --block-softlimit SIZE    space in KiB, or with a suffix: k M G T P E
   -B, --block-hardlimit SIZE
-  -i, --inode-softlimit COUNT   files, directories and all else that has an inode
+  -i, --inode-softlimit COUNT   number of inodes (files, directories and all other types)
   -I, --inode-hardlimit COUNT
-  -t, --times            graces: seconds, or like 1w2d3h4m5s
-  -b, --block-grace TIME        of space
-  -i, --inode-grace TIME        of inodes
-      --help             this text
+  -t, --times            set grace periods, in seconds or in the form 1w2d3h4m5s
+  -b, --block-grace TIME        grace period for space
+  -i, --inode-grace TIME        grace period for inodes
+      --help             print this help
 
 Examples:
   tfs setquota -u bob -b 900G -B 1T /mnt/trainfs
   tfs setquota -p 1000 -B 10T -I 5M /mnt/trainfs
-  tfs setquota -u bob -b 0 -B 0 -i 0 -I 0 /mnt/trainfs       no limits any more
+  tfs setquota -u bob -b 0 -B 0 -i 0 -I 0 /mnt/trainfs       remove all limits
   tfs setquota -t -u -b 2w -i 2w /mnt/trainfs
 )";
 
 }  // namespace
 
-const Command kSetquota = {kName, "limit what users, groups and projects may use", kHelp, run};
+const Command kSetquota = {kName, "set quota limits for users, groups and projects", kHelp, run};
 
 }  // namespace trainfs::tfs

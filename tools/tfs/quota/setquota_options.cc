@@ -42,7 +42,7 @@ bool asksForTimes(int argc, char** argv) {
 std::string takeBytes(const std::string& text, std::optional<uint64_t>& limit) {
   uint64_t bytes = 0;
   if (!parseBytes(text + "k", bytes) && !parseBytes(text, bytes))
-    return "invalid limit '" + text + "': KiB are wanted, or a size like 10G";
+    return "invalid limit '" + text + "': expected a number of KiB or a size such as 10G";
   limit = bytes;
   return {};
 }
@@ -50,7 +50,7 @@ std::string takeBytes(const std::string& text, std::optional<uint64_t>& limit) {
 std::string takeInodes(const std::string& text, std::optional<uint64_t>& limit) {
   uint64_t inodes = 0;
   if (!parseBytes(text, inodes))
-    return "invalid limit '" + text + "': a number of inodes is wanted, like 5000 or 10k";
+    return "invalid limit '" + text + "': expected a number of inodes, such as 5000 or 10k";
   limit = inodes;
   return {};
 }
@@ -58,7 +58,7 @@ std::string takeInodes(const std::string& text, std::optional<uint64_t>& limit) 
 std::string takeGrace(const std::string& text, std::optional<uint64_t>& grace) {
   uint64_t seconds = 0;
   if (!parseDuration(text, seconds) || seconds > UINT32_MAX)
-    return "invalid time '" + text + "': seconds are wanted, or a time like 1w2d3h4m5s";
+    return "invalid time '" + text + "': expected seconds or a duration such as 1w2d3h4m5s";
   grace = seconds;
   return {};
 }
@@ -68,7 +68,7 @@ std::string takeOwner(QuotaKind kind, const OptionReader& reader, SetquotaReques
   if (request.times) return {};
   std::string name = reader.argument();
   auto id = parseOwnerId(kind, name);
-  if (!id) return std::string("there is no ") + kindName(kind) + " '" + name + "'";
+  if (!id) return std::string("unknown ") + kindName(kind) + " '" + name + "'";
   if (*id == 0) return std::string(kindName(kind)) + " 0 cannot have limits";
   request.owner.id = *id;
   return {};
@@ -107,8 +107,8 @@ std::string changeLimits(const QuotaChange& change, const char* what, QuotaOf& q
   quota.soft = change.soft.value_or(quota.soft);
   quota.hard = change.hard.value_or(quota.hard);
   if (quota.hard == 0 || quota.hard >= quota.soft) return {};
-  return std::string("the hard limit of ") + what + ", " + std::to_string(quota.hard) +
-         ", would be below the soft one, " + std::to_string(quota.soft);
+  return std::string("the hard limit for ") + what + ", " + std::to_string(quota.hard) +
+         ", would be below the soft limit, " + std::to_string(quota.soft);
 }
 
 }  // namespace
@@ -126,13 +126,15 @@ SetquotaRequest parseSetquota(int argc, char** argv) {
     owners += option == 'u' || option == 'g' || option == 'p';
   }
   if (owners != 1)
-    request.error = "one of -u, -g and -p is wanted";
+    request.error = "exactly one of -u, -g and -p must be specified";
   else if (changesNothing(request.bytes) && changesNothing(request.inodes))
-    request.error =
-        request.times ? "a grace is wanted: -b or -i" : "a limit is wanted: -b, -B, -i or -I";
+    request.error = request.times ? "a grace period must be specified: -b or -i"
+                                  : "a limit must be specified: -b, -B, -i or -I";
   else if (argc - reader.firstPositional() != 1)
-    request.error = request.times ? "one PATH is wanted, and no name or number: a grace is for all"
-                                  : "one PATH is wanted, on the file system";
+    request.error =
+        request.times
+            ? "-t takes exactly one PATH and no name or ID: grace periods apply to all IDs"
+            : "exactly one PATH on the file system must be specified";
   else
     request.path = argv[reader.firstPositional()];
   return request;

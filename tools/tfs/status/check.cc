@@ -45,8 +45,7 @@ std::vector<Finding> checkOsts(const ClusterStatus& status) {
   std::vector<Finding> findings;
   for (const TargetStatus& ost : status.osts) {
     std::string reason = refused[ost.index];
-    if (!ost.active)
-      reason = "the MDS does not hear from it" + (reason.empty() ? "" : "; " + reason);
+    if (!ost.active) reason = "not in contact with the MDS" + (reason.empty() ? "" : "; " + reason);
     findings.push_back({targetLabel(status.fsname, "OST", ost.index) + "-osc", reason});
   }
   return findings;
@@ -59,7 +58,7 @@ std::vector<Finding> examine(const Kinds& kinds, const Mount& mount, const Clust
   if (kinds.mdts && reached)
     for (const TargetStatus& mdt : status.mdts)
       findings.push_back({targetLabel(status.fsname, "MDT", mdt.index) + "-mdc",
-                          mdt.active ? "" : "the first MDS does not hear from it"});
+                          mdt.active ? "" : "not in contact with the MDS of MDT0000"});
   // The cluster map is MDT0's: without it nothing else is known.
   if (kinds.mdts && !reached)
     findings.push_back({targetLabel(mount.fsname, "MDT", 0) + "-mdc", status.error});
@@ -115,11 +114,12 @@ int run(int argc, char** argv) {
 
 constexpr const char* kHelp =
     R"(Usage: tfs check [--json] {osts|mdts|mgts|all|servers} [PATH]...
-Asks the servers of the file system that PATH lies on, or of all that are mounted, whether they are there. Each OST
-is tried twice: does the MDS hear from it, and do its data ports accept connections from this node. Takes at most
-5 seconds for the MDS and 5 for the OSTs. Exits with 0 only if all are active.
+Checks that the servers of the file system that contains PATH respond (default: all mounted trainfs
+file systems). An OST is active if it is in contact with the MDS and its data ports accept
+connections from this node. The timeout is 5 seconds for the MDS and 5 for the OSTs. The exit
+status is 0 only if all targets are active.
 
-      --json             as JSON
+      --json             print JSON
 
 Examples:
   tfs check all /mnt/trainfs
@@ -128,6 +128,6 @@ Examples:
 
 }  // namespace
 
-const Command kCheck = {kName, "see whether the servers answer", kHelp, run};
+const Command kCheck = {kName, "check that the servers respond", kHelp, run};
 
 }  // namespace trainfs::tfs

@@ -51,7 +51,7 @@ std::string takeFields(const std::string& list, std::vector<DfField>& fields) {
   for (std::string name; std::getline(names, name, ',');) {
     DfField field{};
     if (!parseDfField(name, field))
-      return "unknown field '" + name + "' for --output option; there are: " + dfFieldNames();
+      return "unknown field '" + name + "' for --output option; valid fields: " + dfFieldNames();
     fields.push_back(field);
   }
   return {};
@@ -153,7 +153,7 @@ int run(int argc, char** argv) {
   int result = forEachFileSystem(kName, paths, [&](const Mount& mount, ClusterStatus status) {
     if (!status.error.empty()) return unreachable(kName, mount, status);
     if (!request.pool.empty() && !keepPool(status, request.pool))
-      return failure(kName, mount.point + ": there is no pool '" + request.pool + "'", ENOENT);
+      return failure(kName, mount.point + ": no such pool '" + request.pool + "'", ENOENT);
     if (request.json)
       all.push_back(toJson(mount, status, options));
     else
@@ -166,32 +166,33 @@ int run(int argc, char** argv) {
 
 constexpr const char* kHelp =
     R"(Usage: tfs df [OPTION]... [PATH]...
-Shows how full each MDT and OST is, and the file system as a whole: of the file system that PATH lies on, or of
-all that are mounted. Space of the file system is that of its OSTs.
+Shows the space usage of each MDT and OST of the file system that contains PATH (default: all
+mounted trainfs file systems), and a summary. The space in the summary counts only OSTs.
 
-  -h, --human-readable   16.3T: powers of 1024
-  -H, --si               powers of 1000
-  -i, --inodes           inodes (of MDTs) and objects (of OSTs) instead of space
-  -m, --mdt[=INDEX]      MDTs only, or one (-m0)
-  -o, --ost[=INDEX]      OSTs only, or one (-o3)
-  -p, --pool=NAME        of the OSTs only those of that pool, see 'tfs pool'
-  -s, --only-summary     the last line only
-  -N, --no-header        no column headings
-  -u, --output=FIELDS    these columns: source,size,used,free,avail,pcent,itotal,iused,iavail,ipcent,target,state
-      --json             as JSON
+  -h, --human-readable   print sizes in powers of 1024, such as 16.3T
+  -H, --si               print sizes in powers of 1000
+  -i, --inodes           show inodes (MDTs) and objects (OSTs) instead of space
+  -m, --mdt[=INDEX]      show only MDTs, or one MDT (-m0)
+  -o, --ost[=INDEX]      show only OSTs, or one OST (-o3)
+  -p, --pool=NAME        omit OSTs that are not in this pool (see 'tfs pool')
+  -s, --only-summary     show only the summary line
+  -N, --no-header        omit the column headings
+  -u, --output=FIELDS    select columns from:
+                         source,size,used,free,avail,pcent,itotal,iused,iavail,ipcent,target,state
+      --json             print JSON
   -l, --lazy; -v, --verbose    accepted for compatibility
 
-The last column says if a target has run out of space (S) or inodes (I); an OST that the MDS has lost is an
-"inactive device".
+The last column shows S if a target is out of space and I if it is out of inodes. An OST that has
+lost contact with the MDS is shown as "inactive device".
 
 Examples:
   tfs df -h                                  all mounted trainfs file systems
-  tfs df -i /mnt/trainfs                     inodes of one
-  tfs df -o --output=source,avail -N /mnt/trainfs    for scripts: what each OST has left, in KiB
+  tfs df -i /mnt/trainfs                     inode usage of one file system
+  tfs df -o --output=source,avail -N /mnt/trainfs    available KiB per OST, for scripts
 )";
 
 }  // namespace
 
-const Command kDf = {kName, "show how full the targets are", kHelp, run};
+const Command kDf = {kName, "show used and free space per target", kHelp, run};
 
 }  // namespace trainfs::tfs

@@ -52,16 +52,16 @@ std::vector<FeatureLine> machine() {
   std::vector<FeatureLine> features = {{"kernel", "-", system.release}};
   struct stat device{};
   bool fuse = stat("/dev/fuse", &device) == 0;
-  features.push_back({"fuse", fuse ? "yes" : "no", fuse ? "/dev/fuse" : "there is no /dev/fuse"});
+  features.push_back(
+      {"fuse", fuse ? "yes" : "no", fuse ? "/dev/fuse" : "/dev/fuse does not exist"});
   auto uring = firstLineOf("/sys/module/fuse/parameters/enable_uring");
   if (uring.empty())
-    features.push_back(
-        {"fuse_over_io_uring", "no", "the kernel has none (Linux 6.14), or fuse is not loaded"});
+    features.push_back({"fuse_over_io_uring", "no", "needs Linux 6.14 and a loaded fuse module"});
   else
     features.push_back({"fuse_over_io_uring", uring == "Y" ? "yes" : "no",
-                        uring == "Y" ? "switched on"
-                                     : "off in /sys/module/fuse/parameters/enable_uring; a mount "
-                                       "by root that wants it switches it on"});
+                        uring == "Y" ? "enabled"
+                                     : "disabled in /sys/module/fuse/parameters/enable_uring; a "
+                                       "mount by root with -o uring=auto or uring=on enables it"});
   auto disabled = firstLineOf("/proc/sys/kernel/io_uring_disabled");
   if (disabled == "1")
     features.push_back({"io_uring", "yes",
@@ -72,9 +72,11 @@ std::vector<FeatureLine> machine() {
   else
     features.push_back({"io_uring", "yes", ""});
   features.push_back(
-      since("passthrough", system, 6, 9, "read-only mounts that ask for it (-o passthrough)"));
-  features.push_back(since("epochs", system, 6, 16, "names are cached until they are recalled"));
-  features.push_back(since("parallel_direct_writes", system, 6, 2, "several writers of one file"));
+      since("passthrough", system, 6, 9, "for read-only mounts with -o passthrough"));
+  features.push_back(
+      since("epochs", system, 6, 16, "directory entries are cached until they are recalled"));
+  features.push_back(
+      since("parallel_direct_writes", system, 6, 2, "concurrent direct writes to one file"));
   features.push_back(since("mmap_of_direct_files", system, 6, 6, ""));
   auto pages = firstLineOf("/proc/sys/fs/fuse/max_pages_limit");
   features.push_back(
@@ -129,15 +131,15 @@ int run(int argc, char** argv) {
 
 }  // namespace
 
-const Command kFeatures = {"features",
-                           "show which kernel features a mount uses, and why not others",
+const Command kFeatures = {"features", "show which kernel features a mount uses",
                            R"(Usage: tfs features [--machine] [--json] [PATH]...
-Shows which features of the kernel and of libfuse the mounts that PATHs lie on, or all, use, and why others are not
-in use. The mount itself says it; no server is asked. Without a mount: what this machine offers.
+Shows which kernel and libfuse features the mount that contains PATH uses (default: all trainfs
+mounts), and why it does not use the others. The client reports this without contacting a server.
+If nothing is mounted, shows the features that this machine supports.
 
-  -m, --machine          what this machine offers, even if something is mounted
-      --json             as JSON: machine, whose features have available and detail, and mounts, whose features have
-                         in_use and detail; figures are strings
+  -m, --machine          show what this machine supports, even if a file system is mounted
+      --json             print JSON: machine (features with available and detail) and mounts
+                         (features with in_use and detail); numeric values are strings
 
 Examples:
   tfs features

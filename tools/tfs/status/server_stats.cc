@@ -35,14 +35,14 @@ std::vector<ServerStats> ask(const Mount& mount, const Wanted& wanted) {
         auto request = connection.mds().statisticsRequest();
         request.setOsts(kj::arrayPtr(wanted.osts.data(), wanted.osts.size()));
         auto answer = connection.call(request);
-        KJ_REQUIRE(answer.getError() == 0, "only root may ask for this");
+        KJ_REQUIRE(answer.getError() == 0, "only root may read server statistics");
         if (!wanted.mdt.empty())
           all.push_back({.name = wanted.mdt, .text = answer.getMdt().cStr()});
         for (size_t i = 0; i < wanted.osts.size(); ++i) {
           auto ost = answer.getOsts()[i];
           all.push_back({.name = targetLabel(mount.fsname, "OST", wanted.osts[i]),
                          .error = ost.getError(),
-                         .message = ost.getError() == ENOTCONN ? "it does not serve now"
+                         .message = ost.getError() == ENOTCONN ? "the OST is not active"
                                                                : std::strerror(ost.getError()),
                          .text = ost.getText().cStr()});
         }
@@ -51,7 +51,7 @@ std::vector<ServerStats> ask(const Mount& mount, const Wanted& wanted) {
   if (error.empty()) return all;
   return {{.name = wanted.mdt.empty() ? mount.source : wanted.mdt,
            .error = ENOTCONN,
-           .message = "cannot ask the MDS: " + error}};
+           .message = "cannot query the MDS: " + error}};
 }
 
 }  // namespace
@@ -62,7 +62,7 @@ std::vector<ServerStats> askServerStats(const Mount& mount,
   if (!status.error.empty())
     return {{.name = mount.source,
              .error = ENOTCONN,
-             .message = "cannot ask the MDS: " + status.error}};
+             .message = "cannot query the MDS: " + status.error}};
   auto named = [&](const char* kind, const TargetStatus& target) {
     auto name = targetLabel(status.fsname, kind, target.index);
     return matches(status.fsname, name, patterns) ? name : "";

@@ -41,7 +41,7 @@ std::string take(int option, const OptionReader& reader, Request& request) {
       return {};
     case 'i':
       if (!parseSeconds(value, request.interval))
-        return "invalid interval '" + value + "': seconds, from 0.1 to 86400";
+        return "invalid interval '" + value + "': expected 0.1 to 86400 seconds";
       return {};
     case 'n':
       request.count = std::strtoul(value.c_str(), &end, 10);
@@ -90,7 +90,7 @@ int showMount(const Mount& mount, Looks& looks) {
 
 int showServers(const Mount& mount, const Request& request, Looks& looks) {
   auto servers = askServerStats(mount, request.servers);
-  if (servers.empty()) return failure(kStats.name, "there is no such server", ENOENT);
+  if (servers.empty()) return failure(kStats.name, "no such server", ENOENT);
   int result = 0;
   for (auto& server : servers) {
     if (server.error == 0)
@@ -136,20 +136,21 @@ int run(int argc, char** argv) {
 
 }  // namespace
 
-const Command kStats = {"stats", "show what clients and servers do, and where the time goes",
+const Command kStats = {"stats", "show request and latency statistics of clients and servers",
                         R"(Usage: tfs stats [OPTION]... [PATH]...
        tfs stats --server=NAME [OPTION]... [PATH|SOURCE]
-Shows what the client of the mounts that PATHs lie on, or of all, has done since it was mounted: requests of the kernel
-by kind (request.*), calls to the MDS (mds.*), requests to OSTs (ost.*): how many, how many failed, and how long they
-took in microseconds; bytes; and how often something had to be sent again. What the kernel answered from its own
-caches never came to the client. No server is asked.
+Shows client statistics, counted since mounting, for the mount that contains PATH (default: all
+trainfs mounts). It gives counts, errors, bytes and latency in microseconds for FUSE requests
+(request.*), MDS RPCs (mds.*) and OST requests (ost.*), and the number of retries. Operations that
+the kernel serves from its caches are not counted. Client statistics need no contact with a server.
 
-Of the average time: queue, waited here; wire, on the network; server, there but not on its disk; disk.
+The average latency is split into queue (waiting in the client), wire (on the network), server (in
+the server, excluding disk I/O) and disk.
 
-  -s, --server NAME      what servers have done instead: OST0003, MDT0000, 'OST*', '*'; only for root
-  -i, --interval SECONDS again every SECONDS, then with what has changed in between
-  -n, --count N          with --interval: end after N looks; otherwise at Ctrl-C
-      --json             as JSON, one object (line) for each mount or server and look
+  -s, --server NAME      show server statistics: OST0003, MDT0000, 'OST*' or '*' (requires root)
+  -i, --interval SECONDS repeat every SECONDS, showing the change since the previous report
+  -n, --count N          with --interval, stop after N reports (default: run until interrupted)
+      --json             print one JSON object per line, for each mount or server in each report
 
 Examples:
   tfs stats /mnt/trainfs

@@ -64,11 +64,12 @@ int runMdts(int argc, char** argv) {
 
 const Command kOsts = {"osts", "list the object storage targets",
                        R"(Usage: tfs osts [-v] [--json] [PATH]...
-Lists the OSTs of the file system that PATH lies on, or of all that are mounted: index, name, and whether the MDS
-hears from it. The index is what setstripe -i and -o take and getstripe shows.
+Lists the OSTs of the file system that contains PATH (default: all mounted trainfs file systems):
+index, name, and whether the OST is in contact with the MDS. The same index is used by
+'tfs setstripe -i', 'tfs setstripe -o' and 'tfs getstripe'.
 
-  -v, --verbose          also address, identifier, and the node and rack that it is in
-      --json             as JSON, with space and objects
+  -v, --verbose          also show the address, UUID, node and rack
+      --json             print JSON, including space and object counts
 
 Example:
   tfs osts /mnt/trainfs
@@ -77,10 +78,10 @@ Example:
 
 const Command kMdts = {"mdts", "list the metadata targets",
                        R"(Usage: tfs mdts [-v] [--json] [PATH]...
-Lists the MDTs of the file system that PATH lies on, or of all that are mounted.
+Lists the MDTs of the file system that contains PATH (default: all mounted trainfs file systems).
 
-  -v, --verbose          also address and identifier
-      --json             as JSON, with space and inodes
+  -v, --verbose          also show the address and UUID
+      --json             print JSON, including space and inode counts
 
 Example:
   tfs mdts /mnt/trainfs
