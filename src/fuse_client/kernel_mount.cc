@@ -45,7 +45,7 @@ std::string complaint;
 
 std::string lastComplaint() {
   std::lock_guard lock(complaintMutex);
-  return complaint.empty() ? "no reason is known" : complaint;
+  return complaint.empty() ? "unknown error" : complaint;
 }
 
 void logFuse(fuse_log_level level, const char* format, va_list arguments) {
@@ -93,7 +93,7 @@ KernelMount::KernelMount(Client& client, const MountOptions& options, std::funct
   if (auto reason = prepareUring(); !reason.empty()) noUring(reason);
   session_ = makeSession();
   if (session_ == nullptr)
-    throw std::runtime_error("libfuse refuses the options: " + lastComplaint());
+    throw std::runtime_error("libfuse rejected the mount options: " + lastComplaint());
   if (fuse_session_mount(session_, mountPoint_.c_str()) != 0) {
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " + lastComplaint());
@@ -114,12 +114,12 @@ KernelMount::~KernelMount() {
 
 // Whether the kernel is to be asked for io_uring: an empty answer; otherwise why not.
 std::string KernelMount::prepareUring() {
-  if (options_.uring == UringMode::kOff) return "off unless asked for (-o uring=auto)";
+  if (options_.uring == UringMode::kOff) return "disabled by default (enable with -o uring=auto)";
   if (!client_.kernelFeatures().libfuseMended)
-    return "this libfuse loses replies over io_uring; tools/deps builds one that does not";
+    return "this libfuse loses replies over io_uring; tools/deps builds a fixed one";
   auto state = firstLineOf(kUringSwitch);
   if (state.empty())
-    return std::string("the kernel has no ") + kUringSwitch + " (it came with Linux 6.14)";
+    return std::string("the kernel has no ") + kUringSwitch + " (needs Linux 6.14)";
   if (state[0] != 'Y') {
     std::ofstream(kUringSwitch) << "Y";
     if (firstLineOf(kUringSwitch)[0] != 'Y') return std::string(kUringSwitch) + " cannot be set";
@@ -134,8 +134,8 @@ std::string KernelMount::prepareUring() {
 
 void KernelMount::noUring(const std::string& reason) {
   if (options_.uring == UringMode::kOn)
-    throw std::runtime_error("there is no FUSE over io_uring: " + reason);
-  if (options_.uring == UringMode::kAuto) spdlog::warn("FUSE goes without io_uring: {}", reason);
+    throw std::runtime_error("FUSE over io_uring is not available: " + reason);
+  if (options_.uring == UringMode::kAuto) spdlog::warn("not using FUSE over io_uring: {}", reason);
   client_.kernelFeatures().whyNoUring = reason;
 }
 
@@ -166,13 +166,13 @@ fuse_session* KernelMount::makeSession() {
 void KernelMount::settle() {
   struct stat root;
   if (stat(mountPoint_.c_str(), &root) != 0)
-    throw std::runtime_error("the mount does not serve: " + std::string(strerror(errno)));
+    throw std::runtime_error("cannot access the new mount: " + std::string(strerror(errno)));
   if (uring_) settleUring();
   auto& whyNoNames = client_.kernelFeatures().whyNoNames;
   if (!options_.keepsNames)
     whyNoNames = "-o lookupcache=none";
   else if (!client_.invalidator().probeEpochs())
-    whyNoNames = "the kernel has no epochs (Linux 6.16)";
+    whyNoNames = "the kernel does not support FUSE epochs (needs Linux 6.16)";
   else
     probeSingleNames();
   connection_ = minor(root.st_dev);
@@ -192,13 +192,13 @@ void KernelMount::probeSingleNames() {
 // requests come. The first ones may come the other way, while the rings are being set up.
 void KernelMount::settleUring() {
   auto& features = client_.kernelFeatures();
-  if (!features.offersUring) return noUring("the kernel does not offer it");
+  if (!features.offersUring) return noUring("the kernel does not support it");
   for (int i = 0; i < kUringLooks && !features.cameByUring; ++i) {
     struct statvfs figures;  // asked of this program each time
     statvfs(mountPoint_.c_str(), &figures);
     if (!features.cameByUring) std::this_thread::sleep_for(kUringLookEvery);
   }
-  if (!features.cameByUring) return noUring("it could not be set up: " + lastComplaint());
+  if (!features.cameByUring) return noUring("setup failed: " + lastComplaint());
 }
 
 std::string KernelMount::setReadahead(uint32_t kib) {
@@ -215,18 +215,22 @@ void KernelMount::detach(std::chrono::milliseconds patience) {
   auto done = detached->get_future();
   std::thread([detached, mountPoint = mountPoint_] {
     if (umount2(mountPoint.c_str(), 0) != 0 && errno != EINVAL) {
-      spdlog::warn("{} is busy: detached, and gone once it is not used any more", mountPoint);
+      spdlog::warn("{} is busy; detached it, and the unmount completes when it is no longer in use",
+                   mountPoint);
       umount2(mountPoint.c_str(), MNT_DETACH);
     }
     detached->set_value();
   }).detach();
   if (done.wait_for(patience) != std::future_status::ready)
-    spdlog::error("what mappings of files of {} changed cannot be written now", mountPoint_);
+    spdlog::error(
+        "unmounting {} timed out; dirty pages of memory-mapped files cannot be written back",
+        mountPoint_);
 }
 
 void KernelMount::stop() {
   if (auto waiting = client_.inFlight().all().size(); waiting != 0)
-    spdlog::error("{} requests of {} were not answered by servers, and fail", waiting, mountPoint_);
+    spdlog::error("failing {} requests on {} that got no reply from the servers", waiting,
+                  mountPoint_);
   client_.invalidator().setSession(nullptr);
   fuse_session_exit(session_);
   loop_.reset();
@@ -244,17 +248,17 @@ std::string KernelMount::describe() const {
               std::to_string(features.protocolMinor) + ", libfuse " + fuse_pkgversion() + "\n";
   text += "in use: " + join(features.inUse) + "\n";
   if (!features.missing.empty())
-    text += "not in use, for the kernel lacks it: " + join(features.missing) + "\n";
+    text += "not supported by the kernel: " + join(features.missing) + "\n";
   text += "requests: up to " + std::to_string(features.maxWriteBytes / 1024) + " KiB\n";
   text += "read-ahead: " +
           (features.whyNoReadahead.empty() ? std::to_string(options_.readaheadKib) + " KiB"
-                                           : "the kernel's default: " + features.whyNoReadahead) +
+                                           : "kernel default: " + features.whyNoReadahead) +
           "\n";
-  text += "names cached: " + (features.whyNoNames.empty() ? "yes" : "no: " + features.whyNoNames) +
-          "\n";
+  text += "directory entry cache: " +
+          (features.whyNoNames.empty() ? "yes" : "no: " + features.whyNoNames) + "\n";
   text += "io_uring: " +
           (features.whyNoUring.empty()
-               ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per processor"
+               ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per CPU"
                : "no: " + features.whyNoUring) +
           "\n";
   auto whyNoPassthrough = client_.passthrough().whyNot();

@@ -12,14 +12,14 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
     page.timer(name, help, labels, timer);
   };
   for (size_t i = 0; i < kRequestKinds; ++i)
-    timer("trainfs_client_request", "Requests of the kernel, by how long they took.", "request",
+    timer("trainfs_client_request", "Latency of FUSE requests from the kernel.", "request",
           kRequestNames[i], statistics.requests[i]);
-  constexpr const char* kCallsHelp = "Calls to the MDS, by how long they took.";
+  constexpr const char* kCallsHelp = "Latency of RPCs to the MDS.";
   timer("trainfs_client_mds_call", kCallsHelp, "kind", "question", statistics.mdsQuestions);
   timer("trainfs_client_mds_call", kCallsHelp, "kind", "change", statistics.mdsChanges);
   for (auto& [op, name] : kBulkOpNames)
-    timer("trainfs_client_ost_request", "Requests that OSTs have answered, by how long they took.",
-          "op", name, statistics.osts[static_cast<size_t>(op)]);
+    timer("trainfs_client_ost_request", "Latency of completed requests to OSTs.", "op", name,
+          statistics.osts[static_cast<size_t>(op)]);
 
   auto counter = [&](const char* name, const char* help, uint64_t value) {
     page.counter(name, help, mount, value);
@@ -27,33 +27,34 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
   auto gauge = [&](const char* name, const char* help, size_t value) {
     page.gauge(name, help, mount, static_cast<double>(value));
   };
-  counter("trainfs_client_read_bytes_total", "Read by the kernel; not what its cache had.",
+  counter("trainfs_client_read_bytes_total",
+          "Bytes read through FUSE requests, excluding page cache hits.",
           statistics.requests[static_cast<size_t>(RequestKind::kRead)].bytes);
-  counter("trainfs_client_written_bytes_total", "Written by the kernel.",
+  counter("trainfs_client_written_bytes_total", "Bytes written through FUSE requests.",
           statistics.requests[static_cast<size_t>(RequestKind::kWrite)].bytes);
   counter("trainfs_client_local_read_bytes_total",
-          "Read from OSTs on this machine without their OSS.", statistics.bytesReadLocally);
-  counter("trainfs_client_read_ahead_bytes_total", "Read before the kernel has asked for them.",
+          "Bytes read directly from local OSTs, bypassing the OSS (short-circuit reads).",
+          statistics.bytesReadLocally);
+  counter("trainfs_client_read_ahead_bytes_total", "Bytes prefetched by the client's read-ahead.",
           statistics.bytesReadAhead);
-  counter("trainfs_client_found_ahead_bytes_total", "Of those, what it did ask for.",
+  counter("trainfs_client_found_ahead_bytes_total",
+          "Prefetched bytes that the kernel later requested (read-ahead hits).",
           statistics.bytesFoundAhead);
-  counter("trainfs_client_mds_connections_total", "Times that a session was opened or resumed.",
+  counter("trainfs_client_mds_connections_total", "MDS sessions opened or resumed.",
           statistics.mdsConnections);
-  counter("trainfs_client_recalls_total",
-          "Times that the MDS has asked for something that was kept, for others to change it.",
+  counter("trainfs_client_recalls_total", "Recalls of cached state received from the MDS.",
           statistics.recalls);
   counter("trainfs_client_all_names_forgotten_total",
-          "Times that the kernel had to look every name up again.", statistics.allNamesForgotten);
-  counter("trainfs_client_mds_resent_total", "Calls to the MDS that were sent again.",
-          statistics.mdsResent);
-  counter("trainfs_client_ost_requests_total", "Requests to OSTs.", statistics.dataFrames);
-  counter("trainfs_client_ost_resent_total", "Requests to OSTs that were sent again.",
-          statistics.dataRerouted);
+          "Invalidations of all directory entries in the kernel's cache.",
+          statistics.allNamesForgotten);
+  counter("trainfs_client_mds_resent_total", "RPCs resent to the MDS.", statistics.mdsResent);
+  counter("trainfs_client_ost_requests_total", "Requests sent to OSTs.", statistics.dataFrames);
+  counter("trainfs_client_ost_resent_total", "Requests resent to OSTs.", statistics.dataRerouted);
   gauge("trainfs_client_may_cache",
-        "1 while this client may rely on its caches: the MDS has answered lately.", mayCache);
-  gauge("trainfs_client_inodes", "Inodes that the kernel or this client remembers.", inodes.known);
-  gauge("trainfs_client_open_files", "Files and directories that are open.", inodes.open);
-  gauge("trainfs_client_unreported_files", "Files with changes that the MDS was not told yet.",
+        "1 while the client's MDS lease is valid and caching is enabled, otherwise 0.", mayCache);
+  gauge("trainfs_client_inodes", "Inodes cached by the kernel or the client.", inodes.known);
+  gauge("trainfs_client_open_files", "Open files and directories.", inodes.open);
+  gauge("trainfs_client_unreported_files", "Files with changes not yet reported to the MDS.",
         inodes.unreported);
 }
 

@@ -30,7 +30,7 @@ int translate(int argc, char** argv, std::vector<std::string>& forClient) {
   for (int i = 1; i < argc; ++i) {
     std::string argument = argv[i];
     if (argument == "-o" || argument == "-t" || argument == "-N") {
-      if (i + 1 == argc) return usage(argument + " takes a value");
+      if (i + 1 == argc) return usage(argument + " needs a value");
       std::string value = argv[++i];
       if (argument == "-N") return usage("other mount namespaces (-N) are not supported");
       if (argument == "-o") forClient.insert(forClient.end(), {"-o", value});
@@ -46,7 +46,7 @@ int translate(int argc, char** argv, std::vector<std::string>& forClient) {
       forClient.push_back(argument);
     }
   }
-  return places == 2 ? 0 : usage("a source and a mount point are needed");
+  return places == 2 ? 0 : usage("a source and a mount point are required");
 }
 
 // From where this program was built, beside it, or from where both were installed; else wherever
@@ -83,6 +83,6 @@ int main(int argc, char** argv) {
   std::vector<std::string> forClient;
   if (int status = translate(argc, argv, forClient); status != 0) return status;
   becomeClient(forClient);
-  std::fprintf(stderr, "mount.trainfs: trainfs-client cannot be run: %s\n", std::strerror(errno));
+  std::fprintf(stderr, "mount.trainfs: cannot run trainfs-client: %s\n", std::strerror(errno));
   return kMountFailure;
 }

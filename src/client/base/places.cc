@@ -17,8 +17,9 @@ Places::Place Places::take() {
     auto refuseAt = movedAt_ + patience_;
     if (std::chrono::steady_clock::now() >= refuseAt) {
       if (!std::exchange(refusing_, true))
-        spdlog::warn("{} reads and writes wait for servers and none goes on: others are refused",
-                     taken_);
+        spdlog::warn(
+            "{} reads and writes are blocked on servers with no progress; rejecting further ones",
+            taken_);
       return nullptr;
     }
     givenBack_.wait_until(lock, refuseAt);

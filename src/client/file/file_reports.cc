@@ -159,7 +159,7 @@ void FileIo::noteSynced(Inode& inode, const UnsyncedObjects& objects,
       auto [at, added] = inode.unsynced.try_emplace(object, change);
       if (!added && at->second.verifier != change.verifier) inode.losses.add();
     } else if (verifiers && expected != 0 && expected != (*verifiers)[i]) {
-      spdlog::error("file {:x}: object {}: its server lost what was written and not synced",
+      spdlog::error("file {:x}: object {}: the OSS lost data that was written but not yet synced",
                     inode.id.value, objectIdHex(object));
       inode.losses.add();
     }
@@ -394,7 +394,8 @@ void FileIo::loseUnreported(uint16_t mdt) {
   }
   if (lost != 0)
     spdlog::error(
-        "{} files had unreported changes when the session ended: EIO at their next fsync or close",
+        "the session ended with unreported changes to {} files; their next fsync or close returns "
+        "EIO",
         lost);
 }
 

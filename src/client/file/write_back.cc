@@ -89,7 +89,7 @@ void WriteBack::send(const InodePtr& inode, Held write) {
     if (verifiers) {
       inode->noteUnsynced({extent.object, extent.chain}, verifiers->front());
     } else {
-      spdlog::error("file {:x}: {} bytes from {} on cannot be written back: {}", inode->id.value,
+      spdlog::error("file {:x}: write-back of {} bytes at offset {} failed: {}", inode->id.value,
                     extent.lengthBytes, extent.fileOffsetBytes,
                     std::strerror(verifiers.error().code()));
       inode->losses.add(verifiers.error());

@@ -54,7 +54,7 @@ class KjMdsClient final : public MdsClient {
       ending_ = sessions_->end()
                     .then([this] { noteEnded(); },
                           [this](kj::Exception&& exception) {
-                            spdlog::warn("the session could not be ended: {}", words(exception));
+                            spdlog::warn("cannot close the MDS session: {}", words(exception));
                             noteEnded();
                           })
                     .eagerlyEvaluate(nullptr);
@@ -465,7 +465,7 @@ class KjMdsClient final : public MdsClient {
   std::mutex mutex_;
   std::condition_variable changed_;
   bool open_ = false, ended_ = false;
-  NoSession failure_{.reasons = "no MDS has answered yet"};
+  NoSession failure_{.reasons = "no MDS has responded yet"};
 
   std::thread thread_;
 };

@@ -37,7 +37,7 @@ auto take(Response& response, Decode& decode) -> Result<decltype(decode(response
   try {
     return decode(response);
   } catch (const kj::Exception& exception) {
-    spdlog::error("the MDS answered with rubbish: {}", words(exception));
+    spdlog::error("malformed reply from the MDS: {}", words(exception));
     return Errno(EIO);
   }
 }

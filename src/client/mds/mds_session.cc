@@ -116,7 +116,7 @@ kj::Promise<void> MdsSession::stayConnected() {
   while (!ended_) {
     auto connection = co_await findServer();
     leader_.reset();
-    if (lost) spdlog::info("connected to the MDS again");
+    if (lost) spdlog::info("reconnected to the MDS");
     co_await renewUntilLost(*connection);
     connection_ = nullptr;
     connection->breakOff();
@@ -147,7 +147,7 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
           co_await openSession(*connection);
           co_return kj::mv(connection);
         }
-        reason = "the MDS says: " + connection->wrong;
+        reason = "unusable MDS: " + connection->wrong;
       } catch (const kj::Exception& exception) {
         reason = words(exception);
         failure.wrongServers = false;
@@ -155,7 +155,7 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
       failure.reasons += (failure.reasons.empty() ? "" : "; ") + nameOf(server) + ": " + reason;
     }
     if (onFirst_) onFirst_(failure);
-    if (!told) spdlog::warn("no session with an MDS yet, trying on: {}", failure.reasons);
+    if (!told) spdlog::warn("no MDS session yet, retrying: {}", failure.reasons);
     told = true;
     co_await timer_.afterDelay(delay);
     delay = kj::min(delay * 2, answered ? kElectionDelayMax : kRetryDelayMax);
@@ -195,13 +195,14 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::connectTo(const HostPor
   request.setProtocolVersion(rpc::PROTOCOL_VERSION);
   auto hello = co_await timer_.timeoutAfter(kConnectPatience, request.send());
   if (hello.getProtocolVersion() != rpc::PROTOCOL_VERSION)
-    connection->wrong = fmt::format("it speaks version {} of the protocol, not {}",
+    connection->wrong = fmt::format("the server uses protocol version {}, expected {}",
                                     hello.getProtocolVersion(), rpc::PROTOCOL_VERSION);
   else if (hello.getFsname() != options_.fsname.c_str())
-    connection->wrong = fmt::format("it serves the file system '{}', not '{}'",
+    connection->wrong = fmt::format("the server belongs to file system '{}', not '{}'",
                                     hello.getFsname().cStr(), options_.fsname);
   else if (hello.getMdtIndex() != mdt_)
-    connection->wrong = fmt::format("it serves MDT{:04x}", hello.getMdtIndex());
+    connection->wrong =
+        fmt::format("the server serves a different MDT, MDT{:04x}", hello.getMdtIndex());
   else
     learnServers(hello.getServers());
   connection->term = hello.getTerm();
@@ -231,16 +232,16 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     auto opened = response.getOpened();
     bool fresh = sessionId_ == 0;
     if (opened.getError() == ESTALE && !fresh) {
-      spdlog::warn("the session {} was evicted by the MDS; opening a new one", sessionId_);
+      spdlog::warn("session {} was evicted by the MDS; opening a new one", sessionId_);
       sessionId_ = epoch_ = 0;
       continue;
     }
     if (opened.getError() != 0)
-      refuse(kj::str("it gives no session: ", opened.getMessage(), " (",
+      refuse(kj::str("the server refused to open a session: ", opened.getMessage(), " (",
                      strerror(opened.getError()), ")"));
     if (opened.getWritesBack() != options_.writesBack) {
       co_await timer_.timeoutAfter(kConnectPatience, opened.getSession().endRequest().send());
-      refuse(kj::str("it is too old for the option writeback"));
+      refuse(kj::str("the server is too old for mount option writeback"));
     }
     adopt(connection, opened, fresh, asked);
     co_return;
@@ -289,21 +290,23 @@ kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
       co_await timer_.afterDelay(term_ / 4)
           .exclusiveJoin(kj::mv(paf.promise))
           .exclusiveJoin(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
-            return KJ_EXCEPTION(DISCONNECTED, "the connection ended");
+            return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
           }));
       auto asked = BootClock::now();
       using Renewed = capnp::Response<rpc::Session::RenewResults>;
       auto renewed =
           co_await timer_.timeoutAfter(term_ / 2, connection.session->renewRequest().send())
               .exclusiveJoin(replaced(connection.term).then([]() -> kj::Promise<Renewed> {
-                return KJ_EXCEPTION(DISCONNECTED, "it is silent, and another server leads now");
+                return KJ_EXCEPTION(
+                    DISCONNECTED,
+                    "the server is not responding and another replica is now the leader");
               }));
       if (!renewed.getValid()) break;  // resuming will say what became of the session
       noteHeard(asked);
     }
-    if (!ended_) spdlog::warn("the MDS does not know the session any more");
+    if (!ended_) spdlog::warn("the MDS no longer recognizes this session");
   } catch (const kj::Exception& exception) {
-    if (!ended_) spdlog::warn("lost the MDS: {}", words(exception));
+    if (!ended_) spdlog::warn("lost the connection to the MDS: {}", words(exception));
   }
 }
 
@@ -488,7 +491,7 @@ kj::Promise<void> MdsSession::attempts(MdsCall& call) {
         co_return;
       }
       if (!disconnected && delay == kRetryDelayMin)
-        spdlog::warn("the MDS cannot answer now, asking again: {}", words(exception));
+        spdlog::warn("MDS request failed, retrying: {}", words(exception));
     }
     // What a `soft` mount bears is silence of the server, not of other clients.
     if (call.waits && timer_.now() - sentAt > kRetryDelayMax) started = timer_.now();
@@ -511,8 +514,10 @@ kj::Promise<void> MdsSession::attempts(MdsCall& call) {
 bool MdsSession::mayLinger(const MdsCall& call, bool& lingering) {
   if (!call.lingers || lingering) return lingering;
   if (lingering_ == kLingeringMax) {
-    spdlog::error("a lock may stay at the MDS until this is unmounted: {} calls have failed so far",
-                  kLingeringMax);
+    spdlog::error(
+        "a lock may remain held on the MDS until unmount: {} failed requests are already being "
+        "retried",
+        kLingeringMax);
     return false;
   }
   ++lingering_;

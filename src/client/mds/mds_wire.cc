@@ -198,29 +198,31 @@ Node decodeNode(rpc::Node::Reader reader) {
             .lease = InodeId{reader.getLease()},
             .room = reader.getRoom(),
             .elsewhere = reader.getElsewhere()};
-  KJ_REQUIRE(node.attributes.inode != kNoInode, "the MDS answered without an inode");
+  KJ_REQUIRE(node.attributes.inode != kNoInode, "the MDS reply has no inode");
   if (reader.hasStripes()) {
     KJ_REQUIRE(reader.getStripes().size() <= kDirectoryStripesMax,
-               "the MDS sent a directory of too many stripes", node.attributes.inode.value);
+               "the MDS sent a directory with too many stripes", node.attributes.inode.value);
     for (auto stripe : reader.getStripes())
       node.stripes.push_back({stripe.getFirst(), stripe.getMdt()});
     KJ_REQUIRE(node.stripes.empty() || node.stripes.front().first == 0,
-               "the MDS sent damaged stripes", node.attributes.inode.value);
+               "the MDS sent corrupt directory stripes", node.attributes.inode.value);
     node.hashSeed = reader.getHashSeed();
   }
   if (auto bytes = reader.getLayout(); bytes.size() != 0) {
     node.layout = sharedLayout(toString(bytes));
-    KJ_REQUIRE(node.layout != nullptr, "the MDS sent a damaged layout",
+    KJ_REQUIRE(node.layout != nullptr, "the MDS sent a corrupt layout",
                node.attributes.inode.value);
   }
   return node;
 }
 
 std::vector<Recall> decodeRecalls(capnp::List<rpc::Recall>::Reader reader) {
-  KJ_REQUIRE(reader.size() <= kRecallsMax, "the MDS recalled too much at once", reader.size());
+  KJ_REQUIRE(reader.size() <= kRecallsMax, "the MDS sent too many recalls in one reply",
+             reader.size());
   std::vector<Recall> recalls;
   for (auto recall : reader) {
-    KJ_REQUIRE(recall.getKept() <= rpc::Kept::EVERYTHING, "a recall of a newer protocol");
+    KJ_REQUIRE(recall.getKept() <= rpc::Kept::EVERYTHING,
+               "the MDS sent a recall of an unknown type");
     recalls.push_back(
         {static_cast<Kept>(recall.getKept()), InodeId{recall.getInode()}, recall.getName().cStr()});
   }
@@ -229,7 +231,7 @@ std::vector<Recall> decodeRecalls(capnp::List<rpc::Recall>::Reader reader) {
 
 DirPage decodePage(rpc::Session::ReaddirResults::Reader reader, uint32_t entriesMax) {
   auto entries = reader.getEntries();
-  KJ_REQUIRE(entries.size() <= entriesMax, "the MDS sent more entries than it was asked for",
+  KJ_REQUIRE(entries.size() <= entriesMax, "the MDS sent more directory entries than requested",
              entries.size(), entriesMax);
   DirPage page{.entries = {},
                .names = toString(reader.getNames()),
@@ -246,7 +248,7 @@ DirPage decodePage(rpc::Session::ReaddirResults::Reader reader, uint32_t entries
 }
 
 std::vector<std::string> decodeXattrNames(capnp::List<capnp::Text>::Reader names) {
-  KJ_REQUIRE(names.size() <= XATTR_LIST_MAX / 2, "the MDS sent more names than fit into a list",
+  KJ_REQUIRE(names.size() <= XATTR_LIST_MAX / 2, "the MDS sent too many extended attribute names",
              names.size());
   std::vector<std::string> result;
   for (auto name : names) result.push_back(toString(name));
@@ -254,7 +256,7 @@ std::vector<std::string> decodeXattrNames(capnp::List<capnp::Text>::Reader names
 }
 
 NamesPage decodeNames(rpc::Session::NamesResults::Reader reader) {
-  KJ_REQUIRE(reader.getNames().size() <= kNamesPerPage, "the MDS sent a page of too many names",
+  KJ_REQUIRE(reader.getNames().size() <= kNamesPerPage, "the MDS sent too many paths in one reply",
              reader.getNames().size());
   auto next = reader.getNext();
   NamesPage page{.names = {}, .end = reader.getEnd(), .next = {next.getParent(), next.getPlace()}};
@@ -264,8 +266,8 @@ NamesPage decodeNames(rpc::Session::NamesResults::Reader reader) {
 }
 
 ClusterMap decodeMap(uint16_t mdt, rpc::ClusterMap::Reader reader) {
-  KJ_REQUIRE(reader.getOsts().size() <= kOstIndexMax + 1, "the MDS sent a map of too many OSTs",
-             reader.getOsts().size());
+  KJ_REQUIRE(reader.getOsts().size() <= kOstIndexMax + 1,
+             "the MDS sent a cluster map with too many OSTs", reader.getOsts().size());
   ClusterMap map{
       .mdt = mdt, .version = reader.getVersion(), .fsname = toString(reader.getFsname())};
   for (auto ost : reader.getOsts()) {
@@ -277,12 +279,12 @@ ClusterMap decodeMap(uint16_t mdt, rpc::ClusterMap::Reader reader) {
                        .active = ost.getActive(),
                        .node = toString(ost.getNode()),
                        .rack = toString(ost.getRack())};
-    KJ_REQUIRE(ost.getPorts().size() <= kOstPortsMax, "the MDS sent an OST of too many ports",
+    KJ_REQUIRE(ost.getPorts().size() <= kOstPortsMax, "the MDS sent an OST with too many ports",
                ost.getIndex(), ost.getPorts().size());
     for (auto port : ost.getPorts()) address.ports.push_back(port);
     map.osts.push_back(std::move(address));
   }
-  KJ_REQUIRE(reader.getMdts().size() <= kMdtsMax, "the MDS sent a map of too many MDTs",
+  KJ_REQUIRE(reader.getMdts().size() <= kMdtsMax, "the MDS sent a cluster map with too many MDTs",
              reader.getMdts().size());
   for (auto mdt : reader.getMdts()) {
     auto& address = map.mdts.emplace_back();
@@ -341,7 +343,7 @@ void encodeLocks(const std::vector<FileLock>& locks, capnp::List<rpc::FileLock>:
 
 FileLock requireLock(rpc::FileLock::Reader reader) {
   auto lock = decodeLock(reader);
-  KJ_REQUIRE(lock.ok(), "a lock of no kind or range");
+  KJ_REQUIRE(lock.ok(), "the MDS sent a lock with an invalid type or range");
   return *lock;
 }
 

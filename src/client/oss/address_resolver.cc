@@ -21,7 +21,7 @@ void AddressResolver::resolve(std::string host, uint16_t port, uint32_t turn, Ca
       return;
     }
   }
-  callback("too many names wait to be looked up", {});
+  callback("too many host name lookups are pending", {});
 }
 
 void AddressResolver::serve() {

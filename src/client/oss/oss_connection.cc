@@ -100,12 +100,12 @@ std::string OssConnection::reasonToBreak() {
   auto session = router_.session(mdt_);
   std::lock_guard lock(mutex_);
   if (worker_.stopping()) return "shutting down";
-  if (retired_) return "its OST has other ports now";
-  if (targetChanged_) return "its OST has moved";
+  if (retired_) return "the OST's ports have changed";
+  if (targetChanged_) return "the OST's address has changed";
   if (sendError_ != 0) return std::strerror(sendError_);
-  if (session != session_) return "there is a new session";
+  if (session != session_) return "the client has a new session";
   if (state_ != State::kReady && std::chrono::steady_clock::now() >= greetBy_)
-    return "no answer while connecting";
+    return "timed out while connecting";
   return "";
 }
 
@@ -165,7 +165,7 @@ void OssConnection::useResolved() {
   }
   if (!resolved) return;
   if (resolved->wrong.empty()) return openSocket(resolved->address);
-  breakOff("cannot resolve the name: " + resolved->wrong);
+  breakOff("cannot resolve the host name: " + resolved->wrong);
 }
 
 void OssConnection::openSocket(const SocketAddress& address) {
@@ -204,7 +204,7 @@ void OssConnection::sendHello() {
   }
   sealHead(header, {});
   ssize_t sent = send(fd_, &header, sizeof header, MSG_DONTWAIT | MSG_NOSIGNAL);
-  if (sent != sizeof header) return breakOff("cannot send the hello");
+  if (sent != sizeof header) return breakOff("cannot send the handshake");
   buffer_.clear();
   armReceive();
 }
@@ -212,16 +212,16 @@ void OssConnection::sendHello() {
 void OssConnection::greeted() {
   const BulkHeader& header = reply_.header;
   if (header.op != BulkOp::kHello)
-    return breakOff("malformed reply: another operation instead of hello");
+    return breakOff("malformed reply: expected a handshake, got another operation");
   switch (header.status) {
     case BulkStatus::kOk:
       return ready();
     case BulkStatus::kStaleSession:
       return sessionRefused();
     case BulkStatus::kStaleChain:
-      return breakOff("its OST does not serve that version of its chain");
+      return breakOff("the OST does not serve the requested chain version");
     default:
-      return breakOff(fmt::format("hello refused, status {}, error {}",
+      return breakOff(fmt::format("handshake refused: status {}, error {}",
                                   static_cast<int>(header.status), header.errorCode));
   }
 }
@@ -231,13 +231,13 @@ void OssConnection::greeted() {
 void OssConnection::sessionRefused() {
   stale_ = session_;
   backoff_ = kBackoffMost;
-  breakOff("the session is over");
+  breakOff("the session has ended");
   router_.staleSession(session_);
 }
 
 void OssConnection::ready() {
   state_ = State::kReady;
-  if (complained_) spdlog::info("{}: connected again", name());
+  if (complained_) spdlog::info("{}: reconnected", name());
   complained_ = false;
   {
     std::lock_guard lock(mutex_);
@@ -249,7 +249,7 @@ void OssConnection::ready() {
 void OssConnection::breakOff(const std::string& reason) {
   bool expected = worker_.stopping() || router_.isSessionEnding();
   spdlog::log(complained_ || expected ? spdlog::level::debug : spdlog::level::warn, "{}: {}; {}",
-              name(), reason, expected ? "closing" : "connecting again");
+              name(), reason, expected ? "closing" : "reconnecting");
   complained_ = !expected;
   bool wasConnecting = state_ == State::kConnecting;
   state_ = State::kClosing;
@@ -359,7 +359,7 @@ void OssConnection::leaveOutUnwanted() {
       reads.pushBack(request);
     }
   }
-  if (halfway && state_ == State::kReady) breakOff("a read is given up halfway");
+  if (halfway && state_ == State::kReady) breakOff("a partly received read was cancelled");
   if (!reads.empty()) pump();
   failTaken(std::move(reads), EINTR);
   failQueued([](const Request& request) { return request.canBeLeftOut(); }, EINTR);
@@ -376,7 +376,7 @@ void OssConnection::expire(Instant startedBefore) {
   // The server may still use the memory of what it has not answered: give the connection up first;
   // then it is in the queue, and the next call finds it there.
   bool live = state_ != State::kIdle && state_ != State::kClosing;
-  if (unanswered && live) breakOff("no answer in the time that `soft` allows");
+  if (unanswered && live) breakOff("no reply within soft_timeout");
 }
 
 }  // namespace trainfs::client

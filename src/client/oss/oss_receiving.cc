@@ -30,7 +30,8 @@ void OssConnection::received(int result) {
   --underWay_;
   if (state_ == State::kClosing) return worker_.attend(*this);
   if (result == -EINTR || result == -EAGAIN) return armReceive();
-  if (result <= 0) return breakOff(result == 0 ? "the server closed it" : std::strerror(-result));
+  if (result <= 0)
+    return breakOff(result == 0 ? "the server closed the connection" : std::strerror(-result));
   if (reading_ != nullptr) {
     advancePayload(result);
   } else {
@@ -173,10 +174,9 @@ void OssConnection::finishRead() {
     // And it sends a copy, which no write can change on the way.
     for (Slice& slice : request->slices) slice.flags |= kExtentVerify;
     if (again)
-      spdlog::warn("{}: read of {}; changed on the way or damaged, reading it again", name(),
-                   wrong);
+      spdlog::warn("{}: read of {}; corrupted in transit or on disk, retrying", name(), wrong);
     else
-      spdlog::error("{}: read of {}; EIO", name(), wrong);
+      spdlog::error("{}: read of {}; returning EIO", name(), wrong);
     return settle(request, {.error = EIO, .again = again});
   }
   for (size_t i = 0; i < request->slices.size(); ++i) {
@@ -201,8 +201,8 @@ OssConnection::Outcome OssConnection::refused(Request& request) {
     case BulkStatus::kBadSum: {
       if (request.operation->isUnwanted()) return {.error = EINTR};
       bool again = request.op == BulkOp::kWrite && ++request.badSums < kBadWritesMax;
-      spdlog::error("{}: the server found a wrong sum in request {}; {}", name(), request.id,
-                    again ? "sending it again" : "EIO");
+      spdlog::error("{}: the server reported a checksum mismatch in request {}; {}", name(),
+                    request.id, again ? "resending" : "EIO");
       return {.error = EIO, .again = again};
     }
     default:

@@ -23,7 +23,8 @@ ReplyBuffer::Parsed ReplyBuffer::parse(ReplyHead& head, std::string& wrong) {
   if (ready.size() < sizeof head.header) return Parsed::kIncomplete;
   std::memcpy(&head.header, ready.data(), sizeof head.header);
   wrong = checkHeader(head.header);
-  if (wrong.empty() && !(head.header.flags & kBulkReply)) wrong = "a request, not a reply";
+  if (wrong.empty() && !(head.header.flags & kBulkReply))
+    wrong = "received a request instead of a reply";
   if (!wrong.empty()) return Parsed::kMalformed;
   size_t tail = tailBytes(head.header);
   if (ready.size() < sizeof head.header + tail) return Parsed::kIncomplete;
@@ -52,28 +53,28 @@ size_t ReplyBuffer::skip(size_t bytes) {
 
 std::string matchReply(const Request& request, const ReplyHead& head) {
   const BulkHeader& header = head.header;
-  if (header.op != request.op) return "the operation is not the one asked for";
+  if (header.op != request.op) return "the operation does not match the request";
   if (header.status != BulkStatus::kOk) return "";
   if (header.extentCount != request.slices.size())
-    return fmt::format("{} extents, asked for {}", header.extentCount, request.slices.size());
+    return fmt::format("got {} extents, expected {}", header.extentCount, request.slices.size());
   for (size_t i = 0; i < request.slices.size(); ++i) {
     const Slice& slice = request.slices[i];
     const BulkExtent& extent = head.extents[i];
     auto id = encodeObjectId(slice.object);
     if (std::memcmp(extent.object, id.data(), id.size()) != 0)
-      return fmt::format("extent {} is of another object", i);
+      return fmt::format("extent {} belongs to another object", i);
     bool sought = request.op == BulkOp::kSeekData || request.op == BulkOp::kSeekHole;
     if (sought && extent.offsetBytes < slice.offsetBytes)
-      return fmt::format("extent {}: found at {}, asked for from {} on", i, extent.offsetBytes,
-                         slice.offsetBytes);
+      return fmt::format("extent {}: seek result {} is before the requested offset {}", i,
+                         extent.offsetBytes, slice.offsetBytes);
     bool ranged = request.op == BulkOp::kRead || request.op == BulkOp::kWrite;
     if (!ranged) continue;
     if (extent.offsetBytes != slice.offsetBytes)
-      return fmt::format("extent {}: offset {}, asked for {}", i, extent.offsetBytes,
+      return fmt::format("extent {}: got offset {}, expected {}", i, extent.offsetBytes,
                          slice.offsetBytes);
     bool shortWrite = request.op == BulkOp::kWrite && extent.lengthBytes < slice.lengthBytes;
     if (extent.lengthBytes > slice.lengthBytes || shortWrite)
-      return fmt::format("extent {}: length {}, asked for {}", i, extent.lengthBytes,
+      return fmt::format("extent {}: got length {}, requested {}", i, extent.lengthBytes,
                          slice.lengthBytes);
   }
   return "";
@@ -99,7 +100,7 @@ std::string verifyRead(const Request& request, const ReplyHead& head) {
       while (bad + 1 < pieces && actual[bad] == sums[bad]) ++bad;
       uint64_t offset =
           bad == 0 ? slice.offsetBytes : (slice.offsetBytes / kBlockBytes + bad) * kBlockBytes;
-      return fmt::format("object {} offset {}: sum of the data {:016x}, sum sent with it {:016x}",
+      return fmt::format("object {} offset {}: checksum mismatch: got {:016x}, expected {:016x}",
                          objectIdHex(slice.object), offset, actual[bad], sums[bad]);
     }
     sums += blockPieces(slice.offsetBytes, length);

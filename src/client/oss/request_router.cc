@@ -123,7 +123,8 @@ void RequestRouter::staleSession(Session session) {
     if (!reportedStale_.insert(session.id.value).second) return;
     callback = onStaleSession_;
   }
-  spdlog::warn("session {:x} epoch {} is over, says an OSS", session.id.value, session.epoch);
+  spdlog::warn("an OSS reports that session {:x} epoch {} has ended", session.id.value,
+               session.epoch);
   if (callback) callback();
 }
 

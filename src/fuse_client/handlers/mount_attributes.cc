@@ -35,57 +35,60 @@ std::string features(Client& client) {
   line(text, "kernel", "-", system.release);
   line(text, "libfuse", "-", fuse_pkgversion());
   if (kernel.libfuseMended)
-    line(text, "libfuse_mended", "yes", "no replies are lost over io_uring");
+    line(text, "libfuse_mended", "yes", "has the fix for lost replies over io_uring");
   else
-    line(text, "libfuse_mended", "no", "not the one of tools/deps: it loses replies over io_uring");
+    line(text, "libfuse_mended", "no",
+         "this libfuse loses replies over io_uring; tools/deps builds a fixed one");
   line(text, "fuse_protocol", "-",
        std::to_string(kernel.protocolMajor) + "." + std::to_string(kernel.protocolMinor));
   if (kernel.whyNoUring.empty())
-    line(text, "io_uring", "yes",
-         std::to_string(kernel.uringQueueDepth) + " requests per processor");
+    line(text, "io_uring", "yes", std::to_string(kernel.uringQueueDepth) + " requests per CPU");
   else
     line(text, "io_uring", "no", kernel.whyNoUring);
   if (auto whyNot = client.passthrough().whyNot(); whyNot.empty())
     line(text, "passthrough", "yes",
-         "files from 1 MiB on that are one object of an OST on this machine");
+         "for files of at least 1 MiB that are stored in one object on a local OST");
   else
     line(text, "passthrough", "no", whyNot);
   if (kernel.whyNoNames.empty())
     line(text, "epochs", "yes",
          client.invalidator().forgetsSingleNames()
-             ? "names are cached until they are recalled"
-             : "names are cached until one is recalled, since this kernel keeps absent ones");
+             ? "directory entries are cached until they are recalled"
+             : "directory entries are cached; a recall invalidates all of them, because this "
+               "kernel keeps negative entries");
   else
-    line(text, "epochs", "no", kernel.whyNoNames + ": names are looked up each time");
+    line(text, "epochs", "no", kernel.whyNoNames + ": directory entries are not cached");
   for (auto& name : kernel.inUse) line(text, name, "yes", "");
-  for (auto& name : kernel.missing) line(text, name, "no", "the kernel or libfuse lacks it");
+  for (auto& name : kernel.missing)
+    line(text, name, "no", "not supported by the kernel or libfuse");
   if (kernel.speaks(7, 38))
     line(text, "parallel_direct_writes", "yes", "");
   else
     line(text, "parallel_direct_writes", "no",
-         "the kernel has none (Linux 6.2): writers of one file take turns");
+         "needs Linux 6.2; direct writes to one file are serialized");
   if (client.writesBack())
-    line(text, "writeback", "yes", "small writes are gathered while no other client uses the file");
+    line(text, "writeback", "yes", "small writes are buffered while no other client uses the file");
   else
-    line(text, "writeback", "no", "the OSTs have a write when it is answered (see -o writeback)");
-  line(text, "writeback_cache", "no", "the kernel would own the sizes of files");
-  constexpr std::string_view kLocking[] = {"cluster-wide", "among the processes of this mount only",
+    line(text, "writeback", "no", "write() returns once the OSTs have the data (see -o writeback)");
+  line(text, "writeback_cache", "no",
+       "not used, because the kernel would ignore size changes by other clients");
+  constexpr std::string_view kLocking[] = {"cluster-wide", "local to this mount",
                                            "none (-o noflock)"};
   line(text, "locks", client.locking() == Locking::kNone ? "no" : "yes",
        kLocking[static_cast<int>(client.locking())]);
   if (size_t osts = client.data().localOsts(); osts > 0)
     line(text, "local_reads", "yes",
-         std::to_string(osts) + " OSTs of this machine are read without their OSS");
+         std::to_string(osts) + " OSTs on this machine are read directly, bypassing the OSS");
   else
-    line(text, "local_reads", "no",
-         "no OST is on this machine, or switched off (-o nolocal_reads)");
+    line(text, "local_reads", "no", "no OST is on this machine, or disabled (-o nolocal_reads)");
   line(text, "request_bytes", "-", std::to_string(kernel.maxWriteBytes));
   line(text, "readahead_bytes", "-", std::to_string(kernel.readaheadBytes));
   if (!kernel.whyNoReadahead.empty()) line(text, "readahead", "no", kernel.whyNoReadahead);
   if (client.coherence().mayCache())
-    line(text, "caching", "yes", "until other clients change something");
+    line(text, "caching", "yes", "cached data is valid until another client modifies it");
   else
-    line(text, "caching", "no", "the MDS has not answered for most of a term");
+    line(text, "caching", "no",
+         "MDS lease not renewed; caching is disabled until the MDS responds");
   return text;
 }
 

@@ -43,7 +43,7 @@ void Daemon::waitForChild(int child, int pipe, std::chrono::seconds patience,
   char byte;
   if (readable > 0 && read(pipe, &byte, 1) == 1) _exit(0);
   if (readable == 0) {
-    std::fprintf(stderr, "trainfs-client: the mount does not serve within %lld seconds\n",
+    std::fprintf(stderr, "trainfs-client: the mount was not ready within %lld seconds\n",
                  static_cast<long long>(patience.count()));
     kill(child, SIGKILL);
   }
@@ -51,7 +51,8 @@ void Daemon::waitForChild(int child, int pipe, std::chrono::seconds patience,
   waitpid(child, &status, 0);
   if (!WIFSIGNALED(status)) _exit(1);  // it has said why
   if (readable > 0)
-    std::fprintf(stderr, "trainfs-client: ended by a signal: %s\n", strsignal(WTERMSIG(status)));
+    std::fprintf(stderr, "trainfs-client: terminated by a signal: %s\n",
+                 strsignal(WTERMSIG(status)));
   removeDeadMounts(mountPoint);
   _exit(1);
 }
@@ -71,7 +72,8 @@ void Daemon::ready(const std::string& logFile) {
     dup2(null, STDERR_FILENO);
   }
   close(null);
-  if (write(readyPipe_, "", 1) != 1) spdlog::warn("nobody waits for the mount any more");
+  if (write(readyPipe_, "", 1) != 1)
+    spdlog::warn("cannot report that the mount is ready: the parent process has exited");
   close(readyPipe_);
 }
 

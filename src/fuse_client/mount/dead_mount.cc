@@ -48,9 +48,9 @@ std::string removeDeadMounts(const std::string& mountPoint) {
     auto mount = place.mount();
     if (!mount) return {};  // somebody else has taken it away
     if (mount->type != kMountType || !place.detach())
-      return "a " + mount->type + " mount whose program is gone is at " + mount->mountPoint +
-             ": unmount it first (umount -l " + mount->mountPoint + ")";
-    spdlog::warn("the mount at {} was dead, for its client is gone: unmounted", mountPoint);
+      return "a " + mount->type + " mount whose daemon has exited is still at " +
+             mount->mountPoint + ": unmount it first (umount -l " + mount->mountPoint + ")";
+    spdlog::warn("unmounted the dead mount at {}: its client had exited", mountPoint);
   }
 }
 

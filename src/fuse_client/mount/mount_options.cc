@@ -24,11 +24,11 @@ constexpr const char* kUsage =
     "HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY] MOUNTPOINT\n"
     "Mounts a trainfs file system. See trainfs-client(8) and mount.trainfs(8).\n"
     "  -f            stay in the foreground\n"
-    "  -v            say what of the kernel is in use, and why not\n"
+    "  -v            report which kernel features are in use, and why others are not\n"
     "  -s            ignore unknown mount options\n"
-    "  -n            accepted for mount(8), without meaning\n"
-    "  -r, -w        as -o ro, -o rw\n"
-    "  --check       say whether the command line is right, and do nothing else\n"
+    "  -n            ignored; accepted for compatibility with mount(8)\n"
+    "  -r, -w        same as -o ro, -o rw\n"
+    "  --check       validate the command line and exit\n"
     "  -o OPTIONS    mount options, separated by commas\n"
     "  --log-file FILE, --log-level trace|debug|info|warning|error|off\n"
     "  --version, --help\n";
@@ -140,7 +140,7 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   }
   if (name == "log_level") {
     if (!isLogLevel(std::string(value)))
-      return "option log_level does not know '" + std::string(value) + "'";
+      return "option log_level: unknown log level '" + std::string(value) + "'";
     return options.logLevel = value, "";
   }
   return std::nullopt;
@@ -194,16 +194,17 @@ std::string parseSource(const std::string& source, MountOptions& options) {
   auto split = source.find(":/");
   if (split == source.npos || split == 0)
     return "'" + source +
-           "' is no trainfs source: it has the form HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY]";
+           "' is not a valid source: expected HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY]";
   options.source = source;
   std::string name;
   std::istringstream path(source.substr(split + 2));
   std::getline(path, options.fsname, '/');
   if (options.fsname.empty())
-    return "'" + source + "' names no file system: it has the form HOST:/FSNAME[/DIRECTORY]";
+    return "'" + source + "' has no file system name: expected HOST:/FSNAME[/DIRECTORY]";
   while (std::getline(path, name, '/')) {
     if (name == "." || name == "..")
-      return "'" + source + "' goes by '" + name + "': say the directory itself";
+      return "'" + source + "' contains '" + name +
+             "': give the directory's path without '.' or '..'";
     if (!name.empty()) options.directory.push_back(name);
   }
   std::string_view rest = std::string_view(source).substr(0, split);
@@ -212,7 +213,7 @@ std::string parseSource(const std::string& source, MountOptions& options) {
     std::string server(rest.substr(0, comma));
     HostPort address;
     if (!parseHostPort(server, kDefaultMdsPort, address) || address.port == 0)
-      return "'" + server + "' in '" + source + "' is no HOST[:PORT]";
+      return "'" + server + "' in '" + source + "' is not a valid HOST[:PORT]";
     options.servers.push_back(address);
     if (comma == rest.npos) return {};
     rest.remove_prefix(comma + 1);
@@ -269,7 +270,7 @@ std::string optionList(const MountOptions& options) {
 
 std::string checkTogether(const MountOptions& options) {
   if (!options.passthrough || (options.readOnly && options.localReads)) return {};
-  return "option passthrough is for read-only mounts (ro), with local_reads";
+  return "option passthrough requires a read-only mount (ro) with local_reads";
 }
 
 std::string checkRemount(const MountOptions& present, const MountOptions& wanted) {
@@ -280,7 +281,7 @@ std::string checkRemount(const MountOptions& present, const MountOptions& wanted
   for (auto& option : wanted.kernelOptions)
     if (first.empty() && startsWithAny(option, kForKernelPrefix)) first = option;
   if (first.empty()) return checkTogether(wanted);
-  return "option " + first + " can be set when mounting only, not by remount";
+  return "option " + first + " cannot be changed by remount; unmount and mount again";
 }
 
 std::vector<std::string> leaveFixed(const MountOptions& present, const MountOptions& listed,
@@ -344,7 +345,7 @@ std::optional<MountUsage> parseMountOptions(int argc, const char* const* argv,
   if (!isLogLevel(options.logLevel)) return wrong("unknown log level '" + options.logLevel + "'");
   // Of a mount that is there, the place says all.
   if (options.remount && places.size() == 1) places.insert(places.begin(), "");
-  if (places.size() != 2) return wrong("a source and a mount point are needed");
+  if (places.size() != 2) return wrong("a source and a mount point are required");
   if (!places[0].empty() || !options.remount)
     if (auto text = parseSource(places[0], options); !text.empty()) return wrong(text);
   if (!options.remount)

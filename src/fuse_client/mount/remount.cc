@@ -60,8 +60,9 @@ class Root {
   std::string call(unsigned command, ControlText& text) {
     if (fd_ >= 0 && ioctl(fd_, command, &text) == 0) return {};
     if (errno == EINTR)
-      return "it does not answer within " + std::to_string(kPatienceSeconds) + " seconds";
-    if (errno == ENOTTY) return "its trainfs-client is of another version, without remount";
+      return "the client did not respond within " + std::to_string(kPatienceSeconds) + " seconds";
+    if (errno == ENOTTY)
+      return "the running trainfs-client is a different version that does not support remount";
     return std::strerror(errno);
   }
 
@@ -103,7 +104,7 @@ std::string remount(const std::string& source, const std::string& mountPoint,
                     const std::vector<std::string>& lists, bool sloppy) {
   auto there = mountAt(mountPoint);
   if (!there || there->type != kMountType)
-    return "no trainfs is mounted at " + mountPoint + ": nothing to remount";
+    return "no trainfs file system is mounted at " + mountPoint + ": nothing to remount";
   if (!source.empty() && source != there->source)
     return there->source + " is mounted at " + mountPoint + ", not " + source;
   Root root(mountPoint);
@@ -119,8 +120,8 @@ std::string remount(const std::string& source, const std::string& mountPoint,
   MountOptions listed = present;
   parseOptionList(optionsInFstab(mountPoint), true, listed);
   for (auto& option : leaveFixed(present, listed, wanted))
-    std::fprintf(stderr, "%s: %s is as in fstab from the next mount on\n", mountPoint.c_str(),
-                 option.c_str());
+    std::fprintf(stderr, "%s: the fstab setting of %s takes effect at the next mount\n",
+                 mountPoint.c_str(), option.c_str());
   if (auto wrong = checkRemount(present, wanted); !wrong.empty()) return wrong;
 
   // mount(8) says all flags that shall be, and nothing of one that was taken back.
