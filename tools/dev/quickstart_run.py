@@ -1,11 +1,12 @@
-"""From nothing to a model trained over trainfs: builds it, starts a cluster on this machine, trains.
+"""Builds trainfs, starts a cluster on this machine, and trains a small model on data stored in it.
 
   quickstart [--dir DIR] [--mount PATH] [--corpus-mb N] [--steps N]
 
-On Debian 12 or 13, as root: installs what is missing, builds, starts a cluster of 1 MDS and 4 OSTs in DIR
-(/var/lib/trainfs-quickstart), mounts it at PATH (/mnt/trainfs), copies in the plain text that this machine's
-own packages ship, and trains a small byte-level language model over it with PyTorch. Run again, it keeps what
-is there and only trains. `tools/minicluster down DIR` stops it, `rm -r DIR` removes it.
+Run it as root on Debian 12 or 13. It installs missing dependencies, builds trainfs, starts a cluster with 1 MDS
+and 4 OSTs in DIR (default: /var/lib/trainfs-quickstart) and mounts it at PATH (default: /mnt/trainfs). It then
+copies in text files from this machine's installed packages and trains a small byte-level language model on them
+with PyTorch. A second run reuses the cluster and the data, and only trains.
+`tools/minicluster down DIR` stops the cluster, and `rm -r DIR` removes it.
 """
 import argparse
 import os
@@ -60,7 +61,7 @@ def copy_corpus(corpus, limit):
     files = list(text_files(limit))
     total = sum(size for _, size in files)
     if total < LEAST_MIB * MIB:
-        sys.exit(f"quickstart: only {total / MIB:.1f} MiB of plain text below "
+        sys.exit(f"quickstart: only {total / MIB:.1f} MiB of plain text under "
                  f"{', '.join(top for top, _ in SOURCES)}: not enough to train on")
     started, copied = time.monotonic(), 0
     with tqdm(total=total, unit="B", unit_scale=True, desc="copying", delay=1, mininterval=1 if sys.stderr.isatty() else 10) as bar:
@@ -72,44 +73,44 @@ def copy_corpus(corpus, limit):
                 copied += size
             bar.update(size)
     seconds = time.monotonic() - started
-    print(f"{len(files)} files, {total / MIB:.1f} MiB of text below {corpus}; copied {copied / MIB:.1f} MiB"
-          + (f" at {copied / MIB / seconds:.0f} MiB/s" if copied else ": all of it was there"))
+    print(f"{len(files)} files, {total / MIB:.1f} MiB of text in {corpus}; copied {copied / MIB:.1f} MiB"
+          + (f" at {copied / MIB / seconds:.0f} MiB/s" if copied else ": already up to date"))
 
 
 def main():
     parser = argparse.ArgumentParser(prog="quickstart", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--dir", default="/var/lib/trainfs-quickstart", help="the cluster's directory")
-    parser.add_argument("--mount", default="/mnt/trainfs", metavar="PATH", help="where it is mounted")
-    parser.add_argument("--corpus-mb", type=int, default=40, metavar="N", help="text to copy in, in MiB (40)")
-    parser.add_argument("--steps", type=int, default=200, metavar="N", help="training steps (200)")
+    parser.add_argument("--mount", default="/mnt/trainfs", metavar="PATH", help="the mount point")
+    parser.add_argument("--corpus-mb", type=int, default=40, metavar="N", help="corpus size in MiB (default: 40)")
+    parser.add_argument("--steps", type=int, default=200, metavar="N", help="training steps (default: 200)")
     args = parser.parse_args()
     if os.geteuid() != 0:
-        sys.exit("quickstart: run it as root: it installs packages and mounts a file system")
+        sys.exit("quickstart: must be run as root, because it installs packages and mounts a file system")
     if args.steps < 10 or args.corpus_mb < LEAST_MIB:
-        sys.exit(f"quickstart: --steps takes 10 and more, --corpus-mb {LEAST_MIB} and more")
+        sys.exit(f"quickstart: --steps must be at least 10 and --corpus-mb at least {LEAST_MIB}")
 
-    step("Installing what is missing, and building")
+    step("Installing missing dependencies and building")
     run(os.path.join(TOOLS, "build"))
     step("Starting a cluster: 1 MDS, 4 OSTs, mounted at " + args.mount)
     os.makedirs(os.path.dirname(os.path.realpath(args.dir)), exist_ok=True)
     run(os.path.join(TOOLS, "minicluster"), "up", args.dir, "--mount", args.mount)
-    step("Copying a text corpus in")
+    step("Copying a text corpus to trainfs")
     corpus = os.path.join(args.mount, "corpus")
     os.makedirs(corpus, exist_ok=True)
     # The corpus is striped over all OSTs, as one does for data that many read at once.
     tfs = os.path.join(os.path.dirname(TOOLS), "build/tools/tfs/tfs")
     run(tfs, "setstripe", "-c", "-1", "-S", "1M", corpus)
     copy_corpus(corpus, args.corpus_mb * MIB)
-    step("Training a byte-level language model over it")
+    step("Training a byte-level language model on the corpus")
     run(sys.executable, os.path.join(TOOLS, "dev/quickstart_train.py"), args.mount, "--steps", str(args.steps))
     step("What to try next")
-    print(f"""  {tfs} df -h {args.mount}                 how full the targets are
-  {tfs} getstripe {args.mount}/corpus.bin  which OSTs hold a file
-  tools/minicluster kill {args.dir} ost2           crash an OST while something reads,
-  tools/minicluster start {args.dir} ost2          and bring it back
-  man -l man/trainfs.7                             how it all fits together
-  tools/minicluster down {args.dir}                stop it (the data stays; rm -r removes it)""")
+    print(f"""  {tfs} df -h {args.mount}                 show used and free space
+  {tfs} getstripe {args.mount}/corpus.bin  show which OSTs store a file
+  tools/minicluster kill {args.dir} ost2           crash an OST during a read
+  tools/minicluster start {args.dir} ost2          restart the OST
+  man -l man/trainfs.7                             read the overview
+  tools/minicluster down {args.dir}                stop the cluster (the data stays; rm -r removes it)""")
 
 
 if __name__ == "__main__":

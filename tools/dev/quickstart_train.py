@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Trains a small byte-level language model over the text below MOUNT/corpus: what `quickstart` runs.
+"""Trains a small byte-level language model on the text in MOUNT/corpus. `quickstart` runs this program.
 
-An ordinary PyTorch program that knows nothing of trainfs. Its DataLoader has 4 worker processes; half of the
+It is ordinary PyTorch with no trainfs-specific code. Its DataLoader has 4 worker processes. Half of the
 samples are read from the many small files with open/seek/read, half from one packed file through mmap.
 """
 import argparse
@@ -106,7 +106,7 @@ def train(model, data, steps):
     print("loss: " + "  ".join(f"{mean(losses[i:i + tenth]):.3f}" for i in range(0, steps - tenth + 1, tenth)))
     print(f"{steps} steps in {seconds:.1f} s, {read / 1e6:.0f} MB read by {WORKERS} workers while training")
     if not last < first:
-        sys.exit(f"the loss did not fall: {first:.3f} at first, {last:.3f} at last")
+        sys.exit(f"the loss did not decrease: {first:.3f} at the start, {last:.3f} at the end")
     return last
 
 
@@ -136,12 +136,12 @@ def check_checkpoint(model, path, data):
         losses = model(batch).item(), again(batch).item()
     if not same or losses[0] != losses[1]:
         sys.exit(f"{path}: the checkpoint read back differs from what was saved")
-    print(f"checkpoint: {path}, {os.path.getsize(path) / 1e6:.2f} MB, read back equal (loss {losses[1]:.3f})")
+    print(f"checkpoint: {path}, {os.path.getsize(path) / 1e6:.2f} MB, reloaded and verified (loss {losses[1]:.3f})")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("mount", metavar="MOUNT", help="directory that holds corpus/")
+    parser.add_argument("mount", metavar="MOUNT", help="directory that contains corpus/")
     parser.add_argument("--steps", type=int, default=200)
     args = parser.parse_args()
     torch.manual_seed(7)
