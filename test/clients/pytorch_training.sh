@@ -19,4 +19,4 @@ for name in ost1 mds0 mds1 mds2; do
   minicluster start $name
 done
 wait $training || fail "$(cat "$WORK/training")"
-grep "read back equal" "$WORK/training" || fail "$(cat "$WORK/training")"
+grep "reloaded and verified" "$WORK/training" || fail "$(cat "$WORK/training")"

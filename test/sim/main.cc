@@ -152,7 +152,7 @@ class Schedule {
   T await(kj::Promise<T> promise) {
     auto end = world_.elapsed() + kRecoveryMax;
     while (!promise.poll(world_.scope)) {
-      if (world_.elapsed() > end) throw std::runtime_error("nothing moves any more");
+      if (world_.elapsed() > end) throw std::runtime_error("the cluster makes no progress");
       world_.advance(20 * kj::MILLISECONDS);
     }
     return promise.wait(world_.scope);
@@ -161,7 +161,7 @@ class Schedule {
   void requireExplained() {
     if (!books_.wrong.empty()) throw std::runtime_error(books_.wrong);
     if (!isExplained(books_.history))
-      throw std::runtime_error("no order explains these answers:\n" +
+      throw std::runtime_error("no valid order of operations explains these replies:\n" +
                                sim::describe(upToTheWrongAnswer(books_.history)));
   }
   // What all MDTs have had a part in is done; the replicas of each have the same.
@@ -182,7 +182,7 @@ class Schedule {
       if (world_.elapsed() > end)
         throw std::runtime_error(std::ranges::all_of(servers, isSettled)
                                      ? "the replicas do not agree"
-                                     : "a change of several MDTs is not settled");
+                                     : "a cross-MDT transaction is unresolved");
       world_.advance(100 * kj::MILLISECONDS);
     }
   }
@@ -190,7 +190,7 @@ class Schedule {
   void requireTree() {
     for (auto directory : books_.directories) {
       for (uint32_t above = 0; directory != kRootInode; ++above) {
-        if (above > kDirectories) throw std::runtime_error("a directory is below itself");
+        if (above > kDirectories) throw std::runtime_error("the directory tree has a cycle");
         auto& server = world_.servers[directory.birthMdt() * settings_.replicas];
         directory = mds::findInode(*server->store().snapshot(), directory)->parent;
       }
@@ -209,7 +209,7 @@ class Schedule {
       problems.insert(problems.end(), found.problems.begin(), found.problems.end());
     }
     for (auto& problem : problems)
-      throw std::runtime_error("the metadata is not sound: " + leader.self.address + ": " +
+      throw std::runtime_error("the metadata is inconsistent: " + leader.self.address + ": " +
                                problem);
   }
 
@@ -224,14 +224,14 @@ class Schedule {
 
 int run(int argc, char** argv) {
   Settings settings;
-  ProgramOptions options("sim", "Tries schedules of a simulated metadata cluster.");
-  options.add("seed", settings.seed, "the first schedule", 0, UINT32_MAX);
-  options.add("seeds", settings.seeds, "how many", 1, UINT32_MAX);
-  options.add("seconds", settings.seconds, "of trouble at most, by the simulated clock", 0, 86400);
-  options.add("mdts", settings.mdts, "metadata targets; names move between several", 1, 8);
-  options.add("replicas", settings.replicas, "of each MDT", 1, 7);
-  options.add("clients", settings.clients, "clients", 1, 16);
-  options.add("verbose", settings.verbose, "tell about each schedule");
+  ProgramOptions options("sim", "Runs seeded fault schedules on a simulated metadata cluster.");
+  options.add("seed", settings.seed, "seed of the first schedule", 0, UINT32_MAX);
+  options.add("seeds", settings.seeds, "number of schedules", 1, UINT32_MAX);
+  options.add("seconds", settings.seconds, "time limit for faults, in simulated seconds", 0, 86400);
+  options.add("mdts", settings.mdts, "number of MDTs; directories migrate if several", 1, 8);
+  options.add("replicas", settings.replicas, "replicas per MDT", 1, 7);
+  options.add("clients", settings.clients, "number of clients", 1, 16);
+  options.add("verbose", settings.verbose, "print a summary of each schedule");
   options.addExamples(
       "  tools/sim --seeds 1000\n  tools/sim --seeds 1000 --mdts 3\n  tools/sim --seed 17 "
       "--verbose --log-level debug\n");
@@ -259,7 +259,7 @@ int run(int argc, char** argv) {
   }
   std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;
   std::printf(
-      "%u schedules, %llu operations, %llu new elections in %.1f s: every answer is explained\n",
+      "%u schedules, %llu operations, %llu new elections in %.1f s: all histories are valid\n",
       settings.seeds, static_cast<unsigned long long>(operations),
       static_cast<unsigned long long>(elections), took.count());
   return 0;

@@ -32,13 +32,13 @@ minicluster down
 minicluster up >/dev/null
 kill -SEGV "$(pid ost1)"
 until_true 10 bash -c "! kill -0 $(pid ost1) 2>/dev/null"
-complains "ost1 was ended by SIGSEGV, by itself" down
+complains "ost1 was terminated by SIGSEGV unexpectedly" down
 
 minicluster up >/dev/null
 kill -9 "$(pid ost0)"
 until_true 10 bash -c "! kill -0 $(pid ost0) 2>/dev/null"
 minicluster start ost0
-complains "ost0 was ended by SIGKILL, by itself" down
+complains "ost0 was terminated by SIGKILL unexpectedly" down
 minicluster up >/dev/null
 
 # A node that is down finds its port free again, whatever other clusters were made meanwhile.

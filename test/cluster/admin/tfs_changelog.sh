@@ -10,7 +10,7 @@ expect "" log
 id=$("$tfs" changelog_register -n -u indexer "$mnt")
 expect cl1 echo "$id"
 "$tfs" changelog_register -u indexer "$mnt" 2>said && fail "a name was taken twice"
-grep -q "user 'indexer' is registered already" said || fail "$(cat said)"
+grep -q "user 'indexer' is already registered" said || fail "$(cat said)"
 
 mkdir "$mnt/d"
 echo data >"$mnt/d/f"
@@ -47,7 +47,7 @@ mkdir "$mnt/after"
 expect "cl1-indexer 0 cl2 14 " sh -c "'$tfs' changelog --users '$mnt' | awk 'NR > 2 {printf \"%s %s \", \$1, \$2}'"
 expect 15 sh -c "'$tfs' changelog '$mnt' | wc -l"
 "$tfs" changelog_clear "$mnt" cl1 16 2>said && fail "a record to come was cleared"
-grep -q "no such record yet" said || fail "$(cat said)"
+grep -q "changelog record does not exist yet" said || fail "$(cat said)"
 "$tfs" changelog_clear "$mnt" cl1 14
 until_true 20 sh -c "[ \"\$('$tfs' changelog '$mnt' | awk '{print \$1}')\" = 15 ]"
 

@@ -40,14 +40,14 @@ for i in $(seq 600); do ln "$mnt/g" "$mnt/A/b/link$i"; done
 gone=$("$tfs" path2fid "$mnt/A/b/link1")
 rm -r "$mnt/A" "$mnt/g"
 said=$("$tfs" fid2path "$mnt" "$gone" 2>&1) && fail "a removed file has the path $said"
-[[ $said == *"there is no such file"* ]] || fail "said: $said"
+[[ $said == *": no such file"* ]] || fail "said: $said"
 said=$("$tfs" fid2path "$mnt" nonsense 2>&1) && fail "nonsense is a FID"
 [[ $said == *"is not a FID"* ]] || fail "said: $said"
 touch "$mnt/mine"
 chmod 755 "$WORK"
 if setpriv --reuid=65534 --regid=65534 --clear-groups stat "$mnt/mine" "$tfs" >/dev/null 2>&1; then
   said=$(setpriv --reuid=65534 --regid=65534 --clear-groups "$tfs" fid2path "$mnt" "[0x0:0x1:0x0]" 2>&1) && fail "anybody may ask"
-  [[ $said == *superuser* ]] || fail "said: $said"
+  [[ $said == *"only root may look up"* ]] || fail "said: $said"
 fi
 
 # Any word is a path in the current directory: a misspelt file system is none.

@@ -5,7 +5,7 @@ start_cluster 2
 mkdir "$mnt/dir"
 for options in "-i 9" "-o 0,9" "-E 1M -c 1 -E -1 -i 9"; do
   said=$("$tfs" setstripe $options "$mnt/dir" 2>&1) && fail "setstripe $options was taken"
-  [[ $said == *"OST that does not exist"* ]] || fail "setstripe $options: $said"
+  [[ $said == *"check that its OSTs exist"* ]] || fail "setstripe $options: $said"
   "$tfs" setstripe $options "$mnt/file" 2>/dev/null && fail "setstripe $options of a file was taken"
 done
 "$tfs" setstripe -i 1 "$mnt/dir"

@@ -35,7 +35,7 @@ done
 new_ost other "$WORK/foreign" 7
 refused 'this server serves file system "trainfs", not "other"' "$oss" "${data[@]}" "$WORK/foreign"
 mkdir "$WORK/mount"
-refuses 60 1 "it serves the file system 'trainfs', not 'other'" "$client" 127.0.0.1:"$port":/other "$WORK/mount"
+refuses 60 1 "the server belongs to file system 'trainfs', not 'other'" "$client" 127.0.0.1:"$port":/other "$WORK/mount"
 
 # ---- an OST of another file system, or formatted anew under an index that is taken ----
 new_ost trainfs "$WORK/again" 1

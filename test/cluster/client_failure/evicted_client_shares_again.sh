@@ -26,7 +26,7 @@ def is_kept():
     return os.fstat(b_reads).st_size == 4 and os.pread(b_reads, 3, 0) == b"old" and questions() == before
 
 def is_back():
-    return "connected to the MDS again" in pathlib.Path(log).read_text() and \
+    return "reconnected to the MDS" in pathlib.Path(log).read_text() and \
         b"caching\tyes" in os.getxattr(a, "system.trainfs.features")
 
 until(is_kept, 30, "the second client keeps the file")

@@ -15,7 +15,7 @@ osts_of() { for file; do "$tfs" getstripe -q "$file" | awk '$2 ~ /^[0-9]+$/ {pri
 
 mkdir "$mnt/fast"
 refused "pool 'flash' does not exist" "$tfs" setstripe -p flash "$mnt/fast"
-refused "there is no pool 'flash'" "$tfs" pool list flash "$mnt"
+refused "no such pool 'flash'" "$tfs" pool list flash "$mnt"
 refused "does not exist" "$tfs" pool add flash OST0001 "$mnt"
 "$tfs" pool new flash "$mnt"
 refused "already exists" "$tfs" pool_new trainfs.flash "$mnt"

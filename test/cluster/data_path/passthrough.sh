@@ -136,7 +136,7 @@ until_true 20 passes file
 
 # It stays read-only; who makes it writable past the helper cannot open a file for writing.
 said=$(change_options rw "$a" 2>&1) && fail "remounted for writing"
-[[ $said == *"passthrough is for read-only mounts"* ]] || fail "$said"
+[[ $said == *"passthrough requires a read-only mount"* ]] || fail "$said"
 exec 5<"$a/file"
 mount -i -o remount,rw "$a"
 said=$( (exec 6<>"$a/file") 2>&1) && fail "opened for writing"

@@ -17,7 +17,7 @@ expect 1 "$tfs" getdirstripe -m "$other/one"
 said=$("$tfs" mkdir -i 7 "$mnt/none" 2>&1) && fail "there is no MDT 7"
 [[ $said == *"no such MDT"* ]] || fail "said: $said"
 said=$("$tfs" mkdir -c 4 "$mnt/four" 2>&1) && fail "there are not four MDTs"
-[[ $said == *"only 3 MDTs serve"* ]] || fail "said: $said"
+[[ $said == *"only 3 MDTs are active"* ]] || fail "said: $said"
 rmdir "$mnt/four"
 
 # Directories at the top are spread by themselves, and what is below stays with them.

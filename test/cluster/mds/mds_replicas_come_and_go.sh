@@ -32,14 +32,14 @@ until_true 60 filled
 grep -q "copying the metadata" "$cluster/log/mds2.log" || fail "mds2 got by without a copy"
 
 # Who does not lead any more sends its clients away at once.
-told() { grep -cE "lost the MDS: (the connection ended|Peer disconnected|.*Connection reset by peer)" "$cluster/log/client0.log" || true; }
+told() { grep -cE "lost the connection to the MDS: (the connection was closed|Peer disconnected|.*Connection reset by peer)" "$cluster/log/client0.log" || true; }
 before=$(told)
 "$tfs" mds transfer "$mnt"
 is_told() { [ "$(told)" -gt "$before" ]; }
 until_true 10 is_told
 
 refuses "is already a replica of this MDT" "$tfs" mds add "$away" "$mnt"
-refuses "there is no replica" "$tfs" mds remove 127.0.0.1:1 "$mnt"
+refuses "no replica at" "$tfs" mds remove 127.0.0.1:1 "$mnt"
 refuses "Connection refused" "$tfs" mds add 127.0.0.1:1 "$mnt"
 
 # A new one in the place of the first.

@@ -57,4 +57,4 @@ refused() { # refused SOURCE WORDS
 refused /trainfs/one/missing/two "/one/missing: No such file or directory"
 refused /trainfs/one/two/dir/moved "/one/two/dir/moved: Not a directory"
 refused /trainfs/link/two "/link: Not a directory"
-refused /trainfs/one/../one "goes by '..'"
+refused /trainfs/one/../one "contains '..'"

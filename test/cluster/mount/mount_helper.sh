@@ -40,7 +40,7 @@ trainfs-client -v "$source" "$there" >"$WORK/full" 2>"$WORK/error" &
 until_true 30 mountpoint -q "$there"
 pkill -KILL -P $!
 wait $! && fail "a killed client has mounted"
-grep -q "ended by a signal: Killed" "$WORK/error" || fail "$(cat "$WORK/error")"
+grep -q "terminated by a signal: Killed" "$WORK/error" || fail "$(cat "$WORK/error")"
 expect 0 mounts
 
 as_nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }

@@ -34,7 +34,7 @@ refused() { # refused OPTION WORDS
   [[ $said == *"$2"* ]] || fail "remount,$1: $said"
   expect "$before" options
 }
-refused threads=7,ro "option threads can be set when mounting only"
+refused threads=7,ro "option threads cannot be changed by remount"
 refused soft "option hard or soft"
 refused nonsense "'nonsense'"
 exec 3>>"$there/file"
@@ -51,7 +51,7 @@ has noatime
 # mount(8) adds what fstab has: a line that was edited since is for the next mount, and does not keep this one writable.
 echo "$(mds_address):/trainfs $there trainfs noatime,log_file=$WORK/log,threads=7,soft_timeout=99 0 0" >"$WORK/fstab"
 said=$(LIBMOUNT_FSTAB=$WORK/fstab remount ro 2>&1) || fail "remount,ro with another line in fstab: $said"
-[[ $said == *"threads is as in fstab from the next mount on"* ]] || fail "$said"
+[[ $said == *"the fstab setting of threads takes effect at the next mount"* ]] || fail "$said"
 has ro
 LIBMOUNT_FSTAB=$WORK/fstab remount rw 2>/dev/null
 has rw
@@ -73,6 +73,6 @@ until_true 10 test -e "$WORK/log"
 umount "$there"
 # An orderly end is no news of servers.
 until_true 10 grep -q unmounted "$WORK/log"
-grep -h "OST.*connecting again" "$WORK/log" && fail "servers are missed at the end"
+grep -h "OST.*reconnecting" "$WORK/log" && fail "servers are missed at the end"
 said=$(timeout 60 "$build/tools/mount.trainfs" "$(mds_address):/trainfs" "$there" -o remount,ro 2>&1) && fail "nothing was remounted"
-[[ $said == *"no trainfs is mounted at $there"* ]] || fail "$said"
+[[ $said == *"no trainfs file system is mounted at $there"* ]] || fail "$said"

@@ -48,7 +48,7 @@ body() {
   cat "$WORK/data" >&6
   ends "$(client_of client0)"
   for pid in "${waiting[@]}"; do ! wait "$pid" || fail "a request that no server answered succeeded"; done
-  grep -Eq "[1-9][0-9]* requests of $mnt were not answered by servers" <(log) || fail "the log does not tell of lost requests"
+  grep -Eq "failing [1-9][0-9]* requests on $mnt that got no reply from the servers" <(log) || fail "the log does not tell of lost requests"
   exec 5>&- 6>&-
   kill -9 $mapped
   minicluster start ost0 >/dev/null

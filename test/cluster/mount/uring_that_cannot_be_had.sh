@@ -26,9 +26,9 @@ E2
 propagation=private
 findmnt --mountpoint / >"$WORK/root" || propagation=unchanged  # in a chroot "/" may be a directory of another mount
 unshare -m --propagation $propagation bash "$WORK/try.sh" || fail "$(cat "$WORK/refusal")"
-why="no FUSE over io_uring: .*enable_uring"
+why="FUSE over io_uring is not available: .*enable_uring"
 grep -q "$why" "$WORK/refusal" || fail "the refusal does not say why: $(cat "$WORK/refusal")"
-grep -q "without io_uring: .*enable_uring" "$WORK/auto.log" || fail "not in the log: $(cat "$WORK/auto.log")"
+grep -q "not using FUSE over io_uring: .*enable_uring" "$WORK/auto.log" || fail "not in the log: $(cat "$WORK/auto.log")"
 grep -q "io_uring.*no.*enable_uring" "$WORK/features" || fail "tfs features: $(cat "$WORK/features")"
 expect data cat "$mnt/file"
 if [ -e $switch ]; then  # where it can be had, auto takes it
