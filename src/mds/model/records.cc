@@ -31,12 +31,12 @@ void putTime(Writer& writer, Time time) {
   writer.put(time.seconds).put(time.nanoseconds);
 }
 
+}  // namespace
+
 Time getTime(Reader& reader) {
   auto seconds = reader.get<int64_t>();
   return {seconds, reader.get<uint32_t>()};
 }
-
-}  // namespace
 
 bool InodeRecord::isDirectory() const {
   return S_ISDIR(attributes.mode);

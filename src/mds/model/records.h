@@ -10,6 +10,7 @@
 
 #include "mds/model/command.h"
 #include "mds/model/log_entry.h"
+#include "trainfs/base/codec.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -98,6 +99,8 @@ struct MdtRecord {
 };
 std::string encodeMdt(const MdtRecord& mdt);
 MdtRecord decodeMdt(std::string_view bytes);
+
+Time getTime(Reader& reader);
 
 // Counters and numbers under 'C'.
 std::string encodeTime(Time time);

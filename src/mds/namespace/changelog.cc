@@ -18,11 +18,6 @@ void put(Writer& writer, Time time) {
   writer.put(time.seconds).put(time.nanoseconds);
 }
 
-Time getTime(Reader& reader) {
-  auto seconds = reader.get<int64_t>();
-  return {seconds, reader.get<uint32_t>()};
-}
-
 // What of a session's command is told by no request of an application.
 bool hasOwner(const Operation& op) {
   return !std::holds_alternative<ReportOp>(op) && !std::holds_alternative<ReleaseOp>(op);
