@@ -55,7 +55,7 @@ class Results:
             return cls(path, {"machine": machine, "scale": scale, "date": str(datetime.date.today()), "turns": []})
         results = cls.read(path)
         if (results.told["machine"], results.told["scale"]) != (machine, scale):
-            raise ValueError(f"{path} is of another machine, version or scale: name another file with --results")
+            raise ValueError(f"{path} holds results for another machine, version or scale; choose another file with --results")
         return results
 
     def add(self, system, rows):

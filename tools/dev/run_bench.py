@@ -1,27 +1,30 @@
-"""Measures trainfs beside other file systems, in one sitting on this machine, and compares them by ratio.
+"""Benchmarks trainfs and other file systems on this machine, and compares them by ratio.
 
   bench [--turns N] [--scale F] [--only NAME,...] [--variant NAME=MOUNT_OPTIONS]... [--dir DIR] [--results FILE]
-  bench --show FILE              the table of what was measured before
-  bench --show FILE --docs DIR   also as DIR/speed.md, with a drawing
+  bench --show FILE                   print saved results
+  bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
+  bench ... --page docs/performance.md
+                                      also replace the generated tables of that page
 
-The systems take turns: each is started with nothing in it, does the workloads of test/bench/fsbench once, reads a large
-file in some more ways, has four processes write one, and is removed.
-A figure is the median of its turns. Nothing else should run meanwhile. As root; a turn of a system takes a minute or two.
+The systems run in alternation. A run starts a system empty, runs the workloads of test/bench/fsbench, reads a large file with
+more access patterns, writes one file from four threads, and removes the system. Each result is the median of the runs.
+docs/performance.md defines the rows. Run it as root on an idle machine. One run of one system takes a minute or two.
 
-trainfs      1 MDS and 4 OSTs (tools/minicluster), default options; --variant NAME=OPTIONS measures it with others as well
+trainfs      1 MDS and 4 OSTs (tools/minicluster) with default options: the client reads the local OSTs directly
 trainfs-network
-             the same with -o nolocal_reads
+             the same with -o nolocal_reads: the client reads all data from the OSSs over loopback TCP
 trainfs-passthrough
-             the same with -o ro,passthrough: only what reads a large file in order
+             the same with -o ro,passthrough; only the cold sequential reads are measured
 glusterfs, moosefs, cephfs, juicefs
-             where installed: packages glusterfs-server; moosefs-master, -chunkserver, -client; ceph-mon, -mgr, -osd,
-             -mds, ceph-fuse (with their services stopped); juicefs is not in Debian
-local        the file system below all of them, without a server or a client; its caches are never cold
-bare         the limit (test/bench/bare.cc): FUSE, a server that flushes each name, one that writes and lends data, and nothing else
+             measured if installed, with their services stopped. Debian packages: glusterfs-server; moosefs-master,
+             -chunkserver, -client; ceph-mon, -mgr, -osd, -mds, ceph-fuse. juicefs is not in Debian, and needs redis-server and minio
+local        the underlying file system, without a server or a client; its caches are never cold
+bare         a minimal FUSE file system (test/bench/bare.cc) that shows the cost of FUSE, of a flush for each create and unlink,
+             and of a round trip to a server
 
-What the parts cost by themselves: ninja -C build test/bench/micro && build/test/bench/micro
+Microbenchmarks: ninja -C build test/bench/micro && build/test/bench/micro
 
-FILE gets each turn as it ends. Given again, it is gone on with: then turns of several sittings are in one median.
+Each run is saved to the results file when it ends. If the file exists, new runs are added, and the medians cover all of them.
 """
 import argparse
 import contextlib
@@ -239,7 +242,7 @@ def variants(args):
     for variant in args.variant:
         name, equals, options = variant.partition("=")
         if not name or not equals:
-            raise Failure(f"--variant {variant}: give it as NAME=MOUNT_OPTIONS")
+            raise Failure(f"--variant {variant}: expected NAME=MOUNT_OPTIONS")
         yield f"trainfs-{name}", options
 
 
@@ -256,14 +259,14 @@ def chosen(args):
     wanted = args.only.split(",") if args.only else list(made)
     for name in wanted:
         if name not in made:
-            raise Failure(f"{name} is not installed" if name in PEERS else f"there is no system {name}; there are: "
+            raise Failure(f"{name} is not installed" if name in PEERS else f"unknown system {name}; choose from: "
                           + ", ".join(made))
     return {name: made[name] for name in wanted}
 
 
 def measure_all(args):
     if os.geteuid() != 0:
-        raise Failure("run it as root: it starts servers and mounts file systems")
+        raise Failure("must run as root to start servers and mount file systems")
     systems = chosen(args)
     os.makedirs(args.dir, exist_ok=True)
     results = Results.begin(args.results, machine(args.dir), args.scale)
@@ -271,29 +274,30 @@ def measure_all(args):
     with open(log_name, "a") as log:
         for turn in range(1, args.turns + 1):
             for name, make in systems.items():
-                print(f"turn {turn} of {args.turns}: {name}", file=sys.stderr, flush=True)
+                print(f"run {turn} of {args.turns}: {name}", file=sys.stderr, flush=True)
                 with tempfile.TemporaryDirectory(prefix=f"{name}.", dir=args.dir, ignore_cleanup_errors=True) as place:
                     try:
                         results.add(name, measure(make(name, os.path.join(place, "fs")), args.scale, log))
                     except Failure as failure:
-                        raise Failure(f"{name}: {failure}; the end of {log_name} tells more")
+                        raise Failure(f"{name}: {failure}; see the end of {log_name}")
     return results
 
 
 def parse():
     parser = argparse.ArgumentParser(prog="bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--turns", type=int, default=5, metavar="N", help="of each system (5)")
-    parser.add_argument("--scale", type=float, default=1.0, metavar="F", help="multiplies all sizes and counts (1)")
-    parser.add_argument("--only", default="", metavar="NAME,...", help="these systems, not all that there are")
+    parser.add_argument("--turns", type=int, default=5, metavar="N", help="number of runs of each system (default: 5)")
+    parser.add_argument("--scale", type=float, default=1.0, metavar="F", help="multiply all sizes and counts by F (default: 1)")
+    parser.add_argument("--only", default="", metavar="NAME,...", help="measure only these systems (default: all that are installed)")
     parser.add_argument("--variant", action="append", default=[], metavar="NAME=OPTIONS",
-                        help="trainfs with these mount options as well, as trainfs-NAME; repeatable")
-    parser.add_argument("--dir", default="/var/tmp/trainfs-bench", help="where the systems keep their data (%(default)s)")
-    parser.add_argument("--results", default="bench.json", metavar="FILE", help="what was measured (%(default)s)")
-    parser.add_argument("--show", metavar="FILE", help="measure nothing, show these results")
+                        help="also measure trainfs with these mount options, as trainfs-NAME; may be repeated")
+    parser.add_argument("--dir", default="/var/tmp/trainfs-bench", help="directory for the data of the systems (default: %(default)s)")
+    parser.add_argument("--results", default="bench.json", metavar="FILE", help="JSON file to save the results in (default: %(default)s)")
+    parser.add_argument("--show", metavar="FILE", help="print the results saved in FILE instead of measuring")
     parser.add_argument("--docs", metavar="DIR", help="write DIR/speed.md and DIR/speed.svg")
+    parser.add_argument("--page", metavar="FILE", help="replace the generated tables in this Markdown file, and keep its other text")
     args = parser.parse_args()
     if args.turns < 1 or not 0 < args.scale <= 1000:
-        parser.error("--turns takes 1 and more, --scale more than 0, up to 1000")
+        parser.error("--turns must be at least 1, and --scale greater than 0 and at most 1000")
     return args
 
 
@@ -301,10 +305,14 @@ def main():
     args = parse()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that nothing stays mounted
     try:
+        if args.page:
+            bench_report.read_page(args.page)  # Reject a wrong file before the long measurement.
         results = Results.read(args.show) if args.show else measure_all(args)
         print(bench_report.table(results))
         if args.docs:
             bench_report.write(results, args.docs)
+        if args.page:
+            bench_report.update_page(results, args.page)
     except (Failure, OSError, ValueError) as failure:
         sys.exit(f"bench: {failure}")
     except KeyboardInterrupt:
