@@ -30,7 +30,7 @@ struct Heads {
   explicit Heads(const std::vector<LogEntry>& entries) {
     if (entries.empty()) return;
     batch = raft_malloc(1);
-    KJ_REQUIRE(batch != nullptr, "no memory");
+    KJ_REQUIRE(batch != nullptr, "out of memory for Raft log entries");
     for (auto& entry : entries) {
       raft_entry head{};
       head.term = entry.term;
@@ -113,7 +113,7 @@ Consensus::Consensus(const Options& options)
     : library_(std::make_unique<Library>()), electionTimeout_(options.electionTimeout) {
   auto* raft = &library_->raft;
   int failure = raft_init(raft, nullptr, nullptr, options.self, options.address.c_str());
-  KJ_REQUIRE(failure == 0, "cannot begin", raft_strerror(failure));
+  KJ_REQUIRE(failure == 0, "cannot initialize libraft", raft_strerror(failure));
   // It puts its words together before it asks whether anybody wants them.
   raft->tracer = spdlog::should_log(spdlog::level::trace) ? &library_->tracer : nullptr;
   raft_seed(raft, options.seed);
@@ -134,8 +134,8 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
   raft_update update{};
   int failure = raft_step(&raft, &event, &update);
   if (failure != 0 && refusal != nullptr) return *refusal = failure, Effects{};
-  KJ_REQUIRE(failure == 0, "the replicas of this MDT contradict each other", raft_strerror(failure),
-             raft_errmsg(&raft));
+  KJ_REQUIRE(failure == 0, "Raft step failed; the replicas of this MDT may be inconsistent",
+             raft_strerror(failure), raft_errmsg(&raft));
 
   Effects effects;
   effects.voted = update.flags & (RAFT_UPDATE_CURRENT_TERM | RAFT_UPDATE_VOTED_FOR);
@@ -208,7 +208,8 @@ Consensus::Effects Consensus::start(Instant now, const Vote& vote, const LogPref
                                     uint64_t firstIndex, std::vector<LogEntry> entries) {
   KJ_REQUIRE(
       firstIndex + entries.size() > snapshot.last.index && firstIndex <= snapshot.last.index + 1,
-      "the log does not belong to the store", firstIndex, entries.size(), snapshot.last.index);
+      "the Raft log does not match the metadata store", firstIndex, entries.size(),
+      snapshot.last.index);
   startedAt_ = now;
   library_->snapshot = snapshot;
   Heads heads(entries);
@@ -240,15 +241,6 @@ Consensus::Effects Consensus::persisted(Instant now, uint64_t index) {
   raft_event event{};
   event.type = RAFT_PERSISTED_ENTRIES;
   event.persisted_entries.index = index;
-  return library_->step(now, event);
-}
-
-Consensus::Effects Consensus::installed(Instant now, const LogPrefix& snapshot) {
-  library_->snapshot = snapshot;
-  raft_event event{};
-  event.type = RAFT_PERSISTED_SNAPSHOT;
-  event.persisted_snapshot.metadata = toLibrary(snapshot);
-  event.persisted_snapshot.last = true;
   return library_->step(now, event);
 }
 
@@ -337,7 +329,8 @@ Consensus::Effects Consensus::compacted(Instant now, const LogPrefix& snapshot,
                                         uint64_t firstIndex) {
   if (snapshot.last == library_->snapshot.last) return {};
   KJ_REQUIRE(snapshot.last.index <= committedIndex() && snapshot.last.index + 1 >= firstIndex,
-             "a log cannot be cut where it is not committed", snapshot.last.index, firstIndex);
+             "cannot compact the Raft log beyond its committed and checkpointed entries",
+             snapshot.last.index, firstIndex);
   library_->snapshot = snapshot;
   raft_event event{};
   event.type = RAFT_SNAPSHOT;

@@ -51,7 +51,8 @@ class Consensus {
     // persisted().
     uint64_t firstIndex = 0;
     std::vector<LogEntry> append;
-    // Log and store are void: they are to be filled from `installFrom`. When they are: installed().
+    // This replica is too far behind for the leader's log. The caller takes no further steps,
+    // copies the store of `installFrom`, and starts a new Consensus on the copy.
     std::optional<LogPrefix> install;
     ReplicaId installFrom = 0;
     std::vector<Message> messages;
@@ -64,7 +65,6 @@ class Consensus {
                 std::vector<LogEntry> entries);
   Effects timeout(Instant now);  // at timeoutAt()
   Effects persisted(Instant now, uint64_t index);
-  Effects installed(Instant now, const LogPrefix& snapshot);
   // A message's head and entries, as they came: of each sender in the order in which it sent them,
   // or not at all. Nothing: it makes no sense, and the sender is not to be listened to.
   std::optional<Effects> receive(Instant now, const Member& from, std::string_view head,

@@ -56,6 +56,7 @@ class Replica {
     std::set<std::pair<ReplicaId, ReplicaId>> cut;  // from, to
     std::map<std::pair<ReplicaId, ReplicaId>, Instant> lastArrival;
     unsigned lossPercent = 0;
+    uint64_t copies = 0;  // Completed store copies.
     explicit World(uint64_t seed) : random(seed) {}
   };
 
@@ -76,10 +77,6 @@ class Replica {
     ++life_;
     inFlight_.clear();
     installing_ = false;
-    if (disk_.firstIndex + disk_.log.size() <= disk_.store.snapshot.last.index) {
-      disk_.log.clear();  // the store was another's, and newer
-      disk_.firstIndex = disk_.store.snapshot.last.index + 1;
-    }
     store_ = disk_.store;
     log_ = disk_.log;
     firstIndex_ = disk_.firstIndex;
@@ -115,7 +112,6 @@ class Replica {
   void compact() {
     auto& last = store_.snapshot.last;
     if (!alive() || last.index < firstIndex_ + 5 || installing_) return;
-    if (last.index > consensus_->committedIndex()) return;  // the store was another's, and newer
     disk_.store = store_;
     uint64_t keepFrom = last.index - world_.random.between(0, 3);
     dropBefore(disk_.log, disk_.firstIndex, keepFrom);
@@ -166,7 +162,7 @@ class Replica {
 
   void handle(Consensus::Effects effects) {
     if (effects.voted) disk_.vote = consensus_->vote();
-    if (effects.install) install(*effects.install, effects.installFrom);
+    if (effects.install) return install(effects.installFrom);
     if (!effects.append.empty()) append(effects.firstIndex, std::move(effects.append));
     for (auto& message : effects.messages) send(message);
     if (consensus_->isLeader()) {
@@ -201,29 +197,20 @@ class Replica {
     });
   }
 
-  // The sender's store, some time later: it may have gone on.
-  void install(const LogPrefix& snapshot, ReplicaId from) {
+  // As ServedMdt does: the replica takes no more steps, copies the sender's current store, and
+  // restarts on the copy with an empty log. If the copy fails, it keeps its own store and log.
+  void install(ReplicaId from) {
     installing_ = true;
-    inFlight_.clear();
-    ++life_;  // of what was to be written
+    ++life_;  // Cancels the timeout and the log writes in flight.
     later(milliseconds(world_.random.between(1, 300)), [=, this] {
       auto& source = *world_.replicas.at(from);
-      bool there = source.alive() && source.applied() >= snapshot.last.index;
-      if (!there) return install(snapshot, from);  // a real one gives up, and is asked again
-      disk_.store = store_ = source.store_;
-      disk_.log.clear();
-      log_.clear();
-      disk_.firstIndex = firstIndex_ = snapshot.last.index + 1;
-      installing_ = false;
-      handle(consensus_->installed(now(), snapshot));
-    });
-    armTimeout();
-  }
-  void armTimeout() {
-    later(milliseconds(50), [this] {
-      if (!installing_) return;
-      if (consensus_->timeoutAt() <= now()) handle(consensus_->timeout(now()));
-      armTimeout();
+      if (source.alive() && !world_.cut.contains({from, id_})) {
+        disk_.store = source.store_;
+        disk_.log.clear();
+        disk_.firstIndex = source.applied() + 1;
+        ++world_.copies;
+      }
+      start();
     });
   }
 
@@ -240,7 +227,7 @@ class Replica {
     world_.agenda.in(last - now(), [&world = world_, from = id_, to = message.to,
                                     head = message.head, entries = std::move(entries)] {
       auto& receiver = *world.replicas.at(to);
-      if (!receiver.alive()) return;
+      if (!receiver.alive() || receiver.installing_) return;
       auto effects =
           receiver.consensus_->receive(world.agenda.now, {from, addressOf(from)}, head, entries);
       REQUIRE(effects.has_value());
@@ -249,7 +236,6 @@ class Replica {
   }
 
   void apply() {
-    if (installing_) return;  // what the log has is void
     uint64_t committed = consensus_->committedIndex();
     for (auto& append : inFlight_) committed = std::min(committed, append.firstIndex - 1);
     while (applied() < committed) {
@@ -346,6 +332,7 @@ class Schedule {
   }
 
   uint64_t committed() const { return world_.committed.size(); }
+  uint64_t copies() const { return world_.copies; }
 
  private:
   void submitSome() {
@@ -430,7 +417,7 @@ TEST_CASE("when a change of members leaves the log, those count that were member
 
 TEST_CASE("replicas agree whatever is lost, late or killed") {
   uint64_t schedules = trainfs::test::longForm("TRAINFS_SCHEDULES", kSchedulesShort);
-  uint64_t first = trainfs::test::testSeed(), committed = 0;
+  uint64_t first = trainfs::test::testSeed(), committed = 0, copies = 0;
   for (uint64_t seed = first; seed < first + schedules; ++seed) {
     INFO("replay with TRAINFS_SCHEDULES=1 TRAINFS_SEED=" << seed);
     Schedule schedule(seed, seed % 3 * 2 + 1);
@@ -439,6 +426,8 @@ TEST_CASE("replicas agree whatever is lost, late or killed") {
       schedule.settle();
     }
     committed += schedule.committed();
+    copies += schedule.copies();
   }
   CHECK(committed > schedules * 10);
+  if (schedules >= kSchedulesShort) CHECK(copies > 0);
 }
