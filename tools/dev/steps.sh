@@ -8,7 +8,7 @@ die() {
   exit 1
 }
 
-# step WHAT COMMAND...: runs it with its output in the log, and shows one line: "WHAT ... 10 s (fetched 31%), 17 s".
+# step WHAT COMMAND...: runs it with its output in the log, and shows one line: "WHAT ... 10 s (downloaded 31%), 17 s".
 step() {
   local what=$1 start=$SECONDS status watcher
   shift
@@ -27,7 +27,7 @@ step() {
   if ((status != 0)); then
     say "failed"
     tail -n 25 "$LOG" >&2
-    die "failed: $what (the whole log: $LOG)"
+    die "$what failed; the full log is in $LOG"
   fi
   say "$((SECONDS - start)) s"
 }
@@ -50,8 +50,8 @@ how_far() {
   local said
   said=$(tail -c 4096 "$LOG" | grep -aoE '^(=== |(dl|pm)status:[^:]*:[0-9]+|\[[0-9]+/[0-9]+\])' | tail -n 1)
   case $said in
-    dlstatus:*) echo " (fetched ${said##*:}%)" ;;
-    pmstatus:*) echo " (unpacked ${said##*:}%)" ;;
+    dlstatus:*) echo " (downloaded ${said##*:}%)" ;;
+    pmstatus:*) echo " (installed ${said##*:}%)" ;;
     '['*) echo " $said" ;;
   esac
 }

@@ -5,7 +5,7 @@
 # from, so that any mirror and either format of that file will do.
 find_archive() {
   archive_entry || update_lists # apt knows no suites before it has lists
-  archive_entry || die "apt has no source for Debian $(release_codename)"
+  archive_entry || die "no Debian $(release_codename) repository is configured; add one to apt's sources"
 }
 
 archive_entry() {
@@ -41,12 +41,12 @@ get_tarball() { # library
     fi
   done
   find_archive
-  step "fetching $file" fetch "${ARCHIVE_URI%/}/pool/main/${TARBALL[$1]}" "$WORK/$file" "SHA256:${SHA256[$1]}"
+  step "downloading $file" fetch "${ARCHIVE_URI%/}/pool/main/${TARBALL[$1]}" "$WORK/$file" "SHA256:${SHA256[$1]}"
 }
 
 fetch() { # uri file hash
   /usr/lib/apt/apt-helper -o APT::Sandbox::User=root download-file "$@" && return
-  say "Put a file ${2##*/} with $3 into a directory and name that in TRAINFS_DEPS_SOURCES:" \
-    "once the archive drops it, snapshot.debian.org still has it."
+  say "Download ${2##*/} ($3) into a directory and set TRAINFS_DEPS_SOURCES to that directory." \
+    "If the Debian archive no longer has the file, get it from snapshot.debian.org."
   return 1
 }

@@ -11,6 +11,7 @@ readonly BUILD_PACKAGES=(
 readonly RUN_AND_TEST_PACKAGES=(
   fuse3 systemd iproute2 attr acl e2fsprogs git rsync tar sqlite3 fio util-linux-extra procps gcc libc6-dev groff-base python3-venv
   python3-numpy python3-torch python3-tqdm python3-pygal python3-h5py python3-zarr python3-lmdb
+  clang-tidy-19 clang-tools-19 shellcheck # for tools/lint, which installs ruff and mypy from PyPI
 )
 # Of these a release itself may have too old a version; its backports then have a new enough one.
 declare -rA MINIMUM=([catch2]=3.4 [libraft-dev]=0.22)
@@ -48,12 +49,12 @@ install_packages() {
   local missing name names=()
   mapfile -t missing < <(missing_packages)
   ((${#missing[@]} > 0)) || return 0
-  ((EUID == 0)) || die "packages have to be installed: run it as root (--check tells which)"
+  ((EUID == 0)) || die "installing packages requires root; run tools/deps as root (--check lists the packages)"
   update_lists # old ones name packages that are gone from the archive
   for name in "${missing[@]%% *}"; do
     if [[ -n ${MINIMUM[$name]:-} ]]; then
       [[ -n $(offered_version "$name") ]] || add_backports
-      [[ -n $(offered_version "$name") ]] || die "no $name >= ${MINIMUM[$name]} in this release or its backports"
+      [[ -n $(offered_version "$name") ]] || die "$name >= ${MINIMUM[$name]} is not available in this Debian release or its backports"
       name+==$(offered_version "$name")
     fi
     names+=("$name")
