@@ -1,0 +1,101 @@
+"""Checks the source tree:
+
+  C++      clang-format, clang-tidy
+  Python   ruff (check and format); mypy --strict outside test/
+  shell    shellcheck
+  layout   the include order and the folder sizes in tools/dev/lint/layers.toml
+
+The linters cover tracked and untracked files, except ignored files and those in
+tools/dev/lint/exempt.txt. The layout check covers exempt files too. Missing
+linters are installed first. The exit status is 0 if all checks ran and found
+nothing, and 1 otherwise.
+"""
+
+import argparse
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import exemptions
+from compilation import Compilation, prepare_default_build
+from layers import Rules
+from linters import Linters
+from tree import ROOT, Language, LintError, language, list_files
+
+ENVIRONMENT = """environment:
+  TRAINFS_LINT_CACHE  directory for ruff, mypy and cached clean results, shared
+                      by all checkouts (default: /var/cache/trainfs-lint)"""
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="tools/lint", description=__doc__, epilog=ENVIRONMENT, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("paths", nargs="*", type=Path, metavar="PATH", help="files or folders to check (default: all)")
+    parser.add_argument("--fix", action="store_true", help="format C++ and Python files before checking them")
+    parser.add_argument(
+        "--build",
+        type=Path,
+        metavar="DIR",
+        help="read compiler flags and generated headers from DIR (default: build/, which is configured if necessary)",
+    )
+    parser.add_argument("-j", "--jobs", type=int, default=2, metavar="N", help="parallel linter processes (default: 2)")
+    arguments = parser.parse_args()
+    if arguments.jobs < 1:
+        parser.error("--jobs must be at least 1")
+    return arguments
+
+
+def select(files: list[str], paths: list[Path]) -> list[str]:
+    selected: set[str] = set()
+    for path in paths or [ROOT]:
+        resolved = path.resolve()
+        found = [file for file in files if (ROOT / file).is_relative_to(resolved)]
+        if not found:
+            raise LintError(f"{path} matches no file of this checkout")
+        selected.update(found)
+    return sorted(selected)
+
+
+def check(arguments: argparse.Namespace) -> Iterator[str]:
+    """Yields the findings of all checks, the fastest checks first."""
+    files = list_files()
+    selected = select(files, arguments.paths)
+    exempt = set(exemptions.read(exemptions.EXEMPT))
+    cpp, python, shell = (
+        [path for path in selected if path not in exempt and language(path) is wanted]
+        for wanted in (Language.CPP, Language.PYTHON, Language.SHELL)
+    )
+    linters = Linters(files, exempt, arguments.jobs)
+
+    # Formatting comes first because --fix changes the files that the other checks read.
+    if cpp:
+        yield from linters.clang_format(cpp, arguments.fix)
+    if python:
+        yield from linters.ruff_format(python, arguments.fix)
+    yield from exemptions.check(set(files))
+    yield from Rules().check(files, selected)
+    if python:
+        yield from linters.ruff_check(python)
+        yield from linters.mypy([path for path in python if not path.startswith("test/")])
+    if shell:
+        yield from linters.shellcheck(shell)
+    if cpp:
+        yield from linters.clang_tidy(cpp, Compilation(arguments.build or prepare_default_build()))
+
+
+def main() -> int:
+    failed = False
+    try:
+        for finding in check(parse_arguments()):
+            print(finding, flush=True)
+            failed = True
+    except (LintError, OSError) as error:
+        print(f"tools/lint: {error}", file=sys.stderr)
+        return 1
+    print("lint failed (tools/lint --fix corrects formatting)" if failed else "lint passed")
+    return int(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
