@@ -14,8 +14,6 @@ namespace {
 
 constexpr std::chrono::seconds kReportEvery{5};
 constexpr size_t kReportsAtOnce = 1024;
-constexpr size_t kHeaderBytes = 4096;  // room that libfuse wants before the data of a write
-static_assert(kHeaderBytes >= BufferPool::kShiftBytes);
 
 template <typename Options>
 Options counted(Options options, Statistics& statistics) {
@@ -27,27 +25,34 @@ Options counted(Options options, Statistics& statistics) {
 
 Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
     : writesBack_(mds.writesBack),
-      invalidator_(inodes_, statistics_),
-      buffers_(std::make_shared<BufferPool>(kRequestBytesMax + kHeaderBytes)),
-      interrupts_(std::make_unique<InterruptWatch>(inFlight_)),
       data_(DataClient::create(counted(data, statistics_))),
       mds_(MdsClient::create(counted(mds, statistics_), *this)),
       accessTimes_(*mds_),
       appendTurns_(*mds_, coherence_, [this](InodeId inode) { return inodes_.isKept(inode); }),
       files_(*mds_, *data_, inodes_, coherence_, appendTurns_, recalls_,
              [this](InodeId inode, std::function<void()> done) {
-               invalidator_.invalidateAttributes(inode, std::move(done));
+               upper_->invalidateAttributes(inode, std::move(done));
              }),
       locks_(*mds_, heldLocks_, statistics_, [this](InodeId inode, std::function<void()> next) {
         afterAbandoned(inode, std::move(next));
       }) {
-  inodes_.onUnkept([this](InodeId inode) { invalidator_.invalidatePages(inode); });
+  inodes_.onUnkept([this](InodeId inode) { upper_->invalidatePagesLater(inode); });
   data_->onStaleSession([this] { mds_->checkSession(); });
-  mds_->start();  // it calls what has been made above
-  reporter_ = std::thread([this] { reportNowAndThen(); });
 }
 
 Client::~Client() {
+  stop();
+}
+
+void Client::start(UpperCache& upper, std::function<void()> onTick) {
+  upper_ = &upper;
+  onTick_ = std::move(onTick);
+  mds_->start();
+  reporter_ = std::thread([this] { reportNowAndThen(); });
+}
+
+void Client::stop() {
+  if (!reporter_.joinable()) return;
   {
     std::lock_guard lock(mutex_);
     stopping_ = true;
@@ -57,7 +62,6 @@ Client::~Client() {
   // What one of them still answers may ask the other, so both objects stay until both have stopped.
   mds_->stop();
   data_.reset();
-  interrupts_.reset();
 }
 
 std::string Client::chooseRoot(const std::vector<std::string>& path,
@@ -71,7 +75,7 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
     auto answered = answer->get_future();
     mds_->lookup(directory, name, [answer](Result<LookedUp> found) { answer->set_value(found); });
     if (answered.wait_until(deadline) != std::future_status::ready)
-      return so + ": no MDS answers within " + std::to_string(patience.count()) + " seconds";
+      return so + ": no MDS responded within " + std::to_string(patience.count()) + " seconds";
     auto found = answered.get();
     if (!found) return so + ": " + std::strerror(found.error().code());
     if (!found->node) return so + ": " + std::strerror(ENOENT);
@@ -82,13 +86,18 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
   return {};
 }
 
-double Client::nameTimeout(const ToldName& told, NameOf what,
-                           const Coherence::Answering& answering) {
-  auto& names = inodes_.names();
-  bool mayCache = invalidator_.hasEpochs() && answering.mayCache();
-  if (!mayCache) names.doubt(told.directory);
-  if (!mayCache || !names.add(told, what)) return 0.0;
-  return what == NameOf::kDirectory ? kDirectoryNameSeconds : Coherence::kForeverSeconds;
+bool Client::admitName(const ToldName& name, NameOf what, const Coherence::Answering& answering) {
+  if (upper_->cachesNames() && answering.mayCache()) return inodes_.names().add(name, what);
+  inodes_.names().doubt(name.directory);
+  return false;
+}
+
+bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,
+                              const Coherence::Answering& answering) {
+  if (!taken.current || !answering.mayCache()) return false;
+  std::lock_guard lock(inode.mutex);
+  // Measuring the allocated size changes the attributes without an invalidation.
+  return inode.kept && inode.changedAt == taken.changedAt && !inode.isUnmeasured();
 }
 
 // ---- what the MDS says ----
@@ -100,7 +109,9 @@ void Client::mapChanged(ClusterMap map) {
 void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
                            std::vector<InodeId> removed) {
   if (!removed.empty())
-    spdlog::error("{} open files were removed while this mount had no session", removed.size());
+    spdlog::error(
+        "{} open files were removed by other clients while this client had no MDS session",
+        removed.size());
   auto mdt = session.mdt();
   if (fresh && hadSession_.contains(mdt)) coherence_.forbid();
   if (fresh) {
@@ -134,9 +145,10 @@ void Client::loseLocks(uint16_t mdt) {
       inode->losses.add();
     }
     if (++lost <= kLinesMax)
-      spdlog::error("locks of inode {} were lost with the session", id.value);
+      spdlog::error("the file locks on inode {} were lost when the MDS session ended", id.value);
   }
-  if (lost > kLinesMax) spdlog::error("and locks of {} more", lost - kLinesMax);
+  if (lost > kLinesMax)
+    spdlog::error("the file locks on {} more inodes were lost", lost - kLinesMax);
 }
 
 void Client::afterAbandoned(InodeId id, std::function<void()> next) {
@@ -167,7 +179,7 @@ void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
         if (auto inode = inodes_.find(id); inode && inodes_.isUnreported(*inode))
           written->push_back(std::move(inode));
     reportSome(std::move(written), MdsClient::Urgency::kUrgent,
-               [this, stale, forgotten] { invalidator_.invalidate(*stale, forgotten); });
+               [this, stale, forgotten] { upper_->invalidate(*stale, forgotten); });
   });
 }
 
@@ -188,11 +200,11 @@ std::vector<FileLock> Client::heldLocks(uint16_t mdt) {
 // says.
 void Client::lapsed(uint16_t mdt) {
   lapsed_.insert(mdt);
-  spdlog::warn("no word of the MDS{} for most of a term: nothing is cached until it answers",
+  spdlog::warn("MDS lease{} not renewed; caching is disabled until the MDS responds",
                mdt == 0 ? "" : fmt::format(" of MDT{:04x}", mdt));
   coherence_.forbid();
   inodes_.forgetAll();
-  invalidator_.invalidateAll([] {});
+  upper_->invalidateAll([] {});
 }
 
 // What is kept may be any MDT's, so all have to be heard of.
@@ -208,7 +220,7 @@ void Client::allowCaching() {
   if (!lapsed_.empty()) return;
   auto version = coherence_.version();
   inodes_.forgetAll();
-  invalidator_.invalidateAll([this, version] { coherence_.allow(version); });
+  upper_->invalidateAll([this, version] { coherence_.allow(version); });
 }
 
 // ---- reports ----
@@ -239,19 +251,18 @@ void Client::reportNowAndThen() {
     lock.unlock();
     for (auto& inode : inodes_.unreported()) files_.reportInPassing(inode);
     accessTimes_.tell();
-    secondTries_.dropOld();
+    if (onTick_) onTick_();
     namesAhead_.dropIdle();
     openAhead_.dropIdle();
     readAhead_.dropOld();
     inodes_.dropIdle();
     if (auto crowded = inodes_.names().crowded(); crowded != kNoInode)
-      invalidator_.invalidate({.names = {{crowded}}}, [] {});
+      upper_->invalidate({.names = {{crowded}}}, [] {});
     lock.lock();
   }
 }
 
 bool Client::finish(std::chrono::milliseconds patience) {
-  invalidator_.setSession(nullptr);
   mds_->hurry();
   // Last reports may still wait for their turn: those that are on their way are seen as unreported,
   // too. Urgently: an fsync of a caller that is gone may wait for an OST that is away.
@@ -269,11 +280,11 @@ bool Client::finish(std::chrono::milliseconds patience) {
     bool inTime = gate->second.wait_until(lock, deadline, [&] { return *finished; });
     if (!inTime || std::chrono::steady_clock::now() >= deadline) {
       spdlog::error(
-          "the sizes of {} files could not be reported, for no MDS took them: it will ask the OSTs "
-          "for them when it gives this mount up",
+          "cannot report the sizes of {} files: no MDS responded; the MDS will recover them from "
+          "the OSTs when it evicts this client",
           left.size());
       if (!files_.writeBack().isEmpty())
-        spdlog::error("writes that were held back are lost, for their OSTs have not taken them");
+        spdlog::error("buffered writes were lost: their OSTs did not respond");
       return false;
     }
   }
@@ -284,8 +295,8 @@ bool Client::finish(std::chrono::milliseconds patience) {
                                   std::chrono::milliseconds(1)));
   if (!ended)
     spdlog::error(
-        "the session could not be ended, for no MDS answers: files stay marked as open until it "
-        "gives this mount up");
+        "cannot end the session: no MDS responded; files stay marked as open until the MDS "
+        "evicts this client");
   return ended;
 }
 

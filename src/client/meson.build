@@ -9,6 +9,7 @@ client_data_dep = declare_dependency(link_with: client_data_lib, dependencies: b
 
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
+  'client.cc',
   'base/buffer_pool.cc', 'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc',
   'cache/forgotten.cc', 'cache/inode.cc', 'cache/inodes.cc', 'cache/kept_names.cc', 'cache/name_set.cc',
   'cache/quota_rooms.cc',
@@ -17,6 +18,8 @@ client_core_lib = static_library('client_core',
   'mds/given_up_changes.cc', 'mds/held_leases.cc', 'mds/mds_call.cc', 'mds/mds_client.cc', 'mds/mds_inbox.cc',
   'mds/mds_lock_call.cc', 'mds/mds_mutation.cc', 'mds/mds_releases.cc', 'mds/mds_session.cc', 'mds/mds_sessions.cc',
   'mds/mds_slots.cc', 'mds/mds_wire.cc', 'mds/striped_directories.cc',
+  'ops/attribute_ops.cc', 'ops/call_context.cc', 'ops/data_ops.cc', 'ops/directory_reader.cc', 'ops/mutation.cc',
+  'ops/namespace_ops.cc', 'ops/open_file.cc',
   'prefetch/file_order.cc', 'prefetch/names_ahead.cc', 'prefetch/open_ahead.cc', 'prefetch/read_ahead.cc',
   'prefetch/read_pattern.cc',
   dependencies: [client_data_dep, striping, rpc])

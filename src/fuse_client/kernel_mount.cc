@@ -75,8 +75,8 @@ std::string escaped(const std::string& text) {
 
 }  // namespace
 
-KernelMount::KernelMount(Client& client, const MountOptions& options, std::function<void()> ended)
-    : client_(client), options_(options) {
+KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, std::function<void()> ended)
+    : mount_(mount), options_(options) {
   fuse_set_log_func(logFuse);
   char resolved[PATH_MAX];
   if (realpath(options.mountPoint.c_str(), resolved) == nullptr)
@@ -89,7 +89,7 @@ KernelMount::KernelMount(Client& client, const MountOptions& options, std::funct
     throw std::runtime_error("mount point " + mountPoint_ + ": " + strerror(errno));
   if (!S_ISDIR(place.st_mode))
     throw std::runtime_error("mount point " + mountPoint_ + " is not a directory");
-  client_.kernelFeatures().libfuseMended = trainfs_libfuse_uring_mended != nullptr;
+  mount_.kernelFeatures().libfuseMended = trainfs_libfuse_uring_mended != nullptr;
   if (auto reason = prepareUring(); !reason.empty()) noUring(reason);
   session_ = makeSession();
   if (session_ == nullptr)
@@ -98,14 +98,14 @@ KernelMount::KernelMount(Client& client, const MountOptions& options, std::funct
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " + lastComplaint());
   }
-  client_.invalidator().setSession(session_);
-  client_.passthrough().setDevice(fuse_session_fd(session_));
+  mount_.invalidator().setSession(session_);
+  mount_.passthrough().setDevice(fuse_session_fd(session_));
   uint32_t threads = options.threads != 0 ? options.threads
                                           : std::clamp(2 * std::thread::hardware_concurrency(),
                                                        kThreadsMin, kThreadsMax);
   loop_ = std::make_unique<ReceiveLoop>(
-      session_, client_.buffers(), threads, options.spinMicroseconds,
-      [this] { client_.interrupts().interrupted(); }, std::move(ended));
+      session_, mount_.buffers(), threads, options.spinMicroseconds,
+      [this] { mount_.interrupts().interrupted(); }, std::move(ended));
 }
 
 KernelMount::~KernelMount() {
@@ -115,7 +115,7 @@ KernelMount::~KernelMount() {
 // Whether the kernel is to be asked for io_uring: an empty answer; otherwise why not.
 std::string KernelMount::prepareUring() {
   if (options_.uring == UringMode::kOff) return "disabled by default (enable with -o uring=auto)";
-  if (!client_.kernelFeatures().libfuseMended)
+  if (!mount_.kernelFeatures().libfuseMended)
     return "this libfuse loses replies over io_uring; tools/deps builds a fixed one";
   auto state = firstLineOf(kUringSwitch);
   if (state.empty())
@@ -126,9 +126,9 @@ std::string KernelMount::prepareUring() {
   }
   uring_ = true;
   uint32_t fair = kDepthOfAll / std::max(1u, std::thread::hardware_concurrency());
-  client_.kernelFeatures().uringQueueDepth = options_.uringQueueDepth != 0
-                                                 ? options_.uringQueueDepth
-                                                 : std::clamp(fair, kDepthMin, kDepthMax);
+  mount_.kernelFeatures().uringQueueDepth = options_.uringQueueDepth != 0
+                                                ? options_.uringQueueDepth
+                                                : std::clamp(fair, kDepthMin, kDepthMax);
   return {};
 }
 
@@ -136,7 +136,7 @@ void KernelMount::noUring(const std::string& reason) {
   if (options_.uring == UringMode::kOn)
     throw std::runtime_error("FUSE over io_uring is not available: " + reason);
   if (options_.uring == UringMode::kAuto) spdlog::warn("not using FUSE over io_uring: {}", reason);
-  client_.kernelFeatures().whyNoUring = reason;
+  mount_.kernelFeatures().whyNoUring = reason;
 }
 
 fuse_session* KernelMount::makeSession() {
@@ -150,7 +150,7 @@ fuse_session* KernelMount::makeSession() {
     if (option != "atime" && option != "diratime") list.push_back(escaped(option));
   if (uring_) {
     list.push_back("io_uring");
-    list.push_back("io_uring_q_depth=" + std::to_string(client_.kernelFeatures().uringQueueDepth));
+    list.push_back("io_uring_q_depth=" + std::to_string(mount_.kernelFeatures().uringQueueDepth));
   }
   std::string joined = "-o";
   for (auto& option : list) joined += (joined.size() > 2 ? "," : "") + option;
@@ -158,7 +158,7 @@ fuse_session* KernelMount::makeSession() {
   fuse_opt_add_arg(&args, "trainfs-client");
   fuse_opt_add_arg(&args, joined.c_str());
   auto ops = fuseOps();
-  auto* session = fuse_session_new(&args, &ops, sizeof ops, &client_);
+  auto* session = fuse_session_new(&args, &ops, sizeof ops, &mount_);
   fuse_opt_free_args(&args);
   return session;
 }
@@ -168,30 +168,30 @@ void KernelMount::settle() {
   if (stat(mountPoint_.c_str(), &root) != 0)
     throw std::runtime_error("cannot access the new mount: " + std::string(strerror(errno)));
   if (uring_) settleUring();
-  auto& whyNoNames = client_.kernelFeatures().whyNoNames;
+  auto& whyNoNames = mount_.kernelFeatures().whyNoNames;
   if (!options_.keepsNames)
     whyNoNames = "-o lookupcache=none";
-  else if (!client_.invalidator().probeEpochs())
+  else if (!mount_.invalidator().probeEpochs())
     whyNoNames = "the kernel does not support FUSE epochs (needs Linux 6.16)";
   else
     probeSingleNames();
   connection_ = minor(root.st_dev);
   readaheadFile_ = "/sys/class/bdi/" + std::to_string(major(root.st_dev)) + ":" +
                    std::to_string(minor(root.st_dev)) + "/read_ahead_kb";
-  client_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);
+  mount_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);
 }
 
 void KernelMount::probeSingleNames() {
   const std::string absent = ".trainfs-nobody-has-this-name";
   struct stat none;
   (void)!stat((mountPoint_ + "/" + absent).c_str(), &none);
-  client_.invalidator().probeSingleNames(absent);
+  mount_.invalidator().probeSingleNames(absent);
 }
 
 // What was asked for the kernel may still refuse, and libfuse goes on without a word: see how
 // requests come. The first ones may come the other way, while the rings are being set up.
 void KernelMount::settleUring() {
-  auto& features = client_.kernelFeatures();
+  auto& features = mount_.kernelFeatures();
   if (!features.offersUring) return noUring("the kernel does not support it");
   for (int i = 0; i < kUringLooks && !features.cameByUring; ++i) {
     struct statvfs figures;  // asked of this program each time
@@ -206,7 +206,7 @@ std::string KernelMount::setReadahead(uint32_t kib) {
   file << kib;
   file.close();
   if (!file) return readaheadFile_ + " cannot be written";
-  client_.kernelFeatures().readaheadBytes = kib * 1024;
+  mount_.kernelFeatures().readaheadBytes = kib * 1024;
   return {};
 }
 
@@ -228,17 +228,17 @@ void KernelMount::detach(std::chrono::milliseconds patience) {
 }
 
 void KernelMount::stop() {
-  if (auto waiting = client_.inFlight().all().size(); waiting != 0)
+  if (auto waiting = mount_.inFlight().all().size(); waiting != 0)
     spdlog::error("failing {} requests on {} that got no reply from the servers", waiting,
                   mountPoint_);
-  client_.invalidator().setSession(nullptr);
+  mount_.invalidator().setSession(nullptr);
   fuse_session_exit(session_);
   loop_.reset();
   fuse_session_unmount(session_);
 }
 
 std::string KernelMount::describe() const {
-  auto& features = client_.kernelFeatures();
+  auto& features = mount_.kernelFeatures();
   auto join = [](const std::vector<std::string>& names) {
     std::string text;
     for (auto& name : names) text += (text.empty() ? "" : " ") + name;
@@ -261,7 +261,7 @@ std::string KernelMount::describe() const {
                ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per CPU"
                : "no: " + features.whyNoUring) +
           "\n";
-  auto whyNoPassthrough = client_.passthrough().whyNot();
+  auto whyNoPassthrough = mount_.passthrough().whyNot();
   text += "passthrough: " + (whyNoPassthrough.empty() ? "yes" : "no: " + whyNoPassthrough) + "\n";
   return text;
 }

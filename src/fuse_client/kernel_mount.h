@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "client/client.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/kernel/receive_loop.h"
 #include "fuse_client/mount/mount_options.h"
 
@@ -18,7 +18,7 @@ class KernelMount {
  public:
   // Throws std::runtime_error with the reason. `ended` runs once the kernel has let the mount go,
   // on a thread of this.
-  KernelMount(Client& client, const MountOptions& options, std::function<void()> ended);
+  KernelMount(FuseMount& mount, const MountOptions& options, std::function<void()> ended);
   // Ends the threads; requests that are still unanswered stay answerable until destroySession.
   ~KernelMount();
 
@@ -46,7 +46,7 @@ class KernelMount {
   void probeSingleNames();
   void noUring(const std::string& reason);
 
-  Client& client_;
+  FuseMount& mount_;
   const MountOptions& options_;
   std::string mountPoint_;  // absolute
   fuse_session* session_ = nullptr;

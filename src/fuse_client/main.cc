@@ -10,7 +10,7 @@
 #include <cstring>
 
 #include "base/descriptor_limit.h"
-#include "client/client.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/kernel_mount.h"
 #include "fuse_client/metrics.h"
 #include "fuse_client/mount/abort_watch.h"
@@ -93,8 +93,8 @@ std::string waitForSession(MdsClient& mds, const MountOptions& options) {
   }
 }
 
-std::unique_ptr<Client> makeClient(const MountOptions& options) {
-  return std::make_unique<Client>(
+std::unique_ptr<FuseMount> makeMount(const MountOptions& options) {
+  return std::make_unique<FuseMount>(
       MdsClientOptions{.servers = options.servers,
                        .fsname = options.fsname,
                        .clientName = hostName() + ":" + options.mountPoint,
@@ -107,7 +107,8 @@ std::unique_ptr<Client> makeClient(const MountOptions& options) {
                         .spinMicroseconds = options.spinMicroseconds,
                         .localReads = options.localReads,
                         .soft = options.soft,
-                        .softTimeout = options.softTimeout});
+                        .softTimeout = options.softTimeout},
+      options);
 }
 
 int serve(const MountOptions& options, Daemon& daemon) {
@@ -122,30 +123,22 @@ int serve(const MountOptions& options, Daemon& daemon) {
     daemon.failed(reason);
   };
 
-  std::unique_ptr<Client> made;
+  std::unique_ptr<FuseMount> fuse;
   try {
-    made = makeClient(options);
+    fuse = makeMount(options);
   } catch (const std::exception& error) {
     fail(error.what());
   }
-  Client& client = *made;
+  Client& client = fuse->client();
   if (auto reason = waitForSession(client.mds(), options); !reason.empty()) fail(reason);
 
   if (auto reason = client.chooseRoot(options.directory, options.connectTimeout); !reason.empty()) {
     client.mds().end(kEndPatience);  // or the others could not cache until the MDS misses this one
     fail("cannot mount a directory of " + options.fsname + ": " + reason);
   }
-  client.setLocking(options.locking);
-  if (options.passthrough) client.passthrough().want();
-  auto follow = [&client](const MountOptions& now) {
-    client.accessTimes().follow(now);
-    client.streaming().setWhich(now.streamed);
-    client.readAhead().setWindow(now.readaheadKib * kKiB);
-  };
-  follow(options);
   MountControl control(options);
-  control.onChange(follow);
-  client.setControl(&control);
+  control.onChange([&fuse](const MountOptions& now) { fuse->follow(now); });
+  fuse->setControl(&control);
 
   std::unique_ptr<MetricsEndpoint> metrics;
   std::unique_ptr<KernelMount> mount;
@@ -154,13 +147,13 @@ int serve(const MountOptions& options, Daemon& daemon) {
       fillMetrics(page, options.mountPoint, client.statistics(), client.inodes().figures(),
                   client.coherence().mayCache());
     });
-    mount = std::make_unique<KernelMount>(client, options, [ended] {
+    mount = std::make_unique<KernelMount>(*fuse, options, [ended] {
       uint64_t one = 1;
       (void)!write(ended, &one, sizeof one);
     });
     mount->settle();
     if (auto wrong = startAbortWatch(mount->connection()); !wrong.empty())
-      spdlog::warn("should this client be killed, users of the mount may hang: {}", wrong);
+      spdlog::warn("processes that use the mount may hang if this client is killed: {}", wrong);
     control.onReadahead([&mount](uint32_t kib) { return mount->setReadahead(kib); });
   } catch (const std::exception& error) {
     if (mount) mount->detach(kDetachPatience);
@@ -176,7 +169,8 @@ int serve(const MountOptions& options, Daemon& daemon) {
   if (!waitFor({ended}, 0)) {
     mount->detach(kDetachPatience);
     if (!waitFor({ended}, static_cast<int>(std::chrono::milliseconds(kUsersPatience).count())))
-      spdlog::warn("{} is still in use; its users lose it now", options.mountPoint);
+      spdlog::warn("{} is still in use; the processes that use it will get ENOTCONN",
+                   options.mountPoint);
   }
   mount->stop();
   metrics.reset();
@@ -211,7 +205,8 @@ int main(int argc, char** argv) {
   }
   if (options.checkOnly) return 0;
   if (geteuid() != 0)
-    return refuse("only root can mount trainfs: servers take the word of who mounts");
+    return refuse(
+        "only root can mount trainfs: the servers trust the user IDs that a client sends");
   if (options.remount) {
     auto wrong = remount(options.source, options.mountPoint, options.lists, options.sloppy);
     return wrong.empty() ? 0 : refuse(wrong);

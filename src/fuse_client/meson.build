@@ -13,10 +13,9 @@ pooled_new = get_option('b_sanitize') != 'none' ? [] : declare_dependency(link_a
 
 trainfs_client = executable('trainfs-client',
   'kernel_mount.cc', 'main.cc',
-  '../client/client.cc',
   'handlers/fuse_control.cc', 'handlers/fuse_counting.cc', 'handlers/fuse_create.cc', 'handlers/fuse_dir.cc',
   'handlers/fuse_file.cc', 'handlers/fuse_handle.cc', 'handlers/fuse_ioctl.cc', 'handlers/fuse_locks.cc',
-  'handlers/fuse_meta.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc', 'handlers/fuse_space.cc',
+  'handlers/fuse_meta.cc', 'handlers/fuse_mount.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc', 'handlers/fuse_space.cc',
   'handlers/fuse_statx.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
   'handlers/mount_attributes.cc',
   'kernel/fuse_passthrough.cc', 'kernel/invalidator.cc', 'kernel/name_invalidator.cc', 'kernel/receive_loop.cc',

@@ -39,7 +39,8 @@ void Forgotten::dropOldest() {
   auto inode = pasts_.front().first;
   auto past = remove(pasts_.begin());
   if (past.lossUntold)
-    spdlog::error("file {:x}: changes are lost, and nobody opened it to be told", inode.value);
+    spdlog::error("file {:x}: writes were lost, and no process reopened the file to get the error",
+                  inode.value);
   for (auto& [object, change] : past.unsynced) {
     auto [at, added] = dropped_.try_emplace(change.chain.value, change.verifier);
     if (!added && at->second != change.verifier) at->second = kVerifiersDiffer;

@@ -18,7 +18,6 @@
 #include "client/cache/quota_rooms.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
-#include "fuse_client/kernel/passage.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
@@ -85,7 +84,6 @@ struct Inode {
   uint64_t lookups = 0;  // of the kernel
   bool recent = false;   // something was told of it since Inodes looked for unused ones
   uint32_t handles = 0, writers = 0;
-  Passage passage;                             // of its handles, with -o passthrough
   bool toldOpen = false, toldWriting = false;  // the MDS was told, or may have been
   bool releasing = false;                      // and is being told that it is not open any more
   bool marked = false;  // the MDS has said that it knows of the writing, and has not been told

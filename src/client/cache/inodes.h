@@ -28,17 +28,6 @@
 
 namespace trainfs::client {
 
-// An open file or directory: fuse_file_info::fh.
-struct OpenHandle {
-  InodePtr inode;
-  bool writing = false;
-  Losses::Mark losses;      // of files
-  bool appendOnly = false;  // it was when it was opened (file_flags.h)
-  bool cached = false;  // the kernel keeps what it reads, also when others write the file meanwhile
-  bool streamed = false;                // it could, but does not (streaming.h)
-  std::atomic<uint32_t> smallReads{0};  // then
-};
-
 class Inodes {
  public:
   // Of more than that, those that nobody uses are remembered as numbers only; what the kernel keeps

@@ -24,12 +24,9 @@ bool isDue(const Attributes& attributes, const Time& now) {
 
 }  // namespace
 
-void AccessTimes::follow(const MountOptions& options) {
-  auto has = [&](const char* option) {
-    return std::ranges::find(options.kernelOptions, option) != options.kernelOptions.end();
-  };
-  files_ = !options.readOnly && !has("noatime");
-  directories_ = files_ && !has("nodiratime");
+void AccessTimes::setPolicy(Policy policy) {
+  files_ = policy.files;
+  directories_ = policy.directories;
 }
 
 bool AccessTimes::isKept(uint32_t mode, uint32_t flags, int openFlags) const {

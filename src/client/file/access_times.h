@@ -9,7 +9,6 @@
 
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
-#include "fuse_client/mount/mount_options.h"
 
 namespace trainfs::client {
 
@@ -17,8 +16,11 @@ class AccessTimes {
  public:
   explicit AccessTimes(MdsClient& mds) : mds_(mds) {}
 
-  // noatime, nodiratime, ro: at first, and after each remount.
-  void follow(const MountOptions& options);
+  // Which kinds of inodes have their access time updated. May change at any time.
+  struct Policy {
+    bool files = true, directories = true;
+  };
+  void setPolicy(Policy policy);
 
   // It was read, by somebody who opened it so.
   void read(const InodePtr& inode, int openFlags = 0);

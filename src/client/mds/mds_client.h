@@ -22,7 +22,7 @@
 
 #include "client/base/boot_clock.h"
 #include "client/base/statistics.h"
-#include "trainfs/base/config.h"
+#include "trainfs/base/host_port.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/cluster_map.h"
 #include "trainfs/protocol/file_lock.h"

@@ -2,7 +2,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "client/client.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 
@@ -20,7 +20,7 @@ void replyText(fuse_req_t req, const std::string& text) {
 
 void controlMount(fuse_req_t req, fuse_ino_t node, unsigned command, const void* in, size_t inBytes,
                   size_t outBytes) {
-  auto* control = static_cast<Client*>(fuse_req_userdata(req))->control();
+  auto* control = mountOf(req).control();
   if (node != FUSE_ROOT_ID || control == nullptr || outBytes != sizeof(ControlText)) {
     fuse_reply_err(req, ENOTTY);
   } else if (command == kGetOptions) {

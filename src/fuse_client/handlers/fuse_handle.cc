@@ -1,8 +1,8 @@
 #include "fuse_client/handlers/fuse_handle.h"
 
-#include <linux/fs.h>
+#include <fcntl.h>
 
-#include "client/client.h"
+#include "fuse_client/handlers/fuse_mount.h"
 
 namespace trainfs::client {
 
@@ -16,53 +16,50 @@ namespace {
 // A process that closes a file loses its record locks of it, and only a flush tells of that: what
 // is opened once there are such locks is flushed. Readers of mounts without any are spared the
 // request.
-void setCacheMode(fuse_file_info& file, const OpenHandle& handle, Passthrough::Way way,
+void setCacheMode(fuse_file_info& file, const KernelHandle& handle, Passthrough::Way way,
                   bool recordLocks) {
   bool direct = !handle.cached && !way.reads;
   file.backing_id = way.file;
   file.keep_cache = handle.cached || handle.streamed;
   file.direct_io = direct;
   file.parallel_direct_writes = direct;
-  file.noflush = !handle.writing && !recordLocks;
+  file.noflush = !handle.file.writing && !recordLocks;
 }
 
 }  // namespace
 
-void giveHandle(const RequestPtr& request, const InodePtr& inode, fuse_file_info file, bool writing,
-                const std::optional<Created>& created, const ObjectFile& object) {
+void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
+                const ops::Entry* created, const ObjectFile& object) {
+  auto& mount = request->mount();
   auto& client = request->client();
-  if (writing && client.passthrough().isInUse()) {  // made writable past mount.trainfs(8)
-    client.files().close(inode, writing);
+  const auto inode = opened.inode;
+  const bool writing = opened.writing;
+  if (writing && mount.passthrough().isInUse()) {  // made writable past mount.trainfs(8)
+    ops::close(client, opened);
     return request->error(EROFS);
   }
-  auto handle = std::make_unique<OpenHandle>(inode, writing);
-  {
-    std::lock_guard lock(inode->mutex);
-    handle->losses = inode->losses.newMark();
-    handle->appendOnly = writing && (inode->attributes.flags & FS_APPEND_FL);
-  }
+  auto handle = std::make_unique<KernelHandle>(std::move(opened));
   file.fh = reinterpret_cast<uint64_t>(handle.get());
   bool given;
   {
     Coherence::Answering answering(client.coherence());
     bool recordLocks = client.locks().hadRecordLocks();
     bool alone = client.files().isAlone(inode);
-    auto way = client.passthrough().enter(*inode, alone ? object : nullptr);
+    auto way = mount.passthrough().enter(*inode, alone ? object : nullptr);
     if (!writing && alone && way.file == 0) {
       // O_DIRECT goes past the cache by itself, and with all requests of a read at once.
-      handle->streamed = !(file.flags & O_DIRECT) && client.kernelFeatures().mapsDirectIo &&
-                         client.streaming().suits(*inode);
+      handle->streamed = !(file.flags & O_DIRECT) && mount.kernelFeatures().mapsDirectIo &&
+                         mount.streaming().suits(*inode);
       handle->cached = !handle->streamed;
     }
     setCacheMode(file, *handle, way, recordLocks);
-    given = created ? request->created(inode, created->taken, created->name, file, answering)
-                    : request->opened(file);
+    given = created ? request->created(*created, file, answering) : request->opened(file);
   }
   if (given) {
     handle.release();
   } else {
-    client.passthrough().leave(*inode);
-    client.files().close(inode, writing);
+    mount.passthrough().leave(*inode);
+    ops::close(client, handle->file);
   }
 }
 

@@ -5,8 +5,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "client/client.h"
-#include "client/file/file_flags.h"
+#include "client/ops/attribute_ops.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 #include "trainfs/protocol/ioctls.h"
@@ -27,12 +27,10 @@ void getFlags(fuse_req_t req, fuse_ino_t node) {
 
 // The kernel has seen to it that the caller owns the file, and may change `i` and `a`.
 void change(const RequestPtr& request, const InodePtr& inode, const SetAttrOp& op) {
-  auto set = [=] { request->changeAttributes(inode, op, [request] { request->ioctlDone({}); }); };
-  // What was stored into a mapping before belongs to the file.
-  if (op.flags & FS_IMMUTABLE_FL)
-    request->client().invalidator().invalidatePages(inode->id, set);
-  else
-    set();
+  ops::setAttributesAndInvalidate(request, inode, op, [request](Status status) {
+    if (!status) return request->error(status.error().code());
+    request->ioctlDone({});
+  });
 }
 
 void setFlags(fuse_req_t req, fuse_ino_t node, uint32_t flags) {
@@ -94,7 +92,7 @@ void wantMdt(fuse_req_t req, fuse_ino_t directory, const void* in) {
     fuse_reply_err(req, ENODEV);
     return;
   }
-  auto& wanted = static_cast<Client*>(fuse_req_userdata(req))->wantedMdts();
+  auto& wanted = mountOf(req).wantedMdts();
   wanted.want(fuse_req_ctx(req)->pid, inodeOf(req, directory), static_cast<uint16_t>(mdt));
   fuse_reply_ioctl(req, 0, nullptr, 0);
 }

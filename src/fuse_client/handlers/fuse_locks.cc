@@ -8,8 +8,8 @@
 #include <atomic>
 #include <memory>
 
-#include "client/client.h"
 #include "fuse_client/handlers/fuse_handle.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 
@@ -42,7 +42,8 @@ void complainOnce(uint32_t depth) {
   static std::atomic_flag told;
   if (!told.test_and_set())
     spdlog::warn(
-        "too many callers wait for locks at once: ENOLCK for some; io_uring_q_depth={} limits them",
+        "too many processes are waiting for file locks, so further ones get ENOLCK; raise the "
+        "mount option io_uring_q_depth={}",
         depth);
 }
 
@@ -62,12 +63,12 @@ FileLock recordLock(fuse_req_t req, fuse_ino_t node, fuse_file_info* file,
           .process = static_cast<uint32_t>(lock.l_pid)};
 }
 
-void take(fuse_req_t req, const OpenHandle* handle, const FileLock& lock, bool waits) {
+void take(fuse_req_t req, const ops::FileHandle* handle, const FileLock& lock, bool waits) {
   auto request = Request::begin(req);
   auto& client = request->client();
-  if (client.locking() == Locking::kNone) return request->error(ENOSYS);
+  if (request->mount().locking() == Locking::kNone) return request->error(ENOSYS);
   std::shared_ptr<RingPlace> place;
-  if (uint32_t depth = client.kernelFeatures().uringQueueDepth;
+  if (uint32_t depth = request->mount().kernelFeatures().uringQueueDepth;
       waits && depth != 0 && fuse_req_is_uring(req)) {
     place = RingPlace::take(depth);
     if (!place) {
@@ -87,14 +88,13 @@ void take(fuse_req_t req, const OpenHandle* handle, const FileLock& lock, bool w
 
 void drop(fuse_req_t req, const FileLock& lock) {
   auto request = Request::begin(req);
-  if (request->client().locking() == Locking::kNone) return request->error(ENOSYS);
-  request->client().locks().unlock(
-      lock, [request](Status status) { request->error(status.errnoOrZero()); });
+  if (request->mount().locking() == Locking::kNone) return request->error(ENOSYS);
+  request->client().locks().unlock(lock, request->replyWithStatus());
 }
 
 void getlk(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, struct flock* lock) {
   auto request = Request::begin(req);
-  if (request->client().locking() == Locking::kNone) return request->error(ENOSYS);
+  if (request->mount().locking() == Locking::kNone) return request->error(ENOSYS);
   request->client().locks().test(recordLock(req, node, file, *lock),
                                  [request](Result<std::optional<FileLock>> found) {
                                    if (!found) return request->error(found.error().code());
@@ -105,7 +105,7 @@ void getlk(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, struct flock* 
 void setlk(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, struct flock* lock, int waits) {
   auto wanted = recordLock(req, node, file, *lock);
   if (lock->l_type == F_UNLCK) return drop(req, wanted);
-  take(req, &handleOf(file), wanted, waits != 0);
+  take(req, &handleOf(file).file, wanted, waits != 0);
 }
 
 // The owner is the open file description. The kernel's number of it may be that of the next one
@@ -118,7 +118,7 @@ void flock(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, int operation)
                   .mode = (operation & LOCK_EX) != 0 ? LockMode::kExclusive : LockMode::kShared,
                   .process = static_cast<uint32_t>(fuse_req_ctx(req)->pid)};
   if ((operation & LOCK_UN) != 0) return drop(req, wanted);
-  take(req, &handleOf(file), wanted, (operation & LOCK_NB) == 0);
+  take(req, &handleOf(file).file, wanted, (operation & LOCK_NB) == 0);
 }
 
 }  // namespace

@@ -2,8 +2,8 @@
 
 #include <spdlog/spdlog.h>
 
-#include "client/client.h"
 #include "fuse_client/handlers/fuse_counting.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_request.h"
 
 namespace trainfs::client {
@@ -40,8 +40,8 @@ constexpr uint64_t kUnwanted[] = {FUSE_CAP_AUTO_INVAL_DATA, FUSE_CAP_WRITEBACK_C
                                   FUSE_CAP_SPLICE_WRITE};
 
 void init(void* userdata, fuse_conn_info* connection) {
-  auto& client = *static_cast<Client*>(userdata);
-  auto& features = client.kernelFeatures();
+  auto& mount = *static_cast<FuseMount*>(userdata);
+  auto& features = mount.kernelFeatures();
   auto want = [&](const Feature& wanted) {
     bool set = fuse_set_feature_flag(connection, wanted.flag);
     (set ? features.inUse : features.missing).emplace_back(wanted.name);
@@ -50,12 +50,12 @@ void init(void* userdata, fuse_conn_info* connection) {
   for (auto flag : kUnwanted) fuse_unset_feature_flag(connection, flag);
   // Without them the kernel keeps locks itself, among the processes of this mount.
   for (auto& wanted : kForLocks) {
-    if (client.locking() == Locking::kLocal)
+    if (mount.locking() == Locking::kLocal)
       fuse_unset_feature_flag(connection, wanted.flag);
     else
       want(wanted);
   }
-  client.passthrough().init(connection);
+  mount.passthrough().init(connection);
   connection->max_write = kRequestBytesMax;
   connection->max_readahead = std::min(connection->max_readahead, kReadaheadBytes);
   connection->max_background = kBackgroundMax;
@@ -70,12 +70,12 @@ void init(void* userdata, fuse_conn_info* connection) {
 }
 
 void forget(fuse_req_t req, fuse_ino_t node, uint64_t lookups) {
-  static_cast<Client*>(fuse_req_userdata(req))->inodes().forget(inodeOf(req, node), lookups);
+  mountOf(req).client().inodes().forget(inodeOf(req, node), lookups);
   fuse_reply_none(req);
 }
 
 void forgetMulti(fuse_req_t req, size_t count, fuse_forget_data* forgets) {
-  auto& inodes = static_cast<Client*>(fuse_req_userdata(req))->inodes();
+  auto& inodes = mountOf(req).client().inodes();
   for (size_t i = 0; i < count; ++i)
     inodes.forget(inodeOf(req, forgets[i].ino), forgets[i].nlookup);
   fuse_reply_none(req);
@@ -83,7 +83,7 @@ void forgetMulti(fuse_req_t req, size_t count, fuse_forget_data* forgets) {
 
 void statfs(fuse_req_t req, fuse_ino_t) {
   auto request = Request::begin(req);
-  if (fuse_req_is_uring(req)) request->client().kernelFeatures().cameByUring = true;
+  if (fuse_req_is_uring(req)) request->mount().kernelFeatures().cameByUring = true;
   request->client().mds().statfs([request](Result<FsStats> stats) {
     if (!stats) return request->error(stats.error().code());
     request->statfs(*stats);

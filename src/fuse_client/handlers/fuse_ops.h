@@ -1,5 +1,5 @@
 // The table of FUSE handlers. Each decodes a request, hands it on and returns; nothing here waits
-// for a server. With fuse_request and kernel_mount the only files that know libfuse.
+// for a server.
 #pragma once
 
 #define FUSE_USE_VERSION 318

@@ -8,8 +8,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "client/client.h"
 #include "fuse_client/handlers/fuse_counting.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -83,20 +83,24 @@ std::vector<uint32_t> groupsOf(fuse_req_t request) {
 
 }  // namespace
 
+Request::Request(fuse_req_t request, FuseMount& mount, const fuse_ctx& context)
+    : CallContext(mount.client(), {.uid = context.uid, .gid = context.gid}, context.umask),
+      request_(request),
+      mount_(mount),
+      caller_(context.pid) {}
+
 RequestPtr Request::begin(fuse_req_t raw, bool interruptible) {
-  auto& client = *static_cast<Client*>(fuse_req_userdata(raw));
-  auto request = std::make_shared<Request>(raw, client);
-  request->context_ = *fuse_req_ctx(raw);
+  auto request = std::make_shared<Request>(raw, mountOf(raw), *fuse_req_ctx(raw));
   auto beginning = requestBeginning();
   request->kind_ = beginning.kind;
   request->node_ = beginning.node;
-  request->interruptible_ = interruptible && request->context_.pid != 0;
+  request->interruptible_ = interruptible && request->caller_ != 0;
   if (request->interruptible_) begun = request;
   return request;
 }
 
 void Request::handlerReturned() {
-  if (auto request = std::move(begun)) request->client_.inFlight().enter(*request);
+  if (auto request = std::move(begun)) request->mount_.inFlight().enter(*request);
 }
 
 Request::~Request() {
@@ -105,9 +109,9 @@ Request::~Request() {
 
 bool Request::claim(int error) {
   if (answered_.exchange(true)) return false;
-  if (interruptible_) client_.inFlight().leave(*this);
+  if (interruptible_) mount_.inFlight().leave(*this);
   auto took = std::chrono::steady_clock::now() - begunAt_;
-  client_.statistics().of(kind_).add(took, error != 0);
+  client().statistics().of(kind_).add(took, error != 0);
   log(error, took);
   place_.reset();
   return true;
@@ -118,131 +122,45 @@ void Request::log(int error, std::chrono::nanoseconds took) const {
   auto level = error != 0 ? spdlog::level::debug : spdlog::level::trace;
   if (!spdlog::should_log(level)) return;
   spdlog::log(level, "{} in {:#x} by process {}: {} after {} us",
-              kRequestNames[static_cast<size_t>(kind_)], client_.inodes().ofNode(node_).value,
-              context_.pid, error != 0 ? std::strerror(error) : "done", took.count() / 1000);
+              kRequestNames[static_cast<size_t>(kind_)], client().inodes().ofNode(node_).value,
+              caller_, error != 0 ? std::strerror(error) : "done", took.count() / 1000);
 }
 
 BufferPool::Buffer Request::answerBuffer() {
   char* memory;
   size_t bytes;
   if (fuse_req_get_payload(request_, &memory, &bytes, nullptr) != 0 || bytes < kRequestBytesMax)
-    return client_.buffers().takeShifted();
+    return mount_.buffers().takeShifted();
   BufferPool::Buffer buffer(reinterpret_cast<std::byte*>(memory), [](std::byte*) {});
   ringMemory_ = buffer;
   return buffer;
 }
 
 void Request::giveUp() {
-  std::function<void()> hook;
-  {
-    std::lock_guard lock(giveUpMutex_);
-    givenUp_ = true;
-    hook.swap(giveUpHook_);
-  }
-  if (hook) hook();
+  CallContext::giveUp();
   if (ringMemory_.expired()) error(EINTR);
 }
 
-bool Request::onGiveUp(std::function<void()> hook) {
-  std::lock_guard lock(giveUpMutex_);
-  if (givenUp_) return false;
-  giveUpHook_ = std::move(hook);
-  return true;
-}
-
-void Request::change(std::function<void(Fate)> start) {
-  auto& abandoned = client_.abandonedChanges();
-  abandoned.afterAll([self = shared_from_this(), &abandoned, start = std::move(start)] {
-    // Of the end of the change and the death of its caller, whichever comes second sees the other.
-    auto first = std::make_shared<std::atomic_flag>();
-    bool wanted = self->onGiveUp([first, &abandoned, &names = self->client_.invalidator()] {
-      abandoned.add();
-      names.expireNames();
-      if (first->test_and_set()) abandoned.settled();
-    });
-    if (!wanted) return;
-    start(Fate(nullptr, [first, &abandoned](void*) {
-      if (first->test_and_set()) abandoned.settled();
-    }));
-  });
-}
-
-Identity Request::identity(Groups groups) {
-  Identity result{.uid = context_.uid, .gid = context_.gid, .groups = {}};
-  if (groups == Groups::kNo) return result;
+Identity Request::identityWithGroups() {
   if (!groups_) groups_ = groupsOf(request_);
-  result.groups = *groups_;
-  return result;
+  return {.uid = identity().uid, .gid = identity().gid, .groups = *groups_};
 }
 
-namespace {
-
-// In which names come or go.
-std::vector<InodeId> directoriesOf(const Operation& op) {
-  return std::visit(
-      [](auto& op) -> std::vector<InodeId> {
-        if constexpr (requires { op.newParent; })
-          if (op.newParent != op.parent) return {op.parent, op.newParent};
-        if constexpr (requires { op.parent; })
-          return {op.parent};
-        else
-          return {};
-      },
-      op);
+bool Request::isLastAttempt() {
+  return mount_.secondTries().has(caller_);
 }
 
-}  // namespace
-
-void Request::execute(Identity identity, Operation op, Answer<Outcome> answer) {
-  auto& names = client_.inodes().names();
-  auto changing = std::make_shared<KeptNames::Changing>(names, directoriesOf(op));
-  change([self = shared_from_this(), changing, identity = std::move(identity), op = std::move(op),
-          answer = std::move(answer)](Fate fate) mutable {
-    auto run = [self, changing, askedAt = self->client_.inodes().now(), answer = std::move(answer),
-                fate](Result<Outcome> outcome) {
-      bool late = self->answered() && outcome.ok();
-      auto told = outcome ? std::move(outcome->directories) : std::vector<Node>();
-      self->client_.inodes().takeDirectories(changing->directories(), told, askedAt);
-      if (!outcome)
-        for (auto directory : changing->directories())
-          self->client_.inodes().names().doubt(directory);
-      answer(std::move(outcome));
-      if (!late) return;
-      self->client_.inodes().forgetAll();
-      self->client_.invalidator().invalidateAll([] {});
-    };
-    self->client_.mds().execute(std::move(identity), std::move(op), std::move(run));
-  });
+void Request::holdOpen(const InodePtr& inode, const Answer<Done>& answer) {
+  mount_.secondTries().keep(caller_, inode, answer);
 }
 
-void Request::create(CreateOp op, Answer<Outcome> answer) {
-  op.umask = context_.umask;
-  auto groups = op.mode & S_ISGID ? Groups::kYes : Groups::kNo;
-  execute(identity(groups), std::move(op), std::move(answer));
-}
-
-void Request::setAttributes(const InodePtr& inode, const SetAttrOp& op,
-                            Answer<Inodes::Taken> answer) {
-  // Who is not in the file's group cannot set the set-group-ID bit.
-  auto groups = (op.mask & kSetMode) && (op.mode & S_ISGID) ? Groups::kYes : Groups::kNo;
-  change([=, self = shared_from_this(), identity = identity(groups)](Fate fate) {
-    self->client_.files().setAttributes(
-        inode, identity, op,
-        [answer, fate](Result<Inodes::Taken> taken) { answer(std::move(taken)); });
-  });
-}
-
-void Request::changeAttributes(const InodePtr& inode, const SetAttrOp& op,
-                               std::function<void()> next) {
-  setAttributes(inode, op, [=, self = shared_from_this()](Result<Inodes::Taken> taken) {
-    if (!taken) return self->error(taken.error().code());
-    self->client_.invalidator().invalidateAttributes(inode->id, next);
-  });
+Answer<Done> Request::replyWithStatus() {
+  return [self = shared_from_this()](Status status) { self->error(status.errnoOrZero()); };
 }
 
 void Request::error(int code) {
   if (!claim(code)) return;
-  if (code == ESTALE && context_.pid != 0) client_.secondTries().refused(context_.pid);
+  if (code == ESTALE && caller_ != 0) mount_.secondTries().refused(caller_);
   fuse_reply_err(request_, code);
 }
 
@@ -256,28 +174,30 @@ void Request::none() {
 
 namespace {
 
-// How long the kernel may keep attributes: not if they were recalled since they were taken.
+// How long the kernel may cache a reply, in seconds.
 double attributesTimeout(Inode& inode, const Inodes::Taken& taken,
                          const Coherence::Answering& answering) {
-  if (!taken.current || !answering.mayCache()) return 0.0;
-  std::lock_guard lock(inode.mutex);
-  // The kernel is not told when what the file takes has been measured.
-  bool last = inode.kept && inode.changedAt == taken.changedAt && !inode.isUnmeasured();
-  return last ? Coherence::kForeverSeconds : 0.0;
+  return Client::admitsAttributes(inode, taken, answering) ? Coherence::kForeverSeconds : 0.0;
+}
+
+double nameTimeout(Client& client, const ToldName& name, NameOf what,
+                   const Coherence::Answering& answering) {
+  if (!client.admitName(name, what, answering)) return 0.0;
+  return what == NameOf::kDirectory ? kDirectoryNameSeconds : Coherence::kForeverSeconds;
 }
 
 }  // namespace
 
-fuse_entry_param entryOf(Client& client, Inode& inode, const Inodes::Taken& taken,
+fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& taken,
                          const ToldName& name, const Coherence::Answering& answering) {
   fuse_entry_param entry{};
-  entry.ino = client.inodes().nodeOf(inode.id);
+  entry.ino = mount.client().inodes().nodeOf(inode.id);
   entry.generation = 0;  // numbers are never reused
   entry.attr = toStat(taken.attributes);
   auto what = S_ISDIR(entry.attr.st_mode) ? NameOf::kDirectory : NameOf::kOther;
-  client.toldDirectories().tell({name.directory, name.name},
-                                what == NameOf::kDirectory ? inode.id : kNoInode);
-  entry.entry_timeout = client.nameTimeout(name, what, answering);
+  mount.toldDirectories().tell({name.directory, name.name},
+                               what == NameOf::kDirectory ? inode.id : kNoInode);
+  entry.entry_timeout = nameTimeout(mount.client(), name, what, answering);
   entry.attr_timeout = attributesTimeout(inode, taken, answering);
   return entry;
 }
@@ -292,34 +212,38 @@ Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
   return taken;
 }
 
-void Request::entry(const InodePtr& inode, Inodes::Taken taken, const ToldName& name) {
+void Request::entry(const Result<ops::Entry>& found) {
+  if (!found) return error(found.error().code());
+  auto& inode = found->inode;
+  if (!inode) return noEntry(found->name);
   if (!claim()) return;
-  taken = withoutRace(*inode, taken);
-  client_.inodes().addLookup(inode);
-  Coherence::Answering answering(client_.coherence());
-  auto entry = entryOf(client_, *inode, taken, name, answering);
-  if (fuse_reply_entry(request_, &entry) != 0) client_.inodes().forget(inode->id, 1);
+  auto taken = withoutRace(*inode, found->taken);
+  client().inodes().addLookup(inode);
+  Coherence::Answering answering(client().coherence());
+  auto entry = entryOf(mount_, *inode, taken, found->name, answering);
+  if (fuse_reply_entry(request_, &entry) != 0) client().inodes().forget(inode->id, 1);
 }
 
 void Request::noEntry(const ToldName& name) {
   if (!claim()) return;
-  client_.toldDirectories().tell({name.directory, name.name}, kNoInode);
-  Coherence::Answering answering(client_.coherence());
-  fuse_entry_param entry{.entry_timeout = client_.nameTimeout(name, NameOf::kOther, answering)};
+  mount_.toldDirectories().tell({name.directory, name.name}, kNoInode);
+  Coherence::Answering answering(client().coherence());
+  fuse_entry_param entry{.entry_timeout = nameTimeout(client(), name, NameOf::kOther, answering)};
   if (entry.entry_timeout != 0.0)
     fuse_reply_entry(request_, &entry);
   else
     fuse_reply_err(request_, ENOENT);
 }
 
-bool Request::created(const InodePtr& inode, Inodes::Taken taken, const ToldName& name,
-                      const fuse_file_info& file, const Coherence::Answering& answering) {
+bool Request::created(const ops::Entry& entry, const fuse_file_info& file,
+                      const Coherence::Answering& answering) {
   if (!claim()) return false;
-  taken = withoutRace(*inode, taken);
-  client_.inodes().addLookup(inode);
-  auto entry = entryOf(client_, *inode, taken, name, answering);
-  if (fuse_reply_create(request_, &entry, &file) == 0) return true;
-  client_.inodes().forget(inode->id, 1);
+  auto& inode = entry.inode;
+  auto taken = withoutRace(*inode, entry.taken);
+  client().inodes().addLookup(inode);
+  auto reply = entryOf(mount_, *inode, taken, entry.name, answering);
+  if (fuse_reply_create(request_, &reply, &file) == 0) return true;
+  client().inodes().forget(inode->id, 1);
   return false;
 }
 
@@ -330,7 +254,7 @@ bool Request::opened(const fuse_file_info& file) {
 void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
   if (!claim()) return;
   auto attributes = toStat(taken.attributes);
-  Coherence::Answering answering(client_.coherence());
+  Coherence::Answering answering(client().coherence());
   fuse_reply_attr(request_, &attributes,
                   attributesTimeout(inode, withoutRace(inode, taken), answering));
 }
@@ -338,7 +262,7 @@ void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
 void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {
   if (!claim()) return;
   auto attributes = toStatx(taken.attributes);
-  Coherence::Answering answering(client_.coherence());
+  Coherence::Answering answering(client().coherence());
   fuse_reply_statx(request_, 0, &attributes, attributesTimeout(inode, taken, answering));
 }
 
@@ -353,7 +277,7 @@ bool Request::bytes(std::span<const std::byte> data) {
 
 // Only of a single part libfuse sees that it is in the ring already.
 void Request::read(std::span<const iovec> parts) {
-  for (auto& part : parts) client_.statistics().of(kind_).bytes += part.iov_len;
+  for (auto& part : parts) client().statistics().of(kind_).bytes += part.iov_len;
   if (parts.size() == 1)
     bytes({static_cast<const std::byte*>(parts[0].iov_base), parts[0].iov_len});
   else if (claim())
@@ -361,7 +285,7 @@ void Request::read(std::span<const iovec> parts) {
 }
 
 void Request::written(size_t bytes) {
-  client_.statistics().of(kind_).bytes += bytes;
+  client().statistics().of(kind_).bytes += bytes;
   if (claim()) fuse_reply_write(request_, bytes);
 }
 
@@ -411,8 +335,12 @@ void Request::xattr(const std::string& value, size_t size) {
     fuse_reply_buf(request_, value.data(), value.size());
 }
 
+FuseMount& mountOf(fuse_req_t request) {
+  return *static_cast<FuseMount*>(fuse_req_userdata(request));
+}
+
 InodeId inodeOf(fuse_req_t request, fuse_ino_t node) {
-  return static_cast<Client*>(fuse_req_userdata(request))->inodes().ofNode(node);
+  return mountOf(request).client().inodes().ofNode(node);
 }
 
 }  // namespace trainfs::client

@@ -19,14 +19,18 @@
 #include "client/base/statistics.h"
 #include "client/cache/coherence.h"
 #include "client/cache/inodes.h"
+#include "client/ops/call_context.h"
+#include "client/ops/namespace_ops.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "trainfs/protocol/file_lock.h"
 
 namespace trainfs::client {
 
-class Client;
+class FuseMount;
 
-class Request : public std::enable_shared_from_this<Request>, public InFlight::Link {
+class Request final : public CallContext,
+                      public std::enable_shared_from_this<Request>,
+                      public InFlight::Link {
  public:
   // `interruptible`: the caller may be killed while it waits, once the handler has returned.
   // Nothing that the request still does after that may rely on what came in the kernel's ring, or
@@ -35,11 +39,11 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
   // To be called after each handler, on its thread: until then it reads what came with the request,
   // which must not be answered by another thread.
   static void handlerReturned();
-  Request(fuse_req_t request, Client& client) : request_(request), client_(client) {}
-  ~Request();
+  Request(fuse_req_t request, FuseMount& mount, const fuse_ctx& context);
+  ~Request() override;
 
-  Client& client() { return client_; }
-  int caller() const { return context_.pid; }  // thread id; 0: the kernel itself
+  FuseMount& mount() { return mount_; }
+  int caller() const { return caller_; }  // thread id; 0: the kernel itself
   bool answered() const { return answered_.load(std::memory_order_acquire); }
   std::chrono::nanoseconds age() const { return std::chrono::steady_clock::now() - begunAt_; }
 
@@ -60,32 +64,29 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
 
   // Answers EINTR, for a caller that is being killed; unless somebody has the ring's memory, who
   // must answer soon then.
-  void giveUp();
-  // Runs `hook` before that, so that what the caller leaves behind is ordered before all that comes
-  // later. False: it was given up already.
-  bool onGiveUp(std::function<void()> hook);
-  // Runs `start` after the changes whose callers were killed, or not at all if this one is killed
-  // meanwhile; once. The fate is to be held until it is known whether the change happened.
-  using Fate = std::shared_ptr<void>;
-  void change(std::function<void(Fate)> start);
+  void giveUp() override;
+  bool hasGivenUp() const override { return answered(); }
   // Keeps the place until it is answered. Before any other thread knows of the request.
   void keep(Places::Place place) { place_ = std::move(place); }
 
-  // The caller, with supplementary groups if the operation depends on them.
-  enum class Groups { kNo, kYes };
-  // Groups only where the handler has asked for them before: the kernel's request ends with the
-  // answer, which may be that the caller was killed.
-  Identity identity(Groups groups = Groups::kNo);
+  // Only the first call asks the kernel, and it must come from the handler: the kernel's request
+  // ends with the reply, and a killed caller may get its reply at any time after that.
+  Identity identityWithGroups() override;
+  // See SecondTries.
+  bool isLastAttempt() override;
+  void holdOpen(const InodePtr& inode, const Answer<Done>& answer) override;
+
+  // Returns an answer that replies with the status.
+  Answer<Done> replyWithStatus();
 
   void error(int code);  // 0: done
   bool succeed();        // false: the caller is gone
   void none();
-  // A name and the inode behind it; the kernel counts a lookup.
-  void entry(const InodePtr& inode, Inodes::Taken taken, const ToldName& name);
-  void noEntry(const ToldName& name);  // it does not exist
+  // A directory entry, positive or negative. For a positive one the kernel counts a lookup.
+  void entry(const Result<ops::Entry>& found);
   // False: the caller is gone, and the file is not open.
-  bool created(const InodePtr& inode, Inodes::Taken taken, const ToldName& name,
-               const fuse_file_info& file, const Coherence::Answering& answering);
+  bool created(const ops::Entry& entry, const fuse_file_info& file,
+               const Coherence::Answering& answering);
   bool opened(const fuse_file_info& file);
   void attributes(Inode& inode, const Inodes::Taken& taken);
   void attributesWithBirth(Inode& inode, const Inodes::Taken& taken);  // statx
@@ -100,29 +101,18 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
   // size 0: only how long it is.
   void xattr(const std::string& value, size_t size);
 
-  // Runs a change of names for this request. If the caller is gone when the answer comes, so is the
-  // kernel's lock on the name: it may have looked meanwhile and remember what is true no more, so
-  // it is made to forget.
-  void execute(Identity identity, Operation op, Answer<Outcome> answer);
-  // The same for what makes an inode: with the caller's umask, and groups if they count.
-  void create(CreateOp op, Answer<Outcome> answer);
-  // The same for a change of attributes, in the handler if it sets a mode.
-  void setAttributes(const InodePtr& inode, const SetAttrOp& op, Answer<Inodes::Taken> answer);
-  // In a call of which the kernel does not know that it sets any: has it ask for them anew; then
-  // `next`. An error is answered.
-  void changeAttributes(const InodePtr& inode, const SetAttrOp& op, std::function<void()> next);
-
   fuse_req_t raw() { return request_; }
 
  private:
   bool claim(int error = 0);  // true once: the caller of claim() answers
   // What is to be answered of the inode, not current if the kernel must not keep it.
   Inodes::Taken withoutRace(Inode& inode, Inodes::Taken taken) const;
+  void noEntry(const ToldName& name);
   void log(int error, std::chrono::nanoseconds took) const;
 
   fuse_req_t request_;
-  Client& client_;
-  fuse_ctx context_{};
+  FuseMount& mount_;
+  const int caller_;
   std::optional<std::vector<uint32_t>> groups_;  // of the caller, once asked for
   bool interruptible_ = false;
   RequestKind kind_ = RequestKind::kOther;
@@ -133,17 +123,16 @@ class Request : public std::enable_shared_from_this<Request>, public InFlight::L
   std::atomic<bool> answered_{false};
   Places::Place place_;
   std::weak_ptr<std::byte> ringMemory_;
-  std::mutex giveUpMutex_;
-  bool givenUp_ = false;
-  std::function<void()> giveUpHook_;
 };
 using RequestPtr = std::shared_ptr<Request>;
 
 struct stat toStat(const Attributes& attributes);
 
 // A name and its inode, with how long the kernel may keep either.
-fuse_entry_param entryOf(Client& client, Inode& inode, const Inodes::Taken& taken,
+fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& taken,
                          const ToldName& name, const Coherence::Answering& answering);
+
+FuseMount& mountOf(fuse_req_t request);
 
 // The kernel's number of an inode is the inode's own, but for the root of the mount.
 InodeId inodeOf(fuse_req_t request, fuse_ino_t node);

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "client/client.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "striping/layout_text.h"
 
 namespace trainfs::client {
@@ -27,8 +27,9 @@ void line(std::string& text, std::string_view name, std::string_view state,
   text.append(name).append("\t").append(state).append("\t").append(detail).append("\n");
 }
 
-std::string features(Client& client) {
-  auto& kernel = client.kernelFeatures();
+std::string features(FuseMount& mount) {
+  auto& client = mount.client();
+  auto& kernel = mount.kernelFeatures();
   std::string text;
   utsname system{};
   uname(&system);
@@ -45,14 +46,14 @@ std::string features(Client& client) {
     line(text, "io_uring", "yes", std::to_string(kernel.uringQueueDepth) + " requests per CPU");
   else
     line(text, "io_uring", "no", kernel.whyNoUring);
-  if (auto whyNot = client.passthrough().whyNot(); whyNot.empty())
+  if (auto whyNot = mount.passthrough().whyNot(); whyNot.empty())
     line(text, "passthrough", "yes",
          "for files of at least 1 MiB that are stored in one object on a local OST");
   else
     line(text, "passthrough", "no", whyNot);
   if (kernel.whyNoNames.empty())
     line(text, "epochs", "yes",
-         client.invalidator().forgetsSingleNames()
+         mount.invalidator().forgetsSingleNames()
              ? "directory entries are cached until they are recalled"
              : "directory entries are cached; a recall invalidates all of them, because this "
                "kernel keeps negative entries");
@@ -74,8 +75,8 @@ std::string features(Client& client) {
        "not used, because the kernel would ignore size changes by other clients");
   constexpr std::string_view kLocking[] = {"cluster-wide", "local to this mount",
                                            "none (-o noflock)"};
-  line(text, "locks", client.locking() == Locking::kNone ? "no" : "yes",
-       kLocking[static_cast<int>(client.locking())]);
+  line(text, "locks", mount.locking() == Locking::kNone ? "no" : "yes",
+       kLocking[static_cast<int>(mount.locking())]);
   if (size_t osts = client.data().localOsts(); osts > 0)
     line(text, "local_reads", "yes",
          std::to_string(osts) + " OSTs on this machine are read directly, bypassing the OSS");
@@ -165,7 +166,7 @@ void defaultLayout(const RequestPtr& request, size_t size) {
 void mountAttribute(const RequestPtr& request, std::string_view name, size_t size) {
   constexpr std::string_view kNames = "names.";
   name.remove_prefix(kMountAttributes.size());
-  if (name == "features") return tell(request, features(request->client()), size);
+  if (name == "features") return tell(request, features(request->mount()), size);
   if (name == "stats") return tell(request, request->client().statistics().text(), size);
   if (name == "servers") return servers(request, size);
   if (name == "layout") return defaultLayout(request, size);

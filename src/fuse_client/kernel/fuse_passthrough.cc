@@ -44,10 +44,10 @@ void Passthrough::init(fuse_conn_info* connection) {
 }
 
 std::string Passthrough::whyNot() const {
-  if (!wanted_) return "off unless asked for (-o ro,passthrough)";
-  if (!inUse_) return "the kernel has none (Linux 6.9)";
+  if (!wanted_) return "disabled by default (enable with -o ro,passthrough)";
+  if (!inUse_) return "needs Linux 6.9 or newer";
   if (int error = refusal_)
-    return std::string("the kernel refuses an OST's files: ") + strerror(error);
+    return std::string("the kernel rejected an OST's object file: ") + strerror(error);
   return {};
 }
 
@@ -68,7 +68,7 @@ Passthrough::Way Passthrough::enter(Inode& inode, const ObjectFile& file) {
   if (!inUse_) return {};
   std::lock_guard lock(inode.mutex);
   bool whole = file && isWhole(inode, **file);
-  int32_t number = inode.passage.enter([&] { return whole ? open(**file) : 0; });
+  int32_t number = passageOf(inode.id).enter([&] { return whole ? open(**file) : 0; });
   return {number, whole && number != 0};
 }
 
@@ -77,9 +77,19 @@ void Passthrough::leave(Inode& inode) {
   uint32_t unused;
   {
     std::lock_guard lock(inode.mutex);
-    unused = inode.passage.leave();
+    auto& passage = passageOf(inode.id);
+    unused = passage.leave();
+    if (passage.isIdle()) {
+      std::lock_guard mapLock(mutex_);
+      passages_.erase(inode.id);
+    }
   }
   if (unused != 0) ::ioctl(device_, kCloseBacking, &unused);
+}
+
+Passage& Passthrough::passageOf(InodeId inode) {
+  std::lock_guard lock(mutex_);
+  return passages_[inode];
 }
 
 // Returns the kernel's number of it, or 0.
@@ -94,7 +104,8 @@ int32_t Passthrough::open(int file) {
   if (number > 0) return number;
   int error = errno;
   if (refusal_.exchange(error) == 0)
-    spdlog::warn("the kernel refuses to read an OST's files by itself: {}", strerror(error));
+    spdlog::warn("passthrough is disabled: the kernel rejected an OST's object file: {}",
+                 strerror(error));
   return 0;
 }
 

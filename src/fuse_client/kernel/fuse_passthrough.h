@@ -7,11 +7,14 @@
 
 #include <atomic>
 #include <functional>
+#include <mutex>
 #include <string>
+#include <unordered_map>
 
 #include "client/cache/inodes.h"
 #include "client/file/file_io.h"
 #include "client/oss/data_client.h"
+#include "fuse_client/kernel/passage.h"
 
 struct fuse_conn_info;
 
@@ -47,12 +50,16 @@ class Passthrough {
 
  private:
   int32_t open(int file);
+  Passage& passageOf(InodeId inode);
 
   DataClient& data_;
   FileIo& files_;
   int device_ = -1;
   bool wanted_ = false, inUse_ = false;
   std::atomic<int> refusal_{0};  // errno
+  // Of the open files. mutex_ guards the map and is taken last; an inode's mutex guards its entry.
+  std::mutex mutex_;
+  std::unordered_map<InodeId, Passage> passages_;
 };
 
 }  // namespace trainfs::client

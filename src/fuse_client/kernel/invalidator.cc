@@ -52,7 +52,7 @@ void Invalidator::raiseEpoch(fuse_session* session) {
 }
 
 // A notification of attributes alone never waits.
-void Invalidator::forgetAcls(InodeId inode) {
+void Invalidator::invalidateAcls(InodeId inode) {
   std::lock_guard lock(mutex_);
   if (session_ != nullptr) fuse_lowlevel_notify_inval_inode(session_, inodes_.nodeOf(inode), -1, 0);
 }
@@ -71,7 +71,7 @@ void Invalidator::add(Job job) {
   changed_.notify_all();
 }
 
-void Invalidator::invalidatePages(InodeId inode) {
+void Invalidator::invalidatePagesLater(InodeId inode) {
   std::lock_guard lock(mutex_);
   stalePages_.insert(inode);
   changed_.notify_all();

@@ -11,23 +11,24 @@
 
 #include "client/base/statistics.h"
 #include "client/cache/inodes.h"
+#include "client/upper_cache.h"
 #include "fuse_client/kernel/name_invalidator.h"
 
 struct fuse_session;
 
 namespace trainfs::client {
 
-class Invalidator {
+class Invalidator final : public UpperCache {
  public:
   Invalidator(Inodes& inodes, Statistics& statistics);
-  ~Invalidator();
+  ~Invalidator() override;
 
   // From then on there is a kernel to talk to. Before, invalidation has nothing to do. nullptr: no
   // more.
   void setSession(fuse_session* session);
   // Whether the kernel can be told to look every name up again (Linux 6.16). Until setSession's
   // caller has asked for that, it keeps none.
-  bool hasEpochs() const { return hasEpochs_; }
+  bool cachesNames() const override { return hasEpochs_; }
   bool probeEpochs();
   // Finds out whether it can be told to forget one name of the root, which has just been looked up
   // and is not there: Linux 6.19 to 7.1 ignore that, and keep absent names. Until it is known that
@@ -37,22 +38,16 @@ class Invalidator {
 
   // Every name is looked up again when it is used next, and what is mounted on one goes. At once,
   // from any thread but a request's.
-  void expireNames();
+  void expireNames() override;
   // What the kernel keeps of the inode's ACLs, and what it is being told of them right now: an
   // answer that leaves afterwards serves who asked, and nobody else. At once, from any thread.
-  void forgetAcls(InodeId inode);
+  void invalidateAcls(InodeId inode) override;
   // Runs `done` afterwards. Pages wait for reads of them that are under way.
-  void invalidate(Inodes::Stale stale, std::function<void()> done);
-  void invalidateAttributes(InodeId inode, std::function<void()> done) {
-    invalidate({.attributes = {inode}}, std::move(done));
-  }
-  void invalidatePages(InodeId inode, std::function<void()> done) {
-    invalidate({.data = {inode}}, std::move(done));
-  }
+  void invalidate(Inodes::Stale stale, std::function<void()> done) override;
   // Some time soon.
-  void invalidatePages(InodeId inode);
+  void invalidatePagesLater(InodeId inode) override;
   // Names, attributes and pages of all inodes; then runs `done`.
-  void invalidateAll(std::function<void()> done);
+  void invalidateAll(std::function<void()> done) override;
 
  private:
   struct Job {

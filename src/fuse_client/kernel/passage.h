@@ -28,6 +28,7 @@ class Passage {
   }
   // It was closed, or not given. Returns the number that nobody names any more, or 0.
   int32_t leave() { return --handles_ == 0 ? std::exchange(file_, 0) : 0; }
+  bool isIdle() const { return handles_ == 0; }
 
  private:
   uint32_t handles_ = 0;

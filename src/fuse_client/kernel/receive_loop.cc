@@ -32,7 +32,8 @@ size_t dataBytesOf(const fuse_buf& request) {
 }  // namespace
 
 BufferPool::Buffer ReceiveLoop::keep() {
-  KJ_REQUIRE(current != nullptr, "a write that was not received here, or is kept already");
+  KJ_REQUIRE(current != nullptr,
+             "the buffer of this write was not received on this thread, or was already taken");
   return std::move(current);
 }
 

@@ -31,13 +31,13 @@ bool Streaming::isHere(InodeId file, const Layout& layout) const {
 }
 
 // In a row: the kernel cuts a small end off each large read into memory that begins within a page.
-void Streaming::noteRead(OpenHandle& handle, size_t bytes) {
-  handle.inode->streamedBytes += bytes;
+void Streaming::noteRead(KernelHandle& handle, size_t bytes) {
+  handle.file.inode->streamedBytes += bytes;
   if (bytes >= kReadBytesLeast) {
     handle.smallReads = 0;
   } else if (++handle.smallReads == kSmallReadsMax) {
     // The files of a directory are read alike, and often once each.
-    if (auto directory = inodes_.find(wantPages(*handle.inode))) wantPages(*directory);
+    if (auto directory = inodes_.find(wantPages(*handle.file.inode))) wantPages(*directory);
   }
 }
 

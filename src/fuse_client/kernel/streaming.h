@@ -9,6 +9,7 @@
 
 #include "client/cache/inodes.h"
 #include "client/oss/data_client.h"
+#include "fuse_client/kernel/kernel_handle.h"
 #include "fuse_client/mount/mount_options.h"
 
 namespace trainfs::client {
@@ -22,7 +23,7 @@ class Streaming {
   bool suits(Inode& file);
 
   // Of a handle that is streamed.
-  void noteRead(OpenHandle& handle, size_t bytes);
+  void noteRead(KernelHandle& handle, size_t bytes);
   // Each mmap(2) of such a handle drops the file's pages, also those of other processes.
   void noteMapped(Inode& file) { wantPages(file); }
 

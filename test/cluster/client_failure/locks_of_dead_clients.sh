@@ -54,7 +54,7 @@ waiter.start("record ex 0 0")
 clocked(waiter)
 os.kill(daemon("client1"), signal.SIGCONT)
 log = f"{cluster}/log/client1.log"
-until(lambda: "locks of inode " in open(log).read(), "the client says what it lost")
+until(lambda: "file locks on inode " in open(log).read(), "the client says what it lost")
 expect(holder.now("record ex 20 5"), "EIO", "another lock of who has lost one")
 expect(holder.now("record un 0 10"), "ok", "letting go of what is lost")
 expect(holder.now("record ex 0 10 nb"), "EAGAIN", "what another has now")

@@ -146,4 +146,4 @@ exec 5<&-
 umount "$a"
 mount_by_hand ro "$a"
 ! passes file || fail "passes without the option"
-[[ $(in_use) == "no: off unless asked for"* ]] || fail "passthrough: $(in_use)"
+[[ $(in_use) == "no: disabled by default"* ]] || fail "passthrough: $(in_use)"

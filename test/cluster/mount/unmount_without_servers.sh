@@ -61,7 +61,7 @@ body() {
   cat "$WORK/data" >&6
   minicluster kill mds0
   ends "$(client_of client0)"
-  grep -q "could not be reported, for no MDS took them\|could not be ended, for no MDS answers" <(log) ||
+  grep -q "cannot report the sizes of .* files: no MDS responded\|cannot end the session: no MDS responded" <(log) ||
     fail "the log does not tell of the MDS"
   exec 6>&-
   minicluster start mds0 >/dev/null

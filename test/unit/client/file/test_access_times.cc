@@ -64,12 +64,9 @@ TEST_CASE("nothing is noted where nobody wants it") {
     return fixture.seen() != Time{1, 0};
   };
   CHECK_FALSE(read(O_NOATIME));
-  MountOptions options;
-  options.kernelOptions = {"noatime"};
-  fixture.times.follow(options);
+  fixture.times.setPolicy({.files = false, .directories = false});
   CHECK_FALSE(read());
-  options.kernelOptions = {"nodiratime"};
-  fixture.times.follow(options);
+  fixture.times.setPolicy({.files = true, .directories = false});
   fixture.inode->attributes.flags = FS_NOATIME_FL;
   CHECK_FALSE(read());
   fixture.inode->attributes.flags = 0;

@@ -1,0 +1,183 @@
+#include "client/ops/attribute_ops.h"
+
+#include <linux/fs.h>
+#include <sys/stat.h>
+
+#include <functional>
+#include <mutex>
+#include <utility>
+
+#include "client/ops/mutation.h"
+#include "striping/directory_stripes.h"
+#include "striping/layout_text.h"
+#include "trainfs/protocol/absent_xattrs.h"
+#include "trainfs/protocol/acl_names.h"
+
+namespace trainfs::client::ops {
+
+namespace {
+
+// The kernel leaves these bits to the file system, so it has not checked this.
+bool mayClearPrivileges(Inode& inode, const Identity& caller) {
+  std::lock_guard lock(inode.mutex);
+  auto& attributes = inode.attributes;
+  return caller.uid == 0 || caller.uid == attributes.uid || S_ISDIR(attributes.mode) ||
+         (attributes.mode & (S_ISUID | S_ISGID)) == 0;
+}
+
+void sendAttributes(const CallPtr& call, const InodePtr& inode, const SetAttrOp& op,
+                    Answer<Inodes::Taken> answer) {
+  // Only a member of the file's group can set the set-group-ID bit.
+  bool setsGroupBit = (op.mask & kSetMode) != 0 && (op.mode & S_ISGID) != 0;
+  auto identity = setsGroupBit ? call->identityWithGroups() : call->identity();
+  startMutation(call, [&client = call->client(), inode, op, identity,
+                       answer = std::move(answer)](const Result<InDoubt>& started) {
+    if (!started) return answer(started.error());
+    client.files().setAttributes(
+        inode, identity, op,
+        [answer, inDoubt = *started](const Result<Inodes::Taken>& taken) { answer(taken); });
+  });
+}
+
+// ---- extended attributes ----
+
+// The MDS computes these; it does not store them with the others.
+bool isVirtualXattr(std::string_view name) {
+  return name == striping::kLayoutXattr || name == striping::kStripesXattr;
+}
+
+// True if a reply to a request sent at `askedAt` is still valid, and stays so until a recall.
+bool isCachedSince(Client& client, Inode& inode, Instant askedAt) {
+  std::lock_guard lock(inode.mutex);
+  return client.coherence().mayCache() && inode.known && inode.kept && inode.changedAt <= askedAt;
+}
+
+// True if the cached attributes show that the inode has none of these xattrs and ACLs.
+bool isKnownAbsent(Client& client, Inode& inode, uint8_t xattrBits, uint8_t aclBits) {
+  if (!isCachedSince(client, inode, client.inodes().now())) return false;
+  std::lock_guard lock(inode.mutex);
+  return (inode.attributes.absentXattrs & xattrBits) == xattrBits &&
+         (inode.attributes.acls & aclBits) == 0;
+}
+
+// The kernel caches an ACL until it next requests the attributes, which fgetxattr(2) does not do.
+// So it must not cache one that other clients may change without a recall.
+void getAcl(const CallPtr& call, const InodePtr& inode, AclBits which, std::string name,
+            Answer<std::string> answer) {
+  auto& client = call->client();
+  const Instant askedAt = client.inodes().now();
+  if (isKnownAbsent(client, *inode, 0, which)) return answer(Errno(ENODATA));
+  auto replied = [call, &client, inode, askedAt,
+                  answer = std::move(answer)](Result<std::string> value) {
+    // Without a waiting caller, the kernel may be evicting the inode.
+    if (call->hasGivenUp()) return answer(Errno(EINTR));
+    if (!isCachedSince(client, *inode, askedAt)) client.upperCache().invalidateAcls(inode->id);
+    answer(std::move(value));
+  };
+  client.mds().getxattr(inode->id, std::move(name), std::move(replied));
+}
+
+// Changing an xattr also changes the ctime, and may change the layout or the mode. Holds `pass`
+// until the reply. Runs `retry`, if set, when the MDS needs a recall acknowledged first.
+void changeXattr(const CallPtr& call, InodeId id, Identity identity, Operation op,
+                 Answer<Done> answer, FileIo::Pass pass = nullptr,
+                 std::function<void()> retry = nullptr) {
+  auto& client = call->client();
+  auto replied = [&client, inode = client.inodes().obtain(id), askedAt = client.inodes().now(),
+                  pass = std::move(pass), retry = std::move(retry),
+                  answer = std::move(answer)](Result<Outcome> outcome) {
+    if (retry && outcome.errnoOrZero() == EINPROGRESS) return client.recalls().afterAll(retry);
+    if (outcome && outcome->node)
+      client.inodes().takeChange(*inode, *outcome->node, askedAt);
+    else
+      client.inodes().forgetState(inode->id);  // A mutation that failed may have taken effect.
+    if (!outcome) return answer(outcome.error());
+    answer(Done{});
+  };
+  execute(call, std::move(identity), std::move(op), std::move(replied));
+}
+
+// The MDS replaces the layout only of a file without data, and destroys the old objects. So it has
+// to learn of this client's writes first.
+void setLayout(const CallPtr& call, const SetXattrOp& op, const Answer<Done>& answer) {
+  auto& client = call->client();
+  auto inode = client.inodes().obtain(op.inode);
+  client.files().exclusivelyReported(inode, [=](Status reported, FileIo::Pass pass) {
+    if (!reported) return answer(reported);
+    changeXattr(call, op.inode, call->identity(), op, answer, std::move(pass),
+                [=] { setLayout(call, op, answer); });
+  });
+}
+
+}  // namespace
+
+void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
+                   Answer<Inodes::Taken> answer) {
+  if (op.mask == 0) {
+    if (!mayClearPrivileges(*inode, call->identity())) return answer(Errno(EPERM));
+    op.mask = kKillPrivileges;
+  }
+  auto replied = [call, inode, answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
+    // The upper cache will not get this answer, and may have read the old attributes meanwhile.
+    if (taken && call->hasGivenUp())
+      call->client().upperCache().invalidateAttributes(inode->id, [] {});
+    answer(taken);
+  };
+  sendAttributes(call, inode, op, std::move(replied));
+}
+
+void setAttributesAndInvalidate(const CallPtr& call, const InodePtr& inode, const SetAttrOp& op,
+                                Answer<Done> answer) {
+  auto& upper = call->client().upperCache();
+  auto send = [call, inode, op, &upper, answer = std::move(answer)] {
+    sendAttributes(call, inode, op, [inode, &upper, answer](const Result<Inodes::Taken>& taken) {
+      if (!taken) return answer(taken.error());
+      upper.invalidateAttributes(inode->id, [answer] { answer(Done{}); });
+    });
+  };
+  // Stores into a shared mapping must reach the file before it becomes immutable.
+  if ((op.flags & FS_IMMUTABLE_FL) != 0) return upper.invalidatePages(inode->id, std::move(send));
+  send();
+}
+
+Status checkXattrName(std::string_view name) {
+  if (isVirtualXattr(name) || aclNamed(name)) return Done{};
+  for (std::string_view prefix : {"user.", "trusted.", "security."}) {
+    if (name == prefix) return Errno(EINVAL);
+    if (name.starts_with(prefix)) return Done{};
+  }
+  return Errno(EOPNOTSUPP);
+}
+
+void getXattr(const CallPtr& call, InodeId id, std::string name, Answer<std::string> answer) {
+  auto& client = call->client();
+  auto inode = client.inodes().obtain(id);
+  if (auto acl = aclNamed(name))
+    return getAcl(call, inode, *acl, std::move(name), std::move(answer));
+  if (!isVirtualXattr(name) && isKnownAbsent(client, *inode, absentBitOf(name), 0))
+    return answer(Errno(ENODATA));
+  client.mds().getxattr(id, std::move(name), std::move(answer));
+}
+
+void setXattr(const CallPtr& call, SetXattrOp op, Answer<Done> answer) {
+  if (op.name == striping::kLayoutXattr) return setLayout(call, op, answer);
+  // Setting an ACL clears the set-group-ID bit unless the caller is in the file's group.
+  auto identity = aclNamed(op.name) ? call->identityWithGroups() : call->identity();
+  const InodeId id = op.inode;
+  changeXattr(call, id, std::move(identity), std::move(op), std::move(answer));
+}
+
+void removeXattr(const CallPtr& call, RemoveXattrOp op, Answer<Done> answer) {
+  const InodeId id = op.inode;
+  changeXattr(call, id, call->identity(), std::move(op), std::move(answer));
+}
+
+void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>> answer) {
+  constexpr uint8_t kAllAcls = 0xff;
+  auto& client = call->client();
+  if (isKnownAbsent(client, *client.inodes().obtain(id), kNoXattrs, kAllAcls))
+    return answer(std::vector<std::string>());
+  client.mds().listxattr(id, std::move(answer));
+}
+
+}  // namespace trainfs::client::ops

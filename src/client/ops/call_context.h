@@ -1,0 +1,58 @@
+// The context of one call into the client library: on whose behalf it runs, and whether that caller
+// still waits for the result. Thread-safe.
+//
+// These rules hold for every operation in this folder:
+//  * It does not block. Its answer runs exactly once, on the calling thread or on a thread of the
+//    client, and must not block either. Client::stop() drops the answers that are outstanding.
+//  * It does not check permissions. For a mount the kernel has done that.
+//  * The call of a caller that has given up may end with EINTR, or may still take effect.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+
+#include "client/client.h"
+
+namespace trainfs::client {
+
+class CallContext {
+ public:
+  CallContext(Client& client, Identity identity, uint32_t umask);
+  virtual ~CallContext() = default;
+  CallContext(const CallContext&) = delete;
+  CallContext& operator=(const CallContext&) = delete;
+
+  Client& client() const { return client_; }
+  uint32_t umask() const { return umask_; }
+  // The supplementary groups may be missing.
+  const Identity& identity() const { return identity_; }
+  // For the few operations that depend on the groups, since a mount has to read them from /proc. An
+  // operation makes its first call of this before it returns to its caller.
+  virtual Identity identityWithGroups() { return identity_; }
+
+  // The caller stops waiting, for example because its process is being killed.
+  virtual void giveUp();
+  virtual bool hasGivenUp() const;
+  // Sets what giveUp() runs, so that the work that the caller leaves behind is ordered before all
+  // later calls. Returns false if the caller has given up already.
+  bool onGiveUp(std::function<void()> hook);
+
+  // True if the caller repeats a system call that failed with ESTALE and will not try again. Lookup
+  // and create then make sure that a concurrent unlink cannot fail it a second time.
+  virtual bool isLastAttempt() { return false; }
+  // Holds a file open for the rest of that last attempt.
+  virtual void holdOpen(const InodePtr& inode, const Answer<Done>& answer) { answer(Done{}); }
+
+ private:
+  Client& client_;
+  const Identity identity_;
+  const uint32_t umask_;
+  mutable std::mutex mutex_;
+  bool givenUp_ = false;
+  std::function<void()> giveUpHook_;
+};
+using CallPtr = std::shared_ptr<CallContext>;
+
+}  // namespace trainfs::client

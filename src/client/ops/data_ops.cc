@@ -1,0 +1,172 @@
+#include "client/ops/data_ops.h"
+
+#include <fcntl.h>
+#include <linux/falloc.h>
+#include <linux/fs.h>
+#include <sys/stat.h>
+
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "client/file/file_flags.h"
+#include "client/ops/attribute_ops.h"
+
+namespace trainfs::client::ops {
+
+namespace {
+
+void withdrawOnGiveUp(CallContext& call, const InodePtr& inode, const TransferPtr& transfer,
+                      FileIo::Direction direction) {
+  call.onGiveUp([&files = call.client().files(), inode, weak = std::weak_ptr(transfer), direction] {
+    if (auto alive = weak.lock()) files.withdraw(inode, *alive, direction);
+  });
+}
+
+ReadAhead::Reader readerOf(const ReadRequest& request) {
+  if ((request.flags & O_DIRECT) != 0) return ReadAhead::Reader::kDirect;
+  return request.fillsPageCache ? ReadAhead::Reader::kCached : ReadAhead::Reader::kUncached;
+}
+
+// If the file did not end where the upper cache believed, its pages there are stale.
+void append(Client& client, const InodePtr& inode, const WriteRequest& request,
+            Answer<size_t> answer) {
+  auto appended = [&client, inode, expectedEnd = request.offsetBytes,
+                   answer = std::move(answer)](Result<FileIo::Appended> result) {
+    if (!result) return answer(result.error());
+    if (result->offsetBytes == expectedEnd) return answer(result->bytes);
+    client.upperCache().invalidatePages(inode->id,
+                                        [answer, bytes = result->bytes] { answer(bytes); });
+  };
+  client.files().append(inode, request.data, request.mode.writer, std::move(appended),
+                        request.transfer);
+}
+
+Answer<size_t> afterSync(Client& client, const FileHandle& handle, Answer<size_t> answer) {
+  return [&client, inode = handle.inode, losses = handle.losses,
+          answer = std::move(answer)](Result<size_t> written) {
+    if (!written) return answer(written);
+    client.files().sync(inode, losses, [answer, written](Status synced) {
+      if (!synced) return answer(synced.error());
+      answer(written);
+    });
+  };
+}
+
+// The range may cover blocks that the file already has.
+void checkFreeSpace(Client& client, const InodePtr& inode, uint64_t bytes, Answer<Done> answer) {
+  client.mds().statfs([inode, bytes, answer = std::move(answer)](Result<FsStats> stats) {
+    if (!stats) return answer(stats.error());
+    std::unique_lock lock(inode->mutex);
+    const uint64_t used = inode->present().usedBytes;
+    lock.unlock();
+    // The total is 0 until an OST has reported, for example just after a restart.
+    if (stats->totalBytes != 0 && bytes > used && bytes - used > stats->availableBytes)
+      return answer(Errno(ENOSPC));
+    answer(Done{});
+  });
+}
+
+// Like a write, fallocate clears the set-user-ID and set-group-ID bits. The kernel does not say
+// here whether the caller has CAP_FSETID, so only root keeps them.
+void clearPrivileges(const CallPtr& call, const InodePtr& inode, Answer<Done> answer) {
+  std::unique_lock lock(inode->mutex);
+  const bool privileged = (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
+  lock.unlock();
+  if (call->identity().uid == 0 || !privileged) return answer(Done{});
+  setAttributesAndInvalidate(call, inode, {.inode = inode->id, .mask = kKillPrivileges},
+                             std::move(answer));
+}
+
+}  // namespace
+
+// A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
+// another client has begun to write the file. That client then has the pages recalled after each
+// write. If that cannot be arranged, the pages are dropped as soon as they have been read: the
+// invalidation waits in the kernel for the reply to the read.
+void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
+          Answer<ReadAhead::Parts> answer) {
+  auto& client = call->client();
+  const bool fillsPageCache = request.fillsPageCache;
+  withdrawOnGiveUp(*call, handle.inode, request.transfer, FileIo::Direction::kRead);
+  auto start = [&client, inode = handle.inode, request = std::move(request),
+                answer = std::move(answer)](Result<bool> mustDropPages) mutable {
+    if (!mustDropPages) return answer(mustDropPages.error());
+    auto finish = [&client, inode, drop = *mustDropPages, flags = request.flags,
+                   answer = std::move(answer)](Result<ReadAhead::Parts> parts) {
+      if (!parts) return answer(parts);
+      if (drop) client.upperCache().invalidatePagesLater(inode->id);
+      client.accessTimes().read(inode, flags);
+      answer(parts);
+    };
+    const auto reader = readerOf(request);
+    client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(finish),
+                            request.transfer);
+    if (reader == ReadAhead::Reader::kCached)
+      client.openAhead().read(*inode, request.buffer.size());
+  };
+  if (!fillsPageCache) return start(false);
+  client.files().fill(handle.inode, std::move(start));
+}
+
+Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,
+                                  WriteSource source, size_t bytes) {
+  if (!handle.writing) return Errno(EBADF);
+  const bool appends = (source.flags & O_APPEND) != 0 && !source.fromMapping;
+  // Otherwise fcntl(2) or a mapping would get around the append-only flag.
+  if (handle.appendOnly && !appends) return Errno(EPERM);
+  const bool durable =
+      (source.flags & (O_SYNC | O_DSYNC)) != 0 || (flagsOf(*handle.inode) & FS_SYNC_FL) != 0;
+  const bool writeThrough = durable || source.fromMapping || (source.flags & O_DIRECT) != 0 ||
+                            bytes > WriteBack::kWriteBytesMax;
+  return WriteMode{.writer = {.killPrivileges = source.clearsPrivileges,
+                              .ignoresQuotas = source.fromMapping || call.identity().uid == 0,
+                              .mayBeHeldBack = call.client().writesBack() && !writeThrough},
+                   .appends = appends,
+                   .durable = durable};
+}
+
+void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,
+           Answer<size_t> answer) {
+  auto& client = call->client();
+  if (request.mode.durable) answer = afterSync(client, handle, std::move(answer));
+  withdrawOnGiveUp(*call, handle.inode, request.transfer, FileIo::Direction::kWrite);
+  if (request.mode.appends) return append(client, handle.inode, request, std::move(answer));
+  client.files().write(handle.inode, request.offsetBytes, request.data, request.mode.writer,
+                       std::move(answer), request.transfer);
+}
+
+void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,
+              Answer<Done> answer) {
+  if (!mayAllocate(flagsOf(*inode), mode)) return answer(Errno(EPERM));
+  const bool keepsSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
+  const int kind = mode & ~FALLOC_FL_KEEP_SIZE;
+  const bool zeroes = kind == FALLOC_FL_ZERO_RANGE || (kind == FALLOC_FL_PUNCH_HOLE && keepsSize);
+  if (kind != 0 && !zeroes) return answer(Errno(EOPNOTSUPP));
+  auto apply = [=, &files = call->client().files()](Status cleared) {
+    if (!cleared) return answer(cleared);
+    if (zeroes) return files.punch(inode, range, !keepsSize, answer);
+    files.extend(inode, keepsSize ? 0 : range.endBytes(), answer);
+  };
+  if (zeroes) return clearPrivileges(call, inode, apply);
+  checkFreeSpace(call->client(), inode, range.lengthBytes, [=](Status fits) {
+    if (!fits) return answer(fits);
+    clearPrivileges(call, inode, apply);
+  });
+}
+
+void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Sought sought,
+          Answer<uint64_t> answer) {
+  auto& client = call->client();
+  auto search = [&client, inode, offsetBytes, sought, answer = std::move(answer)] {
+    client.files().seek(inode, offsetBytes, sought, answer);
+  };
+  std::unique_lock lock(inode->mutex);
+  const bool hasWriters = inode->writers != 0;
+  lock.unlock();
+  // Dirty pages of a shared mapping may cover what is still a hole on the OSTs.
+  if (hasWriters) return client.upperCache().invalidatePages(inode->id, std::move(search));
+  search();
+}
+
+}  // namespace trainfs::client::ops

@@ -1,0 +1,61 @@
+// Operations on the data of an open file. The rules for all operations are in call_context.h. None
+// of them uses the handle after it has returned. FileIo::sync() is fsync.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
+#include "client/ops/call_context.h"
+#include "client/ops/open_file.h"
+
+namespace trainfs::client::ops {
+
+// In both requests, `transfer` owns the buffer, so that a caller that gives up can be answered
+// early. Without one, the buffer must stay valid until the answer.
+
+struct ReadRequest {
+  uint64_t offsetBytes = 0;
+  std::span<std::byte> buffer;
+  int flags = 0;                // the descriptor's present flags: O_DIRECT, O_NOATIME
+  bool fillsPageCache = false;  // the upper cache stores what is read
+  TransferPtr transfer;
+};
+// The answer lists the memory that holds the data, which may be prefetched memory instead of the
+// buffer, and is valid until the answer returns. Fewer bytes than requested mean end of file.
+void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
+          Answer<ReadAhead::Parts> answer);
+
+struct WriteSource {
+  int flags = 0;                  // the descriptor's present flags: O_APPEND, O_SYNC, O_DIRECT
+  bool fromMapping = false;       // write-back of a shared mapping
+  bool clearsPrivileges = false;  // the caller lacks CAP_FSETID
+};
+struct WriteMode {
+  FileIo::Writer writer;
+  bool appends = false;
+  bool durable = false;
+};
+// A step of its own, because the mode decides how long the data has to be kept: with
+// `writer.mayBeHeldBack` the write needs a transfer, which outlives the answer.
+Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,
+                                  WriteSource source, size_t bytes);
+
+struct WriteRequest {
+  uint64_t offsetBytes = 0;  // of an append: where the upper cache believes the file ends
+  std::span<const std::byte> data;
+  WriteMode mode;
+  TransferPtr transfer;
+};
+void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,
+           Answer<size_t> answer);
+
+// fallocate(2). It checks that the space exists, but does not reserve it.
+void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,
+              Answer<Done> answer);
+
+// SEEK_DATA and SEEK_HOLE.
+void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Sought sought,
+          Answer<uint64_t> answer);
+
+}  // namespace trainfs::client::ops

@@ -1,0 +1,203 @@
+#include "client/ops/directory_reader.h"
+
+#include <dirent.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace trainfs::client::ops {
+
+namespace {
+
+constexpr uint32_t kPageEntriesMax = 1024;
+constexpr uint32_t kPageNamesMax = 4096;
+// The cookies of the MDS are greater than these.
+constexpr uint64_t kCookieDot = 1;
+constexpr uint64_t kCookieDotDot = 2;
+
+uint64_t mdsCookieOf(uint64_t cookie) {
+  return cookie <= kCookieDotDot ? 0 : cookie;
+}
+
+uint64_t lastCookieOf(const DirPage& page) {
+  uint64_t cookie = page.entries.empty() ? 0 : page.entries.back().cookie;
+  for (std::string_view names = page.names; auto name = unpack(names);) cookie = name->cookie;
+  return cookie;
+}
+
+}  // namespace
+
+// ---- one page ----
+
+void DirectoryReader::Page::fill(DirPage reply, Inodes& known) {
+  content = std::move(reply);
+  inodes = known.takeAhead(content, askedAt);
+}
+
+std::optional<std::span<const DirEntry>> DirectoryReader::Page::entriesAfter(
+    uint64_t cookie) const {
+  std::span<const DirEntry> entries(content.entries);
+  cookie = mdsCookieOf(cookie);
+  if (cookie == after) return entries;
+  for (size_t i = 0; i < entries.size(); ++i)
+    if (entries[i].cookie == cookie) return entries.subspan(i + 1);
+  return std::nullopt;
+}
+
+std::optional<std::string_view> DirectoryReader::Page::namesAfter(uint64_t cookie) const {
+  std::string_view names(content.names);
+  cookie = mdsCookieOf(cookie);
+  if (cookie == after) return names;
+  if (cookie == lastCookie) return names.substr(lastEnd);
+  while (auto name = unpack(names))
+    if (name->cookie == cookie) return names;
+  return std::nullopt;
+}
+
+bool DirectoryReader::Page::covers(uint64_t cookie) const {
+  auto suffices = [this](const auto& rest) { return rest && (!rest->empty() || content.end); };
+  return listed == Listed::kNames ? suffices(namesAfter(cookie)) : suffices(entriesAfter(cookie));
+}
+
+// ---- getting the right page ----
+
+DirectoryReader::DirectoryReader(Client& client, InodeId directory, int flags)
+    : client_(client), directory_(client.inodes().obtain(directory)), flags_(flags) {
+  client_.inodes().addHandle(directory_, false);
+}
+
+void DirectoryReader::close() {
+  client_.files().close(directory_, false);
+}
+
+void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch> answer) {
+  client_.accessTimes().read(directory_, flags_);
+  auto next = takePrefetch(position);
+  if (!next) return answerOrFetch(position, nullptr, answer);
+  // The MDS request holds the prefetch until this has run.
+  next->inFlight.afterAll([call, self = shared_from_this(), position, arrived = next.get(),
+                           answer = std::move(answer)] {
+    if (call->hasGivenUp()) return answer(Errno(EINTR));
+    self->answerOrFetch(position, arrived, answer);
+  });
+}
+
+std::shared_ptr<DirectoryReader::Prefetch> DirectoryReader::takePrefetch(Position position) {
+  std::lock_guard lock(mutex_);
+  const bool fits = next_ && next_->page.after == position.cookie &&
+                    (position.listed == Listed::kNames || next_->page.listed == Listed::kNodes);
+  return fits ? std::move(next_) : nullptr;
+}
+
+void DirectoryReader::answerOrFetch(Position position, Prefetch* arrived,
+                                    const Answer<Batch>& answer) {
+  std::lock_guard lock(mutex_);
+  // Swapping frees the old page after the answer instead of before it.
+  if (arrived != nullptr) std::swap(page_, arrived->page);
+  const bool valid = isPageValid(position.listed);
+  if (arrived != nullptr) {
+    changing_ = !valid;
+    if (valid) prefetch();
+  }
+  if (valid && page_.covers(position.cookie)) return answer(Batch(*this, position));
+  fetch(position, answer);
+}
+
+bool DirectoryReader::isPageValid(Listed listed) const {
+  if (!page_.content.keepNames || !client_.coherence().mayCache()) return false;
+  if (listed == Listed::kNodes && page_.listed == Listed::kNames) return false;
+  return Inodes::isUnchangedSince(*directory_, page_.askedAt);
+}
+
+void DirectoryReader::fetch(Position position, const Answer<Batch>& answer) {
+  Page wanted{.after = mdsCookieOf(position.cookie),
+              .listed = position.listed,
+              .askedAt = client_.inodes().now()};
+  request(wanted,
+          [this, self = shared_from_this(), wanted, position, answer](Result<DirPage> reply) {
+            if (!reply) return answer(reply.error());
+            std::lock_guard lock(mutex_);
+            page_ = wanted;
+            page_.fill(std::move(*reply), client_.inodes());
+            if (!changing_) prefetch();
+            // An empty page that is not the last one is a protocol error.
+            if (!page_.covers(position.cookie)) return answer(Errno(EIO));
+            answer(Batch(*this, position));
+          });
+}
+
+void DirectoryReader::prefetch() {
+  if (page_.content.end || !page_.content.keepNames) return;
+  // The kernel always requests attributes with the first page, so that says nothing about the rest.
+  const auto listed = page_.after == 0 ? Listed::kNames : page_.listed;
+  auto next = next_ = std::make_shared<Prefetch>();
+  next->page = {lastCookieOf(page_.content), listed, client_.inodes().now()};
+  next->inFlight.add();
+  request(next->page, [next, &inodes = client_.inodes()](Result<DirPage> reply) {
+    if (reply) next->page.fill(std::move(*reply), inodes);
+    next->inFlight.settled();
+  });
+}
+
+void DirectoryReader::request(const Page& page, Answer<DirPage> answer) {
+  uint32_t entries = kPageNamesMax;
+  if (page.listed == Listed::kNodes)
+    entries = std::exchange(nextEntries_, std::min(nextEntries_ * 4, kPageEntriesMax));
+  client_.mds().readdir(directory_->id, page.after, entries, page.listed, std::move(answer));
+}
+
+// ---- returning entries ----
+
+Status DirectoryReader::copyTo(DirectorySink& sink, Position position) {
+  if (!copyDots(sink, position.cookie)) return Done{};
+  if (page_.listed == Listed::kNames) return copyNames(sink, position.cookie);
+  copyEntries(sink, position);
+  return Done{};
+}
+
+// Returns false if the sink is full.
+bool DirectoryReader::copyDots(DirectorySink& sink, uint64_t cookie) const {
+  if (cookie >= kCookieDotDot) return true;
+  std::unique_lock lock(directory_->mutex);
+  const InodeId parent = directory_->parent == kNoInode ? directory_->id : directory_->parent;
+  lock.unlock();
+  if (cookie < kCookieDot && !sink.addName(".", directory_->id, S_IFDIR, kCookieDot)) return false;
+  return sink.addName("..", parent, S_IFDIR, kCookieDotDot);
+}
+
+Status DirectoryReader::copyNames(DirectorySink& sink, uint64_t cookie) {
+  auto names = page_.namesAfter(cookie).value_or("");
+  while (!names.empty()) {
+    auto name = unpack(names);
+    if (!name) return Errno(EIO);
+    // Packed names end with a NUL byte.
+    const char* text = name->name.data();  // NOLINT(bugprone-suspicious-stringview-data-usage)
+    if (!sink.addName(text, name->inode, DTTOIF(name->type), name->cookie)) break;
+    page_.lastCookie = name->cookie;
+    page_.lastEnd = page_.content.names.size() - names.size();
+  }
+  return Done{};
+}
+
+void DirectoryReader::copyEntries(DirectorySink& sink, Position position) const {
+  auto& inodes = client_.inodes();
+  const auto entries = page_.entriesAfter(position.cookie).value_or(std::span<const DirEntry>());
+  for (const auto& entry : entries) {
+    const auto& node = entry.node;
+    // Attributes that came without a delegation may have changed since the page arrived.
+    if (position.listed == Listed::kNames || node.elsewhere || node.lease == kNoInode) {
+      if (!sink.addName(entry.name.c_str(), node.attributes.inode, node.attributes.mode,
+                        entry.cookie))
+        return;
+      continue;
+    }
+    auto inode = inodes.obtain(node.attributes.inode);
+    auto taken = inodes.take(*inode, node, page_.askedAt);
+    ToldName name{directory_->id, entry.name, page_.content.keepNames, page_.askedAt};
+    if (!sink.addEntry({inode, taken, std::move(name)}, entry.cookie)) return;
+    inodes.setParent(*inode, directory_->id);
+  }
+}
+
+}  // namespace trainfs::client::ops

@@ -1,0 +1,252 @@
+#include "client/ops/namespace_ops.h"
+
+#include <sys/stat.h>
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "client/ops/mutation.h"
+
+namespace trainfs::client::ops {
+
+namespace {
+
+// With more open files than this, an unlink looks the name up instead of listing them all.
+constexpr size_t kKeepOpenMax = 32;
+
+// How often a lookup is repeated when other clients keep removing the inode that it finds.
+constexpr int kLookupsMax = 16;
+
+// Answers with up-to-date attributes. If the inode is gone, runs `ifGone` instead when it is set.
+void answerWithNewest(Client& client, const InodePtr& inode, const ToldName& name,
+                      const Answer<Entry>& answer, const std::function<void()>& ifGone = nullptr) {
+  client.files().attributes(inode, [=](Result<Inodes::Taken> newest) {
+    if (ifGone && isGone(newest.errnoOrZero())) return ifGone();
+    if (!newest) return answer(newest.error());
+    answer(Entry{inode, *newest, name});
+  });
+}
+
+// ---- lookup ----
+
+struct Lookup {
+  CallPtr call;
+  InodeId directory;
+  std::string name;
+  Answer<Entry> answer;
+  int retriesLeft = kLookupsMax;
+};
+using LookupPtr = std::shared_ptr<Lookup>;
+
+void startLookup(const LookupPtr& lookup);
+
+void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instant askedAt) {
+  if (!reply) return lookup->answer(reply.error());
+  ToldName name{lookup->directory, lookup->name, reply->keepName, askedAt};
+  const auto& node = reply->node;
+  if (!node) return lookup->answer(Entry{.name = std::move(name)});
+  auto& client = lookup->call->client();
+  auto inode = client.inodes().obtain(node->attributes.inode);
+  auto taken = client.inodes().take(*inode, *node, askedAt);
+  if (name.name != "." && name.name != "..") client.inodes().setParent(*inode, name.directory);
+  std::function<void()> retry;
+  if (lookup->retriesLeft != 0 && name.name != ".") {
+    retry = [lookup] {
+      --lookup->retriesLeft;
+      startLookup(lookup);
+    };
+  }
+  if (retry && !S_ISDIR(taken.attributes.mode) && lookup->call->isLastAttempt()) {
+    return lookup->call->holdOpen(inode, [=, &client](Status held) {
+      if (isGone(held.errnoOrZero())) return retry();
+      answerWithNewest(client, inode, name, lookup->answer, retry);
+    });
+  }
+  if (taken.current) return lookup->answer(Entry{std::move(inode), taken, std::move(name)});
+  // A mutation has overtaken the reply, or this client has writes to report first.
+  answerWithNewest(client, inode, name, lookup->answer, retry);
+}
+
+void startLookup(const LookupPtr& lookup) {
+  auto& client = lookup->call->client();
+  const InodeId directory = lookup->directory;
+  const auto& name = lookup->name;
+  const Instant askedAt = client.inodes().now();
+  if (client.coherence().mayCache() && client.inodes().names().lacks(directory, name))
+    return lookup->answer(Entry{.name = {directory, name, true, askedAt}});
+  if (name == ".") {
+    return client.mds().getattr(directory, [lookup, askedAt](Result<Node> node) {
+      if (!node) return lookup->answer(node.error());
+      finishLookup(lookup, LookedUp{.node = *std::move(node)}, askedAt);
+    });
+  }
+  if (!lookup->call->isLastAttempt()) {
+    if (auto prefetched = client.namesAhead().take(directory, name)) {
+      return finishLookup(lookup, LookedUp{.node = std::move(prefetched->node), .keepName = true},
+                          prefetched->askedAt);
+    }
+  }
+  client.mds().lookup(directory, name, [lookup, &client, askedAt](const Result<LookedUp>& reply) {
+    if (reply && reply->node && reply->keepName) client.namesAhead().lookedUp(lookup->directory);
+    finishLookup(lookup, reply, askedAt);
+  });
+}
+
+// ---- removing entries ----
+
+// Calls `next` with a list of open inodes. It has the inode behind the name if that is open here.
+void withOpenInodes(Client& client, InodeId parent, const std::string& name,
+                    std::function<void(std::vector<InodeId>)> next) {
+  if (auto all = client.inodes().openInodes(kKeepOpenMax)) return next(std::move(*all));
+  client.mds().lookup(parent, name, [&client, next = std::move(next)](Result<LookedUp> found) {
+    std::vector<InodeId> open;
+    if (found && found->node && client.inodes().isOpen(found->node->attributes.inode))
+      open.push_back(found->node->attributes.inode);
+    next(std::move(open));
+  });
+}
+
+void updateCachesAfterUnlink(Client& client, const Outcome& outcome, Instant askedAt) {
+  client.inodes().forgetRemoved(outcome.removed);
+  if (!outcome.node) return;
+  auto inode = client.inodes().find(outcome.node->attributes.inode);
+  if (!inode) return;
+  // A caller that looked the name up earlier may be about to open the inode.
+  client.inodes().takeChange(*inode, *outcome.node, askedAt);
+  client.files().noteUnlinked(inode);
+}
+
+// A rename may have replaced an inode that the reply does not describe.
+void invalidateReplaced(Client& client, const RenameOp& op, const Outcome& outcome) {
+  for (auto id : op.keepOpen) client.files().noteReplaced(id);
+  client.inodes().forgetHardLinked();
+  if (!outcome.resent) return;
+  client.inodes().recall({{Kept::kEverything, kNoInode}});
+  client.upperCache().invalidateAll([] {});
+}
+
+// The upper cache moves its entry along with the rename, so the new name has to be registered for
+// recalls. Returns false if it cannot be.
+bool registerMovedNames(Client& client, const RenameOp& op, const Outcome& outcome,
+                        Instant askedAt) {
+  // The kernel sends such a rename when two lookups of one name found two files, because another
+  // client replaced the first. It then has two entries of that name and would drop one at a time.
+  if (op.parent == op.newParent && op.name == op.newName) return false;
+  auto add = [&](InodeId directory, const std::string& name) {
+    // The type is not known here, and kDirectory is safe for both.
+    return client.inodes().names().add({directory, name, outcome.keepName, askedAt},
+                                       NameOf::kDirectory);
+  };
+  return add(op.newParent, op.newName) && (!op.exchange || add(op.parent, op.name));
+}
+
+void updateCachesAfterRename(Client& client, const RenameOp& op, const Outcome& outcome,
+                             Instant askedAt) {
+  auto& inodes = client.inodes();
+  auto& upper = client.upperCache();
+  auto moveTo = [&](const std::optional<Node>& node, InodeId directory) {
+    if (!node) return;
+    auto moved = inodes.obtain(node->attributes.inode);
+    inodes.takeChange(*moved, *node, askedAt);
+    inodes.setParent(*moved, directory);
+  };
+  moveTo(outcome.node, op.newParent);
+  moveTo(outcome.exchanged, op.parent);
+  inodes.forgetRemoved(outcome.removed);
+  if (outcome.removed != kNoInode) upper.invalidatePagesLater(outcome.removed);
+  if (op.exchange && !outcome.exchanged) inodes.forgetAll();
+  if (!op.exchange && !op.noReplace) invalidateReplaced(client, op, outcome);
+  if (upper.cachesNames() && !registerMovedNames(client, op, outcome, askedAt)) upper.expireNames();
+}
+
+// Runs a mutation that may remove the entry `name` of `parent`. The MDS keeps the inode as an
+// orphan if this client has it open.
+template <typename Op>
+void removeEntry(const CallPtr& call, InodeId parent, const std::string& name, const Op& original,
+                 Answer<Done> answer) {
+  auto& client = call->client();
+  auto send = [call, &client, op = original, removing = client.files().removing(),
+               answer = std::move(answer)](std::vector<InodeId> open) mutable {
+    op.keepOpen = std::move(open);
+    auto replied = [&client, op, removing, answer = std::move(answer),
+                    askedAt = client.inodes().now()](Result<Outcome> outcome) {
+      if (!outcome) return answer(outcome.error());
+      if constexpr (std::is_same_v<Op, RenameOp>)
+        updateCachesAfterRename(client, op, *outcome, askedAt);
+      else
+        updateCachesAfterUnlink(client, *outcome, askedAt);
+      answer(Done{});
+    };
+    execute(call, call->identity(), std::move(op), std::move(replied));
+  };
+  withOpenInodes(client, parent, name, std::move(send));
+}
+
+}  // namespace
+
+void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
+  auto state = std::make_shared<Lookup>(call, directory, std::move(name), std::move(answer));
+  // An abandoned mutation may still create or remove this name.
+  call->client().abandonedChanges().afterAll([state = std::move(state)] {
+    if (state->call->hasGivenUp()) return state->answer(Errno(EINTR));
+    startLookup(state);
+  });
+}
+
+void makeNode(const CallPtr& call, CreateOp op, Answer<Entry> answer) {
+  auto& client = call->client();
+  ToldName name{.directory = op.parent, .name = op.name, .askedAt = client.inodes().now()};
+  auto replied = [&client, name, answer = std::move(answer)](Result<Outcome> outcome) mutable {
+    if (!outcome) return answer(outcome.error());
+    auto& inodes = client.inodes();
+    auto inode = inodes.obtain(outcome->node->attributes.inode);
+    auto taken = inodes.takeChange(*inode, *outcome->node, name.askedAt);
+    inodes.setParent(*inode, name.directory);
+    if (outcome->keepNames && client.upperCache().cachesNames())
+      inodes.names().made(inode->id, name.askedAt);
+    name.keep = outcome->keepName;
+    answer(Entry{std::move(inode), taken, std::move(name)});
+  };
+  executeCreate(call, std::move(op), std::move(replied));
+}
+
+void link(const CallPtr& call, const LinkOp& op, Answer<Entry> answer) {
+  auto& client = call->client();
+  auto replied = [&client, op, askedAt = client.inodes().now(),
+                  answer = std::move(answer)](Result<Outcome> outcome) {
+    if (!outcome) return answer(outcome.error());
+    if (!outcome->node) return answer(Errno(EIO));
+    auto inode = client.inodes().obtain(outcome->node->attributes.inode);
+    ToldName name{op.parent, op.name, outcome->keepName, askedAt};
+    auto taken = client.inodes().takeChange(*inode, *outcome->node, askedAt);
+    if (taken.current) return answer(Entry{inode, taken, name});
+    answerWithNewest(client, inode, name, answer);
+  };
+  execute(call, call->identity(), op, std::move(replied));
+}
+
+void unlink(const CallPtr& call, const UnlinkOp& op, Answer<Done> answer) {
+  removeEntry(call, op.parent, op.name, op, std::move(answer));
+}
+
+void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {
+  removeEntry(call, op.parent, op.name, op, std::move(answer));
+}
+
+void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
+  removeEntry(call, op.newParent, op.newName, op, std::move(answer));
+}
+
+void readlink(const CallPtr& call, InodeId inode, Answer<std::string> answer) {
+  auto& client = call->client();
+  client.mds().readlink(inode, [&client, known = client.inodes().find(inode),
+                                answer = std::move(answer)](Result<std::string> target) {
+    if (target && known) client.accessTimes().read(known);
+    answer(std::move(target));
+  });
+}
+
+}  // namespace trainfs::client::ops

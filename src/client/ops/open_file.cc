@@ -1,0 +1,209 @@
+#include "client/ops/open_file.h"
+
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/stat.h>
+
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "client/file/file_flags.h"
+#include "client/ops/mutation.h"
+#include "striping/layout.h"
+
+namespace trainfs::client::ops {
+
+namespace {
+
+// How often a create is repeated when other clients keep creating and removing the same name.
+constexpr int kCreatesMax = 16;
+
+bool isWriting(int flags) {
+  return (flags & O_ACCMODE) != O_RDONLY;
+}
+
+// For an inode that already counts this handle.
+FileHandle makeHandle(const InodePtr& inode, bool writing) {
+  std::lock_guard lock(inode->mutex);
+  return {.inode = inode,
+          .writing = writing,
+          .losses = inode->losses.newMark(),
+          .appendOnly = writing && (inode->attributes.flags & FS_APPEND_FL) != 0};
+}
+
+// A reader of one file with data on the MDT is likely to read others in the same directory.
+void hintDataOnMdt(Client& client, Inode& inode) {
+  InodeId directory;
+  {
+    std::lock_guard lock(inode.mutex);
+    if (!inode.data && inode.layout && striping::bytesOnMdt(*inode.layout, {0, 1}) != 0)
+      directory = inode.parent;
+  }
+  if (directory != kNoInode) client.namesAhead().openedOnMdt(directory);
+}
+
+// ---- create ----
+
+// The MDS has created the file and recorded it as open.
+CreatedFile adoptCreated(Client& client, const CreateOp& op, const Outcome& outcome,
+                         Instant askedAt) {
+  const auto& node = *outcome.node;
+  auto inode = client.inodes().obtain(node.attributes.inode);
+  const bool writing = op.opening == Opening::kWriting;
+  client.inodes().addHandle(inode, writing);
+  auto taken = client.inodes().takeChange(*inode, node, askedAt);
+  {
+    std::lock_guard lock(inode->mutex);
+    inode->parent = op.parent;
+    inode->pastUnknown = false;
+    inode->toldOpen = true;
+    inode->toldWriting = inode->marked = writing;
+    inode->orphan = op.unnamed;
+    client.files().noteRoom(*inode, node.room);
+  }
+  return {makeHandle(inode, writing),
+          {inode, taken, {op.parent, op.name, outcome.keepName, askedAt}}};
+}
+
+struct Creation {
+  CallPtr call;
+  CreateOp op;
+  int flags;
+  Answer<CreatedFile> answer;
+  int retriesLeft = kCreatesMax;
+};
+using CreationPtr = std::shared_ptr<Creation>;
+
+void startCreation(const CreationPtr& creation);
+
+void retryCreation(const CreationPtr& creation) {
+  --creation->retriesLeft;
+  startCreation(creation);
+}
+
+// The kernel's permission check for the owner of a file. The check for other users would also need
+// their groups, the ACLs and the sticky bit of the directory.
+bool mayOpenAsOwner(const Identity& caller, const Attributes& file, int flags) {
+  const bool reading = (flags & O_ACCMODE) != O_WRONLY;
+  const bool writing = isWriting(flags) || (flags & O_TRUNC) != 0;
+  const uint32_t wanted = (reading ? S_IRUSR : 0) | (writing ? S_IWUSR : 0);
+  return S_ISREG(file.mode) && file.uid == caller.uid && (file.mode & wanted) == wanted &&
+         (!writing || mayOpenToWrite(file.flags, flags));
+}
+
+// Answers a create with a file that another client has created.
+void openExisting(const CreationPtr& creation, InodeId id) {
+  auto& client = creation->call->client();
+  auto inode = client.inodes().obtain(id);
+  client.inodes().setParent(*inode, creation->op.parent);
+  const bool writing = creation->op.opening == Opening::kWriting;
+  auto finish = [=, &client](const Result<Inodes::Taken>& taken) {
+    if (taken)
+      return creation->answer(CreatedFile{makeHandle(inode, writing), {inode, *taken, {}}});
+    client.files().close(inode, writing);
+    creation->answer(taken.error());
+  };
+  client.files().open(inode, writing, [=, &client](Status opened) {
+    if (isGone(opened.errnoOrZero())) return retryCreation(creation);
+    if (!opened) return creation->answer(opened.error());
+    if ((creation->flags & O_TRUNC) == 0) return client.files().attributes(inode, finish);
+    SetAttrOp truncate{.inode = id, .mask = kSetSize | kKillPrivileges};
+    client.files().setAttributes(inode, creation->call->identity(), truncate, finish);
+  });
+}
+
+// The caller will not repeat its call after ESTALE. If it owns the file, it gets the file here.
+void openOnLastAttempt(const CreationPtr& creation) {
+  auto replied = [creation](Result<LookedUp> found) {
+    if (!found) return creation->answer(found.error());
+    if (!found->node) return retryCreation(creation);
+    const auto& file = found->node->attributes;
+    if (!mayOpenAsOwner(creation->call->identity(), file, creation->flags))
+      return creation->answer(Errno(ESTALE));
+    openExisting(creation, file.inode);
+  };
+  creation->call->client().mds().lookup(creation->op.parent, creation->op.name, replied);
+}
+
+// The MDS always creates exclusively.
+void startCreation(const CreationPtr& creation) {
+  auto& client = creation->call->client();
+  auto replied = [creation, &client, askedAt = client.inodes().now()](Result<Outcome> outcome) {
+    if (outcome) return creation->answer(adoptCreated(client, creation->op, *outcome, askedAt));
+    if (outcome.error() != Errno(EEXIST) || (creation->flags & O_EXCL) != 0)
+      return creation->answer(outcome.error());
+    if (creation->retriesLeft == 0 || !creation->call->isLastAttempt())
+      return creation->answer(Errno(ESTALE));
+    openOnLastAttempt(creation);
+  };
+  executeCreate(creation->call, creation->op, std::move(replied));
+}
+
+}  // namespace
+
+void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer) {
+  auto& client = call->client();
+  auto inode = client.inodes().obtain(id);
+  const bool writing = isWriting(flags);
+  Answer<Done> opened = [&client, inode, flags, writing,
+                         answer = std::move(answer)](Status status) {
+    if (!status) return answer(status.error());
+    if (writing && !mayOpenToWrite(flagsOf(*inode), flags)) {
+      client.files().close(inode, writing);
+      return answer(Errno(EPERM));
+    }
+    if (!writing) hintDataOnMdt(client, *inode);
+    answer(makeHandle(inode, writing));
+  };
+  auto start = [call, inode, writing, opened = std::move(opened)]() mutable {
+    if (call->hasGivenUp()) return opened(Errno(EINTR));
+    call->client().files().open(inode, writing, std::move(opened));
+  };
+  // An abandoned mutation may still unlink the file. A writer must then fail, and look it up again.
+  if (writing) return client.abandonedChanges().afterAll(std::move(start));
+  start();
+}
+
+void create(const CallPtr& call, InodeId parent, std::string name, uint32_t mode, int flags,
+            Answer<CreatedFile> answer) {
+  CreateOp op{.parent = parent,
+              .name = std::move(name),
+              .mode = (mode & ALLPERMS) | S_IFREG,
+              .opening = isWriting(flags) ? Opening::kWriting : Opening::kReading};
+  startCreation(std::make_shared<Creation>(call, std::move(op), flags, std::move(answer)));
+}
+
+void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags,
+                   Answer<CreatedFile> answer) {
+  CreateOp op{.parent = parent,
+              .mode = (mode & ALLPERMS) | S_IFREG,
+              .opening = Opening::kWriting,
+              .unnamed = true,
+              .linkable = (flags & O_EXCL) == 0};
+  executeCreate(
+      call, op,
+      [&client = call->client(), op, answer = std::move(answer)](Result<Outcome> outcome) {
+        if (!outcome) return answer(outcome.error());
+        answer(adoptCreated(client, op, *outcome, 0));
+      });
+}
+
+void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, Answer<Done> answer) {
+  auto& client = call->client();
+  // The locks go last, so that their next holder sees what was written under them.
+  auto unlock = [&client, id = handle.inode->id, lockOwner,
+                 answer = std::move(answer)](Status flushed) {
+    client.locks().closed(id, lockOwner, [answer, flushed] { answer(flushed); });
+  };
+  client.files().flush(handle.inode, handle.writing, handle.losses, std::move(unlock));
+}
+
+void close(Client& client, const FileHandle& handle) {
+  const InodeId id = handle.inode->id;
+  client.locks().ended(id, &handle);
+  client.files().close(handle.inode, handle.writing);
+  if (!client.inodes().isOpen(id)) client.readAhead().drop(id);
+}
+
+}  // namespace trainfs::client::ops

@@ -1,0 +1,42 @@
+// Opening, creating and closing regular files. The rules for all operations are in call_context.h.
+// `flags` are those of open(2).
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "client/ops/call_context.h"
+#include "client/ops/namespace_ops.h"
+
+namespace trainfs::client::ops {
+
+// An open file. Its owner must pass it to close() exactly once. Its address identifies it to
+// FileLocks, so it must not move once it holds a lock.
+struct FileHandle {
+  InodePtr inode;
+  bool writing = false;
+  Losses::Mark losses;      // the write errors that this handle has already reported
+  bool appendOnly = false;  // the file had the append-only flag when it was opened for writing
+};
+
+// Ignores O_TRUNC: the caller truncates with setAttributes().
+void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer);
+
+struct CreatedFile {
+  FileHandle handle;
+  Entry entry;
+};
+// Creates and opens a file. If the name exists, fails with EEXIST under O_EXCL, and otherwise with
+// ESTALE: the caller then looks the name up, checks permissions and calls open().
+void create(const CallPtr& call, InodeId parent, std::string name, uint32_t mode, int flags,
+            Answer<CreatedFile> answer);
+// O_TMPFILE. The file is open for writing.
+void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags,
+                   Answer<CreatedFile> answer);
+
+// What close(2) does for each descriptor: makes the writes visible to other clients, reports lost
+// writes, and releases the record locks of `lockOwner`.
+void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, Answer<Done> answer);
+void close(Client& client, const FileHandle& handle);
+
+}  // namespace trainfs::client::ops

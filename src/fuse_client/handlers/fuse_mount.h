@@ -1,0 +1,78 @@
+// The root object of a mount: the client library, and the state that only the kernel needs. It is
+// libfuse's user data. main() creates it, and it outlives the FUSE session.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "client/base/buffer_pool.h"
+#include "client/base/places.h"
+#include "client/client.h"
+#include "fuse_client/handlers/in_flight.h"
+#include "fuse_client/handlers/interrupt_watch.h"
+#include "fuse_client/kernel/fuse_passthrough.h"
+#include "fuse_client/kernel/invalidator.h"
+#include "fuse_client/kernel/kernel_features.h"
+#include "fuse_client/kernel/second_tries.h"
+#include "fuse_client/kernel/streaming.h"
+#include "fuse_client/kernel/told_directories.h"
+#include "fuse_client/kernel/wanted_mdts.h"
+#include "fuse_client/mount/mount_control.h"
+#include "fuse_client/mount/mount_options.h"
+
+namespace trainfs::client {
+
+inline constexpr uint32_t kRequestBytesMax = 1 << 20;  // data of one read or write request
+// Reads and writes in flight, each with a buffer. A thread has one at a time, so this many threads
+// can wait for an unreachable OST before further requests are rejected.
+inline constexpr uint32_t kTransfersMax = 2048;
+
+class FuseMount {
+ public:
+  // Starts the client.
+  FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
+            const MountOptions& options);
+  ~FuseMount();
+  FuseMount(const FuseMount&) = delete;
+  FuseMount& operator=(const FuseMount&) = delete;
+
+  // Applies the options that a remount can change.
+  void follow(const MountOptions& options);
+
+  Client& client() { return client_; }
+  Invalidator& invalidator() { return invalidator_; }
+  BufferPool& buffers() { return *buffers_; }
+  Places& transfers() { return *transfers_; }
+  InFlight& inFlight() { return inFlight_; }
+  InterruptWatch& interrupts() { return interrupts_; }
+  Passthrough& passthrough() { return passthrough_; }
+  SecondTries& secondTries() { return secondTries_; }
+  ToldDirectories& toldDirectories() { return toldDirectories_; }
+  WantedMdts& wantedMdts() { return wantedMdts_; }
+  Streaming& streaming() { return streaming_; }
+  KernelFeatures& kernelFeatures() { return kernelFeatures_; }
+  Locking locking() const { return locking_; }
+
+  // Call before the kernel sends requests.
+  void setControl(MountControl* control) { control_ = control; }
+  MountControl* control() { return control_; }  // may be null
+
+ private:
+  // Before the client, because destroying the client ends the requests that it still holds.
+  InFlight inFlight_;
+  Client client_;
+  Invalidator invalidator_{client_.inodes(), client_.statistics()};
+  const std::shared_ptr<BufferPool> buffers_;
+  const std::shared_ptr<Places> transfers_ = std::make_shared<Places>(kTransfersMax);
+  InterruptWatch interrupts_{inFlight_};
+  Passthrough passthrough_{client_.data(), client_.files()};
+  SecondTries secondTries_{client_.files()};
+  ToldDirectories toldDirectories_;
+  WantedMdts wantedMdts_;
+  Streaming streaming_{client_.inodes(), client_.data()};
+  KernelFeatures kernelFeatures_;
+  const Locking locking_;
+  MountControl* control_ = nullptr;
+};
+
+}  // namespace trainfs::client

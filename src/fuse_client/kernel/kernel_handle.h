@@ -1,0 +1,18 @@
+// An open file as the kernel uses it: fuse_file_info::fh points to one.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "client/ops/open_file.h"
+
+namespace trainfs::client {
+
+struct KernelHandle {
+  ops::FileHandle file;
+  bool cached = false;    // reads fill the page cache, even once another client writes the file
+  bool streamed = false;  // reads could fill it, but bypass it (streaming.h)
+  std::atomic<uint32_t> smallReads{0};  // consecutive ones, while streamed
+};
+
+}  // namespace trainfs::client
