@@ -1,6 +1,5 @@
 # All but the control connection and main: no kj.
 oss_core_lib = static_library('oss_core',
-  'control/leftovers.cc',
   'data/connection.cc', 'data/data_worker.cc', 'data/frame_reader.cc', 'data/lender.cc', 'data/request.cc',
   'data/session_table.cc', 'data/statistics.cc',
   'loop/buffer_pool.cc', 'loop/cached_range.cc', 'loop/reactor.cc', 'loop/socket_writer.cc',
@@ -12,7 +11,8 @@ oss_core_lib = static_library('oss_core',
 oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
-oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc', include_directories: includes,
+oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc', 'control/leftovers.cc',
+  include_directories: includes,
   dependencies: [oss_core, rpc])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc])
 

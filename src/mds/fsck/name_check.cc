@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "mds/fsck/check_limits.h"
 #include "mds/namespace/directory.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -12,8 +13,6 @@ namespace {
 
 // At once. The event loop does nothing else while it reads them.
 constexpr size_t kRecordsMax = 4096;
-constexpr kj::Duration kTime = 1 * kj::SECONDS;  // in one answer: about
-constexpr size_t kProblemsMax = 1024;
 // What is wrong only for a moment is under way.
 constexpr int kLooks = 5;
 constexpr kj::Duration kLookAgainAfter = 200 * kj::MILLISECONDS;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/cluster/reaper.h"
+#include "mds/fsck/check_limits.h"
 #include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/inodes.h"
 #include "mds/session/glimpse.h"
@@ -19,9 +20,6 @@ namespace {
 constexpr size_t kFilesMax = 1024;
 constexpr size_t kObjectsMax = 4096;
 constexpr kj::Duration kPatience = 30 * kj::SECONDS;  // with an OST's disk
-// In one answer: about.
-constexpr kj::Duration kTime = 1 * kj::SECONDS;
-constexpr size_t kProblemsMax = 1024;
 
 // A record that cannot be read is what the check of the store tells of.
 std::vector<striping::PlacedObject> objectsOf(InodeId inode, std::string_view value) {

@@ -4,11 +4,12 @@
 
 #include <utility>
 
+#include "mds/fsck/check_limits.h"
+
 namespace trainfs::mds {
 namespace {
 
 constexpr uint64_t kRecordsAtOnce = 10'000;  // between two looks at whether to go on
-constexpr size_t kProblemsMax = 1024;        // that wait to be taken; then the check waits
 
 }  // namespace
 
