@@ -6,13 +6,13 @@ oss_core_lib = static_library('oss_core',
   'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
   'store/object_store.cc', 'store/object_store_state.cc', 'store/object_store_sums.cc', 'store/object_store_sync.cc',
   'store/range_lock.cc', 'store/verifier_note.cc',
+  'control/leftovers.cc', # not in one unity group with data/request.cc: each defines an Outcome
   include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
-oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc', 'control/leftovers.cc',
-  include_directories: includes,
+oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc', include_directories: includes,
   dependencies: [oss_core, rpc])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc])
 
