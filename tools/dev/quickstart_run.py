@@ -15,7 +15,7 @@ import subprocess
 import sys
 import time
 
-TOOLS = os.path.dirname(os.path.realpath(__file__))
+TOOLS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 MIB = 1 << 20
 # Where a Debian machine keeps plain text, and how its files end.
 SOURCES = [("/usr/share/doc", ("copyright", ".txt", "README", ".md", ".html")),

@@ -603,7 +603,7 @@ struct Ost {
   index @0 :UInt32;
   uuid @1 :Text;
   host @2 :Text;             # address of the data ports
-  ports @3 :List(UInt16);    # one per data worker: object -> port by workerOf() in trainfs/bulk.h
+  ports @3 :List(UInt16);    # one per data worker: object -> port by workerOf() in protocol/bulk.h
   chainVersion @4 :UInt32;   # of chain `index`
   active @5 :Bool;           # its lease with the MDS is current
   node @6 :Text;             # names that its operator has given to the machine, and to the rack that this is in; empty: none

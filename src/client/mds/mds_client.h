@@ -95,7 +95,7 @@ struct OpenFile {
   bool writing = false;
 };
 
-// ---- mutations: what Session.execute carries (the others: trainfs/changes.h) ----
+// ---- mutations: what Session.execute carries (the others: protocol/changes.h) ----
 
 enum class Opening : uint8_t { kNot, kReading, kWriting };
 

@@ -1,4 +1,4 @@
-// Objects of OSTs on this machine that are read without their OSS (trainfs/loan.h,
+// Objects of OSTs on this machine that are read without their OSS (protocol/loan.h,
 // docs/formats/loan.md). A thread borrows what is read from more than a little, and gives it back
 // when nobody reads it any more. Whatever is not at hand is the OSS's to answer: nobody waits here.
 #pragma once

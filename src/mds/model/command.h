@@ -19,7 +19,7 @@ struct Identity {
   std::vector<uint32_t> groups;
 };
 
-// ---- operations of clients (wire: mds.capnp Operation; the others: trainfs/changes.h) ----
+// ---- operations of clients (wire: mds.capnp Operation; the others: protocol/changes.h) ----
 
 struct CreateOp {  // regular file, directory, symlink, FIFO, socket, device: by the type in `mode`
   InodeId parent;

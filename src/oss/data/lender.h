@@ -1,5 +1,5 @@
 // Lends the objects that a data worker has on one OST to clients of this machine, see
-// trainfs/loan.h. On the worker's reactor; whoever is in line with something waits there.
+// protocol/loan.h. On the worker's reactor; whoever is in line with something waits there.
 #pragma once
 
 #include <cstdint>
