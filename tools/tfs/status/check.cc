@@ -99,7 +99,7 @@ int run(int argc, char** argv) {
   if (words.empty()) return usageError(kName, "server type must be specified");
   Kinds kinds;
   if (!parseKinds(words[0], kinds))
-    return usageError(kName, "unrecognized option '" + words[0] + "'");
+    return usageError(kName, "unknown server type '" + words[0] + "'; use osts, mdts, mgts or all");
   words.erase(words.begin());
   nlohmann::json all = nlohmann::json::array();
   int result =

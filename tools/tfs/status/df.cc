@@ -176,7 +176,7 @@ mounted trainfs file systems), and a summary. The space in the summary counts on
   -o, --ost[=INDEX]      show only OSTs, or one OST (-o3)
   -p, --pool=NAME        omit OSTs that are not in this pool (see 'tfs pool')
   -s, --only-summary     show only the summary line
-  -N, --no-header        omit the column headings
+  -N, --no-header        omit the column headings and the summary line
   -u, --output=FIELDS    select columns from:
                          source,size,used,free,avail,pcent,itotal,iused,iavail,ipcent,target,state
       --json             print JSON
