@@ -34,9 +34,10 @@ class Client final : private MdsEvents {
   ~Client() override;
 
   // Connects to the MDS in the background; see MdsClient::waitForSession(). Call once, before any
-  // operation. `upper` must live until stop(). `onTick` runs every few seconds on a client thread.
+  // operation. `upper` must outlive all calls. `onTick` runs every few seconds on a client thread.
   void start(UpperCache& upper, std::function<void()> onTick = nullptr);
-  // Ends the client's threads and drops unanswered calls. finish() comes first in a clean shutdown.
+  // Ends the client's threads. A clean shutdown closes all files and calls finish() first. No
+  // operation may start and no invalidation may complete afterwards.
   void stop();
 
   UpperCache& upperCache() { return *upper_; }
@@ -48,6 +49,7 @@ class Client final : private MdsEvents {
   FileLocks& locks() { return locks_; }
   AccessTimes& accessTimes() { return accessTimes_; }
   NamesAhead& namesAhead() { return namesAhead_; }
+  // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
   // Changes whose callers were killed before the answer came, and which may still happen: a server

@@ -1,5 +1,8 @@
 // A cache above the client library: the kernel's caches for a mount, or a cache of the program that
 // links the library. The client invalidates it before it acknowledges a recall.
+//
+// The client reports what other clients change. The upper cache applies its own writes and
+// mutations itself, and must not store the result of a lookup that one of them has overtaken.
 #pragma once
 
 #include <functional>
@@ -9,13 +12,16 @@
 
 namespace trainfs::client {
 
-// Called from any of the client's threads. No method may block. `done` may run on any thread, also
-// before the method returns.
+// Called on any thread, also from within a call into the library, so a method must not take a lock
+// that is held around such calls. No method may block. `done` may run on any thread, also before
+// the method returns.
 class UpperCache {
  public:
   virtual ~UpperCache() = default;
 
-  // Drops the listed attributes, pages and directory entries, then calls `done`.
+  // Drops the listed attributes, pages and directory entries, then calls `done`. Dirty pages are
+  // written back first. An empty name means a whole directory: KeptNames::take() returns its
+  // entries and unregisters them.
   virtual void invalidate(Inodes::Stale stale, std::function<void()> done) = 0;
   virtual void invalidateAll(std::function<void()> done) = 0;
   // Drops the inode's pages and attributes soon. Nothing waits for it.
@@ -30,7 +36,6 @@ class UpperCache {
   void invalidateAttributes(InodeId inode, std::function<void()> done) {
     invalidate({.attributes = {inode}}, std::move(done));
   }
-  // Also writes back dirty pages, and drops the attributes.
   void invalidatePages(InodeId inode, std::function<void()> done) {
     invalidate({.data = {inode}}, std::move(done));
   }

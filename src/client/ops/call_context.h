@@ -1,11 +1,14 @@
 // The context of one call into the client library: on whose behalf it runs, and whether that caller
-// still waits for the result. Thread-safe.
+// still waits for the result. Each call needs a context of its own. Thread-safe.
 //
 // These rules hold for every operation in this folder:
-//  * It does not block. Its answer runs exactly once, on the calling thread or on a thread of the
-//    client, and must not block either. Client::stop() drops the answers that are outstanding.
+//  * It does not wait for a reply. It blocks only while the queue of MDS requests is full.
+//  * Its answer runs once, on the calling thread or on a thread of the client, and must not block.
+//  * After giveUp() or Client::stop(), the answer may also be an error or be destroyed without
+//    running. The operation may still take effect.
 //  * It does not check permissions. For a mount the kernel has done that.
-//  * The call of a caller that has given up may end with EINTR, or may still take effect.
+//  * The client remembers each inode that an operation names or returns until Inodes::forget() ends
+//    its last pin, or Inodes::dropIfUnused() is called for it.
 #pragma once
 
 #include <cstdint>

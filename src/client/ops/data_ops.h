@@ -11,8 +11,8 @@
 
 namespace trainfs::client::ops {
 
-// In both requests, `transfer` owns the buffer, so that a caller that gives up can be answered
-// early. Without one, the buffer must stay valid until the answer.
+// In both requests, an optional `transfer` owns the buffer, so that a caller that gives up need not
+// wait for the OSTs. Without one, the buffer must stay valid until the answer.
 
 struct ReadRequest {
   uint64_t offsetBytes = 0;
@@ -36,8 +36,8 @@ struct WriteMode {
   bool appends = false;
   bool durable = false;
 };
-// A step of its own, because the mode decides how long the data has to be kept: with
-// `writer.mayBeHeldBack` the write needs a transfer, which outlives the answer.
+// A step of its own, because a caller whose buffer can change after giveUp() has to copy the data
+// if `writer.mayBeHeldBack` is set.
 Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,
                                   WriteSource source, size_t bytes);
 
@@ -47,6 +47,7 @@ struct WriteRequest {
   WriteMode mode;
   TransferPtr transfer;
 };
+// Answers with the number of bytes written, which may be fewer than requested.
 void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,
            Answer<size_t> answer);
 

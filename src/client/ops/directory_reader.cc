@@ -72,12 +72,12 @@ void DirectoryReader::close() {
 }
 
 void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch> answer) {
+  auto self = shared_from_this();  // The answer may drop the caller's reference.
   client_.accessTimes().read(directory_, flags_);
   auto next = takePrefetch(position);
   if (!next) return answerOrFetch(position, nullptr, answer);
   // The MDS request holds the prefetch until this has run.
-  next->inFlight.afterAll([call, self = shared_from_this(), position, arrived = next.get(),
-                           answer = std::move(answer)] {
+  next->inFlight.afterAll([call, self, position, arrived = next.get(), answer = std::move(answer)] {
     if (call->hasGivenUp()) return answer(Errno(EINTR));
     self->answerOrFetch(position, arrived, answer);
   });

@@ -8,8 +8,8 @@
 
 namespace trainfs::client::ops {
 
-// A directory entry and its inode. To pin the inode in the client, so that it receives the inode's
-// recalls, the receiver calls Inodes::addLookup(), and later Inodes::forget().
+// A directory entry and its inode. The receiver pins the inode with Inodes::addLookup(), so that it
+// gets the inode's recalls, and releases it with Inodes::forget().
 struct Entry {
   InodePtr inode;  // null: the name does not exist
   Inodes::Taken taken;

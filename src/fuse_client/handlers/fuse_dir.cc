@@ -105,15 +105,15 @@ class DirReply final : public ops::DirectorySink {
 
 void readEntries(fuse_req_t req, size_t size, off_t offset, fuse_file_info* file, bool plus) {
   auto request = Request::begin(req);
-  auto reader = readerOf(file);  // The reply may end the kernel's reference.
-  reader->read(request, {static_cast<uint64_t>(offset), plus ? Listed::kNodes : Listed::kNames},
-               [request, size, plus](Result<ops::DirectoryReader::Batch> batch) {
-                 if (!batch) return request->error(batch.error().code());
-                 DirReply reply(request, size, plus);
-                 auto copied = batch->copyTo(reply);
-                 if (!copied) return request->error(copied.error().code());
-                 reply.send();
-               });
+  readerOf(file)->read(request,
+                       {static_cast<uint64_t>(offset), plus ? Listed::kNodes : Listed::kNames},
+                       [request, size, plus](Result<ops::DirectoryReader::Batch> batch) {
+                         if (!batch) return request->error(batch.error().code());
+                         DirReply reply(request, size, plus);
+                         auto copied = batch->copyTo(reply);
+                         if (!copied) return request->error(copied.error().code());
+                         reply.send();
+                       });
 }
 
 void readdir(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {
