@@ -144,9 +144,9 @@ std::string advertisedHost(const Config& config, const DataPorts& ports) {
 
 // Each OST says by itself when it serves.
 std::string describe(const std::vector<std::unique_ptr<Ost>>& osts, const DataPorts& ports) {
-  std::string text = "data ports";
+  std::string text = "listening on data ports";
   for (auto& listener : ports.listeners) text += " " + std::to_string(listener.port);
-  text += " of " + ports.host + " are open for";
+  text += " of " + ports.host + " for";
   for (auto& ost : osts) text += " " + ost->name;
   return text;
 }

@@ -196,7 +196,8 @@ std::string checkTarget(const Target& target) {
   if (target.mgs && target.index != 0) return "mgs is only valid for the MDT with index 0";
   bool needsMgs = !target.mgs;
   if (needsMgs && target.mgsNodes.empty())
-    return "mgsnode is missing: the address of the MGS is required";
+    return "mgsnode is missing: every target needs the address of the MGS, except the first MDT, "
+           "which is formatted with --mgs";
   auto wrong = checkNodes("mgsnode", target.mgsNodes);
   return wrong.empty() ? checkNodes("mgsnode_learnt", target.learntMgsNodes) : wrong;
 }

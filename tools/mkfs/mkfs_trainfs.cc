@@ -225,8 +225,8 @@ Found look(const std::string& directory) {
 void requireUsable(const Request& request, const Found& found) {
   if (!request.reformat) {
     if (found.target)
-      throw Failure("is " + found.name +
-                    " already; use --reformat to destroy it and format it again");
+      throw Failure("already formatted as " + found.name +
+                    "; use --reformat to destroy it and format it again");
     if (found.unfinished)
       throw Failure("holds a target whose formatting was interrupted; use --reformat");
     auto& what = found.places.empty() ? found.foreign : found.places[0];

@@ -136,11 +136,11 @@ TEST_CASE("setstripe says what is wrong with a command line") {
   REQUIRE(error("--copy=x -c 1 f").find("can't specify --copy") == 0);
   REQUIRE(error("-N2 f").find("mirrors (-N) are not supported") == 0);
   REQUIRE(error("--mirror-count f").find("mirrors (-N) are not supported") == 0);
-  for (const char* wrong : {"-L mdt f", "-E 1M -L mdt -E -1 f"})
-    REQUIRE(error(wrong) ==
-            "-L mdt requires -E with the size to store on the MDT: the limit is 64K");
+  REQUIRE(error("-L mdt f") ==
+          "-L mdt requires -E with the size to store on the MDT: the limit is 64K");
+  REQUIRE(error("-E 1M -L mdt -E -1 f") == "-E is too large for -L mdt: the limit is 64K");
   REQUIRE(error("-E 64K -L mdt -S 64K f").find("-L mdt and -S are mutually exclusive") == 0);
-  REQUIRE(error("-E 64K -E 128K -L mdt f").find("-L mdt requires -E") == 0);
+  REQUIRE(error("-E 64K -E 128K -L mdt f").find("-E is too large for -L mdt") == 0);
   REQUIRE(error("-L raid6 f") == "layout 'raid6' is unknown; expected 'raid0' or 'mdt'");
   REQUIRE(error("--comp-add -E -1 f").find("option '--comp-add' is not supported") == 0);
   REQUIRE(error("--nonsense f") == "unrecognized option '--nonsense'");

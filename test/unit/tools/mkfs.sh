@@ -35,7 +35,7 @@ prints 'Target: *trainfs-OST0012$'; prints 'Index: *18$'; prints 'mgsnode=h1,h2:
 
 # A used one is refused and left alone.
 cp -a ost18 before
-expect 1 $ost ost18; says 'mkfs.trainfs: ost18: is target trainfs-OST0012 already'
+expect 1 $ost ost18; says 'mkfs.trainfs: ost18: already formatted as target trainfs-OST0012'
 expect 1 $mdt ost18; says 'trainfs-OST0012'
 diff -r before ost18 || fail "changed"
 

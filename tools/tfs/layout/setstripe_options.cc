@@ -238,8 +238,9 @@ std::string Parser::finishComponent() {
   component.stripeOffset = current_.stripeOffset.value_or(kAnyOst);
   component.pool = current_.pool;
   if (current_.onMdt) {
-    if (!current_.end || *current_.end > kMdtBytesMax)
+    if (!current_.end)
       return "-L mdt requires -E with the size to store on the MDT: the limit is 64K";
+    if (*current_.end > kMdtBytesMax) return "-E is too large for -L mdt: the limit is 64K";
     if (current_.stripeBytes)
       return "-L mdt and -S are mutually exclusive: data on the MDT is not striped";
     component.pattern = Pattern::kMdt;

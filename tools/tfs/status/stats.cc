@@ -90,7 +90,9 @@ int showMount(const Mount& mount, Looks& looks) {
 
 int showServers(const Mount& mount, const Request& request, Looks& looks) {
   auto servers = askServerStats(mount, request.servers);
-  if (servers.empty()) return failure(kStats.name, "no such server", ENOENT);
+  if (servers.empty())
+    return failure(kStats.name,
+                   "no target matches --server; tfs osts and tfs mdts list the targets", ENOENT);
   int result = 0;
   for (auto& server : servers) {
     if (server.error == 0)
