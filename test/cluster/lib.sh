@@ -2,6 +2,7 @@
 # current directory, and ROOT, the checkout; by hand: WORK=$(mktemp -d) ROOT=$PWD bash test/cluster/FOLDER/NAME.sh
 # Not `command | grep -q`, which fails if the command has more to say after the match, but `grep -q ... <(command)`.
 set -euo pipefail
+shopt -s inherit_errexit # A command that fails inside $(...) fails the substitution.
 : "${WORK:?}" "${ROOT:?}"
 cluster=$WORK/cluster mnt=$WORK/mnt
 build=${TRAINFS_BUILD:-$ROOT/build}
@@ -9,8 +10,16 @@ tfs=$build/tools/tfs/tfs
 export PYTHONPATH=$ROOT/test/lib/harness:$ROOT/test/lib/model:$ROOT/test/lib/preload:$ROOT/test/lib/workloads
 
 fail() { echo "FAILED: $*" >&2; exit 1; }
-skip() { echo "skipped: $*"; exit 77; }
+# skip REASON ends the script; skip_part REASON says that it goes on without one of its checks. tools/test reports both.
+skip() { echo "skipped: $*" >&2; exit 77; }
+skip_part() { echo "skipped part: $*" >&2; }
 minicluster() { local verb=$1; shift; "$ROOT/tools/minicluster" "$verb" "$cluster" "$@"; }
+
+# by_form SHORT FULL: prints the value for this run, as in `rounds=$(by_form 3 10)`. TRAINFS_FORM is "short" (the default)
+# or "full" (tools/test --full). The short form makes the same checks with fewer rounds, seconds or bytes.
+form=${TRAINFS_FORM:-short}
+[[ $form == short || $form == full ]] || fail "TRAINFS_FORM is '$form'; it must be short or full"
+by_form() { if [ "$form" = short ]; then echo "$1"; else echo "$2"; fi; }
 
 # A seed for whatever is random in a test; printed, so that a failure can be replayed.
 seed=${TRAINFS_SEED:-$((RANDOM * 32768 + RANDOM))}
@@ -41,7 +50,7 @@ both_transports() {
   local mode top=$WORK
   for mode in on off; do
     if [ $mode = on ] && [ ! -e /sys/module/fuse/parameters/enable_uring ]; then
-      echo "not run with io_uring: the kernel has no FUSE over it"
+      skip_part "the kernel has no FUSE over io_uring"
       continue
     fi
     (
@@ -68,13 +77,15 @@ stop_cluster() {
 
 # Of a cluster that is down.
 metadata_is_sound() {
-  local mdt
+  local mdt checked=0
   for mdt in "$cluster"/{mds,mdt}*/mdt; do
     [ -e "$mdt" ] || continue
+    checked=1
     "$build/src/mds/trainfs-mds" --check "${mdt%/mdt}" >"$WORK/check" 2>&1 && continue
     cat "$WORK/check"
     return 1
   done
+  [ $checked = 1 ] || { echo "FAILED: $cluster has no MDT to check" >&2; return 1; }
 }
 
 # restart NAME...: stops each with SIGTERM and starts it again.
@@ -140,16 +151,30 @@ until_true() {
 }
 
 expect() { # expect WANTED COMMAND...: the command prints exactly that
-  local wanted=$1 got
+  local wanted=$1 got status=0
   shift
-  got=$("$@" 2>&1) || true
+  got=$("$@" 2>&1) || status=$?
   [ "$got" = "$wanted" ] || fail "$*: expected '$wanted', got '$got'"
+  # An error message may be the expected output. A timeout, a crash or a silent failure never is.
+  [ $status = 0 ] || { [ -n "$wanted" ] && [ $status -lt 124 ]; } || fail "$*: exited with status $status"
 }
 
 # counter MOUNT NAME: one of what `tfs stats` shows.
 counter() {
-  getfattr --only-values -n system.trainfs.stats "$1" 2>/dev/null | awk -v name="$2" '$2 == name {print $3}'
+  getfattr --only-values -n system.trainfs.stats "$1" 2>/dev/null |
+    awk -v name="$2" '$2 == name {print $3; found = 1} END {exit !found}' ||
+    { echo "$1 has no counter $2" >&2; return 1; }
 }
+
+# no_objects: the OSTs store no object. False also if their directories cannot be listed.
+no_objects() {
+  local found
+  found=$(find "$cluster"/ost*/objects -type f) && [ -z "$found" ]
+}
+
+# logged LEVEL FILE...: prints the log lines of that level ("warning", "error"); false if there are none. A test that wants
+# none must also provoke one, to prove that it would have seen it.
+logged() { grep -h "\] $1: " "${@:2}"; }
 
 # lock_waits MOUNT N: exactly N requests of that mount wait for locks of files.
 lock_waits() {

@@ -1,24 +1,30 @@
-"""Installs what is missing, builds, runs every test; the last line is "N passed, N failed".
+"""Installs missing dependencies, builds, and runs the tests. The last line is "N passed, N failed[, N skipped]".
 
-  test                   all of it (40 to 55 minutes on two cores the first time)
-  test --only PATTERN    only tests whose name contains PATTERN, e.g. --only unit/, --only cluster/kill
-  test --no-sanitizers   unit tests as they are, not under address, undefined and thread sanitizers; no fuzzing
-  test --long            the long forms: 1,000 power cuts, 50 rounds of kill -9, an hour for each fuzzer, and
-                         more; hours in all, so best with --only
-  test --fuzz-seconds N  how long each fuzzer searches (5)
-  test --timeout S       how long one program or script may take (600; 4 hours with --long)
-  test -o OPTIONS        only the scripts, with these options for the mounts of their miniclusters: -o uring=on,nolocal_reads
-  test --list            names only
+  test                   the fast run, at most 15 minutes on two cores with a warm compiler cache: lint, the unit
+                         tests, and the short form of every script that is not marked "Full only"
+  test --full            every test, about an hour: lint, the unit tests under the address, undefined-behavior and
+                         thread sanitizers, the fuzzers, and the full form of every script
+  test --long            --full with the long forms: 1,000 power cuts, 50 rounds of kill -9, an hour for each fuzzer
+                         and more. This takes many hours, so combine it with --only
+  test --only PATTERN    only the tests whose name or path contains PATTERN, including fuzzers and full-only scripts:
+                         --only unit/, --only cluster/kill, --only cluster/posix/, --only 'unit/oss (tsan)'
+  test --list            print the names of the selected tests and run nothing
+  test --no-sanitizers   run the unit tests without sanitizers even with --full, and run no fuzzers
+  test --fuzz-seconds N  run the fuzzers too, each for N seconds (default: 5)
+  test --timeout S       time limit for one program or script (default: 600; 4 hours with --long)
+  test --jobs N          how many unit tests and scripts run at once (default: 4; 2 with --full)
+  test -o OPTIONS        run only the scripts, and add these options to their mounts: -o uring=on,nolocal_reads
 
-unit/ are the Catch2 programs of the meson suites `memory` and `threads`, each under the sanitizers for that, two at a
-time, and what is in the suite `plain`. fuzz/ are the libFuzzer programs of the suite `fuzz`, four at a time.
-cluster/ are the scripts test/cluster/*.sh with real daemons and mounts, clients/ are test/clients/*.sh with real
-applications: a script ends with 0 (passed), 77 (skipped: something it needs cannot be had here) or anything else
-(failed). They run two at a time. The sanitized builds are compiled in the time that processors would be idle.
-A random test that fails prints the seed that replays it: TRAINFS_SEED=... tools/test --only NAME.
+lint is tools/lint. unit/ are the tests of the meson suite `unit`, mostly Catch2 programs. fuzz/ are libFuzzer programs.
+cluster/ are the scripts below test/cluster, with real daemons and mounts. clients/ are the scripts in test/clients,
+with real applications.
+
+A test is "skipped" if this machine lacks something that it needs, and "partial" if only a part of it was skipped.
+With CI=true in the environment, a skip that is not listed in test/expected_skips.txt fails the run.
+A randomized test that fails prints its seed. To replay it: TRAINFS_SEED=N tools/test --only NAME.
+CONTRIBUTING.md explains how to add a test.
 """
 import argparse
-import collections
 import concurrent.futures
 import contextlib
 import json
@@ -30,15 +36,17 @@ import subprocess
 import sys
 import tempfile
 import time
-import xml.etree.ElementTree as xml
+from pathlib import Path
 
-from run_scripts import ScriptRunner, scripts
+from results import Result, Tally, catch_result, read_expected_skips, script_result
+from run_scripts import ScriptRunner
+from selection import PLAIN_BUILD, Request, SelectionError, Test, declared_units, find_tests, select
 
-ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+# Most scripts wait more than they compute. The full run compiles its sanitized builds in the idle time instead.
+FAST_JOBS, FULL_JOBS = 4, 2
 FUZZERS_AT_ONCE = 4
-SANITIZED_AT_ONCE = 2  # programs of a sanitized build; the plain ones run alone, some of them look at memory or threads
 FUZZ_END_SECONDS = 240  # for a fuzzer to end after its search: with its last input, and the sanitizer's check for leaks
-OUTPUT_LINES = 60   # of a failed test that are shown
 # Name of a build -> meson options. Sanitized builds run the Catch2 programs and the fuzzers only; how long they take to
 # compile is most of what they cost, so they are optimized only a little, and not asked in two ways for the same mistakes.
 SANITIZED = ["-Db_lundef=false", "-Doptimization=1"]
@@ -49,8 +57,6 @@ BUILDS = {
                    *SANITIZED],
     "build-tsan": ["-Db_sanitize=thread", *SANITIZED],
 }
-# Build -> the meson suite of its unit tests. All of them are in the suite `unit`, too.
-UNIT_SUITES = {"build": "plain", "build-asan": "memory", "build-tsan": "threads"}
 # The threads of one life between power cuts are those of another: there are fewer where only threads are looked at.
 SHORTER_FORMS = {"build-tsan": {"TRAINFS_POWER_CUTS": "8"}}
 # What --long says to tests that have a long form; without it each has its own short one.
@@ -66,76 +72,37 @@ SANITIZERS = {
 }
 
 
-class Tally:
-    """Counts what passed, failed and was skipped, by group (unit, unit under a sanitizer, cluster, ...)."""
-
-    def __init__(self):
-        self.groups = collections.defaultdict(collections.Counter)
-        self.failed = []
-
-    def add(self, group, name, outcomes, seconds, detail=""):
-        """`outcomes` counts the cases of one program or script: "passed", "failed", "skipped"."""
-        self.groups[group].update(outcomes)
-        outcome = next(each for each in ("failed", "passed", "skipped") if outcomes[each])
-        cases = f"{outcomes.total()} cases, " if outcomes.total() > 1 else ""
-        print(f"{outcome:8}{name}  ({cases}{seconds:.1f} s)", flush=True)
-        if outcome == "failed":
-            self.failed.append(name)
-        if outcome != "passed" and detail.strip():
-            print("    " + "\n    ".join(detail.strip().splitlines()[-OUTPUT_LINES:]), flush=True)
-
-    def total(self, outcome):
-        return sum(outcomes[outcome] for outcomes in self.groups.values())
-
-    def summary(self):
-        lines = [f"{group:20}" + ", ".join(f"{outcomes[each]} {each}" for each in ("passed", "failed", "skipped")
-                                           if outcomes[each])
-                 for group, outcomes in self.groups.items()]
-        lines += [f"failed: {name}" for name in self.failed]
-        skipped = f", {self.total('skipped')} skipped" if self.total("skipped") else ""
-        return "\n".join(lines + [f"{self.total('passed')} passed, {self.total('failed')} failed{skipped}"])
-
-
-def counts(outcome):
-    return collections.Counter([outcome])
-
-
 # ---- programs that meson knows ----
 
-def programs(build_name, suite):
-    """Commands of a suite, by name; empty if that build is not configured."""
+def meson_tests(build_name, suite):
+    """What `meson introspect` says about each test of a suite, by name; empty if that build is not configured."""
+    if not os.path.exists(os.path.join(ROOT, build_name, "build.ninja")):
+        return {}
     done = subprocess.run(["meson", "introspect", "--tests", os.path.join(ROOT, build_name)],
-                          capture_output=True, text=True)
+                          stdout=subprocess.PIPE, text=True)
     tests = json.loads(done.stdout) if done.returncode == 0 else []
-    return {test["name"]: test["cmd"] for test in tests if any(each.split(":")[-1] == suite for each in test["suite"])}
+    return {test["name"]: test for test in tests if suite in suites_of(test)}
+
+
+def suites_of(meson_test):
+    return {each.split(":")[-1] for each in meson_test["suite"]}
+
+
+def configured_units():
+    return {name: suites_of(test) for name, test in meson_tests(PLAIN_BUILD, "unit").items()}
 
 
 def is_script(command):
     return any(word.endswith(".sh") for word in command)
 
 
-def unit_label(name, build_name):
-    return f"unit/{name}" if build_name == "build" else f"unit/{name} ({build_name.removeprefix('build-')})"
-
-
-def units(known_by, build_name, args):
-    """The unit tests that run in a build, name -> command, as the build `known_by` knows them."""
-    suite = "unit" if args.no_sanitizers else UNIT_SUITES[build_name]
-    return {name: command for name, command in programs(known_by, suite).items()
-            if args.only in unit_label(name, build_name) and not args.mount_options}
-
-
-def fuzzer_names():
-    return sorted(file.removesuffix("_fuzz.cc") for file in os.listdir(os.path.join(ROOT, "test/fuzz"))
-                  if file.endswith("_fuzz.cc"))
-
-
-def targets(build_name, args):
-    """What is built in a sanitized build: the programs that are chosen."""
-    unit = [os.path.relpath(command[0], os.path.join(ROOT, "build"))
-            for command in units("build", build_name, args).values()]
-    fuzz = [f"test/fuzz/{name}_fuzz" for name in fuzzer_names() if args.only in f"fuzz/{name}"]
-    return unit + (fuzz if build_name == "build-asan" else [])
+def targets(tests):
+    """The ninja targets of the unit tests and fuzzers among `tests`. They have the same names in every build."""
+    known = meson_tests(PLAIN_BUILD, "unit")
+    commands = [known[test.stem]["cmd"] for test in tests if test.kind == "unit"]
+    plain = os.path.realpath(os.path.join(ROOT, PLAIN_BUILD))
+    return [os.path.relpath(os.path.realpath(command[0]), plain) for command in commands if not is_script(command)] + [
+        f"test/fuzz/{test.stem}_fuzz" for test in tests if test.kind == "fuzz"]
 
 
 def build_command(name, only_targets):
@@ -143,9 +110,14 @@ def build_command(name, only_targets):
             *BUILDS[name]]
 
 
-def build(name, only_targets):
+def build(name, only_targets, tally):
+    """Returns whether the build succeeded. A failed build counts as a failed test."""
     print(f"== {name}", flush=True)
-    return subprocess.run(build_command(name, only_targets), stdin=subprocess.DEVNULL).returncode == 0
+    started = time.monotonic()
+    if subprocess.run(build_command(name, only_targets), stdin=subprocess.DEVNULL).returncode == 0:
+        return True
+    tally.add(Test("builds", name), Result(failed=1, output="the build failed"), time.monotonic() - started)
+    return False
 
 
 @contextlib.contextmanager
@@ -171,8 +143,8 @@ def building_ahead(chosen):
 def ending(status):
     """How a program ended that did not end well; "" if it did. `status` as subprocess has it."""
     if status < 0:
-        return f"ended by {signal.Signals(-status).name}"
-    return f"ended with status {status}" if status > 0 else ""
+        return f"killed by {signal.Signals(-status).name}"
+    return f"exited with status {status}" if status > 0 else ""
 
 
 def run_program(build_name, command, seconds):
@@ -184,82 +156,69 @@ def run_program(build_name, command, seconds):
                               cwd=os.path.join(ROOT, build_name))  # what meson's paths are relative to
         code, said = done.returncode, [done.stdout, done.stderr, ending(done.returncode).encode()]
     except subprocess.TimeoutExpired as late:
-        code, said = None, [late.stdout or b"", late.stderr or b"", f"no end after {seconds} s".encode()]
+        code, said = None, [late.stdout or b"", late.stderr or b"", f"timed out after {seconds} s".encode()]
     return code, "\n".join(text for each in said if (text := each.decode(errors="replace").strip()))
 
 
-def run_unit(build_name, args, tally):
-    def run(command):
-        started = time.monotonic()
-        if is_script(command):
-            code, output = run_program(build_name, command, args.timeout)
-            outcomes = counts("passed" if code == 0 else "failed")
-        else:
-            outcomes, output = run_catch(build_name, command, args.timeout)
-        return outcomes, time.monotonic() - started, output
-
-    chosen = units(build_name, build_name, args)
-    with concurrent.futures.ThreadPoolExecutor(1 if build_name == "build" else SANITIZED_AT_ONCE) as pool:
-        for name, (outcomes, took, output) in zip(chosen, pool.map(run, chosen.values())):
-            label = unit_label(name, build_name)
-            tally.add(label.replace(f"/{name}", ""), label, outcomes, took, output)
-
-
-def run_catch(build_name, command, timeout):
-    """(outcomes of its cases, output) of a Catch2 program."""
+def run_unit(build_name, command, timeout):
+    if is_script(command):
+        return script_result(*run_program(build_name, command, timeout))
     with tempfile.NamedTemporaryFile(suffix=".xml") as report:
         reporters = ["-r", "compact", "-r", f"junit::out={report.name}"]
-        code, output = run_program(build_name, [*command, *reporters], timeout)
-        outcomes, failures = catch_outcomes(report.name)
-    if code != 0 and not outcomes["failed"] or not outcomes:
-        outcomes["failed"] += 1  # it died, or ran nothing
-    return outcomes, output + failures  # failures last, so that what is shown has them: logs may be long
+        return catch_result(*run_program(build_name, [*command, *reporters], timeout), Path(report.name))
 
 
-def catch_outcomes(path):
-    """How many cases ended how, and what the failed ones say."""
-    outcomes, failures = collections.Counter(), ""
-    with contextlib.suppress(xml.ParseError):  # the program died before it could write the report
-        for case in xml.parse(path).iter("testcase"):
-            wrong = case.findall("failure") + case.findall("error")
-            failures += "".join(f"\n{case.get('name')}: {element.get('message')}\n{element.text}" for element in wrong)
-            bad = bool(wrong)
-            outcomes["failed" if bad else "skipped" if case.find("skipped") is not None else "passed"] += 1
-    return outcomes, failures
-
-
-def run_fuzzers(build_name, only, tally, seconds):
-    def fuzz(command):
-        started = time.monotonic()
-        code, output = run_program(build_name, [*command, f"-max_total_time={seconds}"], seconds + FUZZ_END_SECONDS)
-        return code, output, time.monotonic() - started
-
-    chosen = {f"fuzz/{name}": command for name, command in programs(build_name, "fuzz").items() if only in f"fuzz/{name}"}
-    with concurrent.futures.ThreadPoolExecutor(FUZZERS_AT_ONCE) as pool:
-        for label, (code, output, took) in zip(chosen, pool.map(fuzz, chosen.values())):
-            tally.add("fuzz", label, counts("passed" if code == 0 else "failed"), took, output)
+def run_command(build_name, command, timeout):
+    code, output = run_program(build_name, command, timeout)
+    return Result(passed=int(code == 0), failed=int(code != 0), output=output)
 
 
 # ---- all of it ----
 
-def list_names(only):
-    unit = programs("build", "unit")
-    if not unit:
-        print("test: the names of unit tests are known after a build (tools/build)", file=sys.stderr)
-    names = [f"unit/{name}" for name in unit] + [f"fuzz/{name}" for name in fuzzer_names()]
-    names += [name for _, name, _ in scripts()]
-    print("\n".join(name for name in names if only in name))
+class Runner:
+    """Runs tests of one build that has been compiled, and adds their results to `tally`."""
 
+    def __init__(self, build_name, args, tally):
+        self.args, self.tally = args, tally
+        self.meson = {kind: meson_tests(build_name, kind) for kind in ("unit", "fuzz")}
+        self.scripts = ScriptRunner(args.timeout)
 
-def run_build(name, only_targets, args, tally):
-    """Builds `name` and runs its programs. Whether it did build."""
-    if not build(name, only_targets):
-        tally.add("builds", name, counts("failed"), 0, "does not build")
-        return False
-    run_unit(name, args, tally)
-    if name == "build-asan":
-        run_fuzzers(name, args.only, tally, args.fuzz_seconds)
-    return True
+    def run_all(self, tests):
+        """Lint comes first because it fails most often, then the longest tests, so that the run does not end with them."""
+        lint, fuzzers = ([test for test in tests if test.kind == kind] for kind in ("lint", "fuzz"))
+        others = sorted((test for test in tests if test not in lint + fuzzers), key=lambda test: -test.duration_seconds)
+        self.run_at_once(lint, 1)
+        self.run_at_once([test for test in others if not test.alone], self.args.jobs)
+        self.run_at_once([test for test in others if test.alone], 1)
+        self.run_at_once(fuzzers, FUZZERS_AT_ONCE)
+
+    def run_at_once(self, tests, jobs):
+        """An interrupt or an exception leaves no script running."""
+        with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+            try:
+                for done in concurrent.futures.as_completed([pool.submit(self.timed, test) for test in tests]):
+                    self.tally.add(*done.result())
+            except BaseException:
+                pool.shutdown(wait=False, cancel_futures=True)
+                self.scripts.interrupt()
+                raise
+
+    def timed(self, test):
+        started = time.monotonic()
+        return test, self.run(test), time.monotonic() - started
+
+    def run(self, test):
+        if test.script:
+            return self.scripts.run(test)
+        if test.kind == "lint":  # `env` turns a missing program into a failed test.
+            return run_command(test.build, ["env", "-C", ROOT, "tools/lint"], self.args.timeout)
+        if test.stem not in self.meson[test.kind]:
+            return Result(failed=1, output=f"{test.build} has no meson test '{test.stem}' in the suite '{test.kind}'")
+        command = self.meson[test.kind][test.stem]["cmd"]
+        if test.kind == "unit":
+            return run_unit(test.build, command, self.args.timeout)
+        seconds = self.args.fuzz_seconds
+        return run_command(test.build, [*command, f"-max_total_time={seconds}"], seconds + FUZZ_END_SECONDS)
 
 
 @contextlib.contextmanager
@@ -273,20 +232,30 @@ def python3_being_this_one():
         yield
 
 
-def run_all(args, tally):
-    unit = ["meson-test-prereq"] if args.no_sanitizers else []
-    if not run_build("build", ["programs", "plain_tests", *unit], args, tally):
+def chosen_tests(units, args):
+    return select(find_tests(Path(ROOT), units), args.request)
+
+
+def run_all(expected, args, tally):
+    """`expected` is the selection from before the build. After it, meson says which unit tests exist."""
+    everything = any(test.kind == "lint" for test in expected)  # Lint compiles the tests too.
+    if not build(PLAIN_BUILD, ["programs", "plain_tests", *(["meson-test-prereq"] if everything else [])], tally):
         return
-    sanitized = {} if args.no_sanitizers or args.mount_options else {
-        name: chosen for name in BUILDS if name != "build" and (chosen := targets(name, args))}
-    with building_ahead(sanitized):
-        chosen = [script for script in scripts() if args.only in script[1]]
-        for group, name, outcome, seconds, output in ScriptRunner(args.timeout).run_all(chosen):
-            tally.add(group, name, counts(outcome), seconds, output)
-    for name in list(sanitized):
-        chosen = sanitized.pop(name)
-        with building_ahead(sanitized):
-            run_build(name, chosen, args, tally)
+    if not (units := configured_units()):
+        raise SelectionError(f"meson lists no unit tests in {PLAIN_BUILD}/; remove that directory and run again")
+    chosen = chosen_tests(units, args)
+    by_build = {name: [test for test in chosen if test.build == name] for name in BUILDS}
+    pending = {name: wanted for name, tests in by_build.items() if (wanted := targets(tests))}
+    unit_programs = pending.pop(PLAIN_BUILD, [])
+    if unit_programs and not everything and not build(PLAIN_BUILD, unit_programs, tally):
+        return
+    with building_ahead(pending):
+        Runner(PLAIN_BUILD, args, tally).run_all(by_build[PLAIN_BUILD])
+    for name in list(pending):
+        wanted = pending.pop(name)
+        with building_ahead(pending):
+            if build(name, wanted, tally):
+                Runner(name, args, tally).run_all(by_build[name])
 
 
 def parse_arguments():
@@ -296,10 +265,18 @@ def parse_arguments():
     parser.add_argument("--no-sanitizers", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("-o", dest="mount_options", default="", help=argparse.SUPPRESS)
     parser.add_argument("--list", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--full", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--long", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--fuzz-seconds", type=int, help=argparse.SUPPRESS)
     parser.add_argument("--timeout", type=int, help=argparse.SUPPRESS)
+    parser.add_argument("--jobs", type=int, help=argparse.SUPPRESS)
     args = parser.parse_args()
+    if args.jobs is not None and args.jobs < 1:
+        parser.error("--jobs must be at least 1")
+    args.full = args.full or args.long
+    args.jobs = args.jobs or (FULL_JOBS if args.full else FAST_JOBS)
+    args.request = Request(only=args.only, full=args.full, sanitizers=not args.no_sanitizers,
+                           fuzzers=args.fuzz_seconds is not None, scripts_only=bool(args.mount_options))
     args.fuzz_seconds = args.fuzz_seconds or (LONG_FUZZ_SECONDS if args.long else 5)
     args.timeout = args.timeout or (LONG_TIMEOUT if args.long else 600)
     return args
@@ -307,20 +284,26 @@ def parse_arguments():
 
 def main():
     args = parse_arguments()
+    expected = chosen_tests(configured_units() | declared_units(Path(ROOT)), args)
     if args.list:
-        return list_names(args.only)
+        return print("\n".join(dict.fromkeys(test.name for test in expected)))
     if os.geteuid() != 0:
-        sys.exit("test: needs root: it mounts file systems")
+        sys.exit("test: must run as root, because the tests mount file systems")
     if args.long:
         os.environ.update(LONG_FORMS)
+    os.environ["TRAINFS_FORM"] = "full" if args.full else "short"
     os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    tally = Tally()
+    in_ci = os.environ.get("CI") == "true"
+    tally = Tally(read_expected_skips(Path(ROOT, "test/expected_skips.txt")) if in_ci else None)
     with python3_being_this_one():
-        run_all(args, tally)
+        run_all(expected, args, tally)
     print(tally.summary())
-    sys.exit(1 if tally.failed or not tally.total("passed") else 0)
+    sys.exit(0 if tally.succeeded() else 1)
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except SelectionError as error:
+        sys.exit(f"test: {error}")

@@ -1,0 +1,168 @@
+"""Tests how tools/test selects tests, reads their results and treats skips."""
+
+import contextlib
+import io
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT / "tools/dev"))
+
+import results  # noqa: E402
+import selection  # noqa: E402
+
+CHECKOUT = {
+    "unit/mds/meson.build": "test('mds',\n  executable('t'),\n  suite: ['unit', 'memory'])",
+    "unit/tfs/meson.build": "test('tfs', program, suite: ['unit', 'plain'])",
+    "unit/new/meson.build": "test('new', program, suite: ['unit'])",
+    "fuzz/frame_fuzz.cc": "",
+    "cluster/lib.sh": "",
+    "cluster/posix/names.sh": "# Names.\ntrue\n# Full only: this is not in the header.",
+    "cluster/failure/deeper/kill.sh": "# Kills.\n# Alone: a reason.\n# Duration: 30 s\n",
+    "clients/big.sh": "# Big.\n# Full only: a reason.\n",
+}
+SCRIPTS = {"cluster/names", "cluster/kill"}
+PLAIN_UNITS = {"unit/mds", "unit/tfs", "unit/new"}
+
+
+class SelectionTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in CHECKOUT.items():
+            self.write(name, text)
+
+    def write(self, name: str, text: str) -> None:
+        path = self.root / "test" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+    def chosen(self, request: selection.Request) -> list[selection.Test]:
+        tests = selection.find_tests(self.root, selection.declared_units(self.root))
+        return selection.select(tests, request)
+
+    def check(self, request: selection.Request, labels: set[str]) -> None:
+        self.assertEqual({test.label for test in self.chosen(request)}, labels)
+
+    def test_fast_run(self) -> None:
+        fast = {"lint"} | PLAIN_UNITS | SCRIPTS
+        self.check(selection.Request(), fast)
+        self.check(selection.Request(fuzzers=True), fast | {"fuzz/frame"})
+
+    def test_full_run(self) -> None:
+        always = {"lint", "unit/tfs", "unit/new", "clients/big"} | SCRIPTS
+        self.check(selection.Request(full=True), always | {"unit/mds (asan)", "fuzz/frame"})
+        self.check(selection.Request(full=True, sanitizers=False), always | {"unit/mds"})
+
+    def test_mount_options_select_scripts(self) -> None:
+        self.check(selection.Request(scripts_only=True), SCRIPTS)
+
+    def test_only(self) -> None:
+        for pattern, labels in {
+            "unit/": PLAIN_UNITS,
+            "unit/mds (asan)": {"unit/mds (asan)"},
+            "fuzz/": {"fuzz/frame"},
+            "big": {"clients/big"},
+            "cluster/kill": {"cluster/kill"},
+            "cluster/posix/": {"cluster/names"},
+            "test/cluster/posix/names.sh": {"cluster/names"},
+        }.items():
+            with self.subTest(pattern):
+                self.check(selection.Request(only=pattern), labels)
+
+    def test_no_match_is_an_error(self) -> None:
+        with self.assertRaises(selection.SelectionError):
+            self.chosen(selection.Request(only="nothing"))
+        with self.assertRaises(selection.SelectionError):
+            self.chosen(selection.Request(only="fuzz/", sanitizers=False))
+
+    def test_repeated_name_is_an_error(self) -> None:
+        self.write("cluster/posix/kill.sh", "")
+        with self.assertRaisesRegex(selection.SelectionError, "cluster/kill"):
+            self.chosen(selection.Request())
+
+    def test_header(self) -> None:
+        (test,) = self.chosen(selection.Request(only="kill"))
+        self.assertEqual((test.alone, test.duration_seconds), (True, 30))
+
+
+def run_script(body: str, form: str = "short") -> results.Result:
+    """Runs `body` as a script that uses the real lib.sh."""
+    with tempfile.TemporaryDirectory() as work:
+        done = subprocess.run(
+            ["bash", "-c", f'. "$ROOT/test/cluster/lib.sh"\n{body}'],
+            env={**os.environ, "ROOT": str(ROOT), "WORK": work, "TRAINFS_FORM": form},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+    return results.script_result(done.returncode, done.stdout)
+
+
+def verdict(result: results.Result, expected_skips: list[str] | None) -> tuple[bool, str]:
+    """Whether a run with this result and one passed test succeeds, and its last line."""
+    tally = results.Tally(expected_skips)
+    with contextlib.redirect_stdout(io.StringIO()):
+        tally.add(selection.Test("lint"), results.Result(passed=1), 0)
+        tally.add(selection.Test("cluster", "a"), result, 0)
+    return tally.succeeded(), tally.summary().splitlines()[-1]
+
+
+class ResultTest(unittest.TestCase):
+    def test_skipped_script(self) -> None:
+        result = run_script("skip no fuse")
+        self.assertEqual(verdict(result, None), (True, "1 passed, 0 failed, 1 skipped"))
+        self.assertEqual(verdict(result, []), (False, "1 passed, 1 failed"))
+        self.assertTrue(verdict(result, ["cluster/a: no f*"])[0])
+        self.assertFalse(verdict(result, ["cluster/b: no f*", "cluster/a: no ring"])[0])
+        self.assertFalse(verdict(run_script("exit 77"), [])[0])
+
+    def test_skipped_part(self) -> None:
+        result = run_script("skip_part no ring >/dev/null")
+        self.assertEqual(verdict(result, None), (True, "2 passed, 0 failed, 1 skipped"))
+        self.assertEqual(verdict(result, []), (False, "2 passed, 1 failed"))
+
+    def test_timeout_fails(self) -> None:
+        self.assertFalse(verdict(results.script_result(None, ""), None)[0])
+
+    def test_forms(self) -> None:
+        self.assertEqual(run_script("by_form 1 2").output, "1\n")
+        self.assertEqual(run_script("by_form 1 2", "full").output, "2\n")
+        self.assertTrue(run_script("true", "misspelled").failed)
+
+    def test_lib_loses_no_error(self) -> None:
+        self.assertTrue(run_script("expect '' true").passed)
+        for body in (
+            "expect '' false",
+            "expect a bash -c 'echo a; exit 139'",
+            "value=$(false; echo a)",
+            "body() { false; true; }; both_transports body",
+            "getfattr() { echo counter other 1; }; value=$(counter . absent)",
+            "metadata_is_sound",
+        ):
+            with self.subTest(body):
+                self.assertTrue(run_script(body).failed)
+
+    def test_catch_report(self) -> None:
+        passed = '<testcase name="a"/>'
+        skipped = '<testcase name="b"><skipped>no\n tmpfs</skipped></testcase>'
+        failed = '<testcase name="c"><failure/></testcase>'
+        for status, cases, wanted in (
+            (0, passed + skipped, (1, 0, ["b: no tmpfs"])),
+            (1, passed + failed, (1, 1, [])),
+            (1, passed, (1, 1, [])),  # A sanitizer failed the program after its last case.
+            (0, "", (0, 1, [])),
+            (-11, "<cut off", (0, 1, [])),
+        ):
+            with self.subTest(cases), tempfile.NamedTemporaryFile() as file:
+                Path(file.name).write_text(f"<testsuite>{cases}</testsuite>")
+                result = results.catch_result(status, "", Path(file.name))
+                self.assertEqual((result.passed, result.failed, result.skips), wanted)
+
+
+if __name__ == "__main__":
+    unittest.main()

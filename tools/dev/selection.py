@@ -1,0 +1,141 @@
+"""Finds the tests of a checkout and selects those that a command line of tools/test asks for.
+
+The comment at the top of a test script may have these lines:
+
+    # Full only: WHY    the fast run leaves the script out
+    # Alone: WHY        no other test runs at the same time
+    # Duration: N s     about how long its short form takes; long scripts start first
+"""
+
+import dataclasses
+import itertools
+import re
+from collections.abc import Iterable, Mapping, Set
+from pathlib import Path
+
+PLAIN_BUILD = "build"
+FUZZ_BUILD = "build-asan"
+# The build directory for each meson suite whose unit tests run under sanitizers.
+SANITIZED_BUILDS = {"memory": "build-asan", "threads": "build-tsan"}
+SCRIPT_KINDS = ("cluster", "clients")
+
+
+class SelectionError(Exception):
+    """The tests of the checkout are inconsistent, or the command line selects none."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Test:
+    """One program or script, in one build."""
+
+    kind: str  # lint, unit, fuzz, cluster or clients
+    stem: str = ""
+    build: str = PLAIN_BUILD
+    script: str = ""  # relative to test/
+    full_only: bool = False
+    alone: bool = False
+    duration_seconds: int = 0
+    sanitized_in_full: bool = False  # The full run has this unit test only under sanitizers.
+
+    @property
+    def name(self) -> str:
+        return f"{self.kind}/{self.stem}" if self.stem else self.kind
+
+    @property
+    def group(self) -> str:
+        """The line of the summary that counts this test."""
+        return self.kind + self._sanitizer
+
+    @property
+    def label(self) -> str:
+        return self.name + self._sanitizer
+
+    @property
+    def _sanitizer(self) -> str:
+        if self.kind != "unit" or self.build == PLAIN_BUILD:
+            return ""
+        return f" ({self.build.removeprefix('build-')})"
+
+
+@dataclasses.dataclass(frozen=True)
+class Request:
+    """The options of tools/test that select tests."""
+
+    only: str = ""
+    full: bool = False
+    sanitizers: bool = True
+    fuzzers: bool = False  # Adds the fuzzers to the fast run.
+    scripts_only: bool = False
+
+
+def declared_units(root: Path) -> dict[str, set[str]]:
+    """The meson suites of each unit test, read from meson.build files: this needs no build."""
+    declaration = re.compile(r"^\s*test\('(\w+)'.*?suite: \[(.*?)\]", re.MULTILINE | re.DOTALL)
+    return {
+        name: set(re.findall(r"\w+", suites))
+        for file in sorted((root / "test/unit").rglob("meson.build"))
+        for name, suites in declaration.findall(file.read_text())
+    }
+
+
+def find_tests(root: Path, units: Mapping[str, Set[str]]) -> list[Test]:
+    """Every test below `root`. `units` has the meson suites of each unit test."""
+    tests = [Test("lint", alone=True)]
+    for stem, suites in units.items():
+        builds = [build for suite, build in SANITIZED_BUILDS.items() if suite in suites]
+        tests.append(Test("unit", stem, sanitized_in_full=bool(builds) and "plain" not in suites))
+        tests += [Test("unit", stem, build) for build in builds]
+    for source in sorted((root / "test/fuzz").rglob("*_fuzz.cc")):
+        tests.append(Test("fuzz", source.name.removesuffix("_fuzz.cc"), FUZZ_BUILD, full_only=True))
+    for kind in SCRIPT_KINDS:
+        scripts = sorted((root / "test" / kind).rglob("*.sh"))
+        tests += [_script(root, kind, path) for path in scripts if path.name != "lib.sh"]
+    labels = [test.label for test in tests]
+    if repeated := sorted({label for label in labels if labels.count(label) > 1}):
+        raise SelectionError(f"several tests have the same name: {', '.join(repeated)}")
+    return tests
+
+
+def _script(root: Path, kind: str, path: Path) -> Test:
+    lines = path.read_text().splitlines()
+    header = "\n".join(itertools.takewhile(lambda line: line.startswith("#"), lines))
+    duration = re.search(r"^# Duration: (\d+) s", header, re.MULTILINE)
+    return Test(
+        kind,
+        path.stem,
+        script=str(path.relative_to(root / "test")),
+        full_only=bool(re.search(r"^# Full only: \S", header, re.MULTILINE)),
+        alone=bool(re.search(r"^# Alone: \S", header, re.MULTILINE)),
+        duration_seconds=int(duration[1]) if duration else 0,
+    )
+
+
+def select(tests: Iterable[Test], request: Request) -> list[Test]:
+    """The tests that `request` asks for. Raises SelectionError if there are none."""
+    chosen = [test for test in tests if _matches(test, request.only) and _is_wanted(test, request)]
+    if not chosen:
+        raise SelectionError(
+            f"no test matches '{request.only}' with these options; "
+            "`tools/test --full --list` names all tests"
+        )
+    return chosen
+
+
+def _matches(test: Test, pattern: str) -> bool:
+    """A script also matches by its folder, and by its path as a shell completes it."""
+    in_path = pattern.removeprefix("test/").removesuffix(".sh") in test.script.removesuffix(".sh")
+    return pattern in test.label or (bool(test.script) and in_path)
+
+
+def _is_wanted(test: Test, request: Request) -> bool:
+    if request.scripts_only and not test.script:
+        return False
+    if test.build != PLAIN_BUILD and not request.sanitizers:
+        return False
+    if test.kind == "unit" and test.build == PLAIN_BUILD:
+        return not (request.full and request.sanitizers and test.sanitized_in_full)
+    if test.kind == "unit":
+        return request.full or request.only not in test.name  # The pattern names the sanitizer.
+    if test.kind == "fuzz" and request.fuzzers:
+        return True
+    return not test.full_only or request.full or bool(request.only)
