@@ -17,6 +17,7 @@ import multiprocessing
 import os
 import pickle
 import random
+import re
 import signal
 import stat
 import subprocess
@@ -35,7 +36,9 @@ ROUND_SECONDS = 1200  # for whatever else may hang
 KILL_AFTER_SECONDS = (0.1, 6.0)
 DOWN_SECONDS = (0.0, 3.0)  # how long the victim stays down
 LEDGERS = 3
-NEVER_LOGGED = (" [critical] ", "damaged")  # of processes that nothing happens to but kill -9
+LOG_LEVEL = re.compile(r"^\S+ \S+\[\d+\] (\w+): ")
+# kill -9 must cause no critical log line and no report of corruption.
+CORRUPTION = "damaged|corrupt|checksum mismatch"
 FRESH_MODE, MODES = 0o600, (0o600, 0o640, 0o644, 0o700, 0o755)
 
 
@@ -214,6 +217,9 @@ class Rounds:
         return done.stdout
 
     def run(self):
+        with open(f"{os.environ['TRAINFS_BUILD']}/src/oss/trainfs-oss", "rb") as program:
+            if not re.search(rf"block \{{\}}: ({CORRUPTION})".encode(), program.read()):
+                raise Wrong("CORRUPTION does not match the message that the OSS logs for a corrupt block")
         self.minicluster("up", "--osts", str(self.args.osts), "--mount", self.mount, "-o", self.args.options)
         subprocess.run([f"{os.environ['TRAINFS_BUILD']}/tools/tfs/tfs", "setstripe", "-c", "-1", "-S", "64K", self.mount],
                        check=True)
@@ -327,9 +333,12 @@ class Rounds:
     def check_logs(self):
         for name in sorted(os.listdir(f"{self.dir}/log")):
             with open(f"{self.dir}/log/{name}", errors="replace") as log:
-                for line in log:
-                    if any(words in line for words in NEVER_LOGGED):
-                        raise Wrong(f"{name}: {line.strip()}")
+                lines = [(level[1], line) for line in log if (level := LOG_LEVEL.match(line))]
+            if not lines:
+                raise Wrong(f"{name}: no line has a log level; has the format changed?")
+            for level, line in lines:
+                if level == "critical" or re.search(CORRUPTION, line):
+                    raise Wrong(f"{name}: {line.strip()}")
 
     def check_rows(self, top, out):
         """Whatever row was committed is in the database, which is whole."""

@@ -30,11 +30,11 @@ for each in mds oss; do
   grep -q '^metrics-listen' "$WORK/$each.toml" || fail "$(cat "$WORK/$each.toml")"
   expect "$WORK/$each.toml is right" "$build/src/$each/trainfs-$each" "--config=$WORK/$each.toml" --check-config
 done
-command -v systemd-analyze >/dev/null || skip "there is no systemd-analyze: the units are not verified"
+command -v systemd-analyze >/dev/null || { skip_part "there is no systemd-analyze: the units are not verified"; exit; }
 mkdir "$WORK/units"
 for each in mds oss; do
   sed "s|/usr/sbin/trainfs-$each|$build/src/$each/trainfs-$each|" "$WORK/build/systemd/trainfs-$each@.service" \
     >"$WORK/units/trainfs-$each@test.service"
-  said=$(systemd-analyze verify --man=no "$WORK/units/trainfs-$each@test.service" 2>&1 | grep "trainfs-$each" || true)
-  [ -z "$said" ] || fail "$said"
+  said=$(systemd-analyze verify --man=no "$WORK/units/trainfs-$each@test.service" 2>&1) || fail "systemd-analyze: $said"
+  [[ $said != *"trainfs-$each"* ]] || fail "$said"
 done

@@ -57,9 +57,11 @@ for line in urllib.request.urlopen(f"http://localhost:{port}/metrics", timeout=1
         print(line.rsplit(" ", 1)[1])
 PYTHON
 }
+hosts=(127.0.0.1)
+if grep -qs ^00000000000000000000000000000001 /proc/net/if_inet6; then hosts+=(::1); else skip_part "there is no IPv6 loopback address"; fi
 both_kinds() { # both_kinds PORT: reached by IPv4 and, if the kernel has it, IPv6
   local host
-  for host in 127.0.0.1 $([ -e /proc/net/if_inet6 ] && grep -q ^00000000000000000000000000000001 /proc/net/if_inet6 && echo ::1); do
+  for host in "${hosts[@]}"; do
     python3 -c "import socket; socket.create_connection(('$host', $1), 5)" || fail "port $1 is not reached by $host"
   done
 }
@@ -80,7 +82,7 @@ for each in "mds mdt0" "oss ost0"; do
   else
     both_kinds "$(sed -n 's/.*data ports \([0-9]*\).*/\1/p' "$log")"
     expect 0 metric "$log" 'trainfs_ost_serving{ost="trainfs-OST0000"}'
-    [ "$(metric "$log" 'trainfs_ost_capacity_bytes' | cut -d. -f1)" != 0 ] || fail "no capacity"
+    [[ $(metric "$log" 'trainfs_ost_capacity_bytes') == [1-9]* ]] || fail "no capacity"
   fi
   # SIGUSR2: debugging, and back.
   for level in debug info; do

@@ -65,7 +65,8 @@ expect "1 2000" awk '/01CREAT/ {name = $NF; if (!first) first = name} END {print
 grep -q "Deregistered changelog user 'cl1'" said || fail "$(cat said)"
 "$tfs" changelog_deregister "$mnt" "$second" >/dev/null
 touch "$mnt/unseen again"
-until_true 20 sh -c "[ -z \"\$('$tfs' changelog '$mnt')\" ]"
+is_empty() { log >records && [ ! -s records ]; }
+until_true 20 is_empty
 for wrong in "changelog" "changelog $mnt x" "changelog_clear $mnt 1 1" "changelog_clear $mnt cl0 1" "changelog_register"; do
   code=0
   "$tfs" $wrong >/dev/null 2>&1 || code=$?

@@ -107,6 +107,7 @@ expect "$tree/wide" "$tfs" find "$tree" -type f ! -stripe-count -2
 on_ost() { grep -q . <("$tfs" getstripe -q "$1" 2>/dev/null | awk -v ost="$2" '$1 == ost && $2 ~ /^[0-9]+$/'); }
 for ost in 0 1 2; do
   "$tfs" find "$tree" -type f -ost $ost -print0 >"$WORK/found"
+  [ -s "$WORK/found" ] || fail "no file is found on OST $ost"
   while IFS= read -rd '' file; do on_ost "$file" $ost || fail "$file is not on OST $ost"; done <"$WORK/found"
 done
 "$tfs" find "$tree" -ost trainfs-OST0001 | grep -x "$tree/one" >/dev/null || fail "'one' is not found on OST 1 by name"

@@ -31,6 +31,8 @@ if [ -e $disabled ]; then
   expect yes told_if_disabled 0
   [[ $(told_if_disabled 1) == "yes: for root "* ]] || fail "io_uring is root's: $(told_if_disabled 1)"
   [[ $(told_if_disabled 2) == "no: "* ]] || fail "io_uring is nobody's: $(told_if_disabled 2)"
+else
+  skip_part "the kernel has no $disabled"
 fi
 
 head -c 1M /dev/urandom >"$mnt/file"

@@ -1,4 +1,5 @@
 # tfs path2fid and fid2path: every hard link's path, through link, rename and unlink, and after a restart of the MDS.
+# Alone: fid2path by file system name needs the only trainfs mount of the machine.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 1
 paths() { "$tfs" fid2path "$mnt" "$1" | sort | tr '\n' ' '; }
@@ -21,6 +22,8 @@ expect "$mnt/A/b" "$tfs" fid2path "$mnt/A" "$("$tfs" path2fid "$mnt/A/b")"
 # By the file system's name: of several clusters on one machine that is any.
 if [ "$(grep -c ' fuse.trainfs ' /proc/self/mountinfo)" = 1 ]; then
   expect "$mnt/A/b" "$tfs" fid2path trainfs "$("$tfs" path2fid "$mnt/A/b")"
+else
+  skip_part "this machine has other trainfs mounts, so fid2path by file system name is not checked"
 fi
 expect "$mnt" "$tfs" fid2path "$mnt" "[0x0:0x1:0x0]"
 
@@ -45,10 +48,9 @@ said=$("$tfs" fid2path "$mnt" nonsense 2>&1) && fail "nonsense is a FID"
 [[ $said == *"is not a FID"* ]] || fail "said: $said"
 touch "$mnt/mine"
 chmod 755 "$WORK"
-if setpriv --reuid=65534 --regid=65534 --clear-groups stat "$mnt/mine" "$tfs" >/dev/null 2>&1; then
-  said=$(setpriv --reuid=65534 --regid=65534 --clear-groups "$tfs" fid2path "$mnt" "[0x0:0x1:0x0]" 2>&1) && fail "anybody may ask"
-  [[ $said == *superuser* ]] || fail "said: $said"
-fi
+cp "$tfs" "$WORK/tfs" # Other users may have no access to the checkout.
+said=$(setpriv --reuid=65534 --regid=65534 --clear-groups "$WORK/tfs" fid2path "$mnt" "[0x0:0x1:0x0]" 2>&1) && fail "anybody may ask"
+[[ $said == *superuser* ]] || fail "said: $said"
 
 # Any word is a path in the current directory: a misspelt file system is none.
 ended() { local status=$1 code=0; shift; "$@" >/dev/null 2>&1 || code=$?; [ $code = "$status" ] || fail "$*: $code, not $status"; }

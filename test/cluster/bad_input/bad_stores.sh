@@ -72,8 +72,8 @@ for round in $(seq 8); do
   if timeout 120 "$ROOT/tools/minicluster" up "$cluster" >"$WORK/up" 2>&1; then
     look >"$WORK/look" 2>&1
   fi
-  timeout 120 "$ROOT/tools/minicluster" down "$cluster" >/dev/null 2>&1 || true
-  if grep -q "SIGSEGV\|AddressSanitizer\|terminate called" "$cluster"/log/*.log; then fail "round $round: $what: a crash"; fi
+  timeout 120 "$ROOT/tools/minicluster" down "$cluster" >"$WORK/down" 2>&1 || [ $? != 124 ] || fail "round $round: $what: a hang"
+  if grep -q "SIGSEGV\|AddressSanitizer\|terminate called" "$cluster"/log/*.log "$WORK/up" "$WORK/down"; then fail "round $round: $what: a crash"; fi
   echo "round $round: $what: $(cat "$cluster"/log/{mds0,ost0}.log | grep -ci 'critical\|damaged\|MDB_\|cannot be read' || true) lines about it"
 done
 restore

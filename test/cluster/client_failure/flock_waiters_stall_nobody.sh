@@ -20,7 +20,8 @@ PYTHON
 
 work() { # what others do meanwhile, against the clock
   timeout 60 python3 - "$mnt" <<'PYTHON' || fail "others are stalled"
-import os, sys, threading
+import os, sys
+from concurrent.futures import ThreadPoolExecutor
 def work(number):
     for round in range(40):
         path = f"{sys.argv[1]}/work{number}.{round}"
@@ -30,9 +31,8 @@ def work(number):
             os.fsync(file.fileno())
         assert open(path, "rb").read() == data
         os.unlink(path)
-threads = [threading.Thread(target=work, args=(i,)) for i in range(4)]
-[thread.start() for thread in threads]
-[thread.join() for thread in threads]
+with ThreadPoolExecutor(4) as pool:
+    list(pool.map(work, range(4)))  # Raises what a thread raised.
 PYTHON
 }
 

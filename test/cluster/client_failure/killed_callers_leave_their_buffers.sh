@@ -3,7 +3,7 @@
 . "$ROOT/test/cluster/lib.sh"
 
 megabytes_of() { head -c "$2M" /dev/zero | tr '\0' "$1"; }
-only() { [ "$(tr -d "$1" <"$2" | wc -c)" = 0 ] || fail "$2 has more than '$1'"; }
+only() { tr -d "$1" <"$2" >rest; [ ! -s rest ] || fail "$2 has more than '$1'"; }
 has_sent() { [ "$(counter "$mnt" ost.requests)" -ge "$1" ]; }
 is_gone() { [ ! -e "/proc/$1" ]; }
 work_elsewhere() {

@@ -3,8 +3,6 @@
 . "$ROOT/test/cluster/lib.sh"
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
-objects() { find "$cluster"/ost*/objects -type f | wc -l; }
-none() { [ "$(objects)" = 0 ]; }
 
 cat >"$WORK/writer.py" <<'PYTHON'
 import errno, os, sys
@@ -41,7 +39,7 @@ kill -CONT "$oss" "$other"
 minicluster up --mount "$b" >/dev/null
 rm "$b/file"  # is done once the stopped one, which keeps the file, is evicted
 grep -q "is evicted" "$cluster/log/mds0.log" || fail "$(cat "$cluster/log/mds0.log")"
-until_true 30 none
+until_true 30 no_objects
 
 kill -CONT "$client"
 until_true 30 grep -q "open files were removed" "$cluster/log/client0.log"
@@ -56,4 +54,4 @@ esac
 for i in 1 2 3 4; do echo other >"$a/other$i"; done
 sync -f "$a"
 rm "$b"/other*
-until_true 30 none
+until_true 30 no_objects

@@ -14,7 +14,7 @@ histories() { # histories NAME SECONDS OPTION...
 
 cut=(--cut mds)
 if ! { ip netns add "trainfs-$$" && ip netns delete "trainfs-$$"; }; then
-  echo "not cut off: networks cannot be made here"
+  skip_part "network namespaces cannot be created, so no server is partitioned"
   cut=()
 fi
 histories replicas $((seconds * 3 / 5)) --mds 3 --kill mds,client --pause mds --clock mds,client "${cut[@]}"

@@ -10,8 +10,8 @@ second_pass() { # whether looking and reading again asks the MDS nothing
   cat "$a"/dir/* >/dev/null; stat "$a"/dir/* >/dev/null
   local before after
   before=$(questions)
-  cat "$a"/dir/* >/dev/null; stat "$a"/dir/* >/dev/null
-  after=$(questions)
+  cat "$a"/dir/* >/dev/null && stat "$a"/dir/* >/dev/null || fail "a file cannot be read"
+  after=$(questions) || return
   echo "asked $((after - before)) times"
   [ "$before" -gt 0 ] && [ $((after - before)) -lt 3 ]
 }
@@ -42,7 +42,7 @@ storm() { # MOUNT NAME
   done
 }
 storm "$a" x & first=$!
-timeout 60 bash -c "$(declare -f storm expect fail); storm '$b' yy" || fail "the second mount's storm"
+timeout 60 bash -ec "$(declare -f storm expect fail); storm '$b' yy" || fail "the second mount's storm"
 wait "$first" || fail "the first mount's storm"
 expect "$(ls "$a/dir")" ls "$b/dir"
 expect 3 cat "$a/dir/yy.f"

@@ -34,5 +34,4 @@ failed=0
 for taker in "${takers[@]}"; do wait "$taker" || failed=1; done
 [ $failed = 0 ] || fail "an open was refused: see above"
 rm -f "$a/lock"
-no_object() { [ -z "$(find "$cluster/ost0/objects" -type f)" ]; }
-until_true 60 no_object
+until_true 60 no_objects

@@ -11,7 +11,7 @@ refused() { # refused WORDS COMMAND...
   [[ $said == *"$words"* ]] || fail "$*: $said"
 }
 # The OSTs that the files have objects on, or will have.
-osts_of() { for file; do "$tfs" getstripe -q "$file" | awk '$2 ~ /^[0-9]+$/ {print $1}'; done | sort -un | xargs; }
+osts_of() { for file; do "$tfs" getstripe -q "$file" | awk '$2 ~ /^[0-9]+$/ {print $1}' || exit; done | sort -un | xargs; }
 
 mkdir "$mnt/fast"
 refused "pool 'flash' does not exist" "$tfs" setstripe -p flash "$mnt/fast"
@@ -49,15 +49,17 @@ expect 1 osts_of "$mnt/there/g"
 # After a restart as well, and also while nobody serves the pool: the first write waits.
 restart mds0 mdt1
 minicluster stop ost1
+writers=()
 for dir in fast there; do
   touch "$mnt/$dir/late"
   expect "" osts_of "$mnt/$dir/late"
   echo x >"$mnt/$dir/late" &
+  writers+=($!)
 done
 sleep 1
 [ "$(jobs -r | wc -l)" = 2 ] || fail "a write did not wait for the pool"
 minicluster start ost1
-wait
+for writer in "${writers[@]}"; do wait "$writer" || fail "a write that waited for the pool failed"; done
 expect 1 osts_of "$mnt"/*/late
 
 # What its files do without it.

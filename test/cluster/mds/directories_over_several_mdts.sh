@@ -78,7 +78,7 @@ for round in 1 2 3; do
   for to in "-m 2" "-m 0 -c -1" "-m 1"; do
     if [ "$to" = "-m 2" ]; then (minicluster kill "mdt$((round % 2 + 1))"; minicluster start "mdt$((round % 2 + 1))") >/dev/null & fi
     "$tfs" migrate -d $to "$mnt/one" || fail "tfs migrate $to"
-    wait $! 2>/dev/null || true
+    [ "$to" != "-m 2" ] || wait $! || fail "the MDT could not be killed and restarted"
   done
 done
 expect 1 mdts "$mnt/one"

@@ -44,6 +44,7 @@ wait $worker || fail "a program got an error"
 
 made=$(cat "$WORK/made")
 echo "$made files made meanwhile"
+[ "$made" -gt 0 ] || fail "the worker created no file"
 minicluster remount "$mnt"
 for ((number = 1; number <= made; number++)); do
   if [ $((number % 3)) = 2 ] && [ $number -lt "$made" ]; then

@@ -46,7 +46,9 @@ refuses "Connection refused" "$tfs" mds add 127.0.0.1:1 "$mnt"
 first=$(address mds0)
 "$tfs" mds remove "$first" "$mnt"
 minicluster stop mds0
-! grep -q "^$first" <(status) || fail "$first was removed and is there"
+has_leader() { status >"$WORK/status" && grep -q leader "$WORK/status"; }
+until_true 20 has_leader
+! grep -q "^$first" "$WORK/status" || fail "$first was removed and is there"
 touch "$mnt/without the first"
 rm -r "$cluster/mds0"
 mkdir "$cluster/mds0"

@@ -41,7 +41,9 @@ def work(number):
     return changes
 
 with multiprocessing.Pool(8) as pool:
-    print(sum(pool.map(work, range(8))), "changes")
+    changes = sum(pool.map(work, range(8)))
+print(changes, "changes")
+assert changes > 0, "every call failed"
 PYTHON
 storm=$! kills=0
 while kill -0 $storm 2>/dev/null; do

@@ -8,7 +8,10 @@ mkdir "$there"
 at_exit+=("umount -q $there")
 port=$(sed -n 's/.*metrics are at port //p' "$WORK/log")
 [ -n "$port" ] || fail "$(cat "$WORK/log")"
-grep -q "metrics" "$cluster/log/client0.log" && fail "the other mount has an endpoint, too"
+ss -Hltnp >"$WORK/listeners"
+grep -q ":$port .*\"trainfs-client\",pid=" "$WORK/listeners" || fail "ss does not show the endpoint: $(cat "$WORK/listeners")"
+other=$(awk '{print $1}' "$cluster/run/client0")
+! grep ",pid=$other," "$WORK/listeners" || fail "the other mount has an endpoint, too"
 
 metric() { # metric NAME [LABEL]: its value
   python3 - "$port" "$1{${2:+$2,}mount=\"$there\"" "$1{mount=\"$there\"${2:+,$2}" <<'PYTHON'

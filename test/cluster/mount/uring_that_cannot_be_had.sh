@@ -38,6 +38,8 @@ if [ -e $switch ]; then  # where it can be had, auto takes it
   grep -q "^  io_uring  *yes" "$WORK/features" || fail "auto does without: $(grep io_uring "$WORK/features")"
   expect data cat "$there/file"
   umount "$there"
+else
+  skip_part "the kernel has no FUSE over io_uring"
 fi
 
 minicluster stop ost0

@@ -43,7 +43,7 @@ programs() ( # in a new directory of $1
   rsync -aA dir/ synced/
   [[ $(ls -ld dir/file) == -*+* ]] || fail "ls -l shows no ACL"
   [[ $(ls -ld dir/sub/plain) != -*+* ]] || fail "ls -l shows an ACL that is not there"
-  [ -z "$(rsync -aAni dir/ synced/)" ] || fail "rsync would transfer again"
+  expect "" rsync -aAni dir/ synced/ # Nothing is left to transfer.
   find dir copied unpacked synced | sort | getfacl -
 )
 programs "$local" >"$local.acls"

@@ -167,12 +167,12 @@ assert stays == sorted(f"stays{i}" for i in range(3000)), (len(stays), len(set(s
 # -- holes punched --
 fd = os.open("punched", os.O_RDWR | os.O_CREAT)
 os.pwrite(fd, b"y" * 300_000, 0)
-if libc.fallocate(fd, 3, ctypes.c_long(70_000), ctypes.c_long(150_000)) == 0:
-    assert os.pread(fd, 300_000, 0) == b"y" * 70_000 + bytes(150_000) + b"y" * 80_000
+assert libc.fallocate(fd, 3, ctypes.c_long(70_000), ctypes.c_long(150_000)) == 0
+assert os.pread(fd, 300_000, 0) == b"y" * 70_000 + bytes(150_000) + b"y" * 80_000
 before = os.fstat(fd).st_mtime_ns
 assert libc.fallocate(fd, 1, ctypes.c_long(0), ctypes.c_long(10)) == 0 and os.fstat(fd).st_mtime_ns > before  # nothing but the time
-if libc.fallocate(fd, 16, ctypes.c_long(10), ctypes.c_long(20)) == 0:  # zeroed, where nothing grows
-    assert os.pread(fd, 40, 0) == b"y" * 10 + bytes(20) + b"y" * 10 and os.fstat(fd).st_size == 300_000
+assert libc.fallocate(fd, 16, ctypes.c_long(10), ctypes.c_long(20)) == 0  # zeroed, where nothing grows
+assert os.pread(fd, 40, 0) == b"y" * 10 + bytes(20) + b"y" * 10 and os.fstat(fd).st_size == 300_000
 PYTHON
 
 # fallocate(2) takes the set-user-ID and set-group-ID bits away, as write(2) does, but not when root calls it.

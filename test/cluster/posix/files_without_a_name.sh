@@ -3,8 +3,6 @@
 . "$ROOT/test/cluster/lib.sh"
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
-objects() { find "$cluster"/ost*/objects -type f | wc -l; }
-none() { [ "$(objects)" = 0 ]; }
 
 cat >"$WORK/unnamed.py" <<'PYTHON'
 import ctypes, errno, os, stat, sys
@@ -82,7 +80,7 @@ mkdir "$WORK/local"
 mount -t tmpfs none "$WORK/local"
 at_exit+=("umount $WORK/local")
 for place in "$WORK/local" "$a"; do python3 "$WORK/calls.py" "$place" || fail "$place"; done
-until_true 30 none
+until_true 30 no_objects
 
 # Through the death of all servers: before the link the file stays with its handle, after it for good.
 mkfifo "$WORK/go"
@@ -99,7 +97,7 @@ holder=$!
 exec 3>"$WORK/go"
 said() { grep -q "$1" "$WORK/said"; }
 until_true 30 said made
-[ -z "$(ls "$b")" ] || fail "$(ls "$b")"
+expect "" ls "$b"
 for name in $(servers); do minicluster kill "$name"; minicluster start "$name"; done
 echo >&3
 until_true 60 said linked
@@ -113,4 +111,4 @@ kill -9 $holder 2>/dev/null || true
 minicluster start client0
 expect kept head -c 4 "$a/kept"
 rm "$b/kept"
-until_true 120 none
+until_true 120 no_objects

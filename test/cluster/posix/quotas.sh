@@ -68,7 +68,11 @@ except OSError as error:
     assert error.errno == 122, error
 assert 15 << 20 <= written <= 32 << 20, f"{written >> 20} MiB were written"
 PYTHON
+cp "$tfs" "$WORK/tfs" # Other users may have no access to the checkout, which would look like a refusal.
+tfs=$WORK/tfs
+as_user "$tfs" --version >/dev/null
 for as_root in "" "unshare -r"; do
+  as_user $as_root "$tfs" --version >/dev/null || { skip_part "users cannot create user namespaces"; continue; }
   ! as_user $as_root "$tfs" setquota -u $user -B 0 "$a" 2>/dev/null || fail "anybody sets quotas"
   ! as_user $as_root "$tfs" changelog "$a" 2>/dev/null || fail "anybody reads the changelog"
 done

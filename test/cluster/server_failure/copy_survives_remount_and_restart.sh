@@ -16,4 +16,4 @@ diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs after a 
 list() { (cd "$1" && find . -printf '%P %y %m %U %G %T@ %l\n' | sort); }
 diff <(list "$source") <(list "$mnt/doc") >"$WORK/attributes" || fail "attributes differ: $(head -5 "$WORK/attributes")"
 rm -r "$mnt/doc"
-[ -z "$(ls -A "$mnt")" ] || fail "something is left: $(ls -A "$mnt")"
+expect "" ls -A "$mnt"

@@ -7,7 +7,7 @@ missing=$(programs_missing)
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 modes=(on off)
-[ -e /sys/module/fuse/parameters/enable_uring ] || modes=(off off)
+[ -e /sys/module/fuse/parameters/enable_uring ] || { skip_part "the kernel has no FUSE over io_uring"; modes=(off off); }
 at_exit+=("minicluster down")
 trap 'for undo in "${at_exit[@]}"; do $undo >/dev/null 2>&1 || true; done' EXIT
 TRAINFS_BUILD=$build python3 "$ROOT/test/long/kill_rounds.py" --rounds "${TRAINFS_KILL_ROUNDS:-3}" --seed "$seed" --programs 1 \

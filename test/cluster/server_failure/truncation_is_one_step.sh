@@ -20,7 +20,7 @@ truncate_without_ost() {
   alive $truncating || fail "$1: truncated without an OST"
 }
 # The objects of the OST that is there: no large one is left.
-ost0_has_cut() { [ -z "$(find "$cluster/ost0/objects" -type f -size +200k)" ]; }
+ost0_has_cut() { find "$cluster/ost0/objects" -type f -size +200k >"$WORK/large" && [ ! -s "$WORK/large" ]; }
 
 rest() { # rest NAME: the OST is back, and the file what it is to be
   minicluster start ost1

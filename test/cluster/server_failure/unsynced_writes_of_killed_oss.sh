@@ -29,4 +29,13 @@ exec 3>&-
 minicluster remount "$mnt"
 expect before cat "$mnt/held"
 for name in $(seq 0 29); do cmp "$WORK/$name" "$mnt/$name"; done
-! grep "damaged" "$cluster/log/ost0.log" || fail "a dirty object was reported"
+! logged error "$cluster/log/ost0.log" || fail "a dirty object was reported"
+
+# Real corruption is logged as an error, so the check above would have seen it.
+minicluster stop ost0
+object=$(find "$cluster/ost0/objects" -name "$(printf %016x "$(stat -c %i "$mnt/held")")*")
+printf B | dd of="$object" conv=notrunc status=none
+minicluster start ost0
+minicluster remount "$mnt"
+! cat "$mnt/held" 2>/dev/null || fail "a corrupt block was read"
+logged error "$cluster/log/ost0.log" || fail "the OSS logged no error for a corrupt block"

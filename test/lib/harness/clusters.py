@@ -98,6 +98,7 @@ class Killer:
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.kills = 0
+        self.failure = None  # An exception of the thread, which stop() raises.
         if self.servers:
             self.thread.start()
 
@@ -105,10 +106,16 @@ class Killer:
         return time.monotonic() + random.uniform(*KILL_CLIENT_EVERY_SECONDS)
 
     def run(self):
-        while not self.stopping.wait(random.uniform(*KILL_EVERY_SECONDS)):
-            blow, name = random.choice(self.servers)
-            blow(name)
-            self.kills += 1
+        time.sleep(KILL_EVERY_SECONDS[0])  # Even the shortest run has one fault.
+        try:
+            while self.kills == 0 or not self.stopping.is_set():
+                blow, name = random.choice(self.servers)
+                blow(name)
+                self.kills += 1
+                self.stopping.wait(random.uniform(*KILL_EVERY_SECONDS))
+        except Exception as error:
+            print(f"FAILED: injecting a fault: {error!r}", flush=True)
+            self.failure = error
 
     def due_client(self):
         """The number of one to be killed now, or None."""
@@ -126,6 +133,9 @@ class Killer:
         self.stopping.set()
         if self.servers:
             self.thread.join()
+        if failure := self.failure:
+            self.failure = None  # Callers stop again while they handle the exception.
+            raise Broken(f"injecting a fault: {failure!r}")
 
 
 def names(text):

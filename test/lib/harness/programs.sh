@@ -5,6 +5,8 @@ programs=(git sqlite build tar rsync fio)
 scale=${scale:-1}
 
 wrong() { echo "FAILED: $*" >&2; exit 1; }
+# prints_nothing COMMAND...: the command succeeds and has no output.
+prints_nothing() { local output; output=$("$@") && [ -z "$output" ]; }
 
 programs_missing() { # prints what is not installed
   local name
@@ -14,7 +16,7 @@ programs_missing() { # prints what is not installed
 run_git() {
   git clone -q --no-hardlinks "$ROOT" "$1/clone" || wrong "git clone"
   git -C "$1/clone" fsck --full --no-dangling >"$1/fsck" 2>&1 || wrong "git fsck: $(cat "$1/fsck")"
-  [ -z "$(git -C "$1/clone" status --short)" ] || wrong "git status is not clean"
+  prints_nothing git -C "$1/clone" status --short || wrong "git status is not clean"
   echo change >"$1/clone/change"
   git -C "$1/clone" add change
   git -C "$1/clone" -c user.name=test -c user.email=test@example.org commit -qm change || wrong "git commit"
@@ -69,8 +71,8 @@ run_tar() { # both ways
 
 run_rsync() { # the second time there is nothing to do
   rsync -a "${sources[@]}" "$1/copy/" || wrong "rsync"
-  [ -z "$(rsync -ani --delete "${sources[@]}" "$1/copy/")" ] || wrong "rsync would transfer again"
-  [ -z "$(rsync -acni --delete "${sources[@]}" "$1/copy/")" ] || wrong "rsync finds other contents"
+  prints_nothing rsync -ani --delete "${sources[@]}" "$1/copy/" || wrong "rsync would transfer again"
+  prints_nothing rsync -acni --delete "${sources[@]}" "$1/copy/" || wrong "rsync finds other contents"
 }
 
 run_fio() { # random sizes that overlap, several jobs

@@ -123,6 +123,7 @@ class Cluster:
 
     def ports(self):
         """(name, port) of every port for RPC and data."""
+        check(any("port" in node for node in self.nodes.values()), "no node has a port")
         for name, node in self.nodes.items():
             for number in range(node.get("workers", 1)):
                 if "port" in node:
@@ -130,6 +131,7 @@ class Cluster:
 
     def metrics_ports(self):
         """(name, port) of every port at which Prometheus is answered."""
+        check(any("metrics" in node for node in self.nodes.values()), "no node has a metrics port")
         for name, node in self.nodes.items():
             if "metrics" in node:
                 yield f"{name} metrics", node["metrics"]

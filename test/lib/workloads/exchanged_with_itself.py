@@ -4,6 +4,7 @@ import contextlib
 import os
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from tree_view import RENAME_EXCHANGE, rename
 
@@ -18,8 +19,7 @@ def main(a, b):
             with contextlib.suppress(FileNotFoundError):
                 rename(f"{a}/name", f"{a}/name", RENAME_EXCHANGE)
 
-    exchanger = threading.Thread(target=exchange)
-    exchanger.start()
+    exchanger = ThreadPoolExecutor(1).submit(exchange)
     try:
         for number in range(ROUNDS):
             for _ in range(3):
@@ -30,7 +30,7 @@ def main(a, b):
                 sys.exit(f"FAILED: what was removed {number} times is there")
     finally:
         stopping.set()
-        exchanger.join()
+        exchanger.result()  # Raises what the thread raised.
 
 
 if __name__ == "__main__":

@@ -285,6 +285,7 @@ def main():
                 line = line.tb_next
             print(f"{name}: line {line.tb_lineno}: {type(error).__name__} {error}")
         os.chdir(sys.argv[1])
+    assert os.listdir("."), "no check was found"
     sys.exit(1 if failed else 0)
 
 

@@ -51,6 +51,8 @@ def main(a, b):
             wait_for(seen)
             os.chmod(f"{b}/{name}", mode)
             caller.join()
+            if caller.exitcode != 0:
+                sys.exit(f"FAILED: {change.__name__} {number} failed")
             if (found := mode_of(f"{a}/{name}")) != mode:
                 sys.exit(f"FAILED: after {change.__name__} {number} the mode of {name} is {found:o} to one mount, {mode:o} to the other")
 

@@ -34,8 +34,9 @@ def main(a, b, c, client_of_c):
         os.mkdir(directory)
         open(f"{directory}/name", "x").close()
     inodes = [os.stat(f"{directory}/name").st_ino for directory in (listed, changed)]
-    for _ in range(2):
-        os.sched_setscheduler(forever(os.listdir, listed).pid, os.SCHED_IDLE, os.sched_param(0))
+    readers = [forever(os.listdir, listed) for _ in range(2)]
+    for reader in readers:
+        os.sched_setscheduler(reader.pid, os.SCHED_IDLE, os.sched_param(0))
     for _ in range(os.cpu_count()):
         forever(lambda: None)
     for number in range(1, ROUNDS):
@@ -47,10 +48,14 @@ def main(a, b, c, client_of_c):
         os.kill(client_of_c, signal.SIGCONT)
         for change in changes:
             change.join()
+            if change.exitcode != 0:
+                sys.exit(f"FAILED: a mkdir or an exchange failed in round {number}")
         inodes.reverse()
         found = [os.stat(f"{directory}/name").st_ino for directory in (listed, changed)]
         if found != inodes:
             sys.exit(f"FAILED: after {number} exchanges the names lead to {found}, not {inodes}")
+    if not all(reader.is_alive() for reader in readers):
+        sys.exit("FAILED: a reader could not list the directory")
 
 
 if __name__ == "__main__":

@@ -28,7 +28,7 @@ for command in $commands; do
   page=$pages/tfs-$command.1
   [ -e "$page" ] || { complain "there is no page tfs-$command.1"; continue; }
   grep -qF "tfs\\-$command" "$pages/tfs.1" || complain "tfs.1 does not refer to tfs-$command.1"
-  help=$("$tfs" "$command" --help)
+  help=$("$tfs" "$command" --help) || complain "$command --help fails"
   grep -q '^Example' <<<"$help" || complain "$command --help has no example"
   options=$(described "$page")
   [ -n "$options" ] || complain "tfs-$command.1 describes no options"
@@ -55,5 +55,7 @@ for case in "mkfs.trainfs --mg --mgs" "mkfs.trainfs --f --fsname" "trainfs-mds -
 done
 if command -v zsh >/dev/null; then
   for file in "$completions"/_*; do zsh -n "$file" || complain "zsh does not read $file"; done
+else
+  echo "skipped part: zsh is not installed, so the syntax of its completions is not checked"
 fi
 exit $wrong

@@ -8,27 +8,33 @@ shift
 wrong=0
 complain() { echo "$*"; wrong=1; }
 
+# The pages that no --help leads to below.
+for page in trainfs.7 trainfs.conf.5 mount.trainfs.8 "$@"; do
+  [ -e "$here/$page" ] || complain "there is no $page"
+done
 for page in "$here"/*.[1-8]; do
   [[ " $* " == *" ${page##*/} "* ]] || complain "${page##*/} is not in man/meson.build"
   grep -q '^\.SH SYNOPSIS' "$page" || complain "${page##*/} has no SYNOPSIS"
 done
 if command -v groff >/dev/null; then
   for page in "$here"/*.[1-8]; do
-    said=$(groff -man -Tutf8 -ww -z "$page" 2>&1)
+    said=$(groff -man -Tutf8 -ww -z "$page" 2>&1) || complain "groff fails on ${page##*/}"
     [ -z "$said" ] || complain "$said"
   done
 else
-  echo "groff is not installed: not rendered"
+  echo "skipped part: groff is not installed, so the pages are not rendered"
 fi
 
 plain() { sed 's/\\-/-/g; s/\\f[BIRP]//g' "$here/$1"; }
 # options PAGE PROGRAM [ARGUMENT...]
 options() {
-  local page=$1 help option
+  local page=$1 help option named
   shift
-  [ -e "$here/$page" ] || { echo "there is no $page"; return; }
+  [ -e "$here/$page" ] || { complain "there is no $page"; return; }
   help=$("$build/$@" --help) || { complain "$* --help fails"; return; }
-  for option in $(grep -oE -- '(^|[ ,[])--[a-z][a-z-]*' <<<"$help" | tr -d ' ,[' | sort -u); do
+  named=$(grep -oE -- '(^|[ ,[])--[a-z][a-z-]*' <<<"$help" | tr -d ' ,[' | sort -u)
+  [ -n "$named" ] || complain "$* --help names no option"
+  for option in $named; do
     plain "$page" | grep -qE -- "$option([^a-z-]|$)" || complain "$page does not name $option of $*"
   done
 }
@@ -49,7 +55,9 @@ done
 
 # A key of the configuration file is the name of a flag.
 for program in src/mds/trainfs-mds src/oss/trainfs-oss tools/mkfs.trainfs; do
-  for key in $("$build/$program" --help | sed -nE 's/^  (-n,)?--([a-z][a-z-]*).*/\2/p' | grep -vxE 'help|version|config|check-config'); do
+  keys=$("$build/$program" --help | sed -nE 's/^  (-n,)?--([a-z][a-z-]*).*/\2/p' | grep -vxE 'help|version|config|check-config')
+  [ -n "$keys" ] || complain "${program##*/} --help lists no flag"
+  for key in $keys; do
     plain trainfs.conf.5 | grep -qE "^\.B[R]? $key( |$)" || complain "trainfs.conf.5 has no key $key of ${program##*/}"
   done
 done
