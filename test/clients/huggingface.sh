@@ -1,4 +1,5 @@
 # Hugging Face's datasets (Arrow files that are mapped, a cache with locks) and safetensors, on two nodes at once.
+# Full only: it installs 1.5 GB of packages from PyPI.
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages

@@ -1,4 +1,5 @@
 # torch.save and torch.load(mmap=True), and a distributed checkpoint that 4 ranks on two mounts write together.
+# Full only: it installs 1.5 GB of packages from PyPI.
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages

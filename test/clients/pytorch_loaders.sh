@@ -1,5 +1,6 @@
 # What a DataLoader with forked workers reads: small files, one big file of tokens that all workers have mapped, and
 # tar shards with WebDataset; written on one mount, read on another.
+# Full only: it installs 1.5 GB of packages from PyPI.
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages

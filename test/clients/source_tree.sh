@@ -1,5 +1,5 @@
 # A source tree in the shape of a kernel's is built with make -j. Then there is nothing to do, from another mount
-# neither, and a header that changes on that one is noticed here. TRAINFS_SOURCE_FILES (300) is how many sources.
+# neither, and a header that changes on that one is noticed here. TRAINFS_SOURCE_FILES is how many sources.
 . "$ROOT/test/cluster/lib.sh"
 for program in make gcc; do command -v $program >/dev/null || skip "there is no $program"; done
 start_cluster 4 "$WORK/a" "$WORK/b"
@@ -9,7 +9,7 @@ build() { make -j4 -C "$1" image >"$WORK/log" 2>&1 || fail "make in $1: $(tail -
 users() { grep -rlF --include="$1" "$2" "$there/drivers" | wc -l; }  # FILES TEXT: how many have it
 built() { find "$1" -type f -printf '%P %i %s %T@\n' | sort; }
 
-/usr/bin/python3 "$ROOT/test/clients/source_tree.py" "$here" "${TRAINFS_SOURCE_FILES:-300}"
+/usr/bin/python3 "$ROOT/test/clients/source_tree.py" "$here" "${TRAINFS_SOURCE_FILES:-$(by_form 50 300)}"
 build "$here"
 sum=$(cat "$there/expected")
 expect "$sum" "$there/image"

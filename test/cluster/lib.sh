@@ -47,20 +47,22 @@ start_cluster() {
 # both_transports FUNCTION: runs it with FUSE over io_uring, where the kernel has that, and with the classic device;
 # each time in an empty directory of its own, for which it starts a cluster itself.
 both_transports() {
-  local mode top=$WORK
+  local mode
   for mode in on off; do
     if [ $mode = on ] && [ ! -e /sys/module/fuse/parameters/enable_uring ]; then
       skip_part "the kernel has no FUSE over io_uring"
       continue
     fi
-    (
-      echo "-- uring=$mode"
-      WORK=$top/uring-$mode cluster=$WORK/cluster mnt=$WORK/mnt mount_options=uring=$mode
-      mkdir "$WORK"
-      cd "$WORK"
-      "$1"
-    )
+    (with_transport "$mode" "$1")
   done
+}
+# A function of its own, or shellcheck warns in every script that WORK was changed in a subshell.
+with_transport() { # MODE FUNCTION
+  echo "-- uring=$1"
+  WORK=$WORK/uring-$1 cluster=$WORK/cluster mnt=$WORK/mnt mount_options=uring=$1
+  mkdir "$WORK"
+  cd "$WORK"
+  "$2"
 }
 
 stop_cluster() {

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A file is read over and over, each time from the OSTs: what that leaves in memory.
 
-  ROOT=CHECKOUT TRAINFS_BUILD=BUILD streaming.py DIR [--gigabytes N] [-o OPTIONS]
+  ROOT=CHECKOUT TRAINFS_BUILD=BUILD streaming.py DIR [--gigabytes N] [--file-mib N] [-o OPTIONS]
 
 Prints the memory of each node (RssAnon) before and after --gigabytes (100) were read. It fails when the client needs more than
 300 MiB then, or an OSS that has nothing to do more than 50 MiB.
@@ -18,13 +18,13 @@ sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}
                 for folder in ("harness", "model", "preload")]
 from memory import memory, minicluster  # noqa: E402
 
-FILE_BYTES, PIECE_BYTES = 1 << 30, 1 << 20
+PIECE_BYTES = 1 << 20
 BYTES_MAX = {"client": 300 << 20, "ost": 50 << 20}  # by kind of node; of others it does not matter
 
 
-def write(path):
+def write(path, file_bytes):
     with open(path, "wb", buffering=0) as file:
-        for _ in range(FILE_BYTES // PIECE_BYTES):
+        for _ in range(file_bytes // PIECE_BYTES):
             file.write(os.urandom(PIECE_BYTES))
 
 
@@ -47,15 +47,16 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("dir", help="an empty directory")
     parser.add_argument("--gigabytes", type=int, default=100)
+    parser.add_argument("--file-mib", type=int, default=1024, help="size of the file")
     parser.add_argument("-o", dest="options", default="", help="mount options")
     args = parser.parse_args()
     cluster, mount = f"{os.path.realpath(args.dir)}/cluster", f"{os.path.realpath(args.dir)}/mount"
     minicluster("up", cluster, "--mount", mount, "-o", args.options)
     try:
         before = memory(cluster)
-        write(f"{mount}/file")
+        write(f"{mount}/file", args.file_mib << 20)
         started = time.monotonic()
-        for _ in range(-(-args.gigabytes * 10**9 // FILE_BYTES)):
+        for _ in range(-(-args.gigabytes * 10**9 // (args.file_mib << 20))):
             read(f"{mount}/file")
         print(f"{args.gigabytes} GB in {time.monotonic() - started:.0f} s")
         after = memory(cluster)

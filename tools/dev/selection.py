@@ -115,8 +115,7 @@ def select(tests: Iterable[Test], request: Request) -> list[Test]:
     chosen = [test for test in tests if _matches(test, request.only) and _is_wanted(test, request)]
     if not chosen:
         raise SelectionError(
-            f"no test matches '{request.only}' with these options; "
-            "`tools/test --full --list` names all tests"
+            f"no test matches '{request.only}' with these options; `tools/test --full --list` names all tests"
         )
     return chosen
 

@@ -1,3 +1,2 @@
 # tools/test selects the right tests and reports skips, and the helpers of lib.sh lose no error.
-# shellcheck shell=bash
 python3 "$ROOT/test/lib/harness/runner_test.py"

@@ -65,7 +65,7 @@ look() { # uses a cluster on damaged stores; every command is bounded, and may f
   timeout 20 bash -c 'cd "$1" && md5sum big*' - "$mnt" || true
   timeout 20 touch "$mnt/new" || true
 }
-for round in $(seq 8); do
+for round in $(seq "$(by_form 2 8)"); do
   restore
   what=$(flip "$([ $((round % 2)) = 0 ] && echo "$mdt" || echo "$index")")
   : >"$cluster/log/mds0.log"; : >"$cluster/log/ost0.log"

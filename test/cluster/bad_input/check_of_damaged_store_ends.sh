@@ -1,12 +1,12 @@
 # trainfs-mds --check is for stores that may be damaged: whatever is overwritten in one, it ends by itself and says what it found.
-# (It followed damaged pages with LMDB, and one time in six that was a crash.) TRAINFS_DAMAGED_STORES (60) of them.
+# (It followed damaged pages with LMDB, and one time in six that was a crash.) TRAINFS_DAMAGED_STORES of them.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 1
 seeded
 (cd "$mnt" && mkdir d{1..5} && touch d{1..5}/{1..60} && setfattr -n user.long -v "$(seq 3000)" d{1..5})
 minicluster down
 cp -a --sparse=always "$cluster/mds0" "$WORK/damaged"
-python3 - "$build/src/mds/trainfs-mds" "$WORK/damaged" "$seed" "${TRAINFS_DAMAGED_STORES:-60}" <<'PYTHON'
+python3 - "$build/src/mds/trainfs-mds" "$WORK/damaged" "$seed" "${TRAINFS_DAMAGED_STORES:-$(by_form 30 60)}" <<'PYTHON'
 import pathlib, random, re, subprocess, sys
 mds, target, seed, rounds = sys.argv[1:]
 random.seed(seed)

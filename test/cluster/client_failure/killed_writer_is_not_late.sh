@@ -17,7 +17,7 @@ body() {
   start_cluster 1
   head -c 4096 /dev/zero >"$mnt/file"
   sync -f "$mnt"
-  for round in 1 2 3 4; do
+  for round in $(seq "$(by_form 1 4)"); do
     for who in killed later; do
       rm -f "$WORK/$who.go"
       mkfifo "$WORK/$who.go"

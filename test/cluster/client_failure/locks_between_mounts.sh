@@ -2,7 +2,7 @@
 # signals, deaths and closes do; and what is written under a lock is seen by whoever gets it next.
 . "$ROOT/test/cluster/lib.sh"
 
-rounds=${ROUNDS:-1500} # of each process, under each kind of lock
+rounds=${ROUNDS:-$(by_form 200 1500)} # of each process, under each kind of lock
 cat >"$WORK/calls.py" <<'PYTHON'
 import signal, sys
 from lockers import Locker, expect, until

@@ -1,11 +1,11 @@
 # Processes on three mounts make, move and remove names in the same directories, while servers are killed, paused and cut off and
 # clocks are set: one order explains what each was told. The short form of test/long/directory_histories.py:
-# TRAINFS_HISTORIES_SECONDS (300) for all of it.
+# TRAINFS_HISTORIES_SECONDS for all of it.
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 trap 'for each in replicas mdts; do cluster=$WORK/$each/cluster; minicluster down >/dev/null 2>&1 || true; done' EXIT
-seconds=${TRAINFS_HISTORIES_SECONDS:-300}
+seconds=${TRAINFS_HISTORIES_SECONDS:-$(by_form 13 300)}
 
 histories() { # histories NAME SECONDS OPTION...
   mkdir "$WORK/$1"

@@ -17,7 +17,7 @@ second_pass() { # whether looking and reading again asks the MDS nothing
 }
 until_true 20 second_pass
 
-for round in 1 2 3; do
+for round in $(seq "$(by_form 1 3)"); do
   echo "round $round" >"$b/dir/1"
   expect "round $round" cat "$a/dir/1"
   mv "$b/dir/2" "$b/dir/moved"

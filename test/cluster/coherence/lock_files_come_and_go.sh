@@ -29,7 +29,7 @@ allowed = {"create", "unlink", "open", "unlink: No such file or directory", "ope
 sys.exit(bool(results.keys() - allowed))
 PYTHON
 takers=()
-for mount in "$a" "$a" "$b" "$b"; do python3 take.py "$mount" "${SECONDS_OF_TAKERS:-4}" & takers+=($!); done
+for mount in "$a" "$a" "$b" "$b"; do python3 take.py "$mount" "${SECONDS_OF_TAKERS:-$(by_form 2 4)}" & takers+=($!); done
 failed=0
 for taker in "${takers[@]}"; do wait "$taker" || failed=1; done
 [ $failed = 0 ] || fail "an open was refused: see above"

@@ -3,7 +3,7 @@
 . "$ROOT/test/cluster/lib.sh"
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
-for round in $(seq 12); do
+for round in $(seq "$(by_form 3 12)"); do
   echo one >"$a/file"
   expect one cat "$b/file"
   echo longer text >"$b/file"

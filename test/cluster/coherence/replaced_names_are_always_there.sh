@@ -38,7 +38,7 @@ PYTHON
 coproc python3 replace.py "$a"
 read -r -t 60 <&"${COPROC[0]}" || fail "nothing was made"
 readers=()
-for mount in "$a" "$a" "$b" "$b"; do python3 read.py "$mount" "${SECONDS_OF_READERS:-10}" & readers+=($!); done
+for mount in "$a" "$a" "$b" "$b"; do python3 read.py "$mount" "${SECONDS_OF_READERS:-$(by_form 3 10)}" & readers+=($!); done
 for reader in "${readers[@]}"; do wait "$reader" || fail "a reader: see above"; done
 echo >&"${COPROC[1]}"
 read -r -t 60 replaced <&"${COPROC[0]}" || fail "the writer has failed"

@@ -1,5 +1,5 @@
 # Random steps on two mounts, one at a time and many at once: each sees at once what the other has completed, also while
-# servers and clients are killed. The short form of test/long/two_clients.py: TRAINFS_TWO_CLIENTS_SECONDS (10) for each turn.
+# servers and clients are killed. The short form of test/long/two_clients.py: TRAINFS_TWO_CLIENTS_SECONDS for each turn.
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
@@ -8,7 +8,7 @@ seeded
 known=(--without Size --late rename)
 trap 'for cluster in "$WORK"/{,on-mdt/,writeback/}cluster; do minicluster down >/dev/null 2>&1 || true; done' EXIT
 two_clients() {
-  TRAINFS_BUILD=$build python3 "$ROOT/test/long/two_clients.py" --seconds "${TRAINFS_TWO_CLIENTS_SECONDS:-10}" --steps 2000 \
+  TRAINFS_BUILD=$build python3 "$ROOT/test/long/two_clients.py" --seconds "${TRAINFS_TWO_CLIENTS_SECONDS:-$(by_form 2 10)}" --steps 2000 \
     --seed "$seed" "${known[@]}" "$@"
 }
 two_clients "$WORK"

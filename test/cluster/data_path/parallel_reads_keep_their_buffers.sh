@@ -15,14 +15,15 @@ if not os.path.exists(path):
 random.seed(seed)
 fd = os.open(path, os.O_RDONLY | os.O_DIRECT)
 room = mmap.mmap(-1, 1 << 20)
-for _ in range(300):
+for _ in range(int(sys.argv[3])):
     length = random.randrange(1, 65) * 4096
     at = random.randrange(0, (size - length) // 4096) * 4096
     assert os.preadv(fd, [memoryview(room)[:length]], at) == length
     wanted = b"".join(b"%07x\n" % word for word in range(at // words, (at + length) // words))
     assert room[:length] == wanted, f"{length} bytes at {at} are others'"
 P
-python3 reads.py "$mnt/file" "$seed"
+reads=$(by_form 30 300)
+python3 reads.py "$mnt/file" "$seed" "$reads"
 readers=()
-for reader in $(seq 12); do python3 reads.py "$mnt/file" $((seed + reader)) & readers+=($!); done
+for reader in $(seq 12); do python3 reads.py "$mnt/file" $((seed + reader)) "$reads" & readers+=($!); done
 for reader in "${readers[@]}"; do wait "$reader" || fail "a reader got wrong bytes"; done

@@ -63,10 +63,10 @@ exec 5<&-
 
 # Many at the same moment, with all kinds of opens: no one gets an error.
 seeded
-python3 - "$a/file" "$b/file" "$seed" <<'PYTHON'
+python3 - "$a/file" "$b/file" "$seed" "$(by_form 2 8)" <<'PYTHON'
 import mmap, os, random, sys, time
 passing, ordinary, seed = sys.argv[1], sys.argv[2], int(sys.argv[3])
-end = time.monotonic() + 8
+end = time.monotonic() + int(sys.argv[4])
 
 
 def read(number):

@@ -3,6 +3,6 @@
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 for way in local_reads nolocal_reads; do
   echo "-- $way"
-  python3 "$ROOT/test/long/streaming.py" --gigabytes 4 -o $way "$WORK"
+  python3 "$ROOT/test/long/streaming.py" --gigabytes "$(by_form 1 4)" --file-mib "$(by_form 320 1024)" -o $way "$WORK"
   rm -r "$cluster" "$WORK/mount"
 done

@@ -1,7 +1,7 @@
-# 1 GiB (MIB) of random data striped -c 4 -S 1M: equal when read back, also cold, and a quarter of it on each OST.
+# MIB mebibytes of random data striped -c 4 -S 1M: equal when read back, also cold, and a quarter of it on each OST.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 4
-mib=${MIB:-1024}
+mib=${MIB:-$(by_form 128 1024)}
 objects() { du -s --block-size=1M --apparent-size "$cluster/$1/objects" | cut -f1; }
 
 "$tfs" setstripe -c 4 -S 1M "$mnt/big"

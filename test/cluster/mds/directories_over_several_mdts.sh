@@ -74,7 +74,7 @@ with open(f"{work}/turns", "w") as file:
     file.write(str(turn))
 EOF
 worker=$!
-for round in 1 2 3; do
+for round in $(seq "$(by_form 1 3)"); do
   for to in "-m 2" "-m 0 -c -1" "-m 1"; do
     if [ "$to" = "-m 2" ]; then (minicluster kill "mdt$((round % 2 + 1))"; minicluster start "mdt$((round % 2 + 1))") >/dev/null & fi
     "$tfs" migrate -d $to "$mnt/one" || fail "tfs migrate $to"

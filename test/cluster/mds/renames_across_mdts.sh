@@ -1,5 +1,5 @@
 # Processes on two mounts move files and directories between three MDTs, in all directions, while these are killed in turn:
-# tfs fsck finds nothing. TRAINFS_STORM_SECONDS (15) for all of it.
+# tfs fsck finds nothing. TRAINFS_STORM_SECONDS for all of it.
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--mdts 3)
 start_cluster 1 "$mnt" "$WORK/other"
@@ -7,7 +7,7 @@ seeded
 for mdt in 0 1 2; do "$tfs" mkdir -i $mdt "$mnt/on$mdt"; done
 "$tfs" mkdir -c 3 "$mnt/onall"
 
-python3 - "$seed" "${TRAINFS_STORM_SECONDS:-15}" "$mnt" "$WORK/other" <<'PYTHON' &
+python3 - "$seed" "${TRAINFS_STORM_SECONDS:-$(by_form 4 15)}" "$mnt" "$WORK/other" <<'PYTHON' &
 import contextlib, errno, multiprocessing, os, random, sys, time
 seed, seconds, *mounts = sys.argv[1:]
 end = time.monotonic() + float(seconds)

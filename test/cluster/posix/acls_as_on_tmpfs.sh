@@ -19,9 +19,9 @@ seeded
 # -- the same calls of several users on a tmpfs and on a mount: alone, and while another client is at work --
 mkdir "$local/alone" "$local/shared" "$a/alone" "$a/shared"
 until_true 20 caching "$a"
-python3 "$ROOT/test/lib/workloads/acls.py" "$seed" 4000 "$local/alone" "$a/alone"
+python3 "$ROOT/test/lib/workloads/acls.py" "$seed" "$(by_form 1000 4000)" "$local/alone" "$a/alone"
 (while :; do touch "$b/busy"; sleep 0.5; done) & busy=$!
-python3 "$ROOT/test/lib/workloads/acls.py" $((seed + 1)) 1500 "$local/shared" "$a/shared"
+python3 "$ROOT/test/lib/workloads/acls.py" $((seed + 1)) "$(by_form 1000 1500)" "$local/shared" "$a/shared"
 kill $busy
 wait $busy 2>/dev/null || true
 
@@ -83,7 +83,7 @@ let_b_cache() {
   as_3001 cat "$b/secret" 2>/dev/null || true
   [ $(($(questions "$b") - before)) -le 1 ] || fail "an ACL is asked for again"
 }
-turns 20 true
+turns "$(by_form 5 20)" true
 turns 3 let_b_cache
 
 python3 - "$a" "$b" <<'PYTHON'

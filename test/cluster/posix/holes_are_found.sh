@@ -11,10 +11,10 @@ seeded
 mkdir "$a/composite"
 "$tfs" setstripe -E 256K -c 1 -S 64K -E -1 -c 2 -S 128K "$a/composite"
 until_true 20 caching "$a"
-python3 "$ROOT/test/lib/workloads/holes.py" "$seed" 200 "$local" "$a" "$a/composite"
+python3 "$ROOT/test/lib/workloads/holes.py" "$seed" "$(by_form 60 200)" "$local" "$a" "$a/composite"
 # The other mount sees the same, while the file is being written, too.
 (while :; do touch "$b/busy"; sleep 0.5; done) & busy=$!
-python3 "$ROOT/test/lib/workloads/holes.py" $((seed + 1)) 80 "$local" "$a"
+python3 "$ROOT/test/lib/workloads/holes.py" $((seed + 1)) "$(by_form 30 80)" "$local" "$a"
 python3 - "$a/sparse" "$b/sparse" <<'PYTHON'
 import os, sys
 writer, reader = os.open(sys.argv[1], os.O_RDWR | os.O_TRUNC), os.open(sys.argv[2], os.O_RDONLY)

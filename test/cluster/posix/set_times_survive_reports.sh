@@ -2,10 +2,10 @@
 # (Two files in five thousand lost the time that `cp -a` had given them.)
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 1
-python3 - "$mnt" <<'PYTHON'
+python3 - "$mnt" "$(by_form 6 11)" <<'PYTHON'
 import os, sys, time
 fds = [os.open(f"{sys.argv[1]}/f{i}", os.O_WRONLY | os.O_CREAT) for i in range(20)]
-end, rounds = time.monotonic() + 11, 0  # reports come every 5 seconds
+end, rounds = time.monotonic() + int(sys.argv[2]), 0  # reports come every 5 seconds
 while time.monotonic() < end:
     rounds += 1
     for fd in fds:

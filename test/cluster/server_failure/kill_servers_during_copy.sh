@@ -1,11 +1,12 @@
-# kill -9 of a server at 10 random points of a copy: the copy goes on, and what was answered or fsynced is there.
+# kill -9 of a server at random points of a copy: the copy goes on, and what was answered or fsynced is there.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 4
 seeded
-python3 - "$WORK/source" "$seed" <<'PYTHON'
+rounds=$(by_form 5 10) files=$(by_form 50 250)
+python3 - "$WORK/source" "$seed" "$files" <<'PYTHON'
 import os, random, sys
 top, random = sys.argv[1], random.Random(int(sys.argv[2]))
-for i in range(250):
+for i in range(int(sys.argv[3])):
     path = f"{top}/{i % 20}/{i}"
     os.makedirs(os.path.dirname(path), exist_ok=True)
     with open(path, "wb") as file:
@@ -30,13 +31,13 @@ with open(answered, "w", buffering=1) as log:
 PYTHON
 
 names=($(servers))
-for round in $(seq 10); do
+for round in $(seq "$rounds"); do
   victim=${names[RANDOM % ${#names[@]}]}
   [ "$round" -le 5 ] && victim=${names[round - 1]}  # each of them at least once
   : >"$WORK/answered"
   python3 "$WORK/copy.py" "$WORK/source" "$mnt/round$round" "$WORK/answered" &
   copy=$!
-  want=$((RANDOM % 210 + 20))
+  want=$((RANDOM % (files * 21 / 25) + files * 2 / 25))
   reached() { [ "$(wc -l <"$WORK/answered")" -ge $want ] || ! kill -0 $copy 2>/dev/null; }
   until_true 120 reached
   minicluster kill "$victim"
@@ -49,6 +50,6 @@ done
 for name in "${names[@]}"; do minicluster kill "$name"; done
 for name in "${names[@]}"; do minicluster start "$name"; done
 minicluster remount "$mnt"
-for round in $(seq 10); do
+for round in $(seq "$rounds"); do
   diff -r "$WORK/source" "$mnt/round$round" || fail "round $round differs after all servers were killed"
 done

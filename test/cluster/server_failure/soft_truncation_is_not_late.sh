@@ -24,10 +24,11 @@ except OSError:
     pass
 PYTHON
 at_exit+=("kill -CONT $mds")
-for round in 1 2 3; do
+rounds=$(by_form 1 3)
+for round in $(seq "$rounds"); do
   timeout 60 python3 "$WORK/program.py" "$mnt/file$round" "$mds" || fail "round $round"
   expect new cat "$mnt/file$round"
 done
 # And so it is for everybody.
 minicluster up --mount "$WORK/other" >/dev/null
-for round in 1 2 3; do expect new cat "$WORK/other/file$round"; done
+for round in $(seq "$rounds"); do expect new cat "$WORK/other/file$round"; done

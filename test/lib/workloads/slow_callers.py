@@ -6,7 +6,6 @@ import stat
 import sys
 import time
 
-ROUNDS = 15
 PATIENCE_SECONDS = 20
 
 
@@ -36,11 +35,11 @@ def mode_of(file):
     return stat.S_IMODE(os.stat(file).st_mode)
 
 
-def main(a, b):
+def main(a, b, rounds):
     open(f"{a}/file", "x").close()
     for _ in range(os.cpu_count()):
         multiprocessing.Process(target=spin, daemon=True).start()
-    for number in range(ROUNDS):
+    for number in range(int(rounds)):
         first, second, third = (0o600 | (3 * number + each) % 64 for each in range(3))  # none is the one before
         for change, arguments, seen, name, mode in (
             (os.link, (f"{a}/file", f"{a}/link{number}"), lambda: os.path.exists(f"{b}/link{number}"), "file", first),

@@ -9,7 +9,6 @@ import time
 
 from tree_view import RENAME_EXCHANGE, rename
 
-ROUNDS = 150
 STOPPED_SECONDS = 0.03
 
 
@@ -28,7 +27,7 @@ def start(act, *arguments):
     return process
 
 
-def main(a, b, c, client_of_c):
+def main(a, b, c, client_of_c, rounds):
     listed, changed = f"{a}/listed", f"{a}/changed"
     for directory in listed, changed:
         os.mkdir(directory)
@@ -39,7 +38,7 @@ def main(a, b, c, client_of_c):
         os.sched_setscheduler(reader.pid, os.SCHED_IDLE, os.sched_param(0))
     for _ in range(os.cpu_count()):
         forever(lambda: None)
-    for number in range(1, ROUNDS):
+    for number in range(1, rounds):
         os.listdir(f"{c}/changed")
         os.kill(client_of_c, signal.SIGSTOP)
         changes = [start(os.mkdir, f"{changed}/{number}"),
@@ -59,4 +58,4 @@ def main(a, b, c, client_of_c):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:4], int(sys.argv[4]))
+    main(*sys.argv[1:4], *map(int, sys.argv[4:]))
