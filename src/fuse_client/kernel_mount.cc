@@ -45,7 +45,7 @@ std::string complaint;
 
 std::string lastComplaint() {
   std::lock_guard lock(complaintMutex);
-  return complaint.empty() ? "no reason is known" : complaint;
+  return complaint.empty() ? "unknown error" : complaint;
 }
 
 void logFuse(fuse_log_level level, const char* format, va_list arguments) {
@@ -75,8 +75,8 @@ std::string escaped(const std::string& text) {
 
 }  // namespace
 
-KernelMount::KernelMount(Client& client, const MountOptions& options, std::function<void()> ended)
-    : client_(client), options_(options) {
+KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, std::function<void()> ended)
+    : mount_(mount), options_(options) {
   fuse_set_log_func(logFuse);
   char resolved[PATH_MAX];
   if (realpath(options.mountPoint.c_str(), resolved) == nullptr)
@@ -89,23 +89,23 @@ KernelMount::KernelMount(Client& client, const MountOptions& options, std::funct
     throw std::runtime_error("mount point " + mountPoint_ + ": " + strerror(errno));
   if (!S_ISDIR(place.st_mode))
     throw std::runtime_error("mount point " + mountPoint_ + " is not a directory");
-  client_.kernelFeatures().libfuseMended = trainfs_libfuse_uring_mended != nullptr;
+  mount_.kernelFeatures().libfuseMended = trainfs_libfuse_uring_mended != nullptr;
   if (auto reason = prepareUring(); !reason.empty()) noUring(reason);
   session_ = makeSession();
   if (session_ == nullptr)
-    throw std::runtime_error("libfuse refuses the options: " + lastComplaint());
+    throw std::runtime_error("libfuse rejected the mount options: " + lastComplaint());
   if (fuse_session_mount(session_, mountPoint_.c_str()) != 0) {
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " + lastComplaint());
   }
-  client_.invalidator().setSession(session_);
-  client_.passthrough().setDevice(fuse_session_fd(session_));
+  mount_.invalidator().setSession(session_);
+  mount_.passthrough().setDevice(fuse_session_fd(session_));
   uint32_t threads = options.threads != 0 ? options.threads
                                           : std::clamp(2 * std::thread::hardware_concurrency(),
                                                        kThreadsMin, kThreadsMax);
   loop_ = std::make_unique<ReceiveLoop>(
-      session_, client_.buffers(), threads, options.spinMicroseconds,
-      [this] { client_.interrupts().interrupted(); }, std::move(ended));
+      session_, mount_.buffers(), threads, options.spinMicroseconds,
+      [this] { mount_.interrupts().interrupted(); }, std::move(ended));
 }
 
 KernelMount::~KernelMount() {
@@ -114,29 +114,29 @@ KernelMount::~KernelMount() {
 
 // Whether the kernel is to be asked for io_uring: an empty answer; otherwise why not.
 std::string KernelMount::prepareUring() {
-  if (options_.uring == UringMode::kOff) return "off unless asked for (-o uring=auto)";
-  if (!client_.kernelFeatures().libfuseMended)
-    return "this libfuse loses replies over io_uring; tools/deps builds one that does not";
+  if (options_.uring == UringMode::kOff) return "disabled by default (enable with -o uring=auto)";
+  if (!mount_.kernelFeatures().libfuseMended)
+    return "this libfuse loses replies over io_uring; tools/deps builds a fixed one";
   auto state = firstLineOf(kUringSwitch);
   if (state.empty())
-    return std::string("the kernel has no ") + kUringSwitch + " (it came with Linux 6.14)";
+    return std::string("the kernel has no ") + kUringSwitch + " (needs Linux 6.14)";
   if (state[0] != 'Y') {
     std::ofstream(kUringSwitch) << "Y";
     if (firstLineOf(kUringSwitch)[0] != 'Y') return std::string(kUringSwitch) + " cannot be set";
   }
   uring_ = true;
   uint32_t fair = kDepthOfAll / std::max(1u, std::thread::hardware_concurrency());
-  client_.kernelFeatures().uringQueueDepth = options_.uringQueueDepth != 0
-                                                 ? options_.uringQueueDepth
-                                                 : std::clamp(fair, kDepthMin, kDepthMax);
+  mount_.kernelFeatures().uringQueueDepth = options_.uringQueueDepth != 0
+                                                ? options_.uringQueueDepth
+                                                : std::clamp(fair, kDepthMin, kDepthMax);
   return {};
 }
 
 void KernelMount::noUring(const std::string& reason) {
   if (options_.uring == UringMode::kOn)
-    throw std::runtime_error("there is no FUSE over io_uring: " + reason);
-  if (options_.uring == UringMode::kAuto) spdlog::warn("FUSE goes without io_uring: {}", reason);
-  client_.kernelFeatures().whyNoUring = reason;
+    throw std::runtime_error("FUSE over io_uring is not available: " + reason);
+  if (options_.uring == UringMode::kAuto) spdlog::warn("not using FUSE over io_uring: {}", reason);
+  mount_.kernelFeatures().whyNoUring = reason;
 }
 
 fuse_session* KernelMount::makeSession() {
@@ -150,7 +150,7 @@ fuse_session* KernelMount::makeSession() {
     if (option != "atime" && option != "diratime") list.push_back(escaped(option));
   if (uring_) {
     list.push_back("io_uring");
-    list.push_back("io_uring_q_depth=" + std::to_string(client_.kernelFeatures().uringQueueDepth));
+    list.push_back("io_uring_q_depth=" + std::to_string(mount_.kernelFeatures().uringQueueDepth));
   }
   std::string joined = "-o";
   for (auto& option : list) joined += (joined.size() > 2 ? "," : "") + option;
@@ -158,7 +158,7 @@ fuse_session* KernelMount::makeSession() {
   fuse_opt_add_arg(&args, "trainfs-client");
   fuse_opt_add_arg(&args, joined.c_str());
   auto ops = fuseOps();
-  auto* session = fuse_session_new(&args, &ops, sizeof ops, &client_);
+  auto* session = fuse_session_new(&args, &ops, sizeof ops, &mount_);
   fuse_opt_free_args(&args);
   return session;
 }
@@ -166,39 +166,39 @@ fuse_session* KernelMount::makeSession() {
 void KernelMount::settle() {
   struct stat root;
   if (stat(mountPoint_.c_str(), &root) != 0)
-    throw std::runtime_error("the mount does not serve: " + std::string(strerror(errno)));
+    throw std::runtime_error("cannot access the new mount: " + std::string(strerror(errno)));
   if (uring_) settleUring();
-  auto& whyNoNames = client_.kernelFeatures().whyNoNames;
+  auto& whyNoNames = mount_.kernelFeatures().whyNoNames;
   if (!options_.keepsNames)
     whyNoNames = "-o lookupcache=none";
-  else if (!client_.invalidator().probeEpochs())
-    whyNoNames = "the kernel has no epochs (Linux 6.16)";
+  else if (!mount_.invalidator().probeEpochs())
+    whyNoNames = "the kernel does not support FUSE epochs (needs Linux 6.16)";
   else
     probeSingleNames();
   connection_ = minor(root.st_dev);
   readaheadFile_ = "/sys/class/bdi/" + std::to_string(major(root.st_dev)) + ":" +
                    std::to_string(minor(root.st_dev)) + "/read_ahead_kb";
-  client_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);
+  mount_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);
 }
 
 void KernelMount::probeSingleNames() {
   const std::string absent = ".trainfs-nobody-has-this-name";
   struct stat none;
   (void)!stat((mountPoint_ + "/" + absent).c_str(), &none);
-  client_.invalidator().probeSingleNames(absent);
+  mount_.invalidator().probeSingleNames(absent);
 }
 
 // What was asked for the kernel may still refuse, and libfuse goes on without a word: see how
 // requests come. The first ones may come the other way, while the rings are being set up.
 void KernelMount::settleUring() {
-  auto& features = client_.kernelFeatures();
-  if (!features.offersUring) return noUring("the kernel does not offer it");
+  auto& features = mount_.kernelFeatures();
+  if (!features.offersUring) return noUring("the kernel does not support it");
   for (int i = 0; i < kUringLooks && !features.cameByUring; ++i) {
     struct statvfs figures;  // asked of this program each time
     statvfs(mountPoint_.c_str(), &figures);
     if (!features.cameByUring) std::this_thread::sleep_for(kUringLookEvery);
   }
-  if (!features.cameByUring) return noUring("it could not be set up: " + lastComplaint());
+  if (!features.cameByUring) return noUring("setup failed: " + lastComplaint());
 }
 
 std::string KernelMount::setReadahead(uint32_t kib) {
@@ -206,7 +206,7 @@ std::string KernelMount::setReadahead(uint32_t kib) {
   file << kib;
   file.close();
   if (!file) return readaheadFile_ + " cannot be written";
-  client_.kernelFeatures().readaheadBytes = kib * 1024;
+  mount_.kernelFeatures().readaheadBytes = kib * 1024;
   return {};
 }
 
@@ -215,26 +215,30 @@ void KernelMount::detach(std::chrono::milliseconds patience) {
   auto done = detached->get_future();
   std::thread([detached, mountPoint = mountPoint_] {
     if (umount2(mountPoint.c_str(), 0) != 0 && errno != EINVAL) {
-      spdlog::warn("{} is busy: detached, and gone once it is not used any more", mountPoint);
+      spdlog::warn("{} is busy; detached it, and the unmount completes when it is no longer in use",
+                   mountPoint);
       umount2(mountPoint.c_str(), MNT_DETACH);
     }
     detached->set_value();
   }).detach();
   if (done.wait_for(patience) != std::future_status::ready)
-    spdlog::error("what mappings of files of {} changed cannot be written now", mountPoint_);
+    spdlog::error(
+        "unmounting {} timed out; dirty pages of memory-mapped files cannot be written back",
+        mountPoint_);
 }
 
 void KernelMount::stop() {
-  if (auto waiting = client_.inFlight().all().size(); waiting != 0)
-    spdlog::error("{} requests of {} were not answered by servers, and fail", waiting, mountPoint_);
-  client_.invalidator().setSession(nullptr);
+  if (auto waiting = mount_.inFlight().all().size(); waiting != 0)
+    spdlog::error("failing {} requests on {} that got no reply from the servers", waiting,
+                  mountPoint_);
+  mount_.invalidator().setSession(nullptr);
   fuse_session_exit(session_);
   loop_.reset();
   fuse_session_unmount(session_);
 }
 
 std::string KernelMount::describe() const {
-  auto& features = client_.kernelFeatures();
+  auto& features = mount_.kernelFeatures();
   auto join = [](const std::vector<std::string>& names) {
     std::string text;
     for (auto& name : names) text += (text.empty() ? "" : " ") + name;
@@ -244,20 +248,20 @@ std::string KernelMount::describe() const {
               std::to_string(features.protocolMinor) + ", libfuse " + fuse_pkgversion() + "\n";
   text += "in use: " + join(features.inUse) + "\n";
   if (!features.missing.empty())
-    text += "not in use, for the kernel lacks it: " + join(features.missing) + "\n";
+    text += "not supported by the kernel: " + join(features.missing) + "\n";
   text += "requests: up to " + std::to_string(features.maxWriteBytes / 1024) + " KiB\n";
   text += "read-ahead: " +
           (features.whyNoReadahead.empty() ? std::to_string(options_.readaheadKib) + " KiB"
-                                           : "the kernel's default: " + features.whyNoReadahead) +
+                                           : "kernel default: " + features.whyNoReadahead) +
           "\n";
-  text += "names cached: " + (features.whyNoNames.empty() ? "yes" : "no: " + features.whyNoNames) +
-          "\n";
+  text += "directory entry cache: " +
+          (features.whyNoNames.empty() ? "yes" : "no: " + features.whyNoNames) + "\n";
   text += "io_uring: " +
           (features.whyNoUring.empty()
-               ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per processor"
+               ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per CPU"
                : "no: " + features.whyNoUring) +
           "\n";
-  auto whyNoPassthrough = client_.passthrough().whyNot();
+  auto whyNoPassthrough = mount_.passthrough().whyNot();
   text += "passthrough: " + (whyNoPassthrough.empty() ? "yes" : "no: " + whyNoPassthrough) + "\n";
   return text;
 }

@@ -1,12 +1,12 @@
 # All but the control connection and main: no kj.
 oss_core_lib = static_library('oss_core',
-  'control/leftovers.cc',
   'data/connection.cc', 'data/data_worker.cc', 'data/frame_reader.cc', 'data/lender.cc', 'data/request.cc',
   'data/session_table.cc', 'data/statistics.cc',
   'loop/buffer_pool.cc', 'loop/cached_range.cc', 'loop/reactor.cc', 'loop/socket_writer.cc',
   'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
   'store/object_store.cc', 'store/object_store_state.cc', 'store/object_store_sums.cc', 'store/object_store_sync.cc',
   'store/range_lock.cc', 'store/verifier_note.cc',
+  'control/leftovers.cc', # not in one unity group with data/request.cc: each defines an Outcome
   include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,

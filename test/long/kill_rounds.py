@@ -38,7 +38,7 @@ DOWN_SECONDS = (0.0, 3.0)  # how long the victim stays down
 LEDGERS = 3
 LOG_LEVEL = re.compile(r"^\S+ \S+\[\d+\] (\w+): ")
 # kill -9 must cause no critical log line and no report of corruption.
-CORRUPTION = "damaged|corrupt|checksum mismatch"
+CORRUPTION = "corrupt|checksum mismatch"
 FRESH_MODE, MODES = 0o600, (0o600, 0o640, 0o644, 0o700, 0o755)
 
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/cluster/reaper.h"
+#include "mds/fsck/check_limits.h"
 #include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/inodes.h"
 #include "mds/session/glimpse.h"
@@ -19,9 +20,6 @@ namespace {
 constexpr size_t kFilesMax = 1024;
 constexpr size_t kObjectsMax = 4096;
 constexpr kj::Duration kPatience = 30 * kj::SECONDS;  // with an OST's disk
-// In one answer: about.
-constexpr kj::Duration kTime = 1 * kj::SECONDS;
-constexpr size_t kProblemsMax = 1024;
 
 // A record that cannot be read is what the check of the store tells of.
 std::vector<striping::PlacedObject> objectsOf(InodeId inode, std::string_view value) {
@@ -108,7 +106,7 @@ void ObjectCheck::giveUp(uint32_t ost, const std::string& why, Found& found) {
 kj::Maybe<rpc::OssControl::Client> ObjectCheck::reach(uint32_t ost, Found& found) {
   if (givenUp_.contains(ost)) return nullptr;
   auto control = osts_.control(ost);
-  if (control == nullptr) giveUp(ost, "it is away", found);
+  if (control == nullptr) giveUp(ost, "it is down", found);
   return control;
 }
 
@@ -143,7 +141,7 @@ kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const Objects& objec
     for (auto& one : lost)
       found.problems.push_back(fmt::format(
           "{} ({}) is {} on {}", describe(one.object), co_await pathOf_(one.object.inode),
-          one.error == 0 ? "missing" : "damaged", ostName(fsname_, ost)));
+          one.error == 0 ? "missing" : "corrupt", ostName(fsname_, ost)));
   } catch (const kj::Exception& e) {
     giveUp(ost, words(e), found);
   }
@@ -160,7 +158,7 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
     {
       auto view = store_.snapshot();
       for (auto id : list.getObjects()) {
-        KJ_REQUIRE(id.size() == kObjectIdBytes, "an OST listed something else than objects");
+        KJ_REQUIRE(id.size() == kObjectIdBytes, "OST returned a malformed object list");
         auto object = decodeObjectId(id.begin());
         if (object.inode.birthMdt() != mdt_) continue;  // another MDT's check looks at it
         if (task_ == Task::kRemove) ++seen_;
@@ -187,10 +185,10 @@ kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssContr
   auto tell = [&](const Objects& objects, const char* why) {
     for (auto& object : objects)
       found.problems.push_back(
-          fmt::format("{} is on {}, and {}", describe(object), ostName(fsname_, ost), why));
+          fmt::format("{} is on {}, but {}", describe(object), ostName(fsname_, ost), why));
   };
-  tell(nobodys, "no file has it");
-  if (task_ == Task::kFind) tell(unknown, "its file is not known");
+  tell(nobodys, "no file refers to it");
+  if (task_ == Task::kFind) tell(unknown, "its file is unknown");
 }
 
 }  // namespace trainfs::mds

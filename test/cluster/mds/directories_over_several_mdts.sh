@@ -17,7 +17,7 @@ expect 1 "$tfs" getdirstripe -m "$other/one"
 said=$("$tfs" mkdir -i 7 "$mnt/none" 2>&1) && fail "there is no MDT 7"
 [[ $said == *"no such MDT"* ]] || fail "said: $said"
 said=$("$tfs" mkdir -c 4 "$mnt/four" 2>&1) && fail "there are not four MDTs"
-[[ $said == *"only 3 MDTs serve"* ]] || fail "said: $said"
+[[ $said == *"only 3 MDTs are active"* ]] || fail "said: $said"
 rmdir "$mnt/four"
 
 # Directories at the top are spread by themselves, and what is below stays with them.
@@ -112,4 +112,4 @@ rm -r "$cluster/mdt1"
 cp -a "$WORK/copy" "$cluster/mdt1"
 minicluster start mdt1
 "$tfs" fsck "$mnt" >"$WORK/out" && fail "it is content: $(cat "$WORK/out")"
-grep -q "and its name in directory 1, one of which MDT0001 has, do not know each other" "$WORK/out" || fail "$(cat "$WORK/out")"
+grep -q "and its entry in directory 1 do not refer to each other (one of them is on MDT0001)" "$WORK/out" || fail "$(cat "$WORK/out")"

@@ -34,7 +34,7 @@ refused() { # refused OPTION WORDS
   [[ $said == *"$2"* ]] || fail "remount,$1: $said"
   expect "$before" options
 }
-refused threads=7,ro "option threads can be set when mounting only"
+refused threads=7,ro "option threads cannot be changed by remount"
 refused soft "option hard or soft"
 refused nonsense "'nonsense'"
 exec 3>>"$there/file"
@@ -51,7 +51,7 @@ has noatime
 # mount(8) adds what fstab has: a line that was edited since is for the next mount, and does not keep this one writable.
 echo "$(mds_address):/trainfs $there trainfs noatime,log_file=$WORK/log,threads=7,soft_timeout=99 0 0" >"$WORK/fstab"
 said=$(LIBMOUNT_FSTAB=$WORK/fstab remount ro 2>&1) || fail "remount,ro with another line in fstab: $said"
-[[ $said == *"threads is as in fstab from the next mount on"* ]] || fail "$said"
+[[ $said == *"the fstab setting of threads takes effect at the next mount"* ]] || fail "$said"
 has ro
 LIBMOUNT_FSTAB=$WORK/fstab remount rw 2>/dev/null
 has rw
@@ -63,11 +63,11 @@ mkdir -p "$there/full/one"
 ! rmdir "$there/full" 2>/dev/null || fail "a directory that is not empty was removed"
 expect 0 told
 kill -USR2 "$client"
-until_true 10 grep -q "change the log level: debug" "$WORK/log"
+until_true 10 grep -q "log level changed to debug" "$WORK/log"
 ! rmdir "$there/full" 2>/dev/null || fail "a directory that is not empty was removed"
 expect 1 told
 kill -USR2 "$client"
-until_true 10 grep -q "change the log level: info" "$WORK/log"
+until_true 10 grep -q "log level changed to info" "$WORK/log"
 ! rmdir "$there/full" 2>/dev/null || fail "a directory that is not empty was removed"
 expect 1 told
 mv "$WORK/log" "$WORK/log.1"
@@ -88,4 +88,4 @@ umount "$there"
 until_true 10 grep -q unmounted "$WORK/log"
 [ "$(ost_warnings)" = "$warnings" ] || fail "servers are missed at the end: $(cat "$WORK/log")"
 said=$(timeout 60 "$build/tools/mount.trainfs" "$(mds_address):/trainfs" "$there" -o remount,ro 2>&1) && fail "nothing was remounted"
-[[ $said == *"no trainfs is mounted at $there"* ]] || fail "$said"
+[[ $said == *"no trainfs file system is mounted at $there"* ]] || fail "$said"
