@@ -1,5 +1,6 @@
 # Programs that lean on POSIX: git, SQLite, a C project, tar, rsync, and fio with verification; with FUSE over
 # io_uring and without. REAL_PROGRAMS_SCALE (1) makes them work more.
+# Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/programs.sh"
 missing=$(programs_missing)

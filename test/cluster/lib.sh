@@ -17,9 +17,9 @@ minicluster() { local verb=$1; shift; "$ROOT/tools/minicluster" "$verb" "$cluste
 
 # by_form SHORT FULL: prints the value for this run, as in `rounds=$(by_form 3 10)`. TRAINFS_FORM is "short" (the default)
 # or "full" (tools/test --full). The short form makes the same checks with fewer rounds, seconds or bytes.
-form=${TRAINFS_FORM:-short}
-[[ $form == short || $form == full ]] || fail "TRAINFS_FORM is '$form'; it must be short or full"
-by_form() { if [ "$form" = short ]; then echo "$1"; else echo "$2"; fi; }
+export TRAINFS_FORM=${TRAINFS_FORM:-short}
+[[ $TRAINFS_FORM == short || $TRAINFS_FORM == full ]] || fail "TRAINFS_FORM is '$TRAINFS_FORM'; it must be short or full"
+by_form() { if [ "$TRAINFS_FORM" = short ]; then echo "$1"; else echo "$2"; fi; }
 
 # A seed for whatever is random in a test; printed, so that a failure can be replayed.
 seed=${TRAINFS_SEED:-$((RANDOM * 32768 + RANDOM))}

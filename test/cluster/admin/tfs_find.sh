@@ -143,8 +143,9 @@ mkdir "$deep"
 (cd "$deep"; for i in $(seq 150); do mkdir d; touch before.$i; cd d; touch z; done)
 [ "$("$tfs" find "$deep" -type f | wc -l)" = 300 ] || fail "not all of the deep tree"
 mkdir "$tree/many"
-(cd "$tree/many"; seq 3000 | xargs touch)
-[ "$("$tfs" find "$tree/many" -type f | sort -u | wc -l)" = 3000 ] || fail "not all of a large directory"
+many=$(by_form 1100 3000)
+(cd "$tree/many"; seq "$many" | xargs touch)
+[ "$("$tfs" find "$tree/many" -type f | sort -u | wc -l)" = "$many" ] || fail "not all of a large directory"
 
 # Wrong command lines: 4. Something that cannot be read: the rest, and 1.
 status() { "$@" >/dev/null 2>&1 && echo 0 || echo $?; }

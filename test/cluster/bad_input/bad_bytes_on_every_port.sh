@@ -1,6 +1,7 @@
 # Garbage, other protocols, claims of enormous sizes, half frames and silence on every port; a client that takes no
 # replies. Each is cut off in its time, memory stays bounded, a mount goes on reading and writing beside it, and
 # Prometheus is answered.
+# Duration: 70 s
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--metrics)
 start_cluster 2
@@ -8,7 +9,7 @@ seeded
 
 cat >"$WORK/load.py" <<'PYTHON'
 import os, sys, time
-path, stop = sys.argv[1:]
+path, stop, pause = sys.argv[1:]
 slowest = 0
 while not os.path.exists(stop):
     started = time.monotonic()
@@ -21,10 +22,11 @@ while not os.path.exists(stop):
         assert file.read() == data, "read something else than was written"
     os.unlink(path)
     slowest = max(slowest, time.monotonic() - started)
+    time.sleep(float(pause))
 print(f"slowest round: {slowest:.1f} s")
 assert slowest < 20, f"a round took {slowest:.1f} s"
 PYTHON
-python3 "$WORK/load.py" "$mnt/load" "$WORK/stop" & load=$!
+python3 "$WORK/load.py" "$mnt/load" "$WORK/stop" "$(by_form 0.1 0)" & load=$!
 # What a peer reads that takes no replies: one object of 4 MiB.
 head -c 4M /dev/urandom >"$mnt/big"; sync "$mnt/big"
 tfs_line=$("$tfs" getstripe "$mnt/big" | awk '$1 ~ /^[0-9]+$/ && NF >= 4 {print $1, $3; exit}')

@@ -1,6 +1,7 @@
 # More connections to each port than it takes: those beyond the limit are closed at once, a mount that is there goes on,
 # the silent ones go after their time, and then a new client gets in. Ports for Prometheus have no such limit, but a
 # scrape is answered beside a crowd.
+# Duration: 45 s
 . "$ROOT/test/cluster/lib.sh"
 ulimit -n 20000 2>/dev/null || ulimit -n "$(ulimit -Hn)"
 [ "$(ulimit -n)" -ge 8000 ] || skip "needs 8,000 descriptors, may have $(ulimit -n)"

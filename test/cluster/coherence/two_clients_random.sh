@@ -1,5 +1,6 @@
 # Random steps on two mounts, one at a time and many at once: each sees at once what the other has completed, also while
 # servers and clients are killed. The short form of test/long/two_clients.py: TRAINFS_TWO_CLIENTS_SECONDS for each turn.
+# Duration: 35 s
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded

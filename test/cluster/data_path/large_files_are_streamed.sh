@@ -65,12 +65,12 @@ def remote():
     for _ in range(2):
         assert any(is_streamed("one/next") for _ in range(200))
 
-def overwritten():
+def overwritten(writes):
     """Each read of a MiB has blocks of the one or the other."""
     make("changing", b"0" * 8 * MIB)
     def change():
         with open("b/changing", "r+b", buffering=0) as file:
-            for n in range(200):
+            for n in range(writes):
                 os.pwrite(file.fileno(), b"01"[n % 2:n % 2 + 1] * MIB, n % 7 * MIB)
                 os.fsync(file.fileno())
     with ThreadPoolExecutor() as pool, open("a/changing", "rb", buffering=0) as file:
@@ -103,6 +103,6 @@ body() {
   change_options stream=local "$WORK/a"
   ways 'assert not is_streamed("one/next")'
   change_options stream=all "$WORK/a"
-  ways 'assert is_streamed("two/large"); overwritten()'
+  ways 'assert is_streamed("two/large"); overwritten('"$(by_form 30 200)"')'
 }
 both_transports body

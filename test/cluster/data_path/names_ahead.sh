@@ -17,7 +17,7 @@ asked=$(($(questions "$b") - before))
 [ "$asked" -lt 400 ] || fail "$asked questions for 2000 names"
 
 # Each time with a kernel that knows no names, which one of them makes, removes, replaces and changes meanwhile.
-for round in $(seq "$(by_form 2 5)"); do
+for round in $(seq "$(by_form 1 5)"); do
   minicluster remount "$b" >/dev/null
   until_true 20 caching "$b"
   python3 - "$a/many" "$b/many" $((seed + round)) <<'PYTHON'

@@ -1,5 +1,6 @@
 # MDT1, and then MDT0, is replaced by an older copy of itself, and what three MDTs then do not agree on is put right while programs work
 # with names of all of them: no call fails, no file is lost that any MDT knows, and what data newer metadata may know of stays.
+# Duration: 40 s
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--mdts 3)
 start_cluster 1 "$mnt"

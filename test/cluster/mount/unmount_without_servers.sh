@@ -1,6 +1,7 @@
 # A mount ends within its bound though servers are away: with writers that wait, with pages of a mapping that cannot be
 # written, without an MDS. The log says what was lost, and what was answered is there afterwards. With FUSE over io_uring
 # and without.
+# Duration: 90 s
 . "$ROOT/test/cluster/lib.sh"
 
 top=$WORK bound=45

@@ -3,7 +3,7 @@
 start_cluster 3
 "$tfs" setstripe -c 3 -S 64K "$mnt"
 seeded
-python3 - "$mnt" "$seed" <<'PYTHON'
+python3 - "$mnt" "$seed" "$(by_form 600 3000)" <<'PYTHON'
 import ctypes, errno, mmap, os, random, stat, sys, time
 top, random = sys.argv[1], random.Random(int(sys.argv[2]))
 os.chdir(top)
@@ -152,17 +152,18 @@ os.chdir(top), os.close(path)
 
 # -- a directory that changes while it is read: what stays is seen exactly once --
 os.mkdir("many")
-for i in range(3000):
+count = int(sys.argv[3])
+for i in range(count):
     open(f"many/stays{i}", "w").close(), open(f"many/goes{i}", "w").close()
 seen = []
 with os.scandir("many") as entries:
     for number, entry in enumerate(entries):
         seen.append(entry.name)
-        if number < 3000:
+        if number < count:
             os.unlink(f"many/goes{number}")
             open(f"many/comes{number}", "w").close()
 stays = sorted(name for name in seen if name.startswith("stays"))
-assert stays == sorted(f"stays{i}" for i in range(3000)), (len(stays), len(set(stays)))
+assert stays == sorted(f"stays{i}" for i in range(count)), (len(stays), len(set(stays)))
 
 # -- holes punched --
 fd = os.open("punched", os.O_RDWR | os.O_CREAT)

@@ -1,6 +1,7 @@
 # 640 processes wait in a write for an OST that is away: names, attributes and files on another OST go on as if they
 # were not there. Killed, they go at once, and leave nothing that the next 640 would stumble over. When the OST is back,
 # what was answered is right. With FUSE over io_uring and without; an OST that was killed, and one that hangs.
+# Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
 
 top=$WORK writers=640
@@ -39,7 +40,7 @@ work() { # what others do meanwhile, each within a bound
     cd "$1"
     stat . away away/file* ready >/dev/null
     ls -l . ready >/dev/null
-    for i in $(seq 15); do
+    for i in $(seq "$3"); do
       touch "ready/new$i"
       head -c 300000 /dev/urandom >"$2/data"
       cp "$2/data" "ready/data$i"
@@ -47,12 +48,12 @@ work() { # what others do meanwhile, each within a bound
       cmp "$2/data" "ready/data$i"
       rm "ready/new$i" "ready/data$i"
     done
-    mkdir "ready/dir" && rmdir "ready/dir"' work "$mnt" "$WORK" || fail "others are stalled"
+    mkdir "ready/dir" && rmdir "ready/dir"' work "$mnt" "$WORK" "$(by_form 3 15)" || fail "others are stalled"
   echo "others: $((SECONDS - begun)) s"
 }
 
 blocked() { # $1 writers wait for their answer
-  [ "$(pgrep -P "$writer" | while read -r pid; do grep -l request_wait_answer "/proc/$pid/stack" 2>/dev/null; done | wc -l)" = "$1" ]
+  [ "$(pgrep -P "$writer" | sed 's|.*|/proc/&/stack|' | xargs -r grep -ls request_wait_answer | wc -l)" = "$1" ]
 }
 start_writers() { # start_writers ROUNDS
   python3 "$top/writer.py" "$mnt/away" $writers "$1" >"$WORK/said" 2>"$WORK/complaints" & writer=$!

@@ -3,7 +3,8 @@
 start_cluster 4
 source=$WORK/doc
 mkdir "$source"
-cp -a /usr/share/doc/lib* "$source" || skip "there is nothing to copy"
+packages=(/usr/share/doc/lib*)
+cp -a "${packages[@]:0:$(by_form 60 ${#packages[@]})}" "$source" || skip "there is nothing to copy"
 
 cp -a "$source" "$mnt/"
 diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs"

@@ -3,6 +3,9 @@
 : "${ROOT:?}"
 programs=(git sqlite build tar rsync fio)
 scale=${scale:-1}
+# The short form (see by_form in test/cluster/lib.sh) checks out and copies a small part of the repository.
+clone=(--no-hardlinks "$ROOT") tree=$ROOT/src
+[ "${TRAINFS_FORM:-}" != short ] || clone=(--no-local --depth 1 --sparse "$ROOT") tree=$ROOT/src/oss
 
 wrong() { echo "FAILED: $*" >&2; exit 1; }
 # prints_nothing COMMAND...: the command succeeds and has no output.
@@ -14,7 +17,7 @@ programs_missing() { # prints what is not installed
 }
 
 run_git() {
-  git clone -q --no-hardlinks "$ROOT" "$1/clone" || wrong "git clone"
+  git clone -q "${clone[@]}" "$1/clone" || wrong "git clone"
   git -C "$1/clone" fsck --full --no-dangling >"$1/fsck" 2>&1 || wrong "git fsck: $(cat "$1/fsck")"
   prints_nothing git -C "$1/clone" status --short || wrong "git status is not clean"
   echo change >"$1/clone/change"
@@ -57,7 +60,7 @@ run_build() { # a C project of some files
   [[ $(make -C "$1" program) == *"up to date"* ]] || wrong "make would build it again"
 }
 
-sources=("$ROOT/src" /usr/share/common-licenses)  # the latter has links
+sources=("$tree" /usr/share/common-licenses)  # the latter has links
 
 run_tar() { # both ways
   tar -cPf "$1/packed.tar" "${sources[@]}" || wrong "tar into the mount"

@@ -8,10 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tree_view import RENAME_EXCHANGE, rename
 
-ROUNDS = 300
 
-
-def main(a, b):
+def main(a, b, rounds):
     stopping = threading.Event()
 
     def exchange():
@@ -21,7 +19,7 @@ def main(a, b):
 
     exchanger = ThreadPoolExecutor(1).submit(exchange)
     try:
-        for number in range(ROUNDS):
+        for number in range(int(rounds)):
             for _ in range(3):
                 open(f"{b}/new", "x").close()
                 os.rename(f"{b}/new", f"{b}/name")
