@@ -75,7 +75,8 @@ class Test:
         with tempfile.TemporaryDirectory(dir=self.model) as books:
             history = History(self.cluster.mounts, name, seed, self.killer, books, self.args.without)
             self.operations += history.run(min(HISTORY_SECONDS, self.args.seconds / 2))
-        shutil.rmtree(f"{self.cluster.mounts[0]}/{name}")
+        # The MDS may apply a killed client's last mutation only now, after a recall has timed out.
+        shutil.rmtree(f"{self.cluster.mounts[0]}/{name}", ignore_errors=self.killer.clients)
 
     def compare(self, seed):
         steps = [each for each in RandomSteps(seed).steps(self.args.steps) if each[1][0] not in self.args.without]

@@ -1,4 +1,5 @@
 # tfs find against find: the same files for the tests that both have, and by layout what getstripe says.
+# Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 3
 tree=$mnt/tree

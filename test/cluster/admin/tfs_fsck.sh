@@ -1,5 +1,6 @@
 # tfs fsck looks at objects, too: one that is missing, one that is damaged, and one that no file has are told, and the last is removed
 # if that is wanted; an OST that is away is named.
+# Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
 mnt=$WORK/mnt
 start_cluster 2 "$mnt"

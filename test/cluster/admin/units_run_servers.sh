@@ -1,5 +1,6 @@
 # The servers as their systemd units run them, with all that these forbid: they start, serve, take a new log level, come
 # back after a kill -9 and stop in order. systemd runs in name spaces of its own and has no other units.
+# Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
 systemd=/lib/systemd/systemd
 [ -x $systemd ] || skip "there is no systemd"

@@ -1,5 +1,5 @@
 # Targets and names that do not fit together: each program says which, and what was right goes on.
-# Duration: 30 s
+# Duration: 55 s
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 2
 echo here >"$mnt/file"; sync "$mnt/file"

@@ -1,5 +1,6 @@
 # fcntl, OFD and flock locks keep processes of two mounts out as they do on one machine: who waits, who is woken, what
 # signals, deaths and closes do; and what is written under a lock is seen by whoever gets it next.
+# Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
 
 rounds=${ROUNDS:-$(by_form 200 1500)} # of each process, under each kind of lock

@@ -11,8 +11,7 @@ for thawed in 10208635 20270629; do "$build/test/sim/sim" --seed $thawed --log-l
 
 # A seed replays its schedule, by itself as among others, and wherever things lie in memory.
 told() { "$build/test/sim/sim" --verbose --log-level off "$@" | head -n -1 | tail -n 200; }
-replayed=$(by_form 10 50)
-told --seed "$seed" --seeds $((replayed + 10)) >"$WORK/first"
-MALLOC_MMAP_THRESHOLD_=0 MALLOC_PERTURB_=165 told --seed $((seed + 10)) --seeds "$replayed" >"$WORK/again"
+told --seed "$seed" --seeds 60 >"$WORK/first"
+MALLOC_MMAP_THRESHOLD_=0 MALLOC_PERTURB_=165 told --seed $((seed + 10)) --seeds 50 >"$WORK/again"
 [ -s "$WORK/first" ] || fail "--verbose printed nothing"
 diff "$WORK/first" "$WORK/again" || fail "seeds do not replay"
