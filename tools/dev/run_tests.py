@@ -245,7 +245,7 @@ def run_all(expected, args, tally):
         raise SelectionError(f"meson lists no unit tests in {PLAIN_BUILD}/; remove that directory and run again")
     chosen = chosen_tests(units, args)
     by_build = {name: [test for test in chosen if test.build == name] for name in BUILDS}
-    pending = {name: wanted for name, tests in by_build.items() if (wanted := targets(tests))}
+    pending = {name: targets(tests) for name, tests in by_build.items() if tests}
     unit_programs = pending.pop(PLAIN_BUILD, [])
     if unit_programs and not everything and not build(PLAIN_BUILD, unit_programs, tally):
         return

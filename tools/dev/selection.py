@@ -70,7 +70,7 @@ class Request:
 
 def declared_units(root: Path) -> dict[str, set[str]]:
     """The meson suites of each unit test, read from meson.build files: this needs no build."""
-    declaration = re.compile(r"^\s*test\('(\w+)'.*?suite: \[(.*?)\]", re.MULTILINE | re.DOTALL)
+    declaration = re.compile(r"^\s*test\('([^']+)'.*?suite: \[(.*?)\]", re.MULTILINE | re.DOTALL)
     return {
         name: set(re.findall(r"\w+", suites))
         for file in sorted((root / "test/unit").rglob("meson.build"))
