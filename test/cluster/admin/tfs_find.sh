@@ -1,4 +1,5 @@
 # tfs find against find: the same files for the tests that both have, and by layout what getstripe says.
+# Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 3
 tree=$mnt/tree
@@ -107,6 +108,7 @@ expect "$tree/wide" "$tfs" find "$tree" -type f ! -stripe-count -2
 on_ost() { grep -q . <("$tfs" getstripe -q "$1" 2>/dev/null | awk -v ost="$2" '$1 == ost && $2 ~ /^[0-9]+$/'); }
 for ost in 0 1 2; do
   "$tfs" find "$tree" -type f -ost $ost -print0 >"$WORK/found"
+  [ -s "$WORK/found" ] || fail "no file is found on OST $ost"
   while IFS= read -rd '' file; do on_ost "$file" $ost || fail "$file is not on OST $ost"; done <"$WORK/found"
 done
 "$tfs" find "$tree" -ost trainfs-OST0001 | grep -x "$tree/one" >/dev/null || fail "'one' is not found on OST 1 by name"
@@ -142,8 +144,9 @@ mkdir "$deep"
 (cd "$deep"; for i in $(seq 150); do mkdir d; touch before.$i; cd d; touch z; done)
 [ "$("$tfs" find "$deep" -type f | wc -l)" = 300 ] || fail "not all of the deep tree"
 mkdir "$tree/many"
-(cd "$tree/many"; seq 3000 | xargs touch)
-[ "$("$tfs" find "$tree/many" -type f | sort -u | wc -l)" = 3000 ] || fail "not all of a large directory"
+many=$(by_form 1100 3000)
+(cd "$tree/many"; seq "$many" | xargs touch)
+[ "$("$tfs" find "$tree/many" -type f | sort -u | wc -l)" = "$many" ] || fail "not all of a large directory"
 
 # Wrong command lines: 4. Something that cannot be read: the rest, and 1.
 status() { "$@" >/dev/null 2>&1 && echo 0 || echo $?; }

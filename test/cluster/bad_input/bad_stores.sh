@@ -65,15 +65,15 @@ look() { # uses a cluster on damaged stores; every command is bounded, and may f
   timeout 20 bash -c 'cd "$1" && md5sum big*' - "$mnt" || true
   timeout 20 touch "$mnt/new" || true
 }
-for round in $(seq 8); do
+for round in $(seq "$(by_form 2 8)"); do
   restore
   what=$(flip "$([ $((round % 2)) = 0 ] && echo "$mdt" || echo "$index")")
   : >"$cluster/log/mds0.log"; : >"$cluster/log/ost0.log"
   if timeout 120 "$ROOT/tools/minicluster" up "$cluster" >"$WORK/up" 2>&1; then
     look >"$WORK/look" 2>&1
   fi
-  timeout 120 "$ROOT/tools/minicluster" down "$cluster" >/dev/null 2>&1 || true
-  if grep -q "SIGSEGV\|AddressSanitizer\|terminate called" "$cluster"/log/*.log; then fail "round $round: $what: a crash"; fi
+  timeout 120 "$ROOT/tools/minicluster" down "$cluster" >"$WORK/down" 2>&1 || [ $? != 124 ] || fail "round $round: $what: a hang"
+  if grep -q "SIGSEGV\|AddressSanitizer\|terminate called" "$cluster"/log/*.log "$WORK/up" "$WORK/down"; then fail "round $round: $what: a crash"; fi
   echo "round $round: $what: $(cat "$cluster"/log/{mds0,ost0}.log | grep -ci 'critical\|corrupt\|checksum mismatch\|MDB_\|cannot be read' || true) lines about it"
 done
 restore

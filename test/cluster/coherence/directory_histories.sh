@@ -1,11 +1,12 @@
 # Processes on three mounts make, move and remove names in the same directories, while servers are killed, paused and cut off and
 # clocks are set: one order explains what each was told. The short form of test/long/directory_histories.py:
-# TRAINFS_HISTORIES_SECONDS (300) for all of it.
+# TRAINFS_HISTORIES_SECONDS for all of it.
+# Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 trap 'for each in replicas mdts; do cluster=$WORK/$each/cluster; minicluster down >/dev/null 2>&1 || true; done' EXIT
-seconds=${TRAINFS_HISTORIES_SECONDS:-300}
+seconds=${TRAINFS_HISTORIES_SECONDS:-$(by_form 13 300)}
 
 histories() { # histories NAME SECONDS OPTION...
   mkdir "$WORK/$1"
@@ -14,7 +15,7 @@ histories() { # histories NAME SECONDS OPTION...
 
 cut=(--cut mds)
 if ! { ip netns add "trainfs-$$" && ip netns delete "trainfs-$$"; }; then
-  echo "not cut off: networks cannot be made here"
+  skip_part "network namespaces cannot be created, so no server is partitioned"
   cut=()
 fi
 histories replicas $((seconds * 3 / 5)) --mds 3 --kill mds,client --pause mds --clock mds,client "${cut[@]}"

@@ -10,14 +10,14 @@ second_pass() { # whether looking and reading again asks the MDS nothing
   cat "$a"/dir/* >/dev/null; stat "$a"/dir/* >/dev/null
   local before after
   before=$(questions)
-  cat "$a"/dir/* >/dev/null; stat "$a"/dir/* >/dev/null
-  after=$(questions)
+  cat "$a"/dir/* >/dev/null && stat "$a"/dir/* >/dev/null || fail "a file cannot be read"
+  after=$(questions) || return
   echo "asked $((after - before)) times"
   [ "$before" -gt 0 ] && [ $((after - before)) -lt 3 ]
 }
 until_true 20 second_pass
 
-for round in 1 2 3; do
+for round in $(seq "$(by_form 1 3)"); do
   echo "round $round" >"$b/dir/1"
   expect "round $round" cat "$a/dir/1"
   mv "$b/dir/2" "$b/dir/moved"
@@ -42,7 +42,7 @@ storm() { # MOUNT NAME
   done
 }
 storm "$a" x & first=$!
-timeout 60 bash -c "$(declare -f storm expect fail); storm '$b' yy" || fail "the second mount's storm"
+timeout 60 bash -ec "$(declare -f storm expect fail); storm '$b' yy" || fail "the second mount's storm"
 wait "$first" || fail "the first mount's storm"
 expect "$(ls "$a/dir")" ls "$b/dir"
 expect 3 cat "$a/dir/yy.f"

@@ -1,7 +1,7 @@
-# 1 GiB (MIB) of random data striped -c 4 -S 1M: equal when read back, also cold, and a quarter of it on each OST.
+# MIB mebibytes of random data striped -c 4 -S 1M: equal when read back, also cold, and a quarter of it on each OST.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 4
-mib=${MIB:-1024}
+mib=${MIB:-$(by_form 128 1024)}
 objects() { du -s --block-size=1M --apparent-size "$cluster/$1/objects" | cut -f1; }
 
 "$tfs" setstripe -c 4 -S 1M "$mnt/big"
@@ -10,6 +10,7 @@ expect 1048576 "$tfs" getstripe -S "$mnt/big"
 head -c "${mib}M" /dev/urandom | tee >(sha256sum >"$WORK/wanted") | dd of="$mnt/big" bs=1M iflag=fullblock conv=fsync status=none
 [ "$(stat -c %s "$mnt/big")" = $((mib << 20)) ] || fail "size is $(stat -c %s "$mnt/big")"
 sum() { sha256sum <"$mnt/big"; }
+until_true 30 test -s "$WORK/wanted" # sha256sum runs in the background.
 wanted=$(cat "$WORK/wanted")
 expect "$wanted" sum
 minicluster remount "$mnt"

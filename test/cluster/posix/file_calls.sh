@@ -3,7 +3,7 @@
 start_cluster 3
 "$tfs" setstripe -c 3 -S 64K "$mnt"
 seeded
-python3 - "$mnt" "$seed" <<'PYTHON'
+python3 - "$mnt" "$seed" "$(by_form 600 3000)" <<'PYTHON'
 import ctypes, errno, mmap, os, random, stat, sys, time
 top, random = sys.argv[1], random.Random(int(sys.argv[2]))
 os.chdir(top)
@@ -152,27 +152,28 @@ os.chdir(top), os.close(path)
 
 # -- a directory that changes while it is read: what stays is seen exactly once --
 os.mkdir("many")
-for i in range(3000):
+count = int(sys.argv[3])
+for i in range(count):
     open(f"many/stays{i}", "w").close(), open(f"many/goes{i}", "w").close()
 seen = []
 with os.scandir("many") as entries:
     for number, entry in enumerate(entries):
         seen.append(entry.name)
-        if number < 3000:
+        if number < count:
             os.unlink(f"many/goes{number}")
             open(f"many/comes{number}", "w").close()
 stays = sorted(name for name in seen if name.startswith("stays"))
-assert stays == sorted(f"stays{i}" for i in range(3000)), (len(stays), len(set(stays)))
+assert stays == sorted(f"stays{i}" for i in range(count)), (len(stays), len(set(stays)))
 
 # -- holes punched --
 fd = os.open("punched", os.O_RDWR | os.O_CREAT)
 os.pwrite(fd, b"y" * 300_000, 0)
-if libc.fallocate(fd, 3, ctypes.c_long(70_000), ctypes.c_long(150_000)) == 0:
-    assert os.pread(fd, 300_000, 0) == b"y" * 70_000 + bytes(150_000) + b"y" * 80_000
+assert libc.fallocate(fd, 3, ctypes.c_long(70_000), ctypes.c_long(150_000)) == 0
+assert os.pread(fd, 300_000, 0) == b"y" * 70_000 + bytes(150_000) + b"y" * 80_000
 before = os.fstat(fd).st_mtime_ns
 assert libc.fallocate(fd, 1, ctypes.c_long(0), ctypes.c_long(10)) == 0 and os.fstat(fd).st_mtime_ns > before  # nothing but the time
-if libc.fallocate(fd, 16, ctypes.c_long(10), ctypes.c_long(20)) == 0:  # zeroed, where nothing grows
-    assert os.pread(fd, 40, 0) == b"y" * 10 + bytes(20) + b"y" * 10 and os.fstat(fd).st_size == 300_000
+assert libc.fallocate(fd, 16, ctypes.c_long(10), ctypes.c_long(20)) == 0  # zeroed, where nothing grows
+assert os.pread(fd, 40, 0) == b"y" * 10 + bytes(20) + b"y" * 10 and os.fstat(fd).st_size == 300_000
 PYTHON
 
 # fallocate(2) takes the set-user-ID and set-group-ID bits away, as write(2) does, but not when root calls it.

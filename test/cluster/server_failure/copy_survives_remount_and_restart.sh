@@ -3,7 +3,8 @@
 start_cluster 4
 source=$WORK/doc
 mkdir "$source"
-cp -a /usr/share/doc/lib* "$source" || skip "there is nothing to copy"
+packages=(/usr/share/doc/lib*)
+cp -a "${packages[@]:0:$(by_form 60 ${#packages[@]})}" "$source" || skip "there is nothing to copy"
 
 cp -a "$source" "$mnt/"
 diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs"
@@ -16,4 +17,4 @@ diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs after a 
 list() { (cd "$1" && find . -printf '%P %y %m %U %G %T@ %l\n' | sort); }
 diff <(list "$source") <(list "$mnt/doc") >"$WORK/attributes" || fail "attributes differ: $(head -5 "$WORK/attributes")"
 rm -r "$mnt/doc"
-[ -z "$(ls -A "$mnt")" ] || fail "something is left: $(ls -A "$mnt")"
+expect "" ls -A "$mnt"

@@ -4,13 +4,12 @@ import contextlib
 import os
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from tree_view import RENAME_EXCHANGE, rename
 
-ROUNDS = 300
 
-
-def main(a, b):
+def main(a, b, rounds):
     stopping = threading.Event()
 
     def exchange():
@@ -18,10 +17,9 @@ def main(a, b):
             with contextlib.suppress(FileNotFoundError):
                 rename(f"{a}/name", f"{a}/name", RENAME_EXCHANGE)
 
-    exchanger = threading.Thread(target=exchange)
-    exchanger.start()
+    exchanger = ThreadPoolExecutor(1).submit(exchange)
     try:
-        for number in range(ROUNDS):
+        for number in range(int(rounds)):
             for _ in range(3):
                 open(f"{b}/new", "x").close()
                 os.rename(f"{b}/new", f"{b}/name")
@@ -30,7 +28,7 @@ def main(a, b):
                 sys.exit(f"FAILED: what was removed {number} times is there")
     finally:
         stopping.set()
-        exchanger.join()
+        exchanger.result()  # Raises what the thread raised.
 
 
 if __name__ == "__main__":
