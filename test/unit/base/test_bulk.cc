@@ -182,8 +182,8 @@ TEST_CASE("the largest legal frame passes and one more byte does not", "[bulk]")
 TEST_CASE("a header that is not ours is refused before anything else is looked at", "[bulk]") {
   CHECK(refused(
       {"magic", "not a bulk frame", BulkOp::kRead, 0, [](Frame& f) { f.header.magic ^= 1; }}));
-  CHECK(refused(
-      {"version", "version 2, only 3", BulkOp::kRead, 0, [](Frame& f) { f.header.version = 2; }}));
+  CHECK(refused({"version", "version 2, but only 3", BulkOp::kRead, 0,
+                 [](Frame& f) { f.header.version = 2; }}));
   for (int op : {0, 5, 10, 99, 255})
     CHECK(refused({"op", "unknown operation", BulkOp::kRead, 0,
                    [&](Frame& f) { f.header.op = static_cast<BulkOp>(op); }}));

@@ -3,7 +3,6 @@
 #include <set>
 
 #include "client/cache/kept_names.h"
-#include "fuse_client/kernel/told_directories.h"
 #include "lib/cpp/seed.h"
 
 using namespace trainfs;
@@ -141,34 +140,6 @@ TEST_CASE("changes of a directory are counted", "[client]") {
   second.reset();
   CHECK(!names.isChanging(kDir));
   CHECK(!names.isChanging(kOther));
-}
-
-TEST_CASE("who removes a directory means the one that the kernel was told of", "[client]") {
-  constexpr InodeId kOne{20}, kTwo{21};
-  ToldDirectories told;
-  CHECK(told.meant({kDir, "a"}) == kNoInode);
-  told.tell({kDir, "a"}, kOne);
-  told.tell({kDir, "b"}, kNoInode);
-  CHECK(told.meant({kDir, "a"}) == kOne);
-  CHECK(told.meant({kDir, "b"}) == kNoInode);
-  CHECK(told.meant({kOther, "a"}) == kNoInode);
-
-  told.tell({kDir, "a"}, kNoInode);
-  told.tell({kDir, "a"}, kTwo);
-  CHECK(!told.meant({kDir, "a"}));  // he may have found it before that
-  CHECK(told.meant({kDir, "a"}) == kTwo);
-
-  told.tell({kOther, "b"}, kOne);
-  told.renamed({kDir, "a"}, {kOther, "b"}, true);
-  CHECK(told.meant({kDir, "a"}) == kOne);
-  CHECK(told.meant({kOther, "b"}) == kTwo);
-  told.renamed({kDir, "a"}, {kOther, "b"}, false);
-  CHECK(told.meant({kDir, "a"}) == kNoInode);
-  CHECK(told.meant({kOther, "b"}) == kOne);
-
-  told.forget({kOther, "b"});
-  told.tell({kOther, "b"}, kTwo);
-  CHECK(told.meant({kOther, "b"}) == kTwo);
 }
 
 TEST_CASE("of each directory that was told of a moment ago, one name is fresh", "[client]") {

@@ -121,7 +121,7 @@ TEST_CASE("setstripe says what is wrong with a command line") {
   for (const char* list : {"1,", ",1", "1,,2", "3-1", "a", "-1", "1-", "70000", "0-9999", "''"})
     REQUIRE(error(std::string("-o ") + list + " f").find("invalid OST target(s)") == 0);
   REQUIRE(error("-o 1,1 f") ==
-          "invalid OST target(s) '1,1': OST 1 twice; overstriping (-C) is not supported");
+          "invalid OST target(s) '1,1': OST 1 is listed twice; overstriping (-C) is not supported");
   REQUIRE(error("-o 1,2 -c 3 f") == "stripe count 3 does not match the number of OSTs listed (2)");
   REQUIRE(error("-o 1,2 -i 3 f") == "stripe offset 3 is not in the list of OSTs");
   REQUIRE(error("-p a/b f").find("invalid pool name 'a/b'") == 0);
