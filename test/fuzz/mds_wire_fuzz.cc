@@ -9,6 +9,7 @@
 #include "client/mds/mds_wire.h"
 #include "mds/namespace/namespace.h"
 #include "mds/net/wire.h"
+#include "mds/session/session_table.h"
 #include "mds/session/lock_table.h"
 #include "refusal.h"
 #include "striping/layout_record.h"
