@@ -45,10 +45,13 @@ as_user dd if=/dev/zero of="$b/home/other" bs=1M count=4 status=none
 as_user touch "$a/home/"{3,4,5,6}
 refused as_user mkdir "$b/home/7"
 rm "$a/home/6"
-"$tfs" setquota -t -u -b 1w -i 1 "$a"
+"$tfs" setquota -t -u -b 1w -i 1h "$a"
 "$tfs" setquota -u $user -i 3 -I 100 "$a" # from now on, with the new grace
-soft_is_over() { ! as_user mktemp "$a/home/XXXXXX" >/dev/null 2>&1; }
 as_user touch "$a/home/soon" || fail "refused within the grace"
+# A grace period ends at a whole second, so one of 1 s may be over at once.
+"$tfs" setquota -t -u -b 1w -i 1 "$a"
+"$tfs" setquota -u $user -i 2 -I 100 "$a"
+soft_is_over() { ! as_user mktemp "$a/home/XXXXXX" >/dev/null 2>&1; }
 until_true 20 soft_is_over
 "$tfs" setquota -u $user -b 0 -B 0 -i 0 -I 0 "$a"
 as_user touch "$a/home/more"
