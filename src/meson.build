@@ -8,7 +8,7 @@ foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica']
     command: [capnp, 'compile', '--no-standard-import',
               '-I' + dependencies['capnp-rpc'].get_variable('includedir'),
               '-o' + dependencies['capnp-rpc'].get_variable('prefix') / 'bin/capnpc-c++:' + meson.current_build_dir(),
-              '--src-prefix=' + meson.current_source_dir() / '../include/trainfs/protocol', '@INPUT@'])
+              '--src-prefix=@CURRENT_SOURCE_DIR@/../include/trainfs/protocol', '@INPUT@'])
 endforeach
 rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc', include_directories: includes,
   dependencies: dependencies['capnp-rpc'])
