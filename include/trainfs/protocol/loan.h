@@ -4,6 +4,7 @@
 // On a stream socket: LoanRequest, LoanReply with the descriptor, sums; and again.
 #pragma once
 
+#include <sys/socket.h>
 #include <sys/un.h>
 
 #include <chrono>

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <map>
+#include <utility>
 
 #include "mds/base/durable_files.h"
 #include "mds/base/system.h"

@@ -4,6 +4,7 @@
 
 #include "mds/model/keys.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/namespace.h"
 #include "striping/layout.h"
 #include "trainfs/protocol/absent_xattrs.h"
 #include "trainfs/protocol/acl_names.h"

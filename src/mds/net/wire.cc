@@ -1,5 +1,6 @@
 #include "mds/net/wire.h"
 
+#include <kj/debug.h>
 #include <sys/stat.h>
 
 #include "protocol/config_wire.h"

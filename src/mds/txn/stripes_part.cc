@@ -8,6 +8,7 @@
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/namespace.h"
 #include "striping/directory_stripes.h"
 
 namespace trainfs::mds {
