@@ -30,6 +30,7 @@ std::string Statistics::text() const {
   appendCounter(text, "mds.connections", mdsConnections);
   appendCounter(text, "mds.recalls", recalls);
   appendCounter(text, "names.all_forgotten", allNamesForgotten);
+  appendCounter(text, "names.from_table", namesFromTable);
   appendCounter(text, "lock.waits", lockWaits);
   appendCounter(text, "ost.requests", dataFrames);
   appendCounter(text, "ost.resent", dataRerouted);
