@@ -1,18 +1,22 @@
-// One io_uring, owned by one thread: the only header with <liburing.h>.
+// A queue of asynchronous operations, owned by one thread: the only header with <liburing.h>.
+// Callers describe operations as io_uring entries. io_uring carries them out if the process may use
+// it; otherwise epoll and a pool of threads do, with the same results (see io_backend.h).
 // Every operation carries a Completion*; run() calls completed(result) with the CQE's res (>= 0, or
-// -errno). SINGLE_ISSUER | DEFER_TASKRUN where the kernel has it; create the Ring on the thread
-// that uses it. Before a Ring goes, whatever is in flight must have completed: the kernel still
-// writes to its buffers.
+// -errno). Create the Ring on the thread that uses it. All operations must have completed before a
+// Ring is destroyed, because they still write to their buffers.
 #pragma once
 
 #include <liburing.h>
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <string>
 
+#include "trainfs/base/io_backend.h"
 #include "trainfs/base/spinner.h"
 
 namespace trainfs {
@@ -26,11 +30,30 @@ class Completion {
   ~Completion() = default;
 };
 
+// The operations that both back ends implement and that Linux 5.14 has. Use no others, no entry
+// flags (such as links), and no multishot variants. In addition:
+// * Before Linux 5.18, a send or receive can be short despite MSG_WAITALL.
+// * A cancellation names its target by its Completion.
+// * Do not close a descriptor while an operation on it is in flight; shutdown(2) ends them.
+inline constexpr std::array<int, 16> kRingOperations = {
+    IORING_OP_NOP,       IORING_OP_TIMEOUT, IORING_OP_ASYNC_CANCEL, IORING_OP_POLL_ADD,
+    IORING_OP_ACCEPT,    IORING_OP_CONNECT, IORING_OP_RECV,         IORING_OP_RECVMSG,
+    IORING_OP_SEND,      IORING_OP_SENDMSG, IORING_OP_READ,         IORING_OP_WRITE,
+    IORING_OP_FALLOCATE, IORING_OP_FSYNC,   IORING_OP_OPENAT,       IORING_OP_UNLINKAT};
+
+class RingBackend;
+
 class Ring {
  public:
+  struct Outcome {
+    Completion* completion;
+    int result;
+  };
+
   // entries: submission queue depth; the completion queue has 8 times that. A wait begins as
   // Spinner has it. Throws std::system_error.
-  explicit Ring(uint32_t entries, uint32_t spinMicroseconds = 0);
+  explicit Ring(uint32_t entries, uint32_t spinMicroseconds = 0,
+                IoBackend backend = defaultIoBackend());
   ~Ring();
   Ring(const Ring&) = delete;
   Ring& operator=(const Ring&) = delete;
@@ -54,20 +77,14 @@ class Ring {
   // Operations taken and not completed.
   unsigned inFlight() const { return inFlight_; }
   Spinner<>& spinner() { return spinner_; }
-  io_uring* raw() { return &ring_; }
   // What this kernel does not have of the flags that make a ring fast, or an empty string.
   std::string missingFlags() const;
 
  private:
-  struct Outcome {
-    Completion* completion;
-    int result;
-  };
   bool spin();  // true: something has completed
-  void enter(std::chrono::milliseconds timeout);
   bool next(Outcome& outcome);
 
-  io_uring ring_{};
+  std::unique_ptr<RingBackend> backend_;
   Spinner<> spinner_;
   unsigned inFlight_ = 0;
   std::deque<Outcome> setAside_;  // by await(); at most what was in flight then

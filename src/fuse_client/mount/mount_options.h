@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "trainfs/base/config.h"
+#include "trainfs/base/io_backend.h"
 #include "trainfs/base/spinner.h"
 
 namespace trainfs::client {
@@ -49,6 +50,7 @@ struct MountOptions {
   bool passthrough = false;      // and by the kernel itself, where a file is one object of them
   bool writesBack = false;       // small writes are answered before the OSTs have them
   uint32_t spinMicroseconds = kSpinMicroseconds;
+  IoBackend ioBackend = IoBackend::kAuto;
   uint32_t readaheadKib = 4096;
   std::vector<std::string> kernelOptions;  // for the kernel, by way of libfuse
 };

@@ -1,0 +1,41 @@
+// What a Ring needs from the mechanism that carries out its operations. A back end belongs to one
+// Ring, and only the thread of that Ring calls it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "trainfs/base/ring.h"
+
+namespace trainfs {
+
+class RingBackend {
+ public:
+  RingBackend() = default;
+  RingBackend(const RingBackend&) = delete;
+  RingBackend& operator=(const RingBackend&) = delete;
+  virtual ~RingBackend() = default;
+
+  // Returns a free submission entry. Submits the queued entries first if there is none.
+  virtual io_uring_sqe* take() = 0;
+
+  // Submits the queued entries and waits for a completion, the timeout (negative: none) or a
+  // signal. It may also return early without a completion.
+  virtual void enter(std::chrono::milliseconds timeout) = 0;
+
+  // The number of completions that next() can return without another enter().
+  virtual unsigned ready() = 0;
+  virtual bool next(Ring::Outcome& outcome) = 0;
+
+  virtual std::string missingFlags() const { return ""; }
+};
+
+// Returns null and sets `whyNot` if this process cannot use io_uring.
+std::unique_ptr<RingBackend> makeUringBackend(uint32_t entries, std::string& whyNot);
+
+// Throws std::system_error.
+std::unique_ptr<RingBackend> makeEpollBackend(uint32_t entries);
+
+}  // namespace trainfs
