@@ -1,6 +1,7 @@
 // What can be set about a running MDS: terms and limits. Defaults are those of the man page.
 #pragma once
 
+#include <kj/async.h>
 #include <kj/time.h>
 
 #include <cstdint>
@@ -27,6 +28,11 @@ struct ServerOptions {
   // Between attempts to reach an OST, and between looks at the terms.
   kj::Duration retryDelay = 500 * kj::MILLISECONDS;
   kj::Duration tick = 500 * kj::MILLISECONDS;
+
+  // A contended directory is delegated again when no client has disturbed another for this long.
+  kj::Duration contentionQuiet = 2 * kj::SECONDS;
+  // See LeaseClock. Empty: all time counts against clients, as tests with a manual clock need.
+  std::function<kj::Promise<void>()> pollInput;
 
   // A user of the changelog that has more records to clear, or has cleared none of what is there
   // for so long, is deregistered.

@@ -51,6 +51,13 @@ struct Statistics {
   // Once a second.
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;
 
+  // Delegations and recalls.
+  Counter recalls;      // items
+  Counter recallCalls;  // RPCs that carried them
+  Counter contentions;  // times that a directory became contended
+  Counter unloggedFailures;
+  Gauge delegations, contendedDirectories, stalledMilliseconds;
+
   // For tfs.
   std::string text() const;
 };

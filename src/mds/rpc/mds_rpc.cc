@@ -254,7 +254,7 @@ kj::Promise<void> MdsRpc::status(StatusContext context) {
     sessions[s].setEpoch(all[s]->epoch);
     sessions[s].setClientName(all[s]->clientName.c_str());
     sessions[s].setConnected(all[s]->callback != nullptr);
-    sessions[s].setDelegations(core->leases.table().delegations(all[s]->id));
+    sessions[s].setDelegations(core->leases.delegations(all[s]->id));
   }
   return core->guard(kj::READY_NOW);
 }

@@ -12,6 +12,7 @@
 
 #include "mds/base/options.h"
 #include "mds/cluster/cluster_map.h"
+#include "mds/session/lease_clock.h"
 #include "mds/session/lease_table.h"
 #include "mds/session/session_table.h"
 
@@ -38,6 +39,7 @@ class LeaseService {
   class Claim {
    public:
     Claim(LeaseTable& table, SessionId by) : table_(table), by_(by) {}
+    Claim(LeaseService& leases, SessionId by) : Claim(leases.table_, by) {}
     ~Claim() { table_.end(by_, outdated_); }
     KJ_DISALLOW_COPY_AND_MOVE(Claim);
 
@@ -85,6 +87,17 @@ class LeaseService {
   // the deadline: an OST may be away.
   kj::Promise<void> writtenBack(SessionId writer, InodeId file, kj::TimePoint deadline);
 
+  // ---- sessions ----
+
+  // The clock of Session::lastRenewal, and of every deadline whose expiry evicts a client.
+  LeaseClock& clock() { return timer_; }
+  // The session existed before this server led. It may cache anything until it reclaims.
+  void awaitReclaim(SessionId session) { table_.awaitReclaim(session); }
+  // At its first resumption. False: its whole cache will be recalled.
+  bool reclaim(SessionId session, const Reclaim& held) { return table_.reclaim(session, held); }
+  // It has a new connection, on which unanswered recalls are sent again.
+  void attached(const Session& /*session*/) {}
+  size_t delegations(SessionId session) const { return table_.delegations(session); }
   void drop(SessionId session);  // it has ended
   LeaseTable& table() { return table_; }
 
@@ -103,7 +116,7 @@ class LeaseService {
 
   SessionTable& sessions_;
   OstTable& osts_;
-  kj::Timer& timer_;
+  LeaseClock timer_;
   const ServerOptions& options_;
   kj::TaskSet& tasks_;
   Evict evict_;

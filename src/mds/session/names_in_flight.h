@@ -45,6 +45,7 @@ class NamesInFlight {
   bool has(InodeId parent, std::string_view name) const;
   bool doomed(InodeId inode) const { return counts_->doomed.contains(inode); }
   kj::Promise<void> changed() { return counts_->changed.wait(); }
+  kj::Promise<void> changed(InodeId /*doomed*/) { return changed(); }
 
  private:
   // Shared: a request that outlives the server lets go of its names later.

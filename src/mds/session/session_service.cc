@@ -39,12 +39,12 @@ void addMade(const SessionService::Resumption& resumption, const View& view,
 SessionService::SessionService(const Parts& parts)
     : parts_(parts), fence_(parts.osts, parts.timer, parts.options) {
   for (auto& record : sessions(*parts_.store.snapshot())) {
-    auto session = parts_.sessions.add(record, parts_.timer.now());
+    auto session = parts_.sessions.add(record, parts_.leases.clock().now());
     if (record.lapsed) {
       session->lastRenewal -= parts_.options.clientTerm;
       parts_.tasks.add(lapse(session));
     }
-    parts_.leases.table().awaitReclaim(record.id);
+    parts_.leases.awaitReclaim(record.id);
     spdlog::info("session {} ({}) may resume", record.id.value, record.clientName);
   }
 }
@@ -79,7 +79,7 @@ kj::Promise<OpenedSession> SessionService::admit(OpenSessionOp client,
   });
   KJ_ASSERT(record != records.end(), "a new session is not in the store", outcome.value);
 
-  auto session = sessions.add(*record, parts_.timer.now());
+  auto session = sessions.add(*record, parts_.leases.clock().now());
   auto attachment = attach(*session, kj::mv(callback));
   // After an eviction a client opens a new session with files still open.
   sessions.known(*session, opens);
@@ -100,7 +100,7 @@ kj::Promise<std::vector<InodeId>> SessionService::closeRemoved(std::shared_ptr<S
   std::vector<InodeId> opens, removed;
   for (auto [inode, writing] : session->opens) opens.push_back(inode);
   for (auto inode : opens)
-    while (parts_.names.doomed(inode)) co_await parts_.names.changed();
+    while (parts_.names.doomed(inode)) co_await parts_.names.changed(inode);
   {
     auto view = parts_.store.snapshot();
     auto kept = orphansOf(*view, session->id);
@@ -124,7 +124,7 @@ kj::Promise<void> SessionService::writeAgain(std::shared_ptr<Session> session) {
       if (writing) all.inodes.push_back(outdatedByWriting(*view, inode).inodes.front());
     return all;
   };
-  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  LeaseService::Claim claim(parts_.leases, session->id);
   while (!claim.covers(outdated())) co_await parts_.leases.recall(claim);
   co_await reconcile(session);
 }
@@ -149,7 +149,7 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
     evict(session, "it reclaimed locks that another client holds");
     co_return refuse(ESTALE, "the session has ended: it reclaimed locks that another client holds");
   }
-  auto& leases = parts_.leases.table();
+  auto& leases = parts_.leases;
   if (!session->known && !(resumption.reclaim && leases.reclaim(session->id, *resumption.reclaim)))
     spdlog::info("{} reclaimed no leases; its whole cache will be recalled", describe(*session));
   auto attachment = attach(*session, kj::mv(callback));
@@ -203,20 +203,22 @@ kj::Promise<void> SessionService::reconcileNow(std::shared_ptr<Session> session)
 
 uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client callback) {
   session.callback = kj::mv(callback);
-  session.lastRenewal = parts_.timer.now();
-  return ++session.attachment;
+  session.lastRenewal = parts_.leases.clock().now();
+  ++session.attachment;
+  parts_.leases.attached(session);
+  return session.attachment;
 }
 
 kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
   if (session->ending) co_return false;
-  session->lastRenewal = parts_.timer.now();
+  session->lastRenewal = parts_.leases.clock().now();
   if (session->lapsed) parts_.sessions.notify();
   while (session->lapsed && !session->ending) co_await parts_.sessions.changed();
   co_return !session->ending;
 }
 
 bool SessionService::isInTerm(const Session& session) const {
-  return parts_.timer.now() < session.lastRenewal + parts_.options.clientTerm;
+  return parts_.leases.clock().now() < session.lastRenewal + parts_.options.clientTerm;
 }
 
 // From the end of its term until it is heard of again. Who leads next knows of no renewal, and
@@ -269,8 +271,8 @@ void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
   session->callback = nullptr;
   if (!isInTerm(*session)) return parts_.tasks.add(insistOnFinish(kj::mv(session)));
   auto termEnds = session->lastRenewal + parts_.options.clientTerm;
-  parts_.tasks.add(
-      parts_.timer.atTime(termEnds).then([this, session] { return insistOnFinish(session); }));
+  parts_.tasks.add(parts_.leases.clock().atTime(termEnds).then(
+      [this, session] { return insistOnFinish(session); }));
 }
 
 kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session) {
@@ -303,7 +305,7 @@ kj::Promise<void> SessionService::run() {
   for (;;) {
     co_await parts_.timer.afterDelay(parts_.options.tick);
     parts_.osts.expire();
-    auto now = parts_.timer.now();
+    auto now = parts_.leases.clock().now();
     auto all = parts_.sessions.all();
     // If nobody is heard, it may be this server that is cut off.
     auto lastHeard = kj::origin<kj::TimePoint>();

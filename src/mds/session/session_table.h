@@ -36,7 +36,7 @@ struct Session {
   bool known = false;
   bool ending = false;  // nothing is executed for it any more
   bool lapsed = false;  // the store may say so: see SessionRecord
-  kj::TimePoint lastRenewal = kj::origin<kj::TimePoint>();
+  kj::TimePoint lastRenewal = kj::origin<kj::TimePoint>();  // by LeaseService::clock()
 
   // The client's present connection; grows with each, so that the end of an older one is told
   // apart.
