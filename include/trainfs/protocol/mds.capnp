@@ -215,6 +215,8 @@ struct SessionRequest {
   # resume: all by which this client keeps anything. A server that has not lost it looks past that. Absent: the client
   # cannot say, and a server that has lost it recalls `everything` before another client changes anything.
   writesBack @11 :Bool;        # new: the client answers writes before the OSTs have them, see ClientCallback.written
+  takesMapUpdates @12 :Bool;   # the client understands SessionOpened.mapUpdate and ClientCallback.mapUpdated
+  mapDigest @13 :UInt64;       # MapUpdate.digest of the last update that it applied, from any leader of this MDT; 0: none
 }
 
 struct Reclaim {
@@ -253,6 +255,9 @@ struct SessionOpened {
   # open in this session, and their objects are gone or will go: nothing of them may be sent to an OST any more.
   term @8 :UInt64;              # in which this server leads
   writesBack @9 :Bool;         # as it was asked for, if the server knows what that is
+  mapUpdate @10 :MapUpdate;
+  # Replaces `map` if the client set `takesMapUpdates` and the server understands that. It is either whole or applies to the
+  # map with the client's `mapDigest`; its `base` is 0.
 }
 
 interface ClientCallback {
@@ -271,6 +276,11 @@ interface ClientCallback {
   tellWrites @3 (inode :UInt64) -> ();
   # Another client keeps pages of a file that this one writes: before a caller hears that a write has ended, it is
   # told by `wrote`.
+
+  mapUpdated @4 (update :MapUpdate) -> ();
+  # Replaces `mapChanged` for a client that got SessionOpened.mapUpdate. At most one call is in flight per client; changes
+  # made meanwhile are combined in the next. The first call can overtake the reply to `openSession`: the client then applies
+  # it after that reply. A client that cannot apply an update throws, and the server sends a whole one.
 }
 
 struct Recall {
@@ -324,7 +334,9 @@ interface Session {
   # log, if they are unlinked, or for a removal that is under way. They take a `release`.
 
   renew @10 () -> (valid :Bool);
-  end @11 () -> ();
+  end @11 (settled :Bool) -> ();
+  # settled: every change that this client sent to an OST was answered on the connection that carried it, and it will send no
+  # more. The session then ends without a fence. Otherwise it is first fenced at every OSS.
 
   instantiate @12 (inode :UInt64, component :UInt8) -> (error :UInt16, node :Node, took :UInt64)
       $Cxx.allowCancellation;
@@ -597,6 +609,25 @@ struct ClusterMap {
   osts @2 :List(Ost);
   mdts @3 :List(Oss.Mdt);    # of MDT0 only: a client opens a session with each whose inodes it meets
   config @4 :Config.ClusterConfig;  # as this MDT knows it
+}
+
+struct MapUpdate {
+  # Brings a client's copy of the cluster map to `version`. protocol/map_update.h encodes, decodes and applies it.
+  base @0 :UInt64;           # the version that it applies to; 0: it is whole, or is part of SessionOpened
+  version @1 :UInt64;        # as ClusterMap.version: comparable only within one connection
+  digest @2 :UInt64;         # identifies the OSTs of the resulting map, apart from `active`; opaque to clients, never 0
+  whole @3 :Bool;            # `changes` lists everything and replaces the client's copy
+  changes @4 :Data;          # a MapChanges message in packed encoding, so that the server encodes it once for all clients
+}
+
+struct MapChanges {
+  fsname @0 :Text;           # only in a whole update
+  osts @1 :List(Ost);        # those that are new or changed in more than `active`, by ascending index
+  up @2 :List(UInt32);       # indexes of other OSTs that are active now
+  down @3 :List(UInt32);     # and of those that are not
+  mdts @4 :List(Oss.Mdt);    # all of them; null: unchanged
+  config @5 :Config.ClusterConfig;  # null: unchanged
+  featureLevel @6 :UInt32;   # always set
 }
 
 struct Ost {

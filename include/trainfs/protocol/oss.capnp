@@ -1,5 +1,6 @@
 # Control between an OSS and an MDS. An OSS registers each of its OSTs with every MDT (mds.capnp:
 # registerOst) and hands over an OssControl; it gets an OstLease back. Data never passes here: see bulk.h.
+# All OSTs of an OSS share one connection per MDT, on which at most 16 registrations may be pending.
 @0xe6f2a7f0c3d94b25;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -19,6 +20,16 @@ struct OstRegistration {
   rack @10 :Text;            # likewise; may be empty
   # The MDS accepts a start if `acceptedStart` or `start` is the one that it accepted last: what was started from an
   # older copy of the target names another. Data is served under a start only when the OST has stored that it is accepted.
+  server @11 :UInt64;
+  # Random, and the same for all OSTs of one OSS process. It promises that OssControl.fenceMany is implemented and that a call
+  # on any of these OSTs fences all of them. 0: the MDS calls `fence` on this OST for each session.
+}
+
+const sessionsPerCallMax :UInt32 = 4096;
+
+struct SessionEpoch {
+  session @0 :UInt64;
+  epoch @1 :UInt32;
 }
 
 struct OstStats {
@@ -38,6 +49,10 @@ interface OstLease {
   checkSession @1 (session :UInt64, epoch :UInt32) -> (valid :Bool);
   # Is this a live session with that epoch? Asked once per data connection and registration: what was answered
   # before the OST registered (again) counts no more.
+
+  checkSessions @2 (sessions :List(SessionEpoch)) -> (valid :List(Bool));
+  # `checkSession` for up to `sessionsPerCallMax` sessions, answered in order. The answers hold for every OST that was
+  # registered over this connection before the call. UNIMPLEMENTED: use `checkSession`.
 }
 
 struct Mdt {
@@ -69,6 +84,9 @@ interface OssControl {
 
   statistics @5 () -> (text :Text);
   # What the OST's clients have asked of it since its server was started (docs/formats/stats.md).
+
+  fenceMany @6 (sessions :List(SessionEpoch)) -> ();
+  # `fence` for up to `sessionsPerCallMax` sessions, on all OSTs of this OSS. See OstRegistration.server.
 }
 
 struct ObjectCut {

@@ -158,6 +158,7 @@ class MdsEvents {
   // `removed`: open inodes that a new session does not have, for others have removed them.
   virtual void sessionOpened(SessionId session, uint32_t epoch, bool fresh,
                              std::vector<InodeId> removed) = 0;
+  // The map may list only the OSTs that changed since the last call for its MDT.
   virtual void mapChanged(ClusterMap map) = 0;
   // Another client is about to change this. `done` may be called from any thread, once, when
   // nothing of it is kept any more: with the inodes concerned.
@@ -216,6 +217,8 @@ class MdsClient {
   // Waits until every mutation handed over before has been answered, then ends the session: the MDS
   // need not wait for its lease to run out. False: not within `patience`.
   virtual bool end(std::chrono::milliseconds patience) = 0;
+  // Call before end() if no change can still reach an OST. The MDS then skips the fence.
+  virtual void noteDataSettled() {}
   // The session may be over: an OSS says so. Asks the MDS now instead of at the next renewal.
   virtual void checkSession() = 0;
   // Where MDT0 is served, as far as the client knows now. Asks nobody.

@@ -100,12 +100,15 @@ class DataClient {
   virtual ~DataClient() = default;
 
   // Called at the start and with every newer map of an MDT; and with every new session with one
-  // (after an eviction).
+  // (after an eviction). A map may list only the OSTs that changed: the others stay as they are.
   virtual void setMap(ClusterMap map) = 0;
   virtual void setSession(SessionId session, uint32_t epoch) = 0;
   // It is about to end, with nothing under way: that servers close their connections is no news
   // then.
   virtual void sessionEnds() {}
+  // Call after sessionEnds(). True: every write and punch that was ever sent was answered on the
+  // connection that carried it, and no more will be sent. The MDS then need not fence the sessions.
+  virtual bool isSettled() const { return false; }
   // Before setSession, in place of an earlier list of that MDT: inodes whose objects are gone.
   // Nothing is sent any more that concerns one, which would make it anew: EIO, also for what waits
   // already.

@@ -45,7 +45,7 @@ struct ServerOptions {
   kj::Duration idleMax = 60 * kj::SECONDS;  // clientTerm if that is longer
 
   uint32_t connectionsMax = 1024;
-  uint32_t sessionsMax = 4096;
+  uint32_t sessionsMax = 65536;
 
   std::function<Time()> wallClock = systemTime;  // may go back, or jump
   std::function<uint64_t()> random = systemRandom;
