@@ -40,6 +40,8 @@ const char* opName(BulkOp op) {
       return "seek data";
     case BulkOp::kSeekHole:
       return "seek hole";
+    case BulkOp::kReserve:
+      return "reserve";
   }
   return nullptr;
 }
@@ -135,7 +137,7 @@ std::string checkTotals(const BulkHeader& header, const Totals& totals) {
 }
 
 std::string checkStatus(const BulkHeader& header) {
-  if (header.status > BulkStatus::kRetry)
+  if (header.status > (header.version == kBulkVersion ? BulkStatus::kRetry : BulkStatus::kBusy))
     return "unknown status " + number(static_cast<uint8_t>(header.status));
   if (!(header.flags & kBulkReply) && header.status != BulkStatus::kOk)
     return "status " + number(static_cast<uint8_t>(header.status)) + " in a request";
@@ -147,8 +149,11 @@ std::string checkStatus(const BulkHeader& header) {
 }
 
 std::string checkCounts(const BulkHeader& header) {
-  uint32_t least = header.op == BulkOp::kHello || header.status != BulkStatus::kOk ? 0 : 1;
-  uint32_t most = header.op == BulkOp::kHello ? 0 : kBulkExtentsMax;
+  if (header.op == BulkOp::kReserve && header.lane > kBulkPayloadBytesMax)
+    return "buffer of " + number(header.lane) + " bytes, at most " + number(kBulkPayloadBytesMax);
+  bool bare = header.op == BulkOp::kHello || header.op == BulkOp::kReserve;
+  uint32_t least = bare || header.status != BulkStatus::kOk ? 0 : 1;
+  uint32_t most = bare ? 0 : kBulkExtentsMax;
   if (header.extentCount < least || header.extentCount > most)
     return number(header.extentCount) + " extents, must be " + number(least) + " to " +
            number(most);
@@ -205,16 +210,31 @@ void sealHead(BulkHeader& header, std::span<const std::byte> tail) {
   header.sum = headSum(header, tail);
 }
 
+BulkHeader makeNotice(uint64_t notice, uint32_t connectionLimit) {
+  BulkHeader header{.status = BulkStatus::kRetry,
+                    .requestId = notice,
+                    .flags = kBulkReply,
+                    .lane = connectionLimit};
+  sealHead(header, {});
+  return header;
+}
+
+bool isNotice(const BulkHeader& header, uint64_t notice) {
+  return header.op == BulkOp::kHello && header.status == BulkStatus::kRetry &&
+         header.requestId == notice;
+}
+
 std::string checkHeader(const BulkHeader& header) {
   if (header.magic != kBulkMagic) return "not a bulk frame: magic " + number(header.magic);
-  if (header.version != kBulkVersion)
+  bool shared = header.version == kBulkVersionShared;
+  if (header.version != kBulkVersion && !shared)
     return "bulk frame version " + number(header.version) + ", but only " + number(kBulkVersion) +
-           " is supported";
-  if (opName(header.op) == nullptr)
+           " and " + number(kBulkVersionShared) + " are supported";
+  if (opName(header.op) == nullptr || (header.op == BulkOp::kReserve && !shared))
     return "unknown operation " + number(static_cast<uint8_t>(header.op));
   if (header.flags & ~kBulkReply)
     return frameName(header) + ": unknown flags " + number(header.flags);
-  if (header.reserved != 0) return frameName(header) + ": reserved field is not 0";
+  if (header.ost != 0 && !shared) return frameName(header) + ": reserved field is not 0";
   if (auto wrong = checkStatus(header); !wrong.empty()) return frameName(header) + ": " + wrong;
   if (auto wrong = checkCounts(header); !wrong.empty()) return frameName(header) + ": " + wrong;
   return "";

@@ -90,7 +90,7 @@ inline size_t mendHead(std::span<uint8_t> bytes) {
   header.status = BulkStatus::kOk;
   header.flags &= kBulkReply;
   header.errorCode = 0;
-  header.reserved = 0;
+  header.ost = 0;
   size_t extents = std::min<size_t>(header.extentCount % (kBulkExtentsMax + 1),
                                     (bytes.size() - sizeof header) / sizeof(BulkExtent));
   bool reply = header.flags & kBulkReply;

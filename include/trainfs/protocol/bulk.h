@@ -8,6 +8,21 @@
 // sums: the XXH3 (64 bit, seed 0) of each piece of payload, cut at 64 KiB block borders of the
 // object: blockPieces(extent) sums per extent, in order. A sum of a whole block is the very one
 // stored at rest.
+//
+// A *channel* is the requests of one session to one OST in one lane. A version 3 connection carries
+// one channel. A version 4 connection (feature level 1) carries up to one for each pair of MDT and
+// OST; all its frames have version 4 and name their OST in `ost`. A client uses it like this:
+//
+//   1. Connect to the data port of workerOf(object). OSTs with the same host and port share it.
+//   2. For each channel, when first needed: send kHello with session, epoch, ost, chain (= ost),
+//      lane = channelLane(ost, n) and a requestId of its own. Wait for the reply with that ID;
+//      other channels need not wait. kRetry: send it again later. kStaleSession: the session ended.
+//   3. Send requests with the same session, epoch and ost, at most kBulkChannelRequestsMax
+//      unanswered ones. kStaleSession means that the channel is closed: go back to step 2.
+//   4. kBusy: the write was discarded. Send kReserve, wait for its reply, and resend the write.
+//
+// A hello restarts its channel: earlier requests of the same (session, lane), on this or an older
+// connection of either version, are finished or dropped before it is answered.
 #pragma once
 
 #include <chrono>
@@ -23,12 +38,14 @@
 namespace trainfs {
 
 inline constexpr uint32_t kBulkMagic = 0x6b627466;  // "ftbk"
-inline constexpr uint16_t kBulkVersion = 3;
+inline constexpr uint16_t kBulkVersion = 3;         // one channel per connection
+inline constexpr uint16_t kBulkVersionShared = 4;   // many; clients use it from feature level 1 on
+inline constexpr uint32_t kBulkChannelRequestsMax = 64;
 inline constexpr uint32_t kBulkExtentsMax = 64;
 inline constexpr uint32_t kBulkPayloadBytesMax = 8 * kMiB;
 
 enum class BulkOp : uint8_t {
-  kHello = 1,  // first frame of a connection: who is speaking; no extents
+  kHello = 1,  // opens a channel; no extents
   kRead = 2,   // request: extents. Reply: extents with bytes read, sums, payload
   kWrite = 3,  // request: extents, sums, payload. Reply: extents
   kPunch = 4,  // zero and deallocate [offset, offset+length) of each extent; size unchanged
@@ -39,18 +56,21 @@ enum class BulkOp : uint8_t {
   // none. The object's end is a hole.
   kSeekData = 8,
   kSeekHole = 9,
+  // Version 4, no extents. Waits in line for a buffer of `lane` bytes, which the OSS then holds for
+  // the channel's next write for about a second. In the reply, `lane` is 1 if it had to wait.
+  kReserve = 10,
 };
 
 inline constexpr uint64_t kBulkNowhere = kFileBytesMax;
 
-// What is asked of objects, as figures name it. Operations are below kBulkOpsEnd.
+// What is asked of objects, as figures name it. These operations are below kBulkOpsEnd.
 inline constexpr size_t kBulkOpsEnd = 10;
 inline constexpr std::pair<BulkOp, const char*> kBulkOpNames[] = {
     {BulkOp::kRead, "read"},         {BulkOp::kWrite, "write"}, {BulkOp::kPunch, "punch"},
     {BulkOp::kSync, "sync"},         {BulkOp::kStat, "stat"},   {BulkOp::kSeekData, "seek_data"},
     {BulkOp::kSeekHole, "seek_hole"}};
 
-// Header flags.
+// Header flags. The other bits must be 0; they are free for later feature levels.
 inline constexpr uint16_t kBulkReply = 1;
 
 // Extent flags.
@@ -66,6 +86,7 @@ enum class BulkStatus : uint8_t {
   kStaleChain = 3,    // this OSS does not serve that chain at that version: refresh the cluster map
   kBadSum = 4,        // a payload sum does not match: resend
   kRetry = 5,         // not now (starting, or limits reached): resend later
+  kBusy = 6,          // version 4, writes: the OST had no buffer, nothing was done: see kReserve
 };
 
 struct BulkHeader {
@@ -84,15 +105,26 @@ struct BulkHeader {
   uint16_t extentCount = 0;
   uint16_t sumCount = 0;
   uint16_t errorCode = 0;
-  // kHello: lane of the session's connections to this worker. A newer connection of the same
+  // kHello: lane of the session's channels to this worker. A newer channel of the same
   // (session, lane) replaces the older one: what that one still had in flight is finished or
   // dropped before the hello is answered, so a resent write can never be overtaken by its first
   // copy.
   // Replies to all others: how long the request was at the server, see encodeTimes(); 0: not told.
   uint32_t lane = 0;
-  uint32_t reserved = 0;
+  uint32_t ost = 0;  // version 4: index of the OST that the frame is for. Version 3: 0
 };
 static_assert(sizeof(BulkHeader) == 64 && std::is_trivially_copyable_v<BulkHeader>);
+
+// BulkHeader::lane for a client's lane number `lane` (below kBulkLanesMax) to an OST.
+inline constexpr uint32_t kBulkLanesMax = 128;
+constexpr uint32_t channelLane(uint32_t ost, uint32_t lane) {
+  return (ost * kBulkLanesMax) + lane;
+}
+
+// An OSS announces why it closes a connection with a *notice*: an unrequested hello reply with
+// status kRetry and one of these request IDs. It has version 3 on any connection.
+inline constexpr uint64_t kBulkNoticeRefused = ~uint64_t{0};         // `lane`: the connection limit
+inline constexpr uint64_t kBulkNoticeIdle = kBulkNoticeRefused - 1;  // connect again when needed
 
 struct BulkExtent {
   uint8_t object[16];  // encodeObjectId
@@ -126,6 +158,10 @@ bool verifyPieces(uint64_t offsetBytes, std::span<const std::byte> data, const u
 
 // Fills header.sum. `tail` is the extents and sums that follow the header, as sent.
 void sealHead(BulkHeader& header, std::span<const std::byte> tail);
+
+// A sealed notice.
+BulkHeader makeNotice(uint64_t notice, uint32_t connectionLimit = 0);
+bool isNotice(const BulkHeader& header, uint64_t notice);
 
 // Checks a header before anything is allocated for it: magic, version, operation, and all counts
 // against their limits. Returns an empty string, or what is wrong, for the log.

@@ -667,4 +667,5 @@ struct TargetStatus {
   availableBytes @6 :UInt64;
   files @7 :UInt64;
   freeFiles @8 :UInt64;
+  connections @9 :Oss.ConnectionStats;  # of the target's server
 }

@@ -38,6 +38,15 @@ struct OstStats {
   availableBytes @2 :UInt64;
   files @3 :UInt64;
   freeFiles @4 :UInt64;
+  connections @5 :ConnectionStats;  # data connections of the whole OSS
+}
+
+struct ConnectionStats {
+  # Of one server process. All 0 if the server does not report them.
+  open @0 :UInt32;
+  limit @1 :UInt32;
+  refused @2 :UInt64;            # since the server started
+  refusedAgoSeconds @3 :UInt32;  # age of the last refusal, if there was one
 }
 
 interface OstLease {

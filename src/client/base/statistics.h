@@ -104,6 +104,8 @@ struct Statistics {
   std::atomic<uint64_t> bytesFoundAhead{0};    // of those, that it did ask for
   std::atomic<uint64_t> dataFrames{0};         // requests to OSTs
   std::atomic<uint64_t> dataRerouted{0};       // times that one of them was sent again
+  std::atomic<uint64_t> dataConnections{0};    // sockets to OSSs, at present
+  std::atomic<uint64_t> dataRefused{0};        // connections that an OSS refused at its limit
 
   Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }
   Timer& of(MdsCallKind kind) { return mds[static_cast<size_t>(kind)]; }

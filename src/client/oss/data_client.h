@@ -41,6 +41,8 @@ struct DataClientOptions {
   bool soft = false;
   std::chrono::milliseconds softTimeout{60'000};
   Statistics* statistics = nullptr;  // outlives the client; null: nobody counts
+  std::chrono::milliseconds idleTimeout{60'000};  // an unused connection closes after this time
+  uint32_t connectionsMax = 0;                    // 0: derived from the descriptor limit
 };
 
 // One extent and the memory it is read into or written from (data.size() == extent.lengthBytes).

@@ -345,6 +345,7 @@ void encode(const TargetStatus& in, rpc::TargetStatus::Builder out) {
   out.setAddress(in.address.c_str());
   out.setActive(in.active);
   encodeSpace(in.space, out);
+  encodeConnections(in.connections, out.initConnections());
 }
 
 QuotaKind decode(rpc::QuotaKind in) {

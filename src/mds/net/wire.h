@@ -15,6 +15,7 @@
 #include "protocol/lock_wire.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/cluster_map.h"
+#include "trainfs/protocol/connection_stats.h"
 #include "trainfs/protocol/recall.h"
 #include "trainfs/result.h"
 
@@ -71,6 +72,7 @@ struct TargetStatus {
   std::string uuid, address;
   Space space;
   bool active = true;
+  ConnectionStats connections;  // of its server
 };
 void encode(const TargetStatus& in, rpc::TargetStatus::Builder out);
 void encode(const std::vector<MdtAddress>& in, capnp::List<rpc::Mdt>::Builder out);

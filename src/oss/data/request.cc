@@ -83,6 +83,7 @@ class ExtentRun {
       case BulkOp::kSeekHole:
         return seek();
       case BulkOp::kHello:
+      case BulkOp::kReserve:
         break;  // never comes here
     }
     std::abort();

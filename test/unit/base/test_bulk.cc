@@ -66,6 +66,7 @@ Frame frameOf(BulkOp op, uint16_t flags, std::vector<BulkExtent> extents) {
 Frame goodFrame(BulkOp op, uint16_t flags) {
   switch (op) {
     case BulkOp::kHello:
+    case BulkOp::kReserve:
       return frameOf(op, flags, {});
     case BulkOp::kSync:
       return frameOf(op, flags, {extentOf(2, 0, 0)});
@@ -189,8 +190,7 @@ TEST_CASE("a header that is not ours is refused before anything else is looked a
                    [&](Frame& f) { f.header.op = static_cast<BulkOp>(op); }}));
   CHECK(
       refused({"flags", "unknown flags", BulkOp::kRead, 0, [](Frame& f) { f.header.flags = 2; }}));
-  CHECK(
-      refused({"reserved", "reserved", BulkOp::kRead, 0, [](Frame& f) { f.header.reserved = 1; }}));
+  CHECK(refused({"reserved", "reserved", BulkOp::kRead, 0, [](Frame& f) { f.header.ost = 1; }}));
 }
 
 TEST_CASE("status and error code must make sense together", "[bulk]") {

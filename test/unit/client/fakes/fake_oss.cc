@@ -304,6 +304,7 @@ void FakeOss::execute(const Frame& request, Frame& reply) {
         break;
       case BulkOp::kSync:
       case BulkOp::kHello:
+      case BulkOp::kReserve:
         break;
     }
   }
