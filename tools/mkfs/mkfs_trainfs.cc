@@ -39,6 +39,7 @@ struct Request {
   Target target;
   std::string directory;
   bool replica = false;  // of an MDT that there is: the others fill it
+  FeatureLevel featureLevel = 0;
   bool reformat = false;
   bool dryRun = false;
 };
@@ -96,7 +97,7 @@ std::string checkMgsNodes(const std::string& list) {
 
 Request parse(int argc, char** argv) {
   bool mdt = false, ost = false;
-  std::optional<uint32_t> index;
+  std::optional<uint32_t> index, featureLevel;
   std::vector<std::string> mgsNodes, directories;
   Request request;
   ProgramOptions options("mkfs.trainfs",
@@ -111,6 +112,9 @@ Request parse(int argc, char** argv) {
   options.add("index", index, "target index (default for an MDT: 0)", 0, UINT16_MAX);
   options.add("mgsnode", mgsNodes, "address of the MGS, HOST[:PORT][,...]; may be repeated",
               checkMgsNodes);
+  options.add("feature-level", featureLevel,
+              "with --mdt --mgs: feature level of the new file system (default: the highest)", 0,
+              kFeatureLevelMax);
   options.add("reformat", request.reformat,
               "overwrite an existing trainfs target, destroying its data");
   options.add("dry-run,-n,--dryrun", request.dryRun,
@@ -133,6 +137,11 @@ Request parse(int argc, char** argv) {
   request.target.index = index.value_or(0);
   request.target.mgsNodes = splitAtCommas(mgsNodes);
   request.target.uuid = randomUuid();
+  // Every other MDT and replica starts at level 0 and takes the level of the file system it joins.
+  const bool createsFileSystem = mdt && !request.replica && request.target.index == 0;
+  if (featureLevel && !createsFileSystem)
+    usage("--feature-level applies only to the first MDT; other targets follow the file system");
+  if (createsFileSystem) request.featureLevel = featureLevel.value_or(kFeatureLevelMax);
   if (request.replica && request.target.index == 0) request.target.mgs = true;
   if (auto wrong = checkTarget(request.target); !wrong.empty()) usage(wrong);
   return request;
@@ -292,6 +301,7 @@ void makeMetadata(const Request& request) {
   auto format = request.replica ? mds::formatReplica : mds::format;
   format(*txn, request.target.fsname, static_cast<uint16_t>(request.target.index),
          {.seconds = now.tv_sec, .nanoseconds = static_cast<uint32_t>(now.tv_nsec)});
+  mds::setFeatureLevels(*txn, {.floor = request.featureLevel, .level = request.featureLevel});
   txn->commit();
   txn.reset();
   store.reset();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "trainfs/protocol/cluster_config.h"
+#include "trainfs/protocol/feature_level.h"
 
 namespace trainfs {
 
@@ -37,6 +38,7 @@ struct ClusterMap {
   std::vector<OstAddress> osts;  // by index, ascending
   std::vector<MdtAddress> mdts;  // likewise; of MDT0's map only
   ClusterConfig config;          // servers and tools only: clients have no use for it
+  FeatureLevel featureLevel = 0;  // in use, as this MDT knows it; it never decreases
   const OstAddress* find(uint32_t index) const {
     for (auto& ost : osts)
       if (ost.index == index) return &ost;

@@ -14,14 +14,17 @@ using Oss = import "oss.capnp";
 using Replicas = import "replica.capnp";
 using Peers = import "mdt_peer.capnp";
 
-const protocolVersion :UInt32 = 4;
+const protocolVersion :UInt32 = 4;  # at floor 0; the reply to `hello` adds the MDT's floor (src/protocol/hello.h)
 const releasesMax :UInt32 = 256;
 
 interface Mds {
   # The bootstrap interface of every MDS.
 
-  hello @0 (protocolVersion :UInt32)
-      -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64);
+  hello @0 (protocolVersion :UInt32, highestLevel :UInt32)
+      -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64,
+          highestLevel :UInt32, floor :UInt32);
+  # highestLevel: the highest feature level that the sender's program supports. floor: the MDT refuses sessions and
+  # registrations on a connection that has reported a lower level, or none.
   # servers: HOST:PORT of every replica of this MDT, the one that leads first; empty if there is only one. The one that
   # leads answers what follows, and the others say DISCONNECTED. term: in which this one leads, as far as it knows; 0: it
   # does not. Whoever leads in a later term has replaced it.
@@ -102,7 +105,7 @@ interface Mds {
   # ---- other MDTs (docs/formats/mds-rpc.md): EPERM for connections from ports from 1024 on ----
 
   registerMdt @20 (fsname :Text, id :UInt64, servers :List(Text), status :TargetStatus)
-      -> (error :UInt16, message :Text, mdts :List(Oss.Mdt), layout :Data);
+      -> (error :UInt16, message :Text, mdts :List(Oss.Mdt), layout :Data, featureLevel :UInt32);
   # MDT0 answers, every few seconds. id: of its metadata, made by mkfs. mdts: all that there are. layout: the root's default, a
   # layout record (docs/formats/layout.md). EINVAL: wrong fsname, or this is not MDT0. EEXIST: that index belongs to other
   # metadata.
@@ -124,6 +127,31 @@ interface Mds {
   statistics @26 (osts :List(UInt32)) -> (error :UInt16, mdt :Text, osts :List(OstStatistics));
   # What was asked of this MDT, and of the OSTs of these indexes, since their servers were started (docs/formats/stats.md).
   # EPERM likewise.
+
+  upgrade @27 (step :UpgradeStep, level :UInt32, allowDownOsts :Bool) -> (error :UInt16, status :LevelStatus);
+  # One step towards a feature level (docs/design/metadata.md). Every step can be repeated. EBUSY: `status` has
+  # blockers, and nothing was changed. EINVAL: `activate` on another MDT than MDT0. EPERM likewise.
+}
+
+enum UpgradeStep {
+  check @0;                # only reports what blocks `raiseFloor`
+  raiseFloor @1;           # if nothing blocks it, this MDT refuses programs below the level from now on
+  activate @2;             # if every MDT has that floor, MDT0 makes it the level of the file system
+}
+
+struct LevelStatus {
+  floor @0 :UInt32;
+  level @1 :UInt32;
+  highestLevel @2 :UInt32;           # of the server that replies
+  blockers @3 :List(UpgradeBlocker); # at most 1,000
+  blockerCount @4 :UInt32;           # including those that are not listed
+}
+
+struct UpgradeBlocker {
+  kind @0 :Text;           # "replica", "mdt", "ost" or "client"
+  name @1 :Text;
+  reason @2 :Text;         # what is wrong and what to do
+  transient @3 :Bool;      # it may clear by itself within seconds
 }
 
 struct OstStatistics {
@@ -609,6 +637,7 @@ struct ClusterMap {
   osts @2 :List(Ost);
   mdts @3 :List(Oss.Mdt);    # of MDT0 only: a client opens a session with each whose inodes it meets
   config @4 :Config.ClusterConfig;  # as this MDT knows it
+  featureLevel @5 :UInt32;   # in use, as this MDT knows it; it never decreases
 }
 
 struct MapUpdate {

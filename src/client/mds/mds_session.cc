@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "client/mds/mds_wire.h"
+#include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
 #include "trainfs/base/exception_words.h"
 
@@ -191,12 +192,10 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::connectTo(const HostPor
   int yes = 1;
   stream->setsockopt(IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
   auto connection = kj::refcounted<Connection>(kj::mv(stream));
-  auto request = connection->mds.helloRequest();
-  request.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto request = makeHelloRequest(connection->mds);
   auto hello = co_await timer_.timeoutAfter(kConnectPatience, request.send());
-  if (hello.getProtocolVersion() != rpc::PROTOCOL_VERSION)
-    connection->wrong = fmt::format("the server uses protocol version {}, expected {}",
-                                    hello.getProtocolVersion(), rpc::PROTOCOL_VERSION);
+  if (auto mismatch = protocolMismatch(hello); !mismatch.empty())
+    connection->wrong = std::move(mismatch);
   else if (hello.getFsname() != options_.fsname.c_str())
     connection->wrong = fmt::format("the server belongs to file system '{}', not '{}'",
                                     hello.getFsname().cStr(), options_.fsname);

@@ -270,6 +270,7 @@ ClusterMap decodeMap(uint16_t mdt, rpc::ClusterMap::Reader reader) {
              "the MDS sent a cluster map with too many OSTs", reader.getOsts().size());
   ClusterMap map{
       .mdt = mdt, .version = reader.getVersion(), .fsname = toString(reader.getFsname())};
+  map.featureLevel = reader.getFeatureLevel();
   for (auto ost : reader.getOsts()) {
     OstAddress address{.index = ost.getIndex(),
                        .uuid = toString(ost.getUuid()),

@@ -10,6 +10,7 @@ namespace trainfs::mds {
 
 OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& options)
     : timer_(timer), term_(options.ostTerm), fsname_(fsname(view)), config_(clusterConfig(view)) {
+  featureLevel_ = featureLevels(view).level;
   for (auto& record : osts(view)) {
     Ost& ost = osts_[record.index];
     ost.record = record;
@@ -104,9 +105,14 @@ void OstTable::setConfig(ClusterConfig config) {
   newVersion();
 }
 
+void OstTable::setFeatureLevel(FeatureLevel level) {
+  if (std::exchange(featureLevel_, level) != level) newVersion();
+}
+
 ClusterMap OstTable::map() const {
   ClusterMap map{
       .version = version_, .fsname = fsname_, .osts = {}, .mdts = mdts_, .config = config_};
+  map.featureLevel = featureLevel_;
   for (auto& [index, ost] : osts_) {
     auto& record = ost.record;
     map.osts.push_back({.index = index,

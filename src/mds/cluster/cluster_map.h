@@ -57,6 +57,7 @@ class OstTable {
   void setMdts(std::vector<MdtAddress> mdts);  // for the map
   void setConfig(ClusterConfig config);
   const ClusterConfig& config() const { return config_; }
+  void setFeatureLevel(FeatureLevel level);
   ClusterMap map() const;
   std::vector<striping::OstSpace> space() const;
   // Placement should wait for changed() and look again: no OST serves, or one that this server's
@@ -82,6 +83,7 @@ class OstTable {
   std::map<uint32_t, Ost> osts_;
   std::vector<MdtAddress> mdts_;
   ClusterConfig config_;
+  FeatureLevel featureLevel_ = 0;
   uint64_t version_ = 1;  // counts the changes since this server began to lead
   uint64_t registrations_ = 0;
   kj::TimePoint lastRegistration_ = kj::origin<kj::TimePoint>();

@@ -10,6 +10,7 @@
 
 #include "mds/model/quota_record.h"
 #include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/feature_level.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -251,6 +252,12 @@ struct ConfigureOp {
   std::string config;  // a record, as the store has it
 };
 
+// ---- feature levels ----
+
+struct RaiseLevelOp {  // a value below the stored one leaves that one as it is
+  FeatureLevel floor = 0, level = 0;
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -260,7 +267,7 @@ using Operation =
                  DeregisterChangelogOp, ClearChangelogOp, TrimChangelogOp, BeginTruncationOp,
                  EndTruncationOp, AccessedOp, SetQuotaOp, SetQuotaGraceOp, MendOp, PrepareOp,
                  SettleOp, DecideOp, ForgetDecisionOp, RegisterMdtOp, ConfigureOp, CountElsewhereOp,
-                 WriteOp, LapseOp>;
+                 WriteOp, LapseOp, RaiseLevelOp>;
 
 inline constexpr uint16_t kNoSlot = 0xffff;
 inline constexpr SessionId kMdsItself{0};  // as the session of a command

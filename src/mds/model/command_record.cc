@@ -2,6 +2,7 @@
 
 #include <kj/debug.h>
 
+#include <algorithm>
 #include <iterator>
 #include <type_traits>
 
@@ -11,7 +12,16 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr uint8_t kCommandVersion = 9, kCommandVersionOldest = 5;
+constexpr uint8_t kCommandVersion = 9, kCommandVersionOldest = 5;  // at feature level 0
+constexpr uint8_t kCommandVersionNewest = kCommandVersion + kFeatureLevelMax;
+
+// A command has the version of the lowest feature level that can apply it. A program below that
+// level stops at the command instead of misreading it.
+uint8_t commandVersionOf(const Operation& op) {
+  const auto* raise = std::get_if<RaiseLevelOp>(&op);
+  if (raise == nullptr) return kCommandVersion;
+  return static_cast<uint8_t>(kCommandVersion + std::max<FeatureLevel>(raise->floor, 1));
+}
 
 // The same for both ways: what the parts of a change are made of.
 void each(auto& codec, auto& part)
@@ -139,6 +149,8 @@ struct Fields {
       codec(op.config);
     else if constexpr (kIs<WriteOp, Op>)
       codec(op.inode, op.offsetBytes, op.data, op.killPrivileges, op.atEnd);
+    else if constexpr (kIs<RaiseLevelOp, Op>)
+      codec(op.floor, op.level);
     else
       static_assert(kIs<TrimChangelogOp, Op>, "an operation without its fields");
   }
@@ -260,8 +272,8 @@ bool decodeOperation(uint8_t number, Decoder& decoder, Operation& op,
 std::string encodeCommand(const Command& command) {
   Encoder encoder;
   const auto& who = command.identity;
-  encoder(kCommandVersion, static_cast<uint8_t>(command.op.index()), command.session, command.slot,
-          command.sequence, who.uid, who.gid, who.groups, command.now);
+  encoder(commandVersionOf(command.op), static_cast<uint8_t>(command.op.index()), command.session,
+          command.slot, command.sequence, who.uid, who.gid, who.groups, command.now);
   Fields<Encoder> fields{encoder};
   std::visit([&](const auto& op) { fields(op); }, command.op);
   return encoder.take();
@@ -273,9 +285,9 @@ Command decodeCommand(std::string_view bytes) {
   Decoder decoder(bytes);
   uint8_t version = 0, number = 0;
   decoder(version);
-  KJ_REQUIRE(version <= kCommandVersion,
+  KJ_REQUIRE(version <= kCommandVersionNewest,
              "the command has a newer version than this program supports", version,
-             kCommandVersion);
+             kCommandVersionNewest);
   decoder.setVersion(version);
   decoder(number, command.session, command.slot, command.sequence, who.uid, who.gid, who.groups,
           command.now);
@@ -283,6 +295,8 @@ Command decodeCommand(std::string_view bytes) {
                                std::make_index_sequence<std::variant_size_v<Operation>>());
   KJ_REQUIRE(version >= kCommandVersionOldest && known && decoder.finished(), "corrupt command",
              bytes.size(), number);
+  if (const auto* raise = std::get_if<RaiseLevelOp>(&command.op))
+    KJ_REQUIRE(raise->floor <= kFeatureLevelMax, "corrupt command", raise->floor);
   return command;
 }
 

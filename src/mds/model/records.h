@@ -17,7 +17,12 @@ namespace trainfs::mds {
 
 // Of the whole store, under kFormatVersionKey. Entries, holds, marks and counters carry no version
 // of their own; records that will grow fields do.
-inline constexpr uint32_t kFormatVersion = 8;
+inline constexpr uint32_t kFormatVersion = 8;  // at floor 0
+// The version also stores the MDT's floor, so that a program below the floor refuses the store.
+constexpr uint32_t formatVersionAt(FeatureLevel floor) {
+  return kFormatVersion + floor;
+}
+inline constexpr uint32_t kFormatVersionNewest = formatVersionAt(kFeatureLevelMax);
 // Version 1 did not know the way from an inode to its names, version 2 did not count settings,
 // beside version 3 is a log of older commands, version 4 did not know OSTs' starts, and version 5
 // knew neither ACLs nor inodes that were made without a name.

@@ -327,4 +327,14 @@ std::string fsname(const View& view) {
   return std::string(*name);
 }
 
+FeatureLevels featureLevels(const View& view) {
+  auto numberOr0 = [&](std::string_view key) -> uint64_t {
+    auto bytes = view.get(key);
+    return bytes ? decodeNumber(key, *bytes) : 0;
+  };
+  const auto version = std::max<uint64_t>(numberOr0(kFormatVersionKey), kFormatVersion);
+  return {.floor = static_cast<FeatureLevel>(version - kFormatVersion),
+          .level = static_cast<FeatureLevel>(numberOr0(kFeatureLevelKey))};
+}
+
 }  // namespace trainfs::mds

@@ -130,5 +130,6 @@ LogPrefix prefixOf(const View& view);
 Time lastCommandTime(const View& view);  // no inode has a later ctime
 std::string fsname(const View& view);
 uint16_t mdtIndex(const View& view);
+FeatureLevels featureLevels(const View& view);
 
 }  // namespace trainfs::mds

@@ -305,6 +305,7 @@ void encode(const Quota& in, rpc::Quota::Builder out) {
 void encode(const ClusterMap& in, rpc::ClusterMap::Builder out) {
   out.setVersion(in.version);
   out.setFsname(in.fsname.c_str());
+  out.setFeatureLevel(in.featureLevel);
   auto osts = out.initOsts(in.osts.size());
   for (size_t i = 0; i < in.osts.size(); ++i) {
     auto& ost = in.osts[i];

@@ -115,7 +115,7 @@ void upgradeFormat(Store& store, const Member& self) {
   auto version = txn->get(kFormatVersionKey);
   if (!version || txn->get(kPositionKey)) return;
   if (decodeNumber(kFormatVersionKey, *version) < kFormatVersionQuota) countAll(*txn);
-  txn->put(kFormatVersionKey, encodeNumber(kFormatVersion));
+  setFeatureLevels(*txn, featureLevels(*txn));
   setMembers(*txn, kFirstPosition.index, encodeMembers({self}));
   setPosition(*txn, kFirstPosition);
   txn->commit();

@@ -35,6 +35,10 @@ void format(Txn& txn, const std::string& fsname, uint16_t mdtIndex, Time now);
 // The same of a further replica of an MDT that there is: nothing, which the others are to fill.
 void formatReplica(Txn& txn, const std::string& fsname, uint16_t mdtIndex, Time now);
 
+// Both kinds of format leave the store at feature level 0. mkfs then sets the level of a new file
+// system with this; afterwards only a RaiseLevelOp does.
+void setFeatureLevels(Txn& txn, const FeatureLevels& levels);
+
 // Brings a store of an older version that this program knows to the present one. `self`: the only
 // replica of an MDT that has never had any.
 void upgradeFormat(Store& store, const Member& self);

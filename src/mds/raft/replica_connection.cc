@@ -4,6 +4,7 @@
 
 #include "mds/model/records.h"
 #include "mds/raft/replica_wire.h"
+#include "protocol/hello.h"
 
 namespace trainfs::mds {
 namespace {
@@ -17,11 +18,10 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
   auto& timer = network.timer;
   auto stream = co_await timer.timeoutAfter(kPatience, network.connect(address));
   auto connection = kj::heap<ReplicaConnection>(kj::mv(stream));
-  auto hello = connection->mds.helloRequest();
-  hello.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto hello = makeHelloRequest(connection->mds);
   auto greeting = co_await timer.timeoutAfter(kPatience, hello.send());
-  KJ_REQUIRE(greeting.getProtocolVersion() == rpc::PROTOCOL_VERSION,
-             "the replica uses a different protocol version", greeting.getProtocolVersion());
+  const auto mismatch = protocolMismatch(greeting);
+  KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   for (auto server : greeting.getServers())
     if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
   co_return kj::mv(connection);

@@ -14,6 +14,7 @@
 #include "mds/rpc/peer_rpc.h"
 #include "mds/rpc/replica_rpc.h"
 #include "mds/rpc/session_rpc.h"
+#include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/cluster_map.h"
@@ -32,7 +33,10 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> hello(HelloContext context) override {
     endpoint_->requireRunning();
     auto results = context.getResults();
-    results.setProtocolVersion(rpc::PROTOCOL_VERSION);
+    const auto floor = featureLevels(*endpoint_->store.snapshot()).floor;
+    results.setProtocolVersion(protocolVersionAt(floor));
+    results.setHighestLevel(kFeatureLevelMax);
+    results.setFloor(floor);
     results.setFsname(endpoint_->fsname.c_str());
     results.setMdtIndex(endpoint_->mdtIndex);
     greetedIn_ = endpoint_->leadingTerm();

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -30,6 +31,7 @@ struct Session {
   uint32_t epoch = 0;
   std::string clientName;
   bool writesBack = false;  // see SessionRecord
+  std::optional<FeatureLevel> highestLevel;  // of its client; unknown until it opens or resumes
 
   // Its open files are known: it was opened, or has resumed, in this run of the server. Until then
   // it may have anything open, and anything cached.

@@ -375,9 +375,10 @@ void requireFormat(const View& view, std::string_view where) {
   if (!bytes) refuse("not formatted as a metadata target; use mkfs.trainfs");
   auto version = decodeNumber(kFormatVersionKey, *bytes);
   auto versions = "version " + std::to_string(version) + ", this program reads " +
-                  std::to_string(kFormatVersionOldest) + " to " + std::to_string(kFormatVersion);
+                  std::to_string(kFormatVersionOldest) + " to " +
+                  std::to_string(kFormatVersionNewest);
   if (version == 0) refuse("corrupt metadata target: format " + versions);
-  if (version > kFormatVersion) refuse("the metadata target has a newer format: " + versions);
+  if (version > kFormatVersionNewest) refuse("the metadata target has a newer format: " + versions);
   if (version < kFormatVersionOldest)
     refuse("the metadata target was created by an older trainfs: format " + versions +
            "; copy its files out with that version, then reformat the target with mkfs.trainfs");

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "oss/control/control_rpc.h"
+#include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/space.h"
@@ -158,11 +159,10 @@ kj::Promise<void> Control::holdRegistration(Registration& own, std::string node)
 kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
                                       std::string localHost) {
   auto& ost = *osts_[own.number];
-  auto helloRequest = mds.helloRequest();
-  helloRequest.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto helloRequest = makeHelloRequest(mds);
   auto hello = co_await timer_.timeoutAfter(patienceWith(own), helloRequest.send());
-  KJ_REQUIRE(hello.getProtocolVersion() == rpc::PROTOCOL_VERSION,
-             "the MDS uses a different protocol version", hello.getProtocolVersion());
+  const auto mismatch = protocolMismatch(hello);
+  KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(hello.getMdtIndex() == own.mdt, "the MDS serves a different MDT", hello.getMdtIndex());
   own.told = namesIn(hello.getServers());
 

@@ -171,7 +171,7 @@ TEST_CASE("an LMDB store says why it does not open", "[mds]") {
     CHECK(failure().find("in use") != std::string::npos);
     auto txn = store->begin();
     format(*txn, "trainfs", 0, {});
-    txn->put(kFormatVersionKey, encodeNumber(kFormatVersion + 1));
+    txn->put(kFormatVersionKey, encodeNumber(kFormatVersionNewest + 1));
     txn->commit();
   }
   CHECK(failure().find("newer format") != std::string::npos);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/hello.h"
 #include "tfs/access/cluster.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/host_port.h"
@@ -36,11 +37,10 @@ MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server,
 }
 
 void MdsConnection::greet() {
-  auto hello = mds().helloRequest();
-  hello.setProtocolVersion(rpc::PROTOCOL_VERSION);
+  auto hello = makeHelloRequest(mds());
   auto greeting = call(hello);
-  KJ_REQUIRE(greeting.getProtocolVersion() == rpc::PROTOCOL_VERSION,
-             "the server uses a different protocol version", greeting.getProtocolVersion());
+  const auto mismatch = protocolMismatch(greeting);
+  KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),
              "the server belongs to a different file system", greeting.getFsname());
   mdtIndex_ = greeting.getMdtIndex();

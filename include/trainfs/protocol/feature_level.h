@@ -1,0 +1,24 @@
+// Feature levels: which formats and protocols a file system uses. A program supports every level
+// from 0 to kFeatureLevelMax. A level that has been released never changes. docs/upgrades.md lists
+// the levels; docs/design/metadata.md says how to add one.
+#pragma once
+
+#include <cstdint>
+
+namespace trainfs {
+
+using FeatureLevel = uint32_t;
+
+// A client may use one data connection for all OSTs and MDTs of an OSS port (bulk frame version 4).
+inline constexpr FeatureLevel kLevelSharedConnections = 1;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelSharedConnections;
+
+// What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
+struct FeatureLevels {
+  FeatureLevel floor = 0;  // programs that do not support this level are refused
+  FeatureLevel level = 0;  // the formats and protocols of this level are in use
+  friend bool operator==(const FeatureLevels&, const FeatureLevels&) = default;
+};
+
+}  // namespace trainfs
