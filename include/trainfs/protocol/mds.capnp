@@ -361,7 +361,9 @@ interface Session {
   # The same of `releasesMax` at most, answered at once. Of those that are `left` nothing was done, since it would wait: for the
   # log, if they are unlinked, or for a removal that is under way. They take a `release`.
 
-  renew @10 () -> (valid :Bool);
+  renew @10 () -> (valid :Bool, spreadMilliseconds :UInt32);
+  # spreadMilliseconds: after losing this connection, the client waits a random time up to this before each round of attempts to
+  # reconnect. It grows with the number of sessions, so that they do not overwhelm the replicas during an election.
   end @11 (settled :Bool) -> ();
   # settled: every change that this client sent to an OST was answered on the connection that carried it, and it will send no
   # more. The session then ends without a fence. Otherwise it is first fenced at every OSS.
