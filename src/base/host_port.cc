@@ -65,6 +65,16 @@ bool isAnyHost(const std::string& host) {
   return host.empty() || host == "*" || host == "0.0.0.0" || host == "::";
 }
 
+bool isLoopbackHost(const std::string& host) {
+  in_addr v4{};
+  if (inet_pton(AF_INET, host.c_str(), &v4) == 1) return ntohl(v4.s_addr) >> 24 == IN_LOOPBACKNET;
+  in6_addr v6{};
+  if (inet_pton(AF_INET6, host.c_str(), &v6) == 1)
+    return IN6_IS_ADDR_LOOPBACK(&v6) ||
+           (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
+  return host == "localhost" || host.starts_with("localhost.") || host == "ip6-localhost";
+}
+
 std::string checkReachableHost(const std::string& text) {
   bool right = text.empty() || ((isHost(text) || isV6(text)) && !isAnyHost(text));
   return right ? "" : "must be the name or address of a single host, without a port";

@@ -24,6 +24,9 @@ std::string checkReachableHost(const std::string& text);
 // "*" and its kind: all addresses of this machine, and none for others.
 bool isAnyHost(const std::string& host);
 
+// True for "localhost" and for numeric loopback addresses. Does not resolve names.
+bool isLoopbackHost(const std::string& host);
+
 // The reverse: an IPv6 address goes in brackets.
 std::string hostPortText(const HostPort& at);
 

@@ -11,6 +11,7 @@
 
 #include "mds/base/system.h"
 #include "trainfs/base/space.h"
+#include "trainfs/protocol/connection_stats.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -44,7 +45,10 @@ struct ServerOptions {
   kj::Duration greetingMax = 10 * kj::SECONDS;
   kj::Duration idleMax = 60 * kj::SECONDS;  // clientTerm if that is longer
 
+  // A new client is refused while this many connections have a session or an OST lease. Servers and
+  // tools can open `connectionsReserved` more. trainfs-mds derives both from its descriptor limit.
   uint32_t connectionsMax = 1024;
+  uint32_t connectionsReserved = 0;
   uint32_t sessionsMax = 65536;
 
   std::function<Time()> wallClock = systemTime;  // may go back, or jump
@@ -54,6 +58,8 @@ struct ServerOptions {
   std::string targetUuid, address;    // shown by status
   // Of the MDT; freeFiles: about, and MdtTable::own() has the files.
   std::function<Space()> space = [] { return Space{}; };
+  // Reported by status. The Server sets it.
+  std::function<ConnectionStats()> connections = [] { return ConnectionStats{}; };
 };
 
 }  // namespace trainfs::mds

@@ -50,6 +50,9 @@ struct Statistics {
 
   // Once a second.
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;
+  Gauge connectionsLimit;
+  Gauge queuedMessages;  // received, and waiting for their turn
+  Counter connectionsRefused;
 
   // Delegations and recalls.
   Counter recalls;      // items
