@@ -8,7 +8,7 @@ subdir('unit')
 subdir('sim')
 subdir('bench')
 stepped_clock = shared_library('stepped_clock', 'lib/preload/stepped_clock.cc')
-alias_target('plain_tests', micro, sim, test_tfs, stepped_clock) # what tools/test runs as it is, not under sanitizers
+alias_target('plain_tests', micro, sim, test_tfs, stepped_clock, trainfs_load) # what tools/test runs as it is, not under sanitizers
 if get_option('fuzzers')
   subdir('fuzz')
 endif

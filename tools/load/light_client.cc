@@ -1,0 +1,251 @@
+#include "load/light_client.h"
+
+#include <spdlog/fmt/fmt.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "client/base/realtime.h"
+#include "striping/layout.h"
+#include "striping/layout_text.h"
+
+namespace trainfs::load {
+
+namespace {
+
+// As in src/client/ops/directory_reader.cc and src/client/prefetch/names_ahead.h.
+constexpr uint32_t kFirstListedEntries = 64;
+constexpr uint32_t kListedNames = 4096;
+constexpr uint32_t kLookupsBeforePrefetch = 4;
+constexpr uint32_t kLookupsAfterRefusal = 1024;
+constexpr uint32_t kPrefetchedEntriesMax = 1024;
+
+}  // namespace
+
+LightClient::LightClient(Simulation& simulation, MockStorage& storage, uint32_t rank)
+    : simulation_(simulation),
+      storage_(storage),
+      rank_(rank),
+      session_(simulation, fmt::format("node{:05}:/mnt/trainfs", rank)),
+      bulk_(simulation, session_) {}
+
+kj::Promise<void> LightClient::mount() {
+  co_await session_.start();
+  co_await attributes(kRootInode);
+}
+
+kj::Promise<void> LightClient::unmount() {
+  bulk_.disconnect();
+  return session_.end();
+}
+
+// ---- path resolution ----
+
+FileInfo* LightClient::cachedInode(InodeId inode) {
+  auto* cache = session_.cache();
+  return cache == nullptr ? nullptr : cache->findInode(inode);
+}
+
+kj::Promise<FileInfo> LightClient::attributes(InodeId inode) {
+  if (const auto* cached = cachedInode(inode)) co_return FileInfo(*cached);
+  co_return FileInfo::of(valueOrFail(co_await session_.getattr(inode), "stat"));
+}
+
+// Returns current attributes too. The kernel needs those of each directory to check permissions.
+kj::Promise<std::optional<FileInfo>> LightClient::lookup(Place place) {
+  auto* cache = session_.cache();
+  auto cached = cache == nullptr ? std::nullopt : cache->findEntry(place.directory, place.name);
+  if (cached == kNoInode) co_return std::nullopt;
+  if (cached) co_return co_await attributes(*cached);
+  auto found = valueOrFail(co_await session_.lookup(place.directory, place.name), "lookup");
+  if (!found.node) co_return std::nullopt;
+  if (found.keepName) {
+    auto& state = prefetches_[place.directory];
+    const uint32_t wanted = state.refused ? kLookupsAfterRefusal : kLookupsBeforePrefetch;
+    if (!state.inFlight && ++state.lookups >= wanted)
+      simulation_.inBackground(prefetch(place.directory));
+  }
+  co_return FileInfo::of(*found.node);
+}
+
+kj::Promise<void> LightClient::prefetch(InodeId directory) {
+  auto& state = prefetches_[directory];
+  state.inFlight = true;
+  state.lookups = 0;
+  auto page = valueOrFail(
+      co_await session_.readdir(directory, state.cookie, state.pageEntries, Listed::kNodes),
+      "prefetch");
+  state.inFlight = false;
+  state.refused = !page.keepNames;
+  state.pageEntries = std::min(state.pageEntries * 2, kPrefetchedEntriesMax);
+  state.cookie = page.end || page.entries.empty() ? 0 : page.entries.back().cookie;
+}
+
+kj::Promise<LightClient::Place> LightClient::findParent(std::string path) {
+  if (cachedInode(kRootInode) == nullptr) co_await attributes(kRootInode);
+  Place place{kRootInode, {}};
+  for (size_t start = 0;;) {
+    const size_t slash = path.find('/', start);
+    place.name = path.substr(start, slash - start);
+    if (slash == std::string::npos) co_return kj::mv(place);
+    auto directory = co_await lookup(place);
+    if (!directory) failJob("directory " + path.substr(0, slash) + " is missing");
+    place.directory = directory->inode;
+    start = slash + 1;
+  }
+}
+
+// ---- namespace ----
+
+kj::Promise<std::optional<FileInfo>> LightClient::stat(std::string path) {
+  Place place = co_await findParent(std::move(path));
+  co_return co_await lookup(std::move(place));
+}
+
+// The kernel asks for attributes with the first page only.
+kj::Promise<std::vector<std::string>> LightClient::list(std::string path) {
+  auto directory = co_await stat(path);
+  if (!directory) failJob("directory " + path + " is missing");
+  noteAccess(directory->inode);
+  std::vector<std::string> names;
+  for (uint64_t cookie = 0;;) {
+    const bool first = cookie == 0;
+    auto page = valueOrFail(co_await session_.readdir(directory->inode, cookie,
+                                                      first ? kFirstListedEntries : kListedNames,
+                                                      first ? Listed::kNodes : Listed::kNames),
+                            "readdir");
+    for (auto& entry : page.entries) {
+      names.push_back(std::move(entry.name));
+      cookie = entry.cookie;
+    }
+    for (std::string_view packed = page.names; auto name = unpack(packed);) {
+      names.emplace_back(name->name);
+      cookie = name->cookie;
+    }
+    if (page.end) co_return kj::mv(names);
+  }
+}
+
+kj::Promise<void> LightClient::makeDirectories(std::string path) {
+  for (size_t end = 0; end != std::string::npos;) {
+    end = path.find('/', end + 1);
+    const Place place = co_await findParent(path.substr(0, end));
+    if (co_await lookup(place)) continue;
+    client::CreateOp op{
+        .parent = place.directory, .name = place.name, .mode = S_IFDIR | 0777, .umask = 022};
+    auto outcome = co_await session_.execute(std::move(op));
+    if (outcome.errnoOrZero() != EEXIST)
+      valueOrFail(std::move(outcome), "mkdir");
+    else if (!co_await lookup(place))
+      failJob("mkdir failed with EEXIST, but the directory is missing");
+  }
+}
+
+kj::Promise<void> LightClient::rename(std::string from, std::string to) {
+  const Place source = co_await findParent(std::move(from));
+  const Place target = co_await findParent(std::move(to));
+  if (!co_await lookup(source)) failJob("rename: the file is missing");
+  co_await lookup(target);
+  client::RenameOp op{.parent = source.directory,
+                      .name = source.name,
+                      .newParent = target.directory,
+                      .newName = target.name};
+  valueOrFail(co_await session_.execute(std::move(op)), "rename");
+}
+
+// ---- files ----
+
+kj::Promise<FileInfo> LightClient::openForReading(std::string path) {
+  auto file = co_await stat(std::move(path));
+  if (!file) failJob("open: the file is missing");
+  auto& state = session_.opens()[file->inode];
+  ++state.handles;
+  // Under a delegation the MDS learns of the open only from the reply to a recall.
+  if (cachedInode(file->inode) != nullptr) co_return kj::mv(*file);
+  state.knownToMds = true;
+  co_return FileInfo::of(valueOrFail(co_await session_.openForReading(file->inode), "open"));
+}
+
+kj::Promise<FileInfo> LightClient::create(std::string path, std::string layout) {
+  const Place place = co_await findParent(std::move(path));
+  if (co_await lookup(place)) failJob("create: the file exists already");
+  client::CreateOp op{.parent = place.directory,
+                      .name = place.name,
+                      .mode = S_IFREG | 0666,
+                      .umask = 022,
+                      .opening = client::Opening::kWriting};
+  auto outcome = valueOrFail(co_await session_.execute(std::move(op)), "create");
+  if (outcome.node && !layout.empty()) {
+    SetXattrOp set{outcome.node->attributes.inode, striping::kLayoutXattr, std::move(layout)};
+    outcome = valueOrFail(co_await session_.execute(std::move(set)), "setstripe");
+  }
+  if (!outcome.node) failJob("create: the reply has no inode");
+  co_return FileInfo::of(*outcome.node);
+}
+
+kj::Promise<void> LightClient::read(FileInfo file, FileRange range) {
+  const auto plan = striping::split(file.inode, *file.layout, range);
+  if (range.endBytes() > file.sizeBytes || !plan.holes.empty())
+    failJob("read: the file has less data than was written");
+  for (const auto& extent : plan.extents) co_await transfer(BulkOp::kRead, extent);
+  noteAccess(file.inode);
+}
+
+kj::Promise<void> LightClient::writeAndSync(FileInfo file, uint64_t sizeBytes) {
+  auto plan = striping::split(file.inode, *file.layout, {0, sizeBytes});
+  while (plan.firstUninstantiated) {
+    auto node = co_await session_.instantiate(file.inode, *plan.firstUninstantiated);
+    plan = striping::split(file.inode, *valueOrFail(node, "write").layout, {0, sizeBytes});
+  }
+  ReportOp report{.inode = file.inode,
+                  .sizeBytes = sizeBytes,
+                  .usedBytes = roundUpToAllocation(sizeBytes),
+                  .mtime = client::realtime(),
+                  .stillWriting = true,
+                  .settings = file.settings};
+  for (const auto& extent : plan.extents) {
+    co_await transfer(BulkOp::kWrite, extent);
+    report.exists.emplace_back(extent.object.component, extent.object.stripe);
+  }
+  session_.opens().at(file.inode).unreported = std::move(report);
+  for (const auto& extent : plan.extents) co_await transfer(BulkOp::kSync, extent);
+  co_await session_.report(file.inode);
+}
+
+kj::Promise<void> LightClient::transfer(BulkOp op, ObjectExtent extent) {
+  const uint32_t ost = extent.chain.value;
+  if (ost >= simulation_.settings.mockOsts) co_return co_await bulk_.transfer(op, extent);
+  if (!session_.isActive(ost)) co_await session_.untilOstIs(ost, true);
+  MockOss& oss = storage_.ossOf(ost);
+  co_await oss.admit(ost, session_.id(), session_.epoch());
+  if (op == BulkOp::kWrite) oss.write(extent);
+  if (!oss.has(extent)) failJob("an object is missing or too short");
+}
+
+kj::Promise<void> LightClient::close(FileInfo file) {
+  auto& opens = session_.opens();
+  auto& state = opens.at(file.inode);
+  if (--state.handles != 0) return kj::READY_NOW;
+  const bool knownToMds = state.knownToMds;
+  opens.erase(file.inode);
+  return knownToMds ? session_.release(file.inode) : kj::READY_NOW;
+}
+
+// ---- access times ----
+
+void LightClient::noteAccess(InodeId inode) {
+  auto* cached = cachedInode(inode);
+  if (cached == nullptr || accessed_.size() == kAccessedMax) return;
+  if (std::exchange(cached->atimeIsDue, false))
+    accessed_.push_back({inode, client::realtime(), cached->settings});
+}
+
+kj::Promise<void> LightClient::reportAccessTimes() {
+  if (accessed_.empty()) co_return;
+  AccessedOp op{std::exchange(accessed_, {})};
+  valueOrFail(co_await session_.execute(std::move(op)), "update of access times");
+}
+
+}  // namespace trainfs::load

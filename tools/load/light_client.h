@@ -1,0 +1,81 @@
+// One simulated client node. Each method stands for a system call, and sends the requests that a
+// real mount with default options sends for it (src/client/ops/). An unexpected error is an
+// exception. Paths are relative to the root of the file system.
+#pragma once
+
+#include <kj/async.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "load/bulk_client.h"
+#include "load/light_session.h"
+#include "load/metadata_cache.h"
+#include "load/mock_oss.h"
+#include "load/simulation.h"
+
+namespace trainfs::load {
+
+class LightClient {
+ public:
+  LightClient(Simulation& simulation, MockStorage& storage, uint32_t rank);
+
+  kj::Promise<void> mount();
+  kj::Promise<void> unmount();
+
+  // Nothing: ENOENT.
+  kj::Promise<std::optional<FileInfo>> stat(std::string path);
+  kj::Promise<std::vector<std::string>> list(std::string path);
+  // As `mkdir -p`.
+  kj::Promise<void> makeDirectories(std::string path);
+  kj::Promise<void> rename(std::string from, std::string to);
+
+  kj::Promise<FileInfo> openForReading(std::string path);
+  // With O_EXCL. `layout` is the text form, or empty for the default layout.
+  kj::Promise<FileInfo> create(std::string path, std::string layout = {});
+  kj::Promise<void> read(FileInfo file, FileRange range);
+  // Writes a new file from its start, and calls fsync.
+  kj::Promise<void> writeAndSync(FileInfo file, uint64_t sizeBytes);
+  kj::Promise<void> close(FileInfo file);
+  // The real client does this every few seconds.
+  kj::Promise<void> reportAccessTimes();
+
+  uint32_t rank() const { return rank_; }
+  LightSession& session() { return session_; }
+  BulkClient& bulk() { return bulk_; }
+
+ private:
+  struct Place {
+    InodeId directory;
+    std::string name;
+  };
+  // See NamesAhead in src/client/prefetch/.
+  struct Prefetch {
+    uint32_t lookups = 0;
+    uint32_t pageEntries = 128;
+    uint64_t cookie = 0;
+    bool inFlight = false;
+    bool refused = false;
+  };
+
+  kj::Promise<Place> findParent(std::string path);
+  kj::Promise<std::optional<FileInfo>> lookup(Place place);
+  kj::Promise<FileInfo> attributes(InodeId inode);
+  kj::Promise<void> prefetch(InodeId directory);
+  kj::Promise<void> transfer(BulkOp op, ObjectExtent extent);
+  FileInfo* cachedInode(InodeId inode);
+  void noteAccess(InodeId inode);
+
+  Simulation& simulation_;
+  MockStorage& storage_;
+  const uint32_t rank_;
+  LightSession session_;
+  BulkClient bulk_;
+  std::unordered_map<InodeId, Prefetch> prefetches_;
+  std::vector<Accessed> accessed_;  // at most kAccessedMax
+};
+
+}  // namespace trainfs::load

@@ -1,0 +1,83 @@
+// trainfs-load: the simulated clients and OSTs of tools/loadgen, which starts and controls it.
+//
+// Each line on stdin is "STEP TIMEOUT_SECONDS ARGUMENT". The reply on stdout is the text of the
+// step's Results, followed by the line "end". Between steps the nodes go on renewing their leases.
+#include <kj/async-io.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <exception>
+#include <sstream>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include "base/descriptor_limit.h"
+#include "load/scenarios.h"
+#include "load/simulation.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::load {
+namespace {
+
+constexpr size_t kCommandBytesMax = 256;
+
+Settings parseSettings(const std::vector<std::string>& arguments) {
+  constexpr size_t kFirstServer = 7;
+  if (arguments.size() <= kFirstServer)
+    throw std::invalid_argument("this program is started by tools/loadgen; see its --help");
+  auto number = [&](size_t at) { return static_cast<uint32_t>(std::stoul(arguments[at])); };
+  Settings settings{.fsname = arguments[0],
+                    .clients = number(1),
+                    .mockOsts = number(2),
+                    .realOsts = number(3),
+                    .classes = number(4),
+                    .filesPerClass = number(5),
+                    .readsPerClient = number(6)};
+  for (size_t at = kFirstServer; at < arguments.size(); ++at)
+    if (!parseHostPort(arguments[at], kDefaultMdsPort, settings.servers.emplace_back()))
+      throw std::invalid_argument("malformed address: " + arguments[at]);
+  return settings;
+}
+
+// Empty at the end of the input.
+std::string readCommand(kj::AsyncInputStream& input, kj::WaitScope& scope) {
+  std::string line;
+  char next = 0;
+  while (line.size() < kCommandBytesMax && input.tryRead(&next, 1, 1).wait(scope) == 1 &&
+         next != '\n')
+    line += next;
+  return line;
+}
+
+[[noreturn]] void serveCommands(Settings settings) {
+  auto io = kj::setupAsyncIo();
+  auto input = io.lowLevelProvider->wrapInputFd(STDIN_FILENO);
+  Simulation simulation(io, std::move(settings));
+  Scenarios scenarios(simulation);
+  for (;;) {
+    std::istringstream command(readCommand(*input, io.waitScope));
+    std::string step;
+    uint32_t timeoutSeconds = 0;
+    uint64_t argument = 0;
+    // Destructors would only close thousands of connections one by one.
+    if (!(command >> step >> timeoutSeconds >> argument)) _exit(0);
+    scenarios.run(step, argument, timeoutSeconds * kj::SECONDS).wait(io.waitScope);
+    std::printf("%send\n", simulation.takeResults().text().c_str());
+    std::fflush(stdout);
+  }
+}
+
+}  // namespace
+}  // namespace trainfs::load
+
+int main(int argc, char** argv) {
+  trainfs::startLogging("trainfs-load", "warning");
+  trainfs::raiseDescriptorLimit();
+  try {
+    trainfs::load::serveCommands(trainfs::load::parseSettings({argv + 1, argv + argc}));
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "trainfs-load: %s\n", error.what());
+    return 2;
+  }
+}

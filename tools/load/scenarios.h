@@ -1,0 +1,80 @@
+// The steps of the scenarios. Each runs a workload on all clients at once, or prepares or verifies
+// one. run_loadgen.py chooses the steps and measures the servers meanwhile. docs/sizing.md
+// describes the scenarios. Owns the simulated nodes.
+#pragma once
+
+#include <kj/async.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "load/light_client.h"
+#include "load/mock_oss.h"
+#include "load/simulation.h"
+#include "load/workloads.h"
+
+namespace trainfs::load {
+
+class Scenarios {
+ public:
+  explicit Scenarios(Simulation& simulation);
+
+  // Failures and a timeout go into the simulation's results. No step may follow a timeout.
+  kj::Promise<void> run(std::string step, uint64_t argument, kj::Duration timeout);
+
+ private:
+  using Job = kj::Promise<void> (Scenarios::*)(LightClient&);
+  // Runs the job on the first `count` clients at once. Each exception counts as an error.
+  kj::Promise<void> onClients(Job job, size_t count = SIZE_MAX);
+  kj::Promise<void> runJob(Job job, LightClient& node);
+
+  // Steps.
+  kj::Promise<void> setUp();
+  kj::Promise<void> mount() { return onClients(&Scenarios::mountJob); }
+  kj::Promise<void> idle();
+  kj::Promise<void> writeDataset();
+  kj::Promise<void> dataset() { return onClients(&Scenarios::datasetJob); }
+  kj::Promise<void> checkpoint();
+  kj::Promise<void> verifyCheckpoint();
+  kj::Promise<void> poll();
+  kj::Promise<void> flapOst();
+  kj::Promise<void> failover();
+  kj::Promise<void> writeToOss() { return writeRealFiles(simulation_, admin_); }
+  kj::Promise<void> readFromOss();
+  kj::Promise<void> unmount();
+  kj::Promise<void> verifyClients() { return onClients(&Scenarios::verifyJob); }
+
+  // What one client does in a step.
+  kj::Promise<void> mountJob(LightClient& node);
+  kj::Promise<void> datasetJob(LightClient& node);
+  kj::Promise<void> checkpointJob(LightClient& node);
+  kj::Promise<void> pollJob(LightClient& node);
+  kj::Promise<void> flapJob(LightClient& node);
+  kj::Promise<void> failoverJob(LightClient& node);
+  kj::Promise<void> failoverPollJob(LightClient& node);
+  kj::Promise<void> ossReadJob(LightClient& node) { return readRealFiles(simulation_, node); }
+  kj::Promise<void> unmountJob(LightClient& node);
+  kj::Promise<void> verifyJob(LightClient& node);
+
+  void setFlappingOst(bool up);
+  void killLeader();
+
+  Simulation& simulation_;
+  MockStorage storage_;
+  LightClient admin_;  // prepares and verifies; it is not one of the job's clients
+  std::vector<kj::Own<LightClient>> clients_;
+
+  uint64_t argument_ = 0;  // of the current step
+  Clock::time_point start_;
+  uint64_t unfinishedJobs_ = 0;
+  bool hasDataset_ = false;
+  std::string checkpointDirectory_;
+  Marker marker_;
+  bool flappingOstIsUp_ = true;
+  uint32_t shardsCreated_ = 0;
+  std::optional<Clock::time_point> leaderKilledAt_;
+};
+
+}  // namespace trainfs::load

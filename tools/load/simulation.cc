@@ -1,0 +1,107 @@
+#include "load/simulation.h"
+
+#include <kj/async-unix.h>
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "trainfs/base/exception_words.h"
+
+namespace trainfs::load {
+
+namespace {
+
+constexpr size_t kMessagesMax = 8;
+constexpr auto kLagProbeInterval = 50 * kj::MILLISECONDS;
+
+double inMilliseconds(Clock::duration duration) {
+  return std::chrono::duration<double, std::milli>(duration).count();
+}
+
+}  // namespace
+
+void Results::addError(const std::string& message, uint64_t count) {
+  errors += count;
+  auto line = message.substr(0, message.find('\n'));
+  if (messages.size() < kMessagesMax || messages.contains(line)) messages[line] += count;
+}
+
+std::string Results::text() {
+  std::string text;
+  auto add = [&](const char* name, auto value) { text += fmt::format("{} {}\n", name, value); };
+  add("errors", errors);
+  add("evictions", evictions);
+  add("requests", requests);
+  add("resends", resends);
+  add("recall_calls", recallCalls);
+  add("recall_items", recallItems);
+  add("map_updates", mapUpdates);
+  add("fence_calls", fenceCalls);
+  add("oss_reconnects", ossReconnects);
+  add("bytes_verified", bytesVerified);
+  add("timed_out", timedOut ? 1 : 0);
+  add("generator_lag_ms", inMilliseconds(longestLag));
+  add("samples", latencies.size());
+  std::ranges::sort(latencies);
+  for (auto [name, percent] :
+       {std::pair{"p50_ms", 50}, {"p90_ms", 90}, {"p99_ms", 99}, {"max_ms", 100}}) {
+    const size_t rank = (latencies.size() * percent + 99) / 100;
+    add(name, rank == 0 ? 0.0 : inMilliseconds(latencies[rank - 1]));
+  }
+  for (auto& [message, count] : messages) add("message", fmt::format("{} x {}", count, message));
+  return text;
+}
+
+Simulation::Simulation(kj::AsyncIoContext& context, Settings given)
+    : io(context), timer(context.provider->getTimer()), settings(std::move(given)), tasks_(*this) {
+  tasks_.add(drainInbox());
+  tasks_.add(measureLag());
+}
+
+kj::Promise<kj::Own<kj::AsyncIoStream>> Simulation::connect(HostPort server) {
+  auto address = co_await io.provider->getNetwork().parseAddress(server.host.c_str(), server.port);
+  co_return co_await address->connect();
+}
+
+Results Simulation::takeResults() {
+  results.resends = statistics.mdsResent.exchange(0);
+  return std::exchange(results, {});
+}
+
+// The sessions post their replies to recalls here.
+kj::Promise<void> Simulation::drainInbox() {
+  kj::UnixEventPort::FdObserver observer(io.unixEventPort, inbox.wakeFd(),
+                                         kj::UnixEventPort::FdObserver::OBSERVE_READ);
+  for (;;) {
+    auto readable = observer.whenBecomesReadable();
+    for (auto& function : inbox.take().functions) function();
+    co_await readable;
+  }
+}
+
+// Measures how long a message waits for this process. A timer alone would not show that, because
+// the event loop runs timers ahead of most sockets that are ready.
+kj::Promise<void> Simulation::measureLag() {
+  auto pipe = io.provider->newOneWayPipe();
+  char byte = 0;
+  for (;;) {
+    const auto due = Clock::now() + std::chrono::nanoseconds(kLagProbeInterval / kj::NANOSECONDS);
+    auto received = pipe.in->read(&byte, 1);
+    co_await timer.afterDelay(kLagProbeInterval);
+    co_await pipe.out->write("x", 1);
+    co_await received;
+    results.longestLag = std::max(results.longestLag, Clock::now() - due);
+  }
+}
+
+void Simulation::taskFailed(kj::Exception&& exception) {
+  results.addError(words(exception));
+}
+
+void failJob(const std::string& message) {
+  kj::throwFatalException(
+      kj::Exception(kj::Exception::Type::FAILED, __FILE__, __LINE__, kj::str(message.c_str())));
+}
+
+}  // namespace trainfs::load

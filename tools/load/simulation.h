@@ -1,0 +1,86 @@
+// What all simulated nodes share: the event loop, the settings and the results of the current step.
+// The process has one thread. main() owns this object, and it outlives the nodes.
+#pragma once
+
+#include <capnp/rpc-twoparty.h>
+#include <kj/async-io.h>
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "client/base/statistics.h"
+#include "client/mds/mds_call.h"
+#include "mds/base/condition.h"
+#include "trainfs/base/host_port.h"
+
+namespace trainfs::load {
+
+using Clock = std::chrono::steady_clock;
+using Condition = mds::Condition;
+
+struct Settings {
+  std::string fsname;
+  std::vector<HostPort> servers;  // the replicas of MDT0
+  uint32_t clients = 0;
+  uint32_t mockOsts = 0;  // indexes from 0; the OSTs of the real OSS follow
+  uint32_t realOsts = 0;
+  uint32_t classes = 0;
+  uint32_t filesPerClass = 0;
+  uint32_t readsPerClient = 0;
+};
+
+struct Results {
+  void addError(const std::string& message, uint64_t count = 1);
+  void addLatency(Clock::time_point start) { latencies.push_back(Clock::now() - start); }
+  // One "NAME VALUE" line for each result. run_loadgen.py parses them.
+  std::string text();
+
+  uint64_t errors = 0;
+  uint64_t evictions = 0;
+  uint64_t requests = 0;  // of clients to the MDS, without renewals and resends
+  uint64_t resends = 0;
+  uint64_t recallCalls = 0;
+  uint64_t recallItems = 0;
+  uint64_t mapUpdates = 0;
+  uint64_t fenceCalls = 0;
+  uint64_t ossReconnects = 0;
+  uint64_t bytesVerified = 0;
+  bool timedOut = false;
+  Clock::duration longestLag{};  // of the event loop, see Simulation::measureLag()
+  std::vector<Clock::duration> latencies;
+  std::map<std::string, uint64_t> messages;  // the first few different errors, with their counts
+};
+
+class Simulation final : private kj::TaskSet::ErrorHandler {
+ public:
+  Simulation(kj::AsyncIoContext& context, Settings given);
+
+  kj::Promise<kj::Own<kj::AsyncIoStream>> connect(HostPort server);
+  // An exception of the task counts as an error.
+  void inBackground(kj::Promise<void> task) { tasks_.add(kj::mv(task)); }
+  // Returns the results so far, and starts new ones.
+  Results takeResults();
+
+  kj::AsyncIoContext& io;
+  kj::Timer& timer;
+  const Settings settings;
+  Results results;
+  client::Statistics statistics;
+  client::MdsInbox inbox;
+
+ private:
+  kj::Promise<void> drainInbox();
+  kj::Promise<void> measureLag();
+  void taskFailed(kj::Exception&& exception) override;
+
+  kj::TaskSet tasks_;
+};
+
+// Ends the current job of a client with an error. Equal messages are counted together, so the
+// message should not name the client.
+[[noreturn]] void failJob(const std::string& message);
+
+}  // namespace trainfs::load
