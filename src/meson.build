@@ -10,7 +10,8 @@ foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica']
               '-o' + dependencies['capnp-rpc'].get_variable('prefix') / 'bin/capnpc-c++:' + meson.current_build_dir(),
               '--src-prefix=@CURRENT_SOURCE_DIR@/../include/trainfs/protocol', '@INPUT@'])
 endforeach
-rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc', include_directories: includes,
+rpc_lib = static_library('rpc', schemas, 'protocol/config_wire.cc', 'base/exception_words.cc', 'protocol/lock_wire.cc', 'protocol/reclaim_wire.cc',
+  'protocol/connect.cc', include_directories: includes,
   dependencies: dependencies['capnp-rpc'])
 rpc_headers = []
 foreach schema : schemas
@@ -28,6 +29,7 @@ base_lib = static_library('base',
   'process/mgs_nodes.cc', 'process/service_manager.cc', 'process/target.cc',
   'protocol/bulk.cc', 'protocol/loan.cc', 'protocol/lock_ranges.cc', 'protocol/object_id.cc',
   'base/io_backend.cc', 'base/uring_backend.cc',
+  'base/name_resolver.cc',
   cpp_args: ['-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), xxhash_dispatch],
   include_directories: includes,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['tomlplusplus'],
@@ -52,7 +54,7 @@ server_process = declare_dependency(link_with: server_process_lib, dependencies:
 reserved_port_lib = static_library('reserved_port', 'protocol/reserved_port.cc',
   include_directories: includes, dependencies: [base, dependencies['capnp-rpc']])
 reserved_port = declare_dependency(link_with: reserved_port_lib, include_directories: includes,
-  dependencies: [base, dependencies['capnp-rpc']])
+  dependencies: [base, rpc])
 
 subdir('striping')
 subdir('mds')

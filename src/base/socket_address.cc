@@ -1,42 +1,62 @@
 #include "trainfs/base/socket_address.h"
 
 #include <netdb.h>
+#include <netinet/in.h>
 
+#include <algorithm>
+#include <cerrno>
 #include <cstring>
+#include <system_error>
 
 namespace trainfs {
 
 namespace {
 
-std::string find(const std::string& host, uint16_t port, int flags, uint32_t turn,
-                 SocketAddress& address) {
+Resolution addressesOf(const std::string& host, int flags) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = flags | AI_NUMERICSERV;
+  hints.ai_flags = flags;
   addrinfo* found = nullptr;
-  int code = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
-  if (code != 0) return gai_strerror(code);
-  uint32_t count = 0;
-  for (auto* each = found; each != nullptr; each = each->ai_next) ++count;
-  auto* chosen = found;
-  for (turn %= count; turn > 0; --turn) chosen = chosen->ai_next;
-  std::memcpy(&address.storage, chosen->ai_addr, chosen->ai_addrlen);
-  address.bytes = chosen->ai_addrlen;
+  int code = getaddrinfo(host.c_str(), nullptr, &hints, &found);
+  if (code == EAI_SYSTEM) return {.error = std::generic_category().message(errno)};
+  if (code != 0) return {.error = gai_strerror(code)};
+  Resolution result;
+  for (auto* each = found; each != nullptr; each = each->ai_next) {
+    SocketAddress address;
+    std::memcpy(&address.storage, each->ai_addr, each->ai_addrlen);
+    address.bytes = each->ai_addrlen;
+    bool known = std::ranges::any_of(result.addresses, [&](const SocketAddress& other) {
+      return std::memcmp(other.get(), address.get(), address.bytes) == 0;
+    });
+    if (!known) result.addresses.push_back(address);
+  }
   freeaddrinfo(found);
-  return {};
+  return result;
 }
 
 }  // namespace
 
-std::optional<SocketAddress> numericAddress(const std::string& host, uint16_t port) {
-  SocketAddress address;
-  if (!find(host, port, AI_NUMERICHOST, 0, address).empty()) return std::nullopt;
-  return address;
+void SocketAddress::setPort(uint16_t port) {
+  if (storage.ss_family == AF_INET6)
+    reinterpret_cast<sockaddr_in6&>(storage).sin6_port = htons(port);
+  else
+    reinterpret_cast<sockaddr_in&>(storage).sin_port = htons(port);
 }
 
-std::string lookUpAddress(const std::string& host, uint16_t port, uint32_t turn,
-                          SocketAddress& address) {
-  return find(host, port, AI_ADDRCONFIG, turn, address);
+std::string SocketAddress::host() const {
+  char text[NI_MAXHOST];
+  return getnameinfo(get(), bytes, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0 ? text : "";
+}
+
+std::optional<SocketAddress> numericAddress(const std::string& host, uint16_t port) {
+  auto result = addressesOf(host, AI_NUMERICHOST);
+  if (result.addresses.empty()) return std::nullopt;
+  result.addresses[0].setPort(port);
+  return result.addresses[0];
+}
+
+Resolution lookUpHost(const std::string& host) {
+  return addressesOf(host, AI_ADDRCONFIG);
 }
 
 }  // namespace trainfs

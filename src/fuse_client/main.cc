@@ -19,6 +19,7 @@
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/mount/remount.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 
 using namespace trainfs;
 using namespace trainfs::client;
@@ -86,6 +87,7 @@ std::string waitForSession(MdsClient& mds, const MountOptions& options) {
   for (;;) {
     auto failure = mds.waitForSession(kLookEvery);
     if (!failure) return {};
+    if (isStopPending()) return "interrupted by a signal: " + failure->reasons;
     if (failure->wrongServers) return "cannot mount " + options.fsname + ": " + failure->reasons;
     if (std::chrono::steady_clock::now() >= deadline)
       return "cannot reach an MDS of " + options.fsname + " within " +

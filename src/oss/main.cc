@@ -13,6 +13,7 @@
 #include "process/lmdb_file.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 #include "trainfs/process/server_process.h"
 #include "trainfs/process/target.h"
 #include "trainfs/protocol/cluster_map.h"
@@ -132,12 +133,20 @@ DataPorts openPorts(const Config& config) {
   if (place.port + config.workers - 1 > 65535)
     throw std::runtime_error("the port range extends beyond 65535; choose a lower first port");
   DataPorts ports{place.host, {}};
+  if (!isAnyHost(place.host)) place.host = resolveAtStartup(place.host)[0].host();
+  if (isLoopbackHost(place.host) && !isLoopbackHost(ports.host))
+    spdlog::warn(
+        "--data-listen={} resolves to the loopback address {}: other nodes cannot reach it",
+        ports.host, place.host);
   for (uint32_t i = 0; i < config.workers; ++i)
     ports.listeners.push_back(listenOn(place.host, place.port == 0 ? 0 : place.port + i));
   return ports;
 }
 
 std::string advertisedHost(const Config& config, const DataPorts& ports) {
+  if (isAnyHost(ports.host) && isLoopbackHost(config.advertise))
+    spdlog::warn("--advertise={} is a loopback address: clients on other nodes cannot reach it",
+                 config.advertise);
   if (!config.advertise.empty()) return config.advertise;
   return isAnyHost(ports.host) ? "" : ports.host;
 }

@@ -12,6 +12,7 @@
 
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 
 namespace trainfs {
 
@@ -56,7 +57,12 @@ class Page final : public prometheus::Collectable {
 std::string listenText(const std::string& at) {
   HostPort place;
   parseHostPort(at, 0, place);
-  return place.host == "*" ? "+" + std::to_string(place.port) : hostPortText(place);
+  if (place.host == "*") return "+" + std::to_string(place.port);
+  // civetweb would resolve a name itself, preferring IPv4, and no signal could end the wait.
+  auto addresses = resolveAtStartup(place.host);
+  auto v4 = std::ranges::find(addresses, AF_INET, [](auto& one) { return one.storage.ss_family; });
+  place.host = (v4 != addresses.end() ? *v4 : addresses[0]).host();
+  return hostPortText(place);
 }
 
 std::vector<std::string> civetwebOptions(const std::string& at) {
@@ -145,6 +151,8 @@ MetricsEndpoint::MetricsEndpoint(const std::string& at, std::function<void(Metri
   try {
     impl_.reset(new Impl{std::make_shared<Page>(std::move(collect)),
                          prometheus::Exposer(civetwebOptions(at))});
+  } catch (const StopRequested&) {
+    throw;
   } catch (const std::exception& error) {
     throw std::runtime_error("metrics: cannot listen on " + at + ": " + error.what());
   }

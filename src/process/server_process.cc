@@ -9,6 +9,7 @@
 #include "base/descriptor_limit.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 #include "trainfs/process/service_manager.h"
 
 namespace trainfs {
@@ -70,6 +71,9 @@ int runServer(ProgramOptions& options, int argc, char** argv,
   ServerProcess process(options);
   try {
     return serve(process);
+  } catch (const StopRequested& stop) {
+    spdlog::info("{}", stop.what());
+    return 0;
   } catch (const kj::Exception& exception) {
     spdlog::critical("{}", words(exception));
   } catch (const std::exception& exception) {

@@ -1,16 +1,17 @@
 #include "trainfs/protocol/reserved_port.h"
 
+#include <kj/async-unix.h>
 #include <kj/debug.h>
 #include <kj/io.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
-#include <sstream>
-#include <string>
+#include <utility>
 
-#include "trainfs/base/host_port.h"
-#include "trainfs/base/socket_address.h"
+#include "trainfs/protocol/connect.h"
 
 namespace trainfs {
 
@@ -18,58 +19,78 @@ namespace {
 
 constexpr uint16_t kFirstPort = 600, kPorts = 1024 - kFirstPort;  // as bindresvport(3)
 
-// An address as kj prints it: numbers, which nobody has to be asked for.
-SocketAddress parse(const std::string& text) {
-  HostPort place;
-  KJ_REQUIRE(parseHostPort(text, 0, place), "not a numeric address", text.c_str());
-  auto address = numericAddress(place.host, place.port);
-  KJ_REQUIRE(address.has_value(), "not a numeric address", text.c_str());
-  return *address;
+// SO_REUSEADDR lets connections to different servers share a port, and lets a new connection take
+// a port that is in TIME_WAIT. Without it, a few hundred tfs commands in a minute use up all ports.
+kj::AutoCloseFd openSocket(int family) {
+  int fd, yes = 1;
+  KJ_SYSCALL(fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  kj::AutoCloseFd owned(fd);
+  KJ_SYSCALL(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes));
+  KJ_SYSCALL(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes));
+  return owned;
 }
 
-// Whether the socket has one now. Not always from the same one on: a port that was just used is
-// taken for a minute.
-bool bindToReservedPort(int fd, int family) {
+// Returns 0 or an errno.
+int bindToPort(int fd, int family, uint16_t port) {
   SocketAddress from;
   from.storage.ss_family = static_cast<sa_family_t>(family);
-  bool v6 = family == AF_INET6;
-  from.bytes = v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-  auto& port = v6 ? reinterpret_cast<sockaddr_in6&>(from.storage).sin6_port
-                  : reinterpret_cast<sockaddr_in&>(from.storage).sin_port;
-  for (uint32_t i = 0; i < kPorts; ++i) {
-    port = htons(static_cast<uint16_t>(kFirstPort + (getpid() + i) % kPorts));
-    if (bind(fd, from.get(), from.bytes) == 0) return true;
-    if (errno != EADDRINUSE) return false;
-  }
-  return false;
+  from.bytes = family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
+  from.setPort(port);
+  return bind(fd, from.get(), from.bytes) == 0 ? 0 : errno;
 }
 
-kj::Promise<kj::Own<kj::AsyncIoStream>> connect(kj::LowLevelAsyncIoProvider& io,
-                                                const std::string& text) {
-  auto to = parse(text);
-  int fd;
-  KJ_SYSCALL(fd = socket(to.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  kj::AutoCloseFd owned(fd);
-  bindToReservedPort(fd, to.storage.ss_family);
+// A socket whose connection is in progress.
+kj::AutoCloseFd startConnecting(const SocketAddress& to) {
+  static std::atomic<uint32_t> next{static_cast<uint32_t>(getpid())};
+  const int family = to.storage.ss_family;
+  const uint32_t first = next++;
+  bool bound = false;
+  for (uint32_t i = 0; i < kPorts; ++i) {
+    auto fd = openSocket(family);
+    int error = bindToPort(fd, family, static_cast<uint16_t>(kFirstPort + (first + i) % kPorts));
+    if (error == EADDRINUSE) continue;
+    KJ_REQUIRE(error != EACCES && error != EPERM,
+               "this process may not use a port below 1024, by which an MDS recognizes servers and "
+               "administrators; run it with the capability CAP_NET_BIND_SERVICE");
+    if (error != 0) KJ_FAIL_SYSCALL("bind()", error);
+    if (connect(fd, to.get(), to.bytes) == 0 || errno == EINPROGRESS) return fd;
+    // This port already has a connection to that server.
+    if (errno != EADDRNOTAVAIL) KJ_FAIL_SYSCALL("connect()", errno);
+    bound = true;
+  }
+  KJ_REQUIRE(!bound,
+             "no port from 600 to 1023 can connect to that address; check that this node "
+             "has an address of that family, and see what uses the ports with ss -tanp");
+  KJ_FAIL_REQUIRE("all ports from 600 to 1023 are in use; see what uses them with ss -tanp");
+}
+
+kj::Promise<kj::Own<kj::AsyncIoStream>> connectReserved(kj::AsyncIoContext& io, SocketAddress to) {
+  auto fd = startConnecting(to);
+  {
+    using Observer = kj::UnixEventPort::FdObserver;
+    Observer observer(io.unixEventPort, fd, Observer::OBSERVE_WRITE);
+    co_await observer.whenBecomesWritable();
+  }
+  int error = 0;
+  socklen_t bytes = sizeof error;
+  KJ_SYSCALL(getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &bytes));
+  if (error != 0) KJ_FAIL_SYSCALL("connect()", error);
   using Io = kj::LowLevelAsyncIoProvider;
-  co_return co_await io.wrapConnectingSocketFd(kj::mv(owned), to.get(), to.bytes,
-                                               Io::ALREADY_CLOEXEC | Io::ALREADY_NONBLOCK);
+  co_return io.lowLevelProvider->wrapSocketFd(kj::mv(fd),
+                                              Io::ALREADY_CLOEXEC | Io::ALREADY_NONBLOCK);
 }
 
 }  // namespace
 
 kj::Promise<kj::Own<kj::AsyncIoStream>> connectFromReservedPort(kj::AsyncIoContext& io,
-                                                                kj::Own<kj::NetworkAddress> to) {
-  std::istringstream addresses(to->toString().cStr());
-  kj::Maybe<kj::Exception> failure;
-  for (std::string text; std::getline(addresses, text, ',');) {
-    try {
-      co_return co_await connect(*io.lowLevelProvider, text);
-    } catch (const kj::Exception& exception) {
-      failure = kj::cp(exception);
-    }
-  }
-  kj::throwFatalException(kj::mv(KJ_REQUIRE_NONNULL(failure, "no address to connect to")));
+                                                                std::vector<SocketAddress> to) {
+  return connectToAny(std::move(to),
+                      [&io](const SocketAddress& address) { return connectReserved(io, address); });
+}
+
+bool mayBindReservedPort() {
+  int error = bindToPort(openSocket(AF_INET), AF_INET, kFirstPort + kPorts - 1);
+  return error != EACCES && error != EPERM;
 }
 
 }  // namespace trainfs

@@ -3,10 +3,18 @@
 
 #include <kj/async-io.h>
 
+#include <vector>
+
+#include "trainfs/base/socket_address.h"
+
 namespace trainfs {
 
-// From another port if this process may not have such a one, or none is free.
+// Connects to the first of the addresses that accepts. Rejects, and says what to do, if the process
+// may not bind a reserved port or none is free.
 kj::Promise<kj::Own<kj::AsyncIoStream>> connectFromReservedPort(kj::AsyncIoContext& io,
-                                                                kj::Own<kj::NetworkAddress> to);
+                                                                std::vector<SocketAddress> to);
+
+// Whether this process has the right to bind a reserved port.
+bool mayBindReservedPort();
 
 }  // namespace trainfs

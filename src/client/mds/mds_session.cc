@@ -1,8 +1,6 @@
 #include "client/mds/mds_session.h"
 
 #include <kj/debug.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -11,6 +9,8 @@
 #include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/name_resolver.h"
+#include "trainfs/protocol/connect.h"
 
 namespace trainfs::client {
 
@@ -134,6 +134,7 @@ void MdsSession::Connection::breakOff() {
 }
 
 kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
+  for (auto& server : given_) NameCache::shared()->prefetch(server.host);
   auto delay = kRetryDelayMin;
   bool told = false;
   for (;;) {
@@ -183,14 +184,11 @@ void MdsSession::learnServers(capnp::List<capnp::Text>::Reader told) {
       servers.push_back(server);
   }
   told_ = std::move(servers);
+  for (auto& server : told_) NameCache::shared()->prefetch(server.host);
 }
 
 kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::connectTo(const HostPort& server) {
-  auto address = co_await timer_.timeoutAfter(
-      kConnectPatience, network_.parseAddress(server.host.c_str(), server.port));
-  auto stream = co_await timer_.timeoutAfter(kConnectPatience, address->connect());
-  int yes = 1;
-  stream->setsockopt(IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+  auto stream = co_await connectByName(network_, timer_, server, kConnectPatience);
   auto connection = kj::refcounted<Connection>(kj::mv(stream));
   auto request = makeHelloRequest(connection->mds);
   auto hello = co_await timer_.timeoutAfter(kConnectPatience, request.send());
@@ -205,6 +203,7 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::connectTo(const HostPor
   else
     learnServers(hello.getServers());
   connection->term = hello.getTerm();
+  connection->host = peerHostOf(*connection->stream);
   co_return kj::mv(connection);
 }
 
@@ -277,6 +276,9 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
 void MdsSession::takeMap(Connection& connection, ClusterMap map) {
   if (map.version < connection.mapVersion) return;  // overtaken on its way here
   connection.mapVersion = map.version;
+  // An OST with a wildcard host is on the node of this server.
+  for (auto& ost : map.osts)
+    if (!ost.host.empty() && isAnyHost(ost.host)) ost.host = connection.host;
   onMdts_(map.mdts);
   events_.mapChanged(std::move(map));
 }

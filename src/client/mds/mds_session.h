@@ -50,6 +50,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
     capnp::TwoPartyClient rpc;
     rpc::Mds::Client mds;
     std::optional<rpc::Session::Client> session;
+    std::string host;         // numeric
     std::string wrong;        // with this server: not one of the file system
     uint64_t term = 0;        // in which this server leads; 0: it does not, or does not say
     uint64_t mapVersion = 0;  // the newest of this server's maps; each server counts its own

@@ -67,6 +67,7 @@ kj::Promise<Membership::Answer> Membership::add(std::string address) {
 }
 
 kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
+  co_await network_.lookUp(address);
   auto connection = co_await connectToServer(network_, address);
   auto& timer = network_.timer;
   auto response = co_await timer.timeoutAfter(kAnswerMax, connection->mds.replicasRequest().send());

@@ -24,6 +24,8 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   for (auto server : greeting.getServers())
     if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
+  // Starts the lookups that a failover will need. They go on without the promises.
+  for (const auto& server : connection->servers) auto started = network.lookUp(server);
   co_return kj::mv(connection);
 }
 

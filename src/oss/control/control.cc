@@ -10,7 +10,9 @@
 #include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 #include "trainfs/base/space.h"
+#include "trainfs/protocol/connect.h"
 
 namespace trainfs::oss {
 
@@ -18,6 +20,8 @@ namespace {
 
 using SteadyTime = std::chrono::steady_clock::time_point;
 
+// The host to advertise if none is configured. A loopback address would send clients on other nodes
+// to themselves. It shows that the MDS is on this node, which a wildcard host tells the clients.
 std::string localHostOf(kj::AsyncIoStream& stream) {
   sockaddr_storage address{};
   kj::uint bytes = sizeof address;
@@ -26,7 +30,14 @@ std::string localHostOf(kj::AsyncIoStream& stream) {
   if (getnameinfo(reinterpret_cast<sockaddr*>(&address), bytes, host, sizeof host, nullptr, 0,
                   NI_NUMERICHOST) != 0)
     return "";  // the MDS takes the address that it sees
-  return host;
+  if (!isLoopbackHost(host)) return host;
+  static std::once_flag warned;
+  std::call_once(warned, [] {
+    spdlog::warn(
+        "this server reaches the MDS over loopback, so it does not know its own address; clients "
+        "will use the address at which they reach the MDS; set --advertise to choose another");
+  });
+  return "0.0.0.0";
 }
 
 // Runs a change of the index, which says on another thread that it is done.
@@ -110,6 +121,7 @@ kj::Promise<void> Control::keepRegistered(Registration& own) {
   for (size_t attempt = 0;; ++attempt) {
     uint32_t before = leaseOf(own).registration();
     auto nodes = nodesOf(own);
+    prefetchServers(nodes);
     std::string node = nodes[attempt % nodes.size()], why;
     try {
       co_await holdRegistration(own, node);
@@ -137,10 +149,8 @@ kj::Promise<void> Control::holdRegistration(Registration& own, std::string node)
   own.node = node;
   HostPort place;
   KJ_REQUIRE(parseHostPort(node, kDefaultMdsPort, place), "the address is malformed");
-  auto address = co_await timer_.timeoutAfter(
-      kConnectMax, network_.parseAddress(place.host.c_str(), place.port));
-  auto stream = co_await timer_.timeoutAfter(kConnectMax, address->connect());
-  std::string localHost = localHostOf(*stream);
+  auto stream = co_await connectByName(network_, timer_, place, kConnectMax);
+  std::string localHost = config_.advertisedHost.empty() ? localHostOf(*stream) : "";
   capnp::TwoPartyClient client(*stream);
   int refused =
       co_await registerOst(own, client.bootstrap().castAs<rpc::Mds>(), std::move(localHost));
@@ -165,6 +175,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(hello.getMdtIndex() == own.mdt, "the MDS serves a different MDT", hello.getMdtIndex());
   own.told = namesIn(hello.getServers());
+  prefetchServers(own.told);
 
   std::string host = config_.advertisedHost.empty() ? localHost : config_.advertisedHost;
   auto& index = *ost.index;

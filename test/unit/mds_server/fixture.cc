@@ -12,6 +12,7 @@
 #include "protocol/lock_wire.h"
 #include "protocol/reclaim_wire.h"
 #include "striping/layout.h"
+#include "trainfs/protocol/connect.h"
 #include "trainfs/protocol/object_id.h"
 #include "trainfs/protocol/reserved_port.h"
 
@@ -30,6 +31,14 @@ void encode(const std::vector<OpenedFile>& in, capnp::List<rpc::OpenFile>::Build
     out[i].setInode(in[i].inode.value);
     out[i].setWriting(in[i].writing);
   }
+}
+
+kj::Promise<kj::Own<kj::AsyncIoStream>> connectTo(Fixture& fixture, bool ofRoot) {
+  HostPort server{"127.0.0.1", fixture.server->port()};
+  auto& provider = *fixture.io.provider;
+  if (ofRoot && mayBindReservedPort())
+    return connectFromReservedPort(fixture.io, {*numericAddress(server.host, server.port)});
+  return connectByName(provider.getNetwork(), provider.getTimer(), server, 60 * kj::SECONDS);
 }
 
 }  // namespace
@@ -116,14 +125,7 @@ kj::Promise<void> FakeOst::truncate(TruncateContext context) {
 }
 
 Connection::Connection(Fixture& fixture, bool ofRoot)
-    : stream(fixture.io.provider->getNetwork()
-                 .parseAddress("127.0.0.1", fixture.server->port())
-                 .then([&fixture, ofRoot](kj::Own<kj::NetworkAddress> address) {
-                   if (ofRoot) return connectFromReservedPort(fixture.io, kj::mv(address));
-                   auto connected = address->connect();
-                   return connected.attach(kj::mv(address));
-                 })
-                 .wait(fixture.io.waitScope)),
+    : stream(connectTo(fixture, ofRoot).wait(fixture.io.waitScope)),
       rpc(*stream),
       mds(rpc.bootstrap().castAs<rpc::Mds>()) {}
 

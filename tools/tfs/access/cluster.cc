@@ -5,6 +5,7 @@
 #include "protocol/config_wire.h"
 #include "tfs/access/mds_connection.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/protocol/connect.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -37,9 +38,12 @@ ClusterStatus ask(MdsConnection& connection, const MdsAddress& server) {
   // What it listens on may be an address that nobody else can use; this one has been used.
   for (TargetStatus& mdt : result.mdts)
     if (mdt.index == connection.mdtIndex()) mdt.address = result.server;
+  // An OST with a wildcard host is on the node of this server.
+  auto reachable = [&](const std::string& host) { return isAnyHost(host) ? server.host : host; };
+  for (TargetStatus& ost : result.osts) ost.address = reachable(ost.address);
   for (auto ost : status.getMap().getOsts()) {
     for (uint16_t port : ost.getPorts())
-      result.dataPorts.push_back({ost.getIndex(), ost.getHost().cStr(), port});
+      result.dataPorts.push_back({ost.getIndex(), reachable(ost.getHost().cStr()), port});
     auto known = std::ranges::find(result.osts, ost.getIndex(), &TargetStatus::index);
     if (known == result.osts.end()) continue;
     known->node = ost.getNode().cStr();
@@ -63,12 +67,8 @@ std::vector<std::string> probe(const std::vector<DataPort>& ports) {
   auto& network = io.provider->getNetwork();
   auto& timer = io.provider->getTimer();
   auto attempt = [&](const DataPort& port) {
-    auto connected = network.parseAddress(port.host.c_str(), port.port)
-                         .then([](kj::Own<kj::NetworkAddress> address) {
-                           auto promise = address->connect();
-                           return promise.attach(kj::mv(address));
-                         });
-    return timer.timeoutAfter(kPatience.count() * kj::SECONDS, kj::mv(connected))
+    const auto patience = kPatience.count() * kj::SECONDS;
+    return connectByName(network, timer, {port.host, port.port}, patience, 2 * patience)
         .then([](kj::Own<kj::AsyncIoStream>) { return std::string(); },
               [](kj::Exception&& exception) { return trainfs::words(exception); });
   };

@@ -1,11 +1,14 @@
 #include "tfs/access/mds_connection.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "protocol/hello.h"
 #include "tfs/access/cluster.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/host_port.h"
+#include "trainfs/protocol/connect.h"
 #include "trainfs/protocol/reserved_port.h"
 
 namespace trainfs::tfs {
@@ -13,11 +16,34 @@ namespace {
 
 constexpr kj::Duration kPause = 200 * kj::MILLISECONDS;
 constexpr size_t kServersMax = 16;
+constexpr kj::Duration kLookUpMax = 8 * kj::SECONDS;
 
 void learn(std::vector<MdsAddress>& servers, const std::vector<MdsAddress>& told) {
   for (auto& server : told)
     if (std::ranges::find(servers, server) == servers.end() && servers.size() < kServersMax)
       servers.push_back(server);
+}
+
+// Looks up all names at once, until one has an address. Returns why none has, or an empty string.
+std::string resolveAny(kj::AsyncIoContext& io, const std::vector<MdsAddress>& servers) {
+  auto found = kj::newPromiseAndFulfiller<void>();
+  bool any = false;
+  std::string errors;
+  auto lookUps = kj::heapArrayBuilder<kj::Promise<void>>(servers.size());
+  for (auto& server : servers)
+    lookUps.add(resolveServer(io.provider->getTimer(), {server.host, server.port}, kLookUpMax)
+                    .then(
+                        [&](std::vector<SocketAddress>) {
+                          any = true;
+                          found.fulfiller->fulfill();
+                        },
+                        [&](kj::Exception&& exception) {
+                          errors += (errors.empty() ? "" : "; ") + words(exception);
+                        }));
+  kj::joinPromisesFailFast(lookUps.finish())
+      .exclusiveJoin(kj::mv(found.promise))
+      .wait(io.waitScope);
+  return any ? "" : errors;
 }
 
 }  // namespace
@@ -29,9 +55,12 @@ MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server,
       fsname_(fsname),
       patience_(patience),
       deadline_(timer_.now() + patience) {
-  auto address = bounded(io.provider->getNetwork().parseAddress(server.host.c_str(), server.port));
-  stream_ = bounded(who == AskAs::kRoot ? connectFromReservedPort(io, kj::mv(address))
-                                        : address->connect().attach(kj::mv(address)));
+  const HostPort at{server.host, server.port};
+  auto addresses = resolveServer(timer_, at, patience).wait(io.waitScope);
+  // The server tells an ordinary user which requests are only for root.
+  bool reserved = who == AskAs::kRoot && (geteuid() == 0 || mayBindReservedPort());
+  stream_ = bounded(reserved ? connectFromReservedPort(io, std::move(addresses))
+                             : connectByName(io.provider->getNetwork(), timer_, at, patience));
   client_ = kj::heap<capnp::TwoPartyClient>(*stream_);
   greet();
 }
@@ -64,6 +93,7 @@ std::string askServers(const Mount& mount,
   if (mount.servers.empty())
     return "the mount source '" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME";
   auto io = kj::setupAsyncIo();
+  if (auto errors = resolveAny(io, mount.servers); !errors.empty()) return errors;
   auto patience = kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
   std::string errors;
   auto servers = mount.servers;
