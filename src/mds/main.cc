@@ -9,10 +9,12 @@
 #include "mds/mdt_thread.h"
 #include "mds/metrics.h"
 #include "mds/roles.h"
+#include "mds/rpc/connection_limit.h"
 #include "process/lmdb_file.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 #include "trainfs/process/server_process.h"
 #include "trainfs/process/target.h"
 
@@ -24,7 +26,7 @@ constexpr size_t kTargetsMax = 64;
 struct Config {
   std::string listen = fmt::format("*:{}", kDefaultMdsPort), advertise;
   uint32_t clientTermSeconds = 10, ostTermSeconds = 10, silenceSeconds = 60;
-  uint32_t connectionsMax = 1024, sessionsMax = 4096;
+  uint32_t connectionsMax = 0, sessionsMax = 4096;
   uint32_t mapGigabytes = 1024;
   uint32_t reserveMegabytes = 64;
   uint32_t changelogThousands = 10000, changelogIdleDays = 30;
@@ -51,7 +53,10 @@ void declare(ProgramOptions& options, Config& config) {
               "OST lease duration in seconds: how long an OST may serve after a renewal", 5, 600);
   options.add("evict-after", config.silenceSeconds,
               "evict a client that has been unresponsive for this many seconds", 1, 86400);
-  options.add("max-connections", config.connectionsMax, "maximum number of connections", 1, 65536);
+  options.add("max-connections", config.connectionsMax,
+              "maximum number of connections of clients and OSSs per MDT (0: as many as the limit "
+              "on open files allows)",
+              0, 1 << 20);
   options.add("max-clients", config.sessionsMax, "maximum number of client sessions", 1, 65536);
   options.add("map-size", config.mapGigabytes,
               "maximum size of the metadata store in GiB (reserved as address space)", 1, 16384);
@@ -82,7 +87,6 @@ ServerOptions serverOptions(const Config& config) {
   options.clientTerm = config.clientTermSeconds * kj::SECONDS;
   options.ostTerm = config.ostTermSeconds * kj::SECONDS;
   options.silenceMax = config.silenceSeconds * kj::SECONDS;
-  options.connectionsMax = config.connectionsMax;
   options.sessionsMax = config.sessionsMax;
   options.changelogRecordsMax = config.changelogThousands * uint64_t{1000};
   options.changelogIdleMax = config.changelogIdleDays * kj::DAYS;
@@ -168,8 +172,28 @@ int checkAll(const std::vector<MdtConfig>& mdts) {
   return sound ? 0 : 1;
 }
 
-int serve(ServerProcess& process, const Config& config, const std::vector<MdtConfig>& mdts) {
+void limitConnections(size_t descriptors, uint32_t wanted, std::vector<MdtConfig>& mdts) {
+  auto budget = connectionBudget(descriptors, mdts.size(), wanted);
+  if (budget.max < wanted)
+    spdlog::warn(
+        "max-connections is {}, but the limit of {} open files allows only {} per MDT; raise it "
+        "with LimitNOFILE or ulimit -n",
+        wanted, descriptors, budget.max);
+  spdlog::info("accepting {} connections per MDT, and {} more from servers and tools", budget.max,
+               budget.reserved);
+  for (auto& mdt : mdts) {
+    mdt.server.connectionsMax = budget.max;
+    mdt.server.connectionsReserved = budget.reserved;
+  }
+}
+
+int serve(ServerProcess& process, const Config& config, std::vector<MdtConfig> mdts) {
   if (mdts.size() > 1) showThreadNames();
+  limitConnections(process.descriptorsMax(), config.connectionsMax, mdts);
+  // Here a signal can end the wait. The MDTs then find the name in the cache.
+  const auto& host = mdts[0].listen.host;
+  if (!isAnyHost(host) && isLoopbackHost(resolveAtStartup(host)[0].host()) && !isLoopbackHost(host))
+    spdlog::warn("--listen={} resolves to a loopback address: other nodes cannot reach it", host);
   auto journals = openJournals(mdts);  // all, before any serves
   auto io = kj::setupAsyncIo();
   auto end = process.asksToStop(io.unixEventPort).then([] { return 0; });

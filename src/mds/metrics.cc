@@ -21,6 +21,12 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
   gauge("trainfs_mds_sessions", "Number of client sessions.", number(statistics.sessions));
   gauge("trainfs_mds_connections", "Number of connections from clients, OSTs and tools.",
         number(statistics.connections));
+  gauge("trainfs_mds_connections_limit", "Number of connections at which new clients are refused.",
+        number(statistics.connectionsLimit));
+  page.counter("trainfs_mds_connections_refused_total", "Number of refused connections.",
+               {{"mdt", mdt}}, statistics.connectionsRefused.value());
+  gauge("trainfs_mds_messages_queued", "Number of received messages that wait for their turn.",
+        number(statistics.queuedMessages));
   gauge("trainfs_mds_requests_executing", "Number of requests that are executing or waiting.",
         number(statistics.executing));
   gauge("trainfs_mds_locks", "Number of locked file ranges (flock, fcntl).",

@@ -9,13 +9,16 @@
 
 #include "mds/log/journal_writer.h"
 #include "mds/namespace/namespace.h"
+#include "mds/net/listener.h"
 #include "mds/raft/replica_links.h"
 #include "mds/raft/store_copy.h"
 #include "mds/rpc/server.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/name_resolver.h"
 #include "trainfs/process/mgs_nodes.h"
 #include "trainfs/process/server_process.h"
+#include "trainfs/protocol/reserved_port.h"
 
 namespace trainfs::mds {
 namespace {
@@ -38,6 +41,31 @@ Member replicaOf(const MdtConfig& mdt) {
   auto& uuid = mdt.target.uuid;
   return {.id = std::stoull(uuid.substr(0, 8) + uuid.substr(9, 4), nullptr, 16) + 1,
           .address = hostPortText(at)};
+}
+
+void warnIfUnreachable(const MdtConfig& mdt, const Member& self) {
+  HostPort advertised;
+  parseHostPort(self.address, kDefaultMdsPort, advertised);
+  if (isAnyHost(mdt.listen.host) && isLoopbackHost(advertised.host))
+    spdlog::warn(
+        "this server listens on all addresses but advertises the loopback address {}, which other "
+        "nodes cannot reach; set --advertise to a name or address of this node",
+        self.address);
+  if (!mayBindReservedPort())
+    spdlog::warn(
+        "this server may not use a port below 1024, so it cannot work with replicas or other MDTs; "
+        "run it with the capability CAP_NET_BIND_SERVICE");
+}
+
+// A follower first connects to the other followers in an election, which must not wait for a name
+// server.
+kj::Promise<void> prefetchReplicaNames(Replica& replica, kj::Timer& timer) {
+  for (;;) {
+    std::vector<std::string> addresses;
+    for (auto& member : replica.members()) addresses.push_back(member.address);
+    if (addresses.size() > 1) prefetchServers(addresses);
+    co_await timer.afterDelay(1 * kj::SECONDS);
+  }
 }
 
 ServerOptions serverOptions(const MdtConfig& mdt) {
@@ -77,10 +105,10 @@ ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statisti
                      TellRole tellRole)
     : io_(io), mdt_(std::move(mdt)), statistics_(statistics), tellRole_(std::move(tellRole)) {
   auto& at = mdt_.listen;
-  auto address = io_.provider->getNetwork().parseAddress(at.host.c_str(), at.port);
-  listener_ = address.wait(io_.waitScope)->listen();
+  listener_ = listenAt(*io_.lowLevelProvider, at);
   at.port = static_cast<uint16_t>(listener_->getPort());
   identity_ = {replicaOf(mdt_), mdt_.target.fsname, static_cast<uint16_t>(mdt_.target.index)};
+  warnIfUnreachable(mdt_, identity_.self);
 }
 
 void ServedMdt::run(std::unique_ptr<Journal> journal, kj::Promise<void> stop) {
@@ -100,6 +128,7 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
                   {.self = identity_.self, .seed = std::random_device{}()});
   Server server({network_, *listener_, journal.store(), replica, identity_.self, statistics_},
                 serverOptions(mdt_));
+  auto prefetching = prefetchReplicaNames(replica, network_.timer).eagerlyEvaluate(nullptr);
   auto end = stop.then([] { return false; })
                  .exclusiveJoin(copyWhenNeeded(replica, journal).then([] { return true; }))
                  .exclusiveJoin(tellRoles(replica).then([] { return false; }));

@@ -59,7 +59,7 @@ kj::Promise<std::vector<std::string>> MdtTable::findServers(uint16_t mdt) {
 TargetStatus MdtTable::own() const {
   auto space = options_.space();
   space.files = space.freeFiles + countInodes(*store_.snapshot());
-  return {mdt_, options_.targetUuid, options_.address, space};
+  return {mdt_, options_.targetUuid, options_.address, space, true, options_.connections()};
 }
 
 std::vector<MdtAddress> MdtTable::addresses() const {

@@ -1,6 +1,7 @@
 #include "mds/net/peer_stream.h"
 
 #include <kj/debug.h>
+#include <poll.h>
 
 #include "trainfs/base/exception_words.h"
 
@@ -9,7 +10,9 @@ namespace trainfs::mds {
 namespace {
 
 constexpr kj::Duration kLookAgain = 10 * kj::MILLISECONDS;
-constexpr size_t kReadBytes = 16 * kKiB;  // at once, of each connection
+constexpr size_t kReadBytes = 8 * kKiB;  // at once, of each connection
+// A peer that always has more to send must not keep the loop from polling.
+constexpr uint64_t kMessagesPerYield = 256;
 
 size_t bytesOf(PeerStream::Segments segments) {
   size_t bytes = 0;
@@ -25,56 +28,88 @@ kj::Exception speaksNoTrainfs(const kj::Exception& exception) {
 
 }  // namespace
 
-PeerStream::PeerStream(kj::AsyncIoStream& stream, kj::Timer& timer, Patience patience)
-    : stream_(stream, capnp::IncomingRpcMessage::getShortLivedCallback(),
-              kReadBytes / sizeof(capnp::word)),
+PeerStream::PeerStream(kj::AsyncIoStream& stream, kj::Timer& timer, RequestScheduler& scheduler,
+                       Patience patience)
+    // No message is short-lived: each needs its own memory in the queue.
+    : stream_(
+          stream, [](capnp::MessageReader&) { return false; }, kReadBytes / sizeof(capnp::word)),
+      socket_(stream.getFd()),
       timer_(timer),
+      scheduler_(scheduler),
       patience_(patience),
       listeningSince_(timer.now()),
-      writingSince_(timer.now()) {}
+      writingSince_(timer.now()),
+      queue_(scheduler),
+      receiving_(receive().eagerlyEvaluate(nullptr)) {}
 
+// Input that the MDS has not read or not handled yet is its own delay, and so is a late timer.
 kj::Promise<void> PeerStream::watch(capnp::TwoPartyVatNetwork& network) {
   network_ = &network;
-  co_await timer_.afterDelay(patience_.first);
+  do co_await timer_.afterDelay(patience_.first);
+  while (messages_ == 0 && hasUnreadInput());
   KJ_REQUIRE(messages_ > 0, "timed out waiting for the first message", patience_.first);
   for (;;) {
+    auto before = timer_.now();
     co_await timer_.afterDelay(patience_.next / 4);
     auto now = timer_.now();
+    if (now - before > patience_.next / 2) listeningSince_ = writingSince_ = now;
     KJ_REQUIRE(writingBytes_ == 0 || now - writingSince_ < patience_.next,
                "the peer is not reading its replies",
                network.getCurrentQueueSize() + writingBytes_);
-    KJ_REQUIRE(heldBack_ || now - listeningSince_ < patience_.next,
-               "the connection was idle for too long", now - listeningSince_);
+    if (heldBack_ || queue_.waitsForTurn() || now - listeningSince_ < patience_.next) continue;
+    KJ_REQUIRE(!queue_.isFull() && hasUnreadInput(), "the connection was idle for too long",
+               now - listeningSince_);
   }
 }
 
-kj::Promise<PeerStream::Message> PeerStream::tryReadMessage(
-    kj::ArrayPtr<kj::AutoCloseFd> fdSpace, capnp::ReaderOptions options,
-    kj::ArrayPtr<capnp::word> scratchSpace) {
-  co_await roomForAnswers();
-  size_t bytesMax = messages_ == 0 ? kFirstMessageBytesMax : kMessageBytesMax;
-  options.traversalLimitInWords = bytesMax / sizeof(capnp::word);
+bool PeerStream::hasUnreadInput() const {
+  pollfd input{.fd = socket_.orDefault(-1), .events = POLLIN, .revents = 0};
+  return poll(&input, 1, 0) > 0;
+}
+
+// Reads ahead of the RPC system, to find the renewals behind requests that wait for their turn.
+kj::Promise<void> PeerStream::receive() {
   try {
-    auto message = co_await stream_.tryReadMessage(fdSpace, options, scratchSpace);
-    ++messages_;
-    listeningSince_ = timer_.now();
-    co_return kj::mv(message);
+    for (;;) {
+      while (queue_.isFull()) co_await queue_.whenPopped();
+      capnp::ReaderOptions options;
+      size_t bytesMax = messages_ == 0 ? kFirstMessageBytesMax : kMessageBytesMax;
+      options.traversalLimitInWords = bytesMax / sizeof(capnp::word);
+      auto message = co_await stream_.tryReadMessage(nullptr, options, nullptr);
+      if (message == nullptr) break;
+      queue_.push(kj::mv(KJ_ASSERT_NONNULL(message).reader));
+      listeningSince_ = timer_.now();
+      if (++messages_ % kMessagesPerYield == 0) co_await scheduler_.yield();
+    }
   } catch (const kj::Exception& exception) {
     failure_ = messages_ == 0 ? speaksNoTrainfs(exception) : kj::cp(exception);
-    throw;
   }
+  queue_.close();
 }
 
-// The network counts what waits for its turn, and tells nobody when it has become less.
-kj::Promise<void> PeerStream::roomForAnswers() {
-  auto isFull = [this] {
-    return network_ != nullptr && network_->getCurrentQueueSize() + writingBytes_ > kQueuedBytesMax;
-  };
-  if (!isFull()) co_return;
-  heldBack_ = true;
-  while (isFull()) co_await timer_.afterDelay(kLookAgain);
-  heldBack_ = false;
-  listeningSince_ = timer_.now();
+kj::Promise<PeerStream::Message> PeerStream::tryReadMessage(kj::ArrayPtr<kj::AutoCloseFd>,
+                                                            capnp::ReaderOptions,
+                                                            kj::ArrayPtr<capnp::word>) {
+  // The network counts what waits for its turn, and tells nobody when it has become less.
+  if (!hasRoomForAnswers()) {
+    heldBack_ = true;
+    while (!hasRoomForAnswers()) co_await timer_.afterDelay(kLookAgain);
+    heldBack_ = false;
+    listeningSince_ = timer_.now();
+  }
+  for (;;) {
+    if (auto message = queue_.pop(); message.get() != nullptr)
+      co_return capnp::MessageReaderAndFds{kj::mv(message), nullptr};
+    if (queue_.isClosed()) break;
+    co_await queue_.whenReady();
+    listeningSince_ = timer_.now();
+  }
+  KJ_IF_MAYBE (failure, failure_) kj::throwFatalException(kj::cp(*failure));
+  co_return nullptr;
+}
+
+bool PeerStream::hasRoomForAnswers() const {
+  return network_ == nullptr || network_->getCurrentQueueSize() + writingBytes_ <= kQueuedBytesMax;
 }
 
 kj::Promise<void> PeerStream::writeMessage(kj::ArrayPtr<const int> fds, Segments segments) {

@@ -1,6 +1,7 @@
 // The messages of one connection, within limits: how large one may be, how long the peer may be
 // silent, and how much may wait for a peer that does not take its answers: it is not read until it
-// has. Belongs to the MDS event loop.
+// has. Messages pass through a MessageQueue on their way to the RPC system. Belongs to the MDS
+// event loop.
 #pragma once
 
 #include <capnp/rpc-twoparty.h>
@@ -8,6 +9,8 @@
 #include <kj/async-io.h>
 #include <kj/timer.h>
 
+#include "mds/net/message_queue.h"
+#include "mds/net/request_scheduler.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -27,7 +30,8 @@ class PeerStream final : public capnp::MessageStream {
     kj::Duration next;   // between messages while it is read, and for one batch of answers to be
                          // taken
   };
-  PeerStream(kj::AsyncIoStream& stream, kj::Timer& timer, Patience patience);
+  PeerStream(kj::AsyncIoStream& stream, kj::Timer& timer, RequestScheduler& scheduler,
+             Patience patience);
 
   // Ends by an exception that says in which way the peer tried our patience. `network` sends
   // through this stream.
@@ -47,11 +51,15 @@ class PeerStream final : public capnp::MessageStream {
   kj::Promise<void> end() override { return stream_.end(); }
 
  private:
-  kj::Promise<void> roomForAnswers();
+  kj::Promise<void> receive();
+  bool hasUnreadInput() const;
+  bool hasRoomForAnswers() const;
   kj::Promise<void> timed(size_t bytes, kj::Promise<void> write);
 
   capnp::BufferedMessageStream stream_;  // several messages in one system call
+  const kj::Maybe<int> socket_;
   kj::Timer& timer_;
+  RequestScheduler& scheduler_;
   const Patience patience_;
   capnp::TwoPartyVatNetwork* network_ = nullptr;
   uint64_t messages_ = 0;         // received
@@ -62,6 +70,8 @@ class PeerStream final : public capnp::MessageStream {
   kj::TimePoint writingSince_;
   size_t writingBytes_ = 0;  // of the one write under way
   kj::Maybe<kj::Exception> failure_;
+  MessageQueue queue_;
+  kj::Promise<void> receiving_;
 };
 
 }  // namespace trainfs::mds

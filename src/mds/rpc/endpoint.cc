@@ -19,7 +19,8 @@ Endpoint::Endpoint(const Network& network, Store& store, Replica& replica, const
       statistics(statistics),
       store(store),
       replica(replica),
-      membership(network, replica, identity) {}
+      membership(network, replica, identity),
+      connections(this->options, statistics, network.timer) {}
 
 void Endpoint::stop() {
   stopped = true;

@@ -11,6 +11,7 @@
 #include "mds/fsck/running_check.h"
 #include "mds/raft/membership.h"
 #include "mds/raft/replica.h"
+#include "mds/rpc/connection_limit.h"
 #include "mds/service/core.h"
 
 namespace trainfs::mds {
@@ -46,6 +47,7 @@ struct Endpoint {
   Store& store;
   Replica& replica;
   Membership membership;
+  ConnectionLimit connections;
   bool stopped = false;
   std::shared_ptr<Core> core;  // null: it does not lead
   Condition deposed;           // it does not any more

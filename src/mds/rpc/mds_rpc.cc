@@ -176,6 +176,7 @@ class MdsRpc final : public rpc::Mds::Server {
   std::shared_ptr<Endpoint> endpoint_;
   const Peer peer_;
   const std::shared_ptr<bool> served_;
+  ConnectionLimit::Slot slot_{endpoint_->connections};
   std::optional<uint64_t> greetedIn_;  // the term that `hello` has told
   std::shared_ptr<uint32_t> waiting_ = std::make_shared<uint32_t>(0);
 };
@@ -197,6 +198,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   } else if (request.getCreates().size() > kSlotsPerSession) {
     opened = {.error = EINVAL, .message = "too many unacknowledged requests"};
   } else if (request.getResumeId() != 0) {
+    slot_.take();
     auto locks = decodeLocks(request.getLocks());
     KJ_REQUIRE(locks.ok(), "invalid lock range");
     opened = co_await core->service.resume({{request.getResumeId()},
@@ -206,6 +208,9 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
                                             decodeReclaim(request)},
                                            decodeOpens(request.getOpens()), *std::move(locks),
                                            request.getCallback());
+  } else if (!slot_.tryTake()) {
+    opened = {.error = EAGAIN, .message = endpoint_->connections.fullMessage()};
+    endpoint_->connections.refused(peer_.host, opened.message);
   } else {
     OpenSessionOp client{std::string(text(request.getClientName())), request.getWritesBack()};
     opened = co_await core->service.open(std::move(client), decodeOpens(request.getOpens()),
@@ -232,7 +237,9 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
   Waiting waiting(waiting_);
   bool leased =
       co_await mds::registerOst(endpoint_, peer_.host, context.getParams(), context.getResults());
-  if (leased) *served_ = true;
+  if (!leased) co_return;
+  *served_ = true;
+  slot_.take();
 }
 
 kj::Promise<void> MdsRpc::status(StatusContext context) {
@@ -447,9 +454,10 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
       .index = static_cast<uint16_t>(in.getIndex()), .id = params.getId(), .servers = {}};
   if (params.getServers().size() > kMdtServersMax) co_return refuse(EINVAL, "too many servers");
   for (auto server : params.getServers()) record.servers.emplace_back(text(server));
-  auto good = co_await core->mdts.heard(std::move(record),
-                                        {in.getIndex(), std::string(text(in.getUuid())),
-                                         std::string(text(in.getAddress())), decodeSpace(in)});
+  auto good = co_await core->mdts.heard(
+      std::move(record),
+      {in.getIndex(), std::string(text(in.getUuid())), std::string(text(in.getAddress())),
+       decodeSpace(in), true, decodeConnections(in.getConnections())});
   if (good.errnoOrZero() == EEXIST)
     co_return refuse(
         EEXIST,

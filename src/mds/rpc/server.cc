@@ -2,8 +2,11 @@
 
 #include <arpa/inet.h>
 #include <capnp/rpc-twoparty.h>
+#include <capnp/rpc.capnp.h>
+#include <capnp/serialize.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 
 #include <cstdlib>
@@ -11,6 +14,7 @@
 
 #include "mds/net/peer_stream.h"
 #include "mds/rpc/mds_rpc.h"
+#include "trainfs/base/descriptor.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -19,6 +23,10 @@ namespace trainfs::mds {
 namespace {
 
 constexpr kj::Duration kPublishEvery = 1 * kj::SECONDS;
+constexpr uint32_t kAcceptsPerYield = 32;
+constexpr kj::Duration kLogAcceptFailureEvery = 10 * kj::SECONDS;
+// A full server closes a connection that has had no session or lease for this long, to make room.
+constexpr kj::Duration kNewcomerGrace = 2 * kj::SECONDS;
 
 // IPv4 addresses as such, also on a socket that does both.
 Peer peerOf(kj::AsyncIoStream& stream) {
@@ -43,7 +51,20 @@ Peer peerOf(kj::AsyncIoStream& stream) {
   return {name, port};
 }
 
-constexpr kj::Duration kTellRefusalsEvery = 10 * kj::SECONDS;
+// Every Cap'n Proto peer shows the reason of an Abort message as the error of its calls. The
+// message fits into the empty socket buffer, so the write is complete when it returns.
+void sendRefusal(kj::AsyncIoStream& stream, const std::string& reason) {
+  capnp::MallocMessageBuilder message(64);
+  auto abort = message.initRoot<capnp::rpc::Message>().initAbort();
+  abort.setType(capnp::rpc::Exception::Type::OVERLOADED);
+  abort.setReason(reason.c_str());
+  auto flat = capnp::messageToFlatArray(message);
+  auto written = stream.write(flat.begin(), flat.asBytes().size());
+}
+
+Descriptor openSpareDescriptor() {
+  return Descriptor(eventfd(0, EFD_CLOEXEC));
+}
 
 // A peer whose machine is gone never closes its connection: the kernel finds out. (kj has set
 // TCP_NODELAY.)
@@ -60,14 +81,13 @@ void keepAlive(kj::AsyncIoStream& stream) {
 }  // namespace
 
 struct Server::Connection {
-  Connection(kj::Own<kj::AsyncIoStream> given, std::shared_ptr<Endpoint> endpoint, kj::Timer& timer,
+  Connection(kj::Own<kj::AsyncIoStream> given, const Peer& peer, Server& server,
              PeerStream::Patience patience)
-      : peer(peerOf(*given)),
-        stream(kj::mv(given)),
-        messages(*stream, timer, patience),
+      : stream(kj::mv(given)),
+        messages(*stream, server.timer_, server.scheduler_, patience),
         network(messages, capnp::rpc::twoparty::Side::SERVER),
-        deposed(endpoint->deposed),
-        system(capnp::makeRpcServer(network, makeMdsRpc(std::move(endpoint), peer, served))) {
+        deposed(server.endpoint_->deposed),
+        system(capnp::makeRpcServer(network, makeMdsRpc(server.endpoint_, peer, served))) {
     // Calls that wait for their answers; a list of open files is the largest.
     system.setFlowLimit(kMessageBytesMax / sizeof(capnp::word));
   }
@@ -84,7 +104,6 @@ struct Server::Connection {
     while (!*served);
   }
 
-  Peer peer;
   std::shared_ptr<bool> served = std::make_shared<bool>(false);
   kj::Own<kj::AsyncIoStream> stream;
   PeerStream messages;
@@ -99,6 +118,7 @@ Server::Server(const Parts& parts, ServerOptions options)
       timer_(parts.network.timer),
       endpoint_(std::make_shared<Endpoint>(parts.network, parts.store, parts.replica, parts.self,
                                            parts.statistics, std::move(options))),
+      scheduler_(parts.network.yield),
       accepting_(nullptr),
       publishing_(nullptr),
       following_(nullptr),
@@ -113,6 +133,17 @@ Server::Server(const Parts& parts, ServerOptions options)
   publishing_ = publishForever().eagerlyEvaluate(nullptr);
 }
 
+ServerOptions Server::coreOptions() {
+  auto options = endpoint_->options;
+  options.connections = [endpoint = endpoint_.get()] { return endpoint->connections.stats(); };
+  // A reply to a recall that waits in a queue here has not been seen yet.
+  if (options.pollInput)
+    options.pollInput = [this] {
+      return endpoint_->options.pollInput().then([this] { return scheduler_.afterHighPriority(); });
+    };
+  return options;
+}
+
 // Each time it leads again, others may have led meanwhile: what the core before knew is void.
 kj::Promise<void> Server::followRole() {
   auto& replica = endpoint_->replica;
@@ -124,7 +155,7 @@ kj::Promise<void> Server::followRole() {
                     .log = replica,
                     .statistics = endpoint_->statistics,
                     .servers = [endpoint = endpoint_.get()] { return endpoint->replicas(); }},
-        endpoint_->options);
+        coreOptions());
     endpoint_->membership.noteAddress(endpoint_->identity.self);
     for (auto& [id, caller] : endpoint_->callers) endpoint_->membership.noteAddress(caller.replica);
     while (replica.isServing()) co_await replica.changed();
@@ -138,7 +169,10 @@ kj::Promise<void> Server::followRole() {
 // Figures that others read without waiting for this loop.
 void Server::publish() {
   auto& figures = endpoint_->statistics;
-  figures.connections.set(connections_);
+  auto connections = endpoint_->connections.stats();
+  figures.connections.set(connections.open);
+  figures.connectionsLimit.set(connections.limit);
+  figures.queuedMessages.set(scheduler_.queuedMessages());
   uint64_t executing = 0, serving = 0, sessions = 0, locks = 0, waits = 0, osts = 0;
   if (auto& core = endpoint_->core; core != nullptr) {
     for (auto& session : core->sessions.all()) executing += session->requestsInFlight;
@@ -159,6 +193,7 @@ void Server::publish() {
 kj::Promise<void> Server::publishForever() {
   for (;;) {
     publish();
+    endpoint_->connections.logRefusals();
     co_await timer_.afterDelay(kPublishEvery);
   }
 }
@@ -174,55 +209,80 @@ void Server::stop() {
   endpoint_->stop();
 }
 
+// Without a free descriptor, connections would wait in the backlog and never learn why. So the loop
+// keeps a spare one, which it gives up to accept a connection and refuse it.
 kj::Promise<void> Server::acceptForever() {
-  for (;;) {
-    kj::Own<kj::AsyncIoStream> stream;
-    kj::Maybe<kj::Exception> failure;
+  Descriptor spare = openSpareDescriptor();
+  auto nextLog = timer_.now();
+  for (uint32_t attempts = 1;; ++attempts) {
+    if (attempts % kAcceptsPerYield == 0) co_await scheduler_.yield();
+    std::string failure;
     try {
-      stream = co_await listener_.accept();
-    } catch (const kj::Exception& e) {
-      failure = kj::cp(e);
-    }
-    KJ_IF_MAYBE (e, failure) {
-      // Out of descriptors, or a peer that was gone again: both pass.
-      spdlog::error("cannot accept a connection: {}", words(*e));
-      co_await timer_.afterDelay(endpoint_->options.retryDelay);
+      auto stream = co_await listener_.accept();
+      if (!spare) spare = openSpareDescriptor();
+      admit(kj::mv(stream), static_cast<bool>(spare));
+      if (!spare) spare = openSpareDescriptor();
       continue;
+    } catch (const kj::Exception& e) {
+      failure = words(e);
     }
-    if (connections_ < endpoint_->options.connectionsMax)
-      tasks_.add(serve(kj::mv(stream)));
-    else
-      noteRefusal(*stream);
+    if (timer_.now() >= nextLog) {
+      spdlog::error("cannot accept a connection: {}", failure);
+      nextLog = timer_.now() + kLogAcceptFailureEvery;
+    }
+    if (!std::exchange(spare, Descriptor()))
+      co_await timer_.afterDelay(endpoint_->options.retryDelay);
   }
 }
 
-// One line for as many as come at once.
-void Server::noteRefusal(kj::AsyncIoStream& stream) {
-  ++refusals_;
-  if (timer_.now() < nextRefusalTold_) return;
-  spdlog::warn(
-      "refused {} connections, most recently from {}: the limit of {} connections is reached (see "
-      "--max-connections)",
-      refusals_, peerOf(stream).host, connections_);
-  nextRefusalTold_ = timer_.now() + kTellRefusalsEvery;
-  refusals_ = 0;
+void Server::admit(kj::Own<kj::AsyncIoStream> given, bool hasDescriptors) {
+  auto stream = kj::mv(given);  // a refused one is closed on return
+  auto& limit = endpoint_->connections;
+  try {
+    Peer peer = peerOf(*stream);
+    if (hasDescriptors && (limit.hasRoom(peer.isRoot()) || displaceNewcomer()))
+      return tasks_.add(serve(kj::mv(stream), std::move(peer)));
+    auto reason = hasDescriptors
+                      ? limit.fullMessage()
+                      : "the MDS has run out of file descriptors; raise its limit on open files";
+    limit.refused(peer.host, reason);
+    sendRefusal(*stream, reason);
+  } catch (const kj::Exception& e) {
+    spdlog::debug("a new connection was closed by its peer: {}", words(e));
+  }
 }
 
-kj::Promise<void> Server::serve(kj::Own<kj::AsyncIoStream> stream) {
-  ++connections_;
-  KJ_DEFER(--connections_);
-  std::string peer;
+// Keeps silent connections from locking out OSSs and tools until they time out.
+bool Server::displaceNewcomer() {
+  while (!newcomers_.empty() && *newcomers_.begin()->second.served)
+    newcomers_.erase(newcomers_.begin());
+  if (newcomers_.empty()) return false;
+  auto& oldest = newcomers_.begin()->second;
+  if (timer_.now() - oldest.since < kNewcomerGrace) return false;
+  endpoint_->connections.refused(oldest.host, endpoint_->connections.fullMessage());
+  oldest.displace.fulfill();
+  newcomers_.erase(newcomers_.begin());
+  return true;
+}
+
+kj::Promise<void> Server::serve(kj::Own<kj::AsyncIoStream> stream, Peer peer) {
+  const uint64_t number = ++accepted_;
+  endpoint_->connections.opened();
+  KJ_DEFER(endpoint_->connections.closed(); newcomers_.erase(number));
   try {
     keepAlive(*stream);
     auto& options = endpoint_->options;
     // Every peer has something to say several times in a term.
     PeerStream::Patience patience{options.greetingMax,
                                   kj::max(options.idleMax, options.clientTerm)};
-    Connection connection(kj::mv(stream), endpoint_, timer_, patience);
-    peer = connection.peer.host;
-    co_await connection.run();
+    Connection connection(kj::mv(stream), peer, *this, patience);
+    auto displaced = kj::newPromiseAndFulfiller<void>();
+    if (!peer.isRoot())
+      newcomers_.emplace(
+          number, Newcomer{timer_.now(), peer.host, connection.served, *displaced.fulfiller});
+    co_await connection.run().exclusiveJoin(kj::mv(displaced.promise));
   } catch (const kj::Exception& e) {
-    spdlog::warn("closed the connection from {}: {}", peer, words(e));
+    spdlog::warn("closed the connection from {}: {}", peer.host, words(e));
   }
 }
 

@@ -4,11 +4,16 @@
 
 #include <kj/async-io.h>
 
+#include <map>
 #include <memory>
+#include <string>
 
+#include "mds/net/request_scheduler.h"
 #include "mds/rpc/endpoint.h"
 
 namespace trainfs::mds {
+
+struct Peer;
 
 class Server final : private kj::TaskSet::ErrorHandler {
  public:
@@ -33,21 +38,30 @@ class Server final : private kj::TaskSet::ErrorHandler {
 
  private:
   struct Connection;
+  // An unprivileged connection that may have no session or lease. It can lose its place.
+  struct Newcomer {
+    kj::TimePoint since;
+    std::string host;
+    std::shared_ptr<bool> served;
+    kj::PromiseFulfiller<void>& displace;
+  };
+  ServerOptions coreOptions();
   kj::Promise<void> followRole();
   kj::Promise<void> acceptForever();
   kj::Promise<void> publishForever();
-  kj::Promise<void> serve(kj::Own<kj::AsyncIoStream> stream);
+  void admit(kj::Own<kj::AsyncIoStream> stream, bool hasDescriptors);
+  bool displaceNewcomer();
+  kj::Promise<void> serve(kj::Own<kj::AsyncIoStream> stream, Peer peer);
   void publish();
-  void noteRefusal(kj::AsyncIoStream& stream);
   void taskFailed(kj::Exception&& exception) override;
 
   const Network& network_;
   kj::ConnectionReceiver& listener_;
   kj::Timer& timer_;
   std::shared_ptr<Endpoint> endpoint_;
-  uint32_t connections_ = 0;
-  uint32_t refusals_ = 0;  // not told yet
-  kj::TimePoint nextRefusalTold_ = kj::origin<kj::TimePoint>();
+  RequestScheduler scheduler_;
+  uint64_t accepted_ = 0;
+  std::map<uint64_t, Newcomer> newcomers_;  // in the order of their arrival
   kj::Promise<void> accepting_, publishing_, following_;
   kj::TaskSet tasks_;
 };

@@ -202,7 +202,8 @@ TEST_CASE("a slow peer that is not read because its answers wait is not taken fo
     }
   };
   auto pipe = kj::newTwoWayPipe();  // has no buffers
-  PeerStream messages(*pipe.ends[0], timer, {10 * kj::SECONDS, 60 * kj::SECONDS});
+  RequestScheduler scheduler([] { return kj::evalLast([] {}); });
+  PeerStream messages(*pipe.ends[0], timer, scheduler, {10 * kj::SECONDS, 60 * kj::SECONDS});
   capnp::TwoPartyVatNetwork network(messages, capnp::rpc::twoparty::Side::SERVER);
   auto system = capnp::makeRpcServer(network, kj::heap<Talkative>());
   std::string why;
