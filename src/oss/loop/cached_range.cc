@@ -4,7 +4,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <cerrno>
 #include <vector>
+
+#include "trainfs/base/logging.h"
 
 namespace trainfs::oss {
 
@@ -16,6 +20,11 @@ bool isCached(int file, FileRange range) {
   if (mapping == MAP_FAILED) return false;
   std::vector<unsigned char> pages((bytes + pageBytes - 1) / pageBytes);
   bool told = mincore(mapping, bytes, pages.data()) == 0;
+  static std::atomic_flag warned;
+  if (!told && (errno == EPERM || errno == ENOSYS) && !warned.test_and_set())
+    spdlog::warn(
+        "mincore(2) is forbidden, so reads cannot use sendfile(2) and cost more CPU; "
+        "allow it in the system call filter");
   munmap(mapping, bytes);
   return told && std::ranges::all_of(pages, [](unsigned char page) { return page & 1; });
 }
