@@ -1,8 +1,11 @@
 // mount.trainfs: what mount(8) runs for `mount -t trainfs` (mount(8), "External helpers").
-// Translates its arguments to those of trainfs-client, and becomes it.
+// Translates its arguments to those of trainfs-client, runs it, and translates its exit status.
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <string>
@@ -12,7 +15,9 @@
 
 namespace {
 
-constexpr int kMountUsage = 1, kMountFailure = 32;  // mount(8), "Exit status"
+// mount(8), "Exit status". The first also stands for missing permissions.
+constexpr int kMountUsage = 1, kMountSystemError = 2, kMountFailure = 32;
+constexpr int kClientUsage = 2;  // trainfs-client(8)
 
 constexpr const char* kHelp =
     "usage: mount.trainfs HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY] MOUNTPOINT [-fnrsvw] [-o "
@@ -69,6 +74,30 @@ void becomeClient(std::vector<std::string> arguments) {
   execvp(name.c_str(), argv.data());
 }
 
+// The client returns when the mount is ready, and leaves a daemon behind.
+int runClient(const std::vector<std::string>& arguments) {
+  std::signal(SIGCHLD, SIG_DFL);
+  pid_t child = fork();
+  if (child == 0) {
+    prctl(PR_SET_PDEATHSIG, SIGTERM);  // the daemon does not inherit this
+    becomeClient(arguments);
+    std::fprintf(stderr, "mount.trainfs: cannot run trainfs-client: %s\n", std::strerror(errno));
+    _exit(kMountFailure);
+  }
+  int status = 0;
+  if (child < 0 || waitpid(child, &status, 0) < 0) {
+    std::fprintf(stderr, "mount.trainfs: cannot run trainfs-client: %s\n", std::strerror(errno));
+    return kMountSystemError;
+  }
+  if (WIFSIGNALED(status)) {
+    std::fprintf(stderr, "mount.trainfs: trainfs-client was terminated by a signal: %s\n",
+                 strsignal(WTERMSIG(status)));
+    return kMountFailure;
+  }
+  if (WEXITSTATUS(status) == 0) return 0;
+  return WEXITSTATUS(status) == kClientUsage || geteuid() != 0 ? kMountUsage : kMountFailure;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -82,7 +111,5 @@ int main(int argc, char** argv) {
   }
   std::vector<std::string> forClient;
   if (int status = translate(argc, argv, forClient); status != 0) return status;
-  becomeClient(forClient);
-  std::fprintf(stderr, "mount.trainfs: cannot run trainfs-client: %s\n", std::strerror(errno));
-  return kMountFailure;
+  return runClient(forClient);
 }
