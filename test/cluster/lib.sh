@@ -161,6 +161,15 @@ expect() { # expect WANTED COMMAND...: the command prints exactly that
   [ $status = 0 ] || { [ -n "$wanted" ] && [ $status -lt 124 ]; } || fail "$*: exited with status $status"
 }
 
+# expect_soon WANTED COMMAND...: as expect, for a counter or a log that can lag behind the event.
+expect_soon() {
+  local end=$((SECONDS + 60))
+  until [ "$("${@:2}" 2>&1 || true)" = "$1" ]; do
+    [ $SECONDS -lt $end ] || { expect "$@"; return; }
+    sleep 0.1
+  done
+}
+
 # counter MOUNT NAME: one of what `tfs stats` shows.
 counter() {
   getfattr --only-values -n system.trainfs.stats "$1" 2>/dev/null |

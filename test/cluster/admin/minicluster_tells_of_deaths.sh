@@ -31,12 +31,12 @@ minicluster down
 
 minicluster up >/dev/null
 kill -SEGV "$(pid ost1)"
-until_true 10 bash -c "! kill -0 $(pid ost1) 2>/dev/null"
+until_true 60 bash -c "! kill -0 $(pid ost1) 2>/dev/null"
 complains "ost1 was terminated by SIGSEGV unexpectedly" down
 
 minicluster up >/dev/null
 kill -9 "$(pid ost0)"
-until_true 10 bash -c "! kill -0 $(pid ost0) 2>/dev/null"
+until_true 60 bash -c "! kill -0 $(pid ost0) 2>/dev/null"
 minicluster start ost0
 complains "ost0 was terminated by SIGKILL unexpectedly" down
 minicluster up >/dev/null

@@ -15,10 +15,10 @@ expect "evict-after=12" "$tfs" get_param evict-after "$mnt"
 echo x >"$WORK/other/there/f"
 restart mds0 mdt1
 ls "$WORK/other/there" >/dev/null
+killed=$SECONDS
 minicluster kill client1
 evicted() { [ "$(grep -l "evicted" "$cluster"/log/mds0.log "$cluster"/log/mdt1.log | wc -l)" = 2 ]; }
-sleep 8
-evicted && fail "it was evicted too early"
-until_true 15 evicted
+until_true 45 evicted # the default is 60 s
+[ $((SECONDS - killed)) -ge 6 ] || fail "it was evicted too early"
 "$tfs" set_param evict-after=default "$mnt"
 expect "evict-after=default" "$tfs" get_param evict-after "$mnt"

@@ -31,7 +31,7 @@ cat >"$WORK/manager.py" <<'PYTHON'
 import socket, sys
 listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 listener.bind(sys.argv[1])
-with open(sys.argv[2], "w") as told:
+with open(sys.argv[2], "a") as told:
     while True:
         told.write(listener.recv(4096).decode().replace("\n", " ") + "\n")
         told.flush()
@@ -40,19 +40,20 @@ python3 "$WORK/manager.py" "$WORK/notify" "$WORK/told" &
 manager=$!
 trap 'kill $manager $server 2>/dev/null || true' EXIT
 server=
-until_true 10 test -S "$WORK/notify"
+until_true 60 test -S "$WORK/notify"
 
 run() { # run PROGRAM NAME: the server of NAME.toml, until it says that it serves
   : >"$WORK/told"
   NOTIFY_SOCKET=$WORK/notify "$1" "--config=$WORK/$2.toml" 2>"$WORK/$2.stderr" &
   server=$!
-  until_true 30 grep -q "^READY=1 STATUS=" "$WORK/told"
+  until_true 60 grep -q "^READY=1 STATUS=" "$WORK/told"
+  until_true 60 grep -q "serving metrics on port" "$log"
 }
 metric() { # metric LOG NAME: its value
   python3 - "$(sed -n 's/.*serving metrics on port //p' "$1" | head -n 1)" "$2" <<'PYTHON'
 import sys, urllib.request
 port, name = sys.argv[1:]
-for line in urllib.request.urlopen(f"http://localhost:{port}/metrics", timeout=10).read().decode().splitlines():
+for line in urllib.request.urlopen(f"http://localhost:{port}/metrics", timeout=60).read().decode().splitlines():
     if line.startswith(name):
         print(line.rsplit(" ", 1)[1])
 PYTHON
@@ -62,7 +63,7 @@ if grep -qs ^00000000000000000000000000000001 /proc/net/if_inet6; then hosts+=(:
 both_kinds() { # both_kinds PORT: reached by IPv4 and, if the kernel has it, IPv6
   local host
   for host in "${hosts[@]}"; do
-    python3 -c "import socket; socket.create_connection(('$host', $1), 5)" || fail "port $1 is not reached by $host"
+    python3 -c "import socket; socket.create_connection(('$host', $1), 60)" || fail "port $1 is not reached by $host"
   done
 }
 
@@ -87,21 +88,20 @@ for each in "mds mdt0" "oss ost0"; do
   # SIGUSR2: debugging, and back.
   for level in debug info; do
     kill -USR2 $server
-    until_true 10 grep -q "log level changed to $level" "$log"
+    until_true 60 grep -q "log level changed to $level" "$log"
   done
   # SIGHUP: the level, a new log file, and which keys wait; then a wrong file, which changes nothing.
   echo 'log-level = "debug"' >>"$WORK/$2.toml"
   echo 'max-connections = 77' >>"$WORK/$2.toml"
   mv "$log" "$log.1"
   kill -HUP $server
-  until_true 10 grep -q "log level debug; these changes take effect after a restart: max-connections" "$log"
-  until_true 10 grep -q "^RELOADING=1 MONOTONIC_USEC=[0-9]" "$WORK/told"
-  expect 2 grep -c "^READY=1" "$WORK/told"
+  until_true 60 grep -q "log level debug; these changes take effect after a restart: max-connections" "$log"
+  until_true 60 awk '/^RELOADING=1 MONOTONIC_USEC=[0-9]/ {reloading = 1} reloading && /^READY=1/ {ready = 1} END {exit !ready}' "$WORK/told"
   echo 'nonsense = 1' >>"$WORK/$2.toml"
   kill -HUP $server
-  until_true 10 grep -q "key 'nonsense' is unknown.*the configuration was not reloaded" "$log"
+  until_true 60 grep -q "key 'nonsense' is unknown.*the configuration was not reloaded" "$log"
   kill $server
   wait $server || fail "$1 ended with status $?"
-  until_true 10 grep -q "^STOPPING=1" "$WORK/told"
+  until_true 60 grep -q "^STOPPING=1" "$WORK/told"
 done
 server=

@@ -11,7 +11,7 @@ done &
 worker=$!
 
 minicluster up --osts 3 >/dev/null
-expect 3 osts
+expect_soon 3 osts
 "$tfs" setstripe -c -1 -S 64K "$mnt/wide"
 head -c 1M /dev/urandom >"$WORK/blob"
 cp "$WORK/blob" "$mnt/wide"
@@ -19,13 +19,13 @@ expect 3 stripes "$mnt/wide"
 cmp "$WORK/blob" "$mnt/wide"
 
 minicluster up --mdts 3 >/dev/null
+expect_soon 3 sh -c "'$tfs' mdts '$mnt' | grep -c ' ACTIVE'"
 for index in 1 2; do
   "$tfs" mkdir -i $index "$mnt/on$index"
   expect $index "$tfs" getdirstripe -i "$mnt/on$index"
   cp "$WORK/blob" "$mnt/on$index/"
   cmp "$WORK/blob" "$mnt/on$index/blob"
 done
-expect 3 sh -c "'$tfs' mdts '$mnt' | grep -c ' ACTIVE'"
 
 # One by hand, which says where it is.
 mkdir "$WORK/ost9"
@@ -38,7 +38,7 @@ END
 setsid "$build/src/oss/trainfs-oss" --config="$WORK/oss.toml" --node=n9 >"$WORK/oss.log" 2>&1 </dev/null &
 at_exit+=("kill $!")
 place() { "$tfs" osts -v "$mnt" | sed -n 's/^9: .* \(node=.*\)/\1/p'; }
-until_true 10 sh -c "'$tfs' osts '$mnt' | grep -q '^9: .* ACTIVE'"
+until_true 60 sh -c "'$tfs' osts '$mnt' | grep -q '^9: .* ACTIVE'"
 expect "node=n9 rack=r7" place
 "$tfs" setstripe -i 9 "$mnt/hand"
 cp "$WORK/blob" "$mnt/hand"

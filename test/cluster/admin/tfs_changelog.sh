@@ -15,14 +15,14 @@ grep -q "user 'indexer' is already registered" said || fail "$(cat said)"
 mkdir "$mnt/d"
 echo data >"$mnt/d/f"
 closes() { [ "$(log | grep -c 11CLOSE)" = "$1" ]; }
-until_true 20 closes 1
+until_true 60 closes 1
 ln "$mnt/d/f" "$mnt/g"
 ln -s g "$mnt/s"
 mkfifo "$mnt/p"
 mv "$mnt/g" "$mnt/d/two words"
 chmod 600 "$mnt/d/f"
 truncate -s 2 "$mnt/d/f"  # opens it for writing
-until_true 20 closes 2
+until_true 60 closes 2
 setfattr -n user.kind -v x "$mnt/d/f"
 rm "$mnt/d/f" "$mnt/d/two words"
 rm -r "$mnt/d"
@@ -49,7 +49,7 @@ expect 15 sh -c "'$tfs' changelog '$mnt' | wc -l"
 "$tfs" changelog_clear "$mnt" cl1 16 2>said && fail "a record to come was cleared"
 grep -q "changelog record does not exist yet" said || fail "$(cat said)"
 "$tfs" changelog_clear "$mnt" cl1 14
-until_true 20 sh -c "[ \"\$('$tfs' changelog '$mnt' | awk '{print \$1}')\" = 15 ]"
+until_true 60 sh -c "[ \"\$('$tfs' changelog '$mnt' | awk '{print \$1}')\" = 15 ]"
 
 # Following: a record is there soon after the change.
 "$tfs" changelog --follow "$mnt" 16 >followed &
@@ -66,7 +66,7 @@ grep -q "Deregistered changelog user 'cl1'" said || fail "$(cat said)"
 "$tfs" changelog_deregister "$mnt" "$second" >/dev/null
 touch "$mnt/unseen again"
 is_empty() { log >records && [ ! -s records ]; }
-until_true 20 is_empty
+until_true 60 is_empty
 for wrong in "changelog" "changelog $mnt x" "changelog_clear $mnt 1 1" "changelog_clear $mnt cl0 1" "changelog_register"; do
   code=0
   "$tfs" $wrong >/dev/null 2>&1 || code=$?

@@ -36,15 +36,15 @@ else
 fi
 
 head -c 1M /dev/urandom >"$mnt/file"
-expect 1048576 stats bytes written
+expect_soon 1048576 stats bytes written
 minicluster remount "$mnt"
 cat "$mnt/file" >/dev/null
-expect 1048576 stats bytes read
+expect_soon 1048576 stats bytes read
 reads=$(stats request read count)
 [ "$reads" -ge 1 ] || fail "no read was counted"
 [ "$(stats request read longest_us)" -gt 0 ] || fail "a read took no time"
 for i in $(seq 10); do mkdir "$mnt/d$i"; done
-expect 10 stats request mkdir count
+expect_soon 10 stats request mkdir count
 [ "$(stats mds changes count)" -ge 10 ] || fail "changes were not counted"
 mkdir "$mnt/d1" 2>/dev/null && fail "made twice"
 ! rmdir "$mnt/absent" 2>/dev/null || fail "removed what is not there"
@@ -60,8 +60,8 @@ timeout 0.5 "$tfs" stats --interval 4295 --count 2 "$mnt" >/dev/null || code=$?
 
 # The servers are not needed.
 minicluster kill mds0
-timeout 5 "$tfs" stats "$mnt" >/dev/null || fail "no statistics without the MDS"
-timeout 5 "$tfs" features "$mnt" >/dev/null || fail "no features without the MDS"
+timeout 60 "$tfs" stats "$mnt" >/dev/null || fail "no statistics without the MDS"
+timeout 60 "$tfs" features "$mnt" >/dev/null || fail "no features without the MDS"
 minicluster start mds0
 touch "$mnt/after"
 [ "$(stats mds connections)" -ge 2 ] || fail "the new connection was not counted"

@@ -11,11 +11,8 @@ dd if=/dev/urandom of="$mnt/d/file" bs=64k count=48 conv=notrunc,fsync status=no
 "$tfs" stats --json "$mnt" >"$WORK/writer"
 minicluster remount "$mnt"
 cat "$mnt/d/file" >"$WORK/copy"
-sleep 0.2 # for what ends after its answer
 
-"$tfs" stats --json "$mnt" >"$WORK/client"
-"$tfs" stats --json --server '*' "$mnt" >"$WORK/after"
-python3 - "$WORK" <<'PYTHON' || fail "$(cat "$WORK/client" "$WORK/after")"
+cat >"$WORK/compare.py" <<'PYTHON'
 import json, sys
 def load(name): return [json.loads(line) for line in open(f"{sys.argv[1]}/{name}")]
 def timers(figures):
@@ -57,6 +54,12 @@ assert client["mds"]["lookup"]["server_us"] > 0 and client["mds"]["lookup"]["dis
 storage = after["trainfs-MDT0000"]["storage"]
 assert storage["log"]["count"] >= 4 and storage["store"]["count"] >= 4, storage
 PYTHON
+differences() { # A request is counted after its reply.
+  "$tfs" stats --json "$mnt" >"$WORK/client"
+  "$tfs" stats --json --server '*' "$mnt" >"$WORK/after"
+  python3 "$WORK/compare.py" "$WORK"
+}
+expect_soon "" differences
 
 "$tfs" stats "$mnt" | grep -E '^  ost.read +[0-9]+ +0 +3145728 ' >/dev/null || fail "$("$tfs" stats "$mnt")"
 

@@ -33,4 +33,4 @@ expect "0 0" shown -s
 # As many inodes are in use as there are files, also when many have come and gone.
 inodes_used() { stat -f -c '%c %d' "$mnt" | { read -r all free; echo $((all - free)); }; }
 (cd "$mnt/dir" && touch {1..500} && rm {1..500})
-expect 3 inodes_used
+expect_soon 3 inodes_used

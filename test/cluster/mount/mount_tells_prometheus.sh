@@ -17,7 +17,7 @@ metric() { # metric NAME [LABEL]: its value
   python3 - "$port" "$1{${2:+$2,}mount=\"$there\"" "$1{mount=\"$there\"${2:+,$2}" <<'PYTHON'
 import sys, urllib.request
 port, *starts = sys.argv[1:]
-for line in urllib.request.urlopen(f"http://localhost:{port}/metrics", timeout=10).read().decode().splitlines():
+for line in urllib.request.urlopen(f"http://localhost:{port}/metrics", timeout=60).read().decode().splitlines():
     if line.startswith(tuple(starts)):
         print(line.rsplit(" ", 1)[1])
 PYTHON
@@ -27,18 +27,18 @@ expect 0 metric trainfs_client_request_seconds_count 'request="create"'
 dd if=/dev/zero of="$there/file" bs=64k count=3 status=none
 mkdir -p "$there/full/one"
 rmdir "$there/full" 2>/dev/null && fail "removed a directory that is not empty"
-expect 196608 metric trainfs_client_written_bytes_total
-expect 1 metric trainfs_client_request_seconds_count 'request="create"'
-expect 3 metric trainfs_client_request_seconds_count 'request="write"'
-expect 1 metric trainfs_client_mds_connections_total
+expect_soon 196608 metric trainfs_client_written_bytes_total
+expect_soon 1 metric trainfs_client_request_seconds_count 'request="create"'
+expect_soon 3 metric trainfs_client_request_seconds_count 'request="write"'
+expect_soon 1 metric trainfs_client_mds_connections_total
 echo held >"$mnt/held"
 exec 4<"$mnt/held"
-expect 1 metric trainfs_client_may_cache
-expect 1 metric trainfs_client_request_errors_total 'request="rmdir"'
+expect_soon 1 metric trainfs_client_may_cache
+expect_soon 1 metric trainfs_client_request_errors_total 'request="rmdir"'
 [ "$(metric trainfs_client_mds_call_seconds_count 'kind="change"')" -ge 1 ] || fail "the MDS was told nothing"
 [ "$(metric trainfs_client_ost_requests_total)" -ge 1 ] || fail "no OST was asked"
 exec 3<"$there/file"
-expect 1 metric trainfs_client_open_files
+expect_soon 1 metric trainfs_client_open_files
 exec 3<&- 4<&-
 
 # In a directory that this mount has made, it knows which names are free.

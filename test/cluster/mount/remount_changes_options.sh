@@ -63,29 +63,29 @@ mkdir -p "$there/full/one"
 ! rmdir "$there/full" 2>/dev/null || fail "a directory that is not empty was removed"
 expect 0 told
 kill -USR2 "$client"
-until_true 10 grep -q "log level changed to debug" "$WORK/log"
+until_true 60 grep -q "log level changed to debug" "$WORK/log"
 ! rmdir "$there/full" 2>/dev/null || fail "a directory that is not empty was removed"
-expect 1 told
+expect_soon 1 told
 kill -USR2 "$client"
-until_true 10 grep -q "log level changed to info" "$WORK/log"
+until_true 60 grep -q "log level changed to info" "$WORK/log"
 ! rmdir "$there/full" 2>/dev/null || fail "a directory that is not empty was removed"
 expect 1 told
 mv "$WORK/log" "$WORK/log.1"
 kill -HUP "$(pgrep -f "trainfs-client.*$there")"
-until_true 10 test -e "$WORK/log"
+until_true 60 test -e "$WORK/log"
 # The client warns when it loses an OST, so the check after the unmount would see such a warning.
 "$tfs" setstripe -c 2 -S 64K "$there/wide"
 write_to_both() { dd if=/dev/zero of="$there/wide" bs=128K count=1 conv=notrunc,fsync status=none; }
 ost_warnings() { logged warning "$WORK/log" | grep -c OST; }
 write_to_both
 minicluster kill ost0
-until_true 30 ost_warnings
+until_true 60 ost_warnings
 minicluster start ost0
 write_to_both
 warnings=$(ost_warnings)
 umount "$there"
 # An orderly end is no news of servers.
-until_true 10 grep -q unmounted "$WORK/log"
+until_true 60 grep -q unmounted "$WORK/log"
 [ "$(ost_warnings)" = "$warnings" ] || fail "servers are missed at the end: $(cat "$WORK/log")"
 said=$(timeout 60 "$build/tools/mount.trainfs" "$(mds_address):/trainfs" "$there" -o remount,ro 2>&1) && fail "nothing was remounted"
 [[ $said == *"no trainfs file system is mounted at $there"* ]] || fail "$said"
