@@ -42,12 +42,19 @@ needed = {
 if get_option('tests') # without them: -Dtests=false
   needed += {'catch2-with-main': '>= 3.4', 'benchmark': '>= 1.7'}
 endif
+# Stored formats and the Raft messages depend on these libraries. Run the stored samples and the simulation before you
+# raise a limit.
+upper_limits = {
+  'raft': '< 0.23',
+  'lmdb': '< 0.9.90', # 0.9.90 is the development branch with the page format of 1.0
+}
 dependencies = {}
 missing = []
 foreach name, version : needed
-  found = dependency(name, version: version, required: false, static: name == 'fuse3')
+  versions = name in upper_limits ? [version, upper_limits[name]] : [version]
+  found = dependency(name, version: versions, required: false, static: name == 'fuse3')
   if not found.found()
-    missing += name + ' ' + version
+    missing += name + ' ' + ' and '.join(versions)
   endif
   dependencies += {name: found}
 endforeach

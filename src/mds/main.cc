@@ -8,6 +8,7 @@
 #include "mds/fsck/store_check.h"
 #include "mds/mdt_thread.h"
 #include "mds/metrics.h"
+#include "mds/raft/self_check.h"
 #include "mds/roles.h"
 #include "mds/rpc/connection_limit.h"
 #include "process/lmdb_file.h"
@@ -217,6 +218,7 @@ int serve(ServerProcess& process, const Config& config, std::vector<MdtConfig> m
 }
 
 int run(ServerProcess& process, const Config& config) {
+  if (auto wrong = checkLogRoundTrip(); !wrong.empty()) throw std::runtime_error(wrong);
   auto mdts = loadMdts(config);
   std::vector<TargetLock> locks(mdts.size());
   for (size_t i = 0; i < mdts.size(); ++i)

@@ -17,7 +17,7 @@ mds_core_lib = static_library('mds_core',
   'session/lease_table.cc', 'session/lock_table.cc', 'session/outdated.cc',
   'store/buffered_store.cc', 'store/lmdb_room.cc', 'store/lmdb_store.cc', 'store/write_buffer.cc',
   'txn/joint_plan.cc', 'txn/parts.cc', 'txn/stripes_part.cc',
-  'ops/op_level.cc',
+  'ops/op_level.cc', 'raft/self_check.cc',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, base, lmdb_file])
 mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: includes,

@@ -168,6 +168,16 @@ void assertionFailed(MDB_env* environment, const char* what) {
 
 }  // namespace
 
+// The development branch with the page format of 1.0 calls itself 0.9.90. meson.build has the same
+// limit, but the library can be replaced after the build.
+std::string checkLmdbLibrary() {
+  int major = 0, minor = 0, patch = 0;
+  mdb_version(&major, &minor, &patch);
+  if (MDB_VERINT(major, minor, patch) < MDB_VERINT(0, 9, 90)) return {};
+  return fmt::format("the loaded LMDB {}.{}.{} has a different file format; install LMDB 0.9.x",
+                     major, minor, patch);
+}
+
 std::string checkLmdbFile(const std::string& directory) {
   std::string path = directory + "/data.mdb";
   int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);

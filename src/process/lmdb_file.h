@@ -9,6 +9,9 @@ struct MDB_txn;
 
 namespace trainfs {
 
+// Why the loaded LMDB must not be used, and what to do. Empty if it has the file format of 0.9.
+std::string checkLmdbLibrary();
+
 // What is wrong with DIRECTORY/data.mdb, in words that name it; empty: nothing, or there is no such
 // file, or mdb_env_open() will say it.
 std::string checkLmdbFile(const std::string& directory);

@@ -42,11 +42,33 @@ struct Heads {
     }
   }
   bool has(const raft_entry* entry) const {
-    return !all.empty() && entry >= all.data() && entry < all.data() + all.size();
+    return std::ranges::any_of(all, [&](const raft_entry& head) { return &head == entry; });
   }
   std::vector<raft_entry> all;
   void* batch = nullptr;
 };
+
+// The entries that a step wants logged. They are the last ones of `given`, which it was handed to
+// start at `givenIndex`. If it was handed none, a new leader has added a barrier. Anything else
+// would put a different entry into the log than the one that is acknowledged.
+std::vector<LogEntry> entriesToLog(const raft_update& update, uint64_t givenIndex,
+                                   std::vector<LogEntry> given) {
+  const auto& wanted = update.entries;
+  if (given.empty() && wanted.n != 0) {
+    given.push_back({.term = wanted.batch[0].term, .kind = LogEntry::Kind::kBarrier});
+    givenIndex = wanted.index;
+  }
+  const bool isEnd = wanted.n != 0 && wanted.n <= given.size() &&
+                     wanted.index + wanted.n == givenIndex + given.size();
+  KJ_REQUIRE(isEnd, "libraft returned log entries that it was not given", wanted.index, wanted.n);
+  given.erase(given.begin(), given.end() - wanted.n);
+  for (unsigned i = 0; i < wanted.n; ++i) {
+    const bool same = wanted.batch[i].term == given[i].term &&
+                      static_cast<LogEntry::Kind>(wanted.batch[i].type) == given[i].kind;
+    KJ_REQUIRE(same, "libraft changed a log entry", wanted.index + i);
+  }
+  return given;
+}
 
 raft_snapshot_metadata toLibrary(const LogPrefix& snapshot) {
   raft_snapshot_metadata metadata{};
@@ -131,6 +153,10 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
                                             std::vector<LogEntry> given, const Heads& heads,
                                             int* refusal) {
   event.time = toTime(now);
+  const bool appends =
+      event.type == RAFT_RECEIVE && event.receive.message->type == RAFT_APPEND_ENTRIES;
+  const uint64_t givenIndex =
+      1 + (appends ? event.receive.message->append_entries.prev_log_index : raft_last_index(&raft));
   raft_update update{};
   int failure = raft_step(&raft, &event, &update);
   if (failure != 0 && refusal != nullptr) return *refusal = failure, Effects{};
@@ -143,15 +169,12 @@ Consensus::Effects Consensus::Library::step(Instant now, raft_event& event,
   effects.committed = update.flags & (RAFT_UPDATE_COMMIT_INDEX);
   if (update.flags & (RAFT_UPDATE_ENTRIES)) {
     effects.firstIndex = update.entries.index;
-    if (heads.has(update.entries.batch)) {
-      auto first = given.begin() + (update.entries.batch - heads.all.data());
-      effects.append.assign(std::make_move_iterator(first),
-                            std::make_move_iterator(first + update.entries.n));
-    } else {  // its own, of a leader that begins
-      effects.append.push_back(
-          {.term = update.entries.batch->term, .kind = LogEntry::Kind::kBarrier});
-    }
-    raft_free(update.entries.batch->batch);
+    effects.append = entriesToLog(update, givenIndex, std::move(given));
+    auto* array = update.entries.batch;
+    raft_free(array->batch);
+    // libraft 0.22.1 returns the caller's array or its own barrier. Later code returns a copy,
+    // which the caller must free.
+    if (!heads.has(array) && array != &raft.barrier) raft_free(array);
   }
   if (update.flags & (RAFT_UPDATE_SNAPSHOT)) {
     auto& metadata = update.snapshot.metadata;

@@ -1,6 +1,5 @@
 // libraft's header, which is C that C++ does not take: its checks of sizes define structs inside of
-// sizeof. They hold for the library as it is built. Included by consensus*.cc, and a test that
-// counts its memory.
+// sizeof. They hold for the library as it is built. Included only in this folder and by tests.
 #pragma once
 
 #include <stdbool.h>

@@ -313,6 +313,8 @@ void openEnvironment(Environment& environment, const LmdbOptions& options) {
 }  // namespace
 
 std::unique_ptr<LmdbStore> LmdbStore::open(const std::string& directory, const Options& options) {
+  if (auto wrong = checkLmdbLibrary(); !wrong.empty())
+    KJ_FAIL_REQUIRE("cannot open the metadata store", wrong);
   bool there = access((directory + "/data.mdb").c_str(), F_OK) == 0;
   KJ_REQUIRE(there || options.create, "no metadata store found; create one with mkfs.trainfs",
              directory);

@@ -99,6 +99,7 @@ void ObjectIndex::open(uint64_t boot) {
       throw std::runtime_error("object index " + directory_ + ": " + what + ": " +
                                mdb_strerror(code));
   };
+  if (auto wrong = checkLmdbLibrary(); !wrong.empty()) throw std::runtime_error(wrong);
   if (auto wrong = checkLmdbFile(directory_); !wrong.empty()) throw std::runtime_error(wrong);
   check(mdb_env_create(&environment_), "create");
   nameAssertions(environment_);
