@@ -29,6 +29,7 @@ man_pages = [
   'tfs-setquota.1',
   'tfs-setstripe.1',
   'tfs-stats.1',
+  'tfs-upgrade.1',
   'trainfs-mds.8',
   'trainfs-client.8',
   'trainfs-minicluster.1',

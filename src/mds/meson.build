@@ -42,6 +42,7 @@ mds_server_lib = static_library('mds_server',
   'session/ended_sessions.cc', 'session/glimpse.cc', 'session/lease_service.cc', 'session/lock_service.cc',
   'session/names_in_flight.cc', 'session/session_service.cc', 'session/session_table.cc', 'session/size_recovery.cc',
   'net/listener.cc', 'net/message_queue.cc', 'net/request_scheduler.cc', 'rpc/connection_limit.cc',
+  'service/level_service.cc', 'rpc/upgrade_rpc.cc',
   include_directories: includes, dependencies: [mds_core_dep, reserved_port, rpc])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, reserved_port, rpc])

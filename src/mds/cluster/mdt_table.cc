@@ -188,6 +188,7 @@ void MdtTable::learn(rpc::Mds::RegisterMdtResults::Reader answer, const std::str
   }
   rememberMdt0();
   rootLayout_ = text(answer.getLayout());
+  levelOfMdt0_ = answer.getFeatureLevel();
   learned_.notify();
   if (isNews) onChange_();
 }

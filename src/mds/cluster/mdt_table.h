@@ -53,6 +53,9 @@ class MdtTable {
 
   // The layout record of the root directory, which MDT0 has; of the others, and empty at first.
   const std::string& rootLayout() const { return rootLayout_; }
+  // On the other MDTs: the feature level in MDT0's last reply, and when the next reply arrives.
+  FeatureLevel levelOfMdt0() const { return levelOfMdt0_; }
+  kj::Promise<void> learned() { return learned_.wait(); }
 
   // ---- of MDT0 ----
 
@@ -84,6 +87,7 @@ class MdtTable {
   std::map<uint16_t, Mdt> others_;
   std::string rootLayout_;  // as MDT0 has told
   uint16_t last_ = 0;       // that had its turn
+  FeatureLevel levelOfMdt0_ = 0;
   std::function<void()> onChange_ = [] {};
   Besides besides_ = [](rpc::Mds::Client) -> kj::Promise<void> { return kj::NEVER_DONE; };
   Condition askNow_, learned_;

@@ -295,8 +295,9 @@ Command decodeCommand(std::string_view bytes) {
                                std::make_index_sequence<std::variant_size_v<Operation>>());
   KJ_REQUIRE(version >= kCommandVersionOldest && known && decoder.finished(), "corrupt command",
              bytes.size(), number);
-  if (const auto* raise = std::get_if<RaiseLevelOp>(&command.op))
+  if (const auto* raise = std::get_if<RaiseLevelOp>(&command.op)) {
     KJ_REQUIRE(raise->floor <= kFeatureLevelMax, "corrupt command", raise->floor);
+  }
   return command;
 }
 

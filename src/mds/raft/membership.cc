@@ -40,7 +40,7 @@ void Membership::taskFailed(kj::Exception&& exception) {
 
 // ---- adding ----
 
-kj::Promise<Membership::Answer> Membership::add(std::string address) {
+kj::Promise<Membership::Answer> Membership::add(std::string address, LevelRefusal refusal) {
   if (changing_) co_return Answer{EBUSY, "another membership change of this MDT is in progress"};
   changing_ = true;
   KJ_DEFER(changing_ = false);
@@ -50,6 +50,8 @@ kj::Promise<Membership::Answer> Membership::add(std::string address) {
   } catch (const kj::Exception& exception) {
     co_return Answer{EHOSTUNREACH, address + ": " + words(exception)};
   }
+  // Checked in the same step of the event loop that makes it a member, which an upgrade then sees.
+  if (candidate.wrong.empty()) candidate.wrong = refusal(candidate.highestLevel);
   if (!candidate.wrong.empty()) co_return Answer{EINVAL, address + ": " + candidate.wrong};
   auto there = replica_.members();
   auto* known = find(there, candidate.member.id);
@@ -75,6 +77,7 @@ kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
   auto status = response.getStatus();
   Candidate candidate{.member = decode(status.getSelf())};
   candidate.member.address = address;
+  candidate.highestLevel = connection->greeting.highestLevel;
   if (text(status.getFsname()) != identity_.fsname)
     candidate.wrong = "it belongs to file system " + std::string(text(status.getFsname()));
   else if (status.getMdtIndex() != identity_.mdtIndex)

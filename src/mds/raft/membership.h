@@ -4,6 +4,7 @@
 
 #include <kj/async-io.h>
 
+#include <functional>
 #include <string>
 
 #include "mds/raft/replica.h"
@@ -20,7 +21,9 @@ class Membership final : private kj::TaskSet::ErrorHandler {
     std::string message;
   };
   // Gives an empty replica a copy and then a vote: that takes as long as the copy does.
-  kj::Promise<Answer> add(std::string address);
+  // `refusal` says why a program with that highest level may not join, or returns nothing.
+  using LevelRefusal = std::function<std::string(FeatureLevel highest)>;
+  kj::Promise<Answer> add(std::string address, LevelRefusal refusal);
   kj::Promise<Answer> remove(ReplicaId replica);
   // Resolves when this one does not lead any more, or still does after some seconds.
   kj::Promise<Answer> handOver(ReplicaId to);
@@ -33,6 +36,7 @@ class Membership final : private kj::TaskSet::ErrorHandler {
   struct Candidate {
     Member member;
     std::string wrong;  // why it cannot be one
+    FeatureLevel highestLevel = 0;
   };
   kj::Promise<Candidate> meet(std::string address);
   kj::Promise<bool> isFilled(Member member);

@@ -22,6 +22,10 @@ kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
   auto greeting = co_await timer.timeoutAfter(kPatience, hello.send());
   const auto mismatch = protocolMismatch(greeting);
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
+  connection->greeting = {.fsname = greeting.getFsname().cStr(),
+                          .mdtIndex = greeting.getMdtIndex(),
+                          .highestLevel = greeting.getHighestLevel(),
+                          .floor = greeting.getFloor()};
   for (auto server : greeting.getServers())
     if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
   // Starts the lookups that a failover will need. They go on without the promises.

@@ -10,6 +10,7 @@
 #include "mds.capnp.h"
 #include "mds/model/log_entry.h"
 #include "mds/net/network.h"
+#include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::mds {
 
@@ -18,6 +19,13 @@ struct ReplicaIdentity {
   Member self;
   std::string fsname;
   uint16_t mdtIndex = 0;
+};
+
+// From a server's reply to hello.
+struct ServerGreeting {
+  std::string fsname;
+  uint16_t mdtIndex = 0;
+  FeatureLevel highestLevel = 0, floor = 0;
 };
 
 struct ReplicaConnection {
@@ -29,6 +37,7 @@ struct ReplicaConnection {
   trainfs::rpc::Mds::Client mds;
   trainfs::rpc::Replica::Client replica = nullptr;
   std::vector<std::string> servers;  // of its MDT, as it says; none if it is the only one
+  ServerGreeting greeting;
 };
 
 // Only greeted. Rejects when it cannot be reached within some seconds, or is of another version.

@@ -14,6 +14,7 @@
 #include "mds/rpc/peer_rpc.h"
 #include "mds/rpc/replica_rpc.h"
 #include "mds/rpc/session_rpc.h"
+#include "mds/rpc/upgrade_rpc.h"
 #include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
 #include "trainfs/base/logging.h"
@@ -33,6 +34,7 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> hello(HelloContext context) override {
     endpoint_->requireRunning();
     auto results = context.getResults();
+    peerLevel_ = context.getParams().getHighestLevel();
     const auto floor = featureLevels(*endpoint_->store.snapshot()).floor;
     results.setProtocolVersion(protocolVersionAt(floor));
     results.setHighestLevel(kFeatureLevelMax);
@@ -113,6 +115,9 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> statistics(StatisticsContext context) override {
     return runForRoot(context, &MdsRpc::runStatistics);
   }
+  kj::Promise<void> upgrade(UpgradeContext context) override {
+    return runForRoot(context, &MdsRpc::runUpgrade);
+  }
   // Not guarded: it is answered when this replica does not lead any more.
   kj::Promise<void> handOver(HandOverContext context) override {
     if (!peer_.isRoot()) return refuse(context);
@@ -158,6 +163,7 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> runPeer(PeerContext context);
   kj::Promise<void> runConfig(ConfigContext context);
   kj::Promise<void> runStatistics(StatisticsContext context);
+  kj::Promise<void> runUpgrade(UpgradeContext context);
   static void answerWith(const Membership::Answer& answer, auto& context) {
     context.getResults().setError(answer.error);
     context.getResults().setMessage(answer.message.c_str());
@@ -178,6 +184,7 @@ class MdsRpc final : public rpc::Mds::Server {
   const std::shared_ptr<bool> served_;
   ConnectionLimit::Slot slot_{endpoint_->connections};
   std::optional<uint64_t> greetedIn_;  // the term that `hello` has told
+  FeatureLevel peerLevel_ = 0;         // the highest that the peer has reported in `hello`
   std::shared_ptr<uint32_t> waiting_ = std::make_shared<uint32_t>(0);
 };
 
@@ -186,8 +193,12 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   auto core = endpoint_->leading();
   auto request = context.getParams().getRequest();
   OpenedSession opened;
+  const FeatureLevel peerLevel = peerLevel_;
+  const LevelService::Joining joining(core->levels, peerLevel);
   if (auto wrong = endpoint_->wrongFsname(text(request.getFsname())); !wrong.empty()) {
     opened = {.error = EINVAL, .message = wrong};
+  } else if (auto tooOld = core->levels.refusal(peerLevel); !tooOld.empty()) {
+    opened = {.error = EPROTO, .message = tooOld};
   } else if (request.getClientName().size() > kTextBytesMax || !request.hasCallback()) {
     opened = {.error = EINVAL,
               .message = "a session needs a callback and a name of at most 1024 bytes"};
@@ -222,6 +233,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   if (!opened.session) co_return;
   *served_ = true;
   auto& session = *opened.session;
+  session.highestLevel = peerLevel;
   out.setSession(makeSessionRpc(core, opened.session, opened.attachment));
   out.setId(session.id.value);
   out.setEpoch(session.epoch);
@@ -235,11 +247,18 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
 
 kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
   Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  const FeatureLevel peerLevel = peerLevel_;
+  if (auto tooOld = core->levels.refusal(peerLevel); !tooOld.empty())
+    co_return answerWith({EPROTO, tooOld}, context);
+  const LevelService::Joining joining(core->levels, peerLevel);
+  const uint32_t index = context.getParams().getRequest().getIndex();
   bool leased =
       co_await mds::registerOst(endpoint_, peer_.host, context.getParams(), context.getResults());
   if (!leased) co_return;
   *served_ = true;
   slot_.take();
+  core->levels.ostRegistered(index, peerLevel);
 }
 
 kj::Promise<void> MdsRpc::status(StatusContext context) {
@@ -417,8 +436,11 @@ kj::Promise<void> MdsRpc::mendStore(MendStoreContext context) {
 
 kj::Promise<void> MdsRpc::runAddReplica(AddReplicaContext context) {
   Waiting waiting(waiting_);
-  auto answer =
-      co_await endpoint_->membership.add(std::string(text(context.getParams().getAddress())));
+  auto refusal = [core = endpoint_->leading()](FeatureLevel highest) {
+    return core->levels.refusal(highest);
+  };
+  auto answer = co_await endpoint_->membership.add(
+      std::string(text(context.getParams().getAddress())), refusal);
   // The next thing may be that the only server goes which the other MDTs know.
   if (auto core = endpoint_->core; core && answer.error == 0) co_await core->mdts.othersLearned();
   answerWith(answer, context);
@@ -450,6 +472,8 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   if (auto wrong = endpoint_->wrongFsname(text(params.getFsname())); !wrong.empty())
     co_return refuse(EINVAL, wrong);
   if (core->mdtIndex != 0) co_return refuse(EINVAL, "this server does not serve MDT0000");
+  if (auto tooOld = core->levels.refusal(peerLevel_); !tooOld.empty())
+    co_return refuse(EPROTO, tooOld);
   MdtRecord record{
       .index = static_cast<uint16_t>(in.getIndex()), .id = params.getId(), .servers = {}};
   if (params.getServers().size() > kMdtServersMax) co_return refuse(EINVAL, "too many servers");
@@ -467,6 +491,7 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   if (!good) co_return refuse(good.errnoOrZero(), "malformed registration");
   auto mdts = core->mdts.addresses();
   encode(mdts, results.initMdts(mdts.size()));
+  results.setFeatureLevel(core->levels.stored().level);
   if (auto root = findInode(*core->store().snapshot(), kRootInode))
     results.setLayout(bytes(root->layout));
 }
@@ -502,6 +527,11 @@ kj::Promise<void> MdsRpc::runStatistics(StatisticsContext context) {
     osts[i].setError(figures[i].error);
     osts[i].setText(figures[i].text.c_str());
   }
+}
+
+kj::Promise<void> MdsRpc::runUpgrade(UpgradeContext context) {
+  Waiting waiting(waiting_);
+  co_await runUpgradeStep(endpoint_->leading(), context.getParams(), context.getResults());
 }
 
 }  // namespace

@@ -31,6 +31,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       changelog(store_, commands, choices, timer_, options),
       mdts(parts.network, store_, commands, options, parts.servers),
       config(store_, commands, osts, timer_),
+      levels({parts.network, store_, commands, osts, sessions, mdts}),
       quotas({store_, commands, mdts, timer_},
              [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); }),
       links(parts.network, mdts, fsname, options.silenceMax + options.patience),
@@ -65,6 +66,7 @@ Core::Core(const Parts& parts, ServerOptions given)
   tasks_->add(reaper.run());
   tasks_->add(ended.run());
   tasks_->add(changelog.run());
+  tasks_->add(levels.run());
   tasks_->add(mdts.run());
   tasks_->add(participant.run());
   tasks_->add(quotas.run());

@@ -19,6 +19,7 @@
 #include "mds/multi_mdt/mdt_links.h"
 #include "mds/multi_mdt/participant.h"
 #include "mds/multi_mdt/quota_exchange.h"
+#include "mds/service/level_service.h"
 #include "mds/service/operations.h"
 #include "mds/session/ended_sessions.h"
 #include "mds/session/glimpse.h"
@@ -86,6 +87,7 @@ class Core final : private kj::TaskSet::ErrorHandler {
   ChangelogService changelog;
   MdtTable mdts;
   ConfigService config;
+  LevelService levels;
   QuotaExchange quotas;
   MdtLinks links;
   PromisedInodes promised;

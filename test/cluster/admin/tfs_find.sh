@@ -58,6 +58,7 @@ set_arguments() {
   case $1 in
     df | fsck | osts | mdts | features | stats | quota | changelog | changelog_register | get_param) arguments=("$mnt") ;;
     check) arguments=(all "$mnt") ;;
+    upgrade) arguments=(--status "$mnt") ;;
     mds) arguments=(status "$mnt") ;;
     pool) arguments=(list "$mnt") ;;
     fid2path) arguments=("$mnt" "$("$tfs" path2fid "$strange")") ;;

@@ -73,6 +73,7 @@ void MdsConnection::greet() {
   KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),
              "the server belongs to a different file system", greeting.getFsname());
   mdtIndex_ = greeting.getMdtIndex();
+  leads_ = greeting.getTerm() != 0;
   servers_.clear();
   for (auto server : greeting.getServers()) {
     HostPort at;

@@ -29,6 +29,7 @@ class MdsConnection {
 
   rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
   uint16_t mdtIndex() const { return mdtIndex_; }
+  bool leads() const { return leads_; }
   // All servers of the MDT, as this one says; none if it is the only one.
   const std::vector<MdsAddress>& servers() const { return servers_; }
 
@@ -60,6 +61,7 @@ class MdsConnection {
   kj::Own<kj::AsyncIoStream> stream_;
   kj::Own<capnp::TwoPartyClient> client_;
   uint16_t mdtIndex_ = 0;
+  bool leads_ = false;
   std::vector<MdsAddress> servers_;
 };
 

@@ -1,0 +1,107 @@
+#include "tfs/admin/upgrade_client.h"
+
+#include <cerrno>
+#include <chrono>
+#include <functional>
+#include <thread>
+
+#include "tfs/access/mds_connection.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr std::chrono::seconds kElectionWaitMax{15};
+constexpr std::chrono::milliseconds kElectionPoll{250};
+
+// Runs the request on the leader of the MDT. Waits for an election if some replica is up.
+void askLeader(MdtLevels& mdt,
+               const std::function<void(MdsConnection&, const MdsAddress&)>& request) {
+  const auto deadline = std::chrono::steady_clock::now() + kElectionWaitMax;
+  mdt.error = 0;
+  for (bool reached = false;;) {
+    const auto errors = askServers(
+        mdt.source,
+        [&](MdsConnection& connection, const MdsAddress& server) {
+          reached = true;
+          KJ_REQUIRE(connection.leads(), "this replica is not the leader of the MDT");
+          request(connection, server);
+        },
+        AskAs::kRoot);
+    if (errors.empty()) return;
+    if (!reached || std::chrono::steady_clock::now() >= deadline) {
+      mdt.error = ENOTCONN;
+      mdt.message = errors;
+      return;
+    }
+    std::this_thread::sleep_for(kElectionPoll);
+  }
+}
+
+rpc::UpgradeStep wireStep(UpgradeStep step) {
+  if (step == UpgradeStep::kCheck) return rpc::UpgradeStep::CHECK;
+  return step == UpgradeStep::kRaiseFloor ? rpc::UpgradeStep::RAISE_FLOOR
+                                          : rpc::UpgradeStep::ACTIVATE;
+}
+
+void takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
+  if (reply.getError() != 0 && reply.getError() != EBUSY) {
+    mdt.error = reply.getError();
+    mdt.message = mdt.error == EPERM ? "only root may run this command" : "the request is invalid";
+    return;
+  }
+  const auto status = reply.getStatus();
+  mdt.levels = {.floor = status.getFloor(), .level = status.getLevel()};
+  for (auto blocker : status.getBlockers())
+    mdt.blockers.push_back({blocker.getKind().cStr(), blocker.getName().cStr(),
+                            blocker.getReason().cStr(), blocker.getTransient()});
+  mdt.unlistedBlockers = status.getBlockerCount() - status.getBlockers().size();
+}
+
+}  // namespace
+
+std::vector<MdtLevels> listMdts(const Mount& mount) {
+  MdtLevels first{.source = mount};
+  std::vector<MdtLevels> all;
+  askLeader(first, [&](MdsConnection& connection, const MdsAddress& /*server*/) {
+    if (connection.mdtIndex() != 0) {
+      first.error = EINVAL;
+      first.message =
+          "this server does not serve MDT0000; give the mount source of the file system";
+      return;
+    }
+    auto reply = connection.call(connection.mds().statusRequest());
+    for (auto mdt : reply.getStatus().getMap().getMdts()) {
+      if (mdt.getIndex() == 0) continue;
+      MdtLevels other{.index = mdt.getIndex(), .source = mount};
+      other.source.servers.clear();
+      for (auto address : mdt.getServers())
+        for (const auto& server : parseServers(address.cStr()))
+          other.source.servers.push_back(server);
+      all.push_back(std::move(other));
+    }
+  });
+  all.insert(all.begin(), std::move(first));
+  return all;
+}
+
+void requestStep(MdtLevels& mdt, UpgradeStep step, bool allowDownOsts) {
+  mdt.blockers.clear();
+  mdt.unlistedBlockers = 0;
+  askLeader(mdt, [&](MdsConnection& connection, const MdsAddress& server) {
+    KJ_REQUIRE(connection.mdtIndex() == mdt.index, "the server serves a different MDT");
+    auto request = connection.mds().upgradeRequest();
+    request.setStep(wireStep(step));
+    request.setLevel(kFeatureLevelMax);
+    request.setAllowDownOsts(allowDownOsts);
+    try {
+      takeReply(connection.callWithPatience(request), mdt);
+    } catch (const kj::Exception& exception) {
+      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;
+      mdt.blockers.push_back({"replica", nameOf(server),
+                              "supports only feature level 0; restart this MDS with the new "
+                              "program, then check the OSTs and clients"});
+    }
+  });
+}
+
+}  // namespace trainfs::tfs
