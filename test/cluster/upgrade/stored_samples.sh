@@ -1,0 +1,64 @@
+# Targets that earlier releases wrote (test/samples), cleanly stopped and crashed, open with all their contents, and
+# can be upgraded. Without arguments this runs itself for each sample.
+# Duration: 30 s
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/upgrades.sh
+. "$ROOT/test/lib/harness/upgrades.sh"
+
+if [ $# = 0 ]; then
+  unshare --net true || skip "this machine does not allow network namespaces"
+  [ -e /dev/fuse ] || skip "there is no /dev/fuse"
+  run_samples() {
+    local sample
+    for sample in "$@"; do
+      mkdir "$WORK/${sample##*/}"
+      WORK=$WORK/${sample##*/} bash "$0" "$sample" || fail "$sample"
+    done
+  }
+  # A crashed sample spends most of its time waiting for the lease of its dead client.
+  jobs=() status=0
+  for sample in "$ROOT"/test/samples/*-crashed.tar.gz; do
+    run_samples "$sample" &
+    jobs+=($!)
+  done
+  run_samples "$ROOT"/test/samples/*-clean.tar.gz &
+  for job in "${jobs[@]}" $!; do wait "$job" || status=1; done
+  exit $status
+fi
+
+# The targets store the addresses that their servers had, which may be those of another test now.
+in_own_network "$0" "$@"
+cd "$WORK"
+mkdir "$cluster"
+tar -C "$cluster" --numeric-owner -xpzf "$1"
+name=${1##*/}
+level=0
+[[ ! $name =~ ^level([0-9]+)- ]] || level=${BASH_REMATCH[1]}
+
+has_its_contents() {
+  python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >found
+  diff "$cluster/tree" found || fail "$name: the tree differs"
+  grep -q OST0001 <("$tfs" pool list flash "$mnt") || fail "$name: the pool is lost"
+  grep -qw 777 <("$tfs" quota -u 1234 "$mnt") || fail "$name: the quota is lost"
+  "$tfs" changelog "$mnt" >/dev/null # It can be empty: the MDS deregisters a user that has been idle for 30 days.
+  [[ $name != *-crashed.* ]] || expect synced cat "$mnt/being_written"
+  "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
+}
+
+start_cluster 2
+until_true 60 all_servers_up
+until_true 60 levels_are "$level/$level $level/$level"
+# Mutations on both MDTs evict the dead client.
+mkdir "$mnt/new"
+chmod 755 "$mnt/tree" &
+chmod 755 "$mnt/tree/first"
+wait $!
+has_its_contents
+
+"$tfs" upgrade "$mnt" >/dev/null
+until_true 60 levels_are "1/1 1/1"
+echo written >"$mnt/new/file"
+minicluster remount "$mnt"
+has_its_contents
+expect written cat "$mnt/new/file"

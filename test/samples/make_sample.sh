@@ -1,0 +1,85 @@
+#!/bin/bash
+# make_sample.sh NAME clean|crashed [upgraded]: writes test/samples/NAME.tar.gz with the programs in TRAINFS_BUILD
+# (default: build/). `upgraded` formats at level 0 and runs `tfs upgrade` last, so that the log ends with it. Needs root.
+#
+# A sample is a minicluster directory with two MDTs and two OSTs, and `tree`, the output of list_tree.py.
+# Never replace a sample: it stands for the targets that users have. Add new ones for each feature level.
+ROOT=$(realpath "$(dirname "$0")/../..")
+export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/upgrades.sh
+. "$ROOT/test/lib/harness/upgrades.sh"
+sample=$ROOT/test/samples/${1:?NAME}.tar.gz ending=${2:?clean or crashed} upgraded=${3:-}
+[ ! -e "$sample" ] || fail "$sample exists"
+in_own_network "$(realpath "$0")" "$@"
+
+# text BYTES: data that compresses well, but differs from block to block.
+text() { python3 -c 'import sys; n = int(sys.argv[1]); print("".join(f"{i:<1023}\n" for i in range(n // 1024 + 1))[:n], end="")' "$1"; }
+
+fill_tree() {
+  "$tfs" mkdir -i 0 first
+  "$tfs" mkdir -i 1 second
+  "$tfs" mkdir -c 2 striped
+  for number in $(seq 12); do echo "$number" >"striped/$number"; done
+  "$tfs" setstripe -c 2 -S 64K first/wide
+  text 300000 >first/wide
+  "$tfs" setstripe -E 64K -L mdt -E -1 -c 2 -S 64K first/components
+  text 150000 >first/components
+  "$tfs" setstripe -E 64K -L mdt -E -1 -c 1 second/on_the_mdt
+  text 1000 >second/on_the_mdt
+  text 200000 >second/truncated
+  truncate -s 70001 second/truncated
+  echo end | dd of=second/sparse bs=1M seek=3 status=none
+  echo moved >first/moving
+  mv first/moving second/moved
+  ln first/wide second/link_across_mdts
+  ln -s ../first/wide second/symlink
+  mkfifo first/fifo
+  mknod first/device c 1 3
+  touch -d 2001-02-03T04:05:06.789Z first/empty first/$'not utf-8 \xe9'
+  echo gone >first/removed
+  rm first/removed
+  setfattr -n user.label -v value first/wide
+  setfacl -m u:1234:r second/moved
+  setfacl -d -m g:4321:rx second
+  chown 1234:4321 first/components
+  chmod 4751 first/components
+}
+
+trap 'minicluster down' EXIT
+minicluster up --mdts 2 --osts 2 --mount "$mnt" ${upgraded:+--feature-level 0} >/dev/null
+until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
+"$tfs" changelog_register -u indexer "$mnt" >/dev/null
+"$tfs" pool new flash "$mnt"
+"$tfs" pool add flash OST0001 "$mnt"
+"$tfs" setquota -u 1234 -I 777 "$mnt"
+(cd "$mnt/tree" && fill_tree)
+find "$mnt/tree" -type f -exec sync {} +
+python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
+if [ "$ending" = crashed ]; then
+  # The client dies with a file that it is writing and one that it has unlinked.
+  exec 8>"$mnt/being_written" 9>"$mnt/unlinked"
+  echo orphan >&9
+  rm "$mnt/unlinked"
+  echo synced >&8
+  sync "$mnt/being_written"
+fi
+[ -z "$upgraded" ] || "$tfs" upgrade "$mnt"
+if [ "$ending" = crashed ]; then
+  for name in mds0 mdt1 ost0 ost1 client0; do minicluster kill "$name"; done
+  exec 8>&- 9>&-
+fi
+minicluster down
+trap - EXIT
+
+python3 - "$cluster/minicluster.json" <<'PYTHON'
+import json, sys
+nodes = json.load(open(sys.argv[1]))["nodes"]
+json.dump({"nodes": {name: node for name, node in nodes.items() if node["kind"] != "client"}}, open(sys.argv[1], "w"))
+PYTHON
+# The log segments are mostly zeros.
+cp -a --sparse=always "$cluster" "$WORK/packed"
+tar -C "$WORK/packed" --format=posix --sparse --numeric-owner -c minicluster.json tree mds0 mdt1 ost0 ost1 | gzip -9 >"$sample"
+rm -r "$WORK"
+ls -l "$sample"
