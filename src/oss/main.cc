@@ -28,7 +28,8 @@ struct Config {
   std::string advertise, metricsListen;
   std::string node, rack;
   uint32_t workers = std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u);
-  uint32_t connectionsMax = 1024;
+  uint32_t connectionsMax = 0;
+  uint32_t idleSeconds = WorkerConfig().idleTimeout.count();
   uint32_t spinMicroseconds = kSpinMicroseconds;
   bool acceptOlderCopy = false;
   std::vector<std::string> directories;
@@ -56,8 +57,10 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("rack", config.rack, "name of this machine's rack or other failure domain",
               checkPlaceName);
   options.add("workers", config.workers, "number of data worker threads", 1, kOstPortsMax);
-  options.add("max-connections", config.connectionsMax, "maximum number of client connections", 16,
-              65536);
+  options.add("max-connections", config.connectionsMax,
+              "maximum number of client connections (0: half the limit on open files)", 0, 1 << 20);
+  options.add("idle-timeout", config.idleSeconds,
+              "seconds after which an unused client connection is closed", 1, 86400);
   options.add("spin-us", config.spinMicroseconds,
               "microseconds that a busy worker polls for more work before it sleeps", 0,
               kSpinMicrosecondsMax);
@@ -151,6 +154,19 @@ std::string advertisedHost(const Config& config, const DataPorts& ports) {
   return isAnyHost(ports.host) ? "" : ports.host;
 }
 
+// Half of the descriptors are for connections, and a quarter for object files.
+uint32_t connectionLimit(const Config& config, size_t descriptors) {
+  uint32_t share = std::min<size_t>(descriptors / 2, 1 << 20);
+  uint32_t limit = config.connectionsMax != 0 ? config.connectionsMax : share;
+  if (limit > share)
+    spdlog::warn(
+        "max-connections is {}, but the limit of {} open files leaves room for {} connections; "
+        "raise it (LimitNOFILE, ulimit -Hn)",
+        limit, descriptors, share);
+  spdlog::info("accepting up to {} client connections", limit);
+  return limit;
+}
+
 // Each OST says by itself when it serves.
 std::string describe(const std::vector<std::unique_ptr<Ost>>& osts, const DataPorts& ports) {
   std::string text = "listening on data ports";
@@ -175,10 +191,12 @@ int serve(ServerProcess& process, const Config& config) {
   Control control(io.provider->getNetwork(), io.provider->getTimer(), controlConfig, osts,
                   sessions);
 
+  uint32_t connectionsMax = connectionLimit(config, process.descriptorsMax());
   std::vector<std::unique_ptr<WorkerThread>> workers;
   for (uint32_t i = 0; i < config.workers; ++i) {
     WorkerConfig worker{.number = i, .count = config.workers};
-    worker.connectionsMax = std::max(1u, config.connectionsMax / config.workers);
+    worker.connectionsMax = std::max(1u, connectionsMax / config.workers);
+    worker.idleTimeout = std::chrono::seconds(config.idleSeconds);
     worker.spinMicroseconds = config.spinMicroseconds;
     // A quarter of the descriptors for object files, over all workers and OSTs.
     worker.limits.descriptors = std::clamp<size_t>(

@@ -53,6 +53,14 @@ void fillWorker(MetricsPage& page, const std::string& number, const WorkerStatis
   MetricsPage::Labels labels{{"worker", number}};
   page.gauge("trainfs_oss_connections", "Number of client connections.", labels,
              static_cast<double>(figures.connections.value()));
+  page.gauge("trainfs_oss_connections_limit", "Maximum number of client connections.", labels,
+             static_cast<double>(figures.connectionsMax.value()));
+  page.counter("trainfs_oss_connections_refused_total",
+               "Connections refused at the connection or descriptor limit.", labels,
+               figures.refused.value());
+  page.counter("trainfs_oss_connections_closed_idle_total",
+               "Idle connections closed after the idle timeout or to make room.", labels,
+               figures.closedIdle.value());
   page.gauge("trainfs_oss_requests_executing",
              "Number of requests that are executing or waiting for other requests.", labels,
              static_cast<double>(figures.executing.value()));

@@ -15,12 +15,17 @@ std::vector<std::string> fuzz::seeds() {
 
 namespace {
 
+bool isSkipped(const BulkHeader& header) {
+  return header.requestId % 2 == 0;
+}
+
 // All that a stream came to.
 std::string readAll(const fuzz::Stream& stream, bool inPieces) {
   fuzz::Pieces pieces(stream, inPieces);
   oss::FrameReader reader;
   std::string found;
   std::unique_ptr<std::byte[]> payload;
+  std::vector<std::byte> scratch(100);
   while (true) {
     switch (reader.next()) {
       case Step::kMore: {
@@ -34,7 +39,10 @@ std::string readAll(const fuzz::Stream& stream, bool inPieces) {
       case Step::kHead:
         require(reader.header().payloadBytes <= kBulkPayloadBytesMax);
         payload = std::make_unique_for_overwrite<std::byte[]>(reader.header().payloadBytes);
-        reader.setPayload({payload.get(), reader.header().payloadBytes});
+        if (isSkipped(reader.header()))
+          reader.skipPayload(scratch);
+        else
+          reader.setPayload({payload.get(), reader.header().payloadBytes});
         break;
       case Step::kFrame: {
         auto& header = reader.header();
@@ -42,7 +50,8 @@ std::string readAll(const fuzz::Stream& stream, bool inPieces) {
         for (auto& extent : reader.extents())
           found.append(reinterpret_cast<const char*>(&extent), sizeof extent);
         for (uint64_t sum : reader.sums()) found += std::to_string(sum);
-        found += std::to_string(blockSum(payload.get(), header.payloadBytes));
+        if (!isSkipped(header))
+          found += std::to_string(blockSum(payload.get(), header.payloadBytes));
         break;
       }
       case Step::kBroken:

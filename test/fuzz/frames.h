@@ -73,7 +73,18 @@ inline std::vector<std::string> legalFrames(bool replies) {
     refused.status = BulkStatus::kIoError;
     refused.errorCode = 5;
     frames.push_back(makeFrame(refused, {}));
+    frames.push_back(makeFrame(makeNotice(kBulkNoticeRefused, 1024), {}));
   }
+  auto shared = [&](BulkOp op, uint32_t lane) {
+    BulkHeader result = header(op);
+    result.version = kBulkVersionShared;
+    result.ost = result.chain = 2;
+    result.lane = lane;
+    return result;
+  };
+  frames.push_back(makeFrame(shared(BulkOp::kHello, channelLane(2, 1)), {}));
+  frames.push_back(makeFrame(shared(BulkOp::kReserve, 700), {}));
+  frames.push_back(makeFrame(shared(BulkOp::kWrite, 0), two, replies ? "" : data));
   return frames;
 }
 
@@ -83,14 +94,15 @@ inline size_t mendHead(std::span<uint8_t> bytes) {
   BulkHeader header;
   std::memcpy(&header, bytes.data(), sizeof header);
   header.magic = kBulkMagic;
-  header.version = kBulkVersion;
+  if (header.version != kBulkVersionShared) header.version = kBulkVersion;
+  bool reserves = header.version == kBulkVersionShared && header.op == BulkOp::kReserve;
   constexpr BulkOp kOps[] = {BulkOp::kHello, BulkOp::kRead, BulkOp::kWrite,    BulkOp::kPunch,
                              BulkOp::kSync,  BulkOp::kStat, BulkOp::kSeekData, BulkOp::kSeekHole};
-  header.op = kOps[static_cast<uint8_t>(header.op) % std::size(kOps)];
+  if (!reserves) header.op = kOps[static_cast<uint8_t>(header.op) % std::size(kOps)];
   header.status = BulkStatus::kOk;
   header.flags &= kBulkReply;
   header.errorCode = 0;
-  header.ost = 0;
+  if (header.version == kBulkVersion) header.ost = 0;
   size_t extents = std::min<size_t>(header.extentCount % (kBulkExtentsMax + 1),
                                     (bytes.size() - sizeof header) / sizeof(BulkExtent));
   bool reply = header.flags & kBulkReply;
@@ -112,7 +124,7 @@ inline size_t mendHead(std::span<uint8_t> bytes) {
     pieces += blockPieces(extent.offsetBytes, extent.lengthBytes);
   }
   bool payload = header.op == (reply ? BulkOp::kRead : BulkOp::kWrite);
-  header.extentCount = static_cast<uint16_t>(header.op == BulkOp::kHello ? 0 : extents);
+  header.extentCount = static_cast<uint16_t>(header.op == BulkOp::kHello || reserves ? 0 : extents);
   header.payloadBytes = payload ? bytesOfAll : 0;
   header.sumCount = static_cast<uint16_t>(payload ? pieces : 0);
   std::memcpy(bytes.data(), &header, sizeof header);

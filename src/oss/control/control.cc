@@ -280,6 +280,7 @@ bool Control::fillStats(uint32_t number, rpc::OstStats::Builder stats) {
     return false;
   }
   encodeSpace(*space, stats);
+  encodeConnections(connectionStats(workers_), stats.initConnections());
   return true;
 }
 

@@ -211,6 +211,7 @@ class OssControlServer final : public rpc::OssControl::Server {
   kj::Promise<void> statistics(StatisticsContext context) override {
     std::string text;
     appendSince(text, workers_.front()->statistics().since);
+    appendCounter(text, "connections.refused", connectionStats(workers_).refused);
     for (auto& worker : workers_) append(text, worker->statistics().osts[ost_]);
     context.getResults().setText(text.c_str());
     return kj::READY_NOW;

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <iterator>
 
 #include "oss/data/data_worker.h"
 #include "trainfs/base/logging.h"
@@ -12,13 +13,13 @@
 
 namespace trainfs::oss {
 
-Connection::Connection(DataWorker& worker, int socket, std::string peer, uint64_t serial)
+Connection::Connection(DataWorker& worker, int socket, std::string peer)
     : worker_(worker),
       socket_(socket),
       peer_(std::move(peer)),
-      serial_(serial),
+      serial_(worker.nextSerial()),
       writer_(worker.reactor(), socket),
-      verified_(worker.ostCount(), 0),
+      waiter_(worker.buffers()),
       requestOver_(worker.reactor()),
       wakeSender_(worker.reactor()),
       senderOver_(worker.reactor()),
@@ -28,25 +29,46 @@ Connection::~Connection() {
   ::close(socket_);
 }
 
-Task<> Connection::run() {
+Task<> Connection::run(ConnectionTable::Place place) {
+  place_ = place;
   spawn(send());
   co_await receive();
+  if (request_) {
+    request_.reset();
+    --inFlight_;
+  }
   while (inFlight_ > 0) co_await requestOver_;
+  for (auto& channel : channels_) channel->close();
   sendFinished_ = true;
   wakeSender_.pulse();
   co_await senderOver_;
-  worker_.remove(*this);
+  worker_.connections().remove(place_);
 }
 
 void Connection::close(const std::string& reason) {
   if (closing_) return;
   spdlog::log(greeted_ ? spdlog::level::info : spdlog::level::warn, "{}: connection closed: {}",
               peer_, reason);
+  shutDown();
+}
+
+void Connection::closeIdle() {
+  spdlog::debug("{}: closing the idle connection", peer_);
+  worker_.statistics().closedIdle.add();
+  // The client copes without the notice, so it need not arrive.
+  BulkHeader notice = makeNotice(kBulkNoticeIdle);
+  ::send(socket_, &notice, sizeof notice, MSG_DONTWAIT | MSG_NOSIGNAL);
+  shutDown();
+}
+
+void Connection::shutDown() {
   closing_ = true;
+  worker_.connections().setIdle(place_, false);
   shutdown(socket_, SHUT_RDWR);
+  waiter_.cancel();
+  for (auto& channel : channels_) channel->close();
   requestOver_.pulse();
   wakeSender_.pulse();
-  worker_.executionOver();  // it may itself wait for older ones to end
 }
 
 void Connection::finish() {
@@ -54,15 +76,18 @@ void Connection::finish() {
   shutdown(socket_, SHUT_RD);
 }
 
-void Connection::closeIfStalled(Instant now) {
+void Connection::tick(Instant now, bool contended) {
+  auto stallMax = contended ? kContendedStallMax : kStallMax;
   bool idle = greeted_ && reader_.betweenFrames();
-  if (receiving_ && !idle && now - receivingSince_ > (greeted_ ? kStallMax : kGreetingMax))
+  if (receiving_ && !idle && now - receivingSince_ > (greeted_ ? stallMax : kGreetingMax) &&
+      (greeted_ || hellos_ == 0))
     close(greeted_ ? "the client stalled in the middle of a frame"
                    : "timed out waiting for the hello");
-  if (greeting_ && !greeted_ && !finishing_ && peerIsGone())
+  if (hellos_ > 0 && !shared() && !finishing_ && peerIsGone())
     close("the client disconnected before the reply to its hello");
-  if (now - writer_.waitingSince().value_or(now) > kStallMax)
+  if (now - writer_.waitingSince().value_or(now) > stallMax)
     close("the client is not reading its replies");
+  for (auto& channel : channels_) channel->expireReservation(now);
 }
 
 // Nobody receives from it while its hello waits, maybe for a disk.
@@ -79,8 +104,7 @@ Task<> Connection::receive() {
         if (!co_await receiveMore()) co_return;
         break;
       case FrameReader::Step::kHead:
-        co_await takeBuffer();
-        reader_.setPayload(buffer_.memory().first(reader_.header().payloadBytes));
+        co_await handleHead();
         break;
       case FrameReader::Step::kFrame:
         co_await handleFrame();
@@ -92,21 +116,11 @@ Task<> Connection::receive() {
   }
 }
 
-Task<> Connection::takeBuffer() {
-  auto begun = std::chrono::steady_clock::now();
-  size_t bytes = Request::bufferBytes(reader_.header(), reader_.extents());
-  while (charged_ > 0 && charged_ + bytes > kBufferShare) co_await requestOver_;
-  if (bytes > 0) buffer_ = co_await worker_.buffers().take(bytes);
-  charge_ = bytes;
-  waitedForBuffer_ = std::chrono::steady_clock::now() - begun;
-}
-
 // False: the stream is over.
 Task<bool> Connection::receiveMore() {
   if (finishing_) co_return false;
   auto space = reader_.space();
-  bool payload = space.data() >= buffer_.memory().data() &&
-                 space.data() < buffer_.memory().data() + buffer_.memory().size();
+  bool payload = request_ != nullptr;
   receiving_ = true;
   receivingSince_ = std::chrono::steady_clock::now();
   int result = co_await worker_.reactor().operate([&](io_uring_sqe* sqe) {
@@ -120,103 +134,106 @@ Task<bool> Connection::receiveMore() {
   }
   if (!closing_ && !finishing_ && (result < 0 || !reader_.betweenFrames()))
     close(result < 0 ? std::strerror(-result) : "end of stream in the middle of a frame");
+  // A hello can wait for a hung disk, and nobody would read its reply.
+  if (hellos_ > 0 && !finishing_) close("the client disconnected before the reply to its hello");
   co_return false;
 }
 
-Task<> Connection::handleFrame() {
+bool Connection::isFull() const {
+  if (!shared()) return inFlight_ >= kBulkChannelRequestsMax;
+  return replies_.size() >= kRepliesMax || hellos_ >= kHellosMax;
+}
+
+// Returns how the frame breaks the protocol, or an empty string.
+std::string Connection::checkFrame() {
   const BulkHeader& header = reader_.header();
-  if (header.op == BulkOp::kHello) {
-    if (greeted_) co_return close("duplicate hello");
-    co_await handleHello(header);
-    co_return;
+  if (version_ == 0) version_ = header.version;
+  if (header.version != version_) return "frames of different versions";
+  if (header.op == BulkOp::kHello) return greeted_ && !shared() ? "duplicate hello" : "";
+  if (!greeted_) return "request received before the hello";
+  for (auto& extent : reader_.extents()) {
+    ObjectId object = decodeObjectId(extent.object);
+    if (!worker_.owns(object))
+      return "request for object " + objectIdHex(object) + ", which another port serves";
   }
-  if (!greeted_) co_return close("request received before the hello");
-  auto request = std::make_unique<Request>();
-  request->header = header;
-  request->extents.assign(reader_.extents().begin(), reader_.extents().end());
-  request->sums.assign(reader_.sums().begin(), reader_.sums().end());
-  request->buffer = std::move(buffer_);
-  request->charge = charge_;
-  request->received = std::chrono::steady_clock::now() - waitedForBuffer_;
-  while (inFlight_ >= kRequestsMax && !closing_) co_await requestOver_;
-  if (!closing_) co_await handleRequest(std::move(request));
+  return "";
+}
+
+std::shared_ptr<Channel> Connection::channelFor(const BulkHeader& header) const {
+  for (auto& channel : channels_)
+    if (!shared() || channel->isFor(header)) return channel;
+  return nullptr;
+}
+
+// Decides on a request before its payload is received, so a refused one takes no buffer.
+Task<> Connection::handleHead() {
+  if (auto wrong = checkFrame(); !wrong.empty()) co_return close(wrong);
+  while (isFull() && !closing_) co_await requestOver_;
+  if (closing_) co_return;
+  ++inFlight_;
+  worker_.connections().setIdle(place_, false);
+  const BulkHeader& header = reader_.header();
+  request_ = std::make_unique<Request>();
+  request_->header = header;
+  request_->extents.assign(reader_.extents().begin(), reader_.extents().end());
+  request_->sums.assign(reader_.sums().begin(), reader_.sums().end());
+  admitted_ = BulkStatus::kStaleSession;
+  waitedForBuffer_ = {};
+  auto channel = channelFor(header);
+  if (channel && header.op != BulkOp::kHello) admitted_ = co_await channel->admit(*request_);
+  if (admitted_ == BulkStatus::kOk && header.payloadBytes > 0) {
+    auto begun = std::chrono::steady_clock::now();
+    request_->buffer = co_await channel->bufferFor(*request_, waiter_);
+    waitedForBuffer_ = std::chrono::steady_clock::now() - begun;
+    if (request_->buffer)
+      co_return reader_.setPayload(request_->buffer.memory().first(header.payloadBytes));
+    admitted_ = BulkStatus::kBusy;  // with version 3 only when the connection is closing
+  }
+  reader_.skipPayload(worker_.scratch());
+}
+
+Task<> Connection::handleFrame() {
+  auto request = std::move(request_);
+  auto now = std::chrono::steady_clock::now();
+  request->received = now - waitedForBuffer_;
+  const BulkHeader& header = request->header;
+  if (header.op != BulkOp::kHello) {
+    if (admitted_ == BulkStatus::kOk)
+      channelFor(header)->submit(std::move(request));
+    else
+      answer(*request, refuse(header, admitted_), now);
+  } else if (shared()) {
+    spawn(handleHello(header));
+  } else {
+    co_await handleHello(header);
+  }
 }
 
 Task<> Connection::handleHello(BulkHeader header) {
-  session_ = SessionId{header.session};
-  epoch_ = header.epoch;
-  lane_ = header.lane;
-  greeting_ = true;
-  // A fence that comes after this finds the connection, one that came before is in the table.
-  BulkStatus status = co_await verify(header);
-  if (status == BulkStatus::kOk) co_await worker_.replaceOlder(*this);
-  if (closing_) co_return;
-  greeting_ = greeted_ = status == BulkStatus::kOk;
-  ++inFlight_;
-  answer(refuse(header, status));
-}
-
-// Once per connection and registration of the OST.
-Task<BulkStatus> Connection::verify(const BulkHeader& header) {
-  if (session_.mdt() >= kMdtsMax) co_return BulkStatus::kStaleSession;
-  uint32_t number = worker_.findOst(header.chain).value_or(0);
-  uint32_t registration = worker_.ost(number).leases[session_.mdt()].registration();
-  if (registration != 0 && verified_[number] == registration) co_return BulkStatus::kOk;
-  auto status = co_await worker_.verify(number, session_, epoch_);
-  if (status == BulkStatus::kOk) verified_[number] = registration;
-  co_return status;
-}
-
-Task<> Connection::handleRequest(std::unique_ptr<Request> request) {
-  for (auto& extent : request->extents) {
-    ObjectId object = decodeObjectId(extent.object);
-    if (worker_.owns(object)) continue;
-    co_return close("request for object " + objectIdHex(object) + ", which another port serves");
+  // These two checks also limit the number of channels.
+  if (SessionId{header.session}.mdt() >= kMdtsMax)
+    co_return enqueue(refuse(header, BulkStatus::kStaleSession));
+  if (shared() && !worker_.findOst(header.ost))
+    co_return enqueue(refuse(header, BulkStatus::kStaleChain));
+  if (auto previous = channelFor(header)) {
+    previous->close();
+    std::erase(channels_, previous);
   }
-  BulkStatus admitted = BulkStatus::kStaleSession;
-  if (request->header.session == session_.value && request->header.epoch == epoch_)
-    admitted = co_await verify(request->header);
-  if (closing_) co_return;
-  spawn(serve(std::move(request), admitted));
-}
-
-BulkStatus Connection::admit(Request& request) {
-  auto number = worker_.findOst(request.header.chain);
-  if (!number) return BulkStatus::kStaleChain;
-  Ost& ost = worker_.ost(*number);
-  request.admission = {ost.leases[session_.mdt()], verified_[*number]};
-  if (!request.admission.holds()) return BulkStatus::kRetry;
-  if (request.header.chainVersion != ost.chainVersion) return BulkStatus::kStaleChain;
-  return BulkStatus::kOk;
-}
-
-Task<> Connection::serve(std::unique_ptr<Request> request, BulkStatus admitted) {
-  ++inFlight_;
-  ++executing_;
-  charged_ += request->charge;
-  auto begun = std::chrono::steady_clock::now();
-  if (admitted == BulkStatus::kOk) admitted = admit(*request);
-  Reply reply;
-  if (admitted != BulkStatus::kOk) {
-    reply = refuse(request->header, admitted);
-  } else {
-    uint32_t number = *worker_.findOst(request->header.chain);
-    reply = co_await perform(worker_.reactor(), worker_.store(number), worker_.ost(number).name,
-                             *request);
-  }
-  count(*request, reply, begun);
-  worker_.reactor().ring().spinner().moved(request->charge);
-  reply.charge = request->charge;
-  request.reset();
-  if (--executing_ == 0) worker_.executionOver();
-  answer(std::move(reply));
+  auto channel = std::make_shared<Channel>(worker_, *this, header);
+  channels_.push_back(channel);
+  ++hellos_;
+  BulkStatus status = co_await channel->open(header);
+  --hellos_;
+  greeted_ |= status == BulkStatus::kOk;
+  enqueue(refuse(header, status));
 }
 
 // Level debug tells of requests that were not done, trace of all.
 void Connection::log(const BulkHeader& request, const BulkHeader& answer,
                      std::chrono::nanoseconds took) const {
   static constexpr const char* kStatusNames[] = {
-      "done", "error", "stale session", "stale chain", "checksum mismatch in transit", "retry"};
+      "done",  "error",    "stale session", "stale chain", "checksum mismatch in transit",
+      "retry", "no buffer"};
   auto level = answer.status != BulkStatus::kOk ? spdlog::level::debug : spdlog::level::trace;
   if (!spdlog::should_log(level)) return;
   auto* name = "request";
@@ -235,7 +252,7 @@ void Connection::count(const Request& request, const Reply& reply, Instant begun
   std::memcpy(&answer, reply.head.data(), sizeof answer);
   auto took = std::chrono::steady_clock::now() - request.received;
   log(header, answer, took);
-  uint32_t ost = worker_.findOst(header.chain).value_or(0);
+  uint32_t ost = worker_.findOst(ostOf(header)).value_or(0);
   auto& operation = worker_.statistics().osts[ost][static_cast<size_t>(header.op)];
   operation.timer.add(took, answer.status == BulkStatus::kIoError,
                       {.queue = begun - request.received, .disk = request.stored});
@@ -245,15 +262,20 @@ void Connection::count(const Request& request, const Reply& reply, Instant begun
     operation.refused.add();
 }
 
-void Connection::answer(Reply reply) {
-  if (closing_) return requestOver(reply.charge);
+void Connection::answer(const Request& request, Reply reply, Instant begun) {
+  if (request.header.op != BulkOp::kReserve) count(request, reply, begun);
+  enqueue(std::move(reply));
+}
+
+void Connection::enqueue(Reply reply) {
+  if (closing_) return requestOver(reply);
   replies_.push_back(std::move(reply));
   wakeSender_.pulse();
 }
 
-void Connection::requestOver(size_t charge) {
-  --inFlight_;
-  charged_ -= charge;
+void Connection::requestOver(const Reply& reply) {
+  if (reply.channel) reply.channel->uncharge(reply.charge);
+  if (--inFlight_ == 0 && !closing_) worker_.connections().setIdle(place_, true);
   requestOver_.pulse();
 }
 
@@ -261,7 +283,7 @@ Task<> Connection::send() {
   while (true) {
     if (closing_ || (!replies_.empty() && !co_await sendSome())) {
       close("send failed");
-      for (; !replies_.empty(); replies_.pop_front()) requestOver(replies_.front().charge);
+      for (; !replies_.empty(); replies_.pop_front()) requestOver(replies_.front());
     }
     if (!replies_.empty()) continue;
     if (sendFinished_) break;
@@ -274,8 +296,10 @@ Task<> Connection::send() {
 // connection is broken.
 Task<bool> Connection::sendSome() {
   size_t count = 0;
+  std::list<Reply>::iterator next;
   do {
-    const Reply& reply = replies_[count++];
+    next = count++ == 0 ? replies_.begin() : std::next(next);
+    const Reply& reply = *next;
     writer_.add(reply.head);
     for (auto& part : reply.payload) {
       if (auto* memory = std::get_if<std::span<const std::byte>>(&part))
@@ -286,7 +310,7 @@ Task<bool> Connection::sendSome() {
   } while (count < replies_.size() && writer_.added() > 0 && writer_.added() < kIovecsMax);
   if (!co_await writer_.flush()) co_return false;
   for (; count > 0; --count) {
-    requestOver(replies_.front().charge);
+    requestOver(replies_.front());
     replies_.pop_front();
   }
   co_return true;

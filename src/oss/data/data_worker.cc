@@ -1,16 +1,9 @@
 #include "oss/data/data_worker.h"
 
-#include <arpa/inet.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
+#include <algorithm>
 #include <chrono>
 #include <csignal>
-#include <cstring>
 #include <future>
-#include <stdexcept>
 #include <thread>
 
 #include "trainfs/base/logging.h"
@@ -20,34 +13,6 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr int kBacklog = 512;
-constexpr int kKeepIdleSeconds = 30, kKeepIntervalSeconds = 10, kKeepCount = 3;
-
-std::string peerName(int socket) {
-  sockaddr_storage address{};
-  socklen_t bytes = sizeof address;
-  char host[NI_MAXHOST], port[NI_MAXSERV];
-  if (getpeername(socket, reinterpret_cast<sockaddr*>(&address), &bytes) != 0 ||
-      getnameinfo(reinterpret_cast<sockaddr*>(&address), bytes, host, sizeof host, port,
-                  sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-    return "unknown peer";
-  constexpr std::string_view kMapped = "::ffff:";  // IPv4, on a socket that does both
-  std::string_view name(host);
-  if (name.starts_with(kMapped)) name.remove_prefix(kMapped.size());
-  return "client " + std::string(name) + " port " + port;
-}
-
-void tune(int socket) {
-  auto set = [&](int level, int option, int value) {
-    setsockopt(socket, level, option, &value, sizeof value);
-  };
-  set(IPPROTO_TCP, TCP_NODELAY, 1);
-  set(SOL_SOCKET, SO_KEEPALIVE, 1);
-  set(IPPROTO_TCP, TCP_KEEPIDLE, kKeepIdleSeconds);
-  set(IPPROTO_TCP, TCP_KEEPINTVL, kKeepIntervalSeconds);
-  set(IPPROTO_TCP, TCP_KEEPCNT, kKeepCount);
-}
-
 // For SocketWriter.
 void blockSigpipe() {
   sigset_t pipe;
@@ -56,81 +21,26 @@ void blockSigpipe() {
   pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
 }
 
-// A descriptor, or -errno.
-int tryToListen(const addrinfo& place) {
-  int fd = socket(place.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return -errno;
-  int yes = 1, no = 0;
-  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-  // "::" takes IPv4, too, whatever /proc/sys/net/ipv6/bindv6only says.
-  if (place.ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
-  if (bind(fd, place.ai_addr, place.ai_addrlen) == 0 && listen(fd, kBacklog) == 0) return fd;
-  int error = errno;
-  close(fd);
-  return -error;
-}
-
-// The kernel closes what a process had in an io_uring, also this port, some time after its end.
-constexpr std::chrono::seconds kPredecessorMax{5};
-
-int listenAt(const addrinfo& place) {
-  const auto latest = std::chrono::steady_clock::now() + kPredecessorMax;
-  for (;;) {
-    int fd = tryToListen(place);
-    if (fd != -EADDRINUSE || std::chrono::steady_clock::now() >= latest) return fd;
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-}
-
 }  // namespace
-
-Listener listenOn(const std::string& host, uint16_t port) {
-  auto fail = [&](const std::string& why) {
-    throw std::runtime_error("cannot listen on " + host + " port " + std::to_string(port) + ": " +
-                             why);
-  };
-  bool any = host.empty() || host == "*";
-  int fd = -EAFNOSUPPORT;
-  // A kernel without IPv6 has none of "::".
-  for (const char* each : {any ? "::" : host.c_str(), any ? "0.0.0.0" : nullptr}) {
-    if (each == nullptr || (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL)) break;
-    addrinfo hints{}, *found = nullptr;
-    hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
-    hints.ai_socktype = SOCK_STREAM;
-    int error = getaddrinfo(each, std::to_string(port).c_str(), &hints, &found);
-    if (error != 0) fail(gai_strerror(error));
-    fd = listenAt(*found);
-    freeaddrinfo(found);
-  }
-  if (fd < 0) fail(std::strerror(-fd));
-  sockaddr_storage bound{};
-  socklen_t bytes = sizeof bound;
-  getsockname(fd, reinterpret_cast<sockaddr*>(&bound), &bytes);
-  // The port is at the same place for IPv4 and IPv6.
-  return {fd, ntohs(reinterpret_cast<sockaddr_in*>(&bound)->sin_port)};
-}
 
 DataWorker::DataWorker(const WorkerConfig& config, int listener,
                        std::span<const std::unique_ptr<Ost>> osts, SessionTable& sessions,
                        SessionVerifier& verifier)
     : config_(config),
-      listener_(listener),
       osts_(osts),
       sessions_(sessions),
       verifier_(verifier),
-      buffers_(reactor_),
+      buffers_(reactor_, osts.size()),
+      connections_(reactor_),
+      acceptor_(*this, listener, config.connectionsMax, config.count),
       statistics_(osts.size()),
-      executionOver_(reactor_),
-      ticked_(reactor_) {
+      requests_(osts.size()) {
+  statistics_.connectionsMax.set(config.connectionsMax);
   for (auto& ost : osts_) {
     stores_.push_back(std::make_unique<ObjectStore>(reactor_, *ost->index, ost->directory,
                                                     ost->name, config_.limits));
     lenders_.emplace_back(*this, lenders_.size());
   }
-}
-
-DataWorker::~DataWorker() {
-  close(listener_);
 }
 
 std::optional<uint32_t> DataWorker::findOst(uint32_t chain) const {
@@ -147,7 +57,7 @@ void DataWorker::run() {
   using Clock = std::chrono::steady_clock;
   if (auto missing = reactor_.ring().missingFlags(); config_.number == 0 && !missing.empty())
     spdlog::info("this kernel's io_uring lacks {}; Linux 6.1 or later is faster", missing);
-  spawn(accept());
+  start(acceptor_.run());
   for (auto& lender : lenders_) lender.tick();
   auto nextTick = Clock::now() + kTick;
   while (!stopping_) {
@@ -156,62 +66,31 @@ void DataWorker::run() {
       tick(now);
       nextTick = now + kTick;
     }
-    reactor_.turn(std::chrono::ceil<std::chrono::milliseconds>(nextTick - now));
+    auto until = std::min(nextTick, buffers_.endBriefWaits(now).value_or(nextTick));
+    // A coroutine that is ready may begin a brief wait, which `until` does not cover.
+    reactor_.turn(reactor_.hasReady() ? std::chrono::milliseconds(0)
+                                      : std::chrono::ceil<std::chrono::milliseconds>(until - now));
   }
   shutDown();
 }
 
 void DataWorker::tick(std::chrono::steady_clock::time_point now) {
-  for (auto& connection : connections_) connection->closeIfStalled(now);
+  bool contended = buffers_.hasWaiters();
+  connections_.forEach([&](Connection& connection) { connection.tick(now, contended); });
+  while (connections_.closeLongestIdle(config_.idleTimeout)) {
+  }
   for (auto& store : stores_) store->tick();
   for (auto& lender : lenders_) lender.tick();
   publish();
-  ticked_.pulse();
 }
 
 void DataWorker::publish() {
-  uint64_t executing = 0, dirty = 0, open = 0;
-  for (auto& connection : connections_) executing += connection->executing();
+  uint64_t dirty = 0, open = 0;
   for (auto& store : stores_) dirty += store->dirtyObjects(), open += store->openDescriptors();
   statistics_.connections.set(connections_.size());
-  statistics_.executing.set(executing);
+  statistics_.executing.set(executing_);
   statistics_.dirtyObjects.set(dirty);
   statistics_.openDescriptors.set(open);
-}
-
-Task<> DataWorker::accept() {
-  accepting_ = true;
-  while (!stopping_) {
-    int socket = co_await reactor_.operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_accept(sqe, listener_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    });
-    if (socket >= 0) {
-      admit(socket);
-    } else if (!stopping_ && socket != -EINTR && socket != -ECONNABORTED) {
-      spdlog::error("cannot accept a connection: {}", std::strerror(-socket));
-      co_await ticked_;  // out of descriptors or memory: later
-    }
-  }
-  accepting_ = false;
-}
-
-void DataWorker::admit(int socket) {
-  std::string peer = peerName(socket);
-  if (stopping_ || connections_.size() >= config_.connectionsMax) {
-    spdlog::warn("{}: refused, this worker already has {} connections (see --max-connections)",
-                 peer, connections_.size());
-    close(socket);
-    return;
-  }
-  tune(socket);
-  connections_.push_back(
-      std::make_unique<Connection>(*this, socket, std::move(peer), nextSerial_++));
-  spawn(connections_.back()->run());
-}
-
-void DataWorker::remove(Connection& connection) {
-  connections_.remove_if([&](auto& entry) { return entry.get() == &connection; });
-  executionOver_.pulse();
 }
 
 Task<BulkStatus> DataWorker::verify(uint32_t number, SessionId session, uint32_t epoch) {
@@ -231,34 +110,15 @@ Task<> DataWorker::counted(Task<> task) {
   --tasks_;
 }
 
-template <typename Predicate>
-Task<> DataWorker::closeAndWait(Predicate concerned, std::string reason,
-                                const Connection* waiting) {
-  while (waiting == nullptr || !waiting->closing()) {
-    bool busy = false;
-    for (auto& connection : connections_) {
-      if (!connection->hasSession() || !concerned(*connection)) continue;
-      connection->close(reason);
-      busy |= connection->executes();
-    }
-    if (!busy) co_return;
-    co_await executionOver_;
-  }
-}
-
-Task<> DataWorker::replaceOlder(const Connection& connection) {
-  auto older = [session = connection.session(), lane = connection.lane(),
-                serial = connection.serial()](const Connection& other) {
-    return other.session() == session && other.lane() == lane && other.serial() < serial;
-  };
-  co_await closeAndWait(older, "replaced by a newer connection", &connection);
-}
-
 Task<> DataWorker::fence(SessionId session, uint32_t epoch) {
-  auto fenced = [=](const Connection& other) {
-    return other.session() == session && other.epoch() <= epoch;
-  };
-  co_await closeAndWait(fenced, "its session was fenced", nullptr);
+  co_await connections_.awaitFenced(session, epoch);
+}
+
+Task<> DataWorker::fence(std::shared_ptr<const FencedEpochs> fenced) {
+  for (auto [session, epoch] : *fenced) connections_.closeFenced(SessionId{session}, epoch);
+  for (auto [session, epoch] : *fenced)
+    if (connections_.closeFenced(SessionId{session}, epoch))
+      co_await connections_.awaitFenced(SessionId{session}, epoch);
 }
 
 Task<> DataWorker::destroyOne(ObjectStore& store, ObjectId object, Permits& permits,
@@ -325,17 +185,16 @@ Task<> DataWorker::cleanStores() {
 
 void DataWorker::shutDown() {
   using Clock = std::chrono::steady_clock;
-  shutdown(listener_, SHUT_RDWR);
+  acceptor_.stop();
   for (auto& lender : lenders_) lender.stop();
-  for (auto& connection : connections_) connection->finish();
+  connections_.forEach([](Connection& connection) { connection.finish(); });
   auto deadline = Clock::now() + kFinishMax;
   reactor_.runUntil([&] {
     if (Clock::now() > deadline)
-      for (auto& connection : connections_) connection->close("this server is stopping");
-    return connections_.empty();
+      connections_.forEach([](Connection& each) { each.close("this server is stopping"); });
+    return connections_.size() == 0;
   });
-  ticked_.pulse();
-  reactor_.runUntil([&] { return !accepting_ && tasks_ == 0; });
+  reactor_.runUntil([&] { return tasks_ == 0; });
   spawn(cleanStores());
   reactor_.runUntil([&] { return cleaned_; });
 }
@@ -378,6 +237,20 @@ void WorkerThread::stop() {
   if (!thread_.joinable()) return;
   beginStop();
   thread_.join();
+}
+
+ConnectionStats connectionStats(std::span<const std::unique_ptr<WorkerThread>> workers) {
+  ConnectionStats stats;
+  uint64_t refusedAt = 0;
+  for (auto& worker : workers) {
+    const WorkerStatistics& statistics = worker->statistics();
+    stats.open += statistics.connections.value();
+    stats.limit += statistics.connectionsMax.value();
+    stats.refused += statistics.refused.value();
+    refusedAt = std::max(refusedAt, statistics.refusedAt.value());
+  }
+  if (stats.refused > 0) stats.refusedAgoSeconds = WorkerStatistics::secondsNow() - refusedAt;
+  return stats;
 }
 
 }  // namespace trainfs::oss

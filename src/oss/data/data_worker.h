@@ -4,6 +4,7 @@
 // DataWorker lives on the worker's thread; WorkerThread is the handle that others hold.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <list>
 #include <memory>
@@ -11,19 +12,26 @@
 #include <span>
 #include <string>
 #include <thread>
+#include <unordered_map>
 #include <vector>
 
 #include "oss/data/connection.h"
+#include "oss/data/connection_table.h"
 #include "oss/data/lender.h"
+#include "oss/data/listener.h"
 #include "oss/data/statistics.h"
 #include "oss/store/ost.h"
+#include "trainfs/protocol/connection_stats.h"
 
 namespace trainfs::oss {
+
+using FencedEpochs = std::unordered_map<uint64_t, uint32_t>;  // the highest, by session
 
 struct WorkerConfig {
   uint32_t number = 0;  // of `count` workers
   uint32_t count = 1;
-  uint32_t connectionsMax = 1024;
+  uint32_t connectionsMax = 1024;  // of this worker
+  std::chrono::seconds idleTimeout{300};
   uint32_t spinMicroseconds = kSpinMicroseconds;
   ObjectStoreLimits limits;
 };
@@ -33,7 +41,6 @@ class DataWorker {
   // Takes over the listening socket. What is passed by reference outlives the worker.
   DataWorker(const WorkerConfig& config, int listener, std::span<const std::unique_ptr<Ost>> osts,
              SessionTable& sessions, SessionVerifier& verifier);
-  ~DataWorker();
   DataWorker(const DataWorker&) = delete;
 
   // Serves until stop(): then what is in flight is finished and every dirty object cleaned.
@@ -44,6 +51,7 @@ class DataWorker {
 
   Reactor& reactor() { return reactor_; }
   BufferPool& buffers() { return buffers_; }
+  ConnectionTable& connections() { return connections_; }
   SessionTable& sessions() { return sessions_; }
   SessionVerifier& verifier() { return verifier_; }
   WorkerStatistics& statistics() { return statistics_; }
@@ -53,14 +61,20 @@ class DataWorker {
   std::optional<uint32_t> findOst(uint32_t chain) const;
   bool owns(const ObjectId& object) const;
   uint32_t number() const { return config_.number; }
+  uint64_t nextSerial() { return nextSerial_++; }
+  // Counted by the channels: requests that wait or execute, and those that execute.
+  uint32_t& requestsOf(uint32_t ost) { return requests_[ost]; }
+  uint32_t& executing() { return executing_; }
+  // Where the payloads of refused writes go.
+  std::span<std::byte> scratch() { return scratch_; }
 
   // Asks the MDT that the session is of whether it knows it, and looks for a fence after that.
   Task<BulkStatus> verify(uint32_t ost, SessionId session, uint32_t epoch);
 
-  // Closes older connections of the same session and lane and waits until they execute nothing.
-  Task<> replaceOlder(const Connection& connection);
-  // The same for all connections of a session up to an epoch, which the table knows as fenced.
+  // Closes the channels of a session up to an epoch, which the table knows as fenced, and waits
+  // until they execute nothing.
   Task<> fence(SessionId session, uint32_t epoch);
+  Task<> fence(std::shared_ptr<const FencedEpochs> fenced);
   // All of them are this worker's. The first error, if there is one; then some may be left.
   Task<Status> destroy(uint32_t ost, std::vector<ObjectId> objects);
   struct Cut {
@@ -71,10 +85,6 @@ class DataWorker {
   // see ObjectStore.
   Task<std::vector<Status>> truncate(uint32_t ost, std::vector<Cut> cuts, Admission admission);
 
-  // By a connection: it executes nothing any more; it is over (and destroyed here).
-  void executionOver() { executionOver_.pulse(); }
-  void remove(Connection& connection);
-
  private:
   static constexpr std::chrono::seconds kTick{1};
   static constexpr uint32_t kChangingMax = 64;          // at a time, for one call
@@ -84,32 +94,28 @@ class DataWorker {
   static Task<> destroyOne(ObjectStore& store, ObjectId object, Permits& permits, Status& status);
   static Task<> cutOne(ObjectStore& store, Cut cut, Admission admission, Permits& permits,
                        Status& status);
-  // `waiting`: who waits, until it is closed itself; or null.
-  template <typename Predicate>
-  Task<> closeAndWait(Predicate concerned, std::string reason, const Connection* waiting);
-  Task<> accept();
-  void admit(int socket);
   void tick(std::chrono::steady_clock::time_point now);
   void publish();
   void shutDown();
   Task<> cleanStores();
 
   const WorkerConfig config_;
-  const int listener_;
   const std::span<const std::unique_ptr<Ost>> osts_;
   SessionTable& sessions_;
   SessionVerifier& verifier_;
   Reactor reactor_{Reactor::kRingEntries, config_.spinMicroseconds};
   BufferPool buffers_;
   std::vector<std::unique_ptr<ObjectStore>> stores_;  // one per OST
-  std::list<std::unique_ptr<Connection>> connections_;
+  ConnectionTable connections_;
+  Acceptor acceptor_;
   std::list<Lender> lenders_;  // one per OST
   WorkerStatistics statistics_;
+  std::vector<uint32_t> requests_;  // one per OST
+  std::vector<std::byte> scratch_ = std::vector<std::byte>(4 * kBlockBytes);
+  uint32_t executing_ = 0;
   uint64_t nextSerial_ = 1;
-  Event executionOver_;  // pulses
-  Event ticked_;         // pulses
   uint32_t tasks_ = 0;   // by start()
-  bool accepting_ = false, stopping_ = false, cleaned_ = false;
+  bool stopping_ = false, cleaned_ = false;
 };
 
 class WorkerThread {
@@ -135,12 +141,7 @@ class WorkerThread {
   std::thread thread_;
 };
 
-// A listening socket on the numeric address; port 0 picks a free one. Waits some seconds for one
-// that is taken. Throws std::runtime_error.
-struct Listener {
-  int socket;
-  uint16_t port;
-};
-Listener listenOn(const std::string& host, uint16_t port);
+// Of all workers together.
+ConnectionStats connectionStats(std::span<const std::unique_ptr<WorkerThread>> workers);
 
 }  // namespace trainfs::oss

@@ -43,8 +43,9 @@ FrameReader::Step FrameReader::readHeader() {
 FrameReader::Step FrameReader::readTail() {
   size_t bytes = tailBytes(header_);
   if (available() < bytes) return Step::kMore;
-  std::memcpy(tail_.data(), buffer_.data() + begin_, bytes);
-  if (auto wrong = checkHead(header_, std::span(tail_).first(bytes)); !wrong.empty())
+  tail_.resize(bytes / sizeof(uint64_t));
+  if (bytes > 0) std::memcpy(tail_.data(), buffer_.data() + begin_, bytes);
+  if (auto wrong = checkHead(header_, std::as_bytes(std::span(tail_))); !wrong.empty())
     return broken(std::move(wrong));
   begin_ += bytes;
   state_ = State::kAwaitPayload;
@@ -60,6 +61,15 @@ void FrameReader::setPayload(std::span<std::byte> memory) {
   state_ = State::kPayload;
 }
 
+void FrameReader::skipPayload(std::span<std::byte> scratch) {
+  if (state_ != State::kAwaitPayload || scratch.empty()) std::abort();
+  size_t here = std::min<size_t>(available(), header_.payloadBytes);
+  begin_ += here;
+  skipBytes_ = header_.payloadBytes - here;
+  payloadRest_ = scratch.first(std::min(skipBytes_, scratch.size()));
+  state_ = State::kPayload;
+}
+
 std::span<std::byte> FrameReader::space() {
   if (state_ == State::kPayload) return payloadRest_;
   if (begin_ > 0) {
@@ -67,14 +77,26 @@ std::span<std::byte> FrameReader::space() {
     end_ -= begin_;
     begin_ = 0;
   }
+  bool longHead = state_ == State::kTail && tailBytes(header_) > kSmallBufferBytes;
+  bool smallWrite = header_.payloadBytes > 0 && header_.payloadBytes < kBufferBytes;
+  size_t bytes = longHead || smallWrite ? kBufferBytes : kSmallBufferBytes;
+  if (bytes != buffer_.size()) {
+    buffer_.resize(bytes);
+    buffer_.shrink_to_fit();
+    tail_ = std::vector<uint64_t>();
+  }
   return std::span(buffer_).subspan(end_);
 }
 
 void FrameReader::received(size_t bytes) {
-  if (state_ == State::kPayload)
-    payloadRest_ = payloadRest_.subspan(bytes);
-  else
+  if (state_ != State::kPayload) {
     end_ += bytes;
+  } else if (skipBytes_ > 0) {
+    skipBytes_ -= bytes;
+    payloadRest_ = payloadRest_.first(std::min(skipBytes_, payloadRest_.size()));
+  } else {
+    payloadRest_ = payloadRest_.subspan(bytes);
+  }
 }
 
 std::span<const BulkExtent> FrameReader::extents() const {
@@ -82,9 +104,7 @@ std::span<const BulkExtent> FrameReader::extents() const {
 }
 
 std::span<const uint64_t> FrameReader::sums() const {
-  return {
-      reinterpret_cast<const uint64_t*>(tail_.data() + header_.extentCount * sizeof(BulkExtent)),
-      header_.sumCount};
+  return std::span(tail_).last(header_.sumCount);
 }
 
 }  // namespace trainfs::oss

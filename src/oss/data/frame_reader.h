@@ -4,16 +4,17 @@
 //
 //   while (true) switch (reader.next()) {
 //     kMore:   receive into reader.space(), then reader.received(bytes)
-//     kHead:   a checked head is there; give reader.setPayload() memory for its payloadBytes
+//     kHead:   a checked head is there; give reader.setPayload() memory for its payloadBytes,
+//             or call reader.skipPayload()
 //     kFrame:  the frame is complete; header(), extents(), sums() stay valid until the next next()
 //     kBroken: reader.error() says why; nothing more can come of this stream
 //   }
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "trainfs/protocol/bulk.h"
 
@@ -30,6 +31,8 @@ class FrameReader {
   void received(size_t bytes);
 
   void setPayload(std::span<std::byte> memory);
+  // The payload is received into `scratch`, which is not empty, piece by piece.
+  void skipPayload(std::span<std::byte> scratch);
 
   const BulkHeader& header() const { return header_; }
   std::span<const BulkExtent> extents() const;
@@ -41,8 +44,9 @@ class FrameReader {
 
  private:
   enum class State : uint8_t { kHeader, kTail, kAwaitPayload, kPayload, kBroken };
-  // A few frames without payload fit; of a write's payload at most this much is copied.
-  static constexpr size_t kBufferBytes = 8 * kKiB;
+  // The buffer is small, because an idle connection keeps it. It is large for a long head, and
+  // after a small write, so that the next one takes a single receive.
+  static constexpr size_t kSmallBufferBytes = kKiB, kBufferBytes = 8 * kKiB;
   static_assert(kBufferBytes >= kBulkHeadBytesMax);
 
   size_t available() const { return end_ - begin_; }
@@ -52,10 +56,11 @@ class FrameReader {
 
   State state_ = State::kHeader;
   BulkHeader header_;
-  alignas(8) std::array<std::byte, kBulkHeadBytesMax - sizeof(BulkHeader)> tail_;
+  std::vector<uint64_t> tail_;
   std::span<std::byte> payloadRest_;
+  size_t skipBytes_ = 0;        // if not 0, payloadRest_ is scratch memory
   size_t begin_ = 0, end_ = 0;  // received and not yet used bytes of buffer_
-  std::array<std::byte, kBufferBytes> buffer_;
+  std::vector<std::byte> buffer_;
   std::string error_;
 };
 

@@ -19,6 +19,7 @@ struct Outcome {
 
 BulkHeader replyHeader(const BulkHeader& request) {
   BulkHeader header;
+  header.version = request.version;
   header.op = request.op;
   header.requestId = request.requestId;
   header.session = request.session;
@@ -26,6 +27,7 @@ BulkHeader replyHeader(const BulkHeader& request) {
   header.chain = request.chain;
   header.chainVersion = request.chainVersion;
   header.lane = request.lane;
+  header.ost = request.ost;
   header.flags = kBulkReply;
   return header;
 }

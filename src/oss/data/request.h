@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <memory>
 #include <variant>
 #include <vector>
 
@@ -11,12 +12,19 @@
 
 namespace trainfs::oss {
 
+class Channel;
+
+// The index of the OST that a frame is for.
+inline uint32_t ostOf(const BulkHeader& header) {
+  return header.version == kBulkVersionShared ? header.ost : header.chain;
+}
+
 struct Request {
   BulkHeader header;
   std::vector<BulkExtent> extents;
   std::vector<uint64_t> sums;  // of a write's payload
   BufferPool::Buffer buffer;   // a write's payload; room for what a read reads
-  size_t charge = 0;           // see Reply
+  uint32_t ost = 0;            // counts the OSTs of this process
   Admission admission;
   std::chrono::steady_clock::time_point received;  // less what it waited for its buffer
   std::chrono::nanoseconds stored{0};              // in the object store
@@ -30,14 +38,15 @@ struct Reply {
   std::vector<std::byte> head;
   std::vector<std::variant<std::span<const std::byte>, CachedRange>> payload;
   BufferPool::Buffer buffer;
-  size_t charge = 0;  // what its request takes of its connection's share of the buffers
+  size_t charge = 0;                 // what its request takes of its channel's share of the buffers
+  std::shared_ptr<Channel> channel;  // null if nothing is charged
 };
 
 // Answers `request` with a status and nothing else.
 Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode = 0);
 
-// Runs an admitted request (not a hello) against the objects of its OST. Its buffer goes back to
-// the pool as soon as nobody needs it.
+// Runs an admitted request (not a hello or reservation) against the objects of its OST. Its buffer
+// goes back to the pool as soon as nobody needs it.
 Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ostName,
                     Request& request);
 

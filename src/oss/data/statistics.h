@@ -25,6 +25,18 @@ struct WorkerStatistics {
 
   // Once a second.
   Gauge connections, executing, dirtyObjects, openDescriptors;
+
+  // Connections.
+  Gauge connectionsMax;
+  Counter refused, closedIdle;
+  Gauge refusedAt;  // the last one, by secondsNow()
+  void noteRefusal() {
+    refusedAt.set(secondsNow());
+    refused.add();
+  }
+  static uint64_t secondsNow() {
+    return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::seconds(1);
+  }
 };
 
 // The requests of one OST, for tfs. Timers of several workers have the same names.

@@ -1,11 +1,16 @@
 // The memory of one data worker's payloads: a fixed number of buffers in three sizes, mapped once,
-// page aligned, touched only when used. When a size has run out, takers wait in order; a connection
-// that waits here is not read from, so its client is slowed down by TCP.
-// Nobody may wait for a buffer while holding what the owner of another buffer waits for.
+// page aligned, touched only when used. Nobody may wait for a buffer while holding what the owner
+// of another buffer waits for.
+//
+// Each buffer is taken for one OST. An OST gets another one only while it holds fewer than twice as
+// many as are free, so a slow disk cannot collect them all. Requests for one OST wait in order.
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstddef>
+#include <list>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -19,7 +24,10 @@ inline constexpr size_t kBufferBytesMax = kBulkPayloadBytesMax + kBulkExtentsMax
 
 class BufferPool {
  public:
-  explicit BufferPool(Reactor& reactor);
+  using Instant = std::chrono::steady_clock::time_point;
+  static constexpr std::chrono::milliseconds kBriefWait{100};
+
+  BufferPool(Reactor& reactor, uint32_t osts);
   ~BufferPool();
   BufferPool(const BufferPool&) = delete;
 
@@ -31,25 +39,51 @@ class BufferPool {
     Buffer& operator=(Buffer&& other) noexcept {
       std::swap(pool_, other.pool_);
       std::swap(sizeClass_, other.sizeClass_);
+      std::swap(ost_, other.ost_);
       std::swap(memory_, other.memory_);
       return *this;
     }
     ~Buffer() {
-      if (pool_) pool_->giveBack(sizeClass_, memory_.data());
+      if (pool_) pool_->giveBack(*this);
     }
+    explicit operator bool() const { return pool_ != nullptr; }
     // At least the bytes that were asked for.
     std::span<std::byte> memory() const { return memory_; }
 
    private:
     friend class BufferPool;
     BufferPool* pool_ = nullptr;
-    size_t sizeClass_ = 0;
+    uint32_t sizeClass_ = 0, ost_ = 0;
     std::span<std::byte> memory_;
   };
 
-  Task<Buffer> take(size_t bytes);  // bytes <= kBufferBytesMax
+  enum class Patience : uint8_t { kBrief, kUnlimited };
 
-  size_t inUse() const;
+  // A place in line, for one wait at a time.
+  class Waiter {
+   public:
+    explicit Waiter(BufferPool& pool) : pool_(pool), woken_(pool.reactor_) {}
+    // Gives no buffer if the wait is cancelled, or is brief and lasts longer than kBriefWait.
+    Task<Buffer> take(size_t bytes, uint32_t ost, Patience patience = Patience::kUnlimited);
+    void cancel();
+
+   private:
+    friend class BufferPool;
+    using Place = std::optional<std::list<Waiter*>::iterator>;
+    BufferPool& pool_;
+    Event woken_;
+    Buffer granted_;
+    uint32_t sizeClass_ = 0, ost_ = 0;
+    Instant since_;
+    Place inLine_, amongBrief_;
+  };
+
+  // Without waiting; no buffer if it is not this OST's turn. bytes <= kBufferBytesMax.
+  Buffer tryTake(size_t bytes, uint32_t ost);
+
+  // Ends the brief waits that are overdue. Returns when the next one will be.
+  std::optional<Instant> endBriefWaits(Instant now);
+  bool hasWaiters() const;
 
  private:
   struct SizeClass {
@@ -61,16 +95,25 @@ class BufferPool {
   static constexpr std::array<SizeClass, 3> kClasses{
       {{2 * kBlockBytes, 256}, {kMiB + 2 * kBlockBytes, 48}, {kBufferBytesMax, 6}}};
 
-  struct Shelf {
-    explicit Shelf(Reactor& reactor, uint32_t count) : permits(reactor, count) {}
-    Permits permits;
-    std::vector<std::byte*> free;
+  struct Share {
+    size_t held = 0;
+    std::list<Waiter*> line;
   };
-  void giveBack(size_t sizeClass, std::byte* memory);
+  struct Shelf {
+    std::vector<std::byte*> free;
+    std::vector<Share> shares;  // by OST
+    size_t waiters = 0;
+    bool allows(const Share& share) const;
+  };
+  static uint32_t classFor(size_t bytes);
+  Buffer handOut(uint32_t sizeClass, uint32_t ost);
+  void giveBack(const Buffer& buffer);
 
+  Reactor& reactor_;
   std::byte* mapping_ = nullptr;
   size_t mappedBytes_ = 0;
   std::array<Shelf, kClasses.size()> shelves_;
+  std::list<Waiter*> brief_;  // oldest first
 };
 
 }  // namespace trainfs::oss

@@ -87,6 +87,8 @@ class Reactor {
   // Goes on with a coroutine from the loop, not from the caller's stack.
   void resumeSoon(std::coroutine_handle<> coroutine) { ready_.push_back(coroutine); }
 
+  bool hasReady() const { return !ready_.empty(); }
+
   // One turn: what is ready, then completions, waiting for at most `timeout` if nothing is ready.
   void turn(std::chrono::milliseconds timeout);
 

@@ -193,6 +193,23 @@ TEST_CASE("a header that is not ours is refused before anything else is looked a
   CHECK(refused({"reserved", "reserved", BulkOp::kRead, 0, [](Frame& f) { f.header.ost = 1; }}));
 }
 
+TEST_CASE("version 4 adds the OST, reservations and the status busy", "[bulk]") {
+  BulkHeader header{.version = kBulkVersionShared,
+                    .op = BulkOp::kReserve,
+                    .lane = kBulkPayloadBytesMax,
+                    .ost = 7};
+  CHECK(checkHeader(header).empty());
+  ++header.lane;
+  CHECK_FALSE(checkHeader(header).empty());
+  header = {.op = BulkOp::kWrite, .status = BulkStatus::kBusy, .flags = kBulkReply};
+  CHECK_FALSE(checkHeader(header).empty());
+  header.version = kBulkVersionShared;
+  CHECK(checkHeader(header).empty());
+  header.flags |= 2;
+  CHECK_FALSE(checkHeader(header).empty());
+  CHECK(checkHead(makeNotice(kBulkNoticeRefused, 5), {}).empty());
+}
+
 TEST_CASE("status and error code must make sense together", "[bulk]") {
   CHECK(refused({"unknown", "unknown status 6", BulkOp::kRead, kBulkReply,
                  [](Frame& f) { f.header.status = static_cast<BulkStatus>(6); }}));
