@@ -50,6 +50,9 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
   counter("trainfs_client_mds_resent_total", "RPCs resent to the MDS.", statistics.mdsResent);
   counter("trainfs_client_ost_requests_total", "Requests sent to OSTs.", statistics.dataFrames);
   counter("trainfs_client_ost_resent_total", "Requests resent to OSTs.", statistics.dataRerouted);
+  counter("trainfs_client_oss_connections_refused_total",
+          "Connections that an OSS refused at its limit.", statistics.dataRefused);
+  gauge("trainfs_client_oss_connections", "Connections to OSSs.", statistics.dataConnections);
   gauge("trainfs_client_may_cache",
         "1 while the client's MDS lease is valid and caching is enabled, otherwise 0.", mayCache);
   gauge("trainfs_client_inodes", "Inodes cached by the kernel or the client.", inodes.known);

@@ -34,6 +34,7 @@ std::string Statistics::text() const {
   appendCounter(text, "lock.waits", lockWaits);
   appendCounter(text, "ost.requests", dataFrames);
   appendCounter(text, "ost.resent", dataRerouted);
+  appendCounter(text, "ost.connections_refused", dataRefused);
   appendTimer(text, "mds.questions", mdsQuestions);
   appendTimer(text, "mds.changes", mdsChanges);
   for (size_t i = 0; i < kMdsCallKinds; ++i)

@@ -4,6 +4,7 @@
 #include <optional>
 #include <stdexcept>
 
+#include "base/descriptor_limit.h"
 #include "client/oss/borrowed_objects.h"
 #include "client/oss/data_request.h"
 #include "client/oss/request_router.h"
@@ -11,6 +12,8 @@
 namespace trainfs::client {
 
 namespace {
+
+constexpr size_t kConnectionsMax = 32768;
 
 // Reads by itself what it can; cuts what else callers ask for into frames, for the router.
 class RoutedDataClient final : public DataClient {
@@ -32,6 +35,7 @@ class RoutedDataClient final : public DataClient {
     if (borrowed_) borrowed_->giveBack(session.mdt());
   }
   void sessionEnds() override { router_.sessionEnds(); }
+  bool isSettled() const override { return router_.isSettled(); }
   void setRemoved(uint16_t mdt, std::vector<InodeId> inodes) override {
     router_.setRemoved(mdt, std::move(inodes));
     if (borrowed_) borrowed_->giveBack(mdt);
@@ -188,6 +192,9 @@ std::unique_ptr<DataClient> DataClient::create(const DataClientOptions& options)
   checked.workers = std::clamp(options.workers, 1u, 16u);
   checked.lanesPerWorker = std::clamp(options.lanesPerWorker, 1u, 8u);
   checked.inFlightPerConnection = std::clamp(options.inFlightPerConnection, 1u, 1024u);
+  // The other half of the descriptors is for short-circuit reads, the MDSs and FUSE.
+  if (options.connectionsMax == 0)
+    checked.connectionsMax = std::clamp<size_t>(raiseDescriptorLimit() / 2, 16, kConnectionsMax);
   return std::make_unique<RoutedDataClient>(checked);
 }
 

@@ -1,5 +1,5 @@
 // What a DataClient has under way: an Operation is one call of a caller, cut into Requests of one
-// frame each. A Request is in exactly one place at a time: a connection's list, a worker's parked
+// frame each. A Request is in exactly one place at a time: a channel's list, a worker's parked
 // ones, or the pool. Whoever holds it there owns it; nothing here locks except the pool.
 #pragma once
 
@@ -15,6 +15,8 @@
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::client {
+
+class OssChannel;
 
 using Instant = std::chrono::steady_clock::time_point;
 
@@ -65,6 +67,7 @@ struct Request {
   Request* next = nullptr;
   Request* previous = nullptr;
   Operation* operation = nullptr;
+  OssChannel* channel = nullptr;  // while one has it
   BulkOp op = BulkOp::kRead;
   uint16_t mdt = 0;  // that has the file: it is sent in the session with that one
   ChainId chain;

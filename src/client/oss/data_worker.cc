@@ -1,7 +1,10 @@
 #include "client/oss/data_worker.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "client/oss/oss_connection.h"
 #include "client/oss/request_router.h"
@@ -46,7 +49,7 @@ void DataWorker::put(Put put) {
 
 void DataWorker::attend(OssConnection& connection) {
   if (!connection.wantAttention()) return;
-  put([&](Inbox& inbox) { inbox.connections.push_back(&connection); });
+  put([&](Inbox& inbox) { inbox.connections.push_back(connection.shared_from_this()); });
 }
 
 void DataWorker::park(Request* request, milliseconds delay) {
@@ -65,8 +68,37 @@ void DataWorker::withdraw() {
   put([](Inbox& inbox) { inbox.withdraw = true; });
 }
 
-void DataWorker::attendAt(OssConnection& connection, Instant when) {
-  attendAt_.emplace(when, &connection);
+void DataWorker::reviewAll() {
+  put([](Inbox& inbox) { inbox.review = true; });
+}
+
+void DataWorker::wakeAt(OssConnection& connection, Instant when) {
+  timers_.emplace(when, connection.weak_from_this());
+}
+
+bool DataWorker::claimSocket(OssConnection& connection) {
+  constexpr size_t kCandidatesMax = 32;  // per call
+  if (sockets_.size() < std::max(1u, options_.connectionsMax / options_.workers)) {
+    socketOf_[&connection] = sockets_.insert(sockets_.end(), &connection);
+    if (options_.statistics != nullptr) ++options_.statistics->dataConnections;
+    return true;
+  }
+  if (!std::exchange(reportedLimit_, true))
+    spdlog::warn(
+        "reached the limit of {} connections to OSSs, so they take turns; to avoid this, raise the "
+        "hard limit on open files (ulimit -Hn) and mount again",
+        options_.connectionsMax);
+  for (size_t left = std::min(sockets_.size(), kCandidatesMax); left > 0; --left) {
+    OssConnection* candidate = sockets_.front();
+    sockets_.splice(sockets_.end(), sockets_, sockets_.begin());
+    if (candidate->closeIfUnused()) break;
+  }
+  return false;
+}
+
+void DataWorker::releaseSocket(OssConnection& connection) {
+  sockets_.erase(socketOf_.extract(&connection).mapped());
+  if (options_.statistics != nullptr) --options_.statistics->dataConnections;
 }
 
 void DataWorker::run(std::promise<void>& started) {
@@ -109,20 +141,33 @@ bool DataWorker::handleInbox() {
   }
   auto now = steady_clock::now();
   for (Operation* operation : inbox.operations) conclude(operation);
-  for (auto& [request, delay] : inbox.parked) parked_.emplace(now + delay, request);
-  for (OssConnection* connection : inbox.connections) {
-    if (connection->markAttended()) connections_.push_back(connection);
-    connection->attentionGiven();
-    connection->attend();
+  for (auto& [request, delay] : inbox.parked) {
+    // It may have become unwanted on its way here, after the last withdrawal.
+    if (request->canBeLeftOut())
+      finish(request, EINTR);
+    else
+      parked_.emplace(now + delay, request);
   }
-  // What was parked meanwhile may have become unwanted before it was in here.
-  if (inbox.withdraw || !inbox.parked.empty()) leaveOutUnwanted();
+  for (const ConnectionPtr& connection : inbox.connections) {
+    connection->attentionGiven();
+    attendNow(connection);
+  }
+  if (inbox.withdraw) leaveOutUnwanted();
   if (inbox.unpark || stopping()) routeParked(true, now);
+  if (inbox.review)
+    for (const ConnectionPtr& connection : connections_) connection->review();
   if (stopping()) {
-    for (OssConnection* connection : connections_)
-      if (!connection->dead()) connection->attend();
+    std::vector<ConnectionPtr> all(connections_.begin(), connections_.end());
+    for (const ConnectionPtr& connection : all) attendNow(connection);
   }
   return true;
+}
+
+void DataWorker::attendNow(const ConnectionPtr& connection) {
+  // Withdrawals have passed it by while it was dormant.
+  if (connections_.insert(connection).second) connection->leaveOutUnwanted();
+  connection->attend();
+  if (connection->dormant()) connections_.erase(connection);
 }
 
 void DataWorker::routeParked(bool all, Instant now) {
@@ -139,12 +184,11 @@ void DataWorker::routeParked(bool all, Instant now) {
 }
 
 void DataWorker::runTimers() {
-  if (attendAt_.empty() && parked_.empty() && !nextExpiry_) return;
+  if (timers_.empty() && parked_.empty() && !nextExpiry_) return;
   auto now = steady_clock::now();
-  while (!attendAt_.empty() && attendAt_.begin()->first <= now) {
-    OssConnection* connection = attendAt_.begin()->second;
-    attendAt_.erase(attendAt_.begin());
-    connection->attend();
+  while (!timers_.empty() && timers_.begin()->first <= now) {
+    auto timer = timers_.extract(timers_.begin());
+    if (auto connection = timer.mapped().lock()) connection->timerExpired(timer.key());
   }
   routeParked(false, now);
   if (nextExpiry_ && *nextExpiry_ <= now) {
@@ -169,13 +213,13 @@ void DataWorker::failParked(Concerned concerned, int error) {
 
 void DataWorker::leaveOutUnwanted() {
   failParked([](const Request& request) { return request.canBeLeftOut(); }, EINTR);
-  for (OssConnection* connection : connections_)
+  for (const ConnectionPtr& connection : connections_)
     if (connection->load() > 0) connection->leaveOutUnwanted();
 }
 
 void DataWorker::expire(Instant startedBefore) {
   failParked([=](const Request& request) { return request.started < startedBefore; }, EIO);
-  for (OssConnection* connection : connections_)
+  for (const ConnectionPtr& connection : connections_)
     if (connection->load() > 0) connection->expire(startedBefore);
 }
 
@@ -186,7 +230,7 @@ milliseconds DataWorker::untilNextTimer() const {
   }
   std::optional<Instant> next = nextExpiry_;
   auto consider = [&next](Instant when) { next = next ? std::min(*next, when) : when; };
-  if (!attendAt_.empty()) consider(attendAt_.begin()->first);
+  if (!timers_.empty()) consider(timers_.begin()->first);
   if (!parked_.empty()) consider(parked_.begin()->first);
   if (!next) return milliseconds(-1);
   auto left = std::chrono::ceil<milliseconds>(*next - steady_clock::now());
@@ -194,8 +238,7 @@ milliseconds DataWorker::untilNextTimer() const {
 }
 
 bool DataWorker::drained() const {
-  return parked_.empty() && std::all_of(connections_.begin(), connections_.end(),
-                                        [](OssConnection* c) { return c->dead(); });
+  return parked_.empty() && connections_.empty();
 }
 
 void DataWorker::count(const Request& request, int error) {
@@ -222,6 +265,7 @@ void DataWorker::finish(Request* request, int error) {
 }
 
 void DataWorker::conclude(Operation* operation) {
+  if (operation->changeDone) router_.changeDone();  // before its caller can ask isSettled()
   operation->complete();
   router_.operationDone();
   delete operation;
@@ -236,7 +280,7 @@ bool DataWorker::failLeftovers() {
   }
   for (Operation* operation : inbox.operations) conclude(operation);
   for (auto& [request, delay] : inbox.parked) finish(request, ESHUTDOWN);
-  for (OssConnection* connection : inbox.connections) connection->failAll();
+  for (const ConnectionPtr& connection : inbox.connections) connection->failAll();
   return true;
 }
 

@@ -10,11 +10,14 @@
 #include <chrono>
 #include <functional>
 #include <future>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <thread>
+#include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "client/oss/data_request.h"
@@ -49,6 +52,8 @@ class DataWorker {
   void complete(Operation* operation);
   // Routes what is parked now: there is a newer map or session.
   void unpark();
+  // Reviews the channels of all connections in use: there is a new session.
+  void reviewAll();
   // Leaves out what of unwanted operations was never sent.
   void withdraw();
   bool stopping() const { return stopping_.load(std::memory_order_acquire); }
@@ -57,8 +62,13 @@ class DataWorker {
 
   // ---- the worker's own thread ----
   Ring& ring() { return *ring_; }
-  // Has the connection's attend() called at that time.
-  void attendAt(OssConnection& connection, Instant when);
+  // Has the connection's timerExpired() called at that time.
+  void wakeAt(OssConnection& connection, Instant when);
+  std::chrono::milliseconds idleTimeout() const { return options_.idleTimeout; }
+  // Asks for one of this worker's sockets. If all are taken, it closes an unused one and returns
+  // false: ask again later.
+  bool claimSocket(OssConnection& connection);
+  void releaseSocket(OssConnection& connection);
   // A server's answer ends the request.
   void count(const Request& request, int error);
   // One request of an operation is answered: gives it back, and completes the operation after its
@@ -68,13 +78,15 @@ class DataWorker {
   bool failLeftovers();
 
  private:
+  using ConnectionPtr = std::shared_ptr<OssConnection>;
   struct Inbox {
-    std::vector<OssConnection*> connections;
+    std::vector<ConnectionPtr> connections;
     std::vector<std::pair<Request*, std::chrono::milliseconds>> parked;
     std::vector<Operation*> operations;
-    bool unpark = false, withdraw = false;
+    bool unpark = false, withdraw = false, review = false;
     bool empty() const {
-      return connections.empty() && parked.empty() && operations.empty() && !unpark && !withdraw;
+      return connections.empty() && parked.empty() && operations.empty() && !unpark && !withdraw &&
+             !review;
     }
   };
   template <typename Put>
@@ -82,6 +94,7 @@ class DataWorker {
   void run(std::promise<void>& started);
   void conclude(Operation* operation);
   bool handleInbox();
+  void attendNow(const ConnectionPtr& connection);
   void runTimers();
   void routeParked(bool all, Instant now);
   void leaveOutUnwanted();
@@ -103,8 +116,11 @@ class DataWorker {
   std::unique_ptr<Waker> waker_;
 
   std::unique_ptr<Ring> ring_;
-  std::vector<OssConnection*> connections_;  // every one that was ever attended, in no order
-  std::multimap<Instant, OssConnection*> attendAt_;
+  std::unordered_set<ConnectionPtr> connections_;  // those that have a socket or requests
+  std::list<OssConnection*> sockets_;              // in the order in which to try closing them
+  std::unordered_map<OssConnection*, std::list<OssConnection*>::iterator> socketOf_;
+  bool reportedLimit_ = false;
+  std::multimap<Instant, std::weak_ptr<OssConnection>> timers_;
   std::multimap<Instant, Request*> parked_;
   std::optional<Instant> nextExpiry_;  // `soft` only
 };

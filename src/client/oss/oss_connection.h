@@ -1,6 +1,7 @@
-// One connection (lane) to one data port of one OST: it sends frames, receives replies into the
-// callers' memory, and after any failure connects again and resends what is unanswered, in order,
-// under the same numbers.
+// One connection to one data port of an OSS. It sends the frames of its channels in turn and
+// receives replies into the callers' memory. After a failure it connects again and resends what is
+// unanswered, in order and with the same request numbers. It has a socket only while it is in use.
+// With frame version 3 it carries one channel, with version 4 those of all OSTs and MDTs.
 //
 // Who sends: the thread that has the request, without waiting, on the socket itself; when the
 // socket is full, the worker goes on. Handing each request to the worker would cost a wake-up of
@@ -14,6 +15,7 @@
 #include <sys/uio.h>
 
 #include <atomic>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -21,6 +23,7 @@
 
 #include "client/oss/address_resolver.h"
 #include "client/oss/data_request.h"
+#include "client/oss/oss_channel.h"
 #include "client/oss/reply_buffer.h"
 #include "client/oss/request_router.h"
 #include "trainfs/base/ring.h"
@@ -29,61 +32,62 @@ namespace trainfs::client {
 
 class DataWorker;
 
-// A failed connection is tried again after 10 ms, doubling up to 1 s, each time between half of
-// that and all of it.
-inline constexpr std::chrono::milliseconds kBackoffLeast{10}, kBackoffMost{1000};
-// From the start of connecting to the answer to the hello.
+// For connecting, and again for the reply to a hello.
 inline constexpr std::chrono::seconds kGreetingTimeout{10};
-// kRetry: the same, from 5 ms up to 500 ms.
+// The delay after kRetry doubles from the first to the second.
 inline constexpr std::chrono::milliseconds kRetryLeast{5}, kRetryMost{500};
 // A write whose sums the server finds wrong this often was changed in our memory: EIO.
 inline constexpr uint32_t kBadWritesMax = 4;
 // A read whose sums are wrong is read this often in all.
 inline constexpr uint32_t kBadReadsMax = 2;
+// After kBusy, a channel reserves a buffer for each write until this many in a row did not wait.
+inline constexpr uint32_t kWritesToReserve = 16;
 
-struct OssTarget {
-  uint16_t mdt = 0;  // whose files it is about
-  uint32_t ost = 0;
-  std::string host;
-  uint16_t tcpPort = 0;
-  uint32_t chainVersion = 0;
-};
-
-class OssConnection {
+class OssConnection : public std::enable_shared_from_this<OssConnection> {
  public:
-  // lane: of this client's connections to that port; see BulkHeader::lane.
-  OssConnection(DataWorker& worker, RequestRouter& router, OssTarget target, uint32_t lane,
+  // `name` is for the log. `window`: unanswered requests per channel.
+  OssConnection(DataWorker& worker, RequestRouter& router, OssAddress address, std::string name,
                 uint32_t window);
   ~OssConnection();
 
+  // ---- for a channel that holds its own mutex ----
+  struct Enqueued {
+    bool accepted = false, sendable = false, unwanted = false;
+  };
+  Enqueued enqueue(OssChannel& channel, Request* request);
+  void attach(OssChannel& channel);
+  // Has the worker close the channel and relocate it.
+  void release(OssChannel& channel, OssChannel::Move move);
+  // Returns the requests that were planned for another number of ports; the rest stay queued.
+  RequestList detach(OssChannel& channel, uint32_t portCount);
+
   // ---- any thread ----
-  // False when the connection is retired or shut down: route again.
-  bool submit(Request* request);
-  void setTarget(OssTarget target);
-  // Its OST has another number of ports now: what it has goes back to the router.
-  void retire();
-  DataWorker& worker() { return worker_; }
+  // Sends until no channel has a frame, the socket is full, or the connection breaks.
+  void pump();
+  // Has the worker look at every channel.
+  void review();
   uint32_t load() const { return load_.load(std::memory_order_relaxed); }
+  // For the worker's inbox: true when it was not wanted yet.
+  bool wantAttention() { return !attentionWanted_.exchange(true, std::memory_order_acq_rel); }
+  void attentionGiven() { attentionWanted_.exchange(false, std::memory_order_acq_rel); }
 
   // ---- the worker's thread ----
   // Does whatever is due. Harmless when nothing is.
   void attend();
+  void timerExpired(Instant when);
   // Fails what is older, for `soft` mounts.
   void expire(Instant startedBefore);
   // Fails what nobody waits for and no server can have.
   void leaveOutUnwanted();
-  // Nothing is under way and nothing ever will be.
-  bool dead() const { return dead_.load(std::memory_order_acquire); }
+  // Closes the socket if no request is queued or unanswered.
+  bool closeIfUnused();
+  // It has no socket and no requests, so the worker need not keep track of it.
+  bool dormant() const { return state_ == State::kIdle && load() == 0; }
   void failAll();
-  // True the first time.
-  bool markAttended() { return !attendedOnce_ && (attendedOnce_ = true); }
-  // For the worker's inbox: true when it was not wanted yet.
-  bool wantAttention() { return !attentionWanted_.exchange(true, std::memory_order_acq_rel); }
-  void attentionGiven() { attentionWanted_.store(false, std::memory_order_release); }
 
  private:
   // No socket (idle), or one on its way up, in use, or being given up.
-  enum class State { kIdle, kResolving, kConnecting, kGreeting, kReady, kClosing };
+  enum class State { kIdle, kResolving, kConnecting, kReady, kClosing };
   struct Event final : Completion {
     Event(OssConnection& owner, void (OssConnection::*handler)(int))
         : owner(owner), handler(handler) {}
@@ -97,31 +101,51 @@ class OssConnection {
     bool again = false;
     std::chrono::milliseconds delay{0};
   };
+  // Allocated only while there is a socket.
+  struct Buffers {
+    alignas(8) std::byte head[kBulkHeadBytesMax];  // of whoever is pumping
+    ReplyBuffer received;
+    ReplyHead reply;
+    std::vector<iovec> parts;  // where the rest of the payload goes
+  };
 
-  // Connecting (oss_connection.cc)
+  // The socket (oss_connection.cc)
   void startConnecting();
   void openSocket(const SocketAddress& address);
   void connected(int result);
-  void sendHello();
-  void greeted();
-  void sessionRefused();
-  void ready();
   void useResolved();
+  void checkSocket();
   void breakOff(const std::string& reason);
+  void closeQuietly(const std::string& reason);
+  void beginClosing();
   void tryClose();
   void cancelled(int result);
-  std::string reasonToBreak();
-  void whenIdle();
-  std::string name();
-  // Those of the queue that are concerned end with that error.
+  void wakeAt(Instant when);
+  io_uring_sqe* arm(Event& event);
+
+  // The channels (oss_channels.cc)
+  std::vector<OssChannel*> channels();
+  void tend(OssChannel& channel);
+  void openChannel(OssChannel& channel);
+  void greeted(OssChannel& channel);
+  void sessionRefused(OssChannel& channel);
+  void abandon(OssChannel& channel, const std::string& reason);
+  void closeChannel(OssChannel& channel);
+  bool isHalfway(const Request* request) const;
+  bool isHalfway(const OssChannel& channel) const;
+  void unload(OssChannel& channel, uint32_t requests);
+  std::string nameOf(const OssChannel& channel) const;
   template <typename Concerned>
-  void failQueued(Concerned concerned, int error);
-  void failTaken(RequestList taken, int error);
+  void takeOut(OssChannel& channel, RequestList& from, RequestList& to, Concerned concerned);
+  void fail(RequestList requests, int error);
   void failRefused();
 
   // Sending (oss_sending.cc)
-  void pump();
-  Request* startNext();
+  void schedule(OssChannel& channel);
+  bool startNext();
+  bool startFrame(OssChannel& channel);
+  BulkHeader headerFor(const OssChannel& channel, BulkOp op) const;
+  void buildControl(OssChannel& channel, BulkOp op, uint32_t lane);
   void buildHead(const Request& request);
   ssize_t sendSome();
   void writable(int result);
@@ -132,7 +156,10 @@ class OssConnection {
   void armReceive();
   void received(int result);
   bool takeReplies();
-  bool handleReply();
+  void handleReply();
+  bool handleNotice();
+  std::pair<OssChannel*, Request*> findAddressee();
+  void reserved(OssChannel& channel);
   void takeAnswers(Request& request);
   void startPayload(Request* request);
   void advancePayload(size_t bytes);
@@ -141,61 +168,50 @@ class OssConnection {
   Outcome refused(Request& request);
   void settle(Request* request, const Outcome& outcome);
 
-  io_uring_sqe* arm(Event& event);
-
   DataWorker& worker_;
   RequestRouter& router_;
-  const uint16_t mdt_;
-  const uint32_t lane_;
+  const OssAddress address_;
+  const std::string name_;
   const uint32_t window_;
-  std::atomic<uint32_t> load_{0};
-  std::atomic<bool> attentionWanted_{false};
-  std::atomic<bool> dead_{false};
+  std::atomic<uint32_t> load_{0};  // requests of its channels; changed with the mutex held
+  std::atomic<bool> attentionWanted_{false}, reviewWanted_{false};
 
   std::mutex mutex_;  // down to the blank line
-  OssTarget target_;
-  bool targetChanged_ = false;
-  bool retired_ = false;
-  bool open_ = false;     // greeted, and not broken: senders may use fd_
-  bool pumping_ = false;  // some thread is sending; fd_ stays open until it is done
-  bool blocked_ = false;  // the socket is full
+  std::vector<OssChannel*> channels_;
+  std::vector<OssChannel*> scheduled_;  // may have a frame to send; they take turns
+  bool open_ = false;                   // connected, and not broken: senders may use fd_
+  bool pumping_ = false;                // some thread is sending; fd_ stays open until it is done
+  bool blocked_ = false;                // the socket is full
   int sendError_ = 0;
-  RequestList queue_;            // not sent
-  RequestList sent_;             // sent or being sent, in order, not answered
-  RequestList refused_;          // taken out of queue_, for they must not be sent
-  Request* sending_ = nullptr;   // the last of sent_, while not all of it has left
+  uint64_t lastControlId_ = 0;
+  RequestList refused_;          // taken out of a queue, for they must not be sent
+  Request* sending_ = nullptr;   // the last that its channel sent, while not all of it has left
   Request* deferred_ = nullptr;  // answered before its send returned: settled after that
   Outcome deferredOutcome_;
   struct Resolved {
-    std::string host, wrong;
+    std::string wrong;
     SocketAddress address;
   };
   std::optional<Resolved> resolved_;
 
   // Of whoever is pumping.
-  alignas(8) std::byte head_[kBulkHeadBytesMax];
   size_t headBytes_ = 0;
-  size_t sendOffset_ = 0;  // within the frame
+  size_t frameBytes_ = 0, sendOffset_ = 0;  // equal between frames
 
-  // The worker's, apart from fd_, session_ and those are constant while open_.
+  // The worker's. fd_ and buffers_ are constant while open_ or pumping_.
   State state_ = State::kIdle;
   int fd_ = -1;
-  Session session_;
-  std::optional<Session> stale_;  // the server refused it: tried again once a second
-  SocketAddress address_;
+  std::unique_ptr<Buffers> buffers_;
+  SocketAddress socketAddress_;
   uint32_t underWay_ = 0;  // ring operations
   bool polling_ = false;
-  bool attendedOnce_ = false;
   bool complained_ = false;  // one log line per outage
-  Instant connectAfter_{};
-  Instant greetBy_{};
-  std::chrono::milliseconds backoff_ = kBackoffLeast;
-  uint32_t lookUps_ = 0;  // of names
-  ReplyBuffer buffer_;
-  ReplyHead reply_;
+  Backoff backoff_;
+  Instant connectBy_, lastUsed_;
+  std::optional<Instant> wakeAt_;
+  uint32_t lookUps_ = 0;        // of names
   Request* reading_ = nullptr;  // whose payload is due
   size_t skipBytes_ = 0;        // of a payload that nobody waits for
-  std::vector<iovec> parts_;    // where the rest of the payload goes
   size_t nextPart_ = 0;
   msghdr message_{};
   Event connected_{*this, &OssConnection::connected};

@@ -17,11 +17,11 @@ void OssConnection::armReceive() {
   io_uring_sqe* sqe = arm(received_);
   if (reading_ != nullptr) {
     message_ = {};
-    message_.msg_iov = parts_.data() + nextPart_;
-    message_.msg_iovlen = parts_.size() - nextPart_;
+    message_.msg_iov = buffers_->parts.data() + nextPart_;
+    message_.msg_iovlen = buffers_->parts.size() - nextPart_;
     io_uring_prep_recvmsg(sqe, fd_, &message_, MSG_WAITALL);
   } else {
-    auto space = buffer_.space();
+    auto space = buffers_->received.space();
     io_uring_prep_recv(sqe, fd_, space.data(), space.size(), 0);
   }
 }
@@ -30,12 +30,14 @@ void OssConnection::received(int result) {
   --underWay_;
   if (state_ == State::kClosing) return worker_.attend(*this);
   if (result == -EINTR || result == -EAGAIN) return armReceive();
-  if (result <= 0)
-    return breakOff(result == 0 ? "the server closed the connection" : std::strerror(-result));
+  if (result <= 0) {
+    const char* reason = result == 0 ? "the server closed the connection" : std::strerror(-result);
+    return load() == 0 ? closeQuietly(reason) : breakOff(reason);
+  }
   if (reading_ != nullptr) {
     advancePayload(result);
   } else {
-    buffer_.filled(result);
+    buffers_->received.filled(result);
   }
   if (takeReplies()) armReceive();
 }
@@ -44,7 +46,7 @@ void OssConnection::received(int result) {
 bool OssConnection::takeReplies() {
   for (;;) {
     if (skipBytes_ > 0) {
-      skipBytes_ -= buffer_.skip(skipBytes_);
+      skipBytes_ -= buffers_->received.skip(skipBytes_);
       if (skipBytes_ > 0) return true;
     }
     if (reading_ != nullptr) {
@@ -52,52 +54,81 @@ bool OssConnection::takeReplies() {
       finishRead();
     }
     std::string wrong;
-    switch (buffer_.parse(reply_, wrong)) {
+    switch (buffers_->received.parse(buffers_->reply, wrong)) {
       case ReplyBuffer::Parsed::kIncomplete:
         return true;
       case ReplyBuffer::Parsed::kMalformed:
         breakOff("malformed reply: " + wrong);
         return false;
       case ReplyBuffer::Parsed::kHead:
-        if (!handleReply()) return false;
+        handleReply();
+        if (state_ != State::kReady) return false;
     }
   }
 }
 
-bool OssConnection::handleReply() {
-  if (state_ == State::kGreeting) {
-    greeted();
-    return state_ == State::kReady;
+bool OssConnection::handleNotice() {
+  const BulkHeader& header = buffers_->reply.header;
+  if (isNotice(header, kBulkNoticeRefused)) {
+    router_.connectionRefused(name_, header.lane);
+    complained_ = true;
+    breakOff("the OSS refused the connection");
+  } else if (isNotice(header, kBulkNoticeIdle)) {
+    closeQuietly("the OSS found it idle");
   }
-  Request* request;
-  {
-    std::lock_guard lock(mutex_);
+  return state_ != State::kReady;
+}
+
+// The channel that waits for this reply, and the request unless it is a hello or a reservation.
+std::pair<OssChannel*, Request*> OssConnection::findAddressee() {
+  const BulkHeader& header = buffers_->reply.header;
+  Session session{SessionId{header.session}, header.epoch};
+  std::lock_guard lock(mutex_);
+  for (OssChannel* channel : channels_) {
+    if (address_.shared && (channel->key_.ost != header.ost || channel->session_ != session))
+      continue;
+    bool control = header.requestId == channel->controlId_;
+    if (channel->state_ == OssChannel::State::kGreeting && header.op == BulkOp::kHello && control)
+      return {channel, nullptr};
+    if (channel->state_ != OssChannel::State::kOpen || header.op == BulkOp::kHello) continue;
+    if (header.op == BulkOp::kReserve) {
+      if (control) return {channel, nullptr};
+      continue;
+    }
     // Replies mostly come in order, so this looks at one or two.
-    request = sent_.first();
-    while (request != nullptr && request->id != reply_.header.requestId) request = request->next;
+    Request* request = channel->sent_.first();
+    while (request != nullptr && request->id != header.requestId) request = request->next;
     // Answered already and only waiting for its sender, who may let it be completed at any moment:
     // a second answer must not be received into it.
-    if (request == deferred_) request = nullptr;
+    if (request != nullptr && request != deferred_) return {channel, request};
   }
-  if (request == nullptr) {
+  return {};
+}
+
+void OssConnection::handleReply() {
+  const BulkHeader& header = buffers_->reply.header;
+  if (handleNotice()) return;
+  if (header.version != (address_.shared ? kBulkVersionShared : kBulkVersion))
+    return breakOff(fmt::format("malformed reply: unexpected frame version {}", header.version));
+  auto [channel, request] = findAddressee();
+  if (channel == nullptr) {
     // Harmless: an answer is taken once, and its memory is not touched again.
-    spdlog::debug("{}: reply to request {}, which is not outstanding; ignored", name(),
-                  reply_.header.requestId);
-    skipBytes_ = reply_.header.payloadBytes;
-    return true;
+    spdlog::debug("{}: reply to request {}, which is not outstanding; ignored", name_,
+                  header.requestId);
+    skipBytes_ = header.payloadBytes;
+    return;
   }
-  if (auto wrong = matchReply(*request, reply_); !wrong.empty()) {
-    breakOff("malformed reply: " + wrong);
-    return false;
-  }
-  backoff_ = kBackoffLeast;
-  request->answeredAt = std::chrono::steady_clock::now();
-  request->there = decodeTimes(reply_.header.lane);
-  if (reply_.header.status == BulkStatus::kStaleSession) {
-    sessionRefused();  // the request stays and is resent under the next one
-    return false;
-  }
-  if (reply_.header.status != BulkStatus::kOk) {
+  if (header.op == BulkOp::kHello) return greeted(*channel);
+  if (header.op == BulkOp::kReserve) return reserved(*channel);
+  if (auto wrong = matchReply(*request, buffers_->reply); !wrong.empty())
+    return breakOff("malformed reply: " + wrong);
+  backoff_.reset();
+  channel->backoff_.reset();
+  lastUsed_ = request->answeredAt = std::chrono::steady_clock::now();
+  request->there = decodeTimes(header.lane);
+  if (header.status == BulkStatus::kStaleSession) {
+    sessionRefused(*channel);  // the request stays and is resent under the next one
+  } else if (header.status != BulkStatus::kOk) {
     settle(request, refused(*request));
   } else if (request->op == BulkOp::kRead) {
     startPayload(request);
@@ -105,12 +136,26 @@ bool OssConnection::handleReply() {
     takeAnswers(*request);
     settle(request, {});
   }
-  return true;
+}
+
+// If the reservation was refused, the write is sent anyway and its own reply says what to do.
+void OssConnection::reserved(OssChannel& channel) {
+  const BulkHeader& header = buffers_->reply.header;
+  {
+    std::lock_guard lock(mutex_);
+    channel.reservation_ = OssChannel::Reservation::kGranted;
+    if (header.lane != 0)
+      channel.writesToReserve_ = kWritesToReserve;
+    else if (channel.writesToReserve_ > 0)
+      --channel.writesToReserve_;
+    schedule(channel);
+  }
+  pump();
 }
 
 void OssConnection::takeAnswers(Request& request) {
   for (size_t i = 0; i < request.slices.size(); ++i) {
-    const BulkExtent& extent = reply_.extents[i];
+    const BulkExtent& extent = buffers_->reply.extents[i];
     const Slice& slice = request.slices[i];
     bool exists = !(extent.flags & kExtentMissing);
     auto& operation = *request.operation;
@@ -134,17 +179,17 @@ void OssConnection::takeAnswers(Request& request) {
 
 void OssConnection::startPayload(Request* request) {
   reading_ = request;
-  parts_.clear();
+  buffers_->parts.clear();
   nextPart_ = 0;
   for (size_t i = 0; i < request->slices.size(); ++i) {
-    if (reply_.extents[i].lengthBytes > 0)
-      parts_.push_back({request->slices[i].data, reply_.extents[i].lengthBytes});
+    if (buffers_->reply.extents[i].lengthBytes > 0)
+      buffers_->parts.push_back({request->slices[i].data, buffers_->reply.extents[i].lengthBytes});
   }
 }
 
 void OssConnection::advancePayload(size_t bytes) {
   while (bytes > 0) {
-    iovec& part = parts_[nextPart_];
+    iovec& part = buffers_->parts[nextPart_];
     size_t taken = std::min(bytes, part.iov_len);
     part.iov_base = static_cast<std::byte*>(part.iov_base) + taken;
     part.iov_len -= taken;
@@ -155,9 +200,9 @@ void OssConnection::advancePayload(size_t bytes) {
 
 // Takes what the buffer has of the payload. False while some is missing.
 bool OssConnection::takePayload() {
-  while (nextPart_ < parts_.size()) {
-    iovec& part = parts_[nextPart_];
-    size_t taken = buffer_.take({static_cast<std::byte*>(part.iov_base), part.iov_len});
+  while (nextPart_ < buffers_->parts.size()) {
+    iovec& part = buffers_->parts[nextPart_];
+    size_t taken = buffers_->received.take({static_cast<std::byte*>(part.iov_base), part.iov_len});
     if (taken == 0) return false;
     advancePayload(taken);
   }
@@ -168,29 +213,30 @@ void OssConnection::finishRead() {
   Request* request = reading_;
   reading_ = nullptr;
   request->answeredAt = std::chrono::steady_clock::now();  // all of it
-  if (auto wrong = verifyRead(*request, reply_); !wrong.empty()) {
+  if (auto wrong = verifyRead(*request, buffers_->reply); !wrong.empty()) {
     bool again = ++request->badSums < kBadReadsMax;
     // Next time the server looks, too: then it says whether its disk or the way here damages data.
     // And it sends a copy, which no write can change on the way.
     for (Slice& slice : request->slices) slice.flags |= kExtentVerify;
+    std::string name = nameOf(*request->channel);
     if (again)
-      spdlog::warn("{}: read of {}; corrupted in transit or on disk, retrying", name(), wrong);
+      spdlog::warn("{}: read of {}; corrupted in transit or on disk, retrying", name, wrong);
     else
-      spdlog::error("{}: read of {}; returning EIO", name(), wrong);
+      spdlog::error("{}: read of {}; returning EIO", name, wrong);
     return settle(request, {.error = EIO, .again = again});
   }
   for (size_t i = 0; i < request->slices.size(); ++i) {
-    bool missing = reply_.extents[i].flags & kExtentMissing;
+    bool missing = buffers_->reply.extents[i].flags & kExtentMissing;
     if (missing && (request->slices[i].flags & kExtentMustExist))
       return settle(request, {.error = EIO});
   }
-  zeroWhatIsMissing(*request, reply_);
+  zeroWhatIsMissing(*request, buffers_->reply);
   settle(request, {});
 }
 
 // What to do after any status but kOk and kStaleSession.
 OssConnection::Outcome OssConnection::refused(Request& request) {
-  const BulkHeader& header = reply_.header;
+  const BulkHeader& header = buffers_->reply.header;
   switch (header.status) {
     case BulkStatus::kStaleChain:
       return {.again = true, .delay = kMapPoll};
@@ -198,11 +244,16 @@ OssConnection::Outcome OssConnection::refused(Request& request) {
       auto delay = kRetryLeast * (1u << std::min(request.refusals++, 10u));
       return {.again = true, .delay = std::min<std::chrono::milliseconds>(delay, kRetryMost)};
     }
+    case BulkStatus::kBusy: {
+      std::lock_guard lock(mutex_);
+      request.channel->writesToReserve_ = kWritesToReserve;
+      return {.again = true};
+    }
     case BulkStatus::kBadSum: {
       if (request.operation->isUnwanted()) return {.error = EINTR};
       bool again = request.op == BulkOp::kWrite && ++request.badSums < kBadWritesMax;
-      spdlog::error("{}: the server reported a checksum mismatch in request {}; {}", name(),
-                    request.id, again ? "resending" : "EIO");
+      spdlog::error("{}: the server reported a checksum mismatch in request {}; {}",
+                    nameOf(*request.channel), request.id, again ? "resending" : "EIO");
       return {.error = EIO, .again = again};
     }
     default:
@@ -223,11 +274,15 @@ void OssConnection::settle(Request* request, const Outcome& outcome) {
     return;
   }
   if (request == deferred_) deferred_ = nullptr;
-  sent_.remove(request);
-  bool more = !queue_.empty();
+  OssChannel& channel = *request->channel;
+  channel.sent_.remove(request);
+  unload(channel, 1);
+  schedule(channel);
+  bool more = !channel.queue_.empty();
+  bool closing =
+      channel.state_ != OssChannel::State::kOpen || channel.move_ != OssChannel::Move::kNone;
   lock.unlock();
-  load_.fetch_sub(1, std::memory_order_relaxed);
-  worker_.load().fetch_sub(1, std::memory_order_relaxed);
+  if (closing) review();
   if (more) pump();
   if (outcome.again) {
     request->sent = false;  // refused

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "client/oss/data_worker.h"
 #include "client/oss/oss_connection.h"
@@ -11,41 +12,40 @@
 
 namespace trainfs::client {
 
-bool OssConnection::submit(Request* request) {
-  bool open, first, unwanted;
-  load_.fetch_add(1, std::memory_order_relaxed);
-  worker_.load().fetch_add(1, std::memory_order_relaxed);
+OssConnection::Enqueued OssConnection::enqueue(OssChannel& channel, Request* request) {
+  Enqueued enqueued;
+  bool first;
   {
     std::lock_guard lock(mutex_);
-    if (retired_ || dead()) {
-      load_.fetch_sub(1, std::memory_order_relaxed);
-      worker_.load().fetch_sub(1, std::memory_order_relaxed);
-      return false;
-    }
-    first = queue_.empty();
-    queue_.pushBack(request);
-    open = open_;
-    unwanted = request->canBeLeftOut();
+    if (worker_.stopping()) return enqueued;
+    channel.load_.fetch_add(1, std::memory_order_relaxed);
+    load_.fetch_add(1, std::memory_order_relaxed);
+    worker_.load().fetch_add(1, std::memory_order_relaxed);
+    first = channel.queue_.empty();
+    request->channel = &channel;
+    channel.queue_.pushBack(request);
+    schedule(channel);
+    enqueued = {.accepted = true,
+                .sendable = open_ && channel.state_ == OssChannel::State::kOpen,
+                .unwanted = request->canBeLeftOut()};
   }
-  if (open) {
-    pump();
-  } else if (first) {
-    worker_.attend(*this);  // with more in the queue it is on its way up already
-  }
-  if (unwanted) worker_.withdraw();  // it was on its way here when the others were left out
-  return true;
+  if (first && !enqueued.sendable) review();  // with more in the queue it is being opened already
+  return enqueued;
 }
 
-// Sends until the queue is empty, the window or the socket is full, or the connection breaks.
+// With the mutex held.
+void OssConnection::schedule(OssChannel& channel) {
+  bool hasWork = !channel.queue_.empty() || channel.state_ == OssChannel::State::kHelloDue;
+  if (hasWork && !std::exchange(channel.scheduled_, true)) scheduled_.push_back(&channel);
+}
+
 void OssConnection::pump() {
-  bool attention = false;
+  bool attention = false, abandoned = false;
   {
     std::unique_lock lock(mutex_);
     if (pumping_ || blocked_ || !open_) return;
     pumping_ = true;
-    while (open_ && !blocked_ && startNext() != nullptr) {
-      size_t frameBytes =
-          headBytes_ + (sending_->op == BulkOp::kWrite ? sending_->payloadBytes : 0);
+    while (open_ && !blocked_ && startNext()) {
       lock.unlock();
       ssize_t sent = sendSome();
       int error = sent < 0 ? errno : 0;
@@ -55,8 +55,9 @@ void OssConnection::pump() {
       } else if (error != 0 && error != EINTR) {
         sendError_ = error;
         open_ = false;
-      } else if (error == 0 && (sendOffset_ += sent) == frameBytes) {
+      } else if (error == 0 && (sendOffset_ += sent) == frameBytes_ && sending_ != nullptr) {
         attention |= deferred_ == sending_;
+        abandoned |= sending_->channel->state_ == OssChannel::State::kAbandoned;
         sending_ = nullptr;
       }
     }
@@ -64,39 +65,88 @@ void OssConnection::pump() {
     attention |= !refused_.empty();
     attention |= !open_;  // whoever broke it waits for us
   }
+  if (abandoned) review();
   if (attention) worker_.attend(*this);
 }
 
-// The request whose frame is to be sent, or sent on. With the lock held.
-Request* OssConnection::startNext() {
-  if (sending_ != nullptr) return sending_;
+// True if there is a frame to send, or the rest of one. With the mutex held.
+bool OssConnection::startNext() {
+  if (sendOffset_ < frameBytes_) return true;
+  while (!scheduled_.empty()) {
+    OssChannel& channel = *scheduled_.front();
+    scheduled_.erase(scheduled_.begin());
+    channel.scheduled_ = false;
+    if (!startFrame(channel)) continue;
+    sendOffset_ = 0;
+    schedule(channel);
+    return true;
+  }
+  return false;
+}
+
+// If the channel cannot send now, the event that changes this schedules it again.
+bool OssConnection::startFrame(OssChannel& channel) {
+  using Reservation = OssChannel::Reservation;
+  if (channel.state_ == OssChannel::State::kHelloDue) {
+    channel.state_ = OssChannel::State::kGreeting;
+    buildControl(channel, BulkOp::kHello, channelLane(channel.key_.ost, channel.key_.lane));
+    return true;
+  }
+  if (channel.state_ != OssChannel::State::kOpen || channel.move_ != OssChannel::Move::kNone)
+    return false;
+  RequestList& queue = channel.queue_;
   // Asked here, where the session is fixed in which it would be sent.
-  while (!queue_.empty() && router_.isRefused(*queue_.first()))
-    refused_.pushBack(queue_.popFront());
-  if (queue_.empty() || sent_.size() >= window_) return nullptr;
-  sending_ = queue_.popFront();
-  sent_.pushBack(sending_);
+  while (!queue.empty() && router_.isRefused(*queue.first())) {
+    refused_.pushBack(queue.popFront());
+    unload(channel, 1);
+  }
+  if (queue.empty() || channel.sent_.size() >= window_) return false;
+  if (queue.first()->op == BulkOp::kWrite) {
+    if (channel.reservation_ == Reservation::kRequested) return false;
+    if (channel.writesToReserve_ > 0 && channel.reservation_ == Reservation::kNone) {
+      channel.reservation_ = Reservation::kRequested;
+      buildControl(channel, BulkOp::kReserve, queue.first()->payloadBytes);
+      return true;
+    }
+    channel.reservation_ = Reservation::kNone;
+  }
+  sending_ = queue.popFront();
+  channel.sent_.pushBack(sending_);
   sending_->sent = true;
   sending_->sentAt = std::chrono::steady_clock::now();
-  sendOffset_ = 0;
   buildHead(*sending_);
-  return sending_;
+  return true;
+}
+
+BulkHeader OssConnection::headerFor(const OssChannel& channel, BulkOp op) const {
+  return {.version = address_.shared ? kBulkVersionShared : kBulkVersion,
+          .op = op,
+          .session = channel.session_.id.value,
+          .epoch = channel.session_.epoch,
+          .chain = channel.key_.ost,
+          .chainVersion = channel.chainVersion_.load(std::memory_order_relaxed),
+          .ost = address_.shared ? channel.key_.ost : 0};
+}
+
+void OssConnection::buildControl(OssChannel& channel, BulkOp op, uint32_t lane) {
+  BulkHeader header = headerFor(channel, op);
+  header.requestId = channel.controlId_ = address_.shared ? ++lastControlId_ : 0;
+  header.lane = lane;
+  sealHead(header, {});
+  std::memcpy(buffers_->head, &header, sizeof header);
+  frameBytes_ = headBytes_ = sizeof header;
 }
 
 // Anew for each sending, because the session and the chain's version may have changed since the
 // last.
 void OssConnection::buildHead(const Request& request) {
-  BulkHeader header;
-  header.op = request.op;
+  BulkHeader header = headerFor(*request.channel, request.op);
   header.requestId = request.id;
-  header.session = session_.id.value;
-  header.epoch = session_.epoch;
-  header.chain = request.chain.value;
-  header.chainVersion = target_.chainVersion;
   header.payloadBytes = request.op == BulkOp::kWrite ? request.payloadBytes : 0;
   header.extentCount = static_cast<uint16_t>(request.slices.size());
   header.sumCount = static_cast<uint16_t>(request.sums.size());
-  std::byte* end = head_ + sizeof header;
+  std::byte* head = buffers_->head;
+  std::byte* end = head + sizeof header;
   for (const Slice& slice : request.slices) {
     BulkExtent extent;
     auto id = encodeObjectId(slice.object);
@@ -110,8 +160,9 @@ void OssConnection::buildHead(const Request& request) {
   if (!request.sums.empty())
     std::memcpy(end, request.sums.data(), request.sums.size() * sizeof(uint64_t));
   headBytes_ = sizeof header + tailBytes(header);
-  sealHead(header, {head_ + sizeof header, tailBytes(header)});
-  std::memcpy(head_, &header, sizeof header);
+  frameBytes_ = headBytes_ + header.payloadBytes;
+  sealHead(header, {head + sizeof header, tailBytes(header)});
+  std::memcpy(head, &header, sizeof header);
 }
 
 ssize_t OssConnection::sendSome() {
@@ -123,8 +174,8 @@ ssize_t OssConnection::sendSome() {
     skip -= skipped;
     if (bytes > skipped) parts[count++] = {data + skipped, bytes - skipped};
   };
-  add(head_, headBytes_);
-  if (sending_->op == BulkOp::kWrite) {
+  add(buffers_->head, headBytes_);
+  if (sending_ != nullptr && sending_->op == BulkOp::kWrite) {
     for (const Slice& slice : sending_->slices) add(slice.data, slice.lengthBytes);
   }
   msghdr message{};

@@ -7,14 +7,13 @@
 
 #include "client/oss/data_worker.h"
 #include "client/oss/oss_connection.h"
+#include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::client {
 
 namespace {
 
-// Lanes of one OST in one client: what the bits of BulkHeader::lane below the OST's index count. An
-// OSS may serve several OSTs on one port, and a lane must mean one connection there.
-constexpr uint32_t kLanesMax = 128;
+constexpr std::chrono::seconds kRefusalReportEvery{10};
 
 }  // namespace
 
@@ -45,36 +44,68 @@ void RequestRouter::stop() {
 void RequestRouter::setMap(ClusterMap map) {
   {
     std::unique_lock lock(endpointsMutex_);
-    for (const OstAddress& ost : map.osts) updateEndpoint(map.mdt, ost);
+    bool upgraded = !shareConnections_ && map.featureLevel >= kLevelSharedConnections;
+    shareConnections_ |= upgraded;
+    for (OstAddress& ost : map.osts) {
+      // Not registered yet, or not again: its last address is the best guess.
+      if (ost.ports.empty()) continue;
+      Endpoint& endpoint = endpoints_[{map.mdt, ost.index}];
+      endpoint.host = std::move(ost.host);
+      endpoint.ports = std::move(ost.ports);
+      endpoint.chainVersion = ost.chainVersion;
+      retarget(endpoint);
+    }
+    if (upgraded)
+      for (auto& [key, endpoint] : endpoints_) retarget(endpoint);
   }
   for (auto& worker : workers_) worker->unpark();
 }
 
-void RequestRouter::updateEndpoint(uint16_t mdt, const OstAddress& ost) {
-  if (ost.ports.empty())
-    return;  // not registered yet, or not again: its last address is the best guess
-  Endpoint& endpoint = endpoints_[{mdt, ost.index}];
-  auto target = [&](size_t port) {
-    return OssTarget{mdt, ost.index, ost.host, ost.ports[port], ost.chainVersion};
+// A port that the OST does not have any more gets no address, and no request matches it.
+OssTarget RequestRouter::targetOf(const Endpoint& endpoint, size_t port) const {
+  if (port >= endpoint.ports.size()) return {};
+  return {.address = {endpoint.host, endpoint.ports[port], shareConnections_},
+          .portCount = static_cast<uint32_t>(endpoint.ports.size()),
+          .chainVersion = endpoint.chainVersion};
+}
+
+void RequestRouter::retarget(Endpoint& endpoint) {
+  for (size_t i = 0; i < endpoint.channels.size(); ++i)
+    if (endpoint.channels[i]) endpoint.channels[i]->setTarget(targetOf(endpoint, i / lanes()));
+}
+
+std::shared_ptr<OssConnection> RequestRouter::connectionTo(const OssAddress& address,
+                                                           DataWorker& worker,
+                                                           const OssChannel::Key& key) {
+  auto create = [&](const std::string& server, uint32_t window) {
+    auto name = fmt::format("{} at {}:{} lane {}", server, address.host, address.tcpPort, key.lane);
+    return std::make_shared<OssConnection>(worker, *this, address, std::move(name), window);
   };
-  if (endpoint.portCount == ost.ports.size()) {
-    for (size_t i = 0; i < endpoint.connections.size(); ++i)
-      endpoint.connections[i]->setTarget(target(i / lanes()));
-    return;
+  uint32_t window = options_.inFlightPerConnection;
+  if (!address.shared) return create(fmt::format("OST{:04x}", key.ost), window);
+  std::lock_guard lock(connectionsMutex_);
+  if (shared_.size() >= sweepAt_) {
+    std::erase_if(shared_, [](const auto& entry) { return entry.second.expired(); });
+    sweepAt_ = 2 * shared_.size() + 1;
   }
-  for (auto& connection : endpoint.connections) {
-    connection->retire();
-    retired_.push_back(std::move(connection));
+  auto& entry = shared_[{address, key.lane}];
+  auto connection = entry.lock();
+  if (!connection) entry = connection = create("OSS", std::min(window, kBulkChannelRequestsMax));
+  return connection;
+}
+
+void RequestRouter::connectionRefused(const std::string& name, uint32_t limit) {
+  if (options_.statistics != nullptr) ++options_.statistics->dataRefused;
+  {
+    std::lock_guard lock(connectionsMutex_);
+    Instant now = std::chrono::steady_clock::now();
+    if (now < nextRefusalReport_) return;
+    nextRefusalReport_ = now + kRefusalReportEvery;
   }
-  endpoint.connections.clear();
-  endpoint.portCount = static_cast<uint32_t>(ost.ports.size());
-  for (size_t i = 0; i < ost.ports.size() * lanes(); ++i) {
-    uint32_t lane = i % lanes();
-    DataWorker& worker = *workers_[lane / options_.lanesPerWorker];
-    endpoint.connections.push_back(std::make_unique<OssConnection>(
-        worker, *this, target(i / lanes()), ost.index * kLanesMax + lane,
-        options_.inFlightPerConnection));
-  }
+  spdlog::warn(
+      "{}: the OSS refused the connection because it has too many (its limit is {}); I/O waits "
+      "while the client retries. Raise max-connections or the limit on open files of that OSS",
+      name, limit);
 }
 
 void RequestRouter::setSession(Session session) {
@@ -83,9 +114,14 @@ void RequestRouter::setSession(Session session) {
     sessions_[session.id.mdt()] = session;
     reportedStale_.erase(session.id.value);
   }
-  std::shared_lock lock(endpointsMutex_);
-  for (auto& [key, endpoint] : endpoints_)
-    for (auto& connection : endpoint.connections) connection->worker().attend(*connection);
+  for (auto& worker : workers_) worker->reviewAll();
+}
+
+// A change that starts concurrently is either counted by the second look or finds the seal.
+bool RequestRouter::isSettled() const {
+  if (changes_ > 0) return false;
+  sealed_ = true;
+  return changes_ == 0 && !changeUnanswered_;
 }
 
 void RequestRouter::setRemoved(uint16_t mdt, std::vector<InodeId> inodes) {
@@ -97,6 +133,7 @@ void RequestRouter::setRemoved(uint16_t mdt, std::vector<InodeId> inodes) {
 
 bool RequestRouter::isRefused(const Request& request) const {
   if (request.operation->isMisplaced() || request.canBeLeftOut()) return true;
+  if (request.operation->changeDone && sealed_) return true;
   if (!anyRemoved_.load(std::memory_order_acquire)) return false;
   std::lock_guard lock(sessionMutex_);
   return std::any_of(request.slices.begin(), request.slices.end(),
@@ -131,7 +168,7 @@ void RequestRouter::staleSession(Session session) {
 uint32_t RequestRouter::portCount(uint16_t mdt, ChainId chain) const {
   std::shared_lock lock(endpointsMutex_);
   auto found = endpoints_.find({mdt, chain.value});
-  return found == endpoints_.end() ? 0 : found->second.portCount;
+  return found == endpoints_.end() ? 0 : found->second.ports.size();
 }
 
 void RequestRouter::submit(Operation* operation, RequestList requests) {
@@ -140,6 +177,7 @@ void RequestRouter::submit(Operation* operation, RequestList requests) {
     operations_.fetch_sub(1, std::memory_order_relaxed);
     return completeSoon(operation, EAGAIN);
   }
+  if (operation->changeDone) ++changes_;
   // Before the first is sent: the operation may be over, and gone, when the last is on its way.
   operation->requestsLeft.store(requests.size(), std::memory_order_release);
   Instant now = std::chrono::steady_clock::now();
@@ -158,6 +196,7 @@ void RequestRouter::withdraw() {
 
 void RequestRouter::completeSoon(Operation* operation, int error) {
   operations_.fetch_add(1, std::memory_order_relaxed);
+  if (operation->changeDone) ++changes_;
   operation->error.store(error, std::memory_order_release);
   anyWorker(0).complete(operation);
 }
@@ -168,19 +207,15 @@ void RequestRouter::route(Request* request) {
     DataWorker& worker = anyWorker(request->id);
     if (ports == 0 || worker.stopping()) return worker.park(request, kMapPoll);
     if (ports != request->portCount) return split(request);
-    OssConnection* connection = choose(*request);
-    if (connection != nullptr && connection->submit(request)) return;
-    // Retired between the two, so there is a new map; or shut down, which the next round sees.
+    OssChannel* channel = choose(*request);
+    if (channel != nullptr && channel->submit(request)) return;
+    // There is a new map, or the client is stopping. The next round sees either.
   }
 }
 
-// The least busy worker, so that all of them have something to do, and its least busy lane. When
-// all are equally busy, OSTs go to different workers, and requests of one OST stay together.
-OssConnection* RequestRouter::choose(const Request& request) {
-  std::shared_lock lock(endpointsMutex_);
-  auto found = endpoints_.find({request.mdt, request.chain.value});
-  if (found == endpoints_.end() || found->second.portCount != request.portCount) return nullptr;
-  Endpoint& endpoint = found->second;
+// The least busy worker, so that all of them have something to do. When all are equally busy, OSTs
+// go to different workers, and requests of one OST stay together.
+uint32_t RequestRouter::leastBusyWorker(const Request& request) {
   uint32_t best = request.chain.value % options_.workers;
   uint32_t least = workers_[best]->load().load(std::memory_order_relaxed);
   for (uint32_t i = 1; i < options_.workers; ++i) {
@@ -191,11 +226,40 @@ OssConnection* RequestRouter::choose(const Request& request) {
       least = load;
     }
   }
-  auto first =
-      endpoint.connections.begin() + request.port * lanes() + best * options_.lanesPerWorker;
-  return std::min_element(first, first + options_.lanesPerWorker,
-                          [](auto& a, auto& b) { return a->load() < b->load(); })
-      ->get();
+  return best;
+}
+
+// The least busy lane of that worker. Null if the OST's ports have changed.
+OssChannel* RequestRouter::choose(const Request& request) {
+  uint32_t first = leastBusyWorker(request) * options_.lanesPerWorker;
+  std::shared_lock lock(endpointsMutex_);
+  const Endpoint& endpoint = endpoints_.at({request.mdt, request.chain.value});
+  if (endpoint.ports.size() != request.portCount) return nullptr;
+  OssChannel* best = nullptr;
+  for (uint32_t lane = first; lane < first + options_.lanesPerWorker; ++lane) {
+    if (best != nullptr && best->load() == 0) break;
+    size_t at = request.port * lanes() + lane;
+    OssChannel* channel = at < endpoint.channels.size() ? endpoint.channels[at].get() : nullptr;
+    if (channel == nullptr) {
+      lock.unlock();
+      return createChannel(request, lane);
+    }
+    if (best == nullptr || channel->load() < best->load()) best = channel;
+  }
+  return best;
+}
+
+OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) {
+  std::unique_lock lock(endpointsMutex_);
+  Endpoint& endpoint = endpoints_.at({request.mdt, request.chain.value});
+  size_t at = request.port * lanes() + lane;
+  if (at >= endpoint.channels.size()) endpoint.channels.resize(at + 1);
+  auto& channel = endpoint.channels[at];
+  if (!channel)
+    channel = std::make_unique<OssChannel>(*this, *workers_[lane / options_.lanesPerWorker],
+                                           OssChannel::Key{request.mdt, request.chain.value, lane},
+                                           targetOf(endpoint, request.port));
+  return channel.get();
 }
 
 // The OST has another number of ports than when the request was cut, so its objects may belong to

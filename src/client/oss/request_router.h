@@ -1,5 +1,5 @@
-// Where requests go: the OSTs of the cluster maps, their connections, and the sessions that they
-// speak for, one with each MDT. Any thread.
+// Where requests go: the OSTs of the cluster maps, their channels and connections, and the sessions
+// that they speak for, one with each MDT. Any thread.
 #pragma once
 
 #include <atomic>
@@ -9,24 +9,20 @@
 #include <mutex>
 #include <set>
 #include <shared_mutex>
+#include <string>
 #include <unordered_set>
 #include <utility>
 #include <vector>
 
 #include "client/oss/address_resolver.h"
 #include "client/oss/data_request.h"
+#include "client/oss/oss_channel.h"
 #include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::client {
 
 class DataWorker;
 class OssConnection;
-
-struct Session {
-  SessionId id;
-  uint32_t epoch = 0;
-  friend bool operator==(const Session&, const Session&) = default;
-};
 
 // Operations under way; further ones are answered EAGAIN. Callers bound theirs far below.
 inline constexpr uint32_t kOperationsMax = 65536;
@@ -44,6 +40,7 @@ class RequestRouter {
   void setMap(ClusterMap map);
   void setSession(Session session);
   void sessionEnds() { sessionEnds_.store(true, std::memory_order_release); }
+  bool isSettled() const;  // see DataClient
   void setRemoved(uint16_t mdt, std::vector<InodeId> inodes);
   void onStaleSession(std::function<void()> callback);
 
@@ -59,7 +56,7 @@ class RequestRouter {
   void withdraw();
 
   // ---- for the workers and connections ----
-  // To the best connection, or to a worker's parked ones when the OST is not known.
+  // To the best channel, or to a worker's parked ones when the OST is not known.
   void route(Request* request);
   std::optional<Session> session(uint16_t mdt) const;  // none yet, before the first setSession
   bool isSessionEnding() const { return sessionEnds_.load(std::memory_order_acquire); }
@@ -67,18 +64,32 @@ class RequestRouter {
   bool isRefused(const Request& request) const;
   // An OSS says that this session is over; tells the owner, once per session and epoch.
   void staleSession(Session session);
+  // The connection that a channel is to use: a shared one, or else a new one of its own.
+  std::shared_ptr<OssConnection> connectionTo(const OssAddress& address, DataWorker& worker,
+                                              const OssChannel::Key& key);
+  // An OSS has refused a connection because it has `limit` of them. Counts and logs it.
+  void connectionRefused(const std::string& name, uint32_t limit);
+  // A write or punch was sent, and its reply will not be received.
+  void changeUnanswered() { changeUnanswered_ = true; }
+  void changeDone() { --changes_; }
   AddressResolver& resolver() { return resolver_; }
   void operationDone() { operations_.fetch_sub(1, std::memory_order_relaxed); }
 
  private:
-  // One OST, for files of one MDT. Connections by port and lane: [port * lanes + lane].
+  // One OST, for files of one MDT.
   struct Endpoint {
-    uint32_t portCount = 0;
-    std::vector<std::unique_ptr<OssConnection>> connections;
+    std::string host;
+    std::vector<uint16_t> ports;
+    uint32_t chainVersion = 0;
+    // At [port * lanes + lane], created on first use. Never shrinks.
+    std::vector<std::unique_ptr<OssChannel>> channels;
   };
   using EndpointKey = std::pair<uint16_t, uint32_t>;  // MDT, OST
-  void updateEndpoint(uint16_t mdt, const OstAddress& ost);
-  OssConnection* choose(const Request& request);
+  OssTarget targetOf(const Endpoint& endpoint, size_t port) const;
+  void retarget(Endpoint& endpoint);
+  OssChannel* choose(const Request& request);
+  uint32_t leastBusyWorker(const Request& request);
+  OssChannel* createChannel(const Request& request, uint32_t lane);
   void split(Request* request);
   DataWorker& anyWorker(uint64_t hint) { return *workers_[hint % workers_.size()]; }
   uint32_t lanes() const { return options_.workers * options_.lanesPerWorker; }
@@ -88,10 +99,18 @@ class RequestRouter {
   std::vector<std::unique_ptr<DataWorker>> workers_;
   std::atomic<uint64_t> nextRequestId_{1};
   std::atomic<uint32_t> operations_{0};
+  std::atomic<uint32_t> changes_{0};  // those of them that are writes, punches or syncs
+  std::atomic<bool> changeUnanswered_{false};
+  mutable std::atomic<bool> sealed_{false};  // isSettled() has promised that no change is sent
 
   mutable std::shared_mutex endpointsMutex_;
-  std::map<EndpointKey, Endpoint> endpoints_;            // an OST that left the map stays
-  std::vector<std::unique_ptr<OssConnection>> retired_;  // of OSTs whose number of ports changed
+  std::map<EndpointKey, Endpoint> endpoints_;  // an OST that left the map stays
+  bool shareConnections_ = false;              // a map has had the feature level for it
+
+  std::mutex connectionsMutex_;
+  std::map<std::pair<OssAddress, uint32_t>, std::weak_ptr<OssConnection>> shared_;  // and lane
+  size_t sweepAt_ = 0;  // size of shared_ at which expired entries are removed
+  Instant nextRefusalReport_;
 
   mutable std::mutex sessionMutex_;
   std::map<uint16_t, Session> sessions_;  // by MDT

@@ -191,7 +191,11 @@ bool FakeOss::receive(Connection& connection, Frame& frame, Fault& fault) {
 
 FakeOss::Frame FakeOss::replyTo(const BulkHeader& request, BulkStatus status) {
   Frame reply;
+  reply.header.version = request.version;
   reply.header.op = request.op;
+  reply.header.session = request.session;
+  reply.header.epoch = request.epoch;
+  reply.header.ost = request.ost;
   reply.header.requestId = request.requestId;
   reply.header.flags = kBulkReply;
   reply.header.status = status;
@@ -240,7 +244,7 @@ void FakeOss::greet(Connection& connection, const Frame& hello, Frame& reply) {
   if (session_ != std::pair(hello.header.session, hello.header.epoch))
     reply.header.status = BulkStatus::kStaleSession;
   Connection* older = std::exchange(lanes_[{connection.port, hello.header.lane}], &connection);
-  if (older == nullptr) return;
+  if (older == nullptr || older == &connection) return;
   shutdown(older->fd, SHUT_RDWR);
   over_.wait(lock, [&] { return older->over; });
 }
