@@ -18,12 +18,14 @@
 #include "striping/placement.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/cluster_map.h"
+#include "trainfs/protocol/connection_stats.h"
 
 namespace trainfs::mds {
 
 struct Ost {
   OstRecord record;
   Space space;
+  ConnectionStats connections;  // of its OSS, as of the last renewal
   bool active = false;
   bool awaited = false;  // known from the store, not back yet, and not given up
   kj::Maybe<rpc::OssControl::Client> control;  // there while the OST is active
@@ -41,6 +43,9 @@ class OstTable {
   uint64_t registered(OstRecord record, rpc::OssControl::Client control, Space space);
   // False: this registration is over, the OST must register again.
   bool renew(uint32_t index, uint64_t registration, Space space);
+  void setConnections(uint32_t index, ConnectionStats stats) {
+    osts_.at(index).connections = stats;
+  }
   void lost(uint32_t index, uint64_t registration, const char* why);
   // Takes leases that ran out, and gives up waiting for those that are away. Now and then.
   void expire();

@@ -274,7 +274,8 @@ kj::Promise<void> MdsRpc::status(StatusContext context) {
   auto osts = status.initOsts(core->osts.all().size());
   uint32_t i = 0;
   for (auto& [index, ost] : core->osts.all())
-    encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active}, osts[i++]);
+    encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active, ost.connections},
+           osts[i++]);
   encode(core->osts.map(), status.initMap());
 
   auto all = core->sessions.all();

@@ -33,6 +33,8 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
     if (!core_->osts.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
+    auto connections = context.getParams().getStats().getConnections();
+    core_->osts.setConnections(index_, decodeConnections(connections));
     auto results = context.getResults();
     results.setChainVersion(core_->osts.find(index_)->record.chainVersion);
     if (core_->mdtIndex == 0) {

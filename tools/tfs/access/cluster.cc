@@ -21,7 +21,8 @@ std::vector<TargetStatus> decode(capnp::List<rpc::TargetStatus>::Reader targets)
                       .freeBytes = target.getFreeBytes(),
                       .availableBytes = target.getAvailableBytes(),
                       .files = target.getFiles(),
-                      .freeFiles = target.getFreeFiles()});
+                      .freeFiles = target.getFreeFiles(),
+                      .connections = decodeConnections(target.getConnections())});
   std::sort(result.begin(), result.end(),
             [](const auto& a, const auto& b) { return a.index < b.index; });
   return result;

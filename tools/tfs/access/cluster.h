@@ -9,6 +9,7 @@
 
 #include "tfs/access/mounts.h"
 #include "trainfs/protocol/cluster_config.h"
+#include "trainfs/protocol/connection_stats.h"
 
 namespace trainfs::tfs {
 
@@ -22,6 +23,7 @@ struct TargetStatus {
   bool active = false;
   uint64_t totalBytes = 0, freeBytes = 0, availableBytes = 0;
   uint64_t files = 0, freeFiles = 0;
+  ConnectionStats connections;  // of its server
 };
 
 struct DataPort {

@@ -29,24 +29,41 @@ bool parseKinds(const std::string& word, Kinds& kinds) {
   return kinds.osts || kinds.mdts || kinds.mgts;
 }
 
+constexpr uint32_t kRecentSeconds = 60;
+
 struct Finding {
   std::string name;
-  std::string reason;  // why it is inactive; empty: it is not
+  std::string reason;           // why it is inactive; empty: it is not
+  ConnectionStats connections;  // of its server
+
+  bool refusing() const {
+    return connections.refused > 0 && connections.refusedAgoSeconds < kRecentSeconds;
+  }
 };
 
+// By OST, why its first unreachable port is so. OSTs share the ports of their OSS.
+std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
+  std::map<std::pair<std::string, uint16_t>, size_t> places;
+  std::vector<DataPort> distinct;
+  for (const DataPort& port : all)
+    if (places.try_emplace({port.host, port.port}, distinct.size()).second)
+      distinct.push_back(port);
+  auto answers = probe(distinct);
+  std::map<uint32_t, std::string> reasons;
+  for (const DataPort& port : all)
+    if (auto& answer = answers[places.at({port.host, port.port})]; !answer.empty())
+      reasons.try_emplace(port.ost, port.host + ":" + std::to_string(port.port) + ": " + answer);
+  return reasons;
+}
+
 std::vector<Finding> checkOsts(const ClusterStatus& status) {
-  std::map<uint32_t, std::string> refused;
-  auto answers = probe(status.dataPorts);
-  for (size_t i = 0; i < answers.size(); i++) {
-    const DataPort& port = status.dataPorts[i];
-    if (!answers[i].empty() && refused[port.ost].empty())
-      refused[port.ost] = port.host + ":" + std::to_string(port.port) + ": " + answers[i];
-  }
+  auto refused = probeOsts(status.dataPorts);
   std::vector<Finding> findings;
   for (const TargetStatus& ost : status.osts) {
     std::string reason = refused[ost.index];
     if (!ost.active) reason = "not in contact with the MDS" + (reason.empty() ? "" : "; " + reason);
-    findings.push_back({targetLabel(status.fsname, "OST", ost.index) + "-osc", reason});
+    findings.push_back({targetLabel(status.fsname, "OST", ost.index) + "-osc", reason,
+                        ost.active ? ost.connections : ConnectionStats()});
   }
   return findings;
 }
@@ -58,7 +75,8 @@ std::vector<Finding> examine(const Kinds& kinds, const Mount& mount, const Clust
   if (kinds.mdts && reached)
     for (const TargetStatus& mdt : status.mdts)
       findings.push_back({targetLabel(status.fsname, "MDT", mdt.index) + "-mdc",
-                          mdt.active ? "" : "not in contact with the MDS of MDT0000"});
+                          mdt.active ? "" : "not in contact with the MDS of MDT0000",
+                          mdt.active ? mdt.connections : ConnectionStats()});
   // The cluster map is MDT0's: without it nothing else is known.
   if (kinds.mdts && !reached)
     findings.push_back({targetLabel(mount.fsname, "MDT", 0) + "-mdc", status.error});
@@ -69,20 +87,42 @@ std::vector<Finding> examine(const Kinds& kinds, const Mount& mount, const Clust
   return findings;
 }
 
+nlohmann::json jsonOf(const std::string& fsname, const Finding& finding) {
+  const ConnectionStats& stats = finding.connections;
+  nlohmann::json connections;  // null if the server does not report them
+  if (stats.limit != 0) {
+    connections = {{"open", stats.open}, {"limit", stats.limit}, {"refused", stats.refused}};
+    connections["refused_ago_seconds"] =
+        stats.refused > 0 ? nlohmann::json(stats.refusedAgoSeconds) : nlohmann::json();
+  }
+  return {{"fsname", fsname},
+          {"name", finding.name},
+          {"active", finding.reason.empty()},
+          {"reason", finding.reason},
+          {"refusing", finding.refusing()},
+          {"connections", connections}};
+}
+
+std::string textOf(const Finding& finding) {
+  const ConnectionStats& stats = finding.connections;
+  std::string text = finding.reason.empty() ? "active" : "inactive: " + finding.reason;
+  if (stats.refused == 0) return text;
+  text += "; its server has refused " + std::to_string(stats.refused) +
+          (stats.refused == 1 ? " connection" : " connections") + ", most recently " +
+          std::to_string(stats.refusedAgoSeconds) + " s ago";
+  if (!finding.refusing()) return text;
+  return text + " (" + std::to_string(stats.open) + " open, limit " + std::to_string(stats.limit) +
+         "): raise its max-connections or its limit on open files";
+}
+
 int report(const std::string& fsname, const std::vector<Finding>& findings, nlohmann::json* all) {
   int result = 0;
   for (const Finding& finding : findings) {
-    bool active = finding.reason.empty();
-    if (!active) result = ENOTCONN;
+    if (!finding.reason.empty() || finding.refusing()) result = ENOTCONN;
     if (all != nullptr)
-      all->push_back({{"fsname", fsname},
-                      {"name", finding.name},
-                      {"active", active},
-                      {"reason", finding.reason}});
-    else if (active)
-      std::printf("%s active.\n", finding.name.c_str());
+      all->push_back(jsonOf(fsname, finding));
     else
-      std::printf("%s inactive: %s.\n", finding.name.c_str(), finding.reason.c_str());
+      std::printf("%s %s.\n", finding.name.c_str(), textOf(finding).c_str());
   }
   return result;
 }
@@ -116,8 +156,9 @@ constexpr const char* kHelp =
     R"(Usage: tfs check [--json] {osts|mdts|mgts|all|servers} [PATH]...
 Checks that the servers of the file system that contains PATH respond (default: all mounted trainfs
 file systems). An OST is active if it is in contact with the MDS and its data ports accept
-connections from this node. The timeout is 5 seconds for the MDS and 5 for the OSTs. The exit
-status is 0 only if all targets are active.
+connections from this node. The timeout is 5 seconds for the MDS and 5 for the OSTs. Connections
+that a server has refused at its limit are reported too. The exit status is 0 only if all targets
+are active and no server has refused a connection in the last minute.
 
       --json             print JSON
 
