@@ -27,6 +27,8 @@ seeded() { RANDOM=$seed; echo "replay with TRAINFS_SEED=$seed"; }
 
 # Commands to run at the end, whatever the outcome: at_exit+=("rm -f FILE").
 at_exit=()
+# The same, but after the servers have stopped and the MDTs have been checked.
+after_stop=()
 
 # Options of the mounts that start_cluster makes.
 mount_options=
@@ -70,10 +72,11 @@ stop_cluster() {
   trap - EXIT
   for undo in "${at_exit[@]}"; do $undo || true; done
   if [ $status != 0 ] && [ $status != 77 ]; then
-    for log in "$cluster"/log/*.log; do echo "--- ${log##*/}"; tail -n 15 "$log"; done
+    for log in "$cluster"/log/*.log; do echo "--- ${log##*/}"; tail -n 15 "$log" || true; done
   fi
   minicluster down || status=1
   [ $status != 0 ] || metadata_is_sound || status=1
+  for undo in "${after_stop[@]}"; do $undo || true; done
   exit $status
 }
 
@@ -142,9 +145,9 @@ bring_back() {
   esac
 }
 
-# until_true SECONDS COMMAND...: polls; fails loudly when the time is over.
+# until_true SECONDS COMMAND...: polls; fails loudly when the time is over. Emulation multiplies it by TRAINFS_TIME_FACTOR.
 until_true() {
-  local end=$((SECONDS + $1))
+  local end=$((SECONDS + $1 * ${TRAINFS_TIME_FACTOR:-1}))
   shift
   until "$@"; do
     [ $SECONDS -lt $end ] || fail "not within its time: $*"

@@ -1,12 +1,13 @@
 #include "mds/store/lmdb_room.h"
 
-#include <fcntl.h>
 #include <kj/debug.h>
 #include <sys/statvfs.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+
+#include "base/file_extents.h"
 
 namespace trainfs::mds {
 namespace {
@@ -54,15 +55,15 @@ uint64_t LmdbRoom::allocate(uint64_t from) {
   for (uint64_t wanted = reserveBytes_; wanted >= pageBytes_; wanted /= 2) {
     uint64_t end = std::min(from + wanted, mapBytes);
     if (end <= from) return from;
-    if (fallocate(fd, FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
-                  static_cast<off_t>(end - from)) == 0)
-      return end;
-    if (errno == EOPNOTSUPP || errno == ENOSYS) {  // nothing can be kept there; see what there is
+    int error = preallocate(fd, from, end);
+    // After a restart on a full disk, the file can hold more of its reserve than `wanted`.
+    if (error == 0) return allocatedUpTo(fd, end, std::min(from + reserveBytes_, mapBytes));
+    if (error == EOPNOTSUPP || error == ENOSYS) {  // nothing can be kept there; see what there is
       struct statvfs status{};
       if (fstatvfs(fd, &status) != 0) return from;
       return std::min(end, from + uint64_t{status.f_bavail} * status.f_frsize);
     }
-    if (errno != ENOSPC && errno != EDQUOT && errno != EINTR) return from;
+    if (error != ENOSPC && error != EDQUOT && error != EINTR) return from;
   }
   return from;
 }

@@ -10,6 +10,7 @@
 #include <random>
 #include <stdexcept>
 
+#include "base/file_extents.h"
 #include "base/small_file.h"
 #include "process/lmdb_file.h"
 #include "trainfs/base/codec.h"
@@ -240,7 +241,8 @@ void ObjectIndex::keepReserve() {
   uint64_t end = used + 2 * kReserveBytes;
   // Refused: the disk is full already, or its file system cannot. Then an index that grows gets
   // ENOSPC itself, and says so.
-  if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(end)) == 0) reservedEnd_ = end;
+  reservedEnd_ =
+      preallocate(fd, reservedEnd_, end) == 0 ? end : allocatedUpTo(fd, reservedEnd_, end);
 }
 
 // Goes along with every commit until one succeeds: then no sync is answered well before it.

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/file_extents.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -187,6 +188,7 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
   uint64_t changesFrom = std::min(range.offsetBytes, object.sizeBytes);
   if (auto status = co_await verifyEdges(object, changesFrom, range.endBytes()); !status)
     co_return status;
+  if (range.offsetBytes > object.sizeBytes) co_await dropPreallocation(object, range.offsetBytes);
   BlockRange changed{changesFrom / kBlockBytes, blocksOf(range.endBytes())};
   if (auto status = co_await beginChange(object, admission, changed); !status) co_return status;
   auto ensureSums = [&, blocks = blocksIn(range)]() -> Status {
@@ -221,6 +223,19 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
       cleaning_ < kCleaningMax)
     spawn(cleanInBackground(object));
   co_return status ? sums : status;
+}
+
+// Before the object grows by a hole that ends at `holeEndBytes`. Space that XFS has preallocated
+// there would become part of the file for good, and be charged to its owner. A failure only wastes
+// that space. The caller is alone with the object from its end on.
+Task<> ObjectStore::dropPreallocation(Object& object, uint64_t holeEndBytes) {
+  const uint64_t from = roundUpToAllocation(object.sizeBytes);
+  const uint64_t end = roundUpToAllocation(holeEndBytes);
+  if (!speculative_ || object.sizeBytes == 0 || from >= end) co_return;
+  co_await reactor_.operate([&](io_uring_sqe* sqe) {
+    io_uring_prep_fallocate(sqe, object.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from,
+                            end - from);
+  });
 }
 
 Task<ObjectStore::Existed> ObjectStore::punch(ObjectId id, FileRange range, Admission admission) {
@@ -293,6 +308,7 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
   uint64_t dropEnd = shrinks ? ~uint64_t{0} : 0;
   auto [from, to] = std::minmax({sizeBytes, object.sizeBytes});
   if (auto intact = co_await verifyEdges(object, from, to); !intact) co_return intact;
+  co_await dropPreallocation(object, sizeBytes);
   auto status = co_await beginChange(object, admission, {from / kBlockBytes},
                                      shrinks ? chunksOf(sizeBytes) : 0, dropEnd);
   if (!status) co_return status;
@@ -323,10 +339,13 @@ Task<Result<ObjectStore::Figures>> ObjectStore::stat(ObjectId id) {
     spdlog::error("{}: object {}: fstat: {}", name_, objectIdHex(id), strerror(errno));
     co_return Errno(EIO);
   }
+  uint64_t usedBytes = static_cast<uint64_t>(attributes.st_blocks) * 512;
+  if (speculative_)
+    if (auto within = bytesUsedWithinSize(object->fd)) usedBytes = *within;
   co_return Figures{
       .exists = true,
       .sizeBytes = object->sizeBytes,
-      .usedBytes = static_cast<uint64_t>(attributes.st_blocks) * 512,
+      .usedBytes = usedBytes,
       .mtime = {attributes.st_mtim.tv_sec, static_cast<uint32_t>(attributes.st_mtim.tv_nsec)}};
 }
 

@@ -197,6 +197,7 @@ class ObjectStore {
   Task<Status> writeFully(int fd, uint64_t offsetBytes, std::span<const std::byte> data);
   Task<Status> truncateHeld(Object& object, uint64_t sizeBytes, Admission admission);
   Task<Status> punchHeld(Object& object, FileRange range, uint64_t freedEnd, Admission admission);
+  Task<> dropPreallocation(Object& object, uint64_t holeEndBytes);
 
   // -- object_store_sync.cc: what is durable --
   // Before the first change to a clean state, or to other blocks of it; also forgets the sums at
@@ -258,6 +259,7 @@ class ObjectStore {
   ObjectIndex::Reader reader_;
   const std::string directory_, name_;
   const ObjectStoreLimits limits_;
+  const bool speculative_;  // see preallocatesSpeculatively()
 
   std::unordered_map<ObjectId, std::unique_ptr<Object>> objects_;
   std::list<Object*> states_;     // least recently used first

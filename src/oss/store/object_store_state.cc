@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/file_extents.h"
 #include "oss/store/object_list.h"
 #include "oss/store/object_store.h"
 #include "trainfs/base/logging.h"
@@ -34,6 +35,7 @@ ObjectStore::ObjectStore(Reactor& reactor, ObjectIndex& index, std::string direc
       directory_(std::move(directory)),
       name_(std::move(name)),
       limits_(usable(limits)),
+      speculative_(preallocatesSpeculatively(directory_.c_str())),
       cleaned_(reactor),
       scratchPermits_(reactor, kScratchMax) {
   for (uint32_t i = 0; i < kScratchMax; ++i)

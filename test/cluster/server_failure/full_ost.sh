@@ -3,12 +3,21 @@
 # What was acknowledged is compared after a remount and a restart of the OSS.
 . "$ROOT/test/cluster/lib.sh"
 [ "$(id -u)" = 0 ] || skip "mounting a small file system takes root"
+. "$ROOT/test/lib/harness/xfs.sh"
+on_xfs() { [ "${OST_FILE_SYSTEM:-}" = xfs ]; }
 for ost in ost0 ost1; do  # alike, so that new files go to both in turn
+  if on_xfs; then
+    mount_xfs "$cluster/$ost" 300M
+    continue
+  fi
   mkdir -p "$cluster/$ost"
   mount -t tmpfs -o size=96m,nr_inodes=10000 trainfs-small "$cluster/$ost" || skip "no tmpfs can be mounted"
   at_exit+=("umount -l $cluster/$ost")
 done
 start_cluster 2
+if on_xfs; then # It cannot be as small. On tmpfs, the index takes 16 of the 96 MiB.
+  for ost in ost0 ost1; do leave_free "$cluster/$ost" $((80 << 20)); done
+fi
 pattern=$WORK/pattern
 head -c 128M /dev/urandom >"$pattern"
 
@@ -48,12 +57,14 @@ known() { for _ in 1 2 3 4; do elsewhere || return 1; done; }
 
 inodes() { mount -o "remount,nr_inodes=$1" "$cluster/ost0"; }
 elsewhere && elsewhere && fail "an OST with room gets no files"
-inodes $(($(stat -fc %c-%d "$cluster/ost0")))  # those in use
-until_true 30 known
-for number in $(seq 8); do echo "$number" >"$mnt/small$number" || fail "no inode for file $number"; done
-inodes 10000
-back() { ! elsewhere; }
-until_true 30 back # or what the MDS knew of the inodes is taken for the bytes below
+if ! on_xfs; then # XFS has no fixed number of inodes.
+  inodes $(($(stat -fc %c-%d "$cluster/ost0")))  # those in use
+  until_true 30 known
+  for number in $(seq 8); do echo "$number" >"$mnt/small$number" || fail "no inode for file $number"; done
+  inodes 10000
+  back() { ! elsewhere; }
+  until_true 30 back # or what the MDS knew of the inodes is taken for the bytes below
+fi
 
 synced=$(fill "$mnt/big" fsync)
 [ "$synced" -ge $((32 << 20)) ] || fail "only $synced bytes found room in 96 MiB"
