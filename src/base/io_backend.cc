@@ -23,13 +23,9 @@ IoBackendState& ioBackendState() {
 }  // namespace
 
 std::optional<IoBackend> parseIoBackend(std::string_view name) {
-  for (IoBackend backend : {IoBackend::kAuto, IoBackend::kEpoll})
-    if (name == ioBackendName(backend)) return backend;
+  if (name == "auto") return IoBackend::kAuto;
+  if (name == "epoll") return IoBackend::kEpoll;
   return std::nullopt;
-}
-
-std::string_view ioBackendName(IoBackend backend) {
-  return backend == IoBackend::kEpoll ? "epoll" : "auto";
 }
 
 void setDefaultIoBackend(IoBackend backend) {

@@ -22,10 +22,14 @@ bool passing(int error) {
 
 }  // namespace
 
-Ring::Ring(uint32_t entries, uint32_t spinMicroseconds, IoBackend) : spinner_(spinMicroseconds) {
-  std::string whyNot;
-  backend_ = makeUringBackend(entries, whyNot);
-  if (!backend_) fail(EPERM, ("check kernel.io_uring_disabled: " + whyNot).c_str());
+Ring::Ring(uint32_t entries, uint32_t spinMicroseconds, IoBackend backend)
+    : spinner_(spinMicroseconds) {
+  if (entries == 0) fail(EINVAL, "a ring needs at least one entry");
+  std::string whyEpoll = "selected by an option";
+  if (backend == IoBackend::kAuto) backend_ = makeUringBackend(entries, whyEpoll);
+  if (backend_) return;
+  backend_ = makeEpollBackend(entries);
+  recordEpollBackend(whyEpoll);
 }
 
 Ring::~Ring() = default;
@@ -107,7 +111,7 @@ void Waker::wake() {
 
 void Waker::arm() {
   auto* sqe = ring_.take();
-  io_uring_prep_read(sqe, eventFd_, &value_, sizeof value_, 0);
+  io_uring_prep_read(sqe, eventFd_, &value_, sizeof value_, kRingNoOffset);
   Ring::attach(sqe, this);
 }
 

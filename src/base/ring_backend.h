@@ -2,6 +2,10 @@
 // Ring, and only the thread of that Ring calls it.
 #pragma once
 
+#include <sys/types.h>
+
+#include <bit>
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -31,6 +35,20 @@ class RingBackend {
 
   virtual std::string missingFlags() const { return ""; }
 };
+
+// The offset of a read from a descriptor that has no file position, such as an eventfd.
+inline constexpr uint64_t kRingNoOffset = ~uint64_t{0};
+
+// The pointer that a 64-bit field of an entry holds.
+template <typename T>
+T* pointerIn(uint64_t field) {
+  return std::bit_cast<T*>(static_cast<uintptr_t>(field));
+}
+
+// The return value of a system call in the form of a CQE's result.
+inline int resultOrErrno(ssize_t result) {
+  return result < 0 ? -errno : static_cast<int>(result);
+}
 
 // Returns null and sets `whyNot` if this process cannot use io_uring.
 std::unique_ptr<RingBackend> makeUringBackend(uint32_t entries, std::string& whyNot);

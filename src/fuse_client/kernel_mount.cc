@@ -22,6 +22,7 @@
 #include "base/small_file.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/mount/dead_mount.h"
+#include "trainfs/base/io_backend.h"
 
 // Only our patch of libfuse defines it (tools/deps). Weak, so that the linker decides: a build
 // directory may be older than the library.
@@ -117,6 +118,7 @@ std::string KernelMount::prepareUring() {
   if (options_.uring == UringMode::kOff) return "disabled by default (enable with -o uring=auto)";
   if (!mount_.kernelFeatures().libfuseMended)
     return "this libfuse loses replies over io_uring; tools/deps builds a fixed one";
+  if (auto whyNot = whyNoIoUring(); !whyNot.empty()) return whyNot;
   auto state = firstLineOf(kUringSwitch);
   if (state.empty())
     return std::string("the kernel has no ") + kUringSwitch + " (needs Linux 6.14)";

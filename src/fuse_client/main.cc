@@ -125,6 +125,7 @@ int serve(const MountOptions& options, Daemon& daemon) {
     daemon.failed(reason);
   };
 
+  setDefaultIoBackend(options.ioBackend);
   std::unique_ptr<FuseMount> fuse;
   try {
     fuse = makeMount(options);

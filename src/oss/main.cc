@@ -12,6 +12,7 @@
 #include "oss/metrics.h"
 #include "process/lmdb_file.h"
 #include "trainfs/base/config.h"
+#include "trainfs/base/io_backend.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/process/server_process.h"
@@ -31,6 +32,7 @@ struct Config {
   uint32_t connectionsMax = 0;
   uint32_t idleSeconds = WorkerConfig().idleTimeout.count();
   uint32_t spinMicroseconds = kSpinMicroseconds;
+  std::string ioBackend = "auto";
   bool acceptOlderCopy = false;
   std::vector<std::string> directories;
 };
@@ -40,6 +42,10 @@ std::string checkPlaceName(const std::string& name) {
   constexpr size_t kBytesMax = 255;
   bool plain = std::ranges::all_of(name, [](unsigned char c) { return c > ' ' && c != 0x7f; });
   return plain && name.size() <= kBytesMax ? "" : "must be at most 255 bytes, without whitespace";
+}
+
+std::string checkIoBackend(const std::string& name) {
+  return parseIoBackend(name) ? "" : "must be auto or epoll";
 }
 
 void declare(ProgramOptions& options, Config& config) {
@@ -64,6 +70,10 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("spin-us", config.spinMicroseconds,
               "microseconds that a busy worker polls for more work before it sleeps", 0,
               kSpinMicrosecondsMax);
+  options.add("io-backend", config.ioBackend,
+              "auto: use io_uring if it is allowed, otherwise epoll and threads; epoll: never use "
+              "io_uring",
+              checkIoBackend);
   options.add("accept-older-copy", config.acceptOlderCopy,
               "serve an older copy of a target; use this only if the newer copy is lost");
   options.add("metrics-listen", config.metricsListen,
@@ -192,6 +202,7 @@ int serve(ServerProcess& process, const Config& config) {
                   sessions);
 
   uint32_t connectionsMax = connectionLimit(config, process.descriptorsMax());
+  setDefaultIoBackend(parseIoBackend(config.ioBackend).value_or(IoBackend::kAuto));
   std::vector<std::unique_ptr<WorkerThread>> workers;
   for (uint32_t i = 0; i < config.workers; ++i) {
     WorkerConfig worker{.number = i, .count = config.workers};

@@ -1,5 +1,6 @@
 #include "oss/metrics.h"
 
+#include "trainfs/base/io_backend.h"
 #include "trainfs/base/space.h"
 
 namespace trainfs::oss {
@@ -75,6 +76,9 @@ void fillWorker(MetricsPage& page, const std::string& number, const WorkerStatis
 
 void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts,
                  std::span<const std::unique_ptr<WorkerThread>> workers) {
+  page.gauge("trainfs_oss_io_uring",
+             "1 if all data workers use io_uring, 0 if any uses epoll and threads.", {},
+             whyEpollBackend().empty() ? 1 : 0);
   for (auto& ost : osts) fillOst(page, *ost);
   for (size_t i = 0; i < workers.size(); ++i) {
     auto& figures = workers[i]->statistics();

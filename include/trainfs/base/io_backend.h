@@ -17,7 +17,6 @@ enum class IoBackend : uint8_t {
 
 // The values of the options io_backend and --io-backend: "auto" and "epoll".
 std::optional<IoBackend> parseIoBackend(std::string_view name);
-std::string_view ioBackendName(IoBackend backend);
 
 // The back end of rings that do not name one. main() sets it before it creates the first ring.
 void setDefaultIoBackend(IoBackend backend);

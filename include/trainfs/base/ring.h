@@ -33,6 +33,8 @@ class Completion {
 // The operations that both back ends implement and that Linux 5.14 has. Use no others, no entry
 // flags (such as links), and no multishot variants. In addition:
 // * Before Linux 5.18, a send or receive can be short despite MSG_WAITALL.
+// * A read or write of a file can be short. Memory that an entry points to must stay valid until
+//   its completion.
 // * A cancellation names its target by its Completion.
 // * Do not close a descriptor while an operation on it is in flight; shutdown(2) ends them.
 inline constexpr std::array<int, 16> kRingOperations = {

@@ -37,7 +37,7 @@ class DataWorker {
   DataWorker(RequestRouter& router, const DataClientOptions& options);
   ~DataWorker();
 
-  // Throws std::system_error where there is no io_uring.
+  // Throws std::system_error if its ring cannot be created.
   void start();
   // From now on everything fails with ESHUTDOWN; join() returns when the last completion has run.
   void beginStop();

@@ -9,6 +9,7 @@
 
 #include "fuse_client/handlers/fuse_mount.h"
 #include "striping/layout_text.h"
+#include "trainfs/base/io_backend.h"
 
 namespace trainfs::client {
 
@@ -46,6 +47,10 @@ std::string features(FuseMount& mount) {
     line(text, "io_uring", "yes", std::to_string(kernel.uringQueueDepth) + " requests per CPU");
   else
     line(text, "io_uring", "no", kernel.whyNoUring);
+  if (auto whyNot = whyEpollBackend(); whyNot.empty())
+    line(text, "data_io_uring", "yes", "the data workers use io_uring");
+  else
+    line(text, "data_io_uring", "no", "the data workers use epoll: " + whyNot);
   if (auto whyNot = mount.passthrough().whyNot(); whyNot.empty())
     line(text, "passthrough", "yes",
          "for files of at least 1 MiB that are stored in one object on a local OST");

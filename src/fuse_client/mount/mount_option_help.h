@@ -15,6 +15,8 @@ inline constexpr const char* kMountOptionHelp =
     "  [no]allow_other        let other users access the mount (default: on)\n"
     "  uring=off|auto|on      FUSE over io_uring: never (default), if available, or required\n"
     "  io_uring_q_depth=N     io_uring requests in flight per CPU, 16 to 1024\n"
+    "  io_backend=auto|epoll  how data workers wait for OSTs: io_uring if it is allowed\n"
+    "                         (default), or always epoll\n"
     "  readahead_kb=N         read-ahead per stripe, in KiB (default: 4096; 0 disables it)\n"
     "  [no]local_reads        read local OSTs directly, bypassing the OSS (default: on)\n"
     "  stream=auto|local|all|none  which large files bypass the page cache when read\n"

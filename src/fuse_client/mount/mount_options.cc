@@ -83,6 +83,7 @@ std::string parseSeconds(std::string_view name, std::string_view text,
 
 // In the order of their enumerations.
 constexpr std::array kUringModes = {"off", "auto", "on"};
+constexpr std::array kIoBackends = {"auto", "epoll"};
 constexpr std::array kStreamed = {"auto", "local", "all", "none"};
 
 template <typename Enum>
@@ -115,6 +116,7 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "noflock") return options.locking = Locking::kNone, "";
   if (name == "lookupcache") return parseLookupCache(value, options);
   if (name == "uring") return parseChoice(name, value, kUringModes, options.uring);
+  if (name == "io_backend") return parseChoice(name, value, kIoBackends, options.ioBackend);
   if (name == "stream") return parseChoice(name, value, kStreamed, options.streamed);
   if (name == "io_uring_q_depth")
     return parseNumber(name, value, 16, 1024, options.uringQueueDepth);
@@ -156,6 +158,7 @@ void forEachFixed(Visit visit) {
   visit("lookupcache", &MountOptions::keepsNames);
   visit("uring", &MountOptions::uring);
   visit("io_uring_q_depth", &MountOptions::uringQueueDepth);
+  visit("io_backend", &MountOptions::ioBackend);
   visit("threads", &MountOptions::threads);
   visit("data_workers", &MountOptions::dataWorkers);
   visit("lanes", &MountOptions::lanes);
@@ -248,6 +251,7 @@ std::string optionList(const MountOptions& options) {
       {kLockings[static_cast<int>(options.locking)], ""},
       {"lookupcache", options.keepsNames ? "all" : "none"},
       {"uring", kUringModes[static_cast<int>(options.uring)]},
+      {"io_backend", kIoBackends[static_cast<int>(options.ioBackend)]},
       {"data_workers", number(options.dataWorkers)},
       {"lanes", number(options.lanes)},
       {"spin_us", number(options.spinMicroseconds)},

@@ -1,5 +1,4 @@
 # Where FUSE over io_uring cannot be had, -o uring=on fails the mount and says why; auto goes on without and tells so.
-# Where io_uring is forbidden altogether, nothing works, and client and OSS say why.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 1
 port=$(mds_port)
@@ -41,12 +40,3 @@ if [ -e $switch ]; then  # where it can be had, auto takes it
 else
   skip_part "the kernel has no FUSE over io_uring"
 fi
-
-minicluster stop ost0
-for program in "src/fuse_client/trainfs-client 127.0.0.1:$port:/trainfs $there" "src/oss/trainfs-oss $cluster/ost0"; do
-  status=0
-  timeout 60 python3 "$ROOT/test/lib/preload/without_io_uring.py" $build/$program 2>"$WORK/refusal" || status=$?
-  [ $status = 1 ] || fail "status $status: $(cat "$WORK/refusal")"
-  grep -q "io_uring_disabled.*Operation not permitted" "$WORK/refusal" || fail "$(cat "$WORK/refusal")"
-done
-minicluster start ost0

@@ -102,6 +102,7 @@ TEST_CASE("the list of the options makes the same options", "[client]") {
   for (std::string list :
        {"localflock", "noflock", "flock", "", "writeback,spin_us=0,stream=all",
         "soft,soft_timeout=7,lookupcache=none,uring=on,threads=9,log_level=debug",
+        "io_backend=epoll",
         "noallow_other,lanes=3,data_workers=4,readahead_kb=0,log_file=/tmp/x"}) {
     MountOptions options, again;
     REQUIRE(parseOptionList(list, false, options) == "");

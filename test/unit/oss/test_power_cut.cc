@@ -153,7 +153,8 @@ class Lives {
     DiskRecorder recorder(store_.path());
     RingRecorder ring(recorder);
     recorder_ = &recorder;
-    store_.reactor().observe(&ring);
+    // The epoll back end calls libc, which the recorder sees by itself.
+    if (whyEpollBackend().empty()) store_.reactor().observe(&ring);
     store_.reboot();
     live();
     size_t ended = 0;

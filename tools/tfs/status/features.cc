@@ -11,6 +11,7 @@
 #include "tfs/access/mounts.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
+#include "trainfs/base/io_backend.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -63,12 +64,13 @@ std::vector<FeatureLine> machine() {
                                      : "disabled in /sys/module/fuse/parameters/enable_uring; a "
                                        "mount by root with -o uring=auto or uring=on enables it"});
   auto disabled = firstLineOf("/proc/sys/kernel/io_uring_disabled");
-  if (disabled == "1")
+  auto whyNot = disabled == "2" ? "kernel.io_uring_disabled is 2" : whyNoIoUring();
+  if (!whyNot.empty())
+    features.push_back({"io_uring", "no", whyNot + "; clients and OSSs use epoll and threads"});
+  else if (disabled == "1")
     features.push_back({"io_uring", "yes",
                         "for root and the group kernel.io_uring_group only: "
                         "kernel.io_uring_disabled is 1"});
-  else if (disabled == "2")
-    features.push_back({"io_uring", "no", "kernel.io_uring_disabled is 2"});
   else
     features.push_back({"io_uring", "yes", ""});
   features.push_back(
