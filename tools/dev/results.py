@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 from selection import Test
 
 OUTPUT_LINES = 60  # How much of a failed test's output is shown.
+REASON_LENGTH = 200  # How much of a reason the summary shows.
 SLOWEST_SHOWN = 10
 SKIP_STATUS = 77
 OUTCOMES = ("passed", "failed", "skipped")
@@ -25,6 +26,7 @@ class Result:
     failed: int = 0
     skips: list[str] = dataclasses.field(default_factory=list)  # One reason for each skip.
     output: str = ""
+    reasons: list[str] = dataclasses.field(default_factory=list)  # What failed, one line each.
 
 
 def script_result(status: int | None, output: str) -> Result:
@@ -32,7 +34,17 @@ def script_result(status: int | None, output: str) -> Result:
     skips = list(dict.fromkeys(re.findall(r"^skipped(?: part)?: (.*)", output, re.MULTILINE)))
     if status == SKIP_STATUS:
         return Result(skips=skips or ["no reason given"], output=output)
-    return Result(passed=int(status == 0), failed=int(status != 0), skips=skips, output=output)
+    if status == 0:
+        return Result(passed=1, skips=skips, output=output)
+    messages = re.findall(r"^FAILED: (.*)", output, re.MULTILINE)
+    reason = messages[-1] if messages else _ending(status)
+    return Result(failed=1, skips=skips, output=output, reasons=[reason])
+
+
+def _ending(status: int | None) -> str:
+    if status is None:
+        return "did not finish"
+    return f"killed by signal {-status}" if status < 0 else f"exited with status {status}"
 
 
 def catch_result(status: int | None, output: str, report: Path) -> Result:
@@ -44,6 +56,7 @@ def catch_result(status: int | None, output: str, report: Path) -> Result:
             skip = case.find("skipped")
             if failures:
                 result.failed += 1
+                result.reasons.append(str(case.get("name")))
             elif skip is not None:
                 result.skips.append(f"{case.get('name')}: {' '.join((skip.text or '').split())}")
             else:
@@ -53,6 +66,7 @@ def catch_result(status: int | None, output: str, report: Path) -> Result:
                 result.output += f"\n{case.get('name')}: {failure.get('message')}\n{failure.text}"
     if not result.failed and (status != 0 or not result.passed):
         result.failed = 1  # The program crashed, or ran no case.
+        result.reasons.append(_ending(status) if status != 0 else "ran no case")
     return result
 
 
@@ -85,7 +99,8 @@ class Tally:
         self._groups.setdefault(test.group, collections.Counter()).update(counts)
         self._seconds[test.label] = seconds
         if result.failed:
-            self._failures.append(test.label)
+            named = [f"{test.label}: {reason[:REASON_LENGTH]}" for reason in result.reasons]
+            self._failures += named or [test.label]
         self._failures += [f"{test.label}: unexpected skip: {reason}" for reason in unexpected]
 
         cases = f"{counts.total()} cases, " if counts.total() > 1 else ""
@@ -100,12 +115,12 @@ class Tally:
         return self._total("failed") == 0 and self._total("passed") > 0
 
     def summary(self) -> str:
-        """Its last line is "N passed, N failed", with ", N skipped" if any were."""
+        """Ends with a line for each failure, and then "N passed, N failed[, N skipped]"."""
         slowest = sorted(self._seconds.items(), key=lambda each: -each[1])[:SLOWEST_SHOWN]
         lines = ["slowest tests:", *(f"{seconds:8.1f} s  {label}" for label, seconds in slowest)]
         for group, counts in self._groups.items():
             shown = (f"{counts[outcome]} {outcome}" for outcome in OUTCOMES if counts[outcome])
-            lines.append(f"{group:20}{', '.join(shown)}")
+            lines.append(f"{group:24}{', '.join(shown)}")
         lines += [f"failed: {failure}" for failure in self._failures]
         skipped = f", {self._total('skipped')} skipped" if self._total("skipped") else ""
         lines.append(f"{self._total('passed')} passed, {self._total('failed')} failed{skipped}")

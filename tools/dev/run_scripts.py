@@ -1,11 +1,14 @@
 """Runs one script of test/cluster or test/clients for run_tests.py, and cleans up after it."""
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
 import tempfile
+from pathlib import Path
 
+import guest
 from results import Result, script_result
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -30,31 +33,38 @@ class ScriptRunner:
         if self.interrupted:
             return Result(skips=["interrupted"])
         work = tempfile.mkdtemp(prefix="trainfs-test-", dir="/var/tmp")
-        result = script_result(*self.run_in(work, os.path.join(ROOT, "test", test.script)))
+        script = Path(ROOT, "test", test.script)
+        if test.kernel:
+            emulator = guest.prepare(test.kernel, Path(ROOT), script, Path(work))
+            _, console = self.run_in(work, emulator, self.timeout * guest.TIME_FACTOR)
+            result = script_result(*guest.outcome(Path(work), console))
+        else:
+            result = script_result(*self.run_in(work, ["bash", script], self.timeout))
         if result.failed:
             result.output += f"\nits files and logs are in {work}"
         else:
             shutil.rmtree(work, ignore_errors=True)
         return result
 
-    def run_in(self, work, path):
+    def run_in(self, work, command, timeout):
         """(exit status or None, output)"""
         with open(os.path.join(work, "output"), "w+", errors="replace") as output:
-            process = subprocess.Popen(["bash", path], cwd=work, stdin=subprocess.DEVNULL, stdout=output,
+            process = subprocess.Popen(command, cwd=work, stdin=subprocess.DEVNULL, stdout=output,
                                        stderr=subprocess.STDOUT, start_new_session=True,
                                        env={**os.environ, "WORK": work, "ROOT": ROOT})
             self.running.add(process)
             try:
-                code = process.wait(self.timeout)
+                code = process.wait(timeout)
             except subprocess.TimeoutExpired:
                 code = None
             end_group(process)
             self.running.discard(process)
             down = take_down(os.path.join(work, "cluster"))
+            unmount_below(work)
             output.seek(0)
             text = output.read()
         if code is None:
-            text += f"\ntimed out after {self.timeout} s"
+            text += f"\ntimed out after {timeout} s"
         if not down:
             code, text = None, text + f"\nits cluster did not shut down within {DOWN_SECONDS} s"
         return code, text
@@ -81,3 +91,13 @@ def take_down(cluster):
     except subprocess.TimeoutExpired:
         return False
     return True
+
+
+def unmount_below(directory):
+    """Detaches what a killed test left mounted. That also frees the loop devices of its XFS file systems."""
+    with open("/proc/self/mountinfo", errors="surrogateescape") as mounts:
+        points = [re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), line.split()[4]) for line in mounts]
+    for point in reversed(points):
+        if point.startswith(os.path.realpath(directory) + "/"):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                subprocess.run(["umount", "--lazy", "--no-canonicalize", point], capture_output=True, timeout=STOP_SECONDS)

@@ -3,11 +3,15 @@
   test                   the fast run, at most 15 minutes on two cores with a warm compiler cache: lint, the unit
                          tests, and the short form of every script that is not marked "Full only"
   test --full            every test, about an hour: lint, the unit tests under the address, undefined-behavior and
-                         thread sanitizers, the fuzzers, and the full form of every script
+                         thread sanitizers, the fuzzers, the full form of every script, unit tests without io_uring and
+                         on XFS, and --kernel 6.1
   test --long            --full with the long forms: 1,000 power cuts, 50 rounds of kill -9, an hour for each fuzzer
                          and more. This takes many hours, so combine it with --only
   test --only PATTERN    only the tests whose name or path contains PATTERN, including fuzzers and full-only scripts:
                          --only unit/, --only cluster/kill, --only cluster/posix/, --only 'unit/oss (tsan)'
+  test --kernel VERSION  boot Debian's Linux 6.1 or 6.12 under emulation, and run the short form of the scripts that are
+                         marked "Old kernel" in it; with --only, of any scripts. The first run downloads QEMU and the
+                         kernel. Time limits are five times as long
   test --list            print the names of the selected tests and run nothing
   test --no-sanitizers   run the unit tests without sanitizers even with --full, and run no fuzzers
   test --fuzz-seconds N  run the fuzzers too, each for N seconds (default: 5)
@@ -19,6 +23,7 @@ lint is tools/lint. unit/ are the tests of the meson suite `unit`, mostly Catch2
 cluster/ are the scripts below test/cluster, with real daemons and mounts. clients/ are the scripts in test/clients,
 with real applications.
 
+Before the last line, a line "failed: TEST: REASON" names each failed script or test case.
 A test is "skipped" if this machine lacks something that it needs, and "partial" if only a part of it was skipped.
 With CI=true in the environment, a skip that is not listed in test/expected_skips.txt fails the run.
 A randomized test that fails prints its seed. To replay it: TRAINFS_SEED=N tools/test --only NAME.
@@ -36,15 +41,17 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 from pathlib import Path
 
-from results import Result, Tally, catch_result, read_expected_skips, script_result
-from run_scripts import ScriptRunner
+from results import SKIP_STATUS, Result, Tally, catch_result, read_expected_skips, script_result
+from run_scripts import ScriptRunner, unmount_below
 from selection import PLAIN_BUILD, Request, SelectionError, Test, declared_units, find_tests, select
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 # Most scripts wait more than they compute. The full run compiles its sanitized builds in the idle time instead.
 FAST_JOBS, FULL_JOBS = 4, 2
+XFS_SECONDS = 60  # to make and unmount the file system of a unit test
 FUZZERS_AT_ONCE = 4
 FUZZ_END_SECONDS = 240  # for a fuzzer to end after its search: with its last input, and the sanitizer's check for leaks
 # Name of a build -> meson options. Sanitized builds run the Catch2 programs and the fuzzers only; how long they take to
@@ -160,12 +167,25 @@ def run_program(build_name, command, seconds):
     return code, "\n".join(text for each in said if (text := each.decode(errors="replace").strip()))
 
 
-def run_unit(build_name, command, timeout):
+def run_unit(build_name, command, timeout, wrapper=()):
     if is_script(command):
         return script_result(*run_program(build_name, command, timeout))
     with tempfile.NamedTemporaryFile(suffix=".xml") as report:
         reporters = ["-r", "compact", "-r", f"junit::out={report.name}"]
-        return catch_result(*run_program(build_name, [*command, *reporters], timeout), Path(report.name))
+        status, output = run_program(build_name, [*wrapper, *command, *reporters], timeout)
+        if wrapper and status == SKIP_STATUS and not os.path.getsize(report.name):
+            return script_result(status, output)
+        return catch_result(status, output, Path(report.name))
+
+
+def run_unit_on_xfs(build_name, command, timeout):
+    with tempfile.TemporaryDirectory(prefix="trainfs-test-", dir="/var/tmp") as work:
+        try:
+            wrapper = ["env", f"ROOT={ROOT}", f"WORK={work}", "bash", f"{ROOT}/test/lib/harness/on_xfs.sh",
+                       "timeout", "--foreground", "--signal=KILL", str(timeout)]  # The wrapper outlives the program.
+            return run_unit(build_name, command, timeout + XFS_SECONDS, wrapper)
+        finally:
+            unmount_below(work)
 
 
 def run_command(build_name, command, timeout):
@@ -187,10 +207,26 @@ class Runner:
         """Lint comes first because it fails most often, then the longest tests, so that the run does not end with them."""
         lint, fuzzers = ([test for test in tests if test.kind == kind] for kind in ("lint", "fuzz"))
         others = sorted((test for test in tests if test not in lint + fuzzers), key=lambda test: -test.duration_seconds)
+        emulated = [test for test in others if test.kernel]
+        others = [test for test in others if not test.kernel]
         self.run_at_once(lint, 1)
         self.run_at_once([test for test in others if not test.alone], self.args.jobs)
         self.run_at_once([test for test in others if test.alone], 1)
         self.run_at_once(fuzzers, FUZZERS_AT_ONCE)
+        if emulated and self.get_kernel(emulated[0].kernel):
+            self.run_at_once([test for test in emulated if not test.alone], min(self.args.jobs, os.cpu_count() or 1))
+            self.run_at_once([test for test in emulated if test.alone], 1)
+
+    def get_kernel(self, version):
+        """Returns whether the emulator and that kernel are there. If not, that counts as a failed test."""
+        print(f"== linux {version}", flush=True)
+        started = time.monotonic()
+        command = [os.path.join(ROOT, "tools/deps"), "--kernel", version]
+        if subprocess.run(command, stdin=subprocess.DEVNULL).returncode == 0:
+            return True
+        result = Result(failed=1, reasons=[f"tools/deps --kernel {version} failed"])
+        self.tally.add(Test("builds", f"linux-{version}"), result, time.monotonic() - started)
+        return False
 
     def run_at_once(self, tests, jobs):
         """An interrupt or an exception leaves no script running."""
@@ -205,7 +241,11 @@ class Runner:
 
     def timed(self, test):
         started = time.monotonic()
-        return test, self.run(test), time.monotonic() - started
+        try:
+            result = self.run(test)
+        except (OSError, subprocess.SubprocessError) as error:  # The summary must still come, and name this test.
+            result = Result(failed=1, output=traceback.format_exc(), reasons=[f"cannot run it: {error}"])
+        return test, result, time.monotonic() - started
 
     def run(self, test):
         if test.script:
@@ -215,6 +255,11 @@ class Runner:
         if test.stem not in self.meson[test.kind]:
             return Result(failed=1, output=f"{test.build} has no meson test '{test.stem}' in the suite '{test.kind}'")
         command = self.meson[test.kind][test.stem]["cmd"]
+        if test.variant == "xfs":
+            return run_unit_on_xfs(test.build, command, self.args.timeout)
+        if test.variant == "epoll":
+            seccomp = [sys.executable, f"{ROOT}/test/lib/preload/without_io_uring.py"]
+            return run_unit(test.build, command, self.args.timeout, seccomp)
         if test.kind == "unit":
             return run_unit(test.build, command, self.args.timeout)
         seconds = self.args.fuzz_seconds
@@ -264,6 +309,7 @@ def parse_arguments():
     parser.add_argument("--only", default="", help=argparse.SUPPRESS)
     parser.add_argument("--no-sanitizers", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("-o", dest="mount_options", default="", help=argparse.SUPPRESS)
+    parser.add_argument("--kernel", default="", choices=("6.1", "6.12"), help=argparse.SUPPRESS)
     parser.add_argument("--list", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--full", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--long", action="store_true", help=argparse.SUPPRESS)
@@ -276,7 +322,8 @@ def parse_arguments():
     args.full = args.full or args.long
     args.jobs = args.jobs or (FULL_JOBS if args.full else FAST_JOBS)
     args.request = Request(only=args.only, full=args.full, sanitizers=not args.no_sanitizers,
-                           fuzzers=args.fuzz_seconds is not None, scripts_only=bool(args.mount_options))
+                           fuzzers=args.fuzz_seconds is not None, scripts_only=bool(args.mount_options),
+                           kernel=args.kernel)
     args.fuzz_seconds = args.fuzz_seconds or (LONG_FUZZ_SECONDS if args.long else 5)
     args.timeout = args.timeout or (LONG_TIMEOUT if args.long else 600)
     return args

@@ -5,6 +5,7 @@ The comment at the top of a test script may have these lines:
     # Full only: WHY    the fast run leaves the script out
     # Alone: WHY        no other test runs at the same time
     # Duration: N s     about how long its short form takes; long scripts start first
+    # Old kernel: WHY   the script also runs on an older kernel, under emulation
 """
 
 import dataclasses
@@ -17,6 +18,9 @@ PLAIN_BUILD = "build"
 FUZZ_BUILD = "build-asan"
 # The build directory for each meson suite whose unit tests run under sanitizers.
 SANITIZED_BUILDS = {"memory": "build-asan", "threads": "build-tsan"}
+# The unit tests of these meson suites run once more: without io_uring, or with their files on XFS.
+UNIT_VARIANTS = ("epoll", "xfs")
+FULL_RUN_KERNEL = "6.1"
 SCRIPT_KINDS = ("cluster", "clients")
 
 
@@ -36,6 +40,9 @@ class Test:
     alone: bool = False
     duration_seconds: int = 0
     sanitized_in_full: bool = False  # The full run has this unit test only under sanitizers.
+    variant: str = ""  # one of UNIT_VARIANTS
+    for_old_kernel: bool = False  # The script has the line "Old kernel".
+    kernel: str = ""  # The version that it runs on under emulation.
 
     @property
     def name(self) -> str:
@@ -44,14 +51,18 @@ class Test:
     @property
     def group(self) -> str:
         """The line of the summary that counts this test."""
-        return self.kind + self._sanitizer
+        return self.kind + self._suffix
 
     @property
     def label(self) -> str:
-        return self.name + self._sanitizer
+        return self.name + self._suffix
 
     @property
-    def _sanitizer(self) -> str:
+    def _suffix(self) -> str:
+        if self.kernel:
+            return f" (linux {self.kernel})"
+        if self.variant:
+            return f" ({self.variant})"
         if self.kind != "unit" or self.build == PLAIN_BUILD:
             return ""
         return f" ({self.build.removeprefix('build-')})"
@@ -66,6 +77,7 @@ class Request:
     sanitizers: bool = True
     fuzzers: bool = False  # Adds the fuzzers to the fast run.
     scripts_only: bool = False
+    kernel: str = ""  # Selects only scripts, and runs them on this kernel.
 
 
 def declared_units(root: Path) -> dict[str, set[str]]:
@@ -85,6 +97,7 @@ def find_tests(root: Path, units: Mapping[str, Set[str]]) -> list[Test]:
         builds = [build for suite, build in SANITIZED_BUILDS.items() if suite in suites]
         tests.append(Test("unit", stem, sanitized_in_full=bool(builds) and "plain" not in suites))
         tests += [Test("unit", stem, build) for build in builds]
+        tests += [Test("unit", stem, variant=each) for each in UNIT_VARIANTS if each in suites]
     for source in sorted((root / "test/fuzz").rglob("*_fuzz.cc")):
         tests.append(Test("fuzz", source.name.removesuffix("_fuzz.cc"), FUZZ_BUILD, full_only=True))
     for kind in SCRIPT_KINDS:
@@ -107,17 +120,27 @@ def _script(root: Path, kind: str, path: Path) -> Test:
         full_only=bool(re.search(r"^# Full only: \S", header, re.MULTILINE)),
         alone=bool(re.search(r"^# Alone: \S", header, re.MULTILINE)),
         duration_seconds=int(duration[1]) if duration else 0,
+        for_old_kernel=bool(re.search(r"^# Old kernel: \S", header, re.MULTILINE)),
     )
 
 
 def select(tests: Iterable[Test], request: Request) -> list[Test]:
     """The tests that `request` asks for. Raises SelectionError if there are none."""
-    chosen = [test for test in tests if _matches(test, request.only) and _is_wanted(test, request)]
+    candidates = [each for test in tests for each in _on_kernels(test, request)]
+    chosen = [test for test in candidates if _matches(test, request.only) and _is_wanted(test, request)]
     if not chosen:
         raise SelectionError(
             f"no test matches '{request.only}' with these options; `tools/test --full --list` names all tests"
         )
     return chosen
+
+
+def _on_kernels(test: Test, request: Request) -> list[Test]:
+    """`test` for each kernel on which `request` could run it."""
+    emulated = dataclasses.replace(test, kernel=request.kernel or FULL_RUN_KERNEL)
+    if request.kernel:  # With a pattern, any script can be tried.
+        return [emulated] if test.for_old_kernel or (test.script and request.only) else []
+    return [test, emulated] if test.for_old_kernel and request.full else [test]
 
 
 def _matches(test: Test, pattern: str) -> bool:
@@ -131,10 +154,13 @@ def _is_wanted(test: Test, request: Request) -> bool:
         return False
     if test.build != PLAIN_BUILD and not request.sanitizers:
         return False
-    if test.kind == "unit" and test.build == PLAIN_BUILD:
+    if test.kernel:  # A pattern that names a script does not start an emulator by itself.
+        named = request.only in test.label and request.only not in test.name
+        return bool(request.kernel) or not request.only or named
+    if test.kind == "unit" and test.build == PLAIN_BUILD and not test.variant:
         return not (request.full and request.sanitizers and test.sanitized_in_full)
     if test.kind == "unit":
-        return request.full or request.only not in test.name  # The pattern names the sanitizer.
+        return request.full or request.only not in test.name  # The pattern names the variant.
     if test.kind == "fuzz" and request.fuzzers:
         return True
     return not test.full_only or request.full or bool(request.only)

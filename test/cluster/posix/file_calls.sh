@@ -1,10 +1,11 @@
 # What a program asks of a file and a directory, on a real mount: data, size, blocks, times, names, links, attributes.
+# Old kernel: what FUSE passes on to the client depends on the kernel.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 3
 "$tfs" setstripe -c 3 -S 64K "$mnt"
 seeded
 python3 - "$mnt" "$seed" "$(by_form 600 3000)" <<'PYTHON'
-import ctypes, errno, mmap, os, random, stat, sys, time
+import ctypes, errno, mmap, os, random, re, stat, sys, time
 top, random = sys.argv[1], random.Random(int(sys.argv[2]))
 os.chdir(top)
 libc = ctypes.CDLL(None, use_errno=True)
@@ -50,11 +51,13 @@ for step in range(600):
 if content:
     with mmap.mmap(reader, 0, prot=mmap.PROT_READ) as mapped:
         assert mapped[:] == content
-    with mmap.mmap(writer, 0) as mapped:
-        mapped[0:5] = b"hello"
-        mapped.flush()
-        content[0:5] = b"hello"
-    assert os.pread(reader, 5, 0) == b"hello"
+    # Before Linux 6.6, writable shared mappings fail with ENODEV.
+    if [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] >= [6, 6]:
+        with mmap.mmap(writer, 0) as mapped:
+            mapped[0:5] = b"hello"
+            mapped.flush()
+            content[0:5] = b"hello"
+        assert os.pread(reader, 5, 0) == b"hello"
 os.close(writer), os.close(reader)
 with open("data", "rb") as file:
     assert file.read() == content

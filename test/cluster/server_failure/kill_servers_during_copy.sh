@@ -1,4 +1,5 @@
 # kill -9 of a server at random points of a copy: the copy goes on, and what was answered or fsynced is there.
+# Old kernel: io_uring ends and retries socket operations differently.
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 4
 seeded

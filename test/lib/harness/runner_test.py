@@ -84,6 +84,23 @@ class SelectionTest(unittest.TestCase):
         with self.assertRaisesRegex(selection.SelectionError, "cluster/kill"):
             self.chosen(selection.Request())
 
+    def test_unit_variants(self) -> None:
+        self.write("unit/oss/meson.build", "test('oss', program, suite: ['unit', 'epoll', 'xfs'])")
+        self.check(selection.Request(only="unit/oss"), {"unit/oss"})
+        self.check(selection.Request(only="(xfs)"), {"unit/oss (xfs)"})
+        everywhere = {"unit/oss", "unit/oss (epoll)", "unit/oss (xfs)"}
+        self.check(selection.Request(only="unit/oss", full=True), everywhere)
+
+    def test_kernels(self) -> None:
+        self.write("cluster/posix/old.sh", "# Old.\n# Old kernel: a reason.\n")
+        emulated = "cluster/old (linux 6.1)"
+        self.check(selection.Request(kernel="6.1"), {emulated})
+        self.check(selection.Request(kernel="6.12", only="names"), {"cluster/names (linux 6.12)"})
+        self.check(selection.Request(full=True, only="cluster/old"), {"cluster/old"})
+        self.check(selection.Request(full=True, only="linux 6.1"), {emulated})
+        self.assertIn(emulated, [test.label for test in self.chosen(selection.Request(full=True))])
+        self.assertNotIn(emulated, [test.label for test in self.chosen(selection.Request())])
+
     def test_header(self) -> None:
         (test,) = self.chosen(selection.Request(only="kill"))
         self.assertEqual((test.alone, test.duration_seconds), (True, 30))
@@ -128,6 +145,24 @@ class ResultTest(unittest.TestCase):
 
     def test_timeout_fails(self) -> None:
         self.assertFalse(verdict(results.script_result(None, ""), None)[0])
+
+    def test_last_lines_name_the_failures(self) -> None:
+        tally = results.Tally(None)
+        with tempfile.NamedTemporaryFile() as file, contextlib.redirect_stdout(io.StringIO()):
+            report = Path(file.name)
+            report.write_text('<testsuite><testcase name="c"><failure/></testcase></testsuite>')
+            tally.add(selection.Test("unit", "u"), results.catch_result(1, "", report), 0)
+            tally.add(selection.Test("cluster", "a"), run_script("fail no data"), 0)
+            tally.add(selection.Test("cluster", "b"), results.script_result(None, ""), 0)
+        self.assertEqual(
+            tally.summary().splitlines()[-4:],
+            [
+                "failed: unit/u: c",
+                "failed: cluster/a: no data",
+                "failed: cluster/b: did not finish",
+                "0 passed, 3 failed",
+            ],
+        )
 
     def test_forms(self) -> None:
         self.assertEqual(run_script("by_form 1 2").output, "1\n")

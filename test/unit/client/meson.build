@@ -5,7 +5,7 @@ test('data_client',
     'oss/test_shared_connections.cc',
     include_directories: include_directories('../..'), dependencies: [client_data_dep, oss_core, catch2],
     override_options: test_options),
-  suite: ['unit', 'memory', 'threads'], timeout: 300)
+  suite: ['unit', 'memory', 'threads', 'epoll'], timeout: 300)
 test('client',
   executable('test_client',
     'test_inodes.cc', 'test_kept_names.cc', 'test_ordered_access.cc', 'test_outstanding.cc', 'test_places.cc',

@@ -19,4 +19,4 @@ test('mds_log',
     cpp_pch: '../mds_server/fixture.h',
     dependencies: [mds_server_dep, mem_store_dep, recorded_disk, reserved_port, catch2],
     override_options: test_options),
-  suite: ['unit', 'memory', 'threads'], timeout: 120)
+  suite: ['unit', 'memory', 'threads', 'xfs'], timeout: 120)

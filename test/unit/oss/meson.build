@@ -4,4 +4,4 @@ test('oss',
     'test_power_cut.cc', 'test_range_lock.cc', 'test_store_at_random.cc', 'test_connections.cc',
     cpp_pch: '../oss/store_fixture.h', include_directories: include_directories('../..'),
     dependencies: [recorded_disk, oss_control, oss_core, catch2], override_options: busy_test_options),
-  suite: ['unit', 'memory', 'threads'], timeout: 300)
+  suite: ['unit', 'memory', 'threads', 'epoll', 'xfs'], timeout: 300)
