@@ -87,9 +87,7 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
 }
 
 bool Client::admitName(const ToldName& name, NameOf what, const Coherence::Answering& answering) {
-  if (upper_->cachesNames() && answering.mayCache()) return inodes_.names().add(name, what);
-  inodes_.names().doubt(name.directory);
-  return false;
+  return upper_->cachesNames() && answering.mayCache() && inodes_.names().add(name, what);
 }
 
 bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,
@@ -131,6 +129,11 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
     files_.loseUnreported(mdt);
   }
   if (fresh || lapsed) allowCaching();
+}
+
+void Client::forgetLateMutation() {
+  inodes_.forgetAll();
+  upper_->invalidateAll([] {});
 }
 
 // Others may have had them since, and have read or written what they protected: nobody who had one
@@ -252,6 +255,7 @@ void Client::reportNowAndThen() {
     for (auto& inode : inodes_.unreported()) files_.reportInPassing(inode);
     accessTimes_.tell();
     if (onTick_) onTick_();
+    inodes_.entries().tick();
     namesAhead_.dropIdle();
     openAhead_.dropIdle();
     readAhead_.dropOld();

@@ -73,6 +73,10 @@ class Client final : private MdsEvents {
   static bool admitsAttributes(Inode& inode, const Inodes::Taken& taken,
                                const Coherence::Answering& answering);
 
+  // A mutation may have taken effect after its caller had left. No recall reports that, so this
+  // drops all caches.
+  void forgetLateMutation() override;
+
   // The mount is gone: reports what is left and ends the session. False: not within `patience`.
   bool finish(std::chrono::milliseconds patience);
 
@@ -122,7 +126,7 @@ class Client final : private MdsEvents {
   FileLocks locks_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_, coherence_, statistics_};
-  OpenAhead openAhead_{*mds_, inodes_, namesAhead_, readAhead_};
+  OpenAhead openAhead_{*mds_, inodes_, readAhead_};
 
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -30,7 +30,8 @@ class UpperCache {
   virtual void invalidateAcls(InodeId inode) = 0;
   // From now on, every cached directory entry is looked up again before its next use.
   virtual void expireNames() = 0;
-  // A cache that returns true must pass every entry that it receives to Client::admitName().
+  // True if it stores entries until they are recalled. It must then pass every entry that it
+  // receives to Client::admitName().
   virtual bool cachesNames() const = 0;
 
   void invalidateAttributes(InodeId inode, std::function<void()> done) {

@@ -1,6 +1,7 @@
 // Things of one kind that are under way, and what has to come after them. Any thread.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <mutex>
@@ -13,6 +14,7 @@ class Outstanding {
  public:
   void add();
   void settled();  // one of them is over
+  bool isEmpty() const { return count_ == 0; }
   // Runs `next` when there are none: now, or on the thread that settles the last. As many wait as
   // the kernel has requests under way.
   template <typename Next>
@@ -29,7 +31,7 @@ class Outstanding {
 
  private:
   std::mutex mutex_;
-  size_t count_ = 0;
+  std::atomic<size_t> count_ = 0;  // changed under the mutex
   std::vector<std::function<void()>> waiting_;
 };
 

@@ -30,9 +30,10 @@ class Coherence {
 
   // Looks at the clock each time: if this process stood still, nobody else may have noticed yet
   // that the time is over.
-  bool mayCache() const {
+  bool mayCache() const { return mayCacheFor({}); }
+  bool mayCacheFor(BootClock::duration duration) const {
     return allowed_.load(std::memory_order_acquire) &&
-           BootClock::now() < trustedUntil_.load(std::memory_order_acquire);
+           BootClock::now() + duration < trustedUntil_.load(std::memory_order_acquire);
   }
 
   void trustUntil(BootClock::time_point until) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -80,6 +81,14 @@ struct Inode {
   Instant changedAt = 0;  // when the MDS last answered a change of it, or it was forgotten
   Instant recalledAt = 0;
   InodeId parent;  // where it was seen last; for ".." of directories
+  bool inTable = false;  // the entry table names it, so its state outlives its use
+  std::shared_ptr<const std::string> linkTarget;
+  // Null: not fetched. Any change of the inode may change them.
+  struct Acls {
+    std::shared_ptr<const std::string> access, inherited;
+  };
+  Acls acls;
+  Instant aclsAt = 0;  // `changedAt` when they were fetched
 
   uint64_t lookups = 0;  // of the kernel
   bool recent = false;   // something was told of it since Inodes looked for unused ones
@@ -115,6 +124,7 @@ struct Inode {
 
   // No other client writes it, or will before this one has been asked. mutex held.
   bool isLent() const { return lease != kNoInode; }
+  bool hasValidAcls() const { return known && kept && aclsAt == changedAt; }  // mutex held
   // As the MDS is told of it; nothing: it is not open. mutex held.
   std::optional<OpenFile> asOpen() const;
   // What a write there allocates at most: overwriting takes nothing where no hole can be. mutex

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <iterator>
 
 namespace trainfs::client {
 
@@ -55,15 +56,46 @@ InodePtr Inodes::obtain(InodeId id) {
   auto& shard = shardOf(id);
   std::lock_guard lock(shard.mutex);
   if (auto found = shard.inodes.find(id); found != shard.inodes.end()) return found->second;
+  return add(shard, id);
+}
+
+InodePtr Inodes::findCached(InodeId id) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  if (auto found = shard.inodes.find(id); found != shard.inodes.end()) return found->second;
+  auto rest = shard.resting.find(id);
+  return rest != shard.resting.end() && rest->second.compact ? add(shard, id) : nullptr;
+}
+
+// For a caller that is about to invalidate the inode. If it is not in use, that is done here.
+InodePtr Inodes::findToChange(InodeId id) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  if (auto found = shard.inodes.find(id); found != shard.inodes.end()) return found->second;
+  shard.droppedAt = tick();
+  if (auto rest = shard.resting.find(id); rest != shard.resting.end()) dropCompact(shard, rest);
+  return nullptr;
+}
+
+// Returns the next resting inode.
+Inodes::RestingMap::iterator Inodes::dropCompact(Shard& shard, RestingMap::iterator rest) {
+  rest->second.compact.reset();
+  if (rest->second.lookups != 0) return std::next(rest);
+  delegations_.move(rest->first, rest->second.lease, kNoInode);
+  return shard.resting.erase(rest);
+}
+
+InodePtr Inodes::add(Shard& shard, InodeId id) {
   if (shard.inodes.size() >= kInodesMax / kShards) restSome(shard);
   auto& slot = shard.inodes[id];
   slot = std::make_shared<Inode>(id);
+  slot->changedAt = shard.droppedAt;  // an answer older than that could be about its past
+  slot->recalledAt = shard.recalledAt;
   if (auto rest = shard.resting.extract(id)) {
     slot->lookups = rest.mapped().lookups;
     slot->lease = rest.mapped().lease;
+    if (rest.mapped().compact) rest.mapped().compact->restore(*slot);
   }
-  slot->changedAt = shard.droppedAt;  // an answer older than that could be about its past
-  slot->recalledAt = shard.recalledAt;
   auto past = forgotten_.take(id);
   slot->unsynced = std::move(past.unsynced);
   slot->strayBytes = past.strayBytes;
@@ -94,7 +126,8 @@ bool Inodes::rest(Shard& shard, const InodePtr& inode) {
     return false;
   if (std::exchange(inode->recent, false)) return false;
   shard.noteDropped(*inode);
-  shard.resting[inode->id] = {inode->lookups, inode->lease};
+  shard.resting[inode->id] = {inode->lookups, inode->lease,
+                              CompactInode::of(*inode, sharedValues_)};
   forgotten_.keep(inode->id, inode->takePast());
   return true;
 }
@@ -125,12 +158,46 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   return taken;
 }
 
-std::shared_ptr<void> Inodes::takeAhead(const DirPage& page, Instant askedAt) {
+void Inodes::putEntry(EntryName entry, Inode& inode, bool foreign, Instant askedAt) {
+  // The flag comes first, so that it cannot outlast an entry that is dropped at once.
+  std::unique_lock lock(inode.mutex);
+  const bool wasInTable = std::exchange(inode.inTable, true);
+  lock.unlock();
+  if (!entries_.put(entry, {inode.id, foreign}, askedAt) && !wasInTable) leaveTable(inode.id);
+}
+
+void Inodes::endEntryChange(EntryName entry, std::optional<InodeId> result, Instant askedAt) {
+  auto inode = result.value_or(kNoInode) == kNoInode ? nullptr : obtain(*result);
+  if (inode) {
+    std::lock_guard lock(inode->mutex);
+    inode->inTable = true;
+  }
+  if (!entries_.endChange(entry, result, askedAt, tick()) && inode) leaveTable(inode->id);
+}
+
+// If another link is still in the table, its next lookup may have to fetch the attributes.
+void Inodes::leaveTable(InodeId id) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  if (auto found = shard.inodes.find(id); found != shard.inodes.end()) {
+    std::lock_guard inner(found->second->mutex);
+    found->second->inTable = false;
+  } else if (auto rest = shard.resting.find(id); rest != shard.resting.end()) {
+    dropCompact(shard, rest);
+  }
+}
+
+std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, Instant askedAt) {
   std::vector<InodePtr> taken;
   taken.reserve(page.entries.size());
-  for (auto& entry : page.entries)
-    if (entry.node.lease != kNoInode && !entry.node.elsewhere)
-      take(*taken.emplace_back(obtain(entry.node.attributes.inode)), entry.node, askedAt);
+  for (auto& entry : page.entries) {
+    if (entry.node.lease == kNoInode || entry.node.elsewhere) continue;
+    auto& inode = *taken.emplace_back(obtain(entry.node.attributes.inode));
+    if (!take(inode, entry.node, askedAt).current || !page.keepNames) continue;
+    putEntry({directory, entry.name}, inode, false, askedAt);
+    std::lock_guard lock(inode.mutex);
+    if (inode.changedAt <= askedAt) inode.parent = directory;
+  }
   return {nullptr, [this, taken = std::move(taken)](void*) mutable {
             for (auto& inode : taken) {
               InodeId id = inode->id;
@@ -175,14 +242,17 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
 void Inodes::takeDirectories(const std::vector<InodeId>& directories, const std::vector<Node>& told,
                              Instant askedAt) {
   for (auto id : directories) {
-    auto inode = find(id);
+    auto inode = findToChange(id);
     if (!inode) continue;
     auto node = std::ranges::find(told, id, [](auto& each) { return each.attributes.inode; });
     std::lock_guard lock(inode->mutex);
     bool newest = std::max<Instant>(inode->changedAt, directoriesRecalledAt_) <= askedAt;
+    const bool hadAcls = inode->hasValidAcls();
     inode->changedAt = tick();
     inode->known = false;
-    if (node != told.end() && newest) adopt(*inode, *node);
+    if (node == told.end() || !newest) continue;
+    adopt(*inode, *node);
+    if (hadAcls) inode->aclsAt = inode->changedAt;  // entries do not affect them
   }
 }
 
@@ -192,7 +262,7 @@ void Inodes::takeLayout(Inode& inode, const Node& node) {
 }
 
 void Inodes::forgetState(InodeId id) {
-  auto inode = find(id);
+  auto inode = findToChange(id);
   if (!inode) return;
   std::lock_guard lock(inode->mutex);
   inode->changedAt = tick();
@@ -209,8 +279,9 @@ void Inodes::forgetTold(InodeId id, bool data) {
     if (found == shard.inodes.end()) {
       shard.droppedAt = shard.recalledAt = tick();
       auto rest = shard.resting.find(id);
-      if (data && rest != shard.resting.end())
-        delegations_.move(id, std::exchange(rest->second.lease, kNoInode), kNoInode);
+      if (rest == shard.resting.end()) return;
+      if (data) delegations_.move(id, std::exchange(rest->second.lease, kNoInode), kNoInode);
+      dropCompact(shard, rest);
       return;
     }
     inode = found->second;
@@ -236,8 +307,7 @@ Inodes::Stale Inodes::recall(const std::vector<Recall>& recalls) {
   for (auto& [what, inode, name] : recalls) {
     if (what == Kept::kNames || what == Kept::kDirectory) {
       forgetTold(inode, false);
-      names_.recalled(inode, name, tick());
-      stale.names.push_back({inode, name});
+      recallNames(inode, name, stale);
     }
     if (what == Kept::kAttributes) stale.attributes.push_back(inode);
     if (what == Kept::kData) stale.data.push_back(inode);
@@ -245,21 +315,26 @@ Inodes::Stale Inodes::recall(const std::vector<Recall>& recalls) {
       directoriesRecalledAt_ = tick();
       std::ranges::copy(delegations_.inodesOf(inode), std::back_inserter(stale.data));
       std::ranges::copy(openUnnoticed(), std::back_inserter(stale.data));
-      if (auto above = parentElsewhere(inode); above != kNoInode) {
-        names_.recalled(above, {}, tick());
-        stale.names.push_back({above, {}});
-      }
+      if (auto above = parentElsewhere(inode); above != kNoInode) recallNames(above, {}, stale);
     }
     if (what == Kept::kEverything) {
       directoriesRecalledAt_ = tick();
       stale.allNames = true;
-      names_.doubtAll(tick());
+      forgetAll();
       stale.data = everyId();
     }
   }
   for (auto id : stale.attributes) forgetTold(id, false);
   for (auto id : stale.data) forgetTold(id, true);
   return stale;
+}
+
+// The table comes first: a lookup that has still found the entry there is older than the second
+// stamp, so the kernel may not cache its result.
+void Inodes::recallNames(InodeId directory, const std::string& name, Stale& stale) {
+  entries_.recall({directory, name}, tick());
+  names_.recalled(directory, name, tick());
+  stale.names.push_back({directory, name});
 }
 
 // Of a directory that changes its owner the name is to be forgotten, too; but of names in another
@@ -276,17 +351,24 @@ std::vector<InodeId> Inodes::everyId() {
   for (auto& shard : shards_) {
     std::lock_guard lock(shard.mutex);
     for (auto& [id, inode] : shard.inodes) ids.push_back(id);
-    for (auto& [id, rest] : shard.resting) ids.push_back(id);
+    for (auto& [id, rest] : shard.resting)
+      if (rest.lookups != 0) ids.push_back(id);
   }
   return ids;
 }
 
 void Inodes::forgetAll() {
-  names_.doubtAll(tick());
-  for (auto& inode : all()) {
-    std::lock_guard lock(inode->mutex);
-    inode->changedAt = tick();
-    inode->known = inode->kept = false;
+  entries_.clear(tick());
+  for (auto& shard : shards_) {
+    std::lock_guard lock(shard.mutex);
+    shard.droppedAt = tick();
+    for (auto rest = shard.resting.begin(); rest != shard.resting.end();)
+      rest = dropCompact(shard, rest);
+    for (auto& [id, inode] : shard.inodes) {
+      std::lock_guard inner(inode->mutex);
+      inode->changedAt = tick();
+      inode->known = inode->kept = inode->inTable = false;
+    }
   }
 }
 
@@ -336,15 +418,15 @@ void Inodes::addLookup(const InodePtr& inode) {
   ++inode->lookups;
 }
 
-bool Inodes::isLookedUp(InodeId id) {
-  auto inode = find(id);
-  if (!inode) {
-    auto& shard = shardOf(id);
-    std::lock_guard lock(shard.mutex);
-    return shard.resting.contains(id);
+uint64_t Inodes::lookupsOf(InodeId id) {
+  auto& shard = shardOf(id);
+  std::lock_guard lock(shard.mutex);
+  if (auto found = shard.inodes.find(id); found != shard.inodes.end()) {
+    std::lock_guard inner(found->second->mutex);
+    return found->second->lookups;
   }
-  std::lock_guard lock(inode->mutex);
-  return inode->lookups != 0;
+  auto rest = shard.resting.find(id);
+  return rest == shard.resting.end() ? 0 : rest->second.lookups;
 }
 
 void Inodes::forget(InodeId id, uint64_t lookups) {
@@ -367,9 +449,7 @@ bool Inodes::forgetResting(InodeId id, uint64_t lookups) {
   if (found == shard.resting.end()) return false;
   auto& rest = found->second;
   rest.lookups -= std::min(lookups, rest.lookups);
-  if (rest.lookups != 0) return true;
-  delegations_.move(id, rest.lease, kNoInode);
-  shard.resting.erase(found);
+  if (!rest.compact) dropCompact(shard, found);
   return true;
 }
 
@@ -394,7 +474,10 @@ void Inodes::dropIfUnused(InodeId id) {
       return;
     }
     shard.noteDropped(inode);
-    delegations_.move(id, inode.lease, kNoInode);
+    if (auto compact = CompactInode::of(inode, sharedValues_))
+      shard.resting[id] = {.lease = inode.lease, .compact = std::move(compact)};
+    else
+      delegations_.move(id, inode.lease, kNoInode);
     forgotten_.keep(id, inode.takePast());
   }
   dropped = std::move(found->second);
@@ -415,6 +498,11 @@ void Inodes::dropData() {
   for (auto& inode : all()) {
     std::lock_guard lock(inode->mutex);
     inode->data.reset();
+  }
+  for (auto& shard : shards_) {
+    std::lock_guard lock(shard.mutex);
+    for (auto& [id, rest] : shard.resting)
+      if (rest.compact) rest.compact->data.reset();
   }
 }
 

@@ -19,10 +19,13 @@
 #include <utility>
 #include <vector>
 
+#include "client/cache/compact_inode.h"
 #include "client/cache/delegations.h"
+#include "client/cache/entry_table.h"
 #include "client/cache/forgotten.h"
 #include "client/cache/inode.h"
 #include "client/cache/kept_names.h"
+#include "client/cache/shared_values.h"
 #include "client/mds/mds_client.h"
 #include "trainfs/types.h"
 
@@ -30,8 +33,8 @@ namespace trainfs::client {
 
 class Inodes {
  public:
-  // Of more than that, those that nobody uses are remembered as numbers only; what the kernel keeps
-  // of them stays.
+  // Beyond this number, unused inodes shrink to a CompactInode, or to their numbers if the entry
+  // table does not name them. The kernel keeps what it has cached.
   static constexpr size_t kInodesMax = 512 * 1024;
   // The directory that is mounted; before the kernel asks for anything. The kernel calls it 1.
   void setRoot(InodeId root) { root_ = root; }
@@ -44,12 +47,19 @@ class Inodes {
 
   InodePtr find(InodeId id);    // null: not known
   InodePtr obtain(InodeId id);  // makes it if need be; the same one as long as anybody holds it
+  // Like find(), but also restores a CompactInode. Pin the result or call dropIfUnused().
+  InodePtr findCached(InodeId id);
   void dropIfUnused(InodeId id);
   // Lets go of inodes that only an operation under way had kept. Now and then.
   void dropIdle();
   void dropData();  // that nobody has read yet: see Node
   const Forgotten& forgotten() const { return forgotten_; }
   KeptNames& names() { return names_; }
+  EntryTable& entries() { return entries_; }
+  SharedValues& sharedValues() { return sharedValues_; }
+  // EntryTable::put() and endChange(), which also keep the inode's state cached for the entry.
+  void putEntry(EntryName entry, Inode& inode, bool foreign, Instant askedAt);
+  void endEntryChange(EntryName entry, std::optional<InodeId> result, Instant askedAt);
 
   // Takes an answer over; `askedAt`: the clock when the question was asked. Returns what to tell
   // the kernel, and whether that may be cached (it is the newest there is, and no write of this
@@ -61,8 +71,9 @@ class Inodes {
   };
   Taken take(Inode& inode, const Node& node, Instant askedAt);
   // All that is lent of a page, before the kernel asks for it: most of what it costs to meet an
-  // inode is over then. Those that the kernel was not told of go with the result.
-  std::shared_ptr<void> takeAhead(const DirPage& page, Instant askedAt);
+  // inode is over then. The entries go into the table. Inodes that the kernel was not told of
+  // shrink when the result is released.
+  std::shared_ptr<void> takeAhead(InodeId directory, const DirPage& page, Instant askedAt);
   // The answer to a change that this client made. Not kept if it was recalled since `askedAt`: the
   // two may be met in another order than they were sent in.
   Taken takeChange(Inode& inode, const Node& node, Instant askedAt);
@@ -104,7 +115,8 @@ class Inodes {
   static bool isUnlinked(Inode& inode);
 
   void addLookup(const InodePtr& inode);
-  bool isLookedUp(InodeId id);
+  uint64_t lookupsOf(InodeId id);
+  bool isLookedUp(InodeId id) { return lookupsOf(id) != 0; }
   void forget(InodeId id, uint64_t lookups);
 
   void addHandle(const InodePtr& inode, bool writing);
@@ -121,7 +133,7 @@ class Inodes {
   // For unlink: everything open here; nullopt when that is more than `most`.
   std::optional<std::vector<InodeId>> openInodes(size_t most);
   std::vector<InodePtr> all();
-  std::vector<InodeId> everyId();  // those that rest, too
+  std::vector<InodeId> everyId();  // also resting ones that the kernel remembers
   struct Figures {
     size_t known = 0, open = 0, unreported = 0;
   };
@@ -136,15 +148,17 @@ class Inodes {
  private:
   static constexpr size_t kShards = 64;
   static constexpr uint64_t kRootNode = 1;  // FUSE_ROOT_ID
-  // What is left of an inode that the kernel remembers and nobody uses.
+  // What is left of an unused inode that the kernel remembers or the entry table names.
   struct Resting {
     uint64_t lookups = 0;
     InodeId lease;
+    std::unique_ptr<CompactInode> compact;
   };
+  using RestingMap = std::unordered_map<InodeId, Resting>;
   struct Shard {
     std::mutex mutex;
     std::unordered_map<InodeId, InodePtr> inodes;
-    std::unordered_map<InodeId, Resting> resting;
+    RestingMap resting;
     size_t hand = 0;  // the bucket of `inodes` where the next ones to rest are looked for
     // The newest change, and the newest recall, of an inode that is not here any more.
     Instant droppedAt = 0, recalledAt = 0;
@@ -154,9 +168,15 @@ class Inodes {
     }
   };
   Shard& shardOf(InodeId id) { return shards_[std::hash<InodeId>{}(id) % kShards]; }
-  void restSome(Shard& shard);  // its mutex held
+  // These need the shard's mutex.
+  InodePtr add(Shard& shard, InodeId id);
+  RestingMap::iterator dropCompact(Shard& shard, RestingMap::iterator rest);
+  void restSome(Shard& shard);
   bool rest(Shard& shard, const InodePtr& inode);
   void adopt(Inode& inode, const Node& node);  // its mutex held
+  InodePtr findToChange(InodeId id);
+  void leaveTable(InodeId id);
+  void recallNames(InodeId directory, const std::string& name, Stale& stale);
   InodeId parentElsewhere(InodeId id);
   void forgetTold(InodeId id, bool data);
   bool forgetResting(InodeId id, uint64_t lookups);  // false: it is not
@@ -171,6 +191,8 @@ class Inodes {
   Forgotten forgotten_;
   Delegations delegations_;
   KeptNames names_;
+  SharedValues sharedValues_;
+  EntryTable entries_{[this](InodeId id) { leaveTable(id); }};
   std::function<void(InodeId)> unkept_ = [](InodeId) {};
   std::mutex idleSoonMutex_;
   std::unordered_set<InodeId> idleSoon_;

@@ -10,10 +10,7 @@ bool KeptNames::add(const ToldName& told, NameOf what) {
   std::lock_guard lock(mutex_);
   auto recalledAt = std::max(recalledAt_[placeOf(told.directory, told.name)],
                              recalledAt_[placeOf(told.directory, {})]);
-  if (!told.keep || recalledAt > told.askedAt || size_ >= kNamesMax) {
-    complete_.erase(told.directory);
-    return false;
-  }
+  if (!told.keep || recalledAt > told.askedAt || size_ >= kNamesMax) return false;
   auto& [names, toldAt] = names_[told.directory];
   toldAt = now();
   size_ -= names.size();
@@ -28,40 +25,14 @@ bool KeptNames::has(InodeId directory, std::string_view name) const {
   return found != names_.end() && found->second.set.contains(name);
 }
 
-void KeptNames::made(InodeId directory, Instant askedAt) {
-  std::lock_guard lock(mutex_);
-  if (doubtedAt_ <= askedAt) complete_.insert(directory);
-}
-
-bool KeptNames::lacks(InodeId directory, std::string_view name) const {
-  if (name == "." || name == ".." || name.size() > kNameBytesMax) return false;
-  std::lock_guard lock(mutex_);
-  if (!complete_.contains(directory)) return false;
-  auto found = names_.find(directory);
-  return found == names_.end() || !found->second.set.contains(name);
-}
-
-void KeptNames::doubt(InodeId directory) {
-  std::lock_guard lock(mutex_);
-  complete_.erase(directory);
-}
-
-void KeptNames::doubtAll(Instant at) {
-  std::lock_guard lock(mutex_);
-  complete_.clear();
-  doubtedAt_ = at;
-}
-
 void KeptNames::recalled(InodeId directory, std::string_view name, Instant at) {
   std::lock_guard lock(mutex_);
-  recalledAt_[placeOf(directory, name)] = doubtedAt_ = at;
-  complete_.erase(directory);
+  recalledAt_[placeOf(directory, name)] = at;
 }
 
 std::vector<StaleName> KeptNames::take(InodeId directory, size_t most) {
   std::vector<StaleName> taken;
   std::lock_guard lock(mutex_);
-  complete_.erase(directory);
   auto found = names_.find(directory);
   if (found == names_.end()) return taken;
   auto& names = found->second.set;
@@ -87,7 +58,6 @@ std::vector<StaleName> KeptNames::fresh() const {
 
 void KeptNames::drop(InodeId directory) {
   std::lock_guard lock(mutex_);
-  complete_.erase(directory);
   if (auto gone = names_.extract(directory)) size_ -= gone.mapped().set.size();
 }
 

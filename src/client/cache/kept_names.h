@@ -9,7 +9,6 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
 #include "client/cache/inode.h"
@@ -45,14 +44,6 @@ class KeptNames {
   // To be asked before the kernel is told that it may keep the name. False: it may not.
   bool add(const ToldName& told, NameOf what);
   bool has(InodeId directory, std::string_view name) const;
-
-  // This client has made the directory, was told that it is empty, and may keep that: as long as
-  // each name that comes there is added, and none recalled, it is known which ones are absent.
-  void made(InodeId directory, Instant askedAt);
-  // False if that is not known, and of names that no entry can have: the MDS says what is wrong.
-  bool lacks(InodeId directory, std::string_view name) const;
-  void doubt(InodeId directory);  // a name may have come that was not added
-  void doubtAll(Instant at);
 
   // Names of answers that were asked for earlier are not kept any more. Empty: all of them.
   void recalled(InodeId directory, std::string_view name, Instant at);
@@ -98,9 +89,7 @@ class KeptNames {
   mutable std::mutex mutex_;
   std::unordered_map<InodeId, Names> names_;
   size_t size_ = 0;
-  std::unordered_set<InodeId> complete_;  // of which every name that is there is among names_
   std::array<Instant, kPlaces> recalledAt_{};
-  Instant doubtedAt_ = 0;  // the last recall of any name
   std::unordered_map<InodeId, uint32_t> changing_;
 };
 

@@ -258,7 +258,8 @@ class KjMdsClient final : public MdsClient {
       getattr(inode, [=, this, found = *found](Result<Node> node) mutable {
         if (isGone(node.errnoOrZero())) return lookup(parent, name, answer, misled, inode);
         if (!node) return answer(node.error());
-        found.keepName &= mayKeepNameOf(*node);
+        found.foreignFile = found.keepName && !mayKeepNameOf(*node);
+        found.keepName &= !found.foreignFile;
         found.node = *std::move(node);
         answer(std::move(found));
       });

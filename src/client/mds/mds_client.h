@@ -66,6 +66,9 @@ struct LookedUp {
   std::optional<Node> node;  // nothing: there is no such name
   bool keepName = false;     // that may be kept until it is recalled
   InodeId directory = {};    // in which it was looked up
+  // The entry is delegated, but it names a file on another MDT, and so `keepName` is false. The
+  // kernel learns of a new owner only from a lookup, and that MDT recalls no entry for it.
+  bool foreignFile = false;
 };
 
 struct DirEntry {
@@ -175,6 +178,8 @@ class MdsEvents {
   virtual void trusted(uint16_t mdt, BootClock::time_point until) = 0;
   // That time has come without another answer.
   virtual void lapsed(uint16_t mdt) = 0;
+  // The outcome of a mutation is now final that a soft mount has failed after sending it.
+  virtual void forgetLateMutation() {}
   // Every file of that MDT that is open here: from now on that is what its MDS knows.
   virtual std::vector<OpenFile> openFiles(uint16_t mdt) = 0;
   // Those among them, which the MDS learns now if it did not know.

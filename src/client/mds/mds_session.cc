@@ -371,6 +371,7 @@ kj::Promise<void> MdsSession::run(std::unique_ptr<MdsCall> call) {
   if (turn && (!call->needsSlot() || co_await getsSlot(*call))) {
     co_await attempts(*call);
     if (call->givenUp) givenUp_.settled(call->touched);
+    if (call->givenUp && !call->touched.empty()) events_.forgetLateMutation();
   }
   if (!call->mutation) co_return;
   if (--mutations_ == 0 && quiet_.get() != nullptr) quiet_->fulfill();

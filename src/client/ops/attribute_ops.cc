@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <utility>
 
@@ -60,6 +61,25 @@ bool isKnownAbsent(Client& client, Inode& inode, uint8_t xattrBits, uint8_t aclB
          (inode.attributes.acls & aclBits) == 0;
 }
 
+std::shared_ptr<const std::string>& aclOf(Inode& inode, AclBits which) {
+  return which == kHasAccessAcl ? inode.acls.access : inode.acls.inherited;
+}
+
+std::shared_ptr<const std::string> cachedAcl(Client& client, Inode& inode, AclBits which) {
+  std::lock_guard lock(inode.mutex);
+  return client.coherence().mayCache() && inode.hasValidAcls() ? aclOf(inode, which) : nullptr;
+}
+
+// For a request that was sent at `askedAt`, while the inode was delegated.
+void cacheAcl(Client& client, Inode& inode, AclBits which, const std::string& value,
+              Instant askedAt) {
+  std::lock_guard lock(inode.mutex);
+  if (inode.changedAt > askedAt) return;
+  if (!inode.hasValidAcls()) inode.acls = {};
+  inode.aclsAt = inode.changedAt;
+  aclOf(inode, which) = client.inodes().sharedValues().share(value);
+}
+
 // The kernel caches an ACL until it next requests the attributes, which fgetxattr(2) does not do.
 // So it must not cache one that other clients may change without a recall.
 void getAcl(const CallPtr& call, const InodePtr& inode, AclBits which, std::string name,
@@ -67,11 +87,16 @@ void getAcl(const CallPtr& call, const InodePtr& inode, AclBits which, std::stri
   auto& client = call->client();
   const Instant askedAt = client.inodes().now();
   if (isKnownAbsent(client, *inode, 0, which)) return answer(Errno(ENODATA));
-  auto replied = [call, &client, inode, askedAt,
+  if (auto cached = cachedAcl(client, *inode, which)) return answer(*cached);
+  auto replied = [call, &client, inode, which, askedAt,
+                  delegated = isCachedSince(client, *inode, askedAt),
                   answer = std::move(answer)](Result<std::string> value) {
     // Without a waiting caller, the kernel may be evicting the inode.
     if (call->hasGivenUp()) return answer(Errno(EINTR));
-    if (!isCachedSince(client, *inode, askedAt)) client.upperCache().invalidateAcls(inode->id);
+    if (!isCachedSince(client, *inode, askedAt))
+      client.upperCache().invalidateAcls(inode->id);
+    else if (delegated && value)
+      cacheAcl(client, *inode, which, *value, askedAt);
     answer(std::move(value));
   };
   client.mds().getxattr(inode->id, std::move(name), std::move(replied));

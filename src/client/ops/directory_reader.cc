@@ -30,9 +30,9 @@ uint64_t lastCookieOf(const DirPage& page) {
 
 // ---- one page ----
 
-void DirectoryReader::Page::fill(DirPage reply, Inodes& known) {
+void DirectoryReader::Page::fill(InodeId directory, DirPage reply, Inodes& known) {
   content = std::move(reply);
-  inodes = known.takeAhead(content, askedAt);
+  inodes = known.takeAhead(directory, content, askedAt);
 }
 
 std::optional<std::span<const DirEntry>> DirectoryReader::Page::entriesAfter(
@@ -119,7 +119,7 @@ void DirectoryReader::fetch(Position position, const Answer<Batch>& answer) {
             if (!reply) return answer(reply.error());
             std::lock_guard lock(mutex_);
             page_ = wanted;
-            page_.fill(std::move(*reply), client_.inodes());
+            page_.fill(directory_->id, std::move(*reply), client_.inodes());
             if (!changing_) prefetch();
             // An empty page that is not the last one is a protocol error.
             if (!page_.covers(position.cookie)) return answer(Errno(EIO));
@@ -134,10 +134,11 @@ void DirectoryReader::prefetch() {
   auto next = next_ = std::make_shared<Prefetch>();
   next->page = {lastCookieOf(page_.content), listed, client_.inodes().now()};
   next->inFlight.add();
-  request(next->page, [next, &inodes = client_.inodes()](Result<DirPage> reply) {
-    if (reply) next->page.fill(std::move(*reply), inodes);
-    next->inFlight.settled();
-  });
+  request(next->page,
+          [next, id = directory_->id, &inodes = client_.inodes()](Result<DirPage> reply) {
+            if (reply) next->page.fill(id, std::move(*reply), inodes);
+            next->inFlight.settled();
+          });
 }
 
 void DirectoryReader::request(const Page& page, Answer<DirPage> answer) {

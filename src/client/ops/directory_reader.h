@@ -70,7 +70,7 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
     uint64_t lastCookie = after;
     size_t lastEnd = 0;
 
-    void fill(DirPage reply, Inodes& known);
+    void fill(InodeId directory, DirPage reply, Inodes& known);
     // What follows the cookie, or nothing if the page does not contain the cookie.
     std::optional<std::span<const DirEntry>> entriesAfter(uint64_t cookie) const;
     std::optional<std::string_view> namesAfter(uint64_t cookie) const;

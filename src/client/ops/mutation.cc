@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/ops/entry_change.h"
+
 namespace trainfs::client::ops {
 
 namespace {
@@ -28,8 +30,6 @@ void updateDirectories(Inodes& inodes, const std::vector<InodeId>& directories,
                        Result<Outcome>& outcome, Instant askedAt) {
   auto nodes = outcome ? std::move(outcome->directories) : std::vector<Node>();
   inodes.takeDirectories(directories, nodes, askedAt);
-  if (outcome) return;
-  for (auto directory : directories) inodes.names().doubt(directory);
 }
 
 }  // namespace
@@ -58,16 +58,16 @@ void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcom
   startMutation(call, [call, &client, changing, identity = std::move(identity), op = std::move(op),
                        answer = std::move(answer)](const Result<InDoubt>& started) mutable {
     if (!started) return answer(started.error());
-    auto replied = [call, &client, changing, askedAt = client.inodes().now(),
+    auto entries = std::make_shared<EntryChange>(client.inodes(), op);
+    auto replied = [call, &client, changing, entries, askedAt = client.inodes().now(),
                     answer = std::move(answer), inDoubt = *started](Result<Outcome> outcome) {
       // A caller that gave up has released the kernel's lock on the directory, so the upper cache
       // may have looked the name up before the mutation took effect.
       bool late = call->hasGivenUp() && outcome.ok();
       updateDirectories(client.inodes(), changing->directories(), outcome, askedAt);
+      entries->finish(outcome ? &*outcome : nullptr);
       answer(std::move(outcome));
-      if (!late) return;
-      client.inodes().forgetAll();
-      client.upperCache().invalidateAll([] {});
+      if (late) client.forgetLateMutation();
     };
     client.mds().execute(std::move(identity), std::move(op), std::move(replied));
   });

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -41,17 +42,56 @@ struct Lookup {
 };
 using LookupPtr = std::shared_ptr<Lookup>;
 
+// Answers from the entry table, if it has the entry and the attributes are cached too.
+std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::string& name) {
+  auto& client = call.client();
+  auto& inodes = client.inodes();
+  const Instant askedAt = inodes.now();
+  if (!client.coherence().mayCache()) return std::nullopt;
+  const auto found = inodes.entries().find({directory, name});
+  if (!found) return std::nullopt;
+  Entry entry;
+  if (const InodeId id = found->target.inode; id != kNoInode) {
+    entry.inode = inodes.findCached(id);
+    if (!entry.inode) return std::nullopt;
+    const bool mustHoldOpen = call.isLastAttempt();
+    auto& inode = *entry.inode;
+    std::unique_lock lock(inode.mutex);
+    if (!inode.known || !inode.kept || inode.overtaken() ||
+        (mustHoldOpen && !S_ISDIR(inode.attributes.mode))) {
+      lock.unlock();
+      inodes.dropIfUnused(id);
+      return std::nullopt;
+    }
+    inode.recent = true;
+    inode.parent = directory;
+    entry.taken = {inode.present(), true, inode.changedAt};
+  }
+  ++client.statistics().namesFromTable;
+  entry.name = {directory, std::move(name), !found->target.foreign, askedAt};
+  return entry;
+}
+
 void startLookup(const LookupPtr& lookup);
 
 void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instant askedAt) {
   if (!reply) return lookup->answer(reply.error());
   ToldName name{lookup->directory, lookup->name, reply->keepName, askedAt};
   const auto& node = reply->node;
-  if (!node) return lookup->answer(Entry{.name = std::move(name)});
   auto& client = lookup->call->client();
+  const EntryName entry{lookup->directory, lookup->name};
+  if (!node) {
+    if (reply->keepName) client.inodes().entries().put(entry, {}, askedAt);
+    return lookup->answer(Entry{.name = std::move(name)});
+  }
   auto inode = client.inodes().obtain(node->attributes.inode);
   auto taken = client.inodes().take(*inode, *node, askedAt);
   if (name.name != "." && name.name != "..") client.inodes().setParent(*inode, name.directory);
+  if (reply->keepName || reply->foreignFile) {
+    const bool missed = !client.inodes().entries().find(entry);
+    client.inodes().putEntry(entry, *inode, reply->foreignFile, askedAt);
+    if (missed && reply->keepName) client.namesAhead().lookedUp(lookup->directory);
+  }
   std::function<void()> retry;
   if (lookup->retriesLeft != 0 && name.name != ".") {
     retry = [lookup] {
@@ -75,22 +115,13 @@ void startLookup(const LookupPtr& lookup) {
   const InodeId directory = lookup->directory;
   const auto& name = lookup->name;
   const Instant askedAt = client.inodes().now();
-  if (client.coherence().mayCache() && client.inodes().names().lacks(directory, name))
-    return lookup->answer(Entry{.name = {directory, name, true, askedAt}});
   if (name == ".") {
     return client.mds().getattr(directory, [lookup, askedAt](Result<Node> node) {
       if (!node) return lookup->answer(node.error());
       finishLookup(lookup, LookedUp{.node = *std::move(node)}, askedAt);
     });
   }
-  if (!lookup->call->isLastAttempt()) {
-    if (auto prefetched = client.namesAhead().take(directory, name)) {
-      return finishLookup(lookup, LookedUp{.node = std::move(prefetched->node), .keepName = true},
-                          prefetched->askedAt);
-    }
-  }
-  client.mds().lookup(directory, name, [lookup, &client, askedAt](const Result<LookedUp>& reply) {
-    if (reply && reply->node && reply->keepName) client.namesAhead().lookedUp(lookup->directory);
+  client.mds().lookup(directory, name, [lookup, askedAt](const Result<LookedUp>& reply) {
     finishLookup(lookup, reply, askedAt);
   });
 }
@@ -188,9 +219,12 @@ void removeEntry(const CallPtr& call, InodeId parent, const std::string& name, c
 }  // namespace
 
 void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
+  // An abandoned mutation may still change this name or its inode.
+  auto& abandoned = call->client().abandonedChanges();
+  if (abandoned.isEmpty())
+    if (auto entry = cachedEntry(*call, directory, name)) return answer(*std::move(entry));
   auto state = std::make_shared<Lookup>(call, directory, std::move(name), std::move(answer));
-  // An abandoned mutation may still create or remove this name.
-  call->client().abandonedChanges().afterAll([state = std::move(state)] {
+  abandoned.afterAll([state = std::move(state)] {
     if (state->call->hasGivenUp()) return state->answer(Errno(EINTR));
     startLookup(state);
   });
@@ -205,8 +239,7 @@ void makeNode(const CallPtr& call, CreateOp op, Answer<Entry> answer) {
     auto inode = inodes.obtain(outcome->node->attributes.inode);
     auto taken = inodes.takeChange(*inode, *outcome->node, name.askedAt);
     inodes.setParent(*inode, name.directory);
-    if (outcome->keepNames && client.upperCache().cachesNames())
-      inodes.names().made(inode->id, name.askedAt);
+    if (outcome->keepNames) inodes.entries().putEmpty(inode->id, name.askedAt);
     name.keep = outcome->keepName;
     answer(Entry{std::move(inode), taken, std::move(name)});
   };
@@ -240,13 +273,28 @@ void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
   removeEntry(call, op.newParent, op.newName, op, std::move(answer));
 }
 
-void readlink(const CallPtr& call, InodeId inode, Answer<std::string> answer) {
+void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {
   auto& client = call->client();
-  client.mds().readlink(inode, [&client, known = client.inodes().find(inode),
-                                answer = std::move(answer)](Result<std::string> target) {
-    if (target && known) client.accessTimes().read(known);
-    answer(std::move(target));
-  });
+  auto inode = client.inodes().obtain(id);
+  std::unique_lock lock(inode->mutex);
+  // The target never changes, but without a delegation the symlink may be gone.
+  const bool valid = inode->known && inode->kept && client.coherence().mayCache();
+  const auto cached = valid ? inode->linkTarget : nullptr;
+  lock.unlock();
+  if (cached) {
+    client.accessTimes().read(inode);
+    return answer(*cached);
+  }
+  client.mds().readlink(id,
+                        [&client, inode, answer = std::move(answer)](Result<std::string> target) {
+                          if (!target) return answer(target.error());
+                          client.accessTimes().read(inode);
+                          {
+                            std::lock_guard inner(inode->mutex);
+                            inode->linkTarget = client.inodes().sharedValues().share(*target);
+                          }
+                          answer(std::move(target));
+                        });
 }
 
 }  // namespace trainfs::client::ops

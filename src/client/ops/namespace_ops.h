@@ -28,6 +28,6 @@ void unlink(const CallPtr& call, const UnlinkOp& op, Answer<Done> answer);
 void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer);
 void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer);
 
-void readlink(const CallPtr& call, InodeId inode, Answer<std::string> answer);
+void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer);
 
 }  // namespace trainfs::client::ops

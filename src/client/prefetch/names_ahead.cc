@@ -1,52 +1,31 @@
 #include "client/prefetch/names_ahead.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
+#include <utility>
 
 namespace trainfs::client {
 
-std::optional<NamesAhead::Name> NamesAhead::take(InodeId id, const std::string& name) {
-  auto inode = inodes_.find(id);
-  if (!inode || !coherence_.mayCache()) return std::nullopt;
-  std::lock_guard lock(mutex_);
-  auto found = directories_.find(id);
-  if (found == directories_.end()) return std::nullopt;
-  auto& directory = found->second;
-  directory.recent = true;
-  auto taken = directory.names.extract(name);
-  if (!taken) return std::nullopt;
-  --size_;
-  if (Inodes::isUnchangedSince(*inode, taken.mapped().askedAt)) return std::move(taken.mapped());
-  // Where much is changed, pages are fetched for nothing.
-  directory.lookupsWanted = std::min(directory.lookupsWanted * 2, kLookupsMost);
-  return std::nullopt;
-}
-
-std::optional<NamesAhead::Name> NamesAhead::peek(InodeId id, const std::string& name) {
-  auto inode = inodes_.find(id);
-  std::lock_guard lock(mutex_);
-  auto directory = directories_.find(id);
-  if (!inode || directory == directories_.end()) return std::nullopt;
-  auto& names = directory->second.names;
-  auto found = names.find(name);
-  if (found == names.end() || !Inodes::isUnchangedSince(*inode, found->second.askedAt))
-    return std::nullopt;
-  return found->second;
-}
-
 void NamesAhead::lookedUp(InodeId id) {
   if (!coherence_.mayCache()) return;
+  const InodeId parent = parentOf(id);
   uint64_t after;
   uint32_t entries;
   bool withData;
   {
     std::lock_guard lock(mutex_);
-    if (directories_.size() >= kDirectoriesMax) directories_.clear(), size_ = 0;
+    if (directories_.size() >= kDirectoriesMax) directories_.clear();
     auto& directory = directories_[id];
-    directory.recent = true;
-    if (directory.fetching || ++directory.lookups < directory.lookupsWanted) return;
-    if (size_ + directory.pageEntries > kNamesMax) return;  // it would be thrown away
+    directory.idleTicks = 0;
+    if (directory.fetching || !isDue(directory, parent)) return;
+    // With a dataset larger than the table, pages would only displace each other.
+    if (!inodes_.entries().hasRoomFor(directory.pageEntries)) return;
+    if (directory.pageEntries == kPageEntriesFirst && parent != kNoInode) {
+      auto& above = directories_[parent];
+      above.idleTicks = 0;
+      ++above.prefetchedChildren;
+      above.childrenWithData |= directory.withData;
+      directory.withData |= above.childrenWithData;
+    }
     directory.fetching = true;
     directory.lookups = 0;
     after = directory.next;
@@ -60,7 +39,27 @@ void NamesAhead::lookedUp(InodeId id) {
                });
 }
 
+InodeId NamesAhead::parentOf(InodeId id) {
+  auto inode = inodes_.find(id);
+  if (!inode) return kNoInode;
+  std::lock_guard lock(inode->mutex);
+  return inode->parent;
+}
+
+// Counts a miss.
+bool NamesAhead::isDue(Directory& directory, InodeId parent) {
+  if (++directory.lookups >= directory.lookupsWanted) return true;
+  auto above = directories_.find(parent);
+  return directory.pageEntries == kPageEntriesFirst && above != directories_.end() &&
+         above->second.prefetchedChildren >= kSiblingsLeast;
+}
+
 void NamesAhead::fetched(InodeId id, Instant askedAt, Result<DirPage> page) {
+  if (page && page->keepNames) {
+    for (auto& entry : page->entries)
+      if (entry.data) entry.node.data = counted(*std::move(entry.data));
+    inodes_.takeAhead(id, *page, askedAt);
+  }
   std::lock_guard lock(mutex_);
   auto found = directories_.find(id);
   if (found == directories_.end()) return;
@@ -68,20 +67,14 @@ void NamesAhead::fetched(InodeId id, Instant askedAt, Result<DirPage> page) {
   directory.fetching = false;
   if (!page) return;
   if (!page->keepNames) {
-    directory.lookupsWanted = kLookupsMost;  // others are changing it
+    directory.lookupsWanted = kLookupsMost;  // other clients are modifying it
     return;
   }
-  // After its end from the start: the kernel may have forgotten names meanwhile.
-  directory.next = page->end || page->entries.empty() ? 0 : page->entries.back().cookie;
-  for (auto& entry : page->entries) {
-    if (size_ >= kNamesMax) break;
-    if (entry.node.lease == kNoInode || entry.node.elsewhere || S_ISDIR(entry.node.attributes.mode))
-      continue;
-    if (entry.data) entry.node.data = counted(*std::move(entry.data));
-    auto [place, added] = directory.names.insert_or_assign(std::move(entry.name),
-                                                           Name{std::move(entry.node), askedAt});
-    size_ += added;
-  }
+  const bool last = page->end || page->entries.empty();
+  directory.next = last ? 0 : page->entries.back().cookie;
+  // Misses after a whole pass mean that entries are recalled or evicted. The next pass starts
+  // later.
+  if (last) directory.lookupsWanted = std::min(directory.lookupsWanted * 2, kLookupsMost);
 }
 
 std::shared_ptr<const std::string> NamesAhead::counted(std::string data) {
@@ -102,14 +95,8 @@ void NamesAhead::openedOnMdt(InodeId id) {
 void NamesAhead::dropIdle() {
   if (*dataBytes_ >= kDataBytesMax) inodes_.dropData();
   std::lock_guard lock(mutex_);
-  for (auto at = directories_.begin(); at != directories_.end();) {
-    if (std::exchange(at->second.recent, false)) {
-      ++at;
-      continue;
-    }
-    size_ -= at->second.names.size();
-    at = directories_.erase(at);
-  }
+  for (auto& [id, directory] : directories_) ++directory.idleTicks;
+  std::erase_if(directories_, [](const auto& each) { return each.second.idleTicks > kIdleTicks; });
 }
 
 }  // namespace trainfs::client

@@ -45,7 +45,7 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
   if (directory->order) {
     auto next = directory->order->note(inode.id);
     lock.unlock();
-    for (auto& file : next) open(id, file);
+    for (auto& file : next) open(file.inode);
   } else if (++directory->reads % kReadsPerPage == 0 && !std::exchange(directory->listing, true)) {
     uint64_t after = directory->cookie;
     lock.unlock();
@@ -67,15 +67,10 @@ void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) 
     directory->order.emplace(std::move(directory->files));
 }
 
-// The MDS is not asked for single files: NamesAhead has them after a few lookups.
-void OpenAhead::open(InodeId directory, const FileOrder::File& file) {
-  auto inode = inodes_.find(file.inode);
-  if (!inode) {
-    auto name = names_.peek(directory, file.name);
-    if (!name) return;
-    inode = inodes_.obtain(name->node.attributes.inode);
-    inodes_.take(*inode, name->node, name->askedAt);
-  }
+// The MDS is not asked for single files: NamesAhead has fetched them after a few lookups.
+void OpenAhead::open(InodeId file) {
+  auto inode = inodes_.findCached(file);
+  if (!inode) return;
   std::unique_lock lock(inode->mutex);
   bool small = isSmall(*inode);
   lock.unlock();

@@ -9,16 +9,17 @@
 #include <mutex>
 #include <optional>
 
+#include "client/cache/inodes.h"
+#include "client/mds/mds_client.h"
 #include "client/prefetch/file_order.h"
-#include "client/prefetch/names_ahead.h"
 #include "client/prefetch/read_ahead.h"
 
 namespace trainfs::client {
 
 class OpenAhead {
  public:
-  OpenAhead(MdsClient& mds, Inodes& inodes, NamesAhead& names, ReadAhead& data)
-      : mds_(mds), inodes_(inodes), names_(names), data_(data) {}
+  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data)
+      : mds_(mds), inodes_(inodes), data_(data) {}
 
   void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
   // Forgets directories where nothing was read since the last time. Now and then.
@@ -43,11 +44,10 @@ class OpenAhead {
   static bool isSmall(const Inode& inode);  // its mutex held
   Directory* use(InodeId id);               // null: there is no room. mutex_ held
   void listed(InodeId id, uint64_t after, const Result<DirPage>& page);
-  void open(InodeId directory, const FileOrder::File& file);
+  void open(InodeId file);
 
   MdsClient& mds_;
   Inodes& inodes_;
-  NamesAhead& names_;
   ReadAhead& data_;
   std::mutex mutex_;
   std::list<Directory> directories_;  // the last one used comes first

@@ -51,7 +51,7 @@ TEST_CASE("what is taken ahead goes with its page, unless the kernel has it by t
     if (i == 2) node.lease = kNoInode;
   }
   auto askedAt = inodes.now();
-  auto taken = inodes.takeAhead(page, askedAt);
+  auto taken = inodes.takeAhead(kRootInode, page, askedAt);
   CHECK(inodes.figures().known == 2);
   inodes.recall({{Kept::kAttributes, kFile, ""}});
   CHECK(!inodes.take(*inodes.find(kFile), page.entries[0].node, askedAt).current);

@@ -56,55 +56,6 @@ TEST_CASE("a name is not kept if it was recalled after the question", "[client]"
   CHECK(!names.has(kDir, "c"));
 }
 
-TEST_CASE("what a new directory lacks is known until a name there is not", "[client]") {
-  KeptNames names;
-  CHECK(!names.lacks(kDir, "a"));
-  names.made(kDir, 1);
-  CHECK(names.add({kDir, "a", true, 1}, NameOf::kOther));
-  CHECK(!names.lacks(kDir, "a"));
-  CHECK(names.lacks(kDir, "b"));
-  CHECK(!names.lacks(kDir, "."));
-  CHECK(!names.lacks(kDir, ".."));
-  CHECK(names.lacks(kDir, std::string(kNameBytesMax, 'a')));
-  CHECK(!names.lacks(kDir, std::string(kNameBytesMax + 1, 'a')));  // ENAMETOOLONG, not ENOENT
-  CHECK(!names.lacks(kOther, "b"));
-
-  SECTION("another client adds one") {
-    names.recalled(kDir, "b", 2);
-  }
-  SECTION("one was not to be kept") {
-    names.add({kDir, "c", false, 2}, NameOf::kOther);
-  }
-  SECTION("the kernel has forgotten some") {
-    names.take(kDir, 1);
-  }
-  SECTION("it has forgotten the directory") {
-    names.drop(kDir);
-  }
-  SECTION("a change there failed") {
-    names.doubt(kDir);
-  }
-  SECTION("everything is asked for anew") {
-    names.doubtAll(2);
-  }
-  CHECK(!names.lacks(kDir, "b"));
-}
-
-TEST_CASE(
-    "a new directory in which a name was recalled before its making was answered is not taken for "
-    "empty",
-    "[client]") {
-  KeptNames names;
-  names.recalled(kDir, "a", 2);
-  names.made(kDir, 1);
-  CHECK(!names.lacks(kDir, "a"));
-  names.made(kDir, 2);
-  CHECK(names.lacks(kDir, "a"));
-  names.doubtAll(3);
-  names.made(kOther, 2);
-  CHECK(!names.lacks(kOther, "a"));
-}
-
 TEST_CASE("names are taken from one directory, some at a time", "[client]") {
   KeptNames names;
   for (int i = 0; i < 10; ++i) names.add({kDir, std::to_string(i), true, 0}, NameOf::kOther);

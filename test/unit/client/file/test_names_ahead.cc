@@ -8,6 +8,7 @@ using namespace trainfs::client::test;
 
 TEST_CASE("no page of names is fetched for which there is no room", "[client]") {
   FileFixture f;
+  f.inodes.entries().setLimit(10'000);
   NamesAhead names(f.mds, f.inodes, f.coherence);
   uint64_t fetched = 0;
   f.mds.listing = [&](uint32_t entriesMax) {
@@ -19,6 +20,6 @@ TEST_CASE("no page of names is fetched for which there is no room", "[client]") 
     return page;
   };
   for (int i = 0; i < 400; ++i) names.lookedUp(kRootInode);
-  CHECK(fetched > 60'000);
-  CHECK(fetched <= 65'536);
+  CHECK(fetched > 8'000);
+  CHECK(fetched <= 10'000);
 }

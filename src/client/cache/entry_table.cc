@@ -1,0 +1,240 @@
+#include "client/cache/entry_table.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace trainfs::client {
+
+namespace {
+
+// The MDS resolves "." and "..", and rejects names that are too long.
+bool isEntryName(std::string_view name) {
+  return !name.empty() && name != "." && name != ".." && name.size() <= kNameBytesMax;
+}
+
+}  // namespace
+
+void EntryTable::setLimit(size_t limit) {
+  // A directory and one entry always fit.
+  constexpr size_t kLimitMin = 2;
+  std::lock_guard lock(mutex_);
+  limit_ = std::max(limit, kLimitMin);
+}
+
+std::optional<EntryTable::Found> EntryTable::find(EntryName entry) {
+  std::lock_guard lock(mutex_);
+  auto indexed = index_.find(entry.directory);
+  if (indexed == index_.end()) return std::nullopt;
+  directories_.splice(directories_.begin(), directories_, indexed->second);
+  auto& directory = *indexed->second;
+  directory.usedAt = ticks_;
+  if (auto found = directory.entries.find(entry.name); found != directory.entries.end())
+    return Found{found->second, directory.quietSince};
+  if (!directory.complete || !isEntryName(entry.name) || isChanging(entry)) return std::nullopt;
+  return Found{{}, directory.quietSince};
+}
+
+bool EntryTable::put(EntryName entry, Target target, Instant askedAt) {
+  if (!isEntryName(entry.name)) return false;
+  Dropped dropped;
+  {
+    std::lock_guard lock(mutex_);
+    if (isRecalledSince(entry, askedAt) || changedAt_[slotOf(entry)] > askedAt || isChanging(entry))
+      return false;
+    insert(entry, target, dropped);
+  }
+  report(dropped);
+  return true;
+}
+
+void EntryTable::putEmpty(InodeId directory, Instant askedAt) {
+  Dropped dropped;
+  {
+    std::lock_guard lock(mutex_);
+    if (std::max(lastRecallAt_, changedAt_[slotOf({directory, {}})]) > askedAt) return;
+    use(directory).complete = true;
+    shrinkTo(limit_, dropped);
+  }
+  report(dropped);
+}
+
+void EntryTable::recall(EntryName entry, Instant now) {
+  Dropped dropped;
+  Directories gone;  // freed without the lock
+  {
+    std::lock_guard lock(mutex_);
+    auto& stamp = recalledAt_[slotOf(entry)];
+    stamp = std::max(stamp, now);
+    lastRecallAt_ = std::max(lastRecallAt_, now);
+    auto indexed = index_.find(entry.directory);
+    if (indexed == index_.end()) return;
+    auto& directory = *indexed->second;
+    if (entry.name.empty()) {
+      size_ -= directory.entries.size() + 1;
+      gone.splice(gone.end(), directories_, indexed->second);
+      index_.erase(indexed);
+    } else {
+      directory.complete = false;
+      unsettle(directory, entry.name, dropped);
+    }
+  }
+  report(dropped);
+  for (const auto& directory : gone)
+    for (const auto& [name, target] : directory.entries)
+      if (target.inode != kNoInode) onDropped_(target.inode);
+}
+
+void EntryTable::clear(Instant now) {
+  Directories gone;  // freed without the lock
+  std::lock_guard lock(mutex_);
+  clearedAt_ = std::max(clearedAt_, now);
+  lastRecallAt_ = std::max(lastRecallAt_, now);
+  gone.swap(directories_);
+  index_.clear();
+  size_ = 0;
+}
+
+void EntryTable::beginChange(EntryName entry) {
+  Dropped dropped;
+  {
+    std::lock_guard lock(mutex_);
+    auto& change = changes_[{entry.directory, std::string(entry.name)}];
+    change.overlapped |= ++change.count > 1;
+    if (auto* directory = directoryOf(entry.directory)) unsettle(*directory, entry.name, dropped);
+  }
+  report(dropped);
+}
+
+bool EntryTable::endChange(EntryName entry, std::optional<InodeId> result, Instant askedAt,
+                           Instant now) {
+  Dropped dropped;
+  bool known = false;
+  {
+    std::lock_guard lock(mutex_);
+    auto change = changes_.find({entry.directory, std::string(entry.name)});
+    known = result && !change->second.overlapped && !isRecalledSince(entry, askedAt) &&
+            isEntryName(entry.name);
+    if (--change->second.count == 0) changes_.erase(change);
+    for (auto slot : {slotOf(entry), slotOf({entry.directory, {}})})
+      changedAt_[slot] = std::max(changedAt_[slot], now);
+    // The reply to a removal grants no delegation, so only a complete directory has that result.
+    if (known && *result != kNoInode) insert(entry, {.inode = *result}, dropped);
+    auto* directory = directoryOf(entry.directory);
+    if (directory != nullptr && !known) directory->complete = false;
+    if (known && *result == kNoInode) known = directory != nullptr && directory->complete;
+  }
+  report(dropped);
+  return known;
+}
+
+bool EntryTable::hasRoomFor(size_t entries) const {
+  std::lock_guard lock(mutex_);
+  return size_ + entries < limit_ || (!directories_.empty() && isIdle(directories_.back()));
+}
+
+void EntryTable::tick() {
+  std::lock_guard lock(mutex_);
+  ++ticks_;
+}
+
+size_t EntryTable::size() const {
+  std::lock_guard lock(mutex_);
+  return size_;
+}
+
+size_t EntryTable::slotOf(EntryName entry) {
+  constexpr int kWeakBits = 32;  // the low bits of a multiplicative hash
+  return ((std::hash<InodeId>{}(entry.directory) >> kWeakBits) + NameHash{}(entry.name)) %
+         kStampSlots;
+}
+
+void EntryTable::report(const Dropped& dropped) const {
+  for (auto inode : dropped) onDropped_(inode);
+}
+
+bool EntryTable::isRecalledSince(EntryName entry, Instant askedAt) const {
+  return std::max({clearedAt_, recalledAt_[slotOf(entry)],
+                   recalledAt_[slotOf({entry.directory, {}})]}) > askedAt;
+}
+
+bool EntryTable::isChanging(EntryName entry) const {
+  return !changes_.empty() && changes_.contains({entry.directory, std::string(entry.name)});
+}
+
+EntryTable::Directory* EntryTable::directoryOf(InodeId id) {
+  auto indexed = index_.find(id);
+  return indexed == index_.end() ? nullptr : &*indexed->second;
+}
+
+// Makes the directory the most recently used one, and adds it if necessary.
+EntryTable::Directory& EntryTable::use(InodeId id) {
+  auto [indexed, added] = index_.try_emplace(id);
+  if (added) {
+    directories_.push_front({.id = id, .quietSince = Clock::now()});
+    indexed->second = directories_.begin();
+    ++size_;
+  }
+  directories_.splice(directories_.begin(), directories_, indexed->second);
+  indexed->second->usedAt = ticks_;
+  return *indexed->second;
+}
+
+void EntryTable::insert(EntryName entry, Target target, Dropped& dropped) {
+  auto& directory = use(entry.directory);
+  if (auto old = directory.entries.find(entry.name); old != directory.entries.end()) {
+    if (old->second.inode == target.inode) {
+      old->second = target;
+      return;
+    }
+    erase(directory, old, dropped);
+  }
+  if (target.inode == kNoInode && directory.negative >= kNegativeMax) {
+    size_ -= std::erase_if(directory.entries,
+                           [](const auto& each) { return each.second.inode == kNoInode; });
+    directory.negative = 0;
+  }
+  shrinkTo(limit_ - 1, dropped);
+  directory.entries.emplace(entry.name, target);
+  directory.negative += target.inode == kNoInode ? 1 : 0;
+  ++size_;
+}
+
+void EntryTable::erase(Directory& directory, Entries::iterator entry, Dropped& dropped) {
+  if (entry->second.inode == kNoInode)
+    --directory.negative;
+  else
+    dropped.push_back(entry->second.inode);
+  directory.entries.erase(entry);
+  --size_;
+}
+
+// Drops an entry that is about to change.
+void EntryTable::unsettle(Directory& directory, std::string_view name, Dropped& dropped) {
+  directory.quietSince = Clock::now();
+  if (auto found = directory.entries.find(name); found != directory.entries.end())
+    erase(directory, found, dropped);
+}
+
+// Evicts from idle directories first, then from large ones. Plain LRU would evict the few entries
+// on the path to a huge directory, which every open needs. The first directory stays in the table.
+void EntryTable::shrinkTo(size_t size, Dropped& dropped) {
+  while (size_ > size) {
+    auto victim = std::prev(directories_.end());
+    if (!victim->entries.empty() && !isIdle(*victim)) {
+      auto candidate = victim;
+      victim = directories_.begin();
+      for (size_t i = 0; i < kVictimsMax && candidate != directories_.begin(); ++i, --candidate)
+        if (candidate->entries.size() >= victim->entries.size()) victim = candidate;
+    }
+    if (victim->entries.empty()) {
+      index_.erase(victim->id);
+      directories_.erase(victim);
+      --size_;
+      continue;
+    }
+    victim->complete = false;
+    erase(*victim, victim->entries.begin(), dropped);
+  }
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,133 @@
+// The directory entries that this client may use under its delegations, positive and negative. It
+// answers lookups on kernels that do not cache entries, and after the kernel has evicted them.
+// Inodes has the attributes. Thread-safe.
+//
+// Requests and events carry stamps from the clock of Inodes. The table refuses a reply that a
+// recall or one of this client's mutations has overtaken.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "client/cache/inode.h"
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+struct EntryName {
+  InodeId directory;
+  std::string_view name;
+};
+
+class EntryTable {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  // Entries and directories together.
+  static constexpr size_t kLimitDefault = 2 * 1024 * 1024;
+  // A directory drops its negative entries when it has this many.
+  static constexpr size_t kNegativeMax = 16 * 1024;
+  // A directory is idle after this many calls of tick() without a use.
+  static constexpr uint32_t kIdleTicks = 12;
+
+  struct Target {
+    InodeId inode;         // kNoInode: the name does not exist
+    bool foreign = false;  // see LookedUp::foreignFile
+  };
+  struct Found {
+    Target target;
+    Clock::time_point quietSince;  // no entry of the directory was recalled or changed since
+  };
+
+  // `onDropped` gets the inode of each positive entry that leaves the table, except by clear(). It
+  // runs without the table's lock.
+  explicit EntryTable(std::function<void(InodeId)> onDropped) : onDropped_(std::move(onDropped)) {}
+  void setLimit(size_t limit);
+
+  std::optional<Found> find(EntryName entry);
+  // Stores a reply that the MDS has allowed to be cached, and evicts another entry if the table is
+  // full. Returns false if the reply may be stale.
+  bool put(EntryName entry, Target target, Instant askedAt);
+  // This client has created the directory and may cache that it is empty. Names that the table
+  // lacks there do not exist, for as long as it learns of every new one.
+  void putEmpty(InodeId directory, Instant askedAt);
+
+  // An empty name means all entries of the directory.
+  void recall(EntryName entry, Instant now);
+  void clear(Instant now);
+
+  // The MDS recalls nothing for this client's own mutations. Between these two calls the table
+  // neither has nor accepts the entry. `result` is what the name leads to afterwards, if that is
+  // known and may be cached. endChange() returns true if the table now has that result.
+  void beginChange(EntryName entry);
+  bool endChange(EntryName entry, std::optional<InodeId> result, Instant askedAt, Instant now);
+
+  // True if that many new entries would displace none of a directory in use.
+  bool hasRoomFor(size_t entries) const;
+  void tick();
+  size_t size() const;
+
+ private:
+  static constexpr size_t kStampSlots = 4096;  // names share slots, which only refuses more replies
+  static constexpr size_t kVictimsMax = 16;    // directories that an eviction chooses from
+
+  struct NameHash {
+    using is_transparent = void;
+    size_t operator()(std::string_view name) const { return std::hash<std::string_view>{}(name); }
+  };
+  using Entries = std::unordered_map<std::string, Target, NameHash, std::equal_to<>>;
+  struct Directory {
+    InodeId id;
+    Clock::time_point quietSince;
+    uint32_t usedAt = 0;    // by ticks_
+    bool complete = false;  // every name that exists is in `entries` or in changes_
+    size_t negative = 0;
+    Entries entries = {};
+  };
+  using Directories = std::list<Directory>;
+  struct Change {
+    uint32_t count = 0;
+    bool overlapped = false;  // replies do not tell in which order the MDS has applied them
+  };
+  using Dropped = std::vector<InodeId>;
+
+  static size_t slotOf(EntryName entry);
+  void report(const Dropped& dropped) const;
+  // These need mutex_.
+  bool isRecalledSince(EntryName entry, Instant askedAt) const;
+  bool isChanging(EntryName entry) const;
+  bool isIdle(const Directory& directory) const { return ticks_ - directory.usedAt >= kIdleTicks; }
+  Directory* directoryOf(InodeId id);
+  Directory& use(InodeId id);
+  void insert(EntryName entry, Target target, Dropped& dropped);
+  void erase(Directory& directory, Entries::iterator entry, Dropped& dropped);
+  void unsettle(Directory& directory, std::string_view name, Dropped& dropped);
+  void shrinkTo(size_t size, Dropped& dropped);
+
+  const std::function<void(InodeId)> onDropped_;
+  mutable std::mutex mutex_;
+  Directories directories_;  // the most recently used one first
+  std::unordered_map<InodeId, Directories::iterator> index_;
+  size_t size_ = 0;
+  size_t limit_ = kLimitDefault;
+  uint32_t ticks_ = 0;
+  std::map<std::pair<InodeId, std::string>, Change> changes_;  // one per mutation in flight
+  std::array<Instant, kStampSlots> recalledAt_{};
+  std::array<Instant, kStampSlots> changedAt_{};
+  Instant clearedAt_ = 0;
+  Instant lastRecallAt_ = 0;
+};
+
+}  // namespace trainfs::client
