@@ -21,6 +21,7 @@
 
 #include "base/small_file.h"
 #include "fuse_client/handlers/fuse_ops.h"
+#include "fuse_client/kernel/thread_progress.h"
 #include "fuse_client/mount/dead_mount.h"
 #include "trainfs/base/io_backend.h"
 
@@ -170,17 +171,30 @@ void KernelMount::settle() {
   if (stat(mountPoint_.c_str(), &root) != 0)
     throw std::runtime_error("cannot access the new mount: " + std::string(strerror(errno)));
   if (uring_) settleUring();
-  auto& whyNoNames = mount_.kernelFeatures().whyNoNames;
-  if (!options_.keepsNames)
-    whyNoNames = "-o lookupcache=none";
-  else if (!mount_.invalidator().probeEpochs())
-    whyNoNames = "the kernel does not support FUSE epochs (needs Linux 6.16)";
-  else
-    probeSingleNames();
+  chooseLookupCache();
   connection_ = minor(root.st_dev);
   readaheadFile_ = "/sys/class/bdi/" + std::to_string(major(root.st_dev)) + ":" +
                    std::to_string(minor(root.st_dev)) + "/read_ahead_kb";
   mount_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);
+}
+
+// Without epochs, lookupcache=all falls back to leases.
+void KernelMount::chooseLookupCache() {
+  auto& features = mount_.kernelFeatures();
+  if (options_.lookupCache == LookupCache::kNone) {
+    features.whyNoNames = features.whyNoNameLeases = "-o lookupcache=none";
+    return;
+  }
+  if (options_.lookupCache == LookupCache::kLease) {
+    features.whyNoNames = "off by default, because they detach mounts on top (-o lookupcache=all)";
+  } else if (mount_.invalidator().probeEpochs()) {
+    features.whyNoNameLeases = "not needed with -o lookupcache=all";
+    return probeSingleNames();
+  } else {
+    features.whyNoNames = "the kernel does not support FUSE epochs (needs Linux 6.16)";
+  }
+  features.whyNoNameLeases = whyNoThreadProgress();
+  if (features.whyNoNameLeases.empty()) mount_.invalidator().leases().start();
 }
 
 void KernelMount::probeSingleNames() {
@@ -256,8 +270,11 @@ std::string KernelMount::describe() const {
           (features.whyNoReadahead.empty() ? std::to_string(options_.readaheadKib) + " KiB"
                                            : "kernel default: " + features.whyNoReadahead) +
           "\n";
-  text += "directory entry cache: " +
-          (features.whyNoNames.empty() ? "yes" : "no: " + features.whyNoNames) + "\n";
+  text += "directory entries in the kernel: " +
+          (features.whyNoNames.empty()        ? "all"
+           : features.whyNoNameLeases.empty() ? "subdirectories"
+                                              : "none: " + features.whyNoNameLeases) +
+          "\n";
   text += "io_uring: " +
           (features.whyNoUring.empty()
                ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per CPU"

@@ -43,6 +43,7 @@ class KernelMount {
   std::string prepareUring();
   fuse_session* makeSession();
   void settleUring();
+  void chooseLookupCache();
   void probeSingleNames();
   void noUring(const std::string& reason);
 

@@ -1,4 +1,5 @@
 // FUSE handlers for names and attributes.
+#include <spdlog/spdlog.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -12,10 +13,27 @@ namespace trainfs::client {
 
 namespace {
 
+// If the revalidation of an entry fails with any error but ENOMEM, the kernel drops the entry and
+// detaches all mounts at or below it. A soft mount's timeout must not do that.
+void failLookup(Request& request, ToldDirectories::Name name, int error) {
+  if (error == EIO && request.mount().toldDirectories().isDirectory(name)) {
+    spdlog::warn(
+        "the lookup of a subdirectory of {:#x} failed with an I/O error; returning ENOMEM, so that "
+        "mounts below it stay",
+        name.parent.value);
+    error = ENOMEM;
+  }
+  request.error(error);
+}
+
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
   auto request = Request::begin(req);
-  ops::lookup(request, inodeOf(req, parent), name,
-              [request](const Result<ops::Entry>& entry) { request->entry(entry); });
+  const InodeId directory = inodeOf(req, parent);
+  ops::lookup(request, directory, name,
+              [request, directory, name = std::string(name)](const Result<ops::Entry>& entry) {
+                if (!entry) return failLookup(*request, {directory, name}, entry.error().code());
+                request->entry(entry);
+              });
 }
 
 void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info*) {
@@ -137,6 +155,20 @@ void rmdir(fuse_req_t req, fuse_ino_t parent, const char* name) {
   ops::rmdir(request, op, replyToRemoval(request, op.parent, op.name));
 }
 
+// The kernel moves an entry's timeout to the new name. Unless that name is delegated, no recall
+// would wait for it, so the rename does.
+void finishRename(const RequestPtr& request, const RenameOp& op) {
+  auto& leases = request->mount().invalidator().leases();
+  std::vector<StaleName> undelegated{{op.newParent, op.newName}};
+  if (op.exchange) {
+    undelegated.push_back({op.parent, op.name});
+  } else {
+    leases.moved({op.parent, op.name}, {op.newParent, op.newName});
+    if (request->client().inodes().entries().find({op.newParent, op.newName})) undelegated.clear();
+  }
+  leases.afterExpiry(undelegated, [request] { request->error(0); });
+}
+
 void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newParent,
             const char* newName, unsigned flags) {
   auto request = Request::begin(req);
@@ -155,7 +187,8 @@ void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newP
     auto& told = request->mount().toldDirectories();
     if (status) told.renamed({op.parent, op.name}, {op.newParent, op.newName}, op.exchange);
     if (status.errnoOrZero() == ESTALE) told.forget({op.newParent, op.newName});
-    request->error(status.errnoOrZero());
+    if (!status) return request->error(status.error().code());
+    finishRename(request, op);
   });
 }
 

@@ -25,6 +25,7 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
       buffers_(std::make_shared<BufferPool>(kRequestBytesMax + kHeaderBytes)),
       locking_(options.locking) {
   if (options.passthrough) passthrough_.want();
+  client_.inodes().entries().setLimit(options.entryCache);
   follow(options);
   client_.start(invalidator_, [this] { secondTries_.dropOld(); });
 }

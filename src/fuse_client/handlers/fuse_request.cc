@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
@@ -23,6 +24,19 @@ constexpr uint32_t kPreferredListBytes = 128 << 10;
 
 // Of the handler that runs on this thread.
 thread_local RequestPtr begun;
+
+// True for requests that a thread sends only after it has applied its earlier replies. Reads,
+// writes and releases can be asynchronous, and a security module can send GETXATTR from within a
+// lookup.
+bool followsEarlierReplies(RequestKind kind) {
+  return kind <= RequestKind::kOpen || kind == RequestKind::kOpendir;
+}
+
+bool mayChangeDirectory(RequestKind kind) {
+  using enum RequestKind;
+  return kind == kRmdir || kind == kRename || kind == kSetattr || kind == kSetxattr ||
+         kind == kRemovexattr;
+}
 
 }  // namespace
 
@@ -87,7 +101,8 @@ Request::Request(fuse_req_t request, FuseMount& mount, const fuse_ctx& context)
     : CallContext(mount.client(), {.uid = context.uid, .gid = context.gid}, context.umask),
       request_(request),
       mount_(mount),
-      caller_(context.pid) {}
+      caller_(context.pid),
+      overUring_(fuse_req_is_uring(request)) {}
 
 RequestPtr Request::begin(fuse_req_t raw, bool interruptible) {
   auto request = std::make_shared<Request>(raw, mountOf(raw), *fuse_req_ctx(raw));
@@ -96,6 +111,8 @@ RequestPtr Request::begin(fuse_req_t raw, bool interruptible) {
   request->node_ = beginning.node;
   request->interruptible_ = interruptible && request->caller_ != 0;
   if (request->interruptible_) begun = request;
+  if (followsEarlierReplies(request->kind_))
+    request->mount_.invalidator().leases().callerReturned(request->caller_);
   return request;
 }
 
@@ -138,6 +155,11 @@ BufferPool::Buffer Request::answerBuffer() {
 
 void Request::giveUp() {
   CallContext::giveUp();
+  // Lookups now wait for the outcome of the mutation, but leased entries would pass them by.
+  // InterruptWatch calls this again.
+  if (mayChangeDirectory(kind_) && !client().abandonedChanges().isEmpty() &&
+      mount_.invalidator().leases().isAnyValid())
+    return;
   if (ringMemory_.expired()) error(EINTR);
 }
 
@@ -161,7 +183,17 @@ Answer<Done> Request::replyWithStatus() {
 void Request::error(int code) {
   if (!claim(code)) return;
   if (code == ESTALE && caller_ != 0) mount_.secondTries().refused(caller_);
-  fuse_reply_err(request_, code);
+  fuse_reply_err(request_, errorThatKeepsMounts(code));
+}
+
+// After EINTR the kernel drops the entries of an unlink, rmdir or rename, and before Linux 6.5 also
+// the entry that it was revalidating. That detaches all mounts at or below them. It keeps them
+// after ENOMEM. Only killed callers get EINTR here, so no program sees the difference.
+int Request::errorThatKeepsMounts(int code) const {
+  using enum RequestKind;
+  const bool removes = kind_ == kUnlink || kind_ == kRmdir || kind_ == kRename;
+  const bool keeps = kind_ == kLookup || (removes && !mount_.invalidator().cachesNames());
+  return code == EINTR && keeps ? ENOMEM : code;
 }
 
 bool Request::succeed() {
@@ -214,14 +246,43 @@ Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
 
 void Request::entry(const Result<ops::Entry>& found) {
   if (!found) return error(found.error().code());
-  auto& inode = found->inode;
-  if (!inode) return noEntry(found->name);
-  if (!claim()) return;
-  auto taken = withoutRace(*inode, found->taken);
+  if (!found->inode) return noEntry(found->name);
+  const bool mayLease = leaseDuration(*found).count() != 0;
+  if (!mayLease || !overUring_) return replyWithEntry(*found, mayLease);
+  // A ring's own thread submits its replies later, but a lease must know when the kernel has it.
+  mount_.invalidator().leases().post(
+      [self = shared_from_this(), entry = *found] { self->replyWithEntry(entry, true); });
+}
+
+// Only for a subdirectory that the kernel has looked up before, and whose entry has been in the
+// table since before this request.
+NameLeases::Clock::duration Request::leaseDuration(const ops::Entry& found) const {
+  if (kind_ != RequestKind::kLookup || !S_ISDIR(found.taken.attributes.mode) ||
+      !mount_.invalidator().leases().isOn() || !client().abandonedChanges().isEmpty() ||
+      !client().inodes().isLookedUp(found.inode->id))
+    return {};
+  const auto cached = client().inodes().entries().find({found.name.directory, found.name.name});
+  if (!cached || cached->target.inode != found.inode->id) return {};
+  const auto duration = NameLeases::durationAfter(begunAt_ - cached->quietSince);
+  return client().coherence().mayCacheFor(duration) ? duration : NameLeases::Clock::duration();
+}
+
+void Request::replyWithEntry(const ops::Entry& found, bool mayLease) {
+  auto& inode = found.inode;
+  if (!claim()) return client().inodes().dropIfUnused(inode->id);
+  auto& leases = mount_.invalidator().leases();
+  const auto duration = mayLease ? leaseDuration(found) : NameLeases::Clock::duration();
+  auto lease = duration.count() == 0 ? nullptr
+                                     : leases.grant({found.name.directory, found.name.name},
+                                                    inode->id, caller_, duration);
+  if (lease && leaseDuration(found) != duration) leases.cancel(std::exchange(lease, nullptr));
+  auto taken = withoutRace(*inode, found.taken);
   client().inodes().addLookup(inode);
   Coherence::Answering answering(client().coherence());
-  auto entry = entryOf(mount_, *inode, taken, found->name, answering);
+  auto entry = entryOf(mount_, *inode, taken, found.name, answering);
+  if (lease) entry.entry_timeout = std::chrono::duration<double>(duration).count();
   if (fuse_reply_entry(request_, &entry) != 0) client().inodes().forget(inode->id, 1);
+  if (lease) leases.delivered(lease);
 }
 
 void Request::noEntry(const ToldName& name) {

@@ -22,6 +22,7 @@
 #include "client/ops/call_context.h"
 #include "client/ops/namespace_ops.h"
 #include "fuse_client/handlers/in_flight.h"
+#include "fuse_client/kernel/name_leases.h"
 #include "trainfs/protocol/file_lock.h"
 
 namespace trainfs::client {
@@ -107,12 +108,17 @@ class Request final : public CallContext,
   bool claim(int error = 0);  // true once: the caller of claim() answers
   // What is to be answered of the inode, not current if the kernel must not keep it.
   Inodes::Taken withoutRace(Inode& inode, Inodes::Taken taken) const;
+  // How long the kernel may cache the entry under NameLeases, or zero.
+  NameLeases::Clock::duration leaseDuration(const ops::Entry& found) const;
+  void replyWithEntry(const ops::Entry& found, bool mayLease);
   void noEntry(const ToldName& name);
+  int errorThatKeepsMounts(int code) const;
   void log(int error, std::chrono::nanoseconds took) const;
 
   fuse_req_t request_;
   FuseMount& mount_;
   const int caller_;
+  const bool overUring_;
   std::optional<std::vector<uint32_t>> groups_;  // of the caller, once asked for
   bool interruptible_ = false;
   RequestKind kind_ = RequestKind::kOther;

@@ -28,6 +28,43 @@ void line(std::string& text, std::string_view name, std::string_view state,
   text.append(name).append("\t").append(state).append("\t").append(detail).append("\n");
 }
 
+void describeEntryCaches(std::string& text, FuseMount& mount) {
+  auto& kernel = mount.kernelFeatures();
+  line(text, "entry_cache", "yes",
+       "the client answers lookups itself; it has " +
+           std::to_string(mount.client().inodes().entries().size()) + " entries");
+  if (kernel.whyNoNameLeases.empty())
+    line(text, "entry_leases", "yes", "the kernel caches subdirectories for up to a second");
+  else
+    line(text, "entry_leases", "no", kernel.whyNoNameLeases);
+  if (kernel.whyNoNames.empty())
+    line(text, "epochs", "yes",
+         mount.invalidator().forgetsSingleNames()
+             ? "the kernel caches directory entries until they are recalled"
+             : "the kernel caches directory entries; a recall invalidates all of them, because "
+               "this kernel keeps negative entries");
+  else
+    line(text, "epochs", "no", kernel.whyNoNames);
+}
+
+// Features that the kernel does not announce with a flag.
+void describeProtocol(std::string& text, const KernelFeatures& kernel) {
+  struct Feature {
+    const char* name;
+    uint32_t minor;
+    const char* without;
+  };
+  static constexpr Feature kFeatures[] = {
+      {"noflush", 35, "needs Linux 5.16; closing a read-only file costs another FUSE request"},
+      {"tmpfile", 37, "needs Linux 6.1; O_TMPFILE fails with EOPNOTSUPP"},
+      {"parallel_direct_writes", 38, "needs Linux 6.2; direct writes to one file are serialized"},
+      {"birth_time", 39, "needs Linux 6.6; statx() returns no birth time"}};
+  for (auto& [name, minor, without] : kFeatures) {
+    const bool available = kernel.speaks(7, minor);
+    line(text, name, available ? "yes" : "no", available ? "" : without);
+  }
+}
+
 std::string features(FuseMount& mount) {
   auto& client = mount.client();
   auto& kernel = mount.kernelFeatures();
@@ -56,22 +93,11 @@ std::string features(FuseMount& mount) {
          "for files of at least 1 MiB that are stored in one object on a local OST");
   else
     line(text, "passthrough", "no", whyNot);
-  if (kernel.whyNoNames.empty())
-    line(text, "epochs", "yes",
-         mount.invalidator().forgetsSingleNames()
-             ? "directory entries are cached until they are recalled"
-             : "directory entries are cached; a recall invalidates all of them, because this "
-               "kernel keeps negative entries");
-  else
-    line(text, "epochs", "no", kernel.whyNoNames + ": directory entries are not cached");
+  describeEntryCaches(text, mount);
   for (auto& name : kernel.inUse) line(text, name, "yes", "");
   for (auto& name : kernel.missing)
     line(text, name, "no", "not supported by the kernel or libfuse");
-  if (kernel.speaks(7, 38))
-    line(text, "parallel_direct_writes", "yes", "");
-  else
-    line(text, "parallel_direct_writes", "no",
-         "needs Linux 6.2; direct writes to one file are serialized");
+  describeProtocol(text, kernel);
   if (client.writesBack())
     line(text, "writeback", "yes", "small writes are buffered while no other client uses the file");
   else

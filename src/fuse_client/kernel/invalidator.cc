@@ -28,7 +28,9 @@ void Invalidator::setSession(fuse_session* session) {
   session_ = session;
   changed_.wait(lock, [&] { return !busy_; });
   lock.unlock();
-  if (session == nullptr) names_.settle();
+  if (session != nullptr) return;
+  names_.settle();
+  leases_.stop();
 }
 
 bool Invalidator::probeEpochs() {
@@ -66,6 +68,13 @@ void Invalidator::invalidate(Inodes::Stale stale, std::function<void()> done) {
 }
 
 void Invalidator::add(Job job) {
+  if (leases_.isOn() && (job.all || job.stale.allNames)) {
+    job.done = [this, done = std::move(job.done)] { leases_.afterAllExpired(done); };
+  } else if (leases_.isOn() && !job.stale.names.empty()) {
+    job.done = [this, names = std::exchange(job.stale.names, {}), done = std::move(job.done)] {
+      leases_.afterExpiry(names, done);
+    };
+  }
   std::lock_guard lock(mutex_);
   jobs_.push_back(std::move(job));
   changed_.notify_all();

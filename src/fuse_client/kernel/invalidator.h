@@ -13,6 +13,7 @@
 #include "client/cache/inodes.h"
 #include "client/upper_cache.h"
 #include "fuse_client/kernel/name_invalidator.h"
+#include "fuse_client/kernel/name_leases.h"
 
 struct fuse_session;
 
@@ -26,6 +27,8 @@ class Invalidator final : public UpperCache {
   // From then on there is a kernel to talk to. Before, invalidation has nothing to do. nullptr: no
   // more.
   void setSession(fuse_session* session);
+  // The default way to let the kernel cache entries. Start it only if epochs are not used.
+  NameLeases& leases() { return leases_; }
   // Whether the kernel can be told to look every name up again (Linux 6.16). Until setSession's
   // caller has asked for that, it keeps none.
   bool cachesNames() const override { return hasEpochs_; }
@@ -67,6 +70,7 @@ class Invalidator final : public UpperCache {
   Inodes& inodes_;
   Statistics& statistics_;
   NameInvalidator names_{inodes_};
+  NameLeases leases_{{progressOf, [this](InodeId id) { return inodes_.lookupsOf(id); }}};
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Job> jobs_;

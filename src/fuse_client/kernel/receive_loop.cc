@@ -84,6 +84,15 @@ void ReceiveLoop::run() {
   if (!told_.exchange(true)) ended_();
 }
 
+// A path walk sends one short request after another. Unless other callers are queued, the spinning
+// thread answers these without enabling wake-ups in between, which saves two system calls each.
+bool ReceiveLoop::isPartOfLonePathWalk(const fuse_buf& request, bool queueWasEmpty) {
+  auto* header = static_cast<const fuse_in_header*>(request.mem);
+  const bool sameCaller =
+      std::exchange(lastCaller_, header->pid) == header->pid && header->pid != 0;
+  return header->opcode == FUSE_LOOKUP && (queueWasEmpty || sameCaller);
+}
+
 int ReceiveLoop::receiveSpinning(fuse_buf& into, size_t lastDataBytes) {
   int received = -EAGAIN;
   std::unique_lock lock(spinning_, std::try_to_lock);
@@ -91,7 +100,16 @@ int ReceiveLoop::receiveSpinning(fuse_buf& into, size_t lastDataBytes) {
   spinner_.moved(lastDataBytes);
   if (!spinner_.begins()) return received;
   setWaking(false);
-  spinner_.until([&] { return (received = fuse_session_receive_buf(session_, &into)) != -EAGAIN; });
+  do {
+    int attempts = 0;
+    spinner_.until([&] {
+      ++attempts;
+      return (received = fuse_session_receive_buf(session_, &into)) != -EAGAIN;
+    });
+    if (received <= 0 || !isPartOfLonePathWalk(into, attempts > 1)) break;
+    process(into);
+    received = -EAGAIN;
+  } while (spinner_.begins() && !fuse_session_exited(session_));
   setWaking(true);
   return received;
 }

@@ -45,6 +45,7 @@ class ReceiveLoop {
   // Bytes received, or -errno.
   int receiveSpinning(fuse_buf& into, size_t lastDataBytes);
   int receiveWhenWoken(fuse_buf& into, bool mayBeLong);
+  bool isPartOfLonePathWalk(const fuse_buf& request, bool queueWasEmpty);
   void setWaking(bool waking);  // whether the next request wakes a thread
   void process(fuse_buf& received);
 
@@ -54,6 +55,7 @@ class ReceiveLoop {
   const Descriptor epoll_, stop_;
   std::mutex spinning_;  // has who uses spinner_; never waited for
   Spinner<> spinner_;
+  uint32_t lastCaller_ = 0;  // of a request that the spinning thread received
   std::atomic<bool> told_{false};
   std::vector<std::thread> threads_;
 };

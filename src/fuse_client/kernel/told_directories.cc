@@ -38,6 +38,13 @@ void ToldDirectories::renamed(Name from, Name to, bool exchange) {
   if (exchange && there.inode != kNoInode) told_[old % kPlaces] = {old, there.inode, there.changed};
 }
 
+bool ToldDirectories::isDirectory(Name name) {
+  auto hash = hashOf(name);
+  std::lock_guard lock(mutex_);
+  auto& told = told_[hash % kPlaces];
+  return told.name == hash && told.inode != kNoInode;
+}
+
 std::optional<InodeId> ToldDirectories::meant(Name name) {
   auto hash = hashOf(name);
   std::lock_guard lock(mutex_);

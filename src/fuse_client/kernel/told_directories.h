@@ -29,6 +29,7 @@ class ToldDirectories {
   // This client has made or removed it: nobody means what it was before.
   void forget(Name name);
   void renamed(Name from, Name to, bool exchange);
+  bool isDirectory(Name name);  // false: not known
   // For who removes the name. kNoInode: any, as it is not known. Nothing, and only once: another
   // caller's lookup was told something new, and this one may still mean the old one; so he is to
   // look it up again (ESTALE).

@@ -84,6 +84,7 @@ std::string parseSeconds(std::string_view name, std::string_view text,
 // In the order of their enumerations.
 constexpr std::array kUringModes = {"off", "auto", "on"};
 constexpr std::array kIoBackends = {"auto", "epoll"};
+constexpr std::array kLookupCaches = {"lease", "all", "none"};
 constexpr std::array kStreamed = {"auto", "local", "all", "none"};
 
 template <typename Enum>
@@ -97,13 +98,6 @@ std::string parseChoice(std::string_view name, std::string_view text,
   return {};
 }
 
-std::string parseLookupCache(std::string_view text, MountOptions& options) {
-  if (text != "all" && text != "none")
-    return "option lookupcache takes all or none, not '" + std::string(text) + "'";
-  options.keepsNames = text == "all";
-  return {};
-}
-
 // Options of this program's own. nullopt: not one of them.
 std::optional<std::string> parseOwn(std::string_view name, std::string_view value,
                                     MountOptions& options) {
@@ -114,7 +108,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "flock") return options.locking = Locking::kCluster, "";
   if (name == "localflock") return options.locking = Locking::kLocal, "";
   if (name == "noflock") return options.locking = Locking::kNone, "";
-  if (name == "lookupcache") return parseLookupCache(value, options);
+  if (name == "lookupcache") return parseChoice(name, value, kLookupCaches, options.lookupCache);
+  if (name == "entry_cache") return parseNumber(name, value, 1024, 1 << 30, options.entryCache);
   if (name == "uring") return parseChoice(name, value, kUringModes, options.uring);
   if (name == "io_backend") return parseChoice(name, value, kIoBackends, options.ioBackend);
   if (name == "stream") return parseChoice(name, value, kStreamed, options.streamed);
@@ -155,7 +150,8 @@ void forEachFixed(Visit visit) {
   visit("soft_timeout", &MountOptions::softTimeout);
   visit("allow_other", &MountOptions::allowOther);
   visit("flock, localflock or noflock", &MountOptions::locking);
-  visit("lookupcache", &MountOptions::keepsNames);
+  visit("lookupcache", &MountOptions::lookupCache);
+  visit("entry_cache", &MountOptions::entryCache);
   visit("uring", &MountOptions::uring);
   visit("io_uring_q_depth", &MountOptions::uringQueueDepth);
   visit("io_backend", &MountOptions::ioBackend);
@@ -249,7 +245,8 @@ std::string optionList(const MountOptions& options) {
       {"connect_timeout", number(options.connectTimeout.count())},
       {options.allowOther ? "allow_other" : "noallow_other", ""},
       {kLockings[static_cast<int>(options.locking)], ""},
-      {"lookupcache", options.keepsNames ? "all" : "none"},
+      {"lookupcache", kLookupCaches[static_cast<int>(options.lookupCache)]},
+      {"entry_cache", number(options.entryCache)},
       {"uring", kUringModes[static_cast<int>(options.uring)]},
       {"io_backend", kIoBackends[static_cast<int>(options.ioBackend)]},
       {"data_workers", number(options.dataWorkers)},

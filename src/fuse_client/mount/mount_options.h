@@ -20,6 +20,13 @@ enum class Locking { kCluster, kLocal, kNone };
 // Which large files are read past the page cache: see `stream` in mount.trainfs(8).
 enum class Streamed { kAuto, kLocal, kAll, kNone };
 
+// Which directory entries the kernel caches.
+enum class LookupCache {
+  kLease,  // those of subdirectories, briefly; see NameLeases
+  kAll,    // all, until they are recalled; this can detach mounts on top
+  kNone,
+};
+
 struct MountOptions {
   std::string source;  // as given: HOST[:PORT][,HOST...]:/fsname[/DIRECTORY]
   std::vector<HostPort> servers;
@@ -41,7 +48,8 @@ struct MountOptions {
   UringMode uring = UringMode::kOff;
   Locking locking = Locking::kCluster;
   Streamed streamed = Streamed::kAuto;
-  bool keepsNames = true;        // lookupcache=all: the kernel, until they are recalled
+  LookupCache lookupCache = LookupCache::kLease;
+  uint32_t entryCache = 2 * 1024 * 1024;  // the limit of the client's entry table
   uint32_t uringQueueDepth = 0;  // per processor; 0: by the number of processors
   uint32_t threads = 0;          // that receive requests; 0: by the number of processors
   uint32_t dataWorkers = 2;      // threads that talk to the OSSes

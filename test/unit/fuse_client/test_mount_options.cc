@@ -101,6 +101,7 @@ TEST_CASE("a source may name a directory below the file system", "[client]") {
 TEST_CASE("the list of the options makes the same options", "[client]") {
   for (std::string list :
        {"localflock", "noflock", "flock", "", "writeback,spin_us=0,stream=all",
+        "lookupcache=all,entry_cache=4096",
         "soft,soft_timeout=7,lookupcache=none,uring=on,threads=9,log_level=debug",
         "io_backend=epoll",
         "noallow_other,lanes=3,data_workers=4,readahead_kb=0,log_file=/tmp/x"}) {

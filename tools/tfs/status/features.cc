@@ -75,8 +75,7 @@ std::vector<FeatureLine> machine() {
     features.push_back({"io_uring", "yes", ""});
   features.push_back(
       since("passthrough", system, 6, 9, "for read-only mounts with -o passthrough"));
-  features.push_back(
-      since("epochs", system, 6, 16, "directory entries are cached until they are recalled"));
+  features.push_back(since("epochs", system, 6, 16, "for mounts with -o lookupcache=all"));
   features.push_back(
       since("parallel_direct_writes", system, 6, 2, "concurrent direct writes to one file"));
   features.push_back(since("mmap_of_direct_files", system, 6, 6, ""));

@@ -1,0 +1,271 @@
+#include "fuse_client/kernel/name_leases.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <ctime>
+#include <iterator>
+#include <utility>
+
+namespace trainfs::client {
+
+struct NameLeases::Lease {
+  std::string name;
+  InodeId inode;
+  int caller = 0;
+  Clock::duration duration{};
+  std::optional<Clock::time_point> deliveredAt = {};
+  Clock::time_point expiresAt = Clock::time_point::max();  // until the caller has applied it
+  std::optional<std::chrono::nanoseconds> cpuTime = {};    // at the first probe; the thread's own
+};
+
+namespace {
+
+constexpr std::chrono::milliseconds kLeasePollWaiting{5};
+constexpr std::chrono::milliseconds kLeasePollIdle{50};
+// Most callers send their next request before this, and need no probe.
+constexpr std::chrono::milliseconds kProbeAfter{5};
+// By then a FORGET that the kernel sent before the lookup has been processed.
+constexpr std::chrono::milliseconds kForgetsArriveWithin{250};
+// Applying a reply takes microseconds.
+constexpr std::chrono::milliseconds kCpuTimeToApply{2};
+// The kernel rounds the timeout up, and accepts the entry throughout its last jiffy.
+constexpr int kExtraJiffies = 3;
+
+NameLeases::Clock::duration durationOf(const timespec& time) {
+  return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+}
+
+NameLeases::Clock::duration lengthOfJiffy() {
+  timespec resolution{};
+  clock_getres(CLOCK_MONOTONIC_COARSE, &resolution);
+  return durationOf(resolution);
+}
+
+// The kernel's timeouts count jiffies. This clock advances with them, also when ticks are late.
+NameLeases::Clock::time_point jiffiesNow() {
+  timespec now{};
+  clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+  return NameLeases::Clock::time_point(durationOf(now));
+}
+
+}  // namespace
+
+NameLeases::NameLeases(Probes probes) : probes_(std::move(probes)), jiffy_(lengthOfJiffy()) {}
+
+NameLeases::~NameLeases() {
+  {
+    std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  changed_.notify_all();
+  if (thread_.joinable()) thread_.join();
+}
+
+void NameLeases::start() {
+  thread_ = std::thread([this] { run(); });
+  on_ = true;
+}
+
+// The thread stays, because the kernel cancels the io_uring replies of a thread that exits.
+void NameLeases::stop() {
+  std::vector<Waiter> waiters;
+  {
+    std::lock_guard lock(mutex_);
+    on_ = false;
+    leases_.clear();
+    count_ = 0;
+    unconfirmed_.clear();
+    waiters.swap(waiters_);
+  }
+  std::lock_guard running(runningMutex_);
+  for (auto& waiter : waiters) waiter.done();
+}
+
+NameLeases::Clock::duration NameLeases::durationAfter(Clock::duration quiet) {
+  constexpr int kShare = 4;
+  const auto duration = std::min<Clock::duration>(quiet / kShare, kDurationMax);
+  return duration < kDurationMin ? Clock::duration::zero() : duration;
+}
+
+NameLeases::LeasePtr NameLeases::grant(EntryName entry, InodeId inode, int caller,
+                                       Clock::duration duration) {
+  // The kernel reports 0 for a thread outside the client's PID namespace.
+  if (caller == 0) return nullptr;
+  auto lease = std::make_shared<Lease>(Lease{
+      .name = std::string(entry.name), .inode = inode, .caller = caller, .duration = duration});
+  std::lock_guard lock(mutex_);
+  if (!on_ || count_ >= kLeasesMax || !unconfirmed_.emplace(caller, lease).second) return nullptr;
+  anyUnconfirmed_ = true;
+  leases_[entry.directory].push_back(lease);
+  if (count_++ == 0) changed_.notify_all();
+  return lease;
+}
+
+void NameLeases::delivered(const LeasePtr& lease) {
+  std::lock_guard lock(mutex_);
+  lease->deliveredAt = Clock::now();
+}
+
+void NameLeases::cancel(const LeasePtr& lease) {
+  std::lock_guard lock(mutex_);
+  startExpiry(*lease);
+  lease->expiresAt = Clock::time_point::min();
+}
+
+void NameLeases::callerReturned(int caller) {
+  if (!anyUnconfirmed_) return;
+  std::lock_guard lock(mutex_);
+  if (auto found = unconfirmed_.find(caller); found != unconfirmed_.end())
+    startExpiry(*found->second);
+}
+
+void NameLeases::startExpiry(Lease& lease) {
+  auto found = unconfirmed_.find(lease.caller);
+  if (found == unconfirmed_.end() || found->second.get() != &lease) return;
+  lease.expiresAt = Clock::now() + lease.duration + kExtraJiffies * jiffy_;
+  unconfirmed_.erase(found);
+  anyUnconfirmed_ = !unconfirmed_.empty();
+}
+
+void NameLeases::moved(EntryName from, EntryName to) {
+  std::lock_guard lock(mutex_);
+  auto source = leases_.find(from.directory);
+  if (source == leases_.end()) return;
+  std::vector<LeasePtr> moving;
+  std::erase_if(source->second, [&](const LeasePtr& lease) {
+    if (lease->name == from.name) moving.push_back(lease);
+    return lease->name == from.name;
+  });
+  for (auto& lease : moving) {
+    lease->name = to.name;
+    leases_[to.directory].push_back(std::move(lease));
+  }
+}
+
+// ---- waiting ----
+
+void NameLeases::afterExpiry(const std::vector<StaleName>& names, std::function<void()> done) {
+  Waiter waiter{{}, std::move(done)};
+  std::unique_lock lock(mutex_);
+  for (const auto& stale : names) {
+    auto found = leases_.find(stale.directory);
+    if (found == leases_.end()) continue;
+    std::ranges::copy_if(
+        found->second, std::back_inserter(waiter.leases),
+        [&](const LeasePtr& lease) { return stale.name.empty() || lease->name == stale.name; });
+  }
+  wait(lock, std::move(waiter));
+}
+
+void NameLeases::afterAllExpired(std::function<void()> done) {
+  Waiter waiter{{}, std::move(done)};
+  std::unique_lock lock(mutex_);
+  for (const auto& [directory, leases] : leases_)
+    std::ranges::copy(leases, std::back_inserter(waiter.leases));
+  wait(lock, std::move(waiter));
+}
+
+void NameLeases::wait(std::unique_lock<std::mutex>& lock, Waiter waiter) {
+  const auto now = jiffiesNow();
+  std::erase_if(waiter.leases, [now](const LeasePtr& lease) { return lease->expiresAt <= now; });
+  if (waiter.leases.empty()) {
+    lock.unlock();
+    return waiter.done();
+  }
+  waiters_.push_back(std::move(waiter));
+  changed_.notify_all();
+}
+
+bool NameLeases::isAnyValid() const {
+  const auto now = jiffiesNow();
+  auto isValid = [now](const LeasePtr& lease) { return lease->expiresAt > now; };
+  std::lock_guard lock(mutex_);
+  return std::ranges::any_of(leases_, [&](const auto& directory) {
+    return std::ranges::any_of(directory.second, isValid);
+  });
+}
+
+void NameLeases::post(std::function<void()> work) {
+  std::unique_lock lock(mutex_);
+  if (!on_) {
+    lock.unlock();
+    return work();
+  }
+  waiters_.push_back({{}, std::move(work)});
+  changed_.notify_all();
+}
+
+// ---- the thread ----
+
+void NameLeases::run() {
+  pthread_setname_np(pthread_self(), "name-leases");
+  auto droppedAt = Clock::now();
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    probeCallers(lock);
+    if (Clock::now() - droppedAt >= kDurationMax) {
+      dropExpired();
+      droppedAt = Clock::now();
+    }
+    if (auto ready = takeReady(); !ready.empty()) {
+      std::unique_lock running(runningMutex_);
+      lock.unlock();
+      for (auto& done : std::exchange(ready, {})) done();
+      running.unlock();
+      lock.lock();
+    } else if (!waiters_.empty() || count_ != 0) {
+      changed_.wait_for(lock, waiters_.empty() ? kLeasePollIdle : kLeasePollWaiting);
+    } else if (!stopping_) {
+      changed_.wait(lock);
+    }
+  }
+}
+
+void NameLeases::probeCallers(std::unique_lock<std::mutex>& lock) {
+  std::vector<LeasePtr> due;
+  const auto now = Clock::now();
+  for (const auto& [caller, lease] : unconfirmed_)
+    if (lease->deliveredAt && now - *lease->deliveredAt >= kProbeAfter) due.push_back(lease);
+  if (due.empty()) return;
+  lock.unlock();
+  std::erase_if(due, [this](const LeasePtr& lease) { return !hasApplied(*lease); });
+  lock.lock();
+  for (const auto& lease : due) startExpiry(*lease);
+}
+
+// The reply has woken the caller, and it does not sleep interruptibly before it has applied it. If
+// the kernel still has the inode from an earlier lookup, the caller does not block at all, and it
+// needs next to no CPU time. Otherwise it allocates the inode, which can take long.
+bool NameLeases::hasApplied(Lease& lease) const {
+  using enum ThreadProgress::State;
+  const bool forgetsArrived = Clock::now() - *lease.deliveredAt >= kForgetsArriveWithin;
+  const uint64_t lookups = probes_.lookups(lease.inode);
+  const auto progress = probes_.progress(lease.caller);
+  if (lookups == 0 || progress.state == kGone || progress.state == kAsleep) return true;
+  if (progress.state == kUnknown) return false;
+  if (!lease.cpuTime) lease.cpuTime = progress.cpuTime;
+  if (!forgetsArrived || lookups == 1) return false;
+  return progress.state == kUninterruptible || progress.cpuTime - *lease.cpuTime >= kCpuTimeToApply;
+}
+
+std::vector<std::function<void()>> NameLeases::takeReady() {
+  const auto now = jiffiesNow();
+  std::vector<std::function<void()>> ready;
+  for (auto& [leases, done] : waiters_) {
+    while (!leases.empty() && leases.back()->expiresAt <= now) leases.pop_back();
+    if (leases.empty()) ready.push_back(std::move(done));
+  }
+  std::erase_if(waiters_, [](const Waiter& waiter) { return waiter.leases.empty(); });
+  return ready;
+}
+
+void NameLeases::dropExpired() {
+  const auto now = jiffiesNow();
+  for (auto& [directory, leases] : leases_)
+    count_ -=
+        std::erase_if(leases, [now](const LeasePtr& lease) { return lease->expiresAt <= now; });
+  std::erase_if(leases_, [](const auto& directory) { return directory.second.empty(); });
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,110 @@
+// Lets the kernel cache the entries of subdirectories for a short time, and treats that timeout as
+// a lease: a recall waits until it has expired. The kernel revalidates an expired entry instead of
+// dropping it, so mounts on top of it stay. This needs no notification and no directory lock, and
+// works on every kernel. Thread-safe.
+//
+// The kernel starts the timeout when the caller next runs, which can be long after the reply. So a
+// lease starts to expire only when the caller is known to have applied the reply: it has sent
+// another request, or /proc shows that it has moved on. docs/design/fuse.md has the reasoning.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <unordered_map>
+#include <vector>
+
+#include "client/cache/entry_table.h"
+#include "client/cache/kept_names.h"
+#include "fuse_client/kernel/thread_progress.h"
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+class NameLeases {
+ public:
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::chrono::milliseconds kDurationMin{10};  // the longest jiffy
+  static constexpr std::chrono::milliseconds kDurationMax{1000};
+  static constexpr size_t kLeasesMax = 64 * 1024;
+
+  struct Probes {
+    std::function<ThreadProgress(int thread)> progress;
+    std::function<uint64_t(InodeId)> lookups;  // the kernel's references to the inode
+  };
+  struct Lease;
+  using LeasePtr = std::shared_ptr<Lease>;
+
+  explicit NameLeases(Probes probes);
+  ~NameLeases();
+  NameLeases(const NameLeases&) = delete;
+  NameLeases& operator=(const NameLeases&) = delete;
+
+  void start();
+  // The kernel is gone: ends all leases, and runs all that waits before it returns.
+  void stop();
+  bool isOn() const { return on_; }
+
+  // The duration for an entry whose directory has not changed for `quiet`, or zero. Waiting for
+  // leases thus adds only a fraction to the time between the mutations of a directory.
+  static Clock::duration durationAfter(Clock::duration quiet);
+
+  // Call before the reply, and check afterwards that the entry is still delegated: either that
+  // check sees a recall, or the recall sees the lease. Returns null if there can be no lease.
+  LeasePtr grant(EntryName entry, InodeId inode, int caller, Clock::duration duration);
+  // One of these must follow: the reply was written to the kernel, or it does not carry the lease.
+  void delivered(const LeasePtr& lease);
+  void cancel(const LeasePtr& lease);
+  // The thread has sent a request that it can only send after it has applied earlier replies.
+  void callerReturned(int caller);
+  // The kernel moves an entry's timeout along with a rename.
+  void moved(EntryName from, EntryName to);
+
+  // These run `done` once the present leases have expired: at once, or on this object's thread. An
+  // empty name means all entries of the directory.
+  void afterExpiry(const std::vector<StaleName>& names, std::function<void()> done);
+  void afterAllExpired(std::function<void()> done);
+  bool isAnyValid() const;
+
+  // Runs `work` on this object's thread, which never blocks in the kernel's FUSE code.
+  void post(std::function<void()> work);
+
+ private:
+  struct Waiter {
+    std::vector<LeasePtr> leases;
+    std::function<void()> done;
+  };
+
+  void run();
+  void wait(std::unique_lock<std::mutex>& lock, Waiter waiter);
+  void probeCallers(std::unique_lock<std::mutex>& lock);
+  bool hasApplied(Lease& lease) const;
+  // These need mutex_.
+  void startExpiry(Lease& lease);
+  std::vector<std::function<void()>> takeReady();
+  void dropExpired();
+
+  const Probes probes_;
+  const Clock::duration jiffy_;
+  std::atomic<bool> on_{false};
+  std::atomic<bool> anyUnconfirmed_{false};
+  mutable std::mutex mutex_;
+  std::condition_variable changed_;
+  std::unordered_map<InodeId, std::vector<LeasePtr>> leases_;  // by directory
+  size_t count_ = 0;
+  std::unordered_map<int, LeasePtr> unconfirmed_;  // by caller
+  std::vector<Waiter> waiters_;                    // one per recall or request in flight
+  bool stopping_ = false;
+  std::mutex runningMutex_;  // held while the thread runs what has waited
+  std::thread thread_;
+};
+
+}  // namespace trainfs::client

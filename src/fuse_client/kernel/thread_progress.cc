@@ -1,0 +1,68 @@
+#include "fuse_client/kernel/thread_progress.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <cstdint>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
+
+#include "trainfs/result.h"
+
+namespace trainfs::client {
+
+namespace {
+
+// The first lines of a file in /proc/THREAD.
+Result<std::string> startOfProcFile(int thread, const char* file) {
+  const std::string path = "/proc/" + std::to_string(thread) + "/" + file;
+  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (descriptor < 0) return Errno(errno);
+  std::array<char, 256> text{};
+  const ssize_t bytes = ::read(descriptor, text.data(), text.size());
+  const int error = errno;
+  ::close(descriptor);
+  if (bytes < 0) return Errno(error);
+  return std::string(text.data(), bytes);
+}
+
+ThreadProgress::State stateOfLetter(char letter) {
+  using enum ThreadProgress::State;
+  if (letter == 'R') return kRunnable;
+  if (letter == 'Z' || letter == 'X') return kGone;
+  if (letter == 'S' || letter == 'T' || letter == 't') return kAsleep;
+  return kUninterruptible;
+}
+
+}  // namespace
+
+ThreadProgress progressOf(int thread) {
+  // The kernel escapes line breaks in the thread's name, which comes first.
+  constexpr std::string_view kLabel = "\nState:\t";
+  const auto status = startOfProcFile(thread, "status");
+  if (status.errnoOrZero() == ENOENT || status.errnoOrZero() == ESRCH)
+    return {.state = ThreadProgress::State::kGone};
+  const auto schedule = startOfProcFile(thread, "schedstat");
+  if (!status || !schedule) return {};
+  const size_t label = status->find(kLabel);
+  if (label == std::string::npos || label + kLabel.size() >= status->size()) return {};
+  int64_t nanoseconds = 0;
+  std::from_chars(schedule->data(), schedule->data() + schedule->size(), nanoseconds);
+  return {stateOfLetter((*status)[label + kLabel.size()]), std::chrono::nanoseconds(nanoseconds)};
+}
+
+std::string whyNoThreadProgress() {
+  std::error_code error;
+  if (std::filesystem::read_symlink("/proc/self", error) != std::to_string(getpid()))
+    return "/proc is not that of the client's PID namespace";
+  if (!startOfProcFile(1, "status")) return "/proc hides the processes of other users";
+  if (progressOf(getpid()).cpuTime.count() == 0)
+    return "the kernel has no /proc/PID/schedstat (CONFIG_SCHED_INFO)";
+  return {};
+}
+
+}  // namespace trainfs::client
