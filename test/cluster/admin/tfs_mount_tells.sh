@@ -9,7 +9,7 @@ stats() { "$tfs" stats --json "$mnt" | field "$@"; }
 features() { "$tfs" features --json "$mnt" | field mounts 0 features "$@"; }
 
 expect "$(uname -r)" features kernel
-for name in io_uring epochs passthrough readdirplus_auto parallel_dirops caching; do
+for name in io_uring entry_cache entry_leases epochs passthrough readdirplus_auto parallel_dirops caching; do
   [[ $(features $name in_use) =~ ^(True|False)$ ]] || fail "features do not tell of $name"
   [ "$(features $name in_use)" = True ] || [ -n "$(features $name detail)" ] || fail "no reason why $name is not in use"
 done

@@ -20,7 +20,7 @@ kill_waiters() {
 }
 
 body() {
-  start_cluster 2
+  start_cluster 2 "$mnt" "$WORK/other"
   "$tfs" setstripe -c 2 -S 64K "$mnt"
   head -c 3000000 /dev/urandom >"$WORK/data"
   cp "$WORK/data" "$mnt/data"
@@ -41,13 +41,15 @@ body() {
     minicluster start ost1
     cmp "$WORK/data" "$mnt/data" || fail "data changed"
 
+    # No cache can answer for a directory that this mount has neither created nor looked into.
+    mkdir "$WORK/other/unseen$signal"
     minicluster kill mds0
     waiter mkdir "$mnt/dir"
     waiter touch "$mnt/touched"
     waiter mv "$mnt/data" "$mnt/moved"
     waiter rm "$mnt/other"
-    waiter stat "$mnt/nowhere"
-    waiter ls -f "$mnt"
+    waiter stat "$mnt/unseen$signal/nowhere"
+    waiter ls -f "$mnt/unseen$signal"
     kill_waiters $signal
     minicluster start mds0
     # What was under way when its caller was killed happened or not, but one of the two.

@@ -47,7 +47,7 @@ change_names() { # MOUNT OTHER: the other one changes them
   still_there "changes of its own"
 }
 
-with_names() { # all|none
+with_names() { # lease|all|none
   local a=$WORK/a b=$WORK/b
   start_cluster 1 "$a" "$b"
   if [ "$1" = none ]; then
@@ -61,7 +61,7 @@ with_names() { # all|none
 }
 
 top=$WORK
-for names in all none; do
+for names in lease all none; do
   (
     echo "-- lookupcache=$names"
     WORK=$top/$names cluster=$WORK/cluster mount_options=lookupcache=$names
