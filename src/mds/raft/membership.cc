@@ -26,6 +26,20 @@ size_t voters(const Members& members) {
   return std::ranges::count(members, Member::Role::kVoter, &Member::role);
 }
 
+// A script may add a replica right after starting it, before it listens.
+kj::Promise<kj::Own<ReplicaConnection>> connectToStartingServer(const Network& network,
+                                                                std::string address) {
+  for (const auto end = network.timer.now() + kAnswerMax;;) {
+    try {
+      co_return co_await connectToServer(network, address);
+    } catch (const kj::Exception& exception) {
+      bool refused = exception.getType() == kj::Exception::Type::DISCONNECTED;
+      if (!refused || network.timer.now() >= end) throw;
+    }
+    co_await network.timer.afterDelay(kPause);
+  }
+}
+
 }  // namespace
 
 Membership::Membership(const Network& network, Replica& replica, ReplicaIdentity identity)
@@ -70,8 +84,8 @@ kj::Promise<Membership::Answer> Membership::add(std::string address, LevelRefusa
 
 kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
   co_await network_.lookUp(address);
-  auto connection = co_await connectToServer(network_, address);
   auto& timer = network_.timer;
+  auto connection = co_await connectToStartingServer(network_, address);
   auto response = co_await timer.timeoutAfter(kAnswerMax, connection->mds.replicasRequest().send());
   KJ_REQUIRE(response.getError() == 0, "it does not accept this server as privileged (root)");
   auto status = response.getStatus();
