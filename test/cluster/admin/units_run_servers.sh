@@ -115,6 +115,9 @@ sed -i '$a log-level = "debug"' "$WORK/srv/etc/mdt0.toml" "$WORK/srv/etc/oss0.to
 for unit in "${units[@]}"; do inside systemctl reload "$unit"; done
 for log in mds oss; do until_true 60 grep -q "log level debug" "$WORK/srv/$log.log"; done
 
+# From its next start on, the OSS runs without io_uring, under the same filter.
+sed -i '$a io-backend = "epoll"' "$WORK/srv/etc/oss0.toml"
+
 # A server that dies is started again, for as long as it takes its disk to come back.
 for target in mdt0 ost1; do mv "$WORK/srv/$target" "$WORK/srv/$target.away"; done
 for unit in "${units[@]}"; do inside kill -9 "$(property "$unit" MainPID)"; done
@@ -127,6 +130,8 @@ sync "$mnt/again"
 umount "$mnt"
 mount_it
 expect again cat "$mnt/again"
+grep -q epoll "$WORK/srv/oss.log" || fail "the OSS does not use epoll"
+cmp -n 1M "$WORK/data" "$mnt/wide/data"
 expect 3145728 stat -c %s "$mnt/wide/data"
 umount "$mnt"
 

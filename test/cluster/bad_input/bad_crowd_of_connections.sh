@@ -7,7 +7,8 @@ ulimit -n 20000 2>/dev/null || ulimit -n "$(ulimit -Hn)"
 [ "$(ulimit -n)" -ge 8000 ] || skip "needs 8,000 descriptors, may have $(ulimit -n)"
 up_options=(--metrics)
 start_cluster 2
-# With this many descriptors the MDS accepts 1,024 connections.
+# With this many descriptors the MDS accepts 1,024 connections. An OSS accepts its whole crowd, and closes it when the
+# time for a hello is over.
 python3 -c 'import json, sys
 cluster = json.load(open(sys.argv[1]))
 cluster["nodes"]["mds0"]["run_by"] = ["prlimit", "--nofile=1408"]
@@ -18,7 +19,7 @@ echo before >"$mnt/file"
 python3 - "$cluster" "$mnt" <<'PYTHON' || fail "see above"
 import select, sys, time
 from raw import *
-LIMIT, CROWD = 1024, 1200  # --max-connections of both kinds of server, and what comes
+LIMIT, CROWD = 1024, 1200  # the limit of the MDS, and what comes
 cluster, mnt = Cluster(sys.argv[1]), sys.argv[2]
 servers = [name for name in cluster.nodes if cluster.nodes[name]["kind"] != "client"]
 descriptors = {name: cluster.descriptors(name) for name in servers}
@@ -75,7 +76,7 @@ for name, number in cluster.ports():
     limit = LIMIT // cluster.nodes[name.split()[0]].get("workers", 1)
     crowd = [Peer(number) for _ in range(CROWD)]
     # The mount and the servers have some of them.
-    until(lambda: closed(crowd) >= CROWD - limit, 20, f"{name}: {CROWD - limit} of {CROWD} connections closed")
+    until(lambda: closed(crowd) >= CROWD - limit, 60, f"{name}: {CROWD - limit} of {CROWD} connections closed")
     use_the_mount(f"beside the crowd at {name}")
     until(lambda: closed(crowd) == CROWD, 40, f"{name}: silent connections closed")
     for peer in crowd:

@@ -35,7 +35,8 @@ until_true 60 refuses_mount
 logs mds "refused [0-9]+ connections, most recently from 127.0.0.1: the MDS has reached its limit"
 [ "$(metric trainfs_mds_connections_refused_total)" -ge 1 ] || fail "no refusal was counted"
 serve oss "$oss" --data-listen=127.0.0.1:7020 "$WORK/ost"
-"$tfs" osts "$WORK/a" >/dev/null
+"$tfs" check mdts "$WORK/a" >"$WORK/check" 2>&1 || true
+grep -q "MDT0000.*refused" "$WORK/check" || fail "tfs check does not show the refusals: $(cat "$WORK/check")"
 head -c 1M /dev/zero >"$WORK/a/file"
 cmp -n 1048576 /dev/zero "$WORK/b/file"
 
