@@ -3,9 +3,9 @@
 
   ROOT=CHECKOUT TRAINFS_BUILD=BUILD warm_epoch.py DIR [--classes N] [--files N] [--bytes N] [--rounds N] [--user UID]
 
-One process opens, reads and closes files whose paths have five components. The three mounts take turns, and the result is
-the median of the rounds. It fails if lookupcache=none reaches less than 0.4 of the speed of lookupcache=all, which needs
-Linux 6.16.
+One process opens, reads and closes files whose paths have five components. The three mounts take turns, and the
+result is the median of the rounds. It fails if lookupcache=none reaches less than 0.4 of the speed of
+lookupcache=all, which needs Linux 6.16.
 
 The cluster is created in DIR, an empty directory, and is shut down afterwards. Let nothing else run meanwhile.
 """

@@ -11,13 +11,14 @@ mount --bind "$WORK/disk" "$a/job/cache"
 at_exit+=("umount $a/job/cache")
 # The new namespace must not hold on to the mounts of other tests.
 cat >"$WORK/container" <<'END'
+WORK=$1
 awk -v own="$WORK/a" '$3 ~ /^fuse/ && $2 != own { print $2 }' /proc/self/mounts | xargs -r umount -lcq
 mount --bind "$WORK/disk" "$WORK/a/job/volume" && touch "$WORK/ready" && exec sleep inf
 END
 at_exit=(thaw "${at_exit[@]}")
 container=""
 if findmnt --mountpoint / >/dev/null; then
-  WORK=$WORK unshare --mount --propagation private bash "$WORK/container" &
+  unshare --mount --propagation private bash "$WORK/container" "$WORK" &
   container=$!
   at_exit=("kill $container" "${at_exit[@]}")
   until_true 60 test -e "$WORK/ready"

@@ -1,5 +1,6 @@
 """cached_entries.py READER OTHER SEED: what the reader's client and kernel have cached is never stale."""
 
+import contextlib
 import os
 import random
 import subprocess
@@ -105,10 +106,8 @@ def check_random_steps(reader, other, choice):
                 (os.truncate, one, choice.randrange(1000)),
             )
         )
-        try:
+        with contextlib.suppress(FileNotFoundError, FileExistsError):
             action(*arguments)
-        except (FileNotFoundError, FileExistsError):
-            pass
         seen = [look(f"{reader}/{name}") for name in names]
         listed = set(os.listdir(f"{other}/files"))
         assert [each is not None for each in seen] == [name[6:] in listed for name in names], step
