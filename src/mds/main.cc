@@ -28,6 +28,7 @@ struct Config {
   std::string listen = fmt::format("*:{}", kDefaultMdsPort), advertise;
   uint32_t clientTermSeconds = 10, ostTermSeconds = 10, silenceSeconds = 60;
   uint32_t connectionsMax = 0, sessionsMax = 4096;
+  uint32_t delegationThousands = 8000;
   uint32_t mapGigabytes = 1024;
   uint32_t reserveMegabytes = 64;
   uint32_t changelogThousands = 10000, changelogIdleDays = 30;
@@ -59,6 +60,8 @@ void declare(ProgramOptions& options, Config& config) {
               "on open files allows)",
               0, 1 << 20);
   options.add("max-clients", config.sessionsMax, "maximum number of client sessions", 1, 65536);
+  options.add("max-delegations", config.delegationThousands,
+              "maximum number of directory delegations per MDT, in thousands", 1, 1000000);
   options.add("map-size", config.mapGigabytes,
               "maximum size of the metadata store in GiB (reserved as address space)", 1, 16384);
   options.add("reserve", config.reserveMegabytes,
@@ -89,6 +92,7 @@ ServerOptions serverOptions(const Config& config) {
   options.ostTerm = config.ostTermSeconds * kj::SECONDS;
   options.silenceMax = config.silenceSeconds * kj::SECONDS;
   options.sessionsMax = config.sessionsMax;
+  options.delegationsMax = config.delegationThousands * size_t{1000};
   options.changelogRecordsMax = config.changelogThousands * uint64_t{1000};
   options.changelogIdleMax = config.changelogIdleDays * kj::DAYS;
   return options;

@@ -33,6 +33,26 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
         number(statistics.locks));
   gauge("trainfs_mds_lock_waits", "Number of requests waiting for a file lock.",
         number(statistics.lockWaits));
+  gauge("trainfs_mds_delegations", "Number of directory delegations that clients hold.",
+        number(statistics.delegations));
+  gauge("trainfs_mds_contended_directories",
+        "Number of directories that are not delegated because of contention.",
+        number(statistics.contendedDirectories));
+  auto counter = [&](const char* name, const char* help, uint64_t value) {
+    page.counter(name, help, {{"mdt", mdt}}, value);
+  };
+  counter("trainfs_mds_contentions_total", "Number of times that a directory became contended.",
+          statistics.contentions.value());
+  counter("trainfs_mds_recalls_total", "Number of cached items recalled from clients.",
+          statistics.recalls.value());
+  counter("trainfs_mds_recall_calls_total", "Number of RPCs that carried recalls.",
+          statistics.recallCalls.value());
+  counter("trainfs_mds_unlogged_failures_total",
+          "Number of mutations that failed without a recall or a log entry.",
+          statistics.unloggedFailures.value());
+  counter("trainfs_mds_stalled_milliseconds_total",
+          "Time that did not count against client leases because the MDS was stopped or behind.",
+          statistics.stalledMilliseconds.value());
   gauge("trainfs_mds_osts", "Number of OSTs in the cluster map.", number(statistics.osts));
   gauge("trainfs_mds_osts_serving", "Number of OSTs that are up.", number(statistics.ostsServing));
   gauge("trainfs_mdt_capacity_bytes", "Size of the MDT's file system.",

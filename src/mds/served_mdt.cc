@@ -104,6 +104,7 @@ std::unique_ptr<Journal> openJournal(const MdtConfig& mdt) {
 ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statistics,
                      TellRole tellRole)
     : io_(io), mdt_(std::move(mdt)), statistics_(statistics), tellRole_(std::move(tellRole)) {
+  mdt_.server.pollInput = [this] { return probe_.poll(); };
   auto& at = mdt_.listen;
   listener_ = listenAt(*io_.lowLevelProvider, at);
   at.port = static_cast<uint16_t>(listener_->getPort());

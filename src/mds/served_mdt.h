@@ -12,6 +12,7 @@
 #include "mds/base/precise_timer.h"
 #include "mds/base/statistics.h"
 #include "mds/log/journal.h"
+#include "mds/net/input_probe.h"
 #include "mds/raft/replica.h"
 #include "mds/raft/replica_connection.h"
 #include "trainfs/base/host_port.h"
@@ -53,6 +54,7 @@ class ServedMdt {
   kj::AsyncIoContext& io_;
   PreciseTimer timer_{io_.provider->getTimer(), kj::systemPreciseMonotonicClock()};
   const Network network_ = kernelNetwork(io_, timer_);
+  InputProbe probe_{io_.unixEventPort};
   MdtConfig mdt_;
   Statistics& statistics_;
   const TellRole tellRole_;

@@ -32,6 +32,8 @@ struct ServerOptions {
 
   // A contended directory is delegated again when no client has disturbed another for this long.
   kj::Duration contentionQuiet = 2 * kj::SECONDS;
+  // Delegations plus delegated directories; each takes about 120 bytes.
+  size_t delegationsMax = 8'000'000;
   // See LeaseClock. Empty: all time counts against clients, as tests with a manual clock need.
   std::function<kj::Promise<void>()> pollInput;
 

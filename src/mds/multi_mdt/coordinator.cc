@@ -121,7 +121,7 @@ kj::Promise<Outcome> Coordinator::run(Request request) {
   auto names = services_.names.hold();
   for (auto& part : parts.inodes)
     if (part.gained.first == kNoInode) names.doom(part.inode);
-  LeaseService::Claim claim(services_.leases.table(), kMdsItself);
+  LeaseService::Claim claim(services_.leases, kMdsItself);
   // Of names and their directories a client's caller has seen to it.
   Parts kept{.inodes = parts.inodes, .stripes = parts.stripes};
   if (request.command.session == kMdsItself) kept.entries = parts.entries;

@@ -158,7 +158,7 @@ kj::Promise<Quotas> Participant::limitedQuotas(QuotaOwner first) {
 // ---- promises ----
 
 std::shared_ptr<Participant::Promise> Participant::enter(TransactionId transaction, Parts parts) {
-  auto promise = std::make_shared<Promise>(services_.leases.table(), services_.names);
+  auto promise = std::make_shared<Promise>(services_.leases, services_.names);
   promise->inodes = services_.promised.take(inodesIn(parts));
   for (auto& entry : parts.entries) promise->names.name(entry.directory, entry.name);
   for (auto& inode : parts.inodes)

@@ -86,7 +86,7 @@ class Participant final : public PeerMdt {
  private:
   // From the moment at which it is asked for. Nobody gets to keep what it changes.
   struct Promise {
-    Promise(LeaseTable& leases, NamesInFlight& names)
+    Promise(LeaseService& leases, NamesInFlight& names)
         : claim(leases, kMdsItself), names(names.hold()) {}
     Parts parts;
     LeaseService::Claim claim;

@@ -20,7 +20,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       statistics(parts.statistics),
       osts(*store_.snapshot(), timer_, options),
       locks(sessions),
-      leases(sessions, osts, timer_, options, *tasks_),
+      leases(sessions, osts, timer_, options, statistics, *tasks_),
       choices(*store_.snapshot(), osts, options.wallClock),
       commands(log_, choices, timer_, options, *tasks_),
       glimpse(osts, timer_, options),
@@ -47,7 +47,8 @@ Core::Core(const Parts& parts, ServerOptions given)
       service({store_, commands, osts, sessions, names, locks, leases, recovery, reaper, ended,
                timer_, options, *tasks_}),
       operations({store_, log_, choices, osts, commands, sessions, leases, names, glimpse,
-                  truncations, recovery, reaper, mdts, promised, coordinator, participant}) {
+                  truncations, recovery, reaper, mdts, promised, coordinator, participant,
+                  statistics}) {
   osts.setMdts(mdts.addresses());
   takeParameters();
   osts.onChange([this] {
@@ -62,6 +63,7 @@ Core::Core(const Parts& parts, ServerOptions given)
   truncations.onSizeToBeAsked([this] { recovery.kick(); });
   tasks_->add(commands.runInTime());
   tasks_->add(service.run());
+  tasks_->add(leases.run());
   tasks_->add(recovery.run());
   tasks_->add(reaper.run());
   tasks_->add(ended.run());

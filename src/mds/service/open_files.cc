@@ -8,9 +8,9 @@
 namespace trainfs::mds {
 
 kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, OpenedFile file) {
-  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  LeaseService::Claim claim(parts_.leases, session->id);
   for (;;) {
-    while (parts_.names.doomed(file.inode)) co_await parts_.names.changed();
+    while (parts_.names.doomed(file.inode)) co_await parts_.names.changed(file.inode);
     if (!file.writing) break;
     if (claim.covers(outdatedByWriting(*parts_.store.snapshot(), file.inode))) break;
     if (!co_await parts_.leases.recall(claim, file.inode)) co_return Errno(EINPROGRESS);
@@ -46,7 +46,7 @@ bool Operations::releaseAtOnce(Session& session, InodeId inode) {
 }
 
 kj::Promise<Status> Operations::release(std::shared_ptr<Session> session, InodeId inode) {
-  while (parts_.names.doomed(inode)) co_await parts_.names.changed();
+  while (parts_.names.doomed(inode)) co_await parts_.names.changed(inode);
   if (releaseAtOnce(*session, inode)) co_return Done{};
   parts_.sessions.released(*session, inode);
   auto outcome = co_await parts_.commands.run(ReleaseOp{inode}, session->id);

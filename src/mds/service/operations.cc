@@ -9,6 +9,7 @@
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/quota.h"
 #include "mds/ops/state_machine.h"
+#include "mds/service/certain_error.h"
 #include "mds/session/outdated.h"
 #include "striping/layout_text.h"
 #include "striping/pools.h"
@@ -64,6 +65,15 @@ std::vector<Outdated::Name> newNames(const Operation& op) {
   return names;
 }
 
+// The entries that it adds, removes or replaces.
+std::vector<Outdated::Name> entriesOf(const Operation& op) {
+  if (auto* unlink = std::get_if<UnlinkOp>(&op)) return {{unlink->parent, unlink->name}};
+  if (auto* rmdir = std::get_if<RmdirOp>(&op)) return {{rmdir->parent, rmdir->name}};
+  if (auto* rename = std::get_if<RenameOp>(&op))
+    return {{rename->parent, rename->name}, {rename->newParent, rename->newName}};
+  return newNames(op);
+}
+
 }  // namespace
 
 kj::Promise<ChangeReply> Operations::execute(std::shared_ptr<Session> session,
@@ -75,6 +85,11 @@ kj::Promise<ChangeReply> Operations::execute(std::shared_ptr<Session> session,
 
 kj::Promise<ChangeReply> Operations::insist(std::shared_ptr<Session> session,
                                             ChangeRequest request) {
+  // A cross-MDT transaction locks its directory, so those of one directory queue here. If they all
+  // retried, the directory would never be free for the transactions that other MDTs coordinate.
+  auto queue = parts_.names.hold();
+  if (auto directory = jointDirectory(request); directory != kNoInode) queue.name(directory, {});
+  if (!queue.isFirst()) co_await queue.untilFirst();
   for (auto delay = kPlanAnewDelayLeast;; delay = std::min(2 * delay, kPlanAnewDelayMost)) {
     auto reply = co_await attempt(session, request);
     if (reply.error != kPlanAnew) co_return reply;
@@ -82,17 +97,42 @@ kj::Promise<ChangeReply> Operations::insist(std::shared_ptr<Session> session,
   }
 }
 
+InodeId Operations::jointDirectory(const ChangeRequest& request) const {
+  auto entries = entriesOf(request.op);
+  if (entries.empty()) return kNoInode;
+  auto* create = std::get_if<CreateOp>(&request.op);
+  bool mayBePlaced = create != nullptr && S_ISDIR(create->mode) && create->parent == kRootInode;
+  bool joint = mayBePlaced || parts_.coordinator.concerns(request.op, request.mdt);
+  return joint ? entries.front().directory : kNoInode;
+}
+
+// The slot does not record such an error. If the reply is lost, the request runs when it is resent.
+int Operations::unloggedError(const ChangeRequest& request, const Session& session) {
+  if (!request.layoutText.empty()) return 0;
+  int error = certainError(*parts_.store.snapshot(), request.op,
+                           [&](InodeId directory) { return !parts_.promised.has(directory); });
+  if (error == 0 || request.meant != kNoInode || isRepeated(request, session)) return 0;
+  parts_.statistics.unloggedFailures.add();
+  return error;
+}
+
 kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
                                              ChangeRequest request) {
   auto& truncations = parts_.truncations;
-  LeaseService::Claim claim(parts_.leases.table(), session->id);
+  auto hold = parts_.names.hold();
+  const auto entries = entriesOf(request.op);
+  for (auto& entry : entries)
+    if (checkName(entry.text)) hold.name(entry.directory, entry.text);
+  if (!hold.isFirst()) co_await hold.untilFirst();
+  if (int error = entries.empty() ? 0 : unloggedError(request, *session); error != 0)
+    co_return ChangeReply{.error = error};
+  LeaseService::Claim claim(parts_.leases, session->id);
   while (!isItsTurn(request.op, claim))
     if (!co_await waitForTurn(request.op, claim)) co_return ChangeReply{.error = EINPROGRESS};
   // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
   if (session->attachment != request.attachment)
     kj::throwFatalException(
         KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
-  auto hold = parts_.names.hold();
   if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
     co_return ChangeReply{.error = good.error().code()};
 
@@ -111,6 +151,8 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
   bool another = !joint && request.meant != kNoInode && claim.going() != request.meant;
   if (another && !isRepeated(request, *session)) co_return ChangeReply{.error = ESTALE};
   const auto names = newNames(request.op);
+  if (create != nullptr && !create->unnamed && !joint)
+    parts_.leases.table().noteNew(session->id, create->parent, create->newInode);
   auto logged = std::chrono::steady_clock::now();
   Command command{.session = session->id,
                   .slot = request.slot,
@@ -148,7 +190,7 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
       reply.node = nodeElsewhere(outcome.inode);
     else if (auto node = loadNode(*view, outcome.inode))
       reply.node = node->stripes.empty() ? *std::move(node) : nodeElsewhere(outcome.inode, DT_DIR);
-    others = reply.node && writtenByOthers(*view, *session, *reply.node);
+    others = reply.node && writtenByOthers(*view, session->id, *reply.node);
     if (reply.node && !others) lend(*session, *reply.node);
     // A repeated request is told what came of it, and the name may be another's by now.
     auto kept = [&](auto& name) {
@@ -161,7 +203,7 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
     // Whose delegation covers it is another directory now.
     if (names.size() == 2) {
       auto other = mds::lookup(*view, names.back().directory, names.back().text);
-      if (other && !writtenByOthers(*view, *session, *other)) {
+      if (other && !writtenByOthers(*view, session->id, *other)) {
         lend(*session, *other, names.back().directory);
         reply.exchanged = *std::move(other);
       }
@@ -170,7 +212,8 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
                       isEmpty(*view, outcome.inode) &&
                       parts_.leases.keepNames(*session, outcome.inode);
   }
-  if (others) (void)co_await settle(*session, *reply.node);
+  hold.release();
+  if (others) (void)co_await settle(session->id, *reply.node);
   if (reply.node && (report || writing)) tellRoom(*reply.node);
   co_return reply;
 }
@@ -202,7 +245,7 @@ void Operations::tellRoom(Node& node) {
 }
 
 bool Operations::isItsTurn(const Operation& op, LeaseService::Claim& claim) {
-  if (parts_.truncations.has(fileShapedBy(op)) || mustWaitForNames(op)) return false;
+  if (parts_.truncations.has(fileShapedBy(op))) return false;
   auto outdated = outdatedBy(*parts_.store.snapshot(), op);
   return !isPromised(op, outdated) && claim.covers(std::move(outdated));
 }
@@ -212,8 +255,6 @@ kj::Promise<bool> Operations::waitForTurn(const Operation& op, LeaseService::Cla
   const auto shaped = fileShapedBy(op);
   for (auto deadline = truncations.deadline(); truncations.has(shaped);)
     co_await truncations.changed(deadline);
-  while (mustWaitForNames(op)) co_await parts_.names.changed();
-  // By now the names may mean others than before the wait.
   auto outdated = outdatedBy(*parts_.store.snapshot(), op);
   if (isPromised(op, outdated)) {
     co_await parts_.promised.changed();
@@ -245,38 +286,22 @@ kj::Promise<Status> Operations::created(std::shared_ptr<Session> session, Outcom
                                         bool writing) {
   if (!parts_.sessions.opened(*session, {made.inode, writing})) co_return Errno(ENFILE);
   if (!writing) co_return Done{};
-  auto writers = writersOf(*parts_.store.snapshot(), made.inode);
-  if (!made.existed && std::ranges::find(writers, session->id) != writers.end()) co_return Done{};
+  bool marked = related(*parts_.store.snapshot(), Relation::kWriter, session->id, made.inode);
+  if (!made.existed && marked) co_return Done{};
   auto outcome = co_await parts_.commands.run(OpenWriteOp{made.inode}, session->id);
   if (outcome.error != 0) co_return Errno(outcome.error);
   co_return Done{};
 }
 
-// Whoever removes a name must know which inode that is when its command is applied.
-bool Operations::mustWaitForNames(const Operation& op) const {
-  if (auto* unlink = std::get_if<UnlinkOp>(&op))
-    return parts_.names.has(unlink->parent, unlink->name);
-  if (auto* rmdir = std::get_if<RmdirOp>(&op)) return parts_.names.has(rmdir->parent, rmdir->name);
-  if (auto* rename = std::get_if<RenameOp>(&op))
-    return parts_.names.has(rename->parent, rename->name) ||
-           parts_.names.has(rename->newParent, rename->newName);
-  return false;
-}
-
 Status Operations::prepare(ChangeRequest& request, const Session& session,
                            NamesInFlight::Hold& hold) {
-  if (auto* create = std::get_if<CreateOp>(&request.op)) {
-    if (!create->unnamed) hold.name(create->parent, create->name);
+  if (auto* create = std::get_if<CreateOp>(&request.op))
     return prepareCreate(*create, request.layoutText);
-  }
-  if (auto* link = std::get_if<LinkOp>(&request.op)) {
-    hold.name(link->parent, link->name);
-  } else if (auto* rmdir = std::get_if<RmdirOp>(&request.op)) {
+  if (auto* rmdir = std::get_if<RmdirOp>(&request.op)) {
     prepareRemoval(rmdir->parent, rmdir->name, request, session, hold, rmdir->holders);
   } else if (auto* unlink = std::get_if<UnlinkOp>(&request.op)) {
     prepareRemoval(unlink->parent, unlink->name, request, session, hold, unlink->holders);
   } else if (auto* rename = std::get_if<RenameOp>(&request.op)) {
-    hold.name(rename->parent, rename->name);
     if (rename->whiteout) rename->newInode = parts_.choices.newInode();
     prepareRemoval(rename->newParent, rename->newName, request, session, hold, rename->holders);
   } else {
@@ -328,7 +353,7 @@ void Operations::cutWhatOthersWrote(const Session& session, Operation& op) {
   if (set == nullptr || !(set->mask & kSetSize) || (set->mask & kCutObjects)) return;
   auto view = parts_.store.snapshot();
   auto node = loadNode(*view, set->inode);
-  if (!node || !writtenByOthers(*view, session, *node)) return;
+  if (!node || !writtenByOthers(*view, session.id, *node)) return;
   set->mask |= kCutObjects;
   set->keepBytes = set->sizeBytes;
 }
@@ -358,7 +383,6 @@ void Operations::prepareRemoval(InodeId parent, const std::string& name,
                                 const ChangeRequest& request, const Session& session,
                                 NamesInFlight::Hold& hold,
                                 std::vector<std::pair<InodeId, SessionId>>& holders) {
-  hold.name(parent, name);
   auto victim = mds::lookup(*parts_.store.snapshot(), parent, name);
   if (!victim) return;  // apply() says why
   InodeId inode = victim->attributes.inode;

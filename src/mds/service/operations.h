@@ -9,8 +9,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
+#include "mds/base/statistics.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/cluster/reaper.h"
 #include "mds/cluster/truncations.h"
@@ -30,6 +32,9 @@ namespace trainfs::mds {
 inline constexpr size_t kGlimpsesAtOnce = 64;
 // For one question, if truncations come in between.
 inline constexpr int kGlimpsesOfOneFile = 4;
+
+// The size of a file with more writers comes from its OSTs, without asking each writer.
+inline constexpr size_t kWritersAskedMax = 8;
 
 struct ChangeReply {
   int error = 0;
@@ -68,6 +73,7 @@ class Operations {
     PromisedInodes& promised;
     Coordinator& coordinator;
     Participant& participant;
+    Statistics& statistics;
   };
   explicit Operations(const Parts& parts) : parts_(parts) {}
 
@@ -97,8 +103,12 @@ class Operations {
   // Once more while changes that several MDTs have a part in are in the way.
   kj::Promise<ChangeReply> insist(std::shared_ptr<Session> session, ChangeRequest request);
   kj::Promise<ChangeReply> attempt(std::shared_ptr<Session> session, ChangeRequest request);
+  // The directory of a mutation that may need a cross-MDT transaction, or none.
+  InodeId jointDirectory(const ChangeRequest& request) const;
+  // An error that can be returned without a recall or a log entry, or 0. See certainError().
+  int unloggedError(const ChangeRequest& request, const Session& session);
   bool isPromised(const Operation& op, const Outdated& outdated) const;
-  // Fills in what the leader chooses, and enters the names it will change in `hold`.
+  // Fills in what the leader chooses, and enters the inode that it removes in `hold`.
   Status prepare(ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold);
   bool isRepeated(const ChangeRequest& request, const Session& session);
   Status prepareCreate(CreateOp& op, const std::string& layoutText);
@@ -112,7 +122,6 @@ class Operations {
   void prepareRemoval(InodeId parent, const std::string& name, const ChangeRequest& request,
                       const Session& session, NamesInFlight::Hold& hold,
                       std::vector<std::pair<InodeId, SessionId>>& holders);
-  bool mustWaitForNames(const Operation& op) const;
   // Nothing is in the way of the change, and nobody else keeps what it makes out of date. True for
   // this turn of the event loop only: it is to be in the log before that ends.
   bool isItsTurn(const Operation& op, LeaseService::Claim& claim);
@@ -122,18 +131,34 @@ class Operations {
 
   // Notes in the node that the session may keep it, if it may. The directory: by which it came to
   // it, or else the first that names it.
-  void lend(const Session& session, Node& node, InodeId directory = kNoInode);
+  void lend(const Session& session, Node& node, InodeId directory = kNoInode, bool listed = false);
   bool isOrphanOf(const Session& session, InodeId inode) const;
   // Whether the record may lag behind what somebody else has written.
-  bool writtenByOthers(const View& view, const Session& session, const Node& node);
+  bool writtenByOthers(const View& view, SessionId asker, const Node& node);
   // Nothing: one of them does not answer any more.
-  std::optional<LeaseService::Writers> otherWriters(const Session& session, InodeId inode);
+  std::optional<LeaseService::Writers> otherWriters(SessionId asker, InodeId inode);
   // Nothing: not all of the others say what they have written. Either way the OSTs have it then.
-  kj::Promise<std::optional<FileTruth>> askWriters(Session& asker, InodeId inode);
+  kj::Promise<std::optional<FileTruth>> askWriters(SessionId asker, InodeId inode);
   // EIO if part of the file cannot be looked at; then the node says what the rest does.
-  kj::Promise<Status> settle(Session& asker, Node& node);
+  kj::Promise<Status> settle(SessionId asker, Node& node);
+  kj::Promise<Status> settleAlone(SessionId asker, Node& node);
+  kj::Promise<Status> settleTogether(Node& node);
+
+  // The requests for the size of one file. One round of questions runs at a time, and its result
+  // answers all requests that arrived before it began.
+  struct SizeRounds {
+    uint32_t askers = 0;
+    uint64_t begun = 0;
+    uint64_t finished = 0;  // the round that `status`, `node` and `failure` are from
+    bool running = false;
+    Status status = Done{};
+    Node node;
+    std::optional<kj::Exception> failure;
+    Condition ended;
+  };
 
   Parts parts_;
+  std::unordered_map<InodeId, SizeRounds> sizeRounds_;
 };
 
 }  // namespace trainfs::mds

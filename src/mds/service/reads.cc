@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "mds/model/keys.h"
 #include "mds/namespace/directory.h"
 #include "mds/namespace/inodes.h"
 #include "mds/service/operations.h"
@@ -18,16 +19,30 @@ bool isSizeToBeAsked(const View& view, InodeId inode) {
   return related(view, Relation::kWriter, kMdsItself, inode);
 }
 
+// Asks on behalf of several sessions.
+constexpr SessionId kNoAsker{UINT64_MAX};
+
+size_t countWriters(const View& view, InodeId inode, size_t most) {
+  size_t count = 0;
+  auto prefix = byInodePrefix(Relation::kWriter, inode);
+  view.scan(prefix, prefix, [&](std::string_view, std::string_view) { return ++count < most; });
+  return count;
+}
+
+bool hasManyWriters(const View& view, InodeId inode) {
+  return countWriters(view, inode, kWritersAskedMax + 1) > kWritersAskedMax;
+}
+
 }  // namespace
 
-void Operations::lend(const Session& session, Node& node, InodeId directory) {
+void Operations::lend(const Session& session, Node& node, InodeId directory, bool listed) {
   if (node.elsewhere) return;
   const InodeId inode = node.attributes.inode;
   // A file without links goes when those who have it open close it, and nobody else is asked then.
   if (node.attributes.links == 0 && !isOrphanOf(session, inode)) return;
   if (directory == kNoInode) directory = node.parent;
   if (directory == kNoInode) directory = inode;
-  bool may = parts_.leases.keepInode(session, directory, inode);
+  bool may = parts_.leases.keepInode(session, directory, inode, listed);
   node.lease = may ? directory : kNoInode;
 }
 
@@ -42,13 +57,13 @@ kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, Inode
     node = nodeElsewhere(node->attributes.inode, IFTODT(node->attributes.mode));
     co_return found;
   }
-  bool others = node && writtenByOthers(*view, *session, *node);
+  bool others = node && writtenByOthers(*view, session->id, *node);
   view = nullptr;
   if (node || node.error() == Errno(ENOENT))
-    found.keepName = parts_.leases.keepName(*session, parent, std::string(name));
+    found.keepName = parts_.leases.keepName(*session, parent, std::string(name), node.ok());
   if (node && !others) lend(*session, *node, parent);
   // What is damaged can be looked up all the same, and so be removed.
-  if (others) (void)co_await settle(*session, *node);
+  if (others) (void)co_await settle(session->id, *node);
   co_return found;
 }
 
@@ -56,11 +71,11 @@ kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, 
   if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
   auto view = parts_.store.snapshot();
   auto node = loadNode(*view, inode);
-  bool others = node && writtenByOthers(*view, *session, *node);
+  bool others = node && writtenByOthers(*view, session->id, *node);
   view = nullptr;
   if (node && !others) lend(*session, *node);
   if (others) {
-    if (auto settled = co_await settle(*session, *node); !settled) co_return settled.error();
+    if (auto settled = co_await settle(session->id, *node); !settled) co_return settled.error();
   }
   co_return node;
 }
@@ -77,16 +92,16 @@ kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> sessio
   for (auto& entry : page->entries) {
     if (parts_.participant.isUncertain(entry.inode))
       entry.node = nodeElsewhere(entry.inode, IFTODT(entry.node.attributes.mode));
-    else if (writtenByOthers(*view, *session, entry.node))
+    else if (writtenByOthers(*view, session->id, entry.node))
       unsettled.push_back(&entry.node);
     else
-      lend(*session, entry.node, inode);
+      lend(*session, entry.node, inode, true);
   }
   view = nullptr;
   for (size_t begin = 0; begin < unsettled.size(); begin += kGlimpsesAtOnce) {
     size_t count = std::min(kGlimpsesAtOnce, unsettled.size() - begin);
     auto glimpses = kj::heapArrayBuilder<kj::Promise<Status>>(count);
-    for (size_t i = 0; i < count; ++i) glimpses.add(settle(*session, *unsettled[begin + i]));
+    for (size_t i = 0; i < count; ++i) glimpses.add(settle(session->id, *unsettled[begin + i]));
     co_await kj::joinPromisesFailFast(glimpses.finish());
   }
   co_return page;
@@ -131,20 +146,19 @@ bool Operations::isOrphanOf(const Session& session, InodeId inode) const {
   return related(*parts_.store.snapshot(), Relation::kOrphan, session.id, inode);
 }
 
-bool Operations::writtenByOthers(const View& view, const Session& session, const Node& node) {
+bool Operations::writtenByOthers(const View& view, SessionId asker, const Node& node) {
   if (!S_ISREG(node.attributes.mode) || node.elsewhere) return false;
   if (parts_.truncations.has(node.attributes.inode)) return true;
   if (!parts_.sessions.mayBeOpen(node.attributes.inode) && !parts_.recovery.pending()) return false;
-  auto writers = writersOf(view, node.attributes.inode);
-  return std::any_of(writers.begin(), writers.end(),
-                     [&](SessionId writer) { return writer != session.id; });
+  size_t writers = countWriters(view, node.attributes.inode, 2);
+  return writers > 1 ||
+         (writers == 1 && !related(view, Relation::kWriter, asker, node.attributes.inode));
 }
 
-std::optional<LeaseService::Writers> Operations::otherWriters(const Session& session,
-                                                              InodeId inode) {
+std::optional<LeaseService::Writers> Operations::otherWriters(SessionId asker, InodeId inode) {
   LeaseService::Writers writers;
   for (auto id : writersOf(*parts_.store.snapshot(), inode)) {
-    if (id == session.id || id == kMdsItself) continue;
+    if (id == asker || id == kMdsItself) continue;
     auto writer = parts_.sessions.find(id);
     if (!writer || writer->ending) return std::nullopt;
     writers.push_back(std::move(writer));
@@ -155,7 +169,7 @@ std::optional<LeaseService::Writers> Operations::otherWriters(const Session& ses
 kj::Promise<bool> Operations::fill(std::shared_ptr<Session> session, InodeId inode) {
   // Others may begin to write it meanwhile.
   for (int attempt = 0; attempt < kGlimpsesOfOneFile; ++attempt) {
-    auto writers = otherWriters(*session, inode);
+    auto writers = otherWriters(session->id, inode);
     if (!writers || isSizeToBeAsked(*parts_.store.snapshot(), inode)) co_return false;
     if (parts_.leases.fill(session->id, inode, *writers)) co_return true;
     if (!co_await parts_.leases.haveTell(inode, std::move(*writers))) co_return false;
@@ -163,17 +177,60 @@ kj::Promise<bool> Operations::fill(std::shared_ptr<Session> session, InodeId ino
   co_return false;
 }
 
-kj::Promise<std::optional<FileTruth>> Operations::askWriters(Session& asker, InodeId inode) {
+kj::Promise<std::optional<FileTruth>> Operations::askWriters(SessionId asker, InodeId inode) {
+  // None of them buffers writes: that needs the file's data, which the next writer has recalled.
+  if (hasManyWriters(*parts_.store.snapshot(), inode)) co_return std::nullopt;
   if (auto writers = otherWriters(asker, inode))
     if (auto told = co_await parts_.glimpse.askWriters(inode, std::move(*writers))) co_return told;
   const auto writers = writersOf(*parts_.store.snapshot(), inode);
   const auto deadline = parts_.glimpse.patience();
   for (auto writer : writers)
-    if (writer != asker.id) co_await parts_.leases.writtenBack(writer, inode, deadline);
+    if (writer != asker) co_await parts_.leases.writtenBack(writer, inode, deadline);
   co_return std::nullopt;
 }
 
-kj::Promise<Status> Operations::settle(Session& asker, Node& node) {
+// A writer is not asked on its own behalf, so its answer cannot be shared unless no writer is
+// asked.
+kj::Promise<Status> Operations::settle(SessionId asker, Node& node) {
+  const InodeId inode = node.attributes.inode;
+  auto view = parts_.store.snapshot();
+  bool alone = related(*view, Relation::kWriter, asker, inode) && !hasManyWriters(*view, inode);
+  view = nullptr;
+  return alone ? settleAlone(asker, node) : settleTogether(node);
+}
+
+kj::Promise<Status> Operations::settleTogether(Node& node) {
+  const InodeId inode = node.attributes.inode;
+  auto& rounds = sizeRounds_[inode];
+  ++rounds.askers;
+  KJ_DEFER(if (--rounds.askers == 0) sizeRounds_.erase(inode));
+  // A failure may be shared with later requests too: the client retries.
+  const uint64_t wanted = rounds.begun + 1, finishedBefore = rounds.finished;
+  while (rounds.finished < wanted && !(rounds.failure && rounds.finished > finishedBefore)) {
+    if (rounds.running) {
+      co_await rounds.ended.wait();
+      continue;
+    }
+    rounds.running = true;
+    KJ_DEFER(rounds.running = false; rounds.ended.notify());
+    const uint64_t round = ++rounds.begun;
+    Node settled = node;
+    try {
+      auto status = co_await settleAlone(kNoAsker, settled);
+      rounds.status = status;
+      rounds.node = std::move(settled);
+      rounds.failure.reset();
+    } catch (const kj::Exception& exception) {
+      rounds.failure.emplace(exception);
+    }
+    rounds.finished = round;
+  }
+  if (rounds.failure) kj::throwFatalException(kj::cp(*rounds.failure));
+  if (rounds.status || rounds.status.error() == Errno(EIO)) node = rounds.node;
+  co_return Status(rounds.status);
+}
+
+kj::Promise<Status> Operations::settleAlone(SessionId asker, Node& node) {
   const InodeId inode = node.attributes.inode;
   auto& truncations = parts_.truncations;
   const auto deadline = truncations.deadline();

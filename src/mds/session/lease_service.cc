@@ -1,6 +1,7 @@
 #include "mds/session/lease_service.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "mds/net/wire.h"
 #include "trainfs/base/exception_words.h"
@@ -10,17 +11,7 @@ namespace trainfs::mds {
 namespace {
 
 constexpr capnp::MessageSize kRecallSize{64, 0};  // of most; or it begins with 8 KiB of zeros
-
-// Over its present connection: to what was asked over another one no answer counts.
-bool isAsked(const Session& session, const Recall& recall) {
-  auto found = session.asked.find(recall);
-  return found != session.asked.end() && found->second.attachment == session.attachment;
-}
-
-bool isAskedForDirectory(const Session& session, InodeId directory) {
-  return isAsked(session, {Kept::kDirectory, directory}) ||
-         isAsked(session, {Kept::kEverything, kNoInode});
-}
+constexpr const char* kSilentAtRecall = "it did not respond to a cache recall in time";
 
 // Whether it was answered.
 kj::Promise<bool> askWritten(rpc::ClientCallback::Client& callback, InodeId file) {
@@ -31,131 +22,133 @@ kj::Promise<bool> askWritten(rpc::ClientCallback::Client& callback, InodeId file
 
 }  // namespace
 
-bool LeaseService::keepName(const Session& session, InodeId directory, const std::string& name) {
-  bool asked = !session.asked.empty() && (isAsked(session, {Kept::kNames, directory, name}) ||
-                                          isAsked(session, {Kept::kNames, directory}) ||
-                                          isAskedForDirectory(session, directory));
-  return !asked && table_.keepName(session.id, directory, name);
+LeaseService::LeaseService(SessionTable& sessions, OstTable& osts, kj::Timer& timer,
+                           const ServerOptions& options, Statistics& statistics, kj::TaskSet& tasks)
+    : sessions_(sessions),
+      osts_(osts),
+      timer_(timer),
+      clock_(timer),
+      options_(options),
+      statistics_(statistics),
+      tasks_(tasks),
+      table_(options.delegationsMax) {
+  table_.ledger().listen(
+      {.queued = [this](SessionId session) { schedule(session); },
+       .drained = [this](const Recall& recall,
+                         std::optional<SessionId> last) { wake(recall, last); }});
 }
 
-bool LeaseService::keepNames(const Session& session, InodeId directory) {
-  if (isAskedForDirectory(session, directory)) return false;
-  for (auto asked = session.asked.lower_bound({Kept::kNames, directory});
-       asked != session.asked.end() && asked->first.what == Kept::kNames &&
-       asked->first.inode == directory;
-       ++asked)
-    if (asked->second.attachment == session.attachment) return false;
-  return table_.keepNames(session.id, directory);
-}
-
-bool LeaseService::keepInode(const Session& session, InodeId directory, InodeId inode) {
-  bool asked = !session.asked.empty() &&
-               (isAsked(session, {Kept::kAttributes, inode}) ||
-                isAsked(session, {Kept::kData, inode}) || isAskedForDirectory(session, directory));
-  return !asked && table_.keepInode(session.id, directory, inode);
-}
+// ---- mutations ----
 
 bool LeaseService::Claim::covers(Outdated outdated) {
-  if (outdated != outdated_) {
-    table_.begin(by_, outdated);
-    table_.end(by_, outdated_);
-    outdated_ = std::move(outdated);
-  }
-  return free();
+  table_.declare(mutation_, std::move(outdated));
+  table_.admit(mutation_, !table_.revoke(mutation_) && !table_.isLosingDirectory(mutation_));
+  return mutation_.admitted;
 }
 
 InodeId LeaseService::Claim::going() const {
-  auto going = std::ranges::find(outdated_.inodes, true, &Outdated::Changed::goes);
-  return going == outdated_.inodes.end() ? kNoInode : going->inode;
+  auto& inodes = mutation_.outdated.inodes;
+  auto going = std::ranges::find(inodes, true, &Outdated::Changed::goes);
+  return going == inodes.end() ? kNoInode : going->inode;
 }
 
 std::set<InodeId> LeaseService::Claim::directories() const {
   std::set<InodeId> directories;
-  for (auto& name : outdated_.names)
+  for (auto& name : mutation_.outdated.names)
     if (!name.text.empty()) directories.insert(name.directory);
   return directories;
 }
 
-bool LeaseService::Claim::free() const {
-  return table_.keepers(by_, outdated_).empty() && !table_.leaving(by_, outdated_);
-}
-
 kj::Promise<bool> LeaseService::recall(Claim& claim, InodeId file) {
-  auto latest = timer_.now() + options_.silenceMax;
-  while (!claim.free()) {
+  const auto by = claim.mutation_.by;
+  for (;;) {
+    auto pending = table_.revoke(claim.mutation_);
+    if (!pending && !table_.isLosingDirectory(claim.mutation_)) co_return true;
     if (file != kNoInode && isAskedFor(file, claim)) co_return false;
-    co_await insist(table_.keepers(claim.by_, claim.outdated_), claim.outdated_, latest);
+    auto next = pending ? answeredByOthers(*pending, by) : recipients_[by].changed.wait();
+    if (pending && file != kNoInode && sessions_.find(by))
+      next = next.exclusiveJoin(recipients_[by].changed.wait());
+    co_await next;
   }
-  co_return true;
 }
 
 kj::Promise<void> LeaseService::recallAll() {
   for (auto& session : sessions_.all()) table_.mayKeepEverything(session->id);
-  Claim claim(table_, kMdsItself);
+  Claim claim(*this, kMdsItself);
   claim.covers({.names = {{kRootInode}}});
   co_await recall(claim);
 }
 
-kj::Promise<void> LeaseService::insist(LeaseTable::Keepers keepers, const Outdated& outdated,
-                                       kj::TimePoint& latest) {
-  auto until = timer_.now() + options_.clientTerm;
-  for (auto& [id, recalls] : keepers) {
-    auto session = sessions_.find(id);
-    if (!session) {
-      drop(id);  // it was told something when it had ended already
-      co_return;
-    }
-    if (session->ending) continue;
-    if (mayWaitForOst(*session)) latest = timer_.now() + options_.silenceMax;
-    // While the client writes out what it has, it goes on renewing, and may take longer than a
-    // term.
-    auto deadline = std::min(session->lastRenewal + options_.clientTerm, latest);
-    if (deadline <= timer_.now()) {
-      evict_(session, "it did not respond to a cache recall in time");
-      continue;
-    }
-    ask(session, std::move(recalls), outdated);
-    until = std::min(until, deadline);
-  }
-  co_await sessions_.changed().exclusiveJoin(timer_.atTime(until));
-}
-
-// With writes that it holds back, and would lose by an eviction.
-bool LeaseService::mayWaitForOst(const Session& session) {
-  auto isAway = [&](auto& entry) { return osts_.control(entry.first) == nullptr; };
-  return session.writesBack && std::ranges::any_of(osts_.all(), isAway);
-}
-
-// Its client may have to finish what waits in line behind this very request before it can answer.
-bool LeaseService::isAskedFor(InodeId file, const Claim& claim) const {
-  auto session = sessions_.find(claim.by_);
-  if (!session || session->asked.empty()) return false;
-  if (isAsked(*session, {Kept::kEverything, kNoInode}) || isAsked(*session, {Kept::kData, file}))
-    return true;
-  auto changed = std::ranges::find(claim.outdated_.inodes, file, &Outdated::Changed::inode);
-  return changed != claim.outdated_.inodes.end() &&
-         std::ranges::any_of(changed->directories, [&](InodeId directory) {
-           return isAsked(*session, {Kept::kDirectory, directory});
+// Its client may have to finish requests that are queued behind this one before it can answer.
+bool LeaseService::isAskedFor(InodeId file, const Claim& claim) {
+  auto owes = [&](Kept what, InodeId inode) {
+    return table_.ledger().owes(claim.mutation_.by, {what, inode});
+  };
+  if (owes(Kept::kEverything, kNoInode) || owes(Kept::kData, file)) return true;
+  auto& inodes = claim.mutation_.outdated.inodes;
+  auto changed = std::ranges::find(inodes, file, &Outdated::Changed::inode);
+  return changed != inodes.end() && std::ranges::any_of(changed->directories, [&](auto directory) {
+           return owes(Kept::kDirectory, directory);
          });
 }
 
-// Unless it is being asked already, over its present connection.
-void LeaseService::ask(const std::shared_ptr<Session>& session, std::vector<Recall> recalls,
-                       const Outdated& outdated) {
+kj::Promise<void> LeaseService::answeredByOthers(const Recall& recall, SessionId by) {
+  return waiting_[recall][by].wait();
+}
+
+void LeaseService::wake(const Recall& recall, std::optional<SessionId> last) {
+  auto found = waiting_.find(recall);
+  if (found == waiting_.end()) return;
+  if (!last) {
+    for (auto& [by, condition] : found->second) condition.notify();
+    waiting_.erase(found);
+  } else if (auto own = found->second.find(*last); own != found->second.end()) {
+    own->second.notify();
+  }
+}
+
+// ---- sending ----
+
+// The recalls of all mutations that are ready to run go into one call per client.
+void LeaseService::schedule(SessionId session) {
+  auto& recipient = recipients_[session];
+  recipient.changed.notify();
+  if (std::exchange(recipient.scheduled, true)) return;
+  if (scheduled_.empty()) tasks_.add(kj::evalLast([this] { sendScheduled(); }));
+  scheduled_.push_back(session);
+}
+
+void LeaseService::sendScheduled() {
+  for (auto id : std::exchange(scheduled_, {})) {
+    if (auto found = recipients_.find(id); found != recipients_.end())
+      found->second.scheduled = false;
+    if (!table_.ledger().owesAny(id)) continue;
+    if (auto session = findResponsive(id)) sendQueued(session, kCallsInFlightMax);
+  }
+}
+
+std::shared_ptr<Session> LeaseService::findResponsive(SessionId id) {
+  auto session = sessions_.find(id);
+  if (!session) {
+    drop(id);  // it was granted something after it had ended
+    return nullptr;
+  }
+  if (!session->ending && session->lastRenewal + options_.clientTerm <= clock_.now())
+    evict_(session, kSilentAtRecall);
+  return session->ending ? nullptr : session;
+}
+
+void LeaseService::sendQueued(const std::shared_ptr<Session>& session, uint32_t callsMax) {
   KJ_IF_MAYBE (callback, session->callback) {
-    if (recalls.size() > kRecallsMax) recalls.resize(kRecallsMax);  // the others come after these
-    std::erase_if(recalls, [&](const Recall& recall) {
-      auto& asked = session->asked[recall];
-      if (asked.attachment == session->attachment) return true;
-      asked.attachment = session->attachment;
-      asked.at = table_.clock();
-      auto changed = std::ranges::find(outdated.inodes, recall.inode, &Outdated::Changed::inode);
-      if (changed != outdated.inodes.end()) asked.directories = changed->directories;
-      return false;
-    });
-    if (recalls.empty()) return;
-    tasks_.add(send(session, std::move(recalls), *callback));
-    sessions_.notify();  // its own requests may have to give way
+    auto& recipient = recipients_[session->id];
+    while (recipient.calls < callsMax) {
+      auto recalls = table_.ledger().takeBatch(session->id, clock_.now());
+      if (recalls.empty()) return;
+      ++recipient.calls;
+      statistics_.recallCalls.add();
+      statistics_.recalls.add(recalls.size());
+      tasks_.add(send(session, std::move(recalls), *callback));
+    }
   }
 }
 
@@ -180,21 +173,100 @@ kj::Promise<void> LeaseService::send(std::shared_ptr<Session> session, std::vect
                  session->clientName, words(e));
     co_return;  // it is asked again when it is back
   }
-  for (auto& recall : recalls) {
-    auto asked = session->asked.extract(recall);
-    auto& [attachment, directories, at] = asked.mapped();
-    for (auto& more : table_.forgot(session->id, recall, directories, at))
-      tasks_.add(takeBack(session, std::move(more)));
-  }
-  sessions_.notify();
+  for (auto& recall : recalls) table_.ledger().answered(session->id, recall);
+  auto& recipient = recipients_[session->id];
+  --recipient.calls;
+  recipient.changed.notify();
+  if (table_.ledger().owesAny(session->id)) schedule(session->id);
 }
 
-// Nobody may wait for it, so it is insisted on.
-kj::Promise<void> LeaseService::takeBack(std::shared_ptr<Session> session, Recall recall) {
-  while (sessions_.find(session->id) == session && table_.isTakenBack(session->id, recall)) {
-    ask(session, {recall}, {});
-    co_await sessions_.changed();
+// ---- sessions ----
+
+void LeaseService::attached(const Session& session) {
+  if (auto found = recipients_.find(session.id); found != recipients_.end()) {
+    found->second.calls = 0;
+    found->second.changed.notify();
   }
+  table_.ledger().resend(session.id);
+}
+
+void LeaseService::drop(SessionId session) {
+  table_.drop(session);
+  if (auto recipient = recipients_.extract(session)) recipient.mapped().changed.notify();
+  for (auto file = telling_.begin(); file != telling_.end();) {
+    file->second.erase(session);
+    file = file->second.empty() ? telling_.erase(file) : std::next(file);
+  }
+}
+
+// ---- as long as the server runs ----
+
+kj::Promise<void> LeaseService::run() {
+  if (options_.pollInput) tasks_.add(clock_.run(options_.pollInput));
+  for (auto periodEnds = clock_.now() + options_.contentionQuiet;;) {
+    co_await timer_.afterDelay(options_.tick);
+    checkDeadlines();
+    shed();
+    if (clock_.now() >= periodEnds) {
+      table_.endPeriod();
+      periodEnds = clock_.now() + options_.contentionQuiet;
+    }
+    publish();
+  }
+}
+
+void LeaseService::checkDeadlines() {
+  if (table_.ledger().empty()) return;
+  bool ostIsDown = std::ranges::any_of(
+      osts_.all(), [&](auto& entry) { return osts_.control(entry.first) == nullptr; });
+  for (auto id : table_.ledger().debtors()) {
+    auto session = findResponsive(id);
+    if (!session) continue;
+    if (isOverdue(*session, ostIsDown))
+      evict_(session, kSilentAtRecall);
+    else
+      sendQueued(session, recipients_[id].calls + 1);
+  }
+}
+
+// A client that flushes its writes keeps renewing, and may need longer than a lease duration. One
+// that buffers writes may be waiting for an OST that is down, and an eviction would lose them.
+bool LeaseService::isOverdue(const Session& session, bool ostIsDown) {
+  auto& excusedAt = recipients_[session.id].excusedAt;
+  if (session.writesBack && ostIsDown) excusedAt = clock_.now();
+  auto sentAt = table_.ledger().oldest(session.id);
+  return sentAt && std::max(*sentAt, excusedAt) + options_.silenceMax <= clock_.now();
+}
+
+// Clients never return delegations. Above seven eighths of the limit, those that have most lose
+// some, so that new ones can still be granted.
+void LeaseService::shed() {
+  const size_t wanted = options_.delegationsMax - options_.delegationsMax / 8;
+  if (table_.size() <= wanted) return;
+  std::vector<std::pair<size_t, SessionId>> holders;
+  for (auto& session : sessions_.all()) {
+    bool responds = session->callback != nullptr && !table_.ledger().owesAny(session->id) &&
+                    clock_.now() < session->lastRenewal + options_.clientTerm / 2;
+    if (responds) holders.emplace_back(table_.delegations(session->id), session->id);
+  }
+  std::ranges::sort(holders, std::greater());
+  size_t left = std::min(table_.size() - wanted, kShedPerTickMax);
+  for (auto [delegations, session] : holders) {
+    size_t share = std::min(left, (delegations + 1) / 2);
+    table_.shed(session, share);
+    left -= share;
+  }
+}
+
+void LeaseService::publish() {
+  auto& contention = table_.contention();
+  statistics_.delegations.set(table_.index().delegations());
+  statistics_.contendedDirectories.set(contention.size());
+  statistics_.contentions.add(contention.onsets() -
+                              std::exchange(publishedOnsets_, contention.onsets()));
+  auto stalled = (clock_.stalled() - publishedStall_) / kj::MILLISECONDS;
+  publishedStall_ += stalled * kj::MILLISECONDS;
+  statistics_.stalledMilliseconds.set(statistics_.stalledMilliseconds.value() + stalled);
 }
 
 // ---- files that some write while others keep pages of them ----
@@ -227,23 +299,16 @@ bool LeaseService::fill(SessionId session, InodeId file, const Writers& writers)
 }
 
 kj::Promise<bool> LeaseService::wrote(SessionId by, InodeId file) {
-  const auto written = table_.clock();
-  auto latest = timer_.now() + options_.silenceMax;
-  bool any = !table_.fillers(by, file, UINT64_MAX).empty();
+  table_.revokePages(by, file);
+  auto pending = table_.pendingPages(by, file);
+  const bool any = pending.has_value();
   if (!any) opened(by, file);
-  for (;;) {
-    auto keepers = table_.fillers(by, file, written);
-    if (keepers.empty()) co_return any;
-    co_await insist(std::move(keepers), {}, latest);
+  for (; pending; pending = table_.pendingPages(by, file)) {
+    co_await answeredByOthers(*pending, by);
+    // A session that was awaited after a failover may have reclaimed pages.
+    if (pending->what == Kept::kEverything) table_.revokePages(by, file);
   }
-}
-
-void LeaseService::drop(SessionId session) {
-  table_.drop(session);
-  for (auto file = telling_.begin(); file != telling_.end();) {
-    file->second.erase(session);
-    file = file->second.empty() ? telling_.erase(file) : std::next(file);
-  }
+  co_return any;
 }
 
 void LeaseService::opened(SessionId writer, InodeId file) {
@@ -264,13 +329,16 @@ kj::Promise<void> LeaseService::writtenBack(SessionId writer, InodeId file,
       kj::throwFatalException(KJ_EXCEPTION(
           OVERLOADED, "timed out waiting for a client to flush a file", session->clientName));
     auto termEnds = session->lastRenewal + options_.clientTerm;
-    if (termEnds <= timer_.now())
+    if (termEnds <= clock_.now())
       evict_(session, "it is unresponsive, and other clients are waiting for its writes");
     KJ_IF_MAYBE (callback, session->callback) {
-      auto late = timer_.atTime(std::min(termEnds, deadline)).then([] { return false; });
+      auto late =
+          clock_.atTime(termEnds).exclusiveJoin(timer_.atTime(deadline)).then([] { return false; });
       if (co_await askWritten(*callback, file).exclusiveJoin(kj::mv(late))) co_return;
     }
-    co_await sessions_.changed().exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+    if (sessions_.find(writer) != session) co_return;
+    co_await recipients_[writer].changed.wait().exclusiveJoin(
+        timer_.afterDelay(options_.retryDelay));
   }
 }
 

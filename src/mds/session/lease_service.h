@@ -1,16 +1,21 @@
-// Before something is changed, the clients that keep it are asked to forget it. Whoever does not
-// answer is evicted. Owned by the MDS event loop.
+// Sends the recalls that LeaseTable queues, wakes the mutations that wait for them, and evicts
+// clients that do not answer. Owned by the MDS event loop.
 #pragma once
 
 #include <kj/timer.h>
 
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
+#include <string>
 #include <unordered_map>
 #include <vector>
 
+#include "mds/base/condition.h"
 #include "mds/base/options.h"
+#include "mds/base/statistics.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/session/lease_clock.h"
 #include "mds/session/lease_table.h"
@@ -24,27 +29,33 @@ class LeaseService {
 
   // `tasks` is outlived by all parts.
   LeaseService(SessionTable& sessions, OstTable& osts, kj::Timer& timer,
-               const ServerOptions& options, kj::TaskSet& tasks)
-      : sessions_(sessions), osts_(osts), timer_(timer), options_(options), tasks_(tasks) {}
+               const ServerOptions& options, Statistics& statistics, kj::TaskSet& tasks);
   void onSilence(Evict evict) { evict_ = std::move(evict); }
+  // Watches deadlines, contention and the size of the table, as long as the server runs.
+  kj::Promise<void> run();
 
-  // Whether a session may keep what it is told now: as LeaseTable has it, but nothing that it is
-  // just asked to forget. Its answer may come later, and does not mean this.
-  bool keepName(const Session& session, InodeId directory, const std::string& name);
-  bool keepNames(const Session& session, InodeId directory);
-  bool keepInode(const Session& session, InodeId directory, InodeId inode);
+  // See LeaseTable. A session that is ending is granted nothing.
+  bool keepName(const Session& session, InodeId directory, const std::string& name,
+                bool exists = true) {
+    return !session.ending && table_.keepName(session.id, directory, name, exists);
+  }
+  bool keepNames(const Session& session, InodeId directory) {
+    return !session.ending && table_.keepNames(session.id, directory);
+  }
+  bool keepInode(const Session& session, InodeId directory, InodeId inode, bool listed) {
+    return !session.ending && table_.keepInode(session.id, directory, inode, listed);
+  }
 
-  // What one change makes out of date. Until it goes nobody else is told that he may keep any of
-  // it: kept until the store has the change, and the change is not given up in between.
+  // What one mutation outdates. While the claim exists, no other session is granted any of it. Keep
+  // it until the store has the change.
   class Claim {
    public:
-    Claim(LeaseTable& table, SessionId by) : table_(table), by_(by) {}
-    Claim(LeaseService& leases, SessionId by) : Claim(leases.table_, by) {}
-    ~Claim() { table_.end(by_, outdated_); }
+    Claim(LeaseService& leases, SessionId by) : table_(leases.table_), mutation_{.by = by} {}
+    ~Claim() { table_.declare(mutation_, {}); }
     KJ_DISALLOW_COPY_AND_MOVE(Claim);
 
-    // True: nobody else keeps any of it. What is done in the same turn of the event loop can rely
-    // on that.
+    // Starts the recalls. True: no other session caches any of it. What is done in the same turn of
+    // the event loop can rely on that.
     bool covers(Outdated outdated);
     // The inode that loses a name by the change, if one does.
     InodeId going() const;
@@ -53,18 +64,16 @@ class LeaseService {
 
    private:
     friend class LeaseService;
-    bool free() const;
     LeaseTable& table_;
-    const SessionId by_;
-    Outdated outdated_;
+    LeaseTable::Mutation mutation_;
   };
 
-  // Resolves when the others have forgotten what the claim covers. False: they have not, because
-  // the session itself is asked for `file`, which its client can let go of only when this request
-  // is answered. It has to come again.
+  // Resolves when the others have forgotten what the claim covers. False: they have not, and `file`
+  // is being recalled from the session itself. Its client can release the file only when this
+  // request is answered, and then retries.
   kj::Promise<bool> recall(Claim& claim, InodeId file = kNoInode);
 
-  // Resolves when everybody has forgotten all that he kept.
+  // Resolves when all clients have dropped their caches.
   kj::Promise<void> recallAll();
 
   // ---- files that some write while others keep pages of them ----
@@ -90,38 +99,63 @@ class LeaseService {
   // ---- sessions ----
 
   // The clock of Session::lastRenewal, and of every deadline whose expiry evicts a client.
-  LeaseClock& clock() { return timer_; }
+  LeaseClock& clock() { return clock_; }
   // The session existed before this server led. It may cache anything until it reclaims.
   void awaitReclaim(SessionId session) { table_.awaitReclaim(session); }
   // At its first resumption. False: its whole cache will be recalled.
   bool reclaim(SessionId session, const Reclaim& held) { return table_.reclaim(session, held); }
   // It has a new connection, on which unanswered recalls are sent again.
-  void attached(const Session& /*session*/) {}
+  void attached(const Session& session);
   size_t delegations(SessionId session) const { return table_.delegations(session); }
   void drop(SessionId session);  // it has ended
   LeaseTable& table() { return table_; }
 
  private:
-  // One round: asks who is not being asked, evicts who has not answered until `latest`, or is
-  // silent, and waits until something has changed. Puts `latest` off for who cannot answer yet.
-  kj::Promise<void> insist(LeaseTable::Keepers keepers, const Outdated& outdated,
-                           kj::TimePoint& latest);
-  bool mayWaitForOst(const Session& session);
-  void ask(const std::shared_ptr<Session>& session, std::vector<Recall> recalls,
-           const Outdated& outdated);
+  // Further recalls for a client accumulate while it has this many calls to answer. They are sent
+  // with its next answer, or at the next tick, so that a slow recall does not hold them up for
+  // long.
+  static constexpr uint32_t kCallsInFlightMax = 2;
+  // Delegations that are recalled per tick while the table is nearly full.
+  static constexpr size_t kShedPerTickMax = 8192;
+
+  struct Recipient {
+    bool scheduled = false;  // for sendScheduled()
+    uint32_t calls = 0;      // unanswered, on the present connection
+    // The last time that it had to answer a recall while an OST was down. See isOverdue().
+    kj::TimePoint excusedAt = kj::origin<kj::TimePoint>();
+    Condition changed;  // it got a recall, answered one, reconnected or ended
+  };
+
+  kj::Promise<void> answeredByOthers(const Recall& recall, SessionId by);
+  void wake(const Recall& recall, std::optional<SessionId> last);
+  void schedule(SessionId session);
+  void sendScheduled();
+  // Null: recalls need not be sent to the session, because it has ended or is evicted.
+  std::shared_ptr<Session> findResponsive(SessionId id);
+  void sendQueued(const std::shared_ptr<Session>& session, uint32_t callsMax);
   kj::Promise<void> send(std::shared_ptr<Session> session, std::vector<Recall> recalls,
                          rpc::ClientCallback::Client callback);
-  kj::Promise<void> takeBack(std::shared_ptr<Session> session, Recall recall);
-  bool isAskedFor(InodeId file, const Claim& claim) const;
+  bool isAskedFor(InodeId file, const Claim& claim);
+  void checkDeadlines();
+  bool isOverdue(const Session& session, bool ostIsDown);
+  void shed();
+  void publish();
 
   SessionTable& sessions_;
   OstTable& osts_;
-  LeaseClock timer_;
+  kj::Timer& timer_;
+  LeaseClock clock_;
   const ServerOptions& options_;
+  Statistics& statistics_;
   kj::TaskSet& tasks_;
   Evict evict_;
   LeaseTable table_;
+  std::map<SessionId, Recipient> recipients_;
+  std::vector<SessionId> scheduled_;
+  std::map<Recall, std::map<SessionId, Condition>> waiting_;  // by the mutating session
   std::unordered_map<InodeId, std::set<SessionId>> telling_;  // writers
+  uint64_t publishedOnsets_ = 0;
+  kj::Duration publishedStall_ = 0 * kj::SECONDS;
 };
 
 }  // namespace trainfs::mds

@@ -7,278 +7,295 @@ namespace trainfs::mds {
 
 namespace {
 
-void add(std::vector<Recall>& recalls, Recall recall) {
-  if (std::ranges::find(recalls, recall) == recalls.end()) recalls.push_back(recall);
+Recall recallOfEverything() {
+  return {Kept::kEverything, kNoInode};
+}
+
+// Counts a recall. True: there were too many in a row.
+bool isTooOften(uint8_t& recallsInRow) {
+  if (recallsInRow < LeaseTable::kRecallsInRowMax) ++recallsInRow;
+  return recallsInRow == LeaseTable::kRecallsInRowMax;
 }
 
 }  // namespace
 
-// ---- what a session is told ----
+// ---- grants ----
 
-bool LeaseTable::keepName(SessionId session, InodeId directory, const std::string& name) {
-  auto* delegation = lendNames(session, directory, name);
-  if (delegation != nullptr) delegation->recalledNames.erase(name);
-  return delegation != nullptr;
+DelegationIndex::Delegation* LeaseTable::delegate(SessionId session, InodeId directory) {
+  if (markedByOthers(session, {Mark::kWhole, directory, {}}) ||
+      ledger_.owes(session, {Kept::kDirectory, directory}) ||
+      ledger_.owes(session, recallOfEverything()))
+    return nullptr;
+  if (size() >= sizeMax_ && index_.find(session, directory) == nullptr) return nullptr;
+  auto& delegation = index_.obtain(session, directory);
+  if (!inodeContention_.has(directory)) delegation.inodeRecalls = 0;
+  return &delegation;
+}
+
+// In a contended directory an existing name is still granted, by itself. That costs a recall only
+// if this very name changes, and a client that may not cache the new name of its own rename has to
+// invalidate all entries in its kernel.
+bool LeaseTable::keepName(SessionId session, InodeId directory, const std::string& name,
+                          bool exists) {
+  bool contended = nameContention_.has(directory);
+  nameContention_.noteUse(directory, session, false);
+  if (contended && !exists) return false;
+  if (markedByOthers(session, {Mark::kName, directory, name}) ||
+      markedByOthers(session, {Mark::kName, directory, {}}) ||
+      ledger_.owes(session, {Kept::kNames, directory, name}) ||
+      ledger_.owes(session, {Kept::kNames, directory}))
+    return false;
+  auto* delegation = delegate(session, directory);
+  if (delegation == nullptr) return false;
+  delegation->nameRecalls = 0;
+  index_.grantName(session, directory, name, contended);
+  return true;
 }
 
 bool LeaseTable::keepNames(SessionId session, InodeId directory) {
-  auto* delegation = lendNames(session, directory, {});
-  if (delegation != nullptr) delegation->recalledNames.clear();
-  return delegation != nullptr;
-}
-
-// `name` empty: any of it. Null: they are not lent.
-LeaseTable::Delegation* LeaseTable::lendNames(SessionId session, InodeId directory,
-                                              const std::string& name) {
-  if (changing(changingNames_, directory, {session, name})) return nullptr;
-  auto* delegation = delegate(session, directory);
-  if (delegation == nullptr || delegation->namesLeaving) return nullptr;
-  delegation->names = true;
-  delegation->nameRecallsInRow = 0;
-  return delegation;
-}
-
-bool LeaseTable::keepInode(SessionId session, InodeId directory, InodeId inode) {
-  if (changing(changingInodes_, inode, {session, {}})) return false;
-  if (isTakingBack(session, directory)) return false;
+  nameContention_.noteUse(directory, session, false);
+  if (nameContention_.has(directory) || markedByOthers(session, {Mark::kSomeName, directory, {}}) ||
+      ledger_.owesNames(session, directory))
+    return false;
   auto* delegation = delegate(session, directory);
   if (delegation == nullptr) return false;
-  delegation->newest = std::max(delegation->newest, inode);
-  delegation->recalled.erase(inode);
+  delegation->nameRecalls = 0;
+  index_.grantNames(session, directory);
   return true;
 }
 
-// What it keeps is still true: nobody else could change anything while it might keep anything.
-bool LeaseTable::reclaim(SessionId session, const Reclaim& reclaim) {
-  auto awaited = everything_.find(session);
-  if (awaited == everything_.end() || awaited->second != Until::kReclaimed) return false;
-  everything_.erase(awaited);
-  auto& own = bySession_[session];
-  for (auto [directory, newest] : reclaim.delegations)
-    if (own.insert(directory).second)
-      byDirectory_[directory].push_back({.session = session, .names = true, .newest = newest});
-  for (auto file : reclaim.filled) fillers_[file][session] = 0;  // before every write that waits
+// The delegation is made even if the inode is refused. A client caches the entry of a remote
+// directory, and only a recall of that directory's delegation invalidates it.
+bool LeaseTable::keepInode(SessionId session, InodeId directory, InodeId inode, bool listed) {
+  if (delegate(session, directory) == nullptr) return false;
+  nameContention_.noteUse(inode, session, false);
+  if (nameContention_.has(inode) || markedByOthers(session, {Mark::kInode, inode, {}}) ||
+      ledger_.owes(session, {Kept::kAttributes, inode}) ||
+      ledger_.owes(session, {Kept::kData, inode}))
+    return false;
+  bool contended = nameContention_.has(directory);
+  if (contended && listed) return index_.presumes(session, directory, inode);
+  index_.grantInode(session, directory, inode, contended || inodeContention_.has(directory));
   return true;
-}
-
-const LeaseTable::Delegation* LeaseTable::find(SessionId session, InodeId directory) const {
-  auto& delegations = of(directory);
-  auto at = std::ranges::find(delegations, session, &Delegation::session);
-  return at == delegations.end() ? nullptr : &*at;
-}
-
-LeaseTable::Delegation* LeaseTable::find(SessionId session, InodeId directory) {
-  return const_cast<Delegation*>(std::as_const(*this).find(session, directory));
-}
-
-bool LeaseTable::Delegation::keeps(InodeId inode, bool data) const {
-  if (inode > newest) return false;
-  auto found = recalled.find(inode);
-  return found == recalled.end() || (data && found->second == Kept::kAttributes);
-}
-
-LeaseTable::Delegation* LeaseTable::delegate(SessionId session, InodeId directory) {
-  auto* delegation = find(session, directory);
-  if (delegation == nullptr) {
-    bySession_[session].insert(directory);
-    delegation = &byDirectory_[directory].emplace_back(Delegation{.session = session});
-  }
-  if (delegation->leaving) return nullptr;
-  delegation->recallsInRow = 0;
-  return delegation;
 }
 
 bool LeaseTable::fill(SessionId session, InodeId file) {
-  if (changing(changingInodes_, file, {session, {}})) return false;
-  fillers_[file][session] = ++clock_;
+  if (markedByOthers(session, {Mark::kInode, file, {}})) return false;
+  fillers_[file].insert(session);
   return true;
 }
 
-LeaseTable::Keepers LeaseTable::fillers(SessionId by, InodeId file, uint64_t since) const {
-  Keepers fillers;
-  if (auto found = fillers_.find(file); found != fillers_.end())
-    for (auto [session, at] : found->second)
-      if (session != by && at <= since) fillers[session] = {{Kept::kData, file}};
-  for (auto [session, until] : everything_)
-    if (session != by) fillers[session] = {{Kept::kEverything, kNoInode}};
-  return fillers;
+// ---- what mutations are changing ----
+
+void LeaseTable::declare(Mutation& mutation, Outdated outdated) {
+  if (outdated == mutation.outdated) return;
+  admit(mutation, false);
+  markAll(mutation, false);
+  mutation.outdated = std::move(outdated);
+  markAll(mutation, true);
+  for (auto& name : mutation.outdated.names)
+    nameContention_.noteUse(name.directory, mutation.by, true);
 }
 
-void LeaseTable::forgetPages(SessionId session, InodeId file, uint64_t askedAt) {
-  auto found = fillers_.find(file);
-  if (found == fillers_.end()) return;
-  auto own = found->second.find(session);
-  if (own != found->second.end() && own->second <= askedAt) found->second.erase(own);
-  if (found->second.empty()) fillers_.erase(found);
+void LeaseTable::admit(Mutation& mutation, bool admitted) {
+  if (std::exchange(mutation.admitted, admitted) == admitted) return;
+  for (auto& name : mutation.outdated.names)
+    mark({Mark::kAdmitted, name.directory, {}}, mutation.by, admitted);
 }
 
-// ---- changes ----
-
-void LeaseTable::begin(SessionId by, const Outdated& outdated) {
-  for (auto& name : outdated.names)
-    changingNames_[name.directory].push_back({by, name.text, name.whole});
-  for (auto& changed : outdated.inodes) changingInodes_[changed.inode].push_back({by, {}});
-}
-
-void LeaseTable::end(SessionId by, const Outdated& outdated) {
-  for (auto& name : outdated.names)
-    unmark(changingNames_, name.directory, {by, name.text, name.whole});
-  for (auto& changed : outdated.inodes) {
-    unmark(changingInodes_, changed.inode, {by, {}});
-    if (!changed.goes) continue;
-    // Numbers of inodes are not used again: nothing has to be remembered of those that are gone.
-    for (auto directory : changed.directories)
-      if (auto found = byDirectory_.find(directory); found != byDirectory_.end())
-        for (auto& delegation : found->second) delegation.recalled.erase(changed.inode);
+void LeaseTable::markAll(const Mutation& mutation, bool set) {
+  for (auto& name : mutation.outdated.names) {
+    mark({Mark::kName, name.directory, name.text}, mutation.by, set);
+    mark({Mark::kSomeName, name.directory, {}}, mutation.by, set);
+    if (name.whole) mark({Mark::kWhole, name.directory, {}}, mutation.by, set);
   }
+  for (auto& changed : mutation.outdated.inodes)
+    mark({Mark::kInode, changed.inode, {}}, mutation.by, set);
 }
 
-void LeaseTable::unmark(Changers& changers, InodeId inode, const Changer& by) {
-  auto found = changers.find(inode);
-  auto at = std::ranges::find(found->second, by);
-  std::swap(*at, found->second.back());
-  found->second.pop_back();
-  if (found->second.empty()) changers.erase(found);
-}
-
-bool LeaseTable::changing(const Changers& changers, InodeId inode, const Changer& by) {
-  auto found = changers.find(inode);
-  return found != changers.end() && std::ranges::any_of(found->second, [&](auto& other) {
-           bool same = by.name.empty() || other.name.empty() || by.name == other.name;
-           return same && other.session != by.session;
-         });
-}
-
-// Afterwards its delegation may not cover any more what it does now.
-bool LeaseTable::isTakingBack(SessionId session, InodeId directory) const {
-  auto found = changingNames_.find(directory);
-  return found != changingNames_.end() && std::ranges::any_of(found->second, [&](auto& other) {
-           return other.whole && other.session != session;
-         });
-}
-
-bool LeaseTable::isChangingNames(SessionId session, InodeId directory) const {
-  auto found = changingNames_.find(directory);
-  return found != changingNames_.end() &&
-         std::ranges::find(found->second, session, &Changer::session) != found->second.end();
-}
-
-const LeaseTable::Delegations& LeaseTable::of(InodeId directory) const {
-  static const Delegations kNone;
-  auto found = byDirectory_.find(directory);
-  return found == byDirectory_.end() ? kNone : found->second;
-}
-
-LeaseTable::Keepers LeaseTable::keepers(SessionId by, const Outdated& outdated) const {
-  Keepers keepers;
-  if (outdated == Outdated{}) return keepers;
-  auto ask = [&](const Delegation& delegation, InodeId directory, Recall recall) {
-    if (delegation.leaving) recall = {Kept::kDirectory, directory};
-    add(keepers[delegation.session], recall);
-  };
-  for (auto& [directory, name, whole] : outdated.names) {
-    for (auto& delegation : of(directory))
-      if (delegation.session != by && (whole || delegation.keeps(name)))
-        ask(delegation, directory,
-            whole ? Recall{Kept::kDirectory, directory} : Recall{Kept::kNames, directory, name});
+void LeaseTable::mark(const MarkKey& key, SessionId by, bool set) {
+  if (set) {
+    ++marks_[key][by];
+    return;
   }
-  for (auto& [inode, directories, data, goes] : outdated.inodes)
-    for (auto directory : directories)
-      for (auto& delegation : of(directory))
-        if (delegation.session != by && delegation.keeps(inode, data))
-          ask(delegation, directory, {data ? Kept::kData : Kept::kAttributes, inode});
-  for (auto& changed : outdated.inodes)
-    if (changed.data)
-      for (auto& [session, recalls] : fillers(by, changed.inode, clock_))
-        add(keepers[session], recalls.front());
-  for (auto [session, until] : everything_)
-    if (session != by) keepers[session] = {{Kept::kEverything, kNoInode}};
-  return keepers;
+  auto found = marks_.find(key);
+  auto own = found->second.find(by);
+  if (--own->second == 0) found->second.erase(own);
+  if (found->second.empty()) marks_.erase(found);
 }
 
-std::vector<Recall> LeaseTable::forgot(SessionId session, const Recall& recall,
-                                       const std::vector<InodeId>& directories, uint64_t askedAt) {
-  if (recall.what == Kept::kData) forgetPages(session, recall.inode, askedAt);
-  if (recall.what == Kept::kEverything) everything_.erase(session);
-  if (recall.what == Kept::kDirectory) erase(session, recall.inode);
-  std::vector<Recall> more;
-  auto count = [&](InodeId directory, Delegation& delegation) {
-    bool often = ++delegation.recallsInRow >= kRecallsInRowMax;
-    if (delegation.leaving || !(often || delegation.recalled.size() > kRecalledMax)) return;
-    if (isChangingNames(session, directory)) return;
-    delegation.leaving = true;
-    more.push_back({Kept::kDirectory, directory});
-  };
-  if (recall.what == Kept::kNames)
-    if (auto* delegation = find(session, recall.inode)) more = forgotName(*delegation, recall);
-  if (recall.what == Kept::kAttributes || recall.what == Kept::kData)
-    for (auto directory : directories)
-      if (auto* delegation = find(session, directory);
-          delegation && delegation->keeps(recall.inode, recall.what == Kept::kData)) {
-        delegation->recalled[recall.inode] = recall.what;
-        count(directory, *delegation);
-      }
-  return more;
+bool LeaseTable::markedByOthers(SessionId session, const MarkKey& key) const {
+  auto found = marks_.find(key);
+  return found != marks_.end() && (found->second.size() > 1 || !found->second.contains(session));
 }
 
-std::vector<Recall> LeaseTable::forgotName(Delegation& delegation, const Recall& recall) {
-  if (recall.name.empty()) {
-    delegation.names = delegation.namesLeaving = false;
-    delegation.recalledNames.clear();
-    return {};
+bool LeaseTable::isAdmittedIn(SessionId session, InodeId directory) const {
+  auto found = marks_.find({Mark::kAdmitted, directory, {}});
+  return found != marks_.end() && found->second.contains(session);
+}
+
+// ---- recalls ----
+
+std::optional<Recall> LeaseTable::revoke(const Mutation& mutation) {
+  auto& [names, inodes] = mutation.outdated;
+  if (names.empty() && inodes.empty()) return std::nullopt;
+  revokeEverything(mutation.by);
+  // Until then the index is incomplete.
+  if (ledger_.othersOwe(mutation.by, recallOfEverything())) return recallOfEverything();
+  const auto before = ledger_.added();
+  for (auto& name : names) revokeName(mutation.by, name);
+  for (auto& changed : inodes) revokeInode(mutation.by, changed);
+  if (auto recalls = ledger_.added() - before; recalls != 0) {
+    // A change of owner has names in any number of directories. It counts for the first and last.
+    if (!names.empty()) nameContention_.noteRecalls(names.front().directory, mutation.by, recalls);
+    if (!names.empty() && names.back().directory != names.front().directory)
+      nameContention_.noteRecalls(names.back().directory, mutation.by, recalls);
   }
-  if (!delegation.names) return {};
-  delegation.recalledNames.insert(recall.name);
-  bool often = ++delegation.nameRecallsInRow >= kRecallsInRowMax ||
-               delegation.recalledNames.size() > kRecalledMax;
-  bool going = delegation.leaving || delegation.namesLeaving;
-  if (!often || going || isChangingNames(delegation.session, recall.inode)) return {};
-  delegation.namesLeaving = true;
-  return {{Kept::kNames, recall.inode}};
+  return pending(mutation);
 }
 
-bool LeaseTable::leaving(SessionId by, const Outdated& outdated) const {
-  return std::ranges::any_of(outdated.names, [&](auto& name) {
-    return isTakenBack(by, {Kept::kDirectory, name.directory});
+void LeaseTable::revokeEverything(SessionId by) {
+  std::erase_if(keepingEverything_, [&](SessionId session) {
+    if (session != by) ledger_.add(session, recallOfEverything());
+    return session != by;
   });
 }
 
-bool LeaseTable::isTakenBack(SessionId session, const Recall& recall) const {
-  auto* delegation = find(session, recall.inode);
-  if (delegation == nullptr) return false;
-  return recall.what == Kept::kNames ? delegation->namesLeaving : delegation->leaving;
+void LeaseTable::revokeName(SessionId by, const Outdated::Name& name) {
+  const auto directory = name.directory;
+  if (name.whole) {
+    for (auto session : index_.sessionsOf(directory))
+      if (session != by) revokeDirectory(session, directory);
+    return;
+  }
+  const Recall all{Kept::kNames, directory}, one{Kept::kNames, directory, name.text};
+  if (name.text.empty()) {
+    for (auto session : index_.takeNames(by, directory)) ledger_.add(session, all);
+    return;
+  }
+  auto cachers = index_.takeName(by, directory, name.text);
+  for (auto session : cachers.tracked) ledger_.add(session, one);
+  bool contended = nameContention_.has(directory);
+  for (auto session : cachers.presumed) {
+    bool often = isTooOften(index_.find(session, directory)->nameRecalls);
+    bool takeAll = (often || contended) && !isAdmittedIn(session, directory);
+    if (takeAll) index_.clearNames(session, directory);
+    ledger_.add(session, takeAll ? all : one);
+  }
 }
 
-void LeaseTable::erase(SessionId session, InodeId directory) {
-  auto found = byDirectory_.find(directory);
-  if (found == byDirectory_.end()) return;
-  std::erase_if(found->second, [&](auto& each) { return each.session == session; });
-  if (found->second.empty()) byDirectory_.erase(found);
-  if (auto own = bySession_.find(session); own != bySession_.end()) own->second.erase(directory);
+void LeaseTable::revokeInode(SessionId by, const Outdated::Changed& changed) {
+  const Recall recall{changed.data ? Kept::kData : Kept::kAttributes, changed.inode};
+  for (auto directory : changed.directories) {
+    auto cachers = index_.takeInode(by, directory, changed.inode, changed.data);
+    for (auto session : cachers.tracked) ledger_.add(session, recall);
+    for (auto session : cachers.presumed) {
+      ledger_.add(session, recall);
+      if (isTooOften(index_.find(session, directory)->inodeRecalls) &&
+          !isAdmittedIn(session, directory))
+        revokeDirectory(session, directory);
+    }
+    if (!cachers.presumed.empty())
+      inodeContention_.noteRecalls(directory, by, cachers.presumed.size());
+  }
+  if (changed.data) revokePages(by, changed.inode);
 }
 
-void LeaseTable::forgetDirectory(InodeId directory) {
-  auto gone = byDirectory_.extract(directory);
-  if (gone.empty()) return;
-  for (auto& delegation : gone.mapped()) bySession_[delegation.session].erase(directory);
+void LeaseTable::revokeDirectory(SessionId session, InodeId directory) {
+  index_.erase(session, directory);
+  ledger_.add(session, {Kept::kDirectory, directory});
+}
+
+void LeaseTable::revokePages(SessionId by, InodeId file) {
+  revokeEverything(by);
+  auto found = fillers_.find(file);
+  if (found == fillers_.end()) return;
+  std::erase_if(found->second, [&](SessionId session) {
+    if (session != by) ledger_.add(session, {Kept::kData, file});
+    return session != by;
+  });
+  if (found->second.empty()) fillers_.erase(found);
+}
+
+std::optional<Recall> LeaseTable::pendingPages(SessionId by, InodeId file) const {
+  for (auto& recall : {recallOfEverything(), Recall{Kept::kData, file}})
+    if (ledger_.othersOwe(by, recall)) return recall;
+  return std::nullopt;
+}
+
+std::optional<Recall> LeaseTable::pending(const Mutation& mutation) const {
+  if (ledger_.empty()) return std::nullopt;
+  std::optional<Recall> found;
+  auto owed = [&](Recall recall) {
+    if (ledger_.othersOwe(mutation.by, recall)) found = std::move(recall);
+    return found.has_value();
+  };
+  for (auto& [directory, name, whole] : mutation.outdated.names) {
+    if (name.empty()) found = ledger_.namesOthersOwe(mutation.by, directory);
+    if (found || owed({Kept::kDirectory, directory}) || owed({Kept::kNames, directory}) ||
+        owed({Kept::kNames, directory, name}))
+      return found;
+  }
+  for (auto& changed : mutation.outdated.inodes) {
+    if (owed({Kept::kData, changed.inode}) || owed({Kept::kAttributes, changed.inode}))
+      return found;
+    for (auto directory : changed.directories)
+      if (owed({Kept::kDirectory, directory})) return found;
+  }
+  return found;
+}
+
+bool LeaseTable::isLosingDirectory(const Mutation& mutation) const {
+  return std::ranges::any_of(mutation.outdated.names, [&](auto& name) {
+    return ledger_.owes(mutation.by, {Kept::kDirectory, name.directory});
+  });
+}
+
+// ---- sessions and directories ----
+
+void LeaseTable::mayKeepEverything(SessionId session) {
+  keepingEverything_.insert(session);
+  reclaiming_.erase(session);
+}
+
+void LeaseTable::awaitReclaim(SessionId session) {
+  keepingEverything_.insert(session);
+  reclaiming_.insert(session);
+}
+
+// What it caches is still valid: no other session could change anything while it was awaited.
+bool LeaseTable::reclaim(SessionId session, const Reclaim& reclaim) {
+  if (reclaiming_.erase(session) == 0 || size() + reclaim.delegations.size() > sizeMax_)
+    return false;
+  for (auto [directory, newest] : reclaim.delegations) {
+    index_.obtain(session, directory);
+    index_.grantAll(session, directory, newest);
+  }
+  for (auto file : reclaim.filled) fillers_[file].insert(session);
+  keepingEverything_.erase(session);
+  ledger_.answered(session, recallOfEverything());
+  return true;
 }
 
 void LeaseTable::drop(SessionId session) {
-  everything_.erase(session);
+  keepingEverything_.erase(session);
+  reclaiming_.erase(session);
   for (auto file = fillers_.begin(); file != fillers_.end();) {
     file->second.erase(session);
     file = file->second.empty() ? fillers_.erase(file) : std::next(file);
   }
-  auto own = bySession_.find(session);
-  if (own == bySession_.end()) return;
-  auto directories = std::move(own->second);
-  bySession_.erase(own);
-  for (auto directory : directories) erase(session, directory);
+  index_.eraseSession(session);
+  ledger_.drop(session);
 }
 
-size_t LeaseTable::delegations(SessionId session) const {
-  auto own = bySession_.find(session);
-  return own == bySession_.end() ? 0 : own->second.size();
+void LeaseTable::shed(SessionId session, size_t most) {
+  for (auto directory : index_.directoriesOf(session, most))
+    if (!isAdmittedIn(session, directory)) revokeDirectory(session, directory);
+}
+
+void LeaseTable::endPeriod() {
+  nameContention_.endPeriod();
+  inodeContention_.endPeriod();
 }
 
 }  // namespace trainfs::mds

@@ -1,17 +1,22 @@
-// Who may keep what he was told, so that nobody relies on anything that is older than a completed
-// change. No network, no clock, no store. Owned by the MDS event loop.
+// Decides what a client may cache and what must be recalled from whom before a mutation, so that no
+// cache is older than a completed mutation. No network, no clock, no store. Owned by the MDS event
+// loop. docs/design/caching.md explains the design.
 //
-// Who looks into a directory gets a delegation of it: he may keep its names, absent ones included,
-// and attributes, layout and data of the inodes that have them. Others change little of most
-// directories, so a delegation remembers what was recalled of it, not what is kept.
+// A recalled item moves from the DelegationIndex to the RecallLedger at once, and leaves the ledger
+// with the client's answer. Later mutations of the item find nobody in the index and only wait.
 #pragma once
 
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
+#include <tuple>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
+#include "mds/session/contention.h"
+#include "mds/session/delegation_index.h"
+#include "mds/session/recall_ledger.h"
 #include "trainfs/protocol/recall.h"
 #include "trainfs/protocol/reclaim.h"
 #include "trainfs/types.h"
@@ -40,103 +45,107 @@ struct Outdated {
 
 class LeaseTable {
  public:
-  // Recalls of one directory, without a look into it between them, after which all of it is taken
-  // back at once, or all of its names; and how many of either a delegation remembers as recalled.
+  // After this many recalls of presumed items, with no use of the directory in between, a session
+  // loses all its names there, or the whole delegation.
   static constexpr uint32_t kRecallsInRowMax = 32;
-  static constexpr size_t kRecalledMax = 4096;
 
-  // ---- what a session is told ----
+  // `sizeMax`: see size(). At the limit no further directory is delegated.
+  explicit LeaseTable(size_t sizeMax = SIZE_MAX, size_t trackedMax = DelegationIndex::kTrackedMax)
+      : sizeMax_(sizeMax), index_(trackedMax) {}
 
-  // Whether it may keep what it is told now. To be asked in the turn of the event loop in which the
-  // store is read: what others are changing, or are about to, is not kept.
-  bool keepName(SessionId session, InodeId directory, const std::string& name);
+  // ---- grants ----
+
+  // Whether the session may cache what it is told now. Call them in the turn of the event loop that
+  // reads the store. They refuse what another session is changing. They also refuse what is being
+  // recalled from this session, because its answer would seem to cover the new grant too.
+  bool keepName(SessionId session, InodeId directory, const std::string& name, bool exists = true);
   bool keepNames(SessionId session, InodeId directory);
-  bool keepInode(SessionId session, InodeId directory, InodeId inode);
-  // It may keep anything, until it has forgotten everything.
-  void mayKeepEverything(SessionId session) { everything_[session] = Until::kForgotten; }
-  // It existed before this run of the server: the same, or until it says what it keeps.
-  void awaitReclaim(SessionId session) { everything_[session] = Until::kReclaimed; }
-  // Before it is told anything in this run of the server. False: it has to forget everything.
-  bool reclaim(SessionId session, const Reclaim& reclaim);
-
-  // Whether it may keep pages of a file although others write that: who do so tell when they have.
+  // `listed`: the client did not ask for this inode, but for a page of the directory.
+  bool keepInode(SessionId session, InodeId directory, InodeId inode, bool listed = false);
+  // Whether it may cache pages of a file that others write. The writers announce each write.
   bool fill(SessionId session, InodeId file);
-  // Grows with each page that is kept.
-  uint64_t clock() const { return clock_; }
 
-  // ---- changes ----
+  // ---- mutations ----
 
-  // From begin() to end(), which is when the store has the change, nobody but `by` gets to keep any
-  // of it.
-  void begin(SessionId by, const Outdated& outdated);
-  void end(SessionId by, const Outdated& outdated);
-  // Who else keeps any of it, and what he has to forget first.
-  using Keepers = std::map<SessionId, std::vector<Recall>>;
-  Keepers keepers(SessionId by, const Outdated& outdated) const;
-  // Who else has kept pages of the file since that time of the clock, or before.
-  Keepers fillers(SessionId by, InodeId file, uint64_t since) const;
-  // The session has forgotten what it was asked to, at that time of the clock. `directories`: those
-  // that name the inode.
-  // Returns what is to be recalled from it besides: a directory that others change all the time, or
-  // its names.
-  std::vector<Recall> forgot(SessionId session, const Recall& recall,
-                             const std::vector<InodeId>& directories,
-                             uint64_t askedAt = UINT64_MAX);
-  // A directory in which `by` changes names is being taken back from it: not before that is over,
-  // or it would keep there what it is not known to keep.
-  bool leaving(SessionId by, const Outdated& outdated) const;
-  // What forgot() returned is still to be recalled.
-  bool isTakenBack(SessionId session, const Recall& recall) const;
+  struct Mutation {
+    SessionId by;
+    Outdated outdated = {};
+    bool admitted = false;  // it waits for nothing and goes into the log
+  };
+  // Other sessions are granted nothing that a mutation outdates. An empty `outdated` ends that,
+  // when the store has the change.
+  void declare(Mutation& mutation, Outdated outdated);
+  void admit(Mutation& mutation, bool admitted);
+  // Queues the recalls that the mutation needs. Returns one that another session has yet to answer.
+  // Call it again after that one, until it returns nothing.
+  std::optional<Recall> revoke(const Mutation& mutation);
+  // A directory whose names the mutation changes is being recalled from the mutating session. The
+  // mutation has to wait for the answer: it could move a cached inode out of that delegation.
+  bool isLosingDirectory(const Mutation& mutation) const;
+  // Before the command that creates the inode is logged.
+  void noteNew(SessionId by, InodeId directory, InodeId inode) {
+    index_.noteNew(by, directory, inode);
+  }
 
-  // It is gone, and with it what anybody keeps of it: numbers of inodes are not used again.
-  void forgetDirectory(InodeId directory);
+  // Queues recalls of the pages that other sessions have filled.
+  void revokePages(SessionId by, InodeId file);
+  // A recall that covers pages of the file and that another session has yet to answer.
+  std::optional<Recall> pendingPages(SessionId by, InodeId file) const;
+
+  // ---- sessions and directories ----
+
+  // The session may cache anything, until `everything` has been recalled from it.
+  void mayKeepEverything(SessionId session);
+  // The same for a session of an earlier leader, which can avoid that recall with reclaim().
+  void awaitReclaim(SessionId session);
+  // Before the session is granted anything by this leader. False: it has to forget everything.
+  bool reclaim(SessionId session, const Reclaim& reclaim);
   void drop(SessionId session);  // it has ended
-  size_t delegations(SessionId session) const;
+  // It was removed. Inode numbers are not reused.
+  void forgetDirectory(InodeId directory) { index_.eraseDirectory(directory); }
+  // Recalls up to `most` delegations from the session, to free memory.
+  void shed(SessionId session, size_t most);
+  // Ends a period of Contention.
+  void endPeriod();
+
+  // Delegations plus delegated directories: each takes about the same memory.
+  size_t size() const { return index_.delegations() + index_.directories(); }
+  size_t delegations(SessionId session) const { return index_.delegations(session); }
+  const DelegationIndex& index() const { return index_; }
+  const Contention& contention() const { return nameContention_; }
+  RecallLedger& ledger() { return ledger_; }
 
  private:
-  enum class Until : uint8_t { kForgotten, kReclaimed };
-  struct Delegation {
-    SessionId session;
-    bool names = false;
-    bool leaving = false;       // all of it is being taken back: nothing more is kept
-    bool namesLeaving = false;  // its names are: no more of them are kept
-    InodeId newest;             // of those told: what is newer cannot be kept
-    uint32_t recallsInRow = 0;
-    uint32_t nameRecallsInRow = 0;
-    std::unordered_map<InodeId, Kept> recalled;  // and not told again: kAttributes, kData
-    std::unordered_set<std::string> recalledNames;
-    bool keeps(InodeId inode, bool data) const;
-    bool keeps(const std::string& name) const { return names && !recalledNames.contains(name); }
+  enum class Mark : uint8_t {
+    kName,      // an empty one: all names
+    kSomeName,  // of the directory
+    kWhole,
+    kInode,
+    kAdmitted,  // a mutation of names in the directory
   };
-  using Delegations = std::vector<Delegation>;
-  struct Changer {
-    SessionId session;
-    std::string name;    // in the directory; empty: any, or the inode itself
-    bool whole = false;  // of a directory: all that is kept by its delegation
-    friend bool operator==(const Changer&, const Changer&) = default;
-  };
-  using Changers = std::unordered_map<InodeId, std::vector<Changer>>;
+  using MarkKey = std::tuple<Mark, InodeId, std::string>;
 
-  Delegation* find(SessionId session, InodeId directory);
-  const Delegation* find(SessionId session, InodeId directory) const;
-  Delegation* delegate(SessionId session, InodeId directory);  // null: it is being taken back
-  void erase(SessionId session, InodeId directory);
-  void forgetPages(SessionId session, InodeId file, uint64_t askedAt);
-  Delegation* lendNames(SessionId session, InodeId directory, const std::string& name);
-  std::vector<Recall> forgotName(Delegation& delegation, const Recall& recall);
-  const Delegations& of(InodeId directory) const;
-  static void unmark(Changers& changers, InodeId inode, const Changer& by);
-  // Somebody else changes what `by` asks for.
-  static bool changing(const Changers& changers, InodeId inode, const Changer& by);
-  bool isTakingBack(SessionId session, InodeId directory) const;
-  bool isChangingNames(SessionId session, InodeId directory) const;
+  void mark(const MarkKey& key, SessionId by, bool set);
+  void markAll(const Mutation& mutation, bool set);
+  bool markedByOthers(SessionId session, const MarkKey& key) const;
+  bool isAdmittedIn(SessionId session, InodeId directory) const;
+  // Null: nothing of the directory can be granted to the session now.
+  DelegationIndex::Delegation* delegate(SessionId session, InodeId directory);
+  void revokeEverything(SessionId by);
+  void revokeName(SessionId by, const Outdated::Name& name);
+  void revokeInode(SessionId by, const Outdated::Changed& changed);
+  void revokeDirectory(SessionId session, InodeId directory);
+  std::optional<Recall> pending(const Mutation& mutation) const;
 
-  std::unordered_map<InodeId, Delegations> byDirectory_;
-  std::map<SessionId, std::unordered_set<InodeId>> bySession_;
-  std::map<SessionId, Until> everything_;
-  std::unordered_map<InodeId, std::map<SessionId, uint64_t>> fillers_;
-  uint64_t clock_ = 0;
-  Changers changingNames_, changingInodes_;
+  const size_t sizeMax_;
+  DelegationIndex index_;
+  RecallLedger ledger_;
+  // Contended entries suspend the delegation. Contended inodes only make it track what it grants.
+  Contention nameContention_, inodeContention_;
+  std::map<MarkKey, std::map<SessionId, uint32_t>> marks_;  // counts mutations
+  std::set<SessionId> keepingEverything_;                   // and not in the ledger yet
+  std::set<SessionId> reclaiming_;
+  std::unordered_map<InodeId, std::set<SessionId>> fillers_;
 };
 
 }  // namespace trainfs::mds

@@ -1,5 +1,8 @@
 #include "mds/session/names_in_flight.h"
 
+#include <algorithm>
+#include <iterator>
+
 namespace trainfs::mds {
 
 namespace {
@@ -9,33 +12,45 @@ std::string keyOf(InodeId parent, std::string_view name) {
   return key.append(name);
 }
 
-template <typename Counts, typename Key>
-void drop(Counts& counts, const Key& key) {
-  auto found = counts.find(key);
-  if (--found->second == 0) counts.erase(found);
-}
-
 }  // namespace
 
-NamesInFlight::Hold::~Hold() {
-  if (!counts_) return;
-  for (auto& name : names_) drop(counts_->names, name);
-  for (auto& inode : doomed_) drop(counts_->doomed, inode);
-  if (!names_.empty() || !doomed_.empty()) counts_->changed.notify();
+void NamesInFlight::Hold::name(InodeId parent, std::string_view name) {
+  auto key = keyOf(parent, name);
+  auto& queue = state_->names[key];
+  if (!places_.empty() && places_.back().queue == &queue) return;  // a rename to the same name
+  queue.emplace_back();
+  places_.push_back({std::move(key), &queue, std::prev(queue.end())});
 }
 
-void NamesInFlight::Hold::name(InodeId parent, std::string_view name) {
-  names_.push_back(keyOf(parent, name));
-  ++counts_->names[names_.back()];
+bool NamesInFlight::Hold::isFirst() const {
+  return std::ranges::all_of(places_, [](auto& place) { return place.at == place.queue->begin(); });
+}
+
+kj::Promise<void> NamesInFlight::Hold::untilFirst() {
+  for (auto& place : places_)
+    if (place.at != place.queue->begin()) co_await place.at->wait();
 }
 
 void NamesInFlight::Hold::doom(InodeId inode) {
   doomed_.push_back(inode);
-  ++counts_->doomed[inode];
+  ++state_->doomed[inode].holds;
 }
 
-bool NamesInFlight::has(InodeId parent, std::string_view name) const {
-  return counts_->names.contains(keyOf(parent, name));
+void NamesInFlight::Hold::release() {
+  for (auto& [key, queue, at] : std::exchange(places_, {})) {
+    bool wasFirst = at == queue->begin();
+    queue->erase(at);
+    if (queue->empty())
+      state_->names.erase(key);
+    else if (wasFirst)
+      queue->front().notify();
+  }
+  for (auto inode : std::exchange(doomed_, {})) {
+    auto found = state_->doomed.find(inode);
+    if (--found->second.holds != 0) continue;
+    found->second.released.notify();
+    state_->doomed.erase(found);
+  }
 }
 
 }  // namespace trainfs::mds

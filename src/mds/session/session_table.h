@@ -47,14 +47,6 @@ struct Session {
   bool reconciling = false;     // the store with what it says it has open
   kj::Maybe<rpc::ClientCallback::Client> callback;  // there while connected
 
-  // What it is asked to forget, and has not yet. LeaseService's.
-  struct Asked {
-    uint64_t attachment = 0;           // over which it was asked last
-    std::vector<InodeId> directories;  // that name the inode
-    uint64_t at = 0;                   // LeaseTable::clock
-  };
-  std::map<Recall, Asked> asked;
-
   uint32_t requestsInFlight = 0;
   bool pushingMap = false;
 

@@ -229,18 +229,22 @@ TEST_CASE("a file that another client writes is not kept, until nobody writes it
 
 TEST_CASE("a client that has to give a file up is not kept waiting for it") {
   TwoClients t;
-  t.a.notes->answers = false;
+  t.a.notes->answers = t.b.notes->answers = false;
   auto opening = t.b.opening(t.file, true);
   t.fixture.until([&] { return !t.a.notes->recalls.empty(); });
   CHECK(t.a.openFile(t.file, true) == EINPROGRESS);
   CHECK(t.a.truncate(t.file, 0) == EINPROGRESS);
-  CHECK(t.waits(opening));
-  t.a.notes->release();
-  CHECK(opening.wait(t.fixture.io.waitScope) == 0);
+  CHECK(opening.wait(t.fixture.io.waitScope) == EINPROGRESS);  // the file is recalled from both
+  t.fixture.until([&] {
+    t.a.notes->release();
+    t.b.notes->release();
+    return t.fixture.server->core().leases.table().ledger().empty();
+  });
+  CHECK(t.b.openFile(t.file, true) == 0);
   CHECK(t.a.openFile(t.file, true) == 0);
 }
 
-// The answer to the recall of the directory makes that of the file needless, and comes first.
+// The recall of the directory is answered before the earlier one of the file.
 TEST_CASE("what a client is told while it is asked to forget it, it may not keep") {
   TwoClients t;
   Client c(t.fixture, "c");
@@ -262,12 +266,11 @@ TEST_CASE("what a client is told while it is asked to forget it, it may not keep
   t.fixture.until([&] { return t.a.notes->held.size() == 2; });
   t.a.notes->held[1]->fulfill();
   owned.wait(t.fixture.io.waitScope);
-  changed.wait(t.fixture.io.waitScope);
 
   bool kept = t.leaseOf(t.a) != 0;
   t.a.notes->answers = true;
   t.a.notes->release();
-  t.fixture.settle();
+  changed.wait(t.fixture.io.waitScope);
   t.a.notes->recalls.clear();
   setting(c, t.file, kSetMode).wait(t.fixture.io.waitScope);
   CHECK(t.a.notes->recalls.size() == (kept ? 1 : 0));

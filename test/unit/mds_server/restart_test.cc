@@ -129,13 +129,14 @@ TEST_CASE("after a restart the first change waits for the term of a client that 
   Fixture fixture;
   Client a(fixture, "a"), b(fixture, "b");
   a.open();
+  a.create("f");
   fixture.restart();
   b.open();
   auto unlinking = b.unlinking("f");
   fixture.advance(9 * kj::SECONDS);
   CHECK(!unlinking.poll(fixture.io.waitScope));
   fixture.advance(2 * kj::SECONDS);
-  CHECK(unlinking.wait(fixture.io.waitScope) == ENOENT);
+  CHECK(unlinking.wait(fixture.io.waitScope) == 0);
   a.resume({});
   CHECK(a.error == ESTALE);
 }

@@ -58,7 +58,7 @@ TEST_CASE("an OST that cannot be reached is waited for until its lease is over")
   REQUIRE(ost.registerOst() == 0);
   Client a(fixture, "a"), b(fixture, "b");
   a.open();
-  a.lookup("f");
+  a.create("f");
   a.disconnect();
   fixture.advance(8 * kj::SECONDS);
   ost.renew();
@@ -68,7 +68,7 @@ TEST_CASE("an OST that cannot be reached is waited for until its lease is over")
   fixture.advance(9 * kj::SECONDS);  // a's term is over, the OST's is not
   CHECK(!unlinking.poll(fixture.io.waitScope));
   fixture.advance(2 * kj::SECONDS);
-  CHECK(unlinking.wait(fixture.io.waitScope) == ENOENT);
+  CHECK(unlinking.wait(fixture.io.waitScope) == 0);
 }
 
 TEST_CASE("a client whose connection is lost is evicted after its silence") {
