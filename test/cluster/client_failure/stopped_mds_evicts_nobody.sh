@@ -1,0 +1,22 @@
+# Time in which the MDS is stopped does not count against a client that has a recall to answer.
+# Full only: it waits for longer than a lease duration.
+. "$ROOT/test/cluster/lib.sh"
+other=$WORK/other
+start_cluster 1 "$mnt" "$other"
+[ ! -e "$mnt/new" ] || fail "it exists already"
+
+client=$(awk '{ print $1 }' "$cluster/run/client0")
+at_exit+=("kill -CONT $client")
+kill -STOP "$client"
+until_true 30 stands_still "$client"
+mkdir "$other/new" &
+mkdir=$!
+sleep 0.5 # The test also passes if the recall is not sent by then.
+freeze mds0
+sleep 12
+thaw
+sleep 1
+kill -CONT "$client"
+wait "$mkdir" || fail "mkdir failed"
+[ -d "$mnt/new" ] || fail "the first mount does not see the new directory"
+! grep "is evicted" "$cluster/log/mds0.log" || fail "a client was evicted"
