@@ -27,7 +27,7 @@ constexpr size_t kTargetsMax = 64;
 struct Config {
   std::string listen = fmt::format("*:{}", kDefaultMdsPort), advertise;
   uint32_t clientTermSeconds = 10, ostTermSeconds = 10, silenceSeconds = 60;
-  uint32_t connectionsMax = 0, sessionsMax = 4096;
+  uint32_t connectionsMax = 0, sessionsMax = 65536;
   uint32_t delegationThousands = 8000;
   uint32_t mapGigabytes = 1024;
   uint32_t reserveMegabytes = 64;
@@ -59,7 +59,7 @@ void declare(ProgramOptions& options, Config& config) {
               "maximum number of connections of clients and OSSs per MDT (0: as many as the limit "
               "on open files allows)",
               0, 1 << 20);
-  options.add("max-clients", config.sessionsMax, "maximum number of client sessions", 1, 65536);
+  options.add("max-clients", config.sessionsMax, "maximum number of client sessions", 1, 1 << 20);
   options.add("max-delegations", config.delegationThousands,
               "maximum number of directory delegations per MDT, in thousands", 1, 1000000);
   options.add("map-size", config.mapGigabytes,

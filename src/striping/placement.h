@@ -25,25 +25,44 @@ inline constexpr uint64_t kImbalancePercent = 17;
 // Either way an OST gets no new objects unless asked for by name.
 bool lacksBytes(const OstSpace& ost);   // less than 1 % and less than 1 GiB available
 bool lacksInodes(const OstSpace& ost);  // less than 1 % and less than 65,536 free
+// The OST may get new objects without being asked for by name.
+bool isUsable(const OstSpace& ost);
 
-// Chains for one component. `turn` makes consecutive files start at different OSTs (round robin, as
-// long as the OSTs are about equally full; otherwise weighted by free space, derived from `turn`
-// alone). OSTs that are not eligible, lack bytes or inodes, of which nothing is known, or that are
-// inactive are passed over unless asked for by name. stripeCountAll means every usable OST, and a
-// count above the number of usable OSTs means all. Errors: ENOSPC (no usable OST), EINVAL (a named
-// OST does not exist, or stripeOffset names none).
-Result<std::vector<ChainId>> chooseChains(const Component& component,
-                                          const std::vector<OstSpace>& osts, uint64_t turn,
-                                          uint64_t imbalancePercent = kImbalancePercent);
+// Chooses among a fixed set of OSTs. Construction sorts them; after that the cost of a choice
+// depends on its number of stripes, not on the number of OSTs.
+class Placer {
+ public:
+  explicit Placer(const std::vector<OstSpace>& osts, uint64_t imbalancePercent = kImbalancePercent);
 
-// Whether any eligible OST is active.
-bool anyServes(const std::vector<OstSpace>& osts);
+  // Chains for one component. `turn` makes consecutive files start at different OSTs (round robin,
+  // as long as the OSTs are about equally full; otherwise weighted by free space, derived from
+  // `turn` alone). OSTs that are not eligible, lack bytes or inodes, of which nothing is known, or
+  // that are inactive are passed over unless asked for by name. stripeCountAll means every usable
+  // OST, and a count above the number of usable OSTs means all. Errors: ENOSPC (no usable OST),
+  // EINVAL (a named OST does not exist, or stripeOffset names none).
+  Result<std::vector<ChainId>> chooseChains(const Component& component, uint64_t turn) const;
 
-// The layout with its first component instantiated; later ones stay empty. With no eligible OST
-// active the layout is returned as it is, so that files can be created and get their chains at the
-// first write; so is one that begins on the MDT.
-Result<Layout> place(Layout layout, const std::vector<OstSpace>& osts, uint64_t turn,
-                     uint64_t imbalancePercent = kImbalancePercent);
+  // Whether any eligible OST is active.
+  bool anyServes() const { return anyServes_; }
+
+  // The layout with its first component instantiated; later ones stay empty. With no eligible OST
+  // active the layout is returned as it is, so that files can be created and get their chains at
+  // the first write; so is one that begins on the MDT.
+  Result<Layout> place(Layout layout, uint64_t turn) const;
+
+ private:
+  std::vector<ChainId> following(size_t start, size_t count) const;
+  std::vector<ChainId> weighted(size_t count, uint64_t turn) const;
+
+  std::vector<uint32_t> known_, usable_;  // ascending indexes
+  // usable_[i] owns the lottery tickets from firstTickets_[i] to before firstTickets_[i + 1].
+  std::vector<uint64_t> firstTickets_{0};
+  bool balanced_ = true;
+  bool anyServes_ = false;
+};
+
+// Placer::place() for a single layout.
+Result<Layout> place(Layout layout, const std::vector<OstSpace>& osts, uint64_t turn);
 
 // Gives the component its chains; no object exists yet.
 void setChains(Component& component, std::vector<ChainId> chains);

@@ -1,6 +1,7 @@
 #include "mds/cluster/choices.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "mds/model/records.h"
 #include "mds/namespace/inode_numbers.h"
@@ -51,27 +52,29 @@ void Choices::skipInodes(InodeId next) {
 Result<Layout> Choices::place(const Layout& layout) {
   if (osts_.settling()) return striping::place(layout, {}, turn_);
   auto pool = layout.components.empty() ? std::string() : layout.components[0].pool;
-  auto placed = striping::place(layout, candidates(pool), turn_++, imbalancePercent());
+  auto placed = placerFor(pool).place(layout, turn_++);
   if (!placed && placed.error() == Errno(ENOSPC)) return layout;
   return placed;
 }
 
 Result<std::vector<ChainId>> Choices::chains(const Component& component) {
-  return striping::chooseChains(component, candidates(component.pool), turn_++, imbalancePercent());
+  return placerFor(component.pool).chooseChains(component, turn_++);
 }
 
 bool Choices::mustWait(const Component& component) const {
-  return osts_.settling() || !striping::anyServes(candidates(component.pool));
+  return osts_.settling() || !placerFor(component.pool).anyServes();
 }
 
-uint64_t Choices::imbalancePercent() const {
-  return osts_.config().valueOf(kQosThreshold, striping::kImbalancePercent);
-}
-
-std::vector<striping::OstSpace> Choices::candidates(const std::string& pool) const {
+const striping::Placer& Choices::placerFor(const std::string& pool) const {
+  if (std::exchange(placersVersion_, osts_.spaceVersion()) != osts_.spaceVersion())
+    placers_.clear();
+  auto& config = osts_.config();
+  std::string name = striping::findPool(config.pools, pool) != nullptr ? pool : "";
+  if (auto found = placers_.find(name); found != placers_.end()) return found->second;
   auto osts = osts_.space();
-  if (!pool.empty()) striping::keepToPool(osts, osts_.config().pools, pool);
-  return osts;
+  striping::keepToPool(osts, config.pools, name);
+  auto imbalancePercent = config.valueOf(kQosThreshold, striping::kImbalancePercent);
+  return placers_.try_emplace(name, osts, imbalancePercent).first->second;
 }
 
 }  // namespace trainfs::mds

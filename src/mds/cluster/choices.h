@@ -3,6 +3,8 @@
 #pragma once
 
 #include <functional>
+#include <map>
+#include <string>
 
 #include "mds/cluster/cluster_map.h"
 #include "mds/namespace/namespace.h"
@@ -29,14 +31,15 @@ class Choices {
   bool mustWait(const Component& component) const;
 
  private:
-  std::vector<striping::OstSpace> candidates(const std::string& pool) const;
-  uint64_t imbalancePercent() const;
+  const striping::Placer& placerFor(const std::string& pool) const;
 
   const OstTable& osts_;
   const std::function<Time()> wallClock_;
   Time last_;
   uint64_t nextInode_;
   uint64_t turn_ = 0;
+  mutable std::map<std::string, striping::Placer> placers_;  // by pool; empty name: all OSTs
+  mutable uint64_t placersVersion_ = 0;                      // OstTable::spaceVersion()
 };
 
 }  // namespace trainfs::mds

@@ -8,30 +8,65 @@
 
 namespace trainfs::mds {
 
+namespace {
+
+OstAddress addressInMap(const OstRecord& record, bool active) {
+  return {.index = record.index,
+          .uuid = record.uuid,
+          .host = record.host,
+          .ports = record.ports,
+          .chainVersion = record.chainVersion,
+          .active = active,
+          .node = record.node,
+          .rack = record.rack};
+}
+
+ClusterMap storedMap(const View& view) {
+  ClusterMap map;
+  map.fsname = fsname(view);
+  for (auto& record : osts(view)) map.osts.push_back(addressInMap(record, false));
+  std::ranges::sort(map.osts, {}, &OstAddress::index);
+  map.config = clusterConfig(view);
+  map.featureLevel = featureLevels(view).level;
+  return map;
+}
+
+striping::OstSpace spaceForPlacement(const Ost& ost) {
+  return {.index = ost.record.index,
+          .active = ost.active,
+          .totalBytes = ost.space.totalBytes,
+          .availableBytes = ost.space.availableBytes,
+          .files = ost.space.files,
+          .freeFiles = ost.space.freeFiles};
+}
+
+}  // namespace
+
 OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& options)
-    : timer_(timer), term_(options.ostTerm), fsname_(fsname(view)), config_(clusterConfig(view)) {
-  featureLevel_ = featureLevels(view).level;
+    : timer_(timer), term_(options.ostTerm), history_(storedMap(view)) {
   for (auto& record : osts(view)) {
     Ost& ost = osts_[record.index];
     ost.record = record;
     ost.leaseUntil = timer_.now() + term_;
     ost.awaited = true;
   }
+  awaited_ = osts_.size();
 }
 
-uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control, Space space) {
+uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control, Space space,
+                              uint64_t server) {
   Ost& ost = osts_[record.index];
   ost.record = std::move(record);
-  ost.space = space;
-  ost.active = true;
-  ost.awaited = false;
+  setState(ost, true, space);
+  if (std::exchange(ost.awaited, false)) --awaited_;
+  ost.server = server;
   ost.control = kj::mv(control);
   ost.leaseUntil = timer_.now() + term_;
   ost.registration = ++registrations_;
   lastRegistration_ = timer_.now();
-  spdlog::info("{} is up at {} ({} data ports)", ostName(fsname_, ost.record.index),
+  spdlog::info("{} is up at {} ({} data ports)", ostName(map().fsname, ost.record.index),
                ost.record.host, ost.record.ports.size());
-  newVersion();
+  ostChanged(ost);
   return ost.registration;
 }
 
@@ -40,7 +75,13 @@ bool OstTable::renew(uint32_t index, uint64_t registration, Space space) {
   if (found == osts_.end()) return false;
   Ost& ost = found->second;
   if (ost.registration != registration || !ost.active) return false;
-  ost.space = space;
+  bool wasUsable = striping::isUsable(spaceForPlacement(ost));
+  setState(ost, true, space);
+  if (++spaceReports_ * 16 >= osts_.size() ||
+      striping::isUsable(spaceForPlacement(ost)) != wasUsable) {
+    spaceReports_ = 0;
+    ++spaceVersion_;
+  }
   ost.leaseUntil = timer_.now() + term_;
   return true;
 }
@@ -51,28 +92,23 @@ void OstTable::lost(uint32_t index, uint64_t registration, const char* why) {
   if (found->second.active) deactivate(found->second, why);
 }
 
-void OstTable::expire() {
+void OstTable::expire(kj::Duration stalled) {
   auto now = timer_.now();
-  bool othersAreAway = mostAreBack() && lastRegistration_ + kLastOneMax <= now;
+  bool mostAreBack = 2 * active_ > osts_.size();
+  bool othersAreAway = mostAreBack && lastRegistration_ + kLastOneMax + stalled <= now;
+  size_t awaitedBefore = awaited_;
   for (auto& [index, ost] : osts_) {
+    // Its renewal may be waiting in the socket. Counting on a longer lease is always safe.
+    if (ost.active) ost.leaseUntil = std::min(ost.leaseUntil + stalled, now + term_);
     bool over = ost.leaseUntil <= now;
     if (over && ost.active) deactivate(ost, "its lease expired");
-    if ((over || othersAreAway) && std::exchange(ost.awaited, false)) changed_.notify();
+    if ((over || othersAreAway) && std::exchange(ost.awaited, false)) --awaited_;
   }
+  if (awaited_ != awaitedBefore && !settling()) placementChanged_.notify();
 }
 
-bool OstTable::mostAreBack() const {
-  size_t back = std::ranges::count_if(osts_, [](auto& entry) { return entry.second.active; });
-  return 2 * back > osts_.size();
-}
-
-bool OstTable::settling() const {
-  bool anyActive = false;
-  for (auto& [index, ost] : osts_) {
-    if (ost.awaited) return true;
-    anyActive |= ost.active;
-  }
-  return !anyActive;
+kj::Promise<void> OstTable::changed(uint32_t index) {
+  return osts_.contains(index) ? ostChanged_[index].wait() : changed();
 }
 
 const Ost* OstTable::find(uint32_t index) const {
@@ -94,62 +130,58 @@ kj::Maybe<rpc::OssControl::Client> OstTable::control(uint32_t index) {
 }
 
 void OstTable::setMdts(std::vector<MdtAddress> mdts) {
-  if (mdts == mdts_) return;
-  mdts_ = std::move(mdts);
+  if (mdts == map().mdts) return;
+  history_.setMdts(std::move(mdts));
   newVersion();
 }
 
 void OstTable::setConfig(ClusterConfig config) {
-  if (config == config_) return;
-  config_ = std::move(config);
+  if (config == map().config) return;
+  history_.setConfig(std::move(config));
   newVersion();
 }
 
 void OstTable::setFeatureLevel(FeatureLevel level) {
-  if (std::exchange(featureLevel_, level) != level) newVersion();
-}
-
-ClusterMap OstTable::map() const {
-  ClusterMap map{
-      .version = version_, .fsname = fsname_, .osts = {}, .mdts = mdts_, .config = config_};
-  map.featureLevel = featureLevel_;
-  for (auto& [index, ost] : osts_) {
-    auto& record = ost.record;
-    map.osts.push_back({.index = index,
-                        .uuid = record.uuid,
-                        .host = record.host,
-                        .ports = record.ports,
-                        .chainVersion = record.chainVersion,
-                        .active = ost.active,
-                        .node = record.node,
-                        .rack = record.rack});
-  }
-  return map;
+  if (level == map().featureLevel) return;
+  history_.setFeatureLevel(level);
+  newVersion();
 }
 
 std::vector<striping::OstSpace> OstTable::space() const {
   std::vector<striping::OstSpace> space;
   space.reserve(osts_.size());
-  for (auto& [index, ost] : osts_)
-    space.push_back({.index = index,
-                     .active = ost.active,
-                     .totalBytes = ost.space.totalBytes,
-                     .availableBytes = ost.space.availableBytes,
-                     .files = ost.space.files,
-                     .freeFiles = ost.space.freeFiles});
+  for (auto& [index, ost] : osts_) space.push_back(spaceForPlacement(ost));
   return space;
 }
 
+// Keeps the totals current.
+void OstTable::setState(Ost& ost, bool active, const Space& space) {
+  for (auto bytes : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes}) {
+    if (ost.active) totalSpace_.*bytes -= ost.space.*bytes;
+    if (active) totalSpace_.*bytes += space.*bytes;
+  }
+  active_ = active_ - ost.active + active;
+  ost.active = active;
+  ost.space = space;
+}
+
 void OstTable::deactivate(Ost& ost, const char* why) {
-  ost.active = false;
+  setState(ost, false, ost.space);
   ost.control = nullptr;
-  spdlog::warn("{} is down: {}", ostName(fsname_, ost.record.index), why);
+  spdlog::warn("{} is down: {}", ostName(map().fsname, ost.record.index), why);
+  ostChanged(ost);
+}
+
+void OstTable::ostChanged(const Ost& ost) {
+  history_.setOst(addressInMap(ost.record, ost.active));
+  ostChanged_[ost.record.index].notify();
   newVersion();
 }
 
 void OstTable::newVersion() {
-  ++version_;
+  ++spaceVersion_;
   changed_.notify();
+  if (!settling()) placementChanged_.notify();
   onChange_();
 }
 

@@ -13,6 +13,7 @@
 
 #include "mds/base/condition.h"
 #include "mds/base/options.h"
+#include "mds/cluster/map_history.h"
 #include "mds/namespace/namespace.h"
 #include "oss.capnp.h"
 #include "striping/placement.h"
@@ -32,6 +33,7 @@ struct Ost {
   // Until then the OST may go on serving the sessions that it knows, whether we reach it or not.
   kj::TimePoint leaseUntil = kj::origin<kj::TimePoint>();
   uint64_t registration = 0;  // which of its registrations is the valid one
+  uint64_t server = 0;        // OstRegistration.server of that registration
 };
 
 class OstTable {
@@ -40,7 +42,8 @@ class OstTable {
   OstTable(const View& view, kj::Timer& timer, const ServerOptions& options);
 
   // A registration that is in the store now. Returns its number, which renew and lost have to give.
-  uint64_t registered(OstRecord record, rpc::OssControl::Client control, Space space);
+  uint64_t registered(OstRecord record, rpc::OssControl::Client control, Space space,
+                      uint64_t server = 0);
   // False: this registration is over, the OST must register again.
   bool renew(uint32_t index, uint64_t registration, Space space);
   void setConnections(uint32_t index, ConnectionStats stats) {
@@ -48,7 +51,8 @@ class OstTable {
   }
   void lost(uint32_t index, uint64_t registration, const char* why);
   // Takes leases that ran out, and gives up waiting for those that are away. Now and then.
-  void expire();
+  // `stalled`: how long this server could not take renewals since the last call.
+  void expire(kj::Duration stalled);
 
   const Ost* find(uint32_t index) const;
   // This very target is registered at another place, and may be served there until its lease is
@@ -58,42 +62,55 @@ class OstTable {
   kj::Maybe<rpc::OssControl::Client> control(uint32_t index);
   const std::map<uint32_t, Ost>& all() const { return osts_; }
 
-  uint64_t version() const { return version_; }
+  uint64_t version() const { return map().version; }
   void setMdts(std::vector<MdtAddress> mdts);  // for the map
   void setConfig(ClusterConfig config);
-  const ClusterConfig& config() const { return config_; }
+  const ClusterConfig& config() const { return map().config; }
   void setFeatureLevel(FeatureLevel level);
-  ClusterMap map() const;
+  const ClusterMap& map() const { return history_.map(); }
+  const MapHistory& history() const { return history_; }
+
   std::vector<striping::OstSpace> space() const;
-  // Placement should wait for changed() and look again: no OST serves, or one that this server's
-  // former run knew has not come back yet and still may: within a lease term, or moments after most
-  // of the others. Without waiting, files made right after a restart would crowd onto the first OST
-  // that is back, or be told ENOSPC.
-  bool settling() const;
+  // Grows when placement must call space() again: at once if the map changes or an OST becomes full
+  // or usable, and otherwise after a sixteenth of the OSTs have reported their space.
+  uint64_t spaceVersion() const { return spaceVersion_; }
+  // The bytes of all active OSTs.
+  const Space& totalSpace() const { return totalSpace_; }
+  // Placement should wait for placementChanged() and look again: no OST serves, or one that this
+  // server's former run knew has not come back yet and still may: within a lease term, or moments
+  // after most of the others. Without waiting, files made right after a restart would crowd onto
+  // the first OST that is back, or be told ENOSPC.
+  bool settling() const { return awaited_ != 0 || active_ == 0; }
 
   // After every new map version.
   void onChange(std::function<void()> changed) { onChange_ = std::move(changed); }
   kj::Promise<void> changed() { return changed_.wait(); }
+  // After that OST has registered or gone down.
+  kj::Promise<void> changed(uint32_t index);
+  // After a change that leaves the table not settling.
+  kj::Promise<void> placementChanged() { return placementChanged_.wait(); }
 
  private:
   // Those that serve find a new leader at about the same time.
   static constexpr kj::Duration kLastOneMax = 2 * kj::SECONDS;
-  bool mostAreBack() const;
+  void setState(Ost& ost, bool active, const Space& space);
+  void ostChanged(const Ost& ost);
   void deactivate(Ost& ost, const char* why);
   void newVersion();
 
   kj::Timer& timer_;
   const kj::Duration term_;
-  std::string fsname_;
   std::map<uint32_t, Ost> osts_;
-  std::vector<MdtAddress> mdts_;
-  ClusterConfig config_;
-  FeatureLevel featureLevel_ = 0;
-  uint64_t version_ = 1;  // counts the changes since this server began to lead
+  MapHistory history_;
+  size_t active_ = 0, awaited_ = 0;  // OSTs
+  Space totalSpace_;
+  uint64_t spaceVersion_ = 1;
+  size_t spaceReports_ = 0;  // since a report last raised spaceVersion_
   uint64_t registrations_ = 0;
   kj::TimePoint lastRegistration_ = kj::origin<kj::TimePoint>();
   std::function<void()> onChange_ = [] {};
-  Condition changed_;
+  Condition changed_, placementChanged_;
+  std::map<uint32_t, Condition> ostChanged_;  // of known OSTs
 };
 
 // Lustre's name, for messages: "trainfs-OST0003".

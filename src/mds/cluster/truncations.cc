@@ -154,7 +154,7 @@ kj::Promise<int> Truncations::cutOn(uint32_t index, Cuts cuts) {
         spdlog::debug("cannot truncate objects on OST {} yet: {}", index, words(e));
       }
     }
-    co_await osts_.changed().exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+    co_await osts_.changed(index).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
   }
 }
 
@@ -163,7 +163,7 @@ kj::Promise<int> Truncations::registrationOver(uint32_t index, uint64_t registra
     auto* ost = osts_.find(index);
     if (ost == nullptr || !ost->active || ost->registration != registration)
       kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the OST is no longer registered", index));
-    co_await osts_.changed();
+    co_await osts_.changed(index);
   }
 }
 

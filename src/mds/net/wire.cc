@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "protocol/config_wire.h"
+#include "protocol/map_update.h"
 
 namespace trainfs::mds {
 
@@ -306,30 +307,13 @@ void encode(const ClusterMap& in, rpc::ClusterMap::Builder out) {
   out.setVersion(in.version);
   out.setFsname(in.fsname.c_str());
   out.setFeatureLevel(in.featureLevel);
-  auto osts = out.initOsts(in.osts.size());
-  for (size_t i = 0; i < in.osts.size(); ++i) {
-    auto& ost = in.osts[i];
-    osts[i].setIndex(ost.index);
-    osts[i].setUuid(ost.uuid.c_str());
-    osts[i].setHost(ost.host.c_str());
-    auto ports = osts[i].initPorts(ost.ports.size());
-    for (size_t p = 0; p < ost.ports.size(); ++p) ports.set(p, ost.ports[p]);
-    osts[i].setChainVersion(ost.chainVersion);
-    osts[i].setActive(ost.active);
-    osts[i].setNode(ost.node.c_str());
-    osts[i].setRack(ost.rack.c_str());
-  }
+  encodeOsts(in.osts, out.initOsts(in.osts.size()));
   encode(in.mdts, out.initMdts(in.mdts.size()));
   encodeConfig(in.config, out.initConfig());
 }
 
 void encode(const std::vector<MdtAddress>& in, capnp::List<rpc::Mdt>::Builder out) {
-  for (size_t i = 0; i < in.size(); ++i) {
-    out[i].setIndex(in[i].index);
-    auto servers = out[i].initServers(in[i].servers.size());
-    for (size_t s = 0; s < in[i].servers.size(); ++s) servers.set(s, in[i].servers[s].c_str());
-    out[i].setActive(in[i].active);
-  }
+  encodeMdts(in, out);
 }
 
 void encode(const std::vector<Recall>& in, capnp::List<rpc::Recall>::Builder out) {

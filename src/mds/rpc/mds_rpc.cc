@@ -242,7 +242,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   out.setTermMilliseconds(core->options.clientTerm / kj::MILLISECONDS);
   auto removed = out.initRemoved(opened.removed.size());
   for (uint32_t i = 0; i < opened.removed.size(); ++i) removed.set(i, opened.removed[i].value);
-  encode(core->osts.map(), out.initMap());
+  core->service.subscribeToMap(opened, request, out);
 }
 
 kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {

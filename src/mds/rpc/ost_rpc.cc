@@ -50,6 +50,17 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
     context.getResults().setValid(valid);
     return core_->guard(kj::READY_NOW);
   }
+  kj::Promise<void> checkSessions(CheckSessionsContext context) override {
+    core_->requireServing();
+    auto sessions = context.getParams().getSessions();
+    KJ_REQUIRE(sessions.size() <= rpc::SESSIONS_PER_CALL_MAX, "too many sessions in one request",
+               sessions.size());
+    auto valid = context.getResults(capnp::MessageSize{sessions.size() / 64 + 8, 0})
+                     .initValid(sessions.size());
+    for (uint32_t i = 0; i < sessions.size(); ++i)
+      valid.set(i, core_->service.valid({sessions[i].getSession()}, sessions[i].getEpoch()));
+    return core_->guard(kj::READY_NOW);
+  }
 
  private:
   std::shared_ptr<Core> core_;
@@ -112,8 +123,8 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
     co_return false;
   }
   record.chainVersion = outcome.value;
-  auto registration =
-      core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()));
+  auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
+                                            in.getServer());
   results.setLease(kj::heap<OstLeaseRpc>(core, record.index, registration));
   results.setChainVersion(record.chainVersion);
   results.setTermMilliseconds(core->options.ostTerm / kj::MILLISECONDS);

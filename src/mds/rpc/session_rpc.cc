@@ -27,7 +27,9 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> open(OpenContext context) override { return start(runOpen(context)); }
   kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
   kj::Promise<void> releaseMany(ReleaseManyContext context) override;
-  kj::Promise<void> end(EndContext context) override { return start(core_->service.end(session_)); }
+  kj::Promise<void> end(EndContext context) override {
+    return start(core_->service.end(session_, context.getParams().getSettled()));
+  }
   kj::Promise<void> instantiate(InstantiateContext context) override {
     return start(runInstantiate(context));
   }
@@ -358,13 +360,7 @@ kj::Promise<void> SessionRpc::runNames(NamesContext context) {
 kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
   Timed timed(core_->statistics, Call::kStatfs);
   requireLive();
-  Space space;
-  for (auto& [index, ost] : core_->osts.all()) {
-    if (!ost.active) continue;
-    space.totalBytes += ost.space.totalBytes;
-    space.freeBytes += ost.space.freeBytes;
-    space.availableBytes += ost.space.availableBytes;
-  }
+  Space space = core_->osts.totalSpace();
   auto mdt = core_->mdts.own().space;
   space.files = mdt.files;
   space.freeFiles = mdt.freeFiles;
@@ -380,6 +376,8 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
   Timed timed(core_->statistics, Call::kRenew);
   core_->requireServing();
   requireLatest();
+  context.getResults(kAnswerSize)
+      .setSpreadMilliseconds(core_->service.reconnectSpread() / kj::MILLISECONDS);
   return start(core_->service.renew(session_).then(
       [context](bool valid) mutable { context.getResults().setValid(valid); }));
 }

@@ -97,7 +97,6 @@ kj::Promise<void> Core::confirmed(kj::Promise<void> call) {
 
 void Core::stop() {
   if (std::exchange(stopped_, true)) return;
-  service.stop();
   calls_.cancel(KJ_EXCEPTION(DISCONNECTED, "this server is stopping"));
   tasks_ = nullptr;
   links.disconnect();

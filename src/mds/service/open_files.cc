@@ -69,7 +69,7 @@ kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> sessi
     // A pause for the writer instead of an error or a lopsided file; ends with the client's
     // connection.
     if (parts_.choices.mustWait(wanted)) {
-      co_await parts_.osts.changed();
+      co_await parts_.osts.placementChanged();
       continue;
     }
     auto chains = parts_.choices.chains(wanted);

@@ -102,7 +102,7 @@ kj::Promise<std::vector<Glimpse::Found>> Glimpse::askOst(uint32_t index,
     if (timer_.now() >= deadline)
       kj::throwFatalException(
           KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file is down", index));
-    co_await osts_.changed().exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+    co_await osts_.changed(index).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
   }
 }
 

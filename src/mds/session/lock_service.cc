@@ -15,7 +15,7 @@ kj::Exception waitIsOver() {
 kj::Promise<void> LockService::settled() {
   ++unsettled_;
   KJ_DEFER(--unsettled_);
-  while (!sessions_.allKnown()) co_await sessions_.changed();
+  while (!sessions_.allKnown()) co_await sessions_.whenAllKnown();
 }
 
 int LockService::tryLock(const Session& session, const FileLock& lock) {

@@ -208,6 +208,12 @@ void LockTable::breakCircles(Place place, Owner owner, size_t& steps) {
 
 // Looks at every file with locks: sessions end rarely.
 void LockTable::drop(SessionId session) {
+  auto count = counts_.find(session);
+  if (count == counts_.end()) return;
+  if (count->second.locks == 0 && count->second.waits == 0) {
+    counts_.erase(count);
+    return;
+  }
   std::vector<Place> changed;
   for (auto& [place, file] : files_) {
     bool any = false;
@@ -259,6 +265,8 @@ std::optional<LockRequest> LockTable::conflict(const LockRequest& request) const
 }
 
 bool LockTable::wantedFrom(SessionId session) const {
+  auto count = counts_.find(session);
+  if (count == counts_.end() || count->second.locks == 0) return false;
   for (auto& [ticket, request] : waits_) {
     if (request.session == session) continue;
     auto& held = files_.at(placeOf(request)).held;

@@ -22,6 +22,12 @@ std::string describe(const Session& session) {
   return fmt::format("session {} ({})", session.id.value, session.clientName);
 }
 
+SessionRecord storedSession(const View& view, SessionId id) {
+  auto bytes = view.get(sessionKey(id));
+  KJ_ASSERT(bytes.has_value(), "a new session is not in the store", id.value);
+  return decodeSession(id, *bytes);
+}
+
 // What they have made the client has open, although it does not know yet.
 void addMade(const SessionService::Resumption& resumption, const View& view,
              std::vector<OpenedFile>& opens) {
@@ -37,7 +43,11 @@ void addMade(const SessionService::Resumption& resumption, const View& view,
 }  // namespace
 
 SessionService::SessionService(const Parts& parts)
-    : parts_(parts), fence_(parts.osts, parts.timer, parts.options) {
+    : parts_(parts),
+      fence_(parts.osts, parts.timer, parts.options, parts.tasks),
+      maps_(parts.osts.history(), parts.timer, parts.tasks) {
+  parts_.tasks.add(fence_.run());
+  parts_.tasks.add(maps_.run());
   for (auto& record : sessions(*parts_.store.snapshot())) {
     auto session = parts_.sessions.add(record, parts_.leases.clock().now());
     if (record.lapsed) {
@@ -73,13 +83,9 @@ kj::Promise<OpenedSession> SessionService::admit(OpenSessionOp client,
   auto outcome =
       co_await parts_.commands.run(std::move(client)).attach(kj::defer([this] { --admitting_; }));
   if (outcome.error != 0) co_return refuse(outcome.error, "the client name is too long");
-  auto records = mds::sessions(*parts_.store.snapshot());
-  auto record = std::find_if(records.begin(), records.end(), [&](const SessionRecord& record) {
-    return record.id.value == outcome.value;
-  });
-  KJ_ASSERT(record != records.end(), "a new session is not in the store", outcome.value);
-
-  auto session = sessions.add(*record, parts_.leases.clock().now());
+  SessionId id{outcome.value};
+  auto session =
+      sessions.add(storedSession(*parts_.store.snapshot(), id), parts_.leases.clock().now());
   auto attachment = attach(*session, kj::mv(callback));
   // After an eviction a client opens a new session with files still open.
   sessions.known(*session, opens);
@@ -165,12 +171,12 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
 // Brings the store in line with what the client says it has open. Goes on when nobody waits for it
 // any more, and before the next one begins: that one looks into the store for what this one does.
 kj::Promise<void> SessionService::reconcile(std::shared_ptr<Session> session) {
-  while (session->reconciling) co_await parts_.sessions.changed();
+  while (session->reconciling) co_await session->changed.wait();
   session->reconciling = true;
   auto reconciled = reconcileNow(session)
-                        .attach(kj::defer([this, session] {
+                        .attach(kj::defer([session] {
                           session->reconciling = false;
-                          parts_.sessions.notify();
+                          session->changed.notify();
                         }))
                         .fork();
   parts_.tasks.add(reconciled.addBranch().catch_([](kj::Exception&&) {}));
@@ -202,6 +208,7 @@ kj::Promise<void> SessionService::reconcileNow(std::shared_ptr<Session> session)
 }
 
 uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client callback) {
+  maps_.unsubscribe(session.id);
   session.callback = kj::mv(callback);
   session.lastRenewal = parts_.leases.clock().now();
   ++session.attachment;
@@ -212,8 +219,8 @@ uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client ca
 kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
   if (session->ending) co_return false;
   session->lastRenewal = parts_.leases.clock().now();
-  if (session->lapsed) parts_.sessions.notify();
-  while (session->lapsed && !session->ending) co_await parts_.sessions.changed();
+  if (session->lapsed) session->changed.notify();
+  while (session->lapsed && !session->ending) co_await session->changed.wait();
   co_return !session->ending;
 }
 
@@ -226,10 +233,10 @@ bool SessionService::isInTerm(const Session& session) const {
 kj::Promise<void> SessionService::lapse(std::shared_ptr<Session> session) {
   session->lapsed = true;
   co_await noteLapse(*session, true);
-  while (!session->ending && !isInTerm(*session)) co_await parts_.sessions.changed();
+  while (!session->ending && !isInTerm(*session)) co_await session->changed.wait();
   co_await noteLapse(*session, false);
   session->lapsed = false;
-  parts_.sessions.notify();
+  session->changed.notify();
 }
 
 kj::Promise<void> SessionService::noteLapse(Session& session, bool lapsed) {
@@ -243,6 +250,7 @@ kj::Promise<void> SessionService::noteLapse(Session& session, bool lapsed) {
 void SessionService::detached(Session& session, uint64_t attachment) {
   if (session.attachment != attachment || session.ending) return;
   session.callback = nullptr;
+  maps_.unsubscribe(session.id);
   spdlog::info("{} lost its connection", describe(session));
   parts_.sessions.notify();
 }
@@ -254,43 +262,49 @@ bool SessionService::valid(SessionId id, uint32_t epoch) const {
 
 // ---- going ----
 
-kj::Promise<void> SessionService::end(std::shared_ptr<Session> session) {
+void SessionService::beginEnding(Session& session) {
+  session.ending = true;
+  session.callback = nullptr;
+  maps_.unsubscribe(session.id);
+  session.changed.notify();
+}
+
+kj::Promise<void> SessionService::end(std::shared_ptr<Session> session, bool settled) {
   if (!session->ending) {
     spdlog::info("{} ended", describe(*session));
-    session->ending = true;
-    session->callback = nullptr;
-    parts_.tasks.add(insistOnFinish(session));
+    beginEnding(*session);
+    parts_.tasks.add(insistOnFinish(session, !settled));
   }
-  while (parts_.sessions.find(session->id) == session) co_await parts_.sessions.changed();
+  while (parts_.sessions.find(session->id) == session) co_await session->changed.wait();
 }
 
 void SessionService::evict(std::shared_ptr<Session> session, const char* why) {
   if (session->ending) return;
   spdlog::warn("{} is evicted: {}", describe(*session), why);
-  session->ending = true;
-  session->callback = nullptr;
-  if (!isInTerm(*session)) return parts_.tasks.add(insistOnFinish(kj::mv(session)));
+  beginEnding(*session);
+  if (!isInTerm(*session)) return parts_.tasks.add(insistOnFinish(kj::mv(session), true));
   auto termEnds = session->lastRenewal + parts_.options.clientTerm;
   parts_.tasks.add(parts_.leases.clock().atTime(termEnds).then(
-      [this, session] { return insistOnFinish(session); }));
+      [this, session] { return insistOnFinish(session, true); }));
 }
 
-kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session) {
-  co_await fence_.everywhere(session->id, session->epoch);
+kj::Promise<void> SessionService::finish(std::shared_ptr<Session> session, bool fence) {
+  if (fence) co_await fence_.everywhere(session->id, session->epoch);
   co_await parts_.commands.settled();
   co_await parts_.recovery.takeOver(session->id);
-  co_await parts_.commands.run(EndSessionOp{session->id});
+  auto ended = co_await parts_.commands.run(EndSessionOp{session->id});
   parts_.locks.drop(session->id);
   parts_.leases.drop(session->id);
   parts_.sessions.erase(session->id);
-  parts_.ended.kick();
+  // EndedSessions scans all sessions with open files, so it runs only if this one left some.
+  if (ended.value != 0) parts_.ended.kick();
   parts_.reaper.kick();
 }
 
-kj::Promise<void> SessionService::insistOnFinish(std::shared_ptr<Session> session) {
+kj::Promise<void> SessionService::insistOnFinish(std::shared_ptr<Session> session, bool fence) {
   for (;;) {
     try {
-      co_await finish(session);
+      co_await finish(session, fence);
       co_return;
     } catch (const kj::Exception& e) {
       spdlog::error("cannot end {}: {}", describe(*session), words(e));
@@ -303,8 +317,9 @@ kj::Promise<void> SessionService::insistOnFinish(std::shared_ptr<Session> sessio
 
 kj::Promise<void> SessionService::run() {
   for (;;) {
+    auto stalledBefore = parts_.leases.clock().stalled();
     co_await parts_.timer.afterDelay(parts_.options.tick);
-    parts_.osts.expire();
+    parts_.osts.expire(parts_.leases.clock().stalled() - stalledBefore);
     auto now = parts_.leases.clock().now();
     auto all = parts_.sessions.all();
     // If nobody is heard, it may be this server that is cut off.
@@ -323,27 +338,21 @@ kj::Promise<void> SessionService::run() {
   }
 }
 
-void SessionService::pushMap() {
-  if (stopped_) return;
-  for (auto& session : parts_.sessions.all())
-    if (session->callback != nullptr && !session->pushingMap) parts_.tasks.add(pushMapTo(session));
+kj::Duration SessionService::reconnectSpread() const {
+  constexpr kj::Duration kPerSession = 250 * kj::MICROSECONDS;
+  return std::min(static_cast<int64_t>(parts_.sessions.size()) * kPerSession,
+                  parts_.options.clientTerm / 8);
 }
 
-// One map at a time is on its way to a client; what changes meanwhile goes in the next.
-kj::Promise<void> SessionService::pushMapTo(std::shared_ptr<Session> session) {
-  session->pushingMap = true;
-  KJ_DEFER(session->pushingMap = false);
-  for (uint64_t sent = 0; sent != parts_.osts.version();) {
-    auto callback = KJ_UNWRAP_OR(session->callback, co_return);
-    sent = parts_.osts.version();
-    auto request = callback.mapChangedRequest();
-    encode(parts_.osts.map(), request.initMap());
-    try {
-      co_await request.send();
-    } catch (const kj::Exception&) {
-      co_return;  // gone: it gets the map when it resumes
-    }
-  }
+void SessionService::subscribeToMap(const OpenedSession& opened,
+                                    rpc::SessionRequest::Reader request,
+                                    rpc::SessionOpened::Builder reply) {
+  auto& session = *opened.session;
+  if (session.attachment != opened.attachment)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+  maps_.subscribe(session.id, request, reply);
+  if (session.ending) maps_.unsubscribe(session.id);
 }
 
 }  // namespace trainfs::mds

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "mds/cluster/fence.h"
+#include "mds/cluster/map_publisher.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/cluster/reaper.h"
 #include "mds/session/ended_sessions.h"
@@ -69,18 +70,22 @@ class SessionService {
   kj::Promise<bool> renew(std::shared_ptr<Session> session);
   // The connection of that attachment is lost. The session stays until its silence is too long.
   void detached(Session& session, uint64_t attachment);
-  // The client's own will. It waits for nothing here any more, but requests of callers that were
-  // killed may still lie at OSTs, so these are told as of an eviction.
-  kj::Promise<void> end(std::shared_ptr<Session> session);
+  // The client unmounts. Unless it is `settled`, requests of killed callers may still be on their
+  // way to OSTs, so the session is fenced as for an eviction.
+  kj::Promise<void> end(std::shared_ptr<Session> session, bool settled);
   // Returns at once; the session is fenced and ended in the background, when its term is over: the
   // client may not hear of it, and rely on its caches until then.
   void evict(std::shared_ptr<Session> session, const char* why);
   bool valid(SessionId id, uint32_t epoch) const;
 
+  // See `renew` in mds.capnp.
+  kj::Duration reconnectSpread() const;
+
+  // Puts the cluster map into the reply that opens or resumes a session, and sends later changes.
+  void subscribeToMap(const OpenedSession& opened, rpc::SessionRequest::Reader request,
+                      rpc::SessionOpened::Builder reply);
   // Sends the cluster map to everybody who has an older one.
-  void pushMap();
-  // Nothing new is begun: the tasks are about to be dropped.
-  void stop() { stopped_ = true; }
+  void pushMap() { maps_.publish(); }
   // Watches the terms, as long as the server runs.
   kj::Promise<void> run();
 
@@ -92,17 +97,17 @@ class SessionService {
   bool isInTerm(const Session& session) const;
   kj::Promise<void> lapse(std::shared_ptr<Session> session);
   kj::Promise<void> noteLapse(Session& session, bool lapsed);
-  kj::Promise<void> finish(std::shared_ptr<Session> session);
-  kj::Promise<void> insistOnFinish(std::shared_ptr<Session> session);
+  kj::Promise<void> finish(std::shared_ptr<Session> session, bool fence);
+  kj::Promise<void> insistOnFinish(std::shared_ptr<Session> session, bool fence);
   kj::Promise<void> reconcile(std::shared_ptr<Session> session);
   kj::Promise<void> reconcileNow(std::shared_ptr<Session> session);
-  kj::Promise<void> pushMapTo(std::shared_ptr<Session> session);
+  void beginEnding(Session& session);
   uint64_t attach(Session& session, rpc::ClientCallback::Client callback);
 
   Parts parts_;
   Fence fence_;
+  MapPublisher maps_;
   uint32_t admitting_ = 0;  // not in the table yet
-  bool stopped_ = false;
 };
 
 }  // namespace trainfs::mds

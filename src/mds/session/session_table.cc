@@ -26,7 +26,8 @@ void SessionTable::erase(SessionId id) {
   if (!session) return;
   replaceOpens(*session, {});
   sessions_.erase(id.value);
-  unknown_.erase(id);
+  removeUnknown(id);
+  session->changed.notify();
   notify();
 }
 
@@ -43,39 +44,48 @@ bool SessionTable::opened(Session& session, OpenedFile file) {
     return false;
   auto [entry, isNew] = session.opens.try_emplace(file.inode, false);
   entry->second |= file.writing;
-  if (isNew) openers_[file.inode].push_back(session.id);
+  if (isNew) openers_.emplace(file.inode.value, session.id.value);
   return true;
 }
 
 void SessionTable::released(Session& session, InodeId inode) {
-  if (session.opens.erase(inode) != 0) forgetOpener(inode, session.id);
+  if (session.opens.erase(inode) != 0) openers_.erase({inode.value, session.id.value});
 }
 
 void SessionTable::known(Session& session, const std::vector<OpenedFile>& opens) {
   replaceOpens(session, opens);
   session.known = true;
-  unknown_.erase(session.id);
+  removeUnknown(session.id);
   notify();
 }
 
 void SessionTable::replaceOpens(Session& session, const std::vector<OpenedFile>& opens) {
-  for (auto& [inode, writing] : session.opens) forgetOpener(inode, session.id);
+  for (auto& [inode, writing] : session.opens) openers_.erase({inode.value, session.id.value});
   session.opens.clear();
   for (auto& file : opens) opened(session, file);
 }
 
 std::vector<SessionId> SessionTable::holders(InodeId inode) const {
   std::vector<SessionId> holders;
-  if (auto found = openers_.find(inode); found != openers_.end()) holders = found->second;
+  for (auto at = openers_.lower_bound({inode.value, 0});
+       at != openers_.end() && at->first == inode.value; ++at)
+    holders.push_back({at->second});
   holders.insert(holders.end(), unknown_.begin(), unknown_.end());
   return holders;
 }
 
-void SessionTable::forgetOpener(InodeId inode, SessionId session) {
-  auto found = openers_.find(inode);
-  if (found == openers_.end()) return;
-  std::erase(found->second, session);
-  if (found->second.empty()) openers_.erase(found);
+bool SessionTable::mayBeOpen(InodeId inode) const {
+  auto first = openers_.lower_bound({inode.value, 0});
+  return !unknown_.empty() || (first != openers_.end() && first->first == inode.value);
+}
+
+kj::Promise<void> SessionTable::whenAllKnown() {
+  if (allKnown()) return kj::READY_NOW;
+  return allKnown_.wait();
+}
+
+void SessionTable::removeUnknown(SessionId id) {
+  if (unknown_.erase(id) != 0 && unknown_.empty()) allKnown_.notify();
 }
 
 }  // namespace trainfs::mds

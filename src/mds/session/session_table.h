@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "mds.capnp.h"
@@ -48,7 +49,9 @@ struct Session {
   kj::Maybe<rpc::ClientCallback::Client> callback;  // there while connected
 
   uint32_t requestsInFlight = 0;
-  bool pushingMap = false;
+  // After `lapsed`, `ending` or `reconciling` changed, a lapsed session was renewed, or the session
+  // was erased.
+  Condition changed;
 
   std::unordered_map<InodeId, bool> opens;  // -> writing. Changed through SessionTable only
 };
@@ -70,10 +73,11 @@ class SessionTable {
 
   // All have been heard of in this run of the server.
   bool allKnown() const { return unknown_.empty(); }
+  kj::Promise<void> whenAllKnown();
   // Sessions that have the inode open, or may have, because they are not known yet.
   std::vector<SessionId> holders(InodeId inode) const;
   // False: nobody has it open.
-  bool mayBeOpen(InodeId inode) const { return !unknown_.empty() || openers_.contains(inode); }
+  bool mayBeOpen(InodeId inode) const;
 
   // After a session came, resumed, lost its connection, was asked to forget something, forgot it,
   // or ended.
@@ -82,11 +86,12 @@ class SessionTable {
 
  private:
   void replaceOpens(Session& session, const std::vector<OpenedFile>& opens);
-  void forgetOpener(InodeId inode, SessionId session);
+  void removeUnknown(SessionId id);
 
   std::map<uint64_t, std::shared_ptr<Session>> sessions_;
   std::set<SessionId> unknown_;
-  std::unordered_map<InodeId, std::vector<SessionId>> openers_;
+  std::set<std::pair<uint64_t, uint64_t>> openers_;  // inode, session
+  Condition allKnown_;
   Condition changed_;
 };
 

@@ -16,6 +16,11 @@ OstSpace ost(uint32_t index, uint64_t availableBytes = 50 * kGiB) {
   return {index, true, 100 * kGiB, availableBytes};
 }
 
+Result<std::vector<ChainId>> chooseChains(const Component& component,
+                                          const std::vector<OstSpace>& osts, uint64_t turn) {
+  return Placer(osts).chooseChains(component, turn);
+}
+
 Component wanting(uint32_t stripeCount) {
   Component component;
   component.stripeCount = stripeCount;

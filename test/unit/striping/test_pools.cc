@@ -45,9 +45,9 @@ TEST_CASE("a full pool is no reason to use others, one that is away is waited fo
   osts[1].availableBytes = osts[3].availableBytes = 0;
   keepToPool(osts, kPools, "flash");
   REQUIRE(place(inPool("flash"), osts, 0).errnoOrZero() == ENOSPC);
-  REQUIRE(anyServes(osts));
+  REQUIRE(Placer(osts).anyServes());
   osts[1].active = osts[3].active = false;
-  REQUIRE(!anyServes(osts));
+  REQUIRE(!Placer(osts).anyServes());
   REQUIRE(place(inPool("flash"), osts, 0)->components[0].chains.empty());
 }
 

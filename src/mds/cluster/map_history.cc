@@ -1,0 +1,91 @@
+#include "mds/cluster/map_history.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace trainfs::mds {
+
+namespace {
+
+uint64_t hashOfAddress(const OstAddress& ost) {
+  std::string text = std::to_string(ost.index) + ' ' + std::to_string(ost.chainVersion);
+  for (uint16_t port : ost.ports) text.append(" ").append(std::to_string(port));
+  for (const auto* field : {&ost.uuid, &ost.host, &ost.node, &ost.rack})
+    text.append("/").append(std::to_string(field->size())).append(":").append(*field);
+  return XXH3_64bits(text.data(), text.size());
+}
+
+}  // namespace
+
+MapHistory::MapHistory(ClusterMap initial)
+    : map_(std::move(initial)), ostVersions_(map_.osts.size()) {
+  map_.version = 1;
+  for (auto& ost : map_.osts) hashSum_ += hashOfAddress(ost);
+  recordDigest();
+}
+
+void MapHistory::setOst(OstAddress ost) {
+  ++map_.version;
+  auto at = std::ranges::lower_bound(map_.osts, ost.index, {}, &OstAddress::index);
+  auto position = at - map_.osts.begin();
+  if (at == map_.osts.end() || at->index != ost.index) {
+    at = map_.osts.emplace(at);
+    ostVersions_.emplace(ostVersions_.begin() + position);
+  } else {
+    at->active = ost.active;
+    ostVersions_[position].state = map_.version;
+    if (*at == ost) return;
+    hashSum_ -= hashOfAddress(*at);
+  }
+  *at = std::move(ost);
+  ostVersions_[position] = {.address = map_.version, .state = map_.version};
+  hashSum_ += hashOfAddress(*at);
+  recordDigest();
+}
+
+void MapHistory::setMdts(std::vector<MdtAddress> mdts) {
+  map_.mdts = std::move(mdts);
+  mdtsVersion_ = ++map_.version;
+}
+
+void MapHistory::setConfig(ClusterConfig config) {
+  map_.config = std::move(config);
+  configVersion_ = ++map_.version;
+}
+
+void MapHistory::setFeatureLevel(FeatureLevel level) {
+  map_.featureLevel = level;
+  ++map_.version;
+}
+
+void MapHistory::recordDigest() {
+  digests_.push_front({digest(), map_.version});
+  if (digests_.size() > kDigestsMax) digests_.pop_back();
+}
+
+std::optional<uint64_t> MapHistory::findDigest(uint64_t digest) const {
+  auto found = std::ranges::find(digests_, digest, &Digest::digest);
+  if (found == digests_.end()) return std::nullopt;
+  return found->version;
+}
+
+MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
+  MapChanges changes;
+  if (addressesOf == 0) changes.fsname = map_.fsname;
+  for (size_t i = 0; i < map_.osts.size(); ++i) {
+    auto& ost = map_.osts[i];
+    if (ostVersions_[i].address > addressesOf)
+      changes.osts.push_back(ost);
+    else if (ostVersions_[i].state > restOf)
+      (ost.active ? changes.up : changes.down).push_back(ost.index);
+  }
+  if (mdtsVersion_ > restOf) changes.mdts = map_.mdts;
+  if (configVersion_ > restOf) changes.config = map_.config;
+  changes.featureLevel = map_.featureLevel;
+  return changes;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,61 @@
+// The cluster map of one leader, with the version in which each part last changed. That is enough
+// to compute the changes since any version, in memory that does not grow with the number of
+// changes. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "protocol/map_update.h"
+#include "trainfs/protocol/cluster_map.h"
+
+namespace trainfs::mds {
+
+class MapHistory {
+ public:
+  // A client that reconnects after more changes of OST addresses than this gets a whole map.
+  static constexpr size_t kDigestsMax = 1024;
+
+  // `initial` becomes version 1. Its OSTs must be in ascending order.
+  explicit MapHistory(ClusterMap initial);
+
+  // Each of these makes a new version.
+  void setOst(OstAddress ost);
+  void setMdts(std::vector<MdtAddress> mdts);
+  void setConfig(ClusterConfig config);
+  void setFeatureLevel(FeatureLevel level);
+
+  const ClusterMap& map() const { return map_; }
+  // Covers the OSTs apart from `active`, which is what the store has of them. So every leader
+  // computes the same digest. Never 0.
+  uint64_t digest() const { return hashSum_ == 0 ? 1 : hashSum_; }
+  // A version whose map had this digest.
+  std::optional<uint64_t> findDigest(uint64_t digest) const;
+
+  // Version 0 gives the whole map.
+  MapChanges changesSince(uint64_t version) const { return changes(version, version); }
+  // For a client that only has the OST addresses of that version, perhaps from another leader.
+  MapChanges changesSinceAddresses(uint64_t version) const { return changes(version, 0); }
+
+ private:
+  struct OstVersions {
+    uint64_t address = 1, state = 1;
+  };
+  struct Digest {
+    uint64_t digest, version;
+  };
+
+  MapChanges changes(uint64_t addressesOf, uint64_t restOf) const;
+  void recordDigest();
+
+  ClusterMap map_;
+  std::vector<OstVersions> ostVersions_;  // parallel to map_.osts
+  uint64_t mdtsVersion_ = 1, configVersion_ = 1;
+  uint64_t hashSum_ = 0;
+  std::deque<Digest> digests_;  // the newest first
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,128 @@
+#include "mds/cluster/map_publisher.h"
+
+#include <algorithm>
+
+#include "mds/net/wire.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+// The pause after a round grows with the number of clients, so that a burst of changes takes a
+// small share of the event loop. A few clients need no pause.
+constexpr size_t kUnpacedSubscribersMax = 16;
+constexpr kj::Duration kRoundPausePerSubscriber = 500 * kj::MICROSECONDS;
+constexpr kj::Duration kRoundPauseMax = 2 * kj::SECONDS;
+// A round lets the event loop poll its connections after this many updates.
+constexpr size_t kUpdatesPerTurn = 256;
+constexpr size_t kEncodedChangesMax = 64;
+
+}  // namespace
+
+void MapPublisher::subscribe(SessionId session, rpc::SessionRequest::Reader request,
+                             rpc::SessionOpened::Builder reply) {
+  if (request.getTakesMapUpdates())
+    fillUpdate(Base::kAddresses, history_.findDigest(request.getMapDigest()).value_or(0),
+               reply.initMapUpdate());
+  else
+    reply.setMap(wholeMap());
+  subscribers_[session.value] =
+      std::make_shared<Subscriber>(Subscriber{.session = session,
+                                              .callback = request.getCallback(),
+                                              .takesUpdates = request.getTakesMapUpdates(),
+                                              .version = history_.map().version});
+}
+
+void MapPublisher::publish() {
+  roundWanted_ = true;
+  work_.notify();
+}
+
+kj::Promise<void> MapPublisher::run() {
+  for (;;) {
+    while (!roundWanted_) co_await work_.wait();
+    roundWanted_ = false;
+    co_await sendRound();
+    auto count = static_cast<int64_t>(subscribers_.size());
+    if (subscribers_.size() > kUnpacedSubscribersMax)
+      co_await timer_.afterDelay(std::min(count * kRoundPausePerSubscriber, kRoundPauseMax));
+  }
+}
+
+kj::Promise<void> MapPublisher::sendRound() {
+  size_t sent = 0;
+  for (auto at = subscribers_.begin(); at != subscribers_.end();) {
+    auto [session, subscriber] = *at++;
+    if (subscriber->busy || subscriber->version == history_.map().version) continue;
+    tasks_.add(push(subscriber));
+    if (++sent % kUpdatesPerTurn != 0) continue;
+    co_await timer_.afterDelay(1 * kj::MILLISECONDS);
+    at = subscribers_.upper_bound(session);
+  }
+}
+
+kj::Promise<void> MapPublisher::push(std::shared_ptr<Subscriber> subscriber) {
+  const uint64_t version = history_.map().version;
+  const bool whole = !subscriber->takesUpdates || subscriber->version == 0;
+  subscriber->busy = true;
+  try {
+    co_await send(*subscriber);
+    subscriber->version = version;
+  } catch (const kj::Exception& exception) {
+    // The client gets the map when it resumes; this subscriber stays busy.
+    if (exception.getType() == kj::Exception::Type::DISCONNECTED) co_return;
+    spdlog::warn("session {} did not accept version {} of the cluster map: {}",
+                 subscriber->session.value, version, words(exception));
+    subscriber->version = 0;
+  }
+  subscriber->busy = false;
+  // A whole map that was refused is sent again only after the next change.
+  if (version != history_.map().version || (subscriber->version == 0 && !whole)) publish();
+}
+
+kj::Promise<void> MapPublisher::send(Subscriber& subscriber) {
+  if (!subscriber.takesUpdates) {
+    auto request = subscriber.callback.mapChangedRequest();
+    request.setMap(wholeMap());
+    return request.send().ignoreResult();
+  }
+  auto request = subscriber.callback.mapUpdatedRequest(capnp::MessageSize{32, 0});
+  auto update = request.initUpdate();
+  update.setBase(subscriber.version);
+  fillUpdate(Base::kVersion, subscriber.version, update);
+  return request.send().ignoreResult();
+}
+
+void MapPublisher::fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out) {
+  dropStaleEncodings();
+  auto found = encodedChanges_.find({base, version});
+  if (found == encodedChanges_.end()) {
+    if (encodedChanges_.size() >= kEncodedChangesMax) encodedChanges_.clear();
+    auto changes = base == Base::kVersion ? history_.changesSince(version)
+                                          : history_.changesSinceAddresses(version);
+    found = encodedChanges_.emplace(std::pair(base, version), encodeMapChanges(changes)).first;
+  }
+  out.setVersion(history_.map().version);
+  out.setDigest(history_.digest());
+  out.setWhole(version == 0);
+  out.setChanges(found->second.asPtr().asConst());
+}
+
+rpc::ClusterMap::Reader MapPublisher::wholeMap() {
+  dropStaleEncodings();
+  if (encodedMap_.get() == nullptr) {
+    encodedMap_ = kj::heap<capnp::MallocMessageBuilder>();
+    encode(history_.map(), encodedMap_->initRoot<rpc::ClusterMap>());
+  }
+  return encodedMap_->getRoot<rpc::ClusterMap>().asReader();
+}
+
+void MapPublisher::dropStaleEncodings() {
+  if (std::exchange(encodedVersion_, history_.map().version) == history_.map().version) return;
+  encodedChanges_.clear();
+  encodedMap_ = nullptr;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,116 @@
+#include "protocol/map_update.h"
+
+#include <capnp/message.h>
+#include <capnp/serialize-packed.h>
+#include <kj/debug.h>
+#include <kj/io.h>
+
+#include "protocol/config_wire.h"
+
+namespace trainfs {
+
+namespace {
+
+constexpr size_t kMapOstsMax = 65535;
+// A packed message can unpack to a thousand times its size.
+constexpr uint64_t kMapChangesBytesMax = 32 * kMiB;
+
+std::vector<uint32_t> decodeOstIndexes(capnp::List<uint32_t>::Reader in) {
+  KJ_REQUIRE(in.size() <= kMapOstsMax, "the MDS sent a map update with too many OSTs", in.size());
+  std::vector<uint32_t> indexes;
+  for (uint32_t index : in) indexes.push_back(index);
+  return indexes;
+}
+
+}  // namespace
+
+void encodeOsts(const std::vector<OstAddress>& in, capnp::List<rpc::Ost>::Builder out) {
+  for (size_t i = 0; i < in.size(); ++i) {
+    auto& ost = in[i];
+    auto entry = out[i];
+    entry.setIndex(ost.index);
+    entry.setUuid(ost.uuid);
+    entry.setHost(ost.host);
+    entry.setPorts(kj::arrayPtr(ost.ports.data(), ost.ports.size()));
+    entry.setChainVersion(ost.chainVersion);
+    entry.setActive(ost.active);
+    entry.setNode(ost.node);
+    entry.setRack(ost.rack);
+  }
+}
+
+void encodeMdts(const std::vector<MdtAddress>& in, capnp::List<rpc::Mdt>::Builder out) {
+  for (size_t i = 0; i < in.size(); ++i) {
+    out[i].setIndex(in[i].index);
+    auto servers = out[i].initServers(in[i].servers.size());
+    for (size_t s = 0; s < in[i].servers.size(); ++s) servers.set(s, in[i].servers[s]);
+    out[i].setActive(in[i].active);
+  }
+}
+
+std::vector<OstAddress> decodeOsts(capnp::List<rpc::Ost>::Reader in) {
+  KJ_REQUIRE(in.size() <= kMapOstsMax, "the MDS sent a cluster map with too many OSTs", in.size());
+  std::vector<OstAddress> osts;
+  osts.reserve(in.size());
+  for (auto ost : in) {
+    auto ports = ost.getPorts();
+    KJ_REQUIRE(ports.size() <= kOstPortsMax, "the MDS sent an OST with too many ports",
+               ost.getIndex(), ports.size());
+    osts.push_back({.index = ost.getIndex(),
+                    .uuid = ost.getUuid().cStr(),
+                    .host = ost.getHost().cStr(),
+                    .ports = {},
+                    .chainVersion = ost.getChainVersion(),
+                    .active = ost.getActive(),
+                    .node = ost.getNode().cStr(),
+                    .rack = ost.getRack().cStr()});
+    for (auto port : ports) osts.back().ports.push_back(port);
+  }
+  return osts;
+}
+
+std::vector<MdtAddress> decodeMdts(capnp::List<rpc::Mdt>::Reader in) {
+  KJ_REQUIRE(in.size() <= kMdtsMax, "the MDS sent a cluster map with too many MDTs", in.size());
+  std::vector<MdtAddress> mdts;
+  for (auto mdt : in) {
+    auto& address = mdts.emplace_back();
+    address.index = mdt.getIndex();
+    address.active = mdt.getActive();
+    for (auto server : mdt.getServers()) address.servers.emplace_back(server.cStr());
+  }
+  return mdts;
+}
+
+kj::Array<kj::byte> encodeMapChanges(const MapChanges& changes) {
+  capnp::MallocMessageBuilder message;
+  auto out = message.initRoot<rpc::MapChanges>();
+  out.setFsname(changes.fsname);
+  encodeOsts(changes.osts, out.initOsts(changes.osts.size()));
+  out.setUp(kj::arrayPtr(changes.up.data(), changes.up.size()));
+  out.setDown(kj::arrayPtr(changes.down.data(), changes.down.size()));
+  if (changes.mdts) encodeMdts(*changes.mdts, out.initMdts(changes.mdts->size()));
+  if (changes.config) encodeConfig(*changes.config, out.initConfig());
+  out.setFeatureLevel(changes.featureLevel);
+  kj::VectorOutputStream packed;
+  capnp::writePackedMessage(packed, message);
+  return kj::heapArray<kj::byte>(packed.getArray());
+}
+
+MapChanges decodeMapChanges(kj::ArrayPtr<const kj::byte> bytes) {
+  kj::ArrayInputStream packed(bytes);
+  capnp::ReaderOptions limits;
+  limits.traversalLimitInWords = kMapChangesBytesMax / sizeof(capnp::word);
+  capnp::PackedMessageReader message(packed, limits);
+  auto in = message.getRoot<rpc::MapChanges>();
+  MapChanges changes;
+  changes.fsname = in.getFsname().cStr();
+  changes.osts = decodeOsts(in.getOsts());
+  changes.up = decodeOstIndexes(in.getUp());
+  changes.down = decodeOstIndexes(in.getDown());
+  if (in.hasMdts()) changes.mdts = decodeMdts(in.getMdts());
+  if (in.hasConfig()) changes.config = decodeConfig(in.getConfig());
+  changes.featureLevel = in.getFeatureLevel();
+  return changes;
+}
+
+}  // namespace trainfs
