@@ -294,6 +294,7 @@ bool Client::finish(std::chrono::milliseconds patience) {
   }
   accessTimes_.tell();
   data_->sessionEnds();
+  if (data_->isSettled()) mds_->noteDataSettled();
   auto rest = deadline - std::chrono::steady_clock::now();
   bool ended = mds_->end(std::max(std::chrono::duration_cast<std::chrono::milliseconds>(rest),
                                   std::chrono::milliseconds(1)));

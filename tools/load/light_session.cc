@@ -41,7 +41,7 @@ kj::Promise<void> LightSession::start() {
 
 kj::Promise<void> LightSession::end() {
   ++simulation_.results.requests;
-  co_await session_->end();
+  co_await session_->end(/*settled=*/true);
   session_ = nullptr;
 }
 

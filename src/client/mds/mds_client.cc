@@ -51,7 +51,7 @@ class KjMdsClient final : public MdsClient {
 
   bool end(std::chrono::milliseconds patience) override {
     inbox_.post([this] {
-      ending_ = sessions_->end()
+      ending_ = sessions_->end(dataSettled_)
                     .then([this] { noteEnded(); },
                           [this](kj::Exception&& exception) {
                             spdlog::warn("cannot close the MDS session: {}", words(exception));
@@ -62,6 +62,8 @@ class KjMdsClient final : public MdsClient {
     std::unique_lock lock(mutex_);
     return changed_.wait_for(lock, patience, [&] { return ended_; });
   }
+
+  void noteDataSettled() override { dataSettled_ = true; }
 
   void checkSession() override {
     inbox_.post([this] { sessions_->check(); });
@@ -456,6 +458,7 @@ class KjMdsClient final : public MdsClient {
   Gathering gathering_;
   StripedDirectories striped_;
   std::atomic<uint64_t> lockWaits_{0};  // numbers them
+  std::atomic<bool> dataSettled_{false};
 
   // MDS thread.
   MdsSessions* sessions_ = nullptr;

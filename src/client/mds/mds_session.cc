@@ -1,5 +1,6 @@
 #include "client/mds/mds_session.h"
 
+#include <capnp/message.h>
 #include <kj/debug.h>
 #include <spdlog/spdlog.h>
 
@@ -9,6 +10,7 @@
 #include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/jitter.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/protocol/connect.h"
 
@@ -79,8 +81,11 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> mapChanged(MapChangedContext context) override {
-    session_.takeMap(connection_, decodeMap(session_.mdt_, context.getParams().getMap()));
+    session_.takeMap(connection_, session_.maps_.take(context.getParams().getMap()));
     return kj::READY_NOW;
+  }
+  kj::Promise<void> mapUpdated(MapUpdatedContext context) override {
+    return session_.takeUpdate(connection_, context.getParams().getUpdate());
   }
 
  private:
@@ -106,8 +111,14 @@ MdsSession::MdsSession(uint16_t mdt, std::vector<HostPort> servers, const MdsCli
 MdsSession::~MdsSession() noexcept(false) {}
 
 void MdsSession::taskFailed(kj::Exception&& exception) {
-  spdlog::critical("the MDS thread failed: {}", kj::str(exception).cStr());
-  std::abort();  // a bug: going on would leave callers without an answer for ever
+  reportFailure(exception);
+}
+
+// For a bug or a lack of memory. Resuming the session brings both sides back to a known state.
+void MdsSession::reportFailure(const kj::Exception& exception) {
+  spdlog::error("internal error in the session with MDT{:04x}, reconnecting: {}", mdt_,
+                kj::str(exception).cStr());
+  if (connection_.get() != nullptr) connection_->breakOff();
 }
 
 // ---- connecting ----
@@ -115,14 +126,27 @@ void MdsSession::taskFailed(kj::Exception&& exception) {
 kj::Promise<void> MdsSession::stayConnected() {
   bool lost = false;
   while (!ended_) {
-    auto connection = co_await findServer();
-    leader_.reset();
-    if (lost) spdlog::info("reconnected to the MDS");
-    co_await renewUntilLost(*connection);
-    connection_ = nullptr;
-    connection->breakOff();
+    auto delay = 0 * kj::SECONDS;
+    try {
+      auto connection = co_await findServer();
+      leader_.reset();
+      if (lost) spdlog::info("reconnected to the MDS");
+      co_await renewUntilLost(*connection);
+    } catch (const kj::Exception& exception) {
+      reportFailure(exception);
+      delay = kRetryDelayMax;
+    }
+    if (auto connection = kj::mv(connection_); connection.get() != nullptr) connection->breakOff();
     lost = true;
+    co_await pauseBeforeConnecting(delay);
   }
+}
+
+// Thousands of clients lose a server at the same moment.
+kj::Promise<void> MdsSession::pauseBeforeConnecting(kj::Duration delay) {
+  auto pause = randomDelay(delay / 2, delay + spread_);
+  if (pause == 0 * kj::SECONDS) return kj::READY_NOW;
+  return timer_.afterDelay(pause);
 }
 
 void MdsSession::Connection::breakOff() {
@@ -159,7 +183,7 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
     if (onFirst_) onFirst_(failure);
     if (!told) spdlog::warn("no MDS session yet, retrying: {}", failure.reasons);
     told = true;
-    co_await timer_.afterDelay(delay);
+    co_await pauseBeforeConnecting(delay);
     delay = kj::min(delay * 2, answered ? kElectionDelayMax : kRetryDelayMax);
   }
 }
@@ -219,6 +243,10 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     request.setResumption(++resumptions_);
     request.setReadOnly(options_.readOnly);
     request.setWritesBack(options_.writesBack);
+    request.setTakesMapUpdates(true);
+    // Wildcard hosts must be replaced again if the leader is on another node.
+    if (wildcardHost_.empty() || wildcardHost_ == connection.host)
+      request.setMapDigest(maps_.digest());
     auto opens = events_.openFiles(mdt_);
     encodeOpens(opens, request.initOpens(opens.size()));
     auto locks = events_.heldLocks(mdt_);
@@ -248,7 +276,9 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
 
 void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh,
                        BootClock::time_point asked) {
-  auto map = decodeMap(mdt_, opened.getMap());
+  auto map =
+      opened.hasMapUpdate() ? maps_.take(opened.getMapUpdate(), 0) : maps_.take(opened.getMap());
+  if (opened.getMapUpdate().getWhole()) wildcardHost_.clear();
   connection.session = opened.getSession();
   connection.term = kj::max(connection.term, opened.getTerm());
   sessionId_ = opened.getId();
@@ -262,6 +292,7 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   connection_ = kj::addRef(connection);
   if (options_.statistics != nullptr) ++options_.statistics->mdsConnections;
   takeMap(connection, std::move(map));
+  takeEarlyUpdate(connection);
   events_.sessionOpened(SessionId{sessionId_}, epoch_, fresh, decodeInodes(opened.getRemoved()));
   noteHeard(asked);
   if (onFirst_) {
@@ -278,9 +309,29 @@ void MdsSession::takeMap(Connection& connection, ClusterMap map) {
   connection.mapVersion = map.version;
   // An OST with a wildcard host is on the node of this server.
   for (auto& ost : map.osts)
-    if (!ost.host.empty() && isAnyHost(ost.host)) ost.host = connection.host;
+    if (!ost.host.empty() && isAnyHost(ost.host)) ost.host = wildcardHost_ = connection.host;
   onMdts_(map.mdts);
   events_.mapChanged(std::move(map));
+}
+
+kj::Promise<void> MdsSession::takeUpdate(Connection& connection, rpc::MapUpdate::Reader update) {
+  if (connection_.get() == &connection) {
+    takeMap(connection, maps_.take(update, connection.mapVersion));
+    return kj::READY_NOW;
+  }
+  if (connection.session) return KJ_EXCEPTION(DISCONNECTED, "the client has left this connection");
+  auto taken = kj::newPromiseAndFulfiller<void>();
+  connection.earlyUpdate = capnp::clone(update);
+  connection.earlyUpdateTaken = kj::mv(taken.fulfiller);
+  return kj::mv(taken.promise);
+}
+
+void MdsSession::takeEarlyUpdate(Connection& connection) {
+  auto update = kj::mv(connection.earlyUpdate);
+  if (update.get() == nullptr) return;
+  connection.earlyUpdateTaken->rejectIfThrows(
+      [&] { takeMap(connection, maps_.take(*update, connection.mapVersion)); });
+  connection.earlyUpdateTaken->fulfill();
 }
 
 kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
@@ -304,6 +355,7 @@ kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
               }));
       if (!renewed.getValid()) break;  // resuming will say what became of the session
       noteHeard(asked);
+      spread_ = kj::min(renewed.getSpreadMilliseconds() * kj::MILLISECONDS, term_ / 8);
     }
     if (!ended_) spdlog::warn("the MDS no longer recognizes this session");
   } catch (const kj::Exception& exception) {
@@ -315,7 +367,7 @@ kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
 // is silent says little, so this waits for another one's word that it leads since.
 kj::Promise<void> MdsSession::replaced(uint64_t term) {
   if (told_.empty()) co_await kj::Promise<void>(kj::NEVER_DONE);  // there is no other
-  co_await timer_.afterDelay(kRenewalSilenceMax);
+  co_await timer_.afterDelay(randomDelay(kRenewalSilenceMax, kRenewalSilenceMax + spread_));
   kj::Promise<void> any = kj::NEVER_DONE;
   for (auto& server : servers()) any = any.exclusiveJoin(beginsToLead(server, term));
   co_await any;
@@ -333,7 +385,7 @@ kj::Promise<void> MdsSession::beginsToLead(HostPort server, uint64_t term) {
     } catch (const kj::Exception&) {
       // It may be the one that is silent.
     }
-    co_await timer_.afterDelay(kElectionDelayMax);
+    co_await pauseBeforeConnecting(kElectionDelayMax);
   }
 }
 
@@ -343,9 +395,16 @@ void MdsSession::noteHeard(BootClock::time_point sent) {
   auto until = sent + std::chrono::nanoseconds(term_ * 3 / 4 / kj::NANOSECONDS);
   events_.trusted(mdt_, until);
   auto left = std::max<int64_t>((until - BootClock::now()).count(), 0) * kj::NANOSECONDS;
-  lapse_ = timer_.afterDelay(left)
-               .then([this] { events_.lapsed(mdt_); })
-               .eagerlyEvaluate([this](kj::Exception&& e) { taskFailed(kj::mv(e)); });
+  lapse_ = lapseAfter(left);
+}
+
+// Retries after a failure: the caches must not outlive the lease.
+kj::Promise<void> MdsSession::lapseAfter(kj::Duration delay) {
+  for (;; delay = kRetryDelayMin) {
+    co_await timer_.afterDelay(delay);
+    auto failure = kj::runCatchingExceptions([this] { events_.lapsed(mdt_); });
+    reportFailure(KJ_UNWRAP_OR(failure, co_return));
+  }
 }
 
 void MdsSession::check() {
@@ -367,12 +426,15 @@ void MdsSession::submit(std::unique_ptr<MdsCall> call) {
 
 kj::Promise<void> MdsSession::run(std::unique_ptr<MdsCall> call) {
   mutations_ += call->mutation;
-  bool turn = call->touched.empty() || co_await comesToItsTurn(*call);
-  if (turn && (!call->needsSlot() || co_await getsSlot(*call))) {
-    co_await attempts(*call);
-    if (call->givenUp) givenUp_.settled(call->touched);
-    if (call->givenUp && !call->touched.empty()) events_.forgetLateMutation();
+  try {
+    bool turn = call->touched.empty() || co_await comesToItsTurn(*call);
+    if (turn && (!call->needsSlot() || co_await getsSlot(*call))) co_await attempts(*call);
+  } catch (const kj::Exception& exception) {
+    reportFailure(exception);
+    call->fail(EIO);
   }
+  if (call->givenUp) givenUp_.settled(call->touched);
+  if (call->givenUp && !call->touched.empty()) events_.forgetLateMutation();
   if (!call->mutation) co_return;
   if (--mutations_ == 0 && quiet_.get() != nullptr) quiet_->fulfill();
 }
@@ -526,7 +588,7 @@ bool MdsSession::mayLinger(const MdsCall& call, bool& lingering) {
   return lingering = true;
 }
 
-kj::Promise<void> MdsSession::end() {
+kj::Promise<void> MdsSession::end(bool settled) {
   if (mutations_ != 0) {
     auto paf = kj::newPromiseAndFulfiller<void>();
     quiet_ = kj::mv(paf.fulfiller);
@@ -535,7 +597,9 @@ kj::Promise<void> MdsSession::end() {
   if (sessionId_ == 0) co_return;
   while (connection_.get() == nullptr) co_await nextConnection();
   ended_ = true;
-  co_await connection_->session->endRequest().send().ignoreResult();
+  auto request = connection_->session->endRequest();
+  request.setSettled(settled);
+  co_await request.send().ignoreResult();
 }
 
 }  // namespace trainfs::client

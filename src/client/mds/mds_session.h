@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "client/mds/given_up_changes.h"
+#include "client/mds/map_receiver.h"
 #include "client/mds/mds_call.h"
 #include "client/mds/mds_client.h"
 #include "client/mds/mds_slots.h"
@@ -36,7 +37,8 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   void submit(std::unique_ptr<MdsCall> call);
   void check();  // renew now
   // Ends the session at the server, once every mutation submitted before is answered.
-  kj::Promise<void> end();
+  // `settled`: see `end` in mds.capnp.
+  kj::Promise<void> end(bool settled = false);
 
  private:
   // One connection. Lives until it is lost and no call uses it.
@@ -54,6 +56,9 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
     std::string wrong;        // with this server: not one of the file system
     uint64_t term = 0;        // in which this server leads; 0: it does not, or does not say
     uint64_t mapVersion = 0;  // the newest of this server's maps; each server counts its own
+    // A map update that overtook the reply to openSession. Its call waits for the fulfiller.
+    kj::Own<rpc::MapUpdate::Reader> earlyUpdate;
+    kj::Own<kj::PromiseFulfiller<void>> earlyUpdateTaken;
   };
   class Callback;
 
@@ -66,10 +71,14 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   void adopt(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh,
              BootClock::time_point asked);
   void takeMap(Connection& connection, ClusterMap map);
+  kj::Promise<void> takeUpdate(Connection& connection, rpc::MapUpdate::Reader update);
+  void takeEarlyUpdate(Connection& connection);
+  kj::Promise<void> pauseBeforeConnecting(kj::Duration delay);
   kj::Promise<void> renewUntilLost(Connection& connection);
   kj::Promise<void> replaced(uint64_t term);
   kj::Promise<void> beginsToLead(HostPort server, uint64_t term);
   void noteHeard(BootClock::time_point sent);
+  kj::Promise<void> lapseAfter(kj::Duration delay);
   void awaitAnswer();
   void noteAnswer();
   kj::Promise<void> watchSilence();
@@ -81,6 +90,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   bool mayLinger(const MdsCall& call, bool& lingering);
   void giveUp(MdsCall& call);
   kj::Promise<void> nextConnection();
+  void reportFailure(const kj::Exception& exception);
   void taskFailed(kj::Exception&& exception) override;
 
   const uint16_t mdt_;
@@ -98,6 +108,9 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   kj::Own<Connection> connection_;  // with a session; null while there is none
   std::vector<kj::Own<kj::PromiseFulfiller<void>>> awaitConnection_;
   kj::Own<kj::PromiseFulfiller<void>> renewNow_;
+  MapReceiver maps_{mdt_};
+  std::string wildcardHost_;  // what replaced wildcard hosts of OSTs; empty: there were none
+  kj::Duration spread_ = 0 * kj::SECONDS;  // of attempts to reconnect, as the MDS asks
   MdsSlots slots_;
   HeldLeases leases_;
   GivenUpChanges givenUp_;

@@ -70,9 +70,9 @@ void MdsSessions::check() {
   for (auto& [mdt, session] : sessions_) session->check();
 }
 
-kj::Promise<void> MdsSessions::end() {
+kj::Promise<void> MdsSessions::end(bool settled) {
   auto ends = kj::heapArrayBuilder<kj::Promise<void>>(sessions_.size());
-  for (auto& [mdt, session] : sessions_) ends.add(session->end());
+  for (auto& [mdt, session] : sessions_) ends.add(session->end(settled));
   return kj::joinPromises(ends.finish());
 }
 

@@ -17,7 +17,7 @@ class MdsSessions {
 
   void submit(std::unique_ptr<MdsCall> call) { of(call->mdt).submit(std::move(call)); }
   void check();             // renew all now
-  kj::Promise<void> end();  // see MdsSession
+  kj::Promise<void> end(bool settled);  // see MdsSession
   // Of MDT0: those that it has told of, then those of the mount.
   std::vector<HostPort> servers() const;
 

@@ -5,6 +5,7 @@
 
 #include <unordered_map>
 
+#include "protocol/map_update.h"
 #include "striping/layout_record.h"
 #include "trainfs/process/target.h"
 
@@ -266,33 +267,11 @@ NamesPage decodeNames(rpc::Session::NamesResults::Reader reader) {
 }
 
 ClusterMap decodeMap(uint16_t mdt, rpc::ClusterMap::Reader reader) {
-  KJ_REQUIRE(reader.getOsts().size() <= kOstIndexMax + 1,
-             "the MDS sent a cluster map with too many OSTs", reader.getOsts().size());
   ClusterMap map{
       .mdt = mdt, .version = reader.getVersion(), .fsname = toString(reader.getFsname())};
   map.featureLevel = reader.getFeatureLevel();
-  for (auto ost : reader.getOsts()) {
-    OstAddress address{.index = ost.getIndex(),
-                       .uuid = toString(ost.getUuid()),
-                       .host = toString(ost.getHost()),
-                       .ports = {},
-                       .chainVersion = ost.getChainVersion(),
-                       .active = ost.getActive(),
-                       .node = toString(ost.getNode()),
-                       .rack = toString(ost.getRack())};
-    KJ_REQUIRE(ost.getPorts().size() <= kOstPortsMax, "the MDS sent an OST with too many ports",
-               ost.getIndex(), ost.getPorts().size());
-    for (auto port : ost.getPorts()) address.ports.push_back(port);
-    map.osts.push_back(std::move(address));
-  }
-  KJ_REQUIRE(reader.getMdts().size() <= kMdtsMax, "the MDS sent a cluster map with too many MDTs",
-             reader.getMdts().size());
-  for (auto mdt : reader.getMdts()) {
-    auto& address = map.mdts.emplace_back();
-    address.index = mdt.getIndex();
-    address.active = mdt.getActive();
-    for (auto server : mdt.getServers()) address.servers.push_back(toString(server));
-  }
+  map.osts = decodeOsts(reader.getOsts());
+  map.mdts = decodeMdts(reader.getMdts());
   return map;
 }
 

@@ -19,6 +19,10 @@ test('client',
     cpp_pch: 'fakes/file_io_fixture.h', include_directories: include_directories('../..'),
     dependencies: [client_core_dep, catch2], override_options: test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 120)
+test('map_updates',
+  executable('test_map_updates', 'mds/test_map_updates.cc', include_directories: include_directories('../..'),
+    dependencies: [client_core_dep, mds_server_dep, catch2], override_options: test_options),
+  suite: ['unit', 'memory'], timeout: 120)
 # Starts real servers with tools/minicluster: those of build/, also when this program is sanitized.
 test('client_library',
   executable('test_client_library', 'ops/test_library.cc', include_directories: include_directories('../..'),

@@ -1,0 +1,35 @@
+// Turns the cluster maps and map updates of one MDT into lists of changed OSTs. It keeps no copy of
+// the OSTs, so an update costs only what it contains. Belongs to the MDS thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "mds.capnp.h"
+#include "trainfs/protocol/cluster_map.h"
+
+namespace trainfs::client {
+
+class MapReceiver {
+ public:
+  explicit MapReceiver(uint16_t mdt) : mdt_(mdt) {}
+
+  // For SessionRequest.mapDigest.
+  uint64_t digest() const { return digest_; }
+
+  // The result lists only the OSTs that changed. One that merely went up or down has no field set
+  // but `index` and `active`. `version` is the one that this connection has delivered so far, or 0.
+  // Throws if the update is malformed or does not apply; the next one must then be whole.
+  ClusterMap take(rpc::MapUpdate::Reader update, uint64_t version);
+  // From a server that sends no updates.
+  ClusterMap take(rpc::ClusterMap::Reader map);
+
+ private:
+  const uint16_t mdt_;
+  uint64_t digest_ = 0;  // 0: only a whole update applies
+  std::string fsname_;
+  std::vector<MdtAddress> mdts_;
+};
+
+}  // namespace trainfs::client
