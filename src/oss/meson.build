@@ -13,7 +13,8 @@ oss_core_lib = static_library('oss_core',
 oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
-oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc', include_directories: includes,
+oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
+  'control/session_checks.cc', include_directories: includes,
   dependencies: [oss_core, rpc])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc])
 

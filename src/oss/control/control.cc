@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <cstring>
+#include <random>
 
 #include "oss/control/control_rpc.h"
 #include "protocol/hello.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/jitter.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/base/space.h"
@@ -66,6 +68,11 @@ std::string ofMdt(uint16_t mdt) {
   return mdt == 0 ? "" : fmt::format(" of MDT{:04x}", mdt);
 }
 
+uint64_t newServerId() {
+  std::random_device device;
+  return std::uniform_int_distribution<uint64_t>(1)(device);
+}
+
 std::string portList(const std::vector<uint16_t>& ports) {
   std::string list;
   for (uint16_t port : ports) list += (list.empty() ? "" : ",") + std::to_string(port);
@@ -81,6 +88,7 @@ Control::Control(kj::Network& network, kj::Timer& timer, Config config,
       config_(std::move(config)),
       osts_(osts),
       sessions_(sessions),
+      serverId_(newServerId()),
       tasks_(*this) {}
 
 Control::~Control() = default;
@@ -91,8 +99,7 @@ kj::Promise<bool> Control::run(std::span<const std::unique_ptr<WorkerThread>> wo
   auto fatal = kj::newPromiseAndFulfiller<void>();
   fatal_ = kj::mv(fatal.fulfiller);
   tasks_.add(answerChecks());
-  for (uint32_t number = 0; number < osts_.size(); ++number)
-    tasks_.add(keepRegistered(registrations_[{number, 0}] = {.number = number}));
+  addLink(0, {});
   co_return co_await stop.then([] { return true; }).exclusiveJoin(fatal.promise.then([] {
     return false;
   }));
@@ -104,86 +111,145 @@ void Control::taskFailed(kj::Exception&& exception) {
   fatal_->fulfill();
 }
 
-std::vector<std::string> Control::nodesOf(const Registration& own) const {
-  auto nodes = own.mdt == 0 ? osts_[own.number]->mgsNodes->all() : own.servers;
-  for (auto& node : own.told)
-    if (std::ranges::find(nodes, node) == nodes.end()) nodes.push_back(node);
+void Control::addLink(uint16_t mdt, std::vector<std::string> servers) {
+  Link& link = links_[mdt];
+  link.mdt = mdt;
+  link.servers = std::move(servers);
+  link.osts = std::vector<Registration>(osts_.size());
+  for (uint32_t number = 0; number < osts_.size(); ++number) {
+    link.osts[number].number = number;
+    link.osts[number].mdt = mdt;
+  }
+  link.checks = std::make_unique<SessionChecks>(
+      timer_, sessions_, [&link](uint32_t ost) -> std::optional<rpc::OstLease::Client> {
+        auto& client = link.osts[ost].client;
+        if (!client) return std::nullopt;
+        return *client;
+      });
+  tasks_.add(link.checks->run());
+  tasks_.add(keepConnected(link));
+}
+
+std::vector<std::string> Control::nodesOf(const Link& link) const {
+  auto nodes = link.servers;
+  auto add = [&](const std::vector<std::string>& more) {
+    for (auto& node : more)
+      if (std::ranges::find(nodes, node) == nodes.end()) nodes.push_back(node);
+  };
+  if (link.mdt == 0)
+    for (auto& ost : osts_) add(ost->mgsNodes->all());
+  add(link.told);
   return nodes;
 }
 
-kj::Duration Control::patienceWith(const Registration& own) const {
-  return nodesOf(own).size() > 1 ? kSilenceMax : kCallMax;
+kj::Duration Control::patienceWith(const Link& link) const {
+  return nodesOf(link).size() > 1 ? kSilenceMax : kCallMax;
 }
 
-kj::Promise<void> Control::keepRegistered(Registration& own) {
-  auto& ost = *osts_[own.number];
+kj::Promise<void> Control::keepConnected(Link& link) {
   kj::Duration backoff = kBackoffLeast;
   for (size_t attempt = 0;; ++attempt) {
-    uint32_t before = leaseOf(own).registration();
-    auto nodes = nodesOf(own);
+    auto nodes = nodesOf(link);
     prefetchServers(nodes);
     std::string node = nodes[attempt % nodes.size()], why;
     try {
-      co_await holdRegistration(own, node);
+      co_await holdConnection(link, node);
     } catch (const kj::Exception& exception) {
       why = words(exception);
     }
-    bool served = leaseOf(own).registration() != before;
-    own.client.reset();
+    bool served = std::exchange(link.served, false);
+    for (auto& own : link.osts) own.client.reset();
     if (why.empty()) continue;  // refused, and told
-    if (served || !own.reported)
-      spdlog::warn("{}: no connection to the MDS{} at {}: {}; retrying", ost.name, ofMdt(own.mdt),
-                   node, why);
+    if (served || !link.reported)
+      spdlog::warn("no connection to the MDS{} at {}: {}; retrying", ofMdt(link.mdt), node, why);
     else
-      spdlog::debug("{}: MDS{} at {}: {}", ost.name, ofMdt(own.mdt), node, why);
-    own.reported = true;
+      spdlog::debug("MDS{} at {}: {}", ofMdt(link.mdt), node, why);
+    link.reported = true;
     if (served) backoff = kBackoffLeast;
     if ((attempt + 1) % nodes.size() != 0) continue;  // the next one may lead
-    co_await timer_.afterDelay(backoff);
+    co_await timer_.afterDelay(randomDelay(backoff / 2, backoff));
     backoff = std::min(backoff * 2, kBackoffMost);
   }
 }
 
-// Returns if the MDS refused the OST a while ago; else by an exception.
-kj::Promise<void> Control::holdRegistration(Registration& own, std::string node) {
-  own.node = node;
+// Returns if the MDS has refused all OSTs for a while; else ends by an exception.
+kj::Promise<void> Control::holdConnection(Link& link, std::string node) {
+  link.node = node;
   HostPort place;
   KJ_REQUIRE(parseHostPort(node, kDefaultMdsPort, place), "the address is malformed");
   auto stream = co_await connectByName(network_, timer_, place, kConnectMax);
-  std::string localHost = config_.advertisedHost.empty() ? localHostOf(*stream) : "";
+  std::string host = config_.advertisedHost.empty() ? localHostOf(*stream) : config_.advertisedHost;
   capnp::TwoPartyClient client(*stream);
-  int refused =
-      co_await registerOst(own, client.bootstrap().castAs<rpc::Mds>(), std::move(localHost));
-  if (refused != 0) {
+  auto mds = client.bootstrap().castAs<rpc::Mds>();
+  co_await greet(link, mds);
+  sessions_.clear(link.mdt);
+  auto ended = client.onDisconnect().then([]() -> kj::Promise<void> {
+    return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
+  });
+  for (auto& own : link.osts) ended = ended.exclusiveJoin(keepRegistered(link, own, mds, host));
+  co_await ended;
+}
+
+kj::Promise<void> Control::greet(Link& link, rpc::Mds::Client mds) {
+  auto helloRequest = makeHelloRequest(mds);
+  auto hello = co_await timer_.timeoutAfter(patienceWith(link), helloRequest.send());
+  const auto mismatch = protocolMismatch(hello);
+  KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
+  KJ_REQUIRE(hello.getMdtIndex() == link.mdt, "the MDS serves a different MDT",
+             hello.getMdtIndex());
+  link.told = namesIn(hello.getServers());
+  prefetchServers(link.told);
+}
+
+// Ends as holdConnection() does. A failure of this OST alone leaves the others connected.
+kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Mds::Client mds,
+                                          std::string host) {
+  using Type = kj::Exception::Type;
+  for (bool reported = false;;) {
+    int refused = 0;
+    try {
+      refused = co_await registerOst(own, mds, host);
+      while (refused == 0) {
+        link.served = true;
+        co_await renew(link, own);
+        reported = false;
+        co_await timer_.afterDelay(kRenewEvery);
+      }
+    } catch (const kj::Exception& exception) {
+      // A renewal says DISCONNECTED if only this lease has ended, too. Registering tells which.
+      bool leaseEnded = own.client && exception.getType() == Type::DISCONNECTED;
+      if (!leaseEnded && exception.getType() != Type::FAILED) throw;
+      if (!std::exchange(reported, true))
+        spdlog::warn("{}: not registered with the MDS{}: {}; retrying", osts_[own.number]->name,
+                     ofMdt(link.mdt), words(exception));
+    }
+    own.client.reset();
     // A lease that another server of the target holds runs out. All else changes with the MDS: an
     // operator who brings the right one back has nothing to do here.
-    auto wait = timer_.afterDelay(refused == EBUSY ? kBackoffMost : kRefusedMax);
-    co_return co_await wait.exclusiveJoin(client.onDisconnect());
-  }
-  while (true) {
-    co_await renew(own);
-    co_await timer_.afterDelay(kRenewEvery).exclusiveJoin(client.onDisconnect());
+    bool lasting = refused != 0 && refused != EBUSY;
+    co_await timer_.afterDelay(lasting ? kRefusedMax : kBackoffMost);
+    auto isRegistered = [](const Registration& each) { return each.client.has_value(); };
+    if (lasting && std::ranges::none_of(link.osts, isRegistered)) co_return;
   }
 }
 
-kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
-                                      std::string localHost) {
-  auto& ost = *osts_[own.number];
-  auto helloRequest = makeHelloRequest(mds);
-  auto hello = co_await timer_.timeoutAfter(patienceWith(own), helloRequest.send());
-  const auto mismatch = protocolMismatch(hello);
-  KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
-  KJ_REQUIRE(hello.getMdtIndex() == own.mdt, "the MDS serves a different MDT", hello.getMdtIndex());
-  own.told = namesIn(hello.getServers());
-  prefetchServers(own.told);
+// The index cannot take a second write of the start record before the first is done.
+kj::Promise<void> Control::writeStart(Registration& own,
+                                      void (ObjectIndex::*write)(uint16_t, ObjectIndex::Done)) {
+  co_await own.indexWrite.addBranch().catch_([](kj::Exception&&) {});
+  auto& index = *osts_[own.number]->index;
+  own.indexWrite = durably([&](auto done) { (index.*write)(own.mdt, std::move(done)); }).fork();
+  co_await own.indexWrite.addBranch();
+}
 
-  std::string host = config_.advertisedHost.empty() ? localHost : config_.advertisedHost;
+kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, std::string host) {
+  auto& ost = *osts_[own.number];
   auto& index = *ost.index;
-  co_await durably([&](auto done) { index.beginStart(own.mdt, std::move(done)); });
+  co_await writeStart(own, &ObjectIndex::beginStart);
   auto sent = std::chrono::steady_clock::now();
   auto response = co_await offerStart(own, mds, host);
   while (response.getError() == 0 && !index.accepted(own.mdt)) {
-    co_await durably([&](auto done) { index.noteAccepted(own.mdt, std::move(done)); });
+    co_await writeStart(own, &ObjectIndex::noteAccepted);
     if (index.accepted(own.mdt)) break;
     sent = std::chrono::steady_clock::now();
     response = co_await offerStart(own, mds, host);
@@ -199,11 +265,10 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
   }
   own.client = response.getLease();
   own.termMilliseconds = response.getTermMilliseconds();
-  own.reported = false;
   own.refusal.clear();
   if (own.mdt == 0) ost.chainVersion = response.getChainVersion();
+  links_.at(own.mdt).checks->clearCache();
   leaseOf(own).begin(endOfLease(own, sent));
-  sessions_.clear(own.mdt);
   spdlog::info("serving {} on {}:{}{}", ost.name, host, portList(config_.ports), ofMdt(own.mdt));
   co_return 0;
 }
@@ -211,6 +276,10 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds,
 kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rpc::Mds::Client mds,
                                                      std::string host) {
   auto& ost = *osts_[own.number];
+  size_t& offers = links_.at(own.mdt).offers;
+  while (offers >= kOffersMax) co_await timer_.afterDelay(5 * kj::MILLISECONDS);
+  ++offers;
+  KJ_DEFER(--offers);
   auto request = mds.registerOstRequest();
   auto registration = request.initRequest();
   registration.setFsname(ost.target.fsname.c_str());
@@ -225,15 +294,16 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   registration.setOlderCopy(config_.acceptOlderCopy);
   registration.setNode(config_.node.c_str());
   registration.setRack(config_.rack.c_str());
+  registration.setServer(serverId_);
   request.setControl(makeOssControl(own.number, ost, own.mdt, sessions_, workers_));
   co_return co_await timer_.timeoutAfter(kCallMax, request.send());
 }
 
-kj::Promise<void> Control::renew(Registration& own) {
+kj::Promise<void> Control::renew(Link& link, Registration& own) {
   auto request = own.client->renewRequest();
   KJ_REQUIRE(fillStats(own.number, request.initStats()), "statvfs failed");
   auto sent = std::chrono::steady_clock::now();
-  auto response = co_await timer_.timeoutAfter(patienceWith(own), request.send());
+  auto response = co_await timer_.timeoutAfter(patienceWith(link), request.send());
   leaseOf(own).extendTo(endOfLease(own, sent));
   if (own.mdt != 0) co_return;
   osts_[own.number]->chainVersion = response.getChainVersion();
@@ -244,25 +314,22 @@ void Control::learnMdts(uint32_t number, capnp::List<rpc::Mdt>::Reader mdts) {
   for (auto mdt : mdts) {
     uint16_t index = mdt.getIndex();
     if (index >= kMdtsMax || mdt.getServers().size() == 0) continue;
-    if (index == 0) {
-      learnOfMdt0(registrations_.at({number, 0}), namesIn(mdt.getServers()));
-      continue;
-    }
-    auto [at, isNew] = registrations_.try_emplace({number, index});
-    auto& own = at->second;
-    own.servers = namesIn(mdt.getServers());
-    if (!isNew) continue;
-    own.number = number;
-    own.mdt = index;
-    tasks_.add(keepRegistered(own));
+    auto servers = namesIn(mdt.getServers());
+    if (index == 0)
+      learnOfMdt0(number, std::move(servers));
+    else if (auto link = links_.find(index); link != links_.end())
+      link->second.servers = std::move(servers);
+    else
+      addLink(index, std::move(servers));
   }
 }
 
 // One that is alone may go by a name that only itself knows: it is where it was reached.
-void Control::learnOfMdt0(Registration& own, std::vector<std::string> servers) {
-  if (servers.size() == 1) servers = {own.node};
-  osts_[own.number]->mgsNodes->learn(servers);
-  own.told = std::move(servers);
+void Control::learnOfMdt0(uint32_t number, std::vector<std::string> servers) {
+  Link& link = links_.at(0);
+  if (servers.size() == 1) servers = {link.node};
+  osts_[number]->mgsNodes->learn(servers);
+  link.told = std::move(servers);
 }
 
 // A quarter of the term is left for requests that were admitted just before its end.
@@ -308,31 +375,19 @@ kj::Promise<void> Control::answerChecks() {
       if (checks.empty()) wake_ = kj::mv(waiting.fulfiller);
     }
     if (checks.empty()) co_await waiting.promise;
-    for (auto& check : checks) tasks_.add(answer(kj::mv(check)));
-  }
-}
-
-kj::Promise<void> Control::answer(Check check) {
-  Verdict verdict = Verdict::kUnknown;
-  // Also when this task is given up.
-  KJ_DEFER(check.done(verdict));
-  auto registration = registrations_.find({check.ost, check.session.mdt()});
-  if (registration == registrations_.end() || !registration->second.client) co_return;
-  auto& lease = registration->second.client;
-  try {
-    auto request = lease->checkSessionRequest();
-    request.setSession(check.session.value);
-    request.setEpoch(check.epoch);
-    auto response = co_await timer_.timeoutAfter(kCheckMax, request.send());
-    verdict = response.getValid() ? Verdict::kValid : Verdict::kInvalid;
-  } catch (const kj::Exception& exception) {
-    spdlog::warn("cannot verify session {:x} with the MDS: {}", check.session.value,
-                 words(exception));
+    for (auto& check : checks) {
+      auto link = links_.find(check.session.mdt());
+      if (link == links_.end())
+        check.done(Verdict::kUnknown);
+      else
+        link->second.checks->add(check.ost, check.session, check.epoch, std::move(check.done));
+    }
   }
 }
 
 void Control::endChecks() {
   tasks_.clear();
+  links_.clear();
   std::vector<Check> checks;
   {
     std::lock_guard lock(mutex_);

@@ -9,6 +9,7 @@
 #include <kj/async-io.h>
 
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <span>
@@ -18,6 +19,7 @@
 
 #include "mds.capnp.h"
 #include "oss.capnp.h"
+#include "oss/control/session_checks.h"
 #include "oss/data/data_worker.h"
 #include "trainfs/base/config.h"
 
@@ -57,43 +59,60 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   static constexpr kj::Duration kCallMax = 10 * kj::SECONDS;
   // For what is answered from memory, where another server may lead by now.
   static constexpr kj::Duration kSilenceMax = 2 * kj::SECONDS;
-  static constexpr kj::Duration kCheckMax = 5 * kj::SECONDS;
   static constexpr kj::Duration kRenewEvery = 2 * kj::SECONDS;
   static constexpr kj::Duration kBackoffLeast = 200 * kj::MILLISECONDS;
   static constexpr kj::Duration kBackoffMost = 300 * kj::MILLISECONDS;  // clients wait for us then
   static constexpr kj::Duration kRefusedMax = 30 * kj::SECONDS;  // then the MDS is asked again
 
-  // An OST and an MDT. The MDS may move from one server to another.
+  // The MDS allows 16 pending registrations per connection.
+  static constexpr size_t kOffersMax = 8;
+
+  // An OST and an MDT.
   struct Registration {
     uint32_t number = 0;  // of the OST
     uint16_t mdt = 0;
-    std::string node;                             // HOST:PORT that was asked last
-    std::vector<std::string> servers;             // of the MDT, as MDT0 says; none of MDT0 itself
-    std::vector<std::string> told;                // the same, by the last server that answered
     std::optional<rpc::OstLease::Client> client;  // none: not registered
     uint32_t termMilliseconds = 0;
-    bool reported = false;  // that the MDS is away: once is enough
-    std::string refusal;    // reported, likewise
+    std::string refusal;  // the last one that was logged
+    // The last write of the start record. It continues when the connection is lost.
+    kj::ForkedPromise<void> indexWrite = kj::Promise<void>(kj::READY_NOW).fork();
+  };
+  // The connection to one MDT, which all OSTs share. The MDS may move from one server to another.
+  struct Link {
+    uint16_t mdt = 0;
+    std::string node;                  // HOST:PORT that was asked last
+    std::vector<std::string> servers;  // of the MDT, as MDT0 says; none of MDT0 itself
+    std::vector<std::string> told;     // the same, by the last server that answered
+    bool served = false;               // an OST has registered over this connection
+    bool reported = false;             // that the MDS is unreachable: once is enough
+    size_t offers = 0;                 // registerOst calls in flight
+    std::vector<Registration> osts;    // by number
+    std::unique_ptr<SessionChecks> checks;
   };
 
   Lease& leaseOf(const Registration& own) { return osts_[own.number]->leases[own.mdt]; }
-  std::vector<std::string> nodesOf(const Registration& own) const;
-  kj::Duration patienceWith(const Registration& own) const;
-  kj::Promise<void> keepRegistered(Registration& own);
-  kj::Promise<void> holdRegistration(Registration& own, std::string node);
+  void addLink(uint16_t mdt, std::vector<std::string> servers);
+  std::vector<std::string> nodesOf(const Link& link) const;
+  kj::Duration patienceWith(const Link& link) const;
+  kj::Promise<void> keepConnected(Link& link);
+  kj::Promise<void> holdConnection(Link& link, std::string node);
+  kj::Promise<void> greet(Link& link, rpc::Mds::Client mds);
+  kj::Promise<void> keepRegistered(Link& link, Registration& own, rpc::Mds::Client mds,
+                                   std::string host);
   // Returns 0, or the errno with which the MDS refuses the OST.
-  kj::Promise<int> registerOst(Registration& own, rpc::Mds::Client mds, std::string localHost);
+  kj::Promise<int> registerOst(Registration& own, rpc::Mds::Client mds, std::string host);
+  kj::Promise<void> writeStart(Registration& own,
+                               void (ObjectIndex::*write)(uint16_t, ObjectIndex::Done));
   using Registered = capnp::Response<rpc::Mds::RegisterOstResults>;
   kj::Promise<Registered> offerStart(const Registration& own, rpc::Mds::Client mds,
                                      std::string host);
-  kj::Promise<void> renew(Registration& own);
+  kj::Promise<void> renew(Link& link, Registration& own);
   void learnMdts(uint32_t number, capnp::List<rpc::Mdt>::Reader mdts);
-  void learnOfMdt0(Registration& own, std::vector<std::string> servers);
+  void learnOfMdt0(uint32_t number, std::vector<std::string> servers);
   static std::chrono::steady_clock::time_point endOfLease(
       const Registration& own, std::chrono::steady_clock::time_point sent);
   bool fillStats(uint32_t number, rpc::OstStats::Builder stats);
   kj::Promise<void> answerChecks();
-  kj::Promise<void> answer(Check check);
   void taskFailed(kj::Exception&& exception) override;
 
   kj::Network& network_;
@@ -102,7 +121,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   const std::span<const std::unique_ptr<Ost>> osts_;
   SessionTable& sessions_;
   std::span<const std::unique_ptr<WorkerThread>> workers_;
-  std::map<std::pair<uint32_t, uint16_t>, Registration> registrations_;  // by OST and MDT
+  const uint64_t serverId_;         // OstRegistration.server
+  std::map<uint16_t, Link> links_;  // by MDT
   kj::Own<kj::PromiseFulfiller<void>> fatal_;
 
   std::mutex mutex_;                                     // guards what follows

@@ -3,6 +3,7 @@
 #include <kj/async.h>
 #include <kj/debug.h>
 
+#include <algorithm>
 #include <cstring>
 #include <mutex>
 #include <optional>
@@ -78,8 +79,8 @@ std::vector<ObjectId> decodeObjects(capnp::List<capnp::Data>::Reader list) {
   return objects;
 }
 
-Task<bool> fenceOn(DataWorker& worker, SessionId session, uint32_t epoch) {
-  co_await worker.fence(session, epoch);
+Task<bool> fenceOn(DataWorker& worker, std::shared_ptr<const FencedEpochs> sessions) {
+  co_await worker.fence(std::move(sessions));
   co_return true;
 }
 
@@ -166,15 +167,20 @@ class OssControlServer final : public rpc::OssControl::Server {
   }
 
   kj::Promise<void> fence(FenceContext context) override {
-    SessionId session{context.getParams().getSession()};
-    uint32_t epoch = context.getParams().getEpoch();
-    spdlog::info("session {:x} is fenced up to epoch {}", session.value, epoch);
-    sessions_.fence(session, epoch);
-    auto calls = kj::heapArrayBuilder<kj::Promise<bool>>(workers_.size());
-    for (auto& worker : workers_)
-      calls.add(runOn<bool>(*worker,
-                            [=](DataWorker& worker) { return fenceOn(worker, session, epoch); }));
-    co_await kj::joinPromises(calls.finish());
+    auto params = context.getParams();
+    return fenceAll({{params.getSession(), params.getEpoch()}});
+  }
+
+  kj::Promise<void> fenceMany(FenceManyContext context) override {
+    auto list = context.getParams().getSessions();
+    KJ_REQUIRE(list.size() <= rpc::SESSIONS_PER_CALL_MAX, "too many sessions in one request",
+               list.size());
+    FencedEpochs fenced;
+    for (auto each : list) {
+      auto& epoch = fenced[each.getSession()];
+      epoch = std::max(epoch, each.getEpoch());
+    }
+    return fenceAll(std::move(fenced));
   }
 
   kj::Promise<void> truncate(TruncateContext context) override {
@@ -238,6 +244,20 @@ class OssControlServer final : public rpc::OssControl::Server {
   }
 
  private:
+  kj::Promise<void> fenceAll(FencedEpochs epochs) {
+    auto fenced = std::make_shared<const FencedEpochs>(std::move(epochs));
+    auto level = fenced->size() == 1 ? spdlog::level::info : spdlog::level::debug;
+    if (fenced->size() > 1) spdlog::info("{} sessions are fenced", fenced->size());
+    for (auto [session, epoch] : *fenced) {
+      spdlog::log(level, "session {:x} is fenced up to epoch {}", session, epoch);
+      sessions_.fence({session}, epoch);
+    }
+    auto calls = kj::heapArrayBuilder<kj::Promise<bool>>(workers_.size());
+    for (auto& worker : workers_)
+      calls.add(runOn<bool>(*worker, [=](DataWorker& worker) { return fenceOn(worker, fenced); }));
+    co_await kj::joinPromises(calls.finish());
+  }
+
   const uint32_t ost_;
   const Lease& lease_;
   const std::string directory_;

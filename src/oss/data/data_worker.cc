@@ -110,10 +110,6 @@ Task<> DataWorker::counted(Task<> task) {
   --tasks_;
 }
 
-Task<> DataWorker::fence(SessionId session, uint32_t epoch) {
-  co_await connections_.awaitFenced(session, epoch);
-}
-
 Task<> DataWorker::fence(std::shared_ptr<const FencedEpochs> fenced) {
   for (auto [session, epoch] : *fenced) connections_.closeFenced(SessionId{session}, epoch);
   for (auto [session, epoch] : *fenced)

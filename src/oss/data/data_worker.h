@@ -25,8 +25,6 @@
 
 namespace trainfs::oss {
 
-using FencedEpochs = std::unordered_map<uint64_t, uint32_t>;  // the highest, by session
-
 struct WorkerConfig {
   uint32_t number = 0;  // of `count` workers
   uint32_t count = 1;
@@ -71,9 +69,8 @@ class DataWorker {
   // Asks the MDT that the session is of whether it knows it, and looks for a fence after that.
   Task<BulkStatus> verify(uint32_t ost, SessionId session, uint32_t epoch);
 
-  // Closes the channels of a session up to an epoch, which the table knows as fenced, and waits
-  // until they execute nothing.
-  Task<> fence(SessionId session, uint32_t epoch);
+  // Closes the channels of these sessions, which the table knows as fenced, and waits until they
+  // execute nothing.
   Task<> fence(std::shared_ptr<const FencedEpochs> fenced);
   // All of them are this worker's. The first error, if there is one; then some may be left.
   Task<Status> destroy(uint32_t ost, std::vector<ObjectId> objects);

@@ -6,6 +6,7 @@ namespace trainfs::oss {
 
 void SessionTable::fence(SessionId session, uint32_t epoch) {
   std::lock_guard lock(mutex_);
+  ++fenceCount_;
   auto [at, added] = fencedEpoch_.try_emplace(session.value, epoch);
   at->second = std::max(at->second, epoch);
   if (!added) return;
@@ -25,6 +26,11 @@ bool SessionTable::isFenced(SessionId session, uint32_t epoch) const {
   std::lock_guard lock(mutex_);
   auto at = fencedEpoch_.find(session.value);
   return at != fencedEpoch_.end() && epoch <= at->second;
+}
+
+uint64_t SessionTable::fenceCount() const {
+  std::lock_guard lock(mutex_);
+  return fenceCount_;
 }
 
 }  // namespace trainfs::oss

@@ -12,22 +12,28 @@
 
 namespace trainfs::oss {
 
+// The highest fenced epoch, by session.
+using FencedEpochs = std::unordered_map<uint64_t, uint32_t>;
+
 class SessionTable {
  public:
   // From now on that session is out up to that epoch.
   void fence(SessionId session, uint32_t epoch);
-  // After a new registration with an MDT every session of it is checked anew. What an earlier run
+  // After a new connection to an MDT every session of it is checked anew. What an earlier run
   // of its MDS fenced may have been resumed since: a fence that stayed would keep that client out
   // for ever.
   void clear(uint16_t mdt);
   bool isFenced(SessionId session, uint32_t epoch) const;
+  // Grows with every call of fence().
+  uint64_t fenceCount() const;
 
  private:
   // The oldest go first: a session that is forgotten here is still refused by the MDS at its hello.
   static constexpr size_t kFencesMax = 65536;
 
   mutable std::mutex mutex_;
-  std::unordered_map<uint64_t, uint32_t> fencedEpoch_;  // by session
+  FencedEpochs fencedEpoch_;
+  uint64_t fenceCount_ = 0;
   std::deque<uint64_t> order_;
 };
 

@@ -86,7 +86,9 @@ class WorkerFixture {
     workers_[0]->post([&](DataWorker& worker) {
       auto run = [](DataWorker& worker, SessionId session, uint32_t epoch,
                     std::promise<void>& done) -> Task<> {
-        co_await worker.fence(session, epoch);
+        auto fenced = std::make_shared<FencedEpochs>();
+        fenced->emplace(session.value, epoch);
+        co_await worker.fence(fenced);
         done.set_value();
       };
       worker.start(run(worker, session, epoch, done));
