@@ -252,7 +252,6 @@ void SessionService::detached(Session& session, uint64_t attachment) {
   session.callback = nullptr;
   maps_.unsubscribe(session.id);
   spdlog::info("{} lost its connection", describe(session));
-  parts_.sessions.notify();
 }
 
 bool SessionService::valid(SessionId id, uint32_t epoch) const {

@@ -28,7 +28,6 @@ void SessionTable::erase(SessionId id) {
   sessions_.erase(id.value);
   removeUnknown(id);
   session->changed.notify();
-  notify();
 }
 
 std::vector<std::shared_ptr<Session>> SessionTable::all() const {
@@ -56,7 +55,6 @@ void SessionTable::known(Session& session, const std::vector<OpenedFile>& opens)
   replaceOpens(session, opens);
   session.known = true;
   removeUnknown(session.id);
-  notify();
 }
 
 void SessionTable::replaceOpens(Session& session, const std::vector<OpenedFile>& opens) {

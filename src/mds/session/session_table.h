@@ -79,11 +79,6 @@ class SessionTable {
   // False: nobody has it open.
   bool mayBeOpen(InodeId inode) const;
 
-  // After a session came, resumed, lost its connection, was asked to forget something, forgot it,
-  // or ended.
-  void notify() { changed_.notify(); }
-  kj::Promise<void> changed() { return changed_.wait(); }
-
  private:
   void replaceOpens(Session& session, const std::vector<OpenedFile>& opens);
   void removeUnknown(SessionId id);
@@ -92,7 +87,6 @@ class SessionTable {
   std::set<SessionId> unknown_;
   std::set<std::pair<uint64_t, uint64_t>> openers_;  // inode, session
   Condition allKnown_;
-  Condition changed_;
 };
 
 }  // namespace trainfs::mds
