@@ -34,8 +34,11 @@ LightSession::LightSession(Simulation& simulation, const std::string& clientName
 
 kj::Promise<void> LightSession::start() {
   client::MdsEvents& events = *this;
+  auto onAttempt = [this](const std::optional<client::NoSession>& failure) {
+    if (failure) simulation_.results.mountFailure = failure->reasons;
+  };
   session_ = kj::heap<client::MdsSession>(0, options_.servers, options_, events, simulation_.inbox,
-                                          simulation_.io, [](auto&&) {});
+                                          simulation_.io, onAttempt);
   while (id_ == SessionId{}) co_await changed_.wait();
 }
 

@@ -50,8 +50,9 @@ kj::Promise<void> Scenarios::run(std::string step, uint64_t argument, kj::Durati
       [&](kj::Exception&& exception) { results.addError(words(exception)); });
   auto expired = simulation_.timer.afterDelay(timeout).then([&] {
     results.timedOut = true;
-    results.addError(fmt::format("step {} did not finish in {} s", step, timeout / kj::SECONDS),
-                     std::max<uint64_t>(unfinishedJobs_, 1));
+    auto message = fmt::format("step {} did not finish in {} s", step, timeout / kj::SECONDS);
+    if (!results.mountFailure.empty()) message += "; a mount failed with: " + results.mountFailure;
+    results.addError(message, std::max<uint64_t>(unfinishedJobs_, 1));
   });
   co_await finished.exclusiveJoin(kj::mv(expired));
 }

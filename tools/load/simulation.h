@@ -49,6 +49,7 @@ struct Results {
   uint64_t ossReconnects = 0;
   uint64_t bytesVerified = 0;
   bool timedOut = false;
+  std::string mountFailure;      // why a client's last attempt to mount failed; it keeps trying
   Clock::duration longestLag{};  // of the event loop, see Simulation::measureLag()
   std::vector<Clock::duration> latencies;
   std::map<std::string, uint64_t> messages;  // the first few different errors, with their counts
