@@ -1,0 +1,35 @@
+# A few dozen simulated clients run every scenario of tools/loadgen without an error, an eviction or a recall storm.
+# loadgen rejects wrong options, and leaves nothing behind, also when it is interrupted.
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/loadgen.sh
+. "$ROOT/test/lib/harness/loadgen.sh"
+
+loadgen --clients "$(by_form 48 400)" --osts "$(by_form 20 200)" --classes 2 --files 70 --idle 0 ||
+  fail "$(cat "$WORK/results")"
+scales_linearly
+expect "" ls "$WORK/load"
+
+rejects() { # MESSAGE OPTION...
+  local status=0
+  loadgen "${@:2}" 2>"$WORK/err" || status=$?
+  [ $status = 2 ] || fail "${*:2}: exit status $status"
+  grep -qF -- "$1" "$WORK/err" || fail "${*:2}: $(cat "$WORK/err")"
+}
+rejects "'0' is not a number from 1 to" --clients 0
+rejects "unknown scenario 'nosuch'; choose from all, mount," --scenario poll,nosuch
+rejects "the failover scenario needs --mds 3" --mds 1
+rejects "$WORK/src/mds/trainfs-mds does not exist" --build "$WORK"
+
+"$ROOT/tools/loadgen" --dir "$WORK/load" --clients 2 --osts 1 --scenario idle --idle 100 2>"$WORK/progress" &
+pid=$!
+until_true 60 grep -qs "clients: idle" "$WORK/progress"
+children=$(pgrep -P $pid)
+kill -INT $pid
+status=0
+wait $pid || status=$?
+[ $status = 130 ] || fail "exit status $status after SIGINT: $(cat "$WORK/progress")"
+for child in $children; do
+  ! grep -qsE "^trainfs-(mds|load)" "/proc/$child/comm" || fail "process $child is still running"
+done
+expect "" ls "$WORK/load"

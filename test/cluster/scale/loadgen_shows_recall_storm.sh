@@ -1,0 +1,18 @@
+# The simulated clients hold delegations as real ones do: they cause the recall storm in the first release's MDS.
+# Full only: it builds the first release.
+# Alone: that MDS uses a whole CPU.
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/loadgen.sh
+. "$ROOT/test/lib/harness/loadgen.sh"
+# shellcheck source=test/lib/harness/upgrades.sh
+. "$ROOT/test/lib/harness/upgrades.sh"
+need_first_release
+
+# A small cluster gets through every scenario with the old protocols.
+loadgen --build "$old_build" --clients 12 --osts 8 --idle 0 || fail "$(cat "$WORK/results")"
+results_show checkpoint "recall_calls > clients * clients / 2"
+results_show unmount "fence_calls > 0"
+
+loadgen --build "$old_build" --clients 128 --osts 8 --scenario checkpoint --timeout 20 || true
+results_show checkpoint "errors + evictions > 0 or recall_calls > clients * clients / 2"
