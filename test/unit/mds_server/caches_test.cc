@@ -240,6 +240,7 @@ TEST_CASE("a client that has to give a file up is not kept waiting for it") {
     t.b.notes->release();
     return t.fixture.server->core().leases.table().ledger().empty();
   });
+  t.a.notes->answers = t.b.notes->answers = true;
   CHECK(t.b.openFile(t.file, true) == 0);
   CHECK(t.a.openFile(t.file, true) == 0);
 }
