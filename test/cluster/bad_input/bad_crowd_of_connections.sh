@@ -7,13 +7,14 @@ ulimit -n 20000 2>/dev/null || ulimit -n "$(ulimit -Hn)"
 [ "$(ulimit -n)" -ge 8000 ] || skip "needs 8,000 descriptors, may have $(ulimit -n)"
 up_options=(--metrics)
 start_cluster 2
-# With this many descriptors the MDS accepts 1,024 connections. An OSS accepts its whole crowd, and closes it when the
-# time for a hello is over.
+# With this many descriptors each server accepts 1,024 connections.
 python3 -c 'import json, sys
 cluster = json.load(open(sys.argv[1]))
 cluster["nodes"]["mds0"]["run_by"] = ["prlimit", "--nofile=1408"]
+for ost in "ost0", "ost1":
+    cluster["nodes"][ost]["run_by"] = ["prlimit", "--nofile=2048"]
 json.dump(cluster, open(sys.argv[1], "w"))' "$cluster/minicluster.json"
-restart mds0
+restart mds0 ost0 ost1
 echo before >"$mnt/file"
 
 python3 - "$cluster" "$mnt" <<'PYTHON' || fail "see above"
