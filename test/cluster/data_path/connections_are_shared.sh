@@ -1,6 +1,6 @@
 # At feature level 0 a mount has a connection for each OST and MDT. An upgrade under load leaves one for the whole OSS,
-# without loss of data. The OSS closes it when it is idle, and the mount connects again.
-# Duration: 20 s
+# without loss of data. An OSS closes a connection that is idle, and the mount connects again.
+# Duration: 12 s
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/own_oss.sh"
 up_options=(--mdts 2 --feature-level 0)
@@ -29,8 +29,9 @@ until_true 60 has_connections 1
 touch "$WORK/upgraded"
 wait $writer || fail "I/O failed during the upgrade"
 
-stop_oss
-start_oss "1 2 3" --idle-timeout=1
+start_oss 4 --idle-timeout=1
+files=("$mnt/0/other")
+until_true 60 "$tfs" setstripe -o 4 "${files[0]}"
 rewrite
 no_socket() { [ -z "$(ss -Htnp state established "dport = :$1")" ]; }
 port=$(sed -n 's/.*listening on data ports \([0-9]*\).*/\1/p' "$cluster/log/own.log" | tail -n 1)
