@@ -17,7 +17,7 @@ mds_core_lib = static_library('mds_core',
   'session/lease_table.cc', 'session/lock_table.cc', 'session/outdated.cc',
   'store/buffered_store.cc', 'store/lmdb_room.cc', 'store/lmdb_store.cc', 'store/write_buffer.cc',
   'txn/joint_plan.cc', 'txn/parts.cc', 'txn/stripes_part.cc',
-  'ops/op_level.cc', 'raft/self_check.cc',
+  'ops/op_level.cc',
   'session/delegation_index.cc', 'session/recall_ledger.cc',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, base, lmdb_file])
@@ -45,7 +45,7 @@ mds_server_lib = static_library('mds_server',
   'net/listener.cc', 'net/message_queue.cc', 'net/request_scheduler.cc', 'rpc/connection_limit.cc',
   'service/level_service.cc', 'rpc/upgrade_rpc.cc',
   'service/certain_error.cc',
-  'cluster/map_history.cc', 'cluster/map_publisher.cc',
+  'cluster/map_history.cc', 'cluster/map_publisher.cc', 'raft/self_check.cc',
   include_directories: includes, dependencies: [mds_core_dep, reserved_port, rpc])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, reserved_port, rpc])
