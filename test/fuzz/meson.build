@@ -16,7 +16,7 @@ fuzz_targets = {
   'target_file': base,
   'mount_options': fuse_support_dep,
   'consensus': mds_core_dep,
-  'map_update': rpc,
+  'map_update': [rpc, base],
   'mds_checkpoint': mds_core_dep,
   'mds_log': mds_core_dep,
   'mds_record': mds_core_dep,
