@@ -36,17 +36,20 @@ void OwnCommands::runSoon(Operation op, SessionId session) {
 void OwnCommands::runWhatWaits() {
   for (auto& command : std::exchange(soon_, {})) {
     command.now = choices_.now();
-    ++underWay_;
-    tasks_.add(
-        log_.append(std::move(command)).ignoreResult().catch_([](kj::Exception&&) {}).then([this] {
-          if (--underWay_ == 0) settled_.notify();
-        }));
+    const uint64_t number = ++appended_;
+    unfinished_.insert(number);
+    auto finished = log_.append(std::move(command)).ignoreResult().catch_([](kj::Exception&&) {});
+    tasks_.add(finished.then([this, number] {
+      unfinished_.erase(number);
+      settled_.notify();
+    }));
   }
 }
 
 kj::Promise<void> OwnCommands::settled() {
   runWhatWaits();
-  while (underWay_ != 0) co_await settled_.wait();
+  const uint64_t last = appended_;
+  while (!unfinished_.empty() && *unfinished_.begin() <= last) co_await settled_.wait();
 }
 
 kj::Promise<void> OwnCommands::runInTime() {

@@ -4,6 +4,9 @@
 
 #include <kj/timer.h>
 
+#include <cstdint>
+#include <set>
+
 #include "mds/base/condition.h"
 #include "mds/base/options.h"
 #include "mds/cluster/choices.h"
@@ -35,7 +38,7 @@ class OwnCommands {
   // what is run after it here; before what others put into the log after runWhatWaits().
   void runSoon(Operation op, SessionId session);
   void runWhatWaits();
-  // Resolves when none of that is under way.
+  // Resolves when the commands given to runSoon() so far have finished. Later ones do not delay it.
   kj::Promise<void> settled();
   // Runs as long as the server does.
   kj::Promise<void> runInTime();
@@ -47,7 +50,8 @@ class OwnCommands {
   const kj::Duration retryDelay_;
   kj::TaskSet& tasks_;
   std::vector<Command> soon_;
-  size_t underWay_ = 0;  // of those
+  uint64_t appended_ = 0;          // how many of those were given to the log
+  std::set<uint64_t> unfinished_;  // their numbers
   Condition added_, settled_;
 };
 
