@@ -325,6 +325,8 @@ kj::Promise<void> SessionService::run() {
     auto lastHeard = kj::origin<kj::TimePoint>();
     for (auto& session : all) lastHeard = std::max(lastHeard, session->lastRenewal);
     for (auto& session : all) {
+      // Its client cannot renew before it has the reply, which waits for the log.
+      if (session->reconciling && !session->ending) session->lastRenewal = now;
       auto silence = now - session->lastRenewal;
       if (silence > parts_.options.silenceMax)
         evict(session, "it was unresponsive for too long");

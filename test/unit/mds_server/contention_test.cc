@@ -212,6 +212,27 @@ TEST_CASE("time in which the MDS is stopped or behind does not count against a c
   fixture.stop();
 }
 
+TEST_CASE("a client is not evicted while its resumption waits for the log") {
+  Fixture fixture;
+  fixture.options.silenceMax = fixture.options.clientTerm + 2 * kj::SECONDS;
+  fixture.restart();
+  OstClient ost(fixture, 0);
+  REQUIRE(ost.registerOst() == 0);
+  Client a(fixture, "a");
+  a.open();
+  const InodeId file = a.create("f");
+  auto session = fixture.server->core().sessions.find({a.id});
+  a.disconnect();
+  fixture.storage->close();
+  auto resuming = a.opening(a.id, {{file, true}});
+  fixture.until([&] { return session->reconciling; });
+  fixture.advance(fixture.options.silenceMax + 2 * kj::SECONDS);
+  CHECK(!session->ending);
+  fixture.storage->open();
+  resuming.wait(fixture.io.waitScope);
+  CHECK(a.error == 0);
+}
+
 TEST_CASE("a nearly full table recalls delegations, so that new ones can be granted") {
   Fixture fixture;
   fixture.options.delegationsMax = 32;
