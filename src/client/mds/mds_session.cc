@@ -357,6 +357,7 @@ kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
       noteHeard(asked);
       spread_ = kj::min(renewed.getSpreadMilliseconds() * kj::MILLISECONDS, term_ / 8);
     }
+    endAccepted_ = ended_;
     if (!ended_) spdlog::warn("the MDS no longer recognizes this session");
   } catch (const kj::Exception& exception) {
     if (!ended_) spdlog::warn("lost the connection to the MDS: {}", words(exception));
@@ -599,7 +600,13 @@ kj::Promise<void> MdsSession::end(bool settled) {
   ended_ = true;
   auto request = connection_->session->endRequest();
   request.setSettled(settled);
-  co_await request.send().ignoreResult();
+  try {
+    co_await request.send().ignoreResult();
+  } catch (const kj::Exception&) {
+    // The reply can wait for the lease of an OST that is down. A refused renewal then closes the
+    // connection first, and the MDS finishes without this client.
+    if (!endAccepted_) throw;
+  }
 }
 
 }  // namespace trainfs::client

@@ -128,6 +128,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   size_t lingering_ = 0;                       // calls that have failed, and are sent all the same
   kj::Own<kj::PromiseFulfiller<void>> quiet_;  // somebody waits for that
   bool ended_ = false;
+  bool endAccepted_ = false;  // the MDS has refused a renewal since end() was sent
   kj::TaskSet tasks_;
 };
 

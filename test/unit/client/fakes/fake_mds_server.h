@@ -34,6 +34,7 @@ struct World {
   bool refusesCalls = false;  // "cannot answer now"
   bool silent = false;        // answers neither a new connection nor a renewal
   bool answersQuestions = true;
+  bool endWaits = false;             // `end` gets no reply, and later renewals are refused
   uint64_t term = 0;                 // in which it leads
   std::vector<std::string> servers;  // of the MDT
   uint32_t termMilliseconds = 2000;  // of a session
@@ -298,8 +299,12 @@ class FakeServer::SessionImpl final : public rpc::Session::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> end(EndContext) override {
-    server_.world_.change([&] { ++server_.world_.ended; });
-    return kj::READY_NOW;
+    auto& world = server_.world_;
+    world.change([&] { ++world.ended; });
+    std::lock_guard lock(world.mutex);
+    if (!world.endWaits) return kj::READY_NOW;
+    world.forgetsSessions = true;
+    return kj::NEVER_DONE;
   }
 
  private:

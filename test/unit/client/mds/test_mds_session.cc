@@ -115,3 +115,20 @@ TEST_CASE("a silent server is left for one that leads in a later term, and for n
   REQUIRE(loop.runUntil([&] { return answers == 1; }));
   CHECK(seen(next, &World::resumed) == 1);
 }
+
+TEST_CASE("ending a session succeeds while the MDS still waits for a fence", "[client]") {
+  Loop loop([](World& world) {
+    world.termMilliseconds = 60'000;
+    world.endWaits = true;
+  });
+  REQUIRE(loop.runUntil([&] { return loop.open; }));
+  bool ended = false, failed = false;
+  auto ending = loop.session.end()
+                    .then([&] { ended = true; }, [&](kj::Exception&&) { failed = true; })
+                    .eagerlyEvaluate(nullptr);
+  REQUIRE(loop.runUntil([&] {
+    loop.session.check();
+    return ended || failed;
+  }));
+  CHECK(ended);
+}
