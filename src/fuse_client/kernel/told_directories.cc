@@ -18,7 +18,8 @@ void ToldDirectories::tell(Name name, InodeId inode) {
   std::lock_guard lock(mutex_);
   auto& told = told_[hash % kPlaces];
   if (told.name != hash) {
-    if (inode != kNoInode) told = {hash, inode};
+    displaced_.erase(hash);
+    if (inode != kNoInode) put({hash, inode});
     return;
   }
   if (told.inode != inode && told.inode != kNoInode) told.changed = true;
@@ -33,16 +34,19 @@ void ToldDirectories::forget(Name name) {
 void ToldDirectories::renamed(Name from, Name to, bool exchange) {
   auto old = hashOf(from), now = hashOf(to);
   std::lock_guard lock(mutex_);
+  const bool oldDisplaced = displaced_.contains(old), newDisplaced = displaced_.contains(now);
   auto moved = take(old), there = take(now);
-  if (moved.inode != kNoInode) told_[now % kPlaces] = {now, moved.inode, moved.changed};
-  if (exchange && there.inode != kNoInode) told_[old % kPlaces] = {old, there.inode, there.changed};
+  if (moved.inode != kNoInode) put({now, moved.inode, moved.changed});
+  if (exchange && there.inode != kNoInode) put({old, there.inode, there.changed});
+  if (oldDisplaced) displace(now);
+  if (exchange && newDisplaced) displace(old);
 }
 
 bool ToldDirectories::isDirectory(Name name) {
   auto hash = hashOf(name);
   std::lock_guard lock(mutex_);
   auto& told = told_[hash % kPlaces];
-  return told.name == hash && told.inode != kNoInode;
+  return told.name == hash ? told.inode != kNoInode : displaced_.contains(hash);
 }
 
 std::optional<InodeId> ToldDirectories::meant(Name name) {
@@ -54,7 +58,17 @@ std::optional<InodeId> ToldDirectories::meant(Name name) {
   return told.inode;
 }
 
+void ToldDirectories::put(const Told& told) {
+  const Told old = std::exchange(told_[told.name % kPlaces], told);
+  if (old.name != told.name && old.inode != kNoInode) displace(old.name);
+}
+
+void ToldDirectories::displace(size_t hash) {
+  if (displaced_.size() < kDisplacedMax) displaced_.insert(hash);
+}
+
 ToldDirectories::Told ToldDirectories::take(size_t hash) {
+  displaced_.erase(hash);
   auto& told = told_[hash % kPlaces];
   return told.name == hash ? std::exchange(told, {}) : Told{};
 }

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <string_view>
+#include <unordered_set>
 
 #include "trainfs/types.h"
 
@@ -18,6 +19,9 @@ class ToldDirectories {
   // The kernel looks a directory's name up again every ten seconds (kDirectoryNameSeconds): what
   // has been pushed out by others was mostly told long ago.
   static constexpr size_t kPlaces = 16 * 1024;
+  // For isDirectory(), this many names that lost their place are remembered. A mount point may not
+  // be looked up for days.
+  static constexpr size_t kDisplacedMax = 1024 * 1024;
 
   struct Name {
     InodeId parent;
@@ -41,9 +45,14 @@ class ToldDirectories {
     InodeId inode;
     bool changed = false;
   };
-  Told take(size_t hash);  // mutex held
+  // These need mutex_.
+  void put(const Told& told);
+  Told take(size_t hash);
+  void displace(size_t hash);
+
   std::mutex mutex_;
   std::array<Told, kPlaces> told_;
+  std::unordered_set<size_t> displaced_;  // hashes of names
 };
 
 }  // namespace trainfs::client

@@ -1,4 +1,5 @@
 #include <catch2/catch_test_macros.hpp>
+#include <string>
 
 #include "fuse_client/kernel/told_directories.h"
 
@@ -33,6 +34,23 @@ TEST_CASE("rmdir names the directory that the kernel last looked up", "[client]"
   told.forget({kOther, "b"});
   told.tell({kOther, "b"}, kTwo);
   CHECK(told.meant({kOther, "b"}) == kTwo);
+}
+
+TEST_CASE("a mount point is still known as a directory after many others were looked up",
+          "[client]") {
+  constexpr InodeId kVolume{20};
+  ToldDirectories told;
+  told.tell({kDir, "volume"}, kVolume);
+  for (size_t i = 0; i < 16 * ToldDirectories::kPlaces; ++i)
+    told.tell({kOther, std::to_string(i)}, InodeId{100 + i});
+  CHECK(told.isDirectory({kDir, "volume"}));
+  CHECK_FALSE(told.isDirectory({kDir, "file"}));
+
+  told.renamed({kDir, "volume"}, {kDir, "moved"}, false);
+  CHECK_FALSE(told.isDirectory({kDir, "volume"}));
+  CHECK(told.isDirectory({kDir, "moved"}));
+  told.tell({kDir, "moved"}, kNoInode);
+  CHECK_FALSE(told.isDirectory({kDir, "moved"}));
 }
 
 }  // namespace
