@@ -27,6 +27,9 @@ constexpr std::chrono::milliseconds kLeasePollIdle{50};
 constexpr std::chrono::milliseconds kProbeAfter{5};
 // By then a FORGET that the kernel sent before the lookup has been processed.
 constexpr std::chrono::milliseconds kForgetsArriveWithin{250};
+// Allocating an inode takes less than this. Without a limit, a caller that has long applied the
+// reply and then spins or blocks would hold up a recall until the client is evicted.
+constexpr std::chrono::seconds kInodeAllocatedWithin{10};
 // Applying a reply takes microseconds.
 constexpr std::chrono::milliseconds kCpuTimeToApply{2};
 // The kernel rounds the timeout up, and accepts the entry throughout its last jiffy.
@@ -239,13 +242,14 @@ void NameLeases::probeCallers(std::unique_lock<std::mutex>& lock) {
 // needs next to no CPU time. Otherwise it allocates the inode, which can take long.
 bool NameLeases::hasApplied(Lease& lease) const {
   using enum ThreadProgress::State;
-  const bool forgetsArrived = Clock::now() - *lease.deliveredAt >= kForgetsArriveWithin;
+  const auto waited = Clock::now() - *lease.deliveredAt;
   const uint64_t lookups = probes_.lookups(lease.inode);
   const auto progress = probes_.progress(lease.caller);
   if (lookups == 0 || progress.state == kGone || progress.state == kAsleep) return true;
   if (progress.state == kUnknown) return false;
   if (!lease.cpuTime) lease.cpuTime = progress.cpuTime;
-  if (!forgetsArrived || lookups == 1) return false;
+  if (waited < kForgetsArriveWithin || (lookups == 1 && waited < kInodeAllocatedWithin))
+    return false;
   return progress.state == kUninterruptible || progress.cpuTime - *lease.cpuTime >= kCpuTimeToApply;
 }
 
