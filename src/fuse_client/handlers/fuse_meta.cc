@@ -158,6 +158,7 @@ void rmdir(fuse_req_t req, fuse_ino_t parent, const char* name) {
 // The kernel moves an entry's timeout to the new name. Unless that name is delegated, no recall
 // would wait for it, so the rename does.
 void finishRename(const RequestPtr& request, const RenameOp& op) {
+  request->ignoreKill();  // after an error the kernel would keep the old name until it expires
   auto& leases = request->mount().invalidator().leases();
   std::vector<StaleName> undelegated{{op.newParent, op.newName}};
   if (op.exchange) {

@@ -160,7 +160,7 @@ void Request::giveUp() {
   if (mayChangeDirectory(kind_) && !client().abandonedChanges().isEmpty() &&
       mount_.invalidator().leases().isAnyValid())
     return;
-  if (ringMemory_.expired()) error(EINTR);
+  if (ringMemory_.expired() && !ignoresKill_) error(EINTR);
 }
 
 Identity Request::identityWithGroups() {

@@ -67,6 +67,8 @@ class Request final : public CallContext,
   // must answer soon then.
   void giveUp() override;
   bool hasGivenUp() const override { return answered(); }
+  // The mutation has succeeded, and the kernel must learn that even if the caller is killed.
+  void ignoreKill() { ignoresKill_ = true; }
   // Keeps the place until it is answered. Before any other thread knows of the request.
   void keep(Places::Place place) { place_ = std::move(place); }
 
@@ -127,6 +129,7 @@ class Request final : public CallContext,
   Seen seen_;  // the watch's thread
   std::chrono::steady_clock::time_point begunAt_ = std::chrono::steady_clock::now();
   std::atomic<bool> answered_{false};
+  std::atomic<bool> ignoresKill_{false};
   Places::Place place_;
   std::weak_ptr<std::byte> ringMemory_;
 };
