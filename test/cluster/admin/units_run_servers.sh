@@ -48,6 +48,8 @@ TOML
 cat >"$WORK/boot" <<'SCRIPT'
 set -e
 mount -t proc proc /proc
+# A copy of another test's mount would keep its client running after the unmount.
+awk '$3 == "fuse.trainfs" { print $2 }' /proc/self/mounts | xargs -r umount -lcq || true
 mount -t tmpfs tmpfs /run
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 mount --bind "$WORK/srv" /srv

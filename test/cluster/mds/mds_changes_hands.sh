@@ -1,6 +1,7 @@
 # How long a program waits that makes files all the time while another one of three MDSs begins to lead. Where that one is
 # asked to, nobody waits for an election, which begins a second after the last word of a leader. And one that hangs, and so
 # closes no connection, is given up as soon as another one leads, not when it has said nothing for half a client's term, 5 s.
+# Alone: it measures time, which other tests' disk flushes would add to.
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--mds 3)
 start_cluster 2
