@@ -44,7 +44,11 @@ start_cluster() {
   for path in "${@:-$mnt}"; do mounts+=(--mount "$path"); done
   trap 'stop_cluster' EXIT
   minicluster up --osts "$osts" "${mounts[@]}" -o "$mount_options" "${up_options[@]}" >/dev/null
+  # A further MDT is ready before it has registered with MDT0.
+  local further=("$cluster"/mdt[0-9]*)
+  [ ! -e "${further[0]}" ] || until_true 60 active_mdts "${1:-$mnt}" $((${#further[@]} + 1))
 }
+active_mdts() { [ "$("$tfs" mdts "$1" | grep -c ' ACTIVE')" -ge "$2" ]; } # MOUNT AT_LEAST
 
 # both_transports FUNCTION: runs it with FUSE over io_uring, where the kernel has that, and with the classic device;
 # each time in an empty directory of its own, for which it starts a cluster itself.
@@ -117,6 +121,9 @@ print(*[each["address"] for each in json.load(sys.stdin) if each["role"] == "lea
   [ -n "$address" ] && { minicluster status || true; } | awk -v at="$address" '$NF == at { print $1 }'
 }
 leads() { [ -n "$(leader)" ]; }
+# Waits for a leader and prints it. After `leads`, a second query could fall into an election.
+await_leader() { until_true 60 grep_leader; }
+grep_leader() { grep . <(leader); }
 
 # freeze NAME: its process stands still until thaw, at the latest at the end of the test.
 frozen=""

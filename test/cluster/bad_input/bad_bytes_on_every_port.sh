@@ -29,7 +29,7 @@ PYTHON
 python3 "$WORK/load.py" "$mnt/load" "$WORK/stop" "$(by_form 0.1 0)" & load=$!
 # What a peer reads that takes no replies: one object of 4 MiB.
 head -c 4M /dev/urandom >"$mnt/big"; sync "$mnt/big"
-tfs_line=$("$tfs" getstripe "$mnt/big" | awk '$1 ~ /^[0-9]+$/ && NF >= 4 {print $1, $3; exit}')
+tfs_line=$("$tfs" getstripe "$mnt/big" | awk '$1 ~ /^[0-9]+$/ && NF >= 4 && !found++ {print $1, $3}')
 
 python3 - "$cluster" "$seed" "$(stat -c %i "$mnt/big")" $tfs_line <<'PYTHON' || fail "see above"
 import random, re, struct, sys, time

@@ -8,12 +8,12 @@ client=$(awk '{print $1}' "$cluster/run/client0")
 at_exit+=("kill -CONT $client")
 python3 - "$a" "$b" "$client" "$cluster/log/client0.log" <<'PYTHON'
 import os, pathlib, signal, sys
-from raw import until
+from raw import freeze, until
 a, b, client, log = sys.argv[1:]
 a_writes, a_reads = os.open(f"{a}/written", os.O_WRONLY), os.open(f"{a}/read", os.O_RDONLY)
 assert os.pread(a_reads, 3, 0) == b"old"
 
-os.kill(int(client), signal.SIGSTOP)
+freeze(int(client))
 os.mkdir(f"{b}/new")  # once the other is evicted
 b_writes = os.open(f"{b}/read", os.O_WRONLY)
 b_reads = os.open(f"{b}/written", os.O_RDONLY)

@@ -41,8 +41,10 @@ holder, waiter = Locker(b), Locker(a)
 expect(holder.now("record ex 0 0"), "ok", "a lock")
 waiter.start("record ex 0 0")
 assert waiter.waits()
+killed = time.monotonic()
 minicluster("kill", "client1")
-assert clocked(waiter) > TERM / 2, "the client may still have come back"
+clocked(waiter)
+assert time.monotonic() - killed > TERM / 2, "the client may still have come back"
 waiter.end()
 holder.kill()
 

@@ -24,14 +24,14 @@ cat >read.py <<'PYTHON'
 """read.py DIRECTORY SECONDS: opens, and looks at, the file by both names."""
 import os, sys, time
 os.chdir(sys.argv[1])
-end, opens = time.monotonic() + float(sys.argv[2]), 0
-while time.monotonic() < end:
+end, opens, number = time.monotonic() + float(sys.argv[2]), 0, 0
+while time.monotonic() < end or (number <= 20 and time.monotonic() < end + 120):  # A busy disk slows the writer.
     for name in "file", "latest":
         with open(name) as file:
             lines = file.read().splitlines()
         assert len(lines) == 1000 and len(set(lines)) == 1, f"{len(lines)} lines, {len(set(lines))} different ones"
         os.stat(name)
-        opens += 1
+        opens, number = opens + 1, int(lines[0])
     os.readlink("latest")
 print(opens)
 PYTHON

@@ -15,6 +15,8 @@ PYTHON
 [ "$(counter "$a" ost.write)" = 0 ] || fail "an OST was written to"
 minicluster kill mds0
 minicluster start mds0
+mkdir "$a/resumed" # Each mount reconnects after a random delay.
+until_true 60 caching "$b"
 
 # Most of them come in pages of the directory.
 before=$(counter "$b" mds.questions)

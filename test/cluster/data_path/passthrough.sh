@@ -122,6 +122,7 @@ exec 5<"$a/file"
 osses=$(awk '{print $1}' "$cluster"/run/ost?)
 kill -STOP $osses
 at_exit+=("kill -CONT $osses")
+for oss in $osses; do until_true 60 stands_still "$oss"; done
 ! timeout -s KILL 0.2 cat "$a/killed" >"$WORK/read" || fail "read from an OST that stands still"
 for file in file program waiting; do timeout 10 bash -c 'exec 6<"$1"' - "$a/$file" || fail "$file cannot be opened"; done
 kill -CONT $osses

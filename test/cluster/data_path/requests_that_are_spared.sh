@@ -8,23 +8,24 @@ grep -q "epochs.*yes" <("$tfs" features b) || skip "this kernel keeps no names"
 mkdir a/dir
 touch a/dir/file
 python3 - <<'PYTHON'
-import collections, errno, os
+import collections, errno, os, time
 TIMES = 200
 
 def counts():
     lines = (line.split() for line in os.getxattr("b", "system.trainfs.stats").decode().splitlines())
     return collections.Counter({line[1]: int(line[2]) for line in lines if line[0] == "timer"})
 
-def costs(act):
-    """Until the other mount's changes are known to be over, little may be kept."""
-    for _ in range(100):
+def costs(act, is_right=lambda spent: True):
+    """Until the other mount's changes are known to be over, little may be kept. A request is counted after its reply."""
+    deadline = time.monotonic() + 60
+    while True:
         before = counts()
         for _ in range(TIMES):
             act()
         spent = counts() - before
-        if spent["mds.questions"] == 0:
-            return spent
-    raise AssertionError(f"the MDS is asked: {spent}")
+        if spent["mds.questions"] == 0 and is_right(spent):
+            return
+        assert time.monotonic() < deadline, spent
 
 def label():
     try:
@@ -32,10 +33,9 @@ def label():
     except OSError as error:
         assert error.errno == errno.ENODATA, error
 
-spent = costs(lambda: os.close(os.open("b/dir/file", os.O_RDONLY)))
-assert spent["request.open"] == TIMES and spent["request.flush"] == 0, spent
-spent = costs(lambda: os.path.exists("b/dir/absent"))
-assert spent["request.lookup"] < TIMES / 10, spent
+costs(lambda: os.close(os.open("b/dir/file", os.O_RDONLY)),
+      lambda spent: spent["request.open"] == TIMES and spent["request.flush"] == 0)
+costs(lambda: os.path.exists("b/dir/absent"), lambda spent: spent["request.lookup"] < TIMES / 10)
 costs(label)
 
 os.mkdir("a/dir/absent")

@@ -17,8 +17,7 @@ at_exit+=(close_shared)
 
 reads() { counter "$mnt" request.read; }
 for way in kill transfer stop; do
-  until_true 20 leads
-  name=$(leader)
+  name=$(await_leader)
   cat "$mnt"/dataset/* "$mnt/read/file" >/dev/null
   ls "$mnt/listed" >/dev/null
   read_shared >/dev/null

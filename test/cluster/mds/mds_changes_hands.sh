@@ -25,8 +25,7 @@ PYTHON
 
 measure() { # WAY CONTENT: sets `longest`
   local name worker
-  until_true 20 leads
-  name=$(leader)
+  name=$(await_leader)
   rm -f "$WORK/begun" "$WORK/enough" "$mnt/after"
   make_files "$2" >"$WORK/longest" &
   worker=$!

@@ -8,23 +8,28 @@ start_cluster 1
 write_much() { # FIRST LAST: 60 kB of metadata each; the log keeps 32 MiB
   python3 - "$mnt" "$@" <<'EOF'
 import os, sys
+from concurrent.futures import ThreadPoolExecutor
 top, first, last = sys.argv[1], *map(int, sys.argv[2:])
 value = os.urandom(60_000)
-for number in range(first, last):
+def write(number):
     path = f"{top}/{number}"
-    os.close(os.open(path, os.O_CREAT | os.O_EXCL))
+    os.close(os.open(path, os.O_CREAT))
     os.setxattr(path, "user.much", value)
+with ThreadPoolExecutor(16) as pool:  # They share flushes.
+    list(pool.map(write, range(first, last)))
 EOF
 }
 copies() { grep -c "copying the metadata" "$cluster/log/mds2.log" || true; }
-before=$(copies)
+finished() { grep -c "copied [0-9]* MiB of metadata" "$cluster/log/mds2.log" || true; }
+before=$(copies) finished_before=$(finished)
 minicluster kill mds2
 write_much 0 3000
 minicluster start mds2
-begun() { [ "$(copies)" -gt "$before" ]; }
-until_true 20 begun
+# A replica that is frozen while it connects, or for more than 30 s, times out and rightly starts again.
+begun() { [ -d "$cluster/mds2/mdt.copy" ] || [ "$(finished)" -gt "$finished_before" ]; }
+until_true 60 begun
 freeze mds2
-write_much 3000 4200
+write_much 0 1200
 thaw
 
 there() { # all three have nearly the same

@@ -30,13 +30,12 @@ EOF
 worker=$!
 
 for way in kill stop freeze transfer kill; do
-  until_true 20 leads
-  name=$(leader)
+  name=$(await_leader)
   echo "-- $way $name"
   depose "$way" "$name"
   touch "$mnt/after-$way" # waits for the next leader
-  until_true 20 leads
-  [ "$way" = transfer ] || [ "$(leader)" != "$name" ] || fail "$name still leads"
+  successor=$(await_leader)
+  [ "$way" = transfer ] || [ "$successor" != "$name" ] || fail "$name still leads"
   bring_back "$way" "$name"
 done
 touch "$WORK/enough"

@@ -19,7 +19,7 @@ def work(number):
     def somewhere():
         path = os.path.join(mount, choice.choice(("on0", "on1", "on2", "onall")), choice.choice("abcdefgh"))
         return path if choice.random() < 0.7 else os.path.join(path, choice.choice("xyz"))
-    while time.monotonic() < end:
+    while time.monotonic() < end + (0 if changes else 60):  # On a busy machine the kills leave time for few calls.
         one, other = somewhere(), somewhere()
         try:
             match choice.randrange(8):

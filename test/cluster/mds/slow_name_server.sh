@@ -31,7 +31,8 @@ for name in mds1 mds2 second oss mnt; do
 done
 touch "$WORK/hold"
 finish mds0 KILL || true
-for i in $(seq 20); do timeout 60 mkdir "$mnt/$i"; done
+# Not directories: some would be placed on MDT1, whose name the new leader has never had to resolve.
+for i in $(seq 20); do timeout 60 mkfifo "$mnt/$i"; done
 timeout 60 dd if=/dev/zero of="$mnt/file" bs=1M count=2 conv=notrunc,fsync status=none
 until_true 60 grep -q "MDT0001 is up" "$WORK/mds1.log" "$WORK/mds2.log"
 # One lookup per name is in flight, however often a program retries.

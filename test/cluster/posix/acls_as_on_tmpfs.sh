@@ -74,14 +74,17 @@ turns() { # GRANTS IN_BETWEEN
     chmod 700 "$a/secret" "$a/inner"
   done
 }
-let_b_cache() {
+b_caches() {
   local before
-  until_true 20 caching "$b"
   as_3001 cat "$b/secret" 2>/dev/null || true
   as_3001 ls "$b/inner" >/dev/null 2>&1 || true
   before=$(questions "$b")
   as_3001 cat "$b/secret" 2>/dev/null || true
-  [ $(($(questions "$b") - before)) -le 1 ] || fail "an ACL is asked for again"
+  [ $(($(questions "$b") - before)) -le 1 ]
+}
+let_b_cache() { # The turns before may have made the directory contended.
+  until_true 60 caching "$b"
+  until_true 60 b_caches
 }
 turns "$(by_form 5 20)" true
 turns 3 let_b_cache

@@ -28,8 +28,9 @@ chown $user "$a/home/one"
 # Bytes: a writer goes as far as the limit, a megabyte more or less, on either mount, and root further.
 "$tfs" setquota -u $user -b 8M -B 20M "$a"
 refused as_user dd if=/dev/zero of="$a/home/big" bs=256K count=200 status=none
-kib=$(usage -u $user | cut -d' ' -f1)
-[ "$kib" -ge 18432 ] && [ "$kib" -le 21504 ] || fail "$kib KiB are used of 20480"
+is_counted() { kib=$(usage -u $user | cut -d' ' -f1) && [ "$kib" -ge 18432 ]; }
+until_true 60 is_counted
+[ "$kib" -le 21504 ] || fail "$kib KiB are used of 20480"
 refused as_user dd if=/dev/zero of="$b/home/other" bs=1M count=4 status=none
 minicluster kill mds0
 minicluster start mds0

@@ -78,6 +78,7 @@ body() {
   oss=$(awk '{print $1}' "$cluster/run/ost0")
   for how in killed hung; do
     if [ $how = killed ]; then minicluster kill ost0; else kill -STOP "$oss"; at_exit+=("kill -CONT $oss"); fi
+    until_true 60 stands_still "$oss"
     for round in $(seq "$(by_form 1 2)"); do
       start_writers 1
       until_true 60 blocked $writers

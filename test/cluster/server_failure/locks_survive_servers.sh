@@ -4,16 +4,13 @@
 
 cat >"$WORK/survive.py" <<'PYTHON'
 import os, subprocess, sys
-from lockers import Locker, expect
+from lockers import Locker, expect, lock_waits, until
 mounts, cluster, tool = sys.argv[1:3], sys.argv[3], f"{os.environ['ROOT']}/tools/minicluster"
 a, b = (f"{mount}/file" for mount in mounts)
 KINDS = "record ex 10 5", "ofd ex 20 5", "flock ex"
 
 def minicluster(verb):
     subprocess.run([tool, verb, cluster, "mds0"], check=True, stdout=subprocess.DEVNULL)
-
-def waits_of(mount):
-    return os.getxattr(mount, "system.trainfs.stats").decode().split("lock.waits ")[1].split("\n")[0]
 
 for ending in "stop", "kill":
     holders = {kind: Locker(a) for kind in KINDS}
@@ -41,10 +38,10 @@ for ending in "stop", "kill":
         locker.end()
     # Everything is let go of, and what was killed has left nothing.
     last = Locker(a)
-    expect(last.now("record ex 0 0 nb"), "ok", "all record locks")
+    until(lambda: last.now("record ex 0 0 nb") == "ok", "all record locks")  # An OFD lock is released after the close.
     expect(last.now("flock ex"), "ok", "the flock")
     last.end()
-    expect(waits_of(mounts[1]), "0", "waits")
+    until(lambda: lock_waits(mounts[1]) == 0, "nothing waits")
 PYTHON
 survive=$WORK/survive.py
 

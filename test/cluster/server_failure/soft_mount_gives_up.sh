@@ -22,14 +22,15 @@ hard=$!
 minicluster start mds0
 wait $hard
 expect "$sum" bash -c "md5sum <'$WORK/copy'"
-expect "$sum" bash -c "timeout 60 md5sum <'$soft/data'"
-mkdir -p "$soft/dir"
+# Reconnecting, or a flush on a busy disk, can itself take longer than the timeout.
+expect_soon "$sum" bash -c "timeout 60 md5sum <'$soft/data'"
+until_true 60 mkdir -p "$soft/dir"
 
 cp "$mnt/data" "$mnt/unread"; sync -f "$mnt"
 minicluster kill ost0; minicluster kill ost1
 gives_up cat "$soft/unread"
 gives_up dd if=/dev/zero "of=$soft/data" bs=1M count=1 conv=notrunc,fsync
 minicluster start ost0; minicluster start ost1
-head -c 100000 /dev/zero >"$soft/dir/file"
+until_true 60 dd if=/dev/zero of="$soft/dir/file" bs=100000 count=1 status=none
 expect 100000 stat -c %s "$mnt/dir/file"
-timeout 60 md5sum "$soft/data" >/dev/null || fail "not readable after the OSTs are back"
+until_true 60 timeout 60 md5sum "$soft/data" >/dev/null

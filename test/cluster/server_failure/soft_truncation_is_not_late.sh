@@ -6,11 +6,12 @@ start_cluster 2
 mds=$(awk '{print $1}' "$cluster/run/mds0")
 cat >"$WORK/program.py" <<'PYTHON'
 import errno, os, signal, sys
+from raw import freeze
 path, mds = sys.argv[1], int(sys.argv[2])
 fd = os.open(path, os.O_RDWR | os.O_CREAT)
 os.pwrite(fd, b"x" * 1_000_000, 0)
 os.fsync(fd)
-os.kill(mds, signal.SIGSTOP)
+freeze(mds)
 try:
     os.ftruncate(fd, 0)
     sys.exit("truncated without an MDS")

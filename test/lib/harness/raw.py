@@ -9,6 +9,7 @@ import json
 import os
 import re
 import select
+import signal
 import socket
 import struct
 import subprocess
@@ -169,6 +170,15 @@ def until(condition, seconds, what):
         if time.monotonic() > end:
             raise SystemExit(f"FAILED: not within {seconds} seconds: {what}")
         time.sleep(0.05)
+
+
+def freeze(pid):
+    """Sends SIGSTOP, and waits until it has taken effect: the other threads run until one has taken the signal."""
+    def runs(thread):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/stat") as file:
+            return file.read().rpartition(")")[2].split()[0] in "RS"
+    os.kill(pid, signal.SIGSTOP)
+    until(lambda: not any(map(runs, os.listdir(f"/proc/{pid}/task"))), 60, f"process {pid} stops")
 
 
 def check(condition, what):

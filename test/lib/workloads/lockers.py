@@ -3,6 +3,7 @@
     a = Locker(path)                 # a process of its own that has the file open
     a.now("record ex 0 10")          # waits for the outcome: "ok", or the name of an error
     a.start("flock ex")              # may wait for another; a.result(seconds) is None while it does
+    a.enqueue("flock ex", 1)         # the same, but returns when the MDS has it, as the mount's first waiter
     a.kill()
 
 Commands: KIND MODE [FIRST LENGTH] [nb], of kind flock, record (fcntl) or ofd, of mode sh, ex or un, with nb not to
@@ -31,12 +32,19 @@ class Locker:
     def __init__(self, path, flags="rw"):
         self.process = subprocess.Popen([sys.executable, __file__, path, flags], stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE)
-        self.pid = self.process.pid
+        self.pid, self.path = self.process.pid, path
         assert self.result(PATIENCE) == "open"
 
     def start(self, command):
         self.process.stdin.write(command.encode() + b"\n")
         self.process.stdin.flush()
+
+    def enqueue(self, command, waiters):
+        """For a file in the root of a mount, which then has that many waiting requests."""
+        self.start(command)
+        until(lambda: lock_waits(os.path.dirname(self.path)) == waiters, f"'{command}' waits")
+        with open(self.path, "rb") as file:
+            run(file, ["test", "ex", "0", "0"])  # follows it to the MDS
 
     def result(self, seconds=PATIENCE):
         ready, _, _ = select.select([self.process.stdout], [], [], seconds)
@@ -61,6 +69,10 @@ class Locker:
     def end(self):
         self.process.stdin.close()
         self.process.wait(PATIENCE)
+
+
+def lock_waits(mount):
+    return int(os.getxattr(mount, "system.trainfs.stats").decode().split("lock.waits ")[1].split()[0])
 
 
 def expect(said, wanted, what):
@@ -96,11 +108,13 @@ def run(file, words):
     elif kind == "close":
         os.close(os.open(sys.argv[1], os.O_RDONLY))
     elif kind == "alarm":
-        def raises(*_):
-            raise Alarm
+        def raises(_, frame):
+            if frame.f_code is run.__code__:  # not while the next command is still on its way
+                signal.setitimer(signal.ITIMER_REAL, 0)
+                raise Alarm
         signal.signal(signal.SIGALRM, raises if rest[1] == "raise" else lambda *_: None)
         signal.siginterrupt(signal.SIGALRM, rest[1] == "raise")
-        signal.setitimer(signal.ITIMER_REAL, float(rest[0]))
+        signal.setitimer(signal.ITIMER_REAL, float(rest[0]), float(rest[0]) if rest[1] == "raise" else 0)
     elif kind == "leave":
         if os.fork() != 0:
             os._exit(0)
