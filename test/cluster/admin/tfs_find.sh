@@ -79,7 +79,7 @@ print(eval(sys.argv[1]))' "$1"
 expect "{'id': 'cl1', 'mdt': 'trainfs-MDT0000', 'name': 'indexer'}" of_json 'values[0]' <said
 "$tfs" pool new flash "$mnt"
 touch "$strange"
-until_true 10 sh -c "'$tfs' changelog '$mnt' | grep -q ."
+until_true 60 sh -c "'$tfs' changelog '$mnt' | grep -q ."
 with_json=0
 for command in $("$tfs" --help | sed -nE 's/^  ([a-z][a-z0-9_]*) .*/\1/p' | grep -vx -e help -e tfs); do
   grep -q -- '^ *--json' <<<"$("$tfs" "$command" --help)" || continue

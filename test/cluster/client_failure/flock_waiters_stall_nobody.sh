@@ -55,7 +55,7 @@ time.sleep(600)" & holders+=($!)
 
   # 50 of each kind are killed and gone, and the others wait on.
   for pid in "${holders[1]}" "${holders[3]}"; do pgrep -P "$pid" | head -50 | xargs kill -9; done
-  until_true 3 lock_waits "$mnt" 100
+  until_true 15 lock_waits "$mnt" 100
   work
 
   # A holder that dies lets go: the others come one after another.

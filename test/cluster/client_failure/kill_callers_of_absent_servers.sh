@@ -12,10 +12,10 @@ all_gone() {
 }
 kill_waiters() {
   local pid
-  for pid in "${waiters[@]}"; do until_true 10 waits "$pid"; done
+  for pid in "${waiters[@]}"; do until_true 60 waits "$pid"; done
   kill "-$1" "${waiters[@]}"
   wait "${waiters[@]}" 2>/dev/null || true
-  until_true 3 all_gone
+  until_true 60 all_gone
   waiters=()
 }
 

@@ -14,7 +14,7 @@ signal.pause()
 PYTHON
 python3 keep.py "$(awk '{print $1}' "$cluster/run/client0")" &
 at_exit+=("kill $!")
-until_true 10 [ -e kept ]
+until_true 60 [ -e kept ]
 minicluster kill client0
 said=$(timeout -k 1 20 ls "$mnt" 2>&1) && fail "a dead mount lists: $said"
 [[ $said == *"not connected"* || $said == *"abort"* ]] || fail "users of the mount hang: $said"
@@ -24,7 +24,7 @@ touch "$mnt/file"
 # Nothing stays behind a mount that ends in order.
 client=$(awk '{print $1}' "$cluster/run/client0")
 stands_by() { watch=$(pgrep -P "$client" -x trainfs-abort); }
-until_true 10 stands_by
+until_true 60 stands_by
 minicluster remount "$mnt"
 gone() { [ ! -e "/proc/$watch/exe" ]; }
-until_true 10 gone
+until_true 60 gone

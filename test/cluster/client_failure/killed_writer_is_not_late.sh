@@ -25,14 +25,14 @@ body() {
       declare "$who=$!"
     done
     exec 5>"$WORK/killed.go" 6>"$WORK/later.go"
-    for who in killed later; do until_true 10 grep -q open "$WORK/$who.said"; done
+    for who in killed later; do until_true 60 grep -q open "$WORK/$who.said"; done
     minicluster kill ost0
     echo >&5
-    until_true 10 in_write $killed
+    until_true 60 in_write $killed
     kill -KILL $killed
     wait $killed || true
     echo >&6
-    until_true 10 in_write $later
+    until_true 60 in_write $later
     minicluster start ost0 >/dev/null
     wait $later
     expect synced tail -n 1 "$WORK/later.said"

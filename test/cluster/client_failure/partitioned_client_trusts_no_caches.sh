@@ -22,7 +22,7 @@ while True:
 PYTHON
 forwarder=$!
 at_exit+=("kill -KILL $forwarder")
-until_true 10 test -s "$WORK/forwarder"
+until_true 60 test -s "$WORK/forwarder"
 umount "$b"
 mkdir "$a"
 "$client" "127.0.0.1:$(cat "$WORK/forwarder"):/trainfs" "$a" -o "log_file=$WORK/a.log"

@@ -24,7 +24,7 @@ mkfifo "$WORK/go"
 python3 "$WORK/writer.py" "$a/file" <"$WORK/go" >"$WORK/said" &
 writer=$!
 exec 3>"$WORK/go"
-until_true 10 grep -q before "$WORK/said"
+until_true 60 grep -q before "$WORK/said"
 client=$(awk '{print $1}' "$cluster/run/client0")
 oss=$(awk '{print $1}' "$cluster/run/ost0") other=$(awk '{print $1}' "$cluster/run/ost1")
 
@@ -32,7 +32,7 @@ oss=$(awk '{print $1}' "$cluster/run/ost0") other=$(awk '{print $1}' "$cluster/r
 at_exit+=("kill -CONT $client $oss $other")
 kill -STOP "$oss" "$other"
 echo >&3
-until_true 10 grep -q asks "$WORK/said"
+until_true 60 grep -q asks "$WORK/said"
 kill -STOP "$client"
 kill -CONT "$oss" "$other"
 

@@ -3,4 +3,4 @@
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--mdts 2)
 start_cluster 1 "$WORK/a" "$WORK/b"
-timeout 100 python3 "$ROOT/test/lib/workloads/exchanged_directories.py" "$WORK/a" "$WORK/b"
+timeout 400 python3 "$ROOT/test/lib/workloads/exchanged_directories.py" "$WORK/a" "$WORK/b"

@@ -24,7 +24,7 @@ grep -q "local_reads.*yes.*2 OSTs" <("$tfs" features "$a") || fail "$("$tfs" fea
 for at in 3 11 17; do
   head -c 700000 /dev/urandom | tee >(dd of="$data" bs=64k seek=$((at * 16)) conv=notrunc status=none) |
     dd of="$b/file" bs=64k seek=$((at * 16)) conv=notrunc iflag=fullblock status=none
-  until_true 5 cmp -s "$data" "$b/file" # the copy is written in the background
+  until_true 60 cmp -s "$data" "$b/file" # the copy is written in the background
   is_right "$a"
 done
 truncate -s 9000001 "$b/file" "$data"

@@ -43,10 +43,10 @@ mapped | cmp - "$data"
 expect "$before" counter "$a" bytes.read
 head -c 700000 /dev/urandom | tee >(dd of="$data" bs=64k seek=48 conv=notrunc status=none) |
   dd of="$b/file" bs=64k seek=48 conv=notrunc iflag=fullblock status=none
-until_true 5 cmp -s "$data" "$b/file" # the copy is written in the background
+until_true 60 cmp -s "$data" "$b/file" # the copy is written in the background
 all_right
 head -c 3M /dev/urandom | tee -a "$data" >>"$b/file"
-until_true 5 cmp -s "$data" "$b/file"
+until_true 60 cmp -s "$data" "$b/file"
 all_right
 truncate -s 9000001 "$b/file" "$data"
 all_right

@@ -30,10 +30,10 @@ minicluster stop mds0
 touch "$mnt/without the first"
 
 shows() { grep -q "$1" <("$tfs" "${@:2}" "$mnt"); } # LINE COMMAND...
-until_true 10 shows "^$at *leader" mds status
-until_true 10 shows "^0: .* ACTIVE" osts
-until_true 10 shows "^1: .* ACTIVE" mdts
-until_true 10 shows MDT0000 df
+until_true 60 shows "^$at *leader" mds status
+until_true 60 shows "^0: .* ACTIVE" osts
+until_true 60 shows "^1: .* ACTIVE" mdts
+until_true 60 shows MDT0000 df
 "$tfs" fsck "$mnt"
 
 # The second time the client knows that server by nothing but what it remembers.

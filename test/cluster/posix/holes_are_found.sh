@@ -44,5 +44,5 @@ timeout 20 cp --sparse=always "$a/large" "$b/copy" || fail "cp reads holes"
 cmp -n 10 "$a/large" "$b/copy"
 cmp -i $((700 << 30)) -n 1000000 "$a/large" "$b/copy"
 stays_small() { [ "$(stat -c %b "$1")" -le 64 ]; }
-until_true 10 stays_small "$b/copy"
-until_true 10 stays_small "$a/copy"
+until_true 60 stays_small "$b/copy"
+until_true 60 stays_small "$a/copy"

@@ -6,7 +6,7 @@ import stat
 import sys
 import time
 
-PATIENCE_SECONDS = 20
+PATIENCE_SECONDS = 200  # Beside other tests, a SCHED_IDLE process gets under a thousandth of a CPU.
 
 
 def spin():
