@@ -1,5 +1,6 @@
 """data_formats.py DIR OTHER: HDF5, zarr, LMDB and mapped arrays in DIR; OTHER is another mount of it, which reads them
 and changes them, too."""
+import fcntl
 import multiprocessing
 import os
 import random
@@ -54,11 +55,20 @@ def hdf5_check(path, count):
         assert (file["images"][:count] == IMAGES[:count]).all()
 
 
+def await_unlocked(path):
+    """FUSE releases a flock after close() has returned, and HDF5 does not wait for locks."""
+    with open(path, "rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        fcntl.flock(file, fcntl.LOCK_UN)
+
+
 def hdf5():
     for first in range(0, 200, 50):
         writer, reader = (mount, other) if first % 100 == 0 else (other, mount)
         in_process(hdf5_append, at(writer, "images.h5"), first, first + 50)
+        await_unlocked(at(reader, "images.h5"))
         in_process(hdf5_check, at(reader, "images.h5"), first + 50)
+        await_unlocked(at(reader, "images.h5"))
     with h5py.File(at(mount, "images.h5"), "r+"):
         # A fresh process: the library knows what it, or who forked it, has open.
         opens = subprocess.run([sys.executable, "-c", "import h5py, sys; h5py.File(sys.argv[1], 'r+')",

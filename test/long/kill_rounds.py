@@ -58,11 +58,12 @@ class Ledger:
         self.top, self.random, self.book = top, random.Random(seed), book
         self.files, self.pending, self.number, self.answers = {}, None, 0, 0
 
-    def run(self):
+    def run(self, started):
         stopping, failure = [], None
         signal.signal(signal.SIGTERM, lambda *_: stopping.append(True))
+        started.set()
         try:
-            while not stopping:
+            while not stopping or not self.answers:
                 self.step()
         except (Wrong, OSError) as error:
             failure = (getattr(error, "errno", None), str(error))
@@ -286,8 +287,10 @@ class Rounds:
     def start_ledger(self, i, top, out):
         os.mkdir(f"{top}/ledger{i}")
         ledger = Ledger(f"{top}/ledger{i}", self.random.random(), f"{out}/book{i}")
-        process = multiprocessing.Process(target=ledger.run)
+        started = multiprocessing.Event()  # It handles SIGTERM from then on.
+        process = multiprocessing.Process(target=ledger.run, args=(started,))
         process.start()
+        started.wait(END_SECONDS)
         return process
 
     def end_well(self, out):

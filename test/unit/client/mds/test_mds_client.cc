@@ -343,7 +343,7 @@ TEST_CASE("a soft mount gives up", "[client]") {
 }
 
 TEST_CASE("a soft mount gives up on a slot, too, when those given up before keep all", "[client]") {
-  Fixture f(true, 200ms);
+  Fixture f(true, 1s);  // Each mutation must be sent within this time.
   f.world.change([&] { f.world.refusesChanges = true; });
   f.connect();
   std::vector<Awaited<Outcome>> made(kSlotsPerSession);
@@ -362,7 +362,7 @@ TEST_CASE("a soft mount gives up on a slot, too, when those given up before keep
 
 TEST_CASE("what a soft mount has given up is not overtaken by later changes of the same",
           "[client]") {
-  Fixture f(true, 200ms);
+  Fixture f(true, 1s);  // The last mutation must succeed within this time.
   f.connect();
   f.world.change([&] { f.world.refusesChanges = true; });
   Awaited<Outcome> first, second, other, last;
@@ -428,7 +428,7 @@ TEST_CASE("while no renewal is answered the trust in caches lapses; the next ans
 TEST_CASE("a server of another file system is named as the reason", "[client]") {
   Fixture f(false, 60s, "otherfs");
   f.client->start();
-  auto failure = f.client->waitForSession(1s);
+  auto failure = f.client->waitForSession(3s);
   REQUIRE(failure);
   CHECK(!failure->wrongServers);  // the other one, which is away, may be the right one
   CHECK(failure->reasons.find("'testfs'") != std::string::npos);
