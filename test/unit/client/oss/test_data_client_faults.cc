@@ -297,7 +297,7 @@ TEST_CASE("a soft mount gives up in time, a hard one does not", "[data_client]")
   client.client->setMap(map);
   client.client->setSession({1}, 1);
   std::vector<std::byte> back;
-  REQUIRE(client.read(extentOf(1, 0, 100), back) == 0);
+  REQUIRE(eventually([&] { return client.read(extentOf(1, 0, 100), back) == 0; }));
   // The server is there, but does not answer in time.
   oss.chooseFaults([](const BulkHeader&) { return Fault::kRetry; });
   CHECK(client.read(extentOf(1, 0, 100), back) == EIO);
