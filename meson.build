@@ -39,6 +39,11 @@ needed = {
   'nlohmann_json': '>= 3.11',
   'prometheus-cpp-pull': '>= 1.0',
 }
+# Sanitizers bring their own allocator.
+use_jemalloc = get_option('b_sanitize') == 'none'
+if use_jemalloc
+  needed += {'jemalloc': '>= 5.2'}
+endif
 if get_option('tests') # without them: -Dtests=false
   needed += {'catch2-with-main': '>= 3.4', 'benchmark': '>= 1.7'}
 endif
@@ -77,6 +82,8 @@ if not cxx.links(coroutine, dependencies: dependencies['capnp-rpc'], name: 'coro
 endif
 
 includes = include_directories('include', 'src')
+# With thousands of connections, glibc's malloc takes over a quarter of the MDS's CPU time.
+allocator = use_jemalloc ? [dependencies['jemalloc']] : []
 
 doc_dir = get_option('datadir') / 'doc' / 'trainfs'
 install_data('LICENSE', 'README.md', install_dir: doc_dir)

@@ -51,5 +51,5 @@ mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directori
   dependencies: [mds_core_dep, reserved_port, rpc])
 
 trainfs_mds = executable('trainfs-mds', 'main.cc', 'mdt_thread.cc', 'metrics.cc', 'served_mdt.cc', include_directories: includes,
-  dependencies: [mds_server_dep, server_process, metrics],
+  dependencies: [allocator, mds_server_dep, server_process, metrics],
   install: true, install_dir: get_option('sbindir'))

@@ -2,5 +2,5 @@
 trainfs_load = executable('trainfs-load',
   'bulk_client.cc', 'light_client.cc', 'light_session.cc', 'main.cc', 'metadata_cache.cc', 'mock_oss.cc',
   'scenarios.cc', 'simulation.cc', 'workloads.cc',
-  include_directories: [includes, include_directories('..')], dependencies: client_core_dep,
+  include_directories: [includes, include_directories('..')], dependencies: [allocator, client_core_dep],
   override_options: 'unity_size=16', build_by_default: false)

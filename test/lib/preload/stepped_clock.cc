@@ -4,6 +4,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
@@ -18,7 +19,14 @@ constexpr int64_t kSecond = 1'000'000'000;
 
 const std::atomic<int64_t>* ahead = nullptr;
 
+// An allocator can read the clock before this library's constructor runs, and dlsym can allocate.
+int readKernelClock(clockid_t clock, timespec* time) {
+  return static_cast<int>(syscall(SYS_clock_gettime, clock, time));
+}
+int (*right)(clockid_t, timespec*) = readKernelClock;
+
 __attribute__((constructor)) void findFile() {
+  right = reinterpret_cast<decltype(right)>(dlsym(RTLD_NEXT, "clock_gettime"));
   const char* path = std::getenv("TRAINFS_STEPPED_CLOCK");
   int fd = path == nullptr ? -1 : open(path, O_RDONLY | O_CLOEXEC);
   if (fd < 0) std::abort();
@@ -33,8 +41,6 @@ __attribute__((constructor)) void findFile() {
 extern "C" {
 
 int clock_gettime(clockid_t clock, timespec* time) noexcept {
-  static auto* right =
-      reinterpret_cast<int (*)(clockid_t, timespec*)>(dlsym(RTLD_NEXT, "clock_gettime"));
   int result = right(clock, time);
   bool steps = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
   if (result != 0 || !steps || ahead == nullptr) return result;
