@@ -44,8 +44,8 @@ kj::Promise<void> LightSession::start() {
 
 kj::Promise<void> LightSession::end() {
   ++simulation_.results.requests;
+  KJ_DEFER(session_ = nullptr);
   co_await session_->end(/*settled=*/true);
-  session_ = nullptr;
 }
 
 kj::Promise<void> LightSession::verify() {
