@@ -23,6 +23,6 @@ client_core_lib = static_library('client_core',
   'prefetch/file_order.cc', 'prefetch/names_ahead.cc', 'prefetch/open_ahead.cc', 'prefetch/read_ahead.cc',
   'prefetch/read_pattern.cc',
   'cache/compact_inode.cc', 'cache/entry_table.cc', 'cache/shared_values.cc', 'ops/entry_change.cc',
-  'mds/map_receiver.cc',
+  'mds/map_receiver.cc', 'mds/mds_servers.cc',
   dependencies: [client_data_dep, striping, rpc])
 client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, striping, rpc])

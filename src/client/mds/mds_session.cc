@@ -7,26 +7,17 @@
 #include <algorithm>
 
 #include "client/mds/mds_wire.h"
-#include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
 #include "trainfs/base/exception_words.h"
-#include "trainfs/base/jitter.h"
-#include "trainfs/base/name_resolver.h"
-#include "trainfs/protocol/connect.h"
 
 namespace trainfs::client {
 
 namespace {
 
-constexpr auto kConnectPatience = 3 * kj::SECONDS;  // per server and step
 constexpr auto kRetryDelayMin = 50 * kj::MILLISECONDS;
 constexpr auto kRetryDelayMax = 1 * kj::SECONDS;
-// While servers answer, and none leads yet.
-constexpr auto kElectionDelayMax = 200 * kj::MILLISECONDS;
-// Where an MDT has several servers: requests without any answer, until the session is renewed; and
-// a renewal without one, until the others are asked who leads.
-constexpr auto kSilenceMax = 1 * kj::SECONDS, kRenewalSilenceMax = 500 * kj::MILLISECONDS;
-constexpr size_t kToldMax = 16;  // servers
+// Where an MDT has several servers: how long requests go without any reply before a renewal.
+constexpr auto kSilenceMax = 1 * kj::SECONDS;
 constexpr size_t kLingeringMax = 4'096;
 
 [[noreturn]] void refuse(kj::String reason) {
@@ -100,10 +91,9 @@ MdsSession::MdsSession(uint16_t mdt, std::vector<HostPort> servers, const MdsCli
       options_(options),
       events_(events),
       inbox_(inbox),
-      network_(io.provider->getNetwork()),
       timer_(io.provider->getTimer()),
       onFirst_(std::move(onFirst)),
-      given_(std::move(servers)),
+      servers_(mdt, options.fsname, std::move(servers), *io.provider),
       tasks_(*this) {
   tasks_.add(stayConnected());
 }
@@ -129,7 +119,7 @@ kj::Promise<void> MdsSession::stayConnected() {
     auto delay = 0 * kj::SECONDS;
     try {
       auto connection = co_await findServer();
-      leader_.reset();
+      servers_.forgetLeader();
       if (lost) spdlog::info("reconnected to the MDS");
       co_await renewUntilLost(*connection);
     } catch (const kj::Exception& exception) {
@@ -138,36 +128,21 @@ kj::Promise<void> MdsSession::stayConnected() {
     }
     if (auto connection = kj::mv(connection_); connection.get() != nullptr) connection->breakOff();
     lost = true;
-    co_await pauseBeforeConnecting(delay);
-  }
-}
-
-// Thousands of clients lose a server at the same moment.
-kj::Promise<void> MdsSession::pauseBeforeConnecting(kj::Duration delay) {
-  auto pause = randomDelay(delay / 2, delay + spread_);
-  if (pause == 0 * kj::SECONDS) return kj::READY_NOW;
-  return timer_.afterDelay(pause);
-}
-
-void MdsSession::Connection::breakOff() {
-  try {
-    stream->abortRead();
-  } catch (const kj::Exception&) {
-    // The socket is closed already, which the calls know, too.
+    co_await servers_.pause(delay);
   }
 }
 
 kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
-  for (auto& server : given_) NameCache::shared()->prefetch(server.host);
+  servers_.prefetchNames();
   auto delay = kRetryDelayMin;
   bool told = false;
   for (;;) {
     NoSession failure{.wrongServers = true};
     bool answered = false;
-    for (auto& server : servers()) {
+    for (auto& server : servers_.candidates()) {
       std::string reason;
       try {
-        auto connection = co_await connectTo(server);
+        auto connection = co_await servers_.connectTo(server);
         answered = true;
         if (connection->wrong.empty()) {
           co_await openSession(*connection);
@@ -183,52 +158,9 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
     if (onFirst_) onFirst_(failure);
     if (!told) spdlog::warn("no MDS session yet, retrying: {}", failure.reasons);
     told = true;
-    co_await pauseBeforeConnecting(delay);
-    delay = kj::min(delay * 2, answered ? kElectionDelayMax : kRetryDelayMax);
+    co_await servers_.pause(delay);
+    delay = kj::min(delay * 2, answered ? MdsServers::kElectionDelayMax : kRetryDelayMax);
   }
-}
-
-// The one that is known to lead, those that were given, and those of which one of them has told.
-std::vector<HostPort> MdsSession::servers() const {
-  std::vector<HostPort> all;
-  auto add = [&](const HostPort& server) {
-    if (std::ranges::find(all, server) == all.end()) all.push_back(server);
-  };
-  if (leader_) add(*leader_);
-  for (auto& server : given_) add(server);
-  for (auto& server : told_) add(server);
-  return all;
-}
-
-void MdsSession::learnServers(capnp::List<capnp::Text>::Reader told) {
-  std::vector<HostPort> servers;
-  for (auto address : told) {
-    HostPort server;
-    if (servers.size() < kToldMax && parseHostPort(address.cStr(), kDefaultMdsPort, server))
-      servers.push_back(server);
-  }
-  told_ = std::move(servers);
-  for (auto& server : told_) NameCache::shared()->prefetch(server.host);
-}
-
-kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::connectTo(const HostPort& server) {
-  auto stream = co_await connectByName(network_, timer_, server, kConnectPatience);
-  auto connection = kj::refcounted<Connection>(kj::mv(stream));
-  auto request = makeHelloRequest(connection->mds);
-  auto hello = co_await timer_.timeoutAfter(kConnectPatience, request.send());
-  if (auto mismatch = protocolMismatch(hello); !mismatch.empty())
-    connection->wrong = std::move(mismatch);
-  else if (hello.getFsname() != options_.fsname.c_str())
-    connection->wrong = fmt::format("the server belongs to file system '{}', not '{}'",
-                                    hello.getFsname().cStr(), options_.fsname);
-  else if (hello.getMdtIndex() != mdt_)
-    connection->wrong =
-        fmt::format("the server serves a different MDT, MDT{:04x}", hello.getMdtIndex());
-  else
-    learnServers(hello.getServers());
-  connection->term = hello.getTerm();
-  connection->host = peerHostOf(*connection->stream);
-  co_return kj::mv(connection);
 }
 
 kj::Promise<void> MdsSession::openSession(Connection& connection) {
@@ -254,7 +186,8 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     encodeUnanswered(creates_, request.initCreates(creates_.size()));
     if (sessionId_ != 0) encodeReclaim(leases_.reclaim(), request);
     auto asked = BootClock::now();
-    auto response = co_await timer_.timeoutAfter(term_ * 2 + kConnectPatience, call.send());
+    auto response =
+        co_await timer_.timeoutAfter(term_ * 2 + MdsServers::kConnectTimeout, call.send());
     auto opened = response.getOpened();
     bool fresh = sessionId_ == 0;
     if (opened.getError() == ESTALE && !fresh) {
@@ -266,7 +199,8 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
       refuse(kj::str("the server refused to open a session: ", opened.getMessage(), " (",
                      strerror(opened.getError()), ")"));
     if (opened.getWritesBack() != options_.writesBack) {
-      co_await timer_.timeoutAfter(kConnectPatience, opened.getSession().endRequest().send());
+      co_await timer_.timeoutAfter(MdsServers::kConnectTimeout,
+                                   opened.getSession().endRequest().send());
       refuse(kj::str("the server is too old for mount option writeback"));
     }
     adopt(connection, opened, fresh, asked);
@@ -284,6 +218,9 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   sessionId_ = opened.getId();
   epoch_ = opened.getEpoch();
   term_ = kj::max(opened.getTermMilliseconds(), 100u) * kj::MILLISECONDS;
+  // Until a renewal brings the MDS's value, the time that this reply took stands for its load.
+  const auto took = std::chrono::nanoseconds(BootClock::now() - asked).count() * kj::NANOSECONDS;
+  servers_.setSpread(kj::max(servers_.spread(), kj::min(took, term_ / 8)));
   if (fresh) {
     ++incarnation_;
     slots_.restart();
@@ -348,45 +285,19 @@ kj::Promise<void> MdsSession::renewUntilLost(Connection& connection) {
       using Renewed = capnp::Response<rpc::Session::RenewResults>;
       auto renewed =
           co_await timer_.timeoutAfter(term_ / 2, connection.session->renewRequest().send())
-              .exclusiveJoin(replaced(connection.term).then([]() -> kj::Promise<Renewed> {
+              .exclusiveJoin(servers_.whenReplaced(connection).then([]() -> kj::Promise<Renewed> {
                 return KJ_EXCEPTION(
                     DISCONNECTED,
                     "the server is not responding and another replica is now the leader");
               }));
       if (!renewed.getValid()) break;  // resuming will say what became of the session
       noteHeard(asked);
-      spread_ = kj::min(renewed.getSpreadMilliseconds() * kj::MILLISECONDS, term_ / 8);
+      servers_.setSpread(kj::min(renewed.getSpreadMilliseconds() * kj::MILLISECONDS, term_ / 8));
     }
     endAccepted_ = ended_;
     if (!ended_) spdlog::warn("the MDS no longer recognizes this session");
   } catch (const kj::Exception& exception) {
     if (!ended_) spdlog::warn("lost the connection to the MDS: {}", words(exception));
-  }
-}
-
-// A server that hangs, or whose machine has lost its power, does not close its connections. That it
-// is silent says little, so this waits for another one's word that it leads since.
-kj::Promise<void> MdsSession::replaced(uint64_t term) {
-  if (told_.empty()) co_await kj::Promise<void>(kj::NEVER_DONE);  // there is no other
-  co_await timer_.afterDelay(randomDelay(kRenewalSilenceMax, kRenewalSilenceMax + spread_));
-  kj::Promise<void> any = kj::NEVER_DONE;
-  for (auto& server : servers()) any = any.exclusiveJoin(beginsToLead(server, term));
-  co_await any;
-}
-
-// In a later term than that.
-kj::Promise<void> MdsSession::beginsToLead(HostPort server, uint64_t term) {
-  for (;;) {
-    try {
-      auto connection = co_await connectTo(server);
-      if (connection->wrong.empty() && connection->term > term) {
-        leader_ = server;
-        co_return;
-      }
-    } catch (const kj::Exception&) {
-      // It may be the one that is silent.
-    }
-    co_await pauseBeforeConnecting(kElectionDelayMax);
   }
 }
 
@@ -476,7 +387,7 @@ void MdsSession::giveUp(MdsCall& call) {
 
 void MdsSession::awaitAnswer() {
   if (awaited_++ == 0) silentSince_ = timer_.now();
-  if (watchesSilence_ || told_.empty()) return;
+  if (watchesSilence_ || !servers_.hasReplicas()) return;
   watchesSilence_ = true;
   tasks_.add(watchSilence());
 }

@@ -2,7 +2,6 @@
 // it, runs calls through it. Everything here belongs to that thread's event loop.
 #pragma once
 
-#include <capnp/rpc-twoparty.h>
 #include <kj/async-io.h>
 #include <kj/timer.h>
 
@@ -16,6 +15,7 @@
 #include "client/mds/map_receiver.h"
 #include "client/mds/mds_call.h"
 #include "client/mds/mds_client.h"
+#include "client/mds/mds_servers.h"
 #include "client/mds/mds_slots.h"
 
 namespace trainfs::client {
@@ -33,7 +33,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   // What its map says of all MDTs.
   using OnMdts = std::function<void(const std::vector<MdtAddress>& mdts)>;
   void onMdts(OnMdts call) { onMdts_ = std::move(call); }
-  void setServers(std::vector<HostPort> servers) { given_ = std::move(servers); }
+  void setServers(std::vector<HostPort> servers) { servers_.setGiven(std::move(servers)); }
   void submit(std::unique_ptr<MdsCall> call);
   void check();  // renew now
   // Ends the session at the server, once every mutation submitted before is answered.
@@ -41,42 +41,18 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   kj::Promise<void> end(bool settled = false);
 
  private:
-  // One connection. Lives until it is lost and no call uses it.
-  struct Connection : kj::Refcounted {
-    Connection(kj::Own<kj::AsyncIoStream> stream)
-        : stream(kj::mv(stream)), rpc(*this->stream), mds(rpc.bootstrap().castAs<rpc::Mds>()) {}
-    // Every call on it fails now: those under way hold it, and its peer may say nothing any more.
-    void breakOff();
-
-    kj::Own<kj::AsyncIoStream> stream;
-    capnp::TwoPartyClient rpc;
-    rpc::Mds::Client mds;
-    std::optional<rpc::Session::Client> session;
-    std::string host;         // numeric
-    std::string wrong;        // with this server: not one of the file system
-    uint64_t term = 0;        // in which this server leads; 0: it does not, or does not say
-    uint64_t mapVersion = 0;  // the newest of this server's maps; each server counts its own
-    // A map update that overtook the reply to openSession. Its call waits for the fulfiller.
-    kj::Own<rpc::MapUpdate::Reader> earlyUpdate;
-    kj::Own<kj::PromiseFulfiller<void>> earlyUpdateTaken;
-  };
+  using Connection = MdsConnection;
   class Callback;
 
   kj::Promise<void> stayConnected();
   kj::Promise<kj::Own<Connection>> findServer();
-  std::vector<HostPort> servers() const;
-  void learnServers(capnp::List<capnp::Text>::Reader told);
-  kj::Promise<kj::Own<Connection>> connectTo(const HostPort& server);
   kj::Promise<void> openSession(Connection& connection);
   void adopt(Connection& connection, rpc::SessionOpened::Reader opened, bool fresh,
              BootClock::time_point asked);
   void takeMap(Connection& connection, ClusterMap map);
   kj::Promise<void> takeUpdate(Connection& connection, rpc::MapUpdate::Reader update);
   void takeEarlyUpdate(Connection& connection);
-  kj::Promise<void> pauseBeforeConnecting(kj::Duration delay);
   kj::Promise<void> renewUntilLost(Connection& connection);
-  kj::Promise<void> replaced(uint64_t term);
-  kj::Promise<void> beginsToLead(HostPort server, uint64_t term);
   void noteHeard(BootClock::time_point sent);
   kj::Promise<void> lapseAfter(kj::Duration delay);
   void awaitAnswer();
@@ -97,20 +73,16 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   const MdsClientOptions& options_;
   MdsEvents& events_;
   MdsInbox& inbox_;
-  kj::Network& network_;
   kj::Timer& timer_;
   FirstSession onFirst_;
   OnMdts onMdts_ = [](auto&) {};
-  std::vector<HostPort> given_;     // by the mount, or MDT0's map
-  std::vector<HostPort> told_;      // by the last server that was asked: all replicas of the MDT
-  std::optional<HostPort> leader_;  // says that it replaced the one that there was a session with
+  MdsServers servers_;
 
   kj::Own<Connection> connection_;  // with a session; null while there is none
   std::vector<kj::Own<kj::PromiseFulfiller<void>>> awaitConnection_;
   kj::Own<kj::PromiseFulfiller<void>> renewNow_;
   MapReceiver maps_{mdt_};
   std::string wildcardHost_;  // what replaced wildcard hosts of OSTs; empty: there were none
-  kj::Duration spread_ = 0 * kj::SECONDS;  // of attempts to reconnect, as the MDS asks
   MdsSlots slots_;
   HeldLeases leases_;
   GivenUpChanges givenUp_;

@@ -41,7 +41,7 @@ struct World {
   bool refusesChanges = false;
   std::set<uint16_t> slotsRefused;
   uint32_t refused = 0, executed = 0, resent = 0, sessions = 0, resumed = 0, ended = 0;
-  uint32_t hellos = 0, renewals = 0, opens = 0;
+  uint32_t accepted = 0, hellos = 0, renewals = 0, opens = 0;
   uint32_t questions = 0, questionsMost = 0;  // of getattr: under way, and the most that ever were
   std::vector<uint64_t> opensResumed, locksResumed;
   bool grants = false;          // false: locks wait
@@ -364,6 +364,7 @@ class FakeServer::MdsImpl final : public rpc::Mds::Server {
 inline kj::Promise<void> FakeServer::accept(kj::ConnectionReceiver& listener) {
   for (;;) {
     auto stream = co_await listener.accept();
+    world_.change([&] { ++world_.accepted; });
     connections_.push_back(kj::heap<Connection>(kj::mv(stream), kj::heap<MdsImpl>(*this)));
   }
 }

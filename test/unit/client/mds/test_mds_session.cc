@@ -108,6 +108,8 @@ TEST_CASE("a silent server is left for one that leads in a later term, and for n
   loop.world.change([&] { loop.world.silent = true; });
   uint32_t asked = seen(next, &World::hellos);
   REQUIRE(loop.runUntil([&] { return seen(next, &World::hellos) >= asked + 3; }));
+  // Thousands of clients do the same, so they do not connect for each hello.
+  CHECK(seen(next, &World::accepted) < seen(next, &World::hellos));
   CHECK(seen(next, &World::resumed) == 0);
   CHECK(answers == 0);
 
