@@ -39,6 +39,7 @@ struct Request {
   Target target;
   std::string directory;
   bool replica = false;  // of an MDT that there is: the others fill it
+  bool createsFileSystem = false;
   FeatureLevel featureLevel = 0;
   bool reformat = false;
   bool dryRun = false;
@@ -138,10 +139,10 @@ Request parse(int argc, char** argv) {
   request.target.mgsNodes = splitAtCommas(mgsNodes);
   request.target.uuid = randomUuid();
   // Every other MDT and replica starts at level 0 and takes the level of the file system it joins.
-  const bool createsFileSystem = mdt && !request.replica && request.target.index == 0;
-  if (featureLevel && !createsFileSystem)
+  request.createsFileSystem = mdt && !request.replica && request.target.index == 0;
+  if (featureLevel && !request.createsFileSystem)
     usage("--feature-level applies only to the first MDT; other targets follow the file system");
-  if (createsFileSystem) request.featureLevel = featureLevel.value_or(kFeatureLevelMax);
+  if (request.createsFileSystem) request.featureLevel = featureLevel.value_or(kFeatureLevelMax);
   if (request.replica && request.target.index == 0) request.target.mgs = true;
   if (auto wrong = checkTarget(request.target); !wrong.empty()) usage(wrong);
   return request;
@@ -322,6 +323,7 @@ void printTarget(const Request& request, const std::string& fileSystem) {
   std::printf("Flags:       %s%s\n", target.kind == Target::Kind::kMdt ? "MDT" : "OST",
               target.mgs ? " MGS" : "");
   std::printf("UUID:        %s\n", target.uuid.c_str());
+  if (request.createsFileSystem) std::printf("Level:       %u\n", request.featureLevel);
   std::printf("Parameters:  %s\n\n", nodes.c_str());
 }
 

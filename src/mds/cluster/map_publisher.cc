@@ -13,7 +13,7 @@ namespace {
 // The pause after a round grows with the number of clients, so that a burst of changes takes a
 // small share of the event loop. A few clients need no pause.
 constexpr size_t kUnpacedSubscribersMax = 16;
-constexpr kj::Duration kRoundPausePerSubscriber = 200 * kj::MICROSECONDS;
+constexpr kj::Duration kRoundPausePerSubscriber = 100 * kj::MICROSECONDS;
 constexpr kj::Duration kRoundPauseMax = 2 * kj::SECONDS;
 // A round lets the event loop poll its connections after this many updates.
 constexpr size_t kUpdatesPerTurn = 256;

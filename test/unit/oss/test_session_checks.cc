@@ -1,5 +1,6 @@
 // How many calls the OSS needs to check sessions with the MDS.
 #include <kj/async.h>
+#include <kj/debug.h>
 #include <kj/timer.h>
 
 #include <catch2/catch_test_macros.hpp>

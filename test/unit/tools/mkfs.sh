@@ -75,7 +75,7 @@ says 'mkfs.trainfs: mdt0: in use'
 # Dry runs touch nothing.
 mkdir dry
 expect 0 $mdt --dry-run dry; prints 'Dry-run'
-expect 0 $mdt -n dry
+expect 0 $mdt -n --feature-level=0 dry; prints 'Level:       0'
 [ -z "$(listed dry)" ] || fail "dry run wrote"
 expect 0 $mdt -n --reformat mdt0
 [ -s mdt0/mdt/data.mdb ] || fail "dry run removed"
