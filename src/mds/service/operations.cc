@@ -164,6 +164,7 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
                                                  std::move(request.keepOpen), request.meant})
                 : cuts ? truncations.run(std::move(command))
                        : parts_.log.append(std::move(command));
+  if (report) change = change.attach(parts_.leases.noteReportInLog(*session));
   auto outcome = co_await change;
   ChangeReply reply{.error = outcome.error, .existed = outcome.existed};
   reply.time = {.queue = logged - request.received,

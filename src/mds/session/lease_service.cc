@@ -232,10 +232,22 @@ void LeaseService::checkDeadlines() {
 // A client that flushes its writes keeps renewing, and may need longer than a lease duration. One
 // that buffers writes may be waiting for an OST that is down, and an eviction would lose them.
 bool LeaseService::isOverdue(const Session& session, bool ostIsDown) {
-  auto& excusedAt = recipients_[session.id].excusedAt;
-  if (session.writesBack && ostIsDown) excusedAt = clock_.now();
+  auto& recipient = recipients_[session.id];
+  auto& excusedAt = recipient.excusedAt;
+  const auto reportedAt = recipient.reportInLogSince.lock();
+  const bool logIsStalled = reportedAt && *reportedAt + kLogStall <= clock_.now();
+  if (logIsStalled || (session.writesBack && ostIsDown)) excusedAt = clock_.now();
   auto sentAt = table_.ledger().oldest(session.id);
   return sentAt && std::max(*sentAt, excusedAt) + options_.silenceMax <= clock_.now();
+}
+
+std::shared_ptr<void> LeaseService::noteReportInLog(const Session& session) {
+  if (session.ending) return nullptr;
+  auto& oldest = recipients_[session.id].reportInLogSince;
+  if (!oldest.expired()) return nullptr;
+  auto since = std::make_shared<kj::TimePoint>(clock_.now());
+  oldest = since;
+  return since;
 }
 
 // Clients never return delegations. Above seven eighths of the limit, those that have most lose

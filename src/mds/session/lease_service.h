@@ -100,6 +100,9 @@ class LeaseService {
 
   // The clock of Session::lastRenewal, and of every deadline whose expiry evicts a client.
   LeaseClock& clock() { return clock_; }
+  // Hold the result while a size report of the session is in the log. A client reports before it
+  // answers a recall, so the time that a stalled log takes does not count against it.
+  std::shared_ptr<void> noteReportInLog(const Session& session);
   // The session existed before this server led. It may cache anything until it reclaims.
   void awaitReclaim(SessionId session) { table_.awaitReclaim(session); }
   // At its first resumption. False: its whole cache will be recalled.
@@ -117,12 +120,16 @@ class LeaseService {
   static constexpr uint32_t kCallsInFlightMax = 2;
   // Delegations that are recalled per tick while the table is nearly full.
   static constexpr size_t kShedPerTickMax = 8192;
+  // The log counts as stalled when a report has been in it for this long.
+  static constexpr kj::Duration kLogStall = 1 * kj::SECONDS;
 
   struct Recipient {
     bool scheduled = false;  // for sendScheduled()
     uint32_t calls = 0;      // unanswered, on the present connection
-    // The last time that it had to answer a recall while an OST was down. See isOverdue().
+    // The last time that it had to answer a recall while an OST was down or the log was stalled.
+    // See isOverdue().
     kj::TimePoint excusedAt = kj::origin<kj::TimePoint>();
+    std::weak_ptr<kj::TimePoint> reportInLogSince;
     Condition changed;  // it got a recall, answered one, reconnected or ended
   };
 

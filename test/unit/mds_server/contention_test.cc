@@ -233,6 +233,47 @@ TEST_CASE("a client is not evicted while its resumption waits for the log") {
   CHECK(a.error == 0);
 }
 
+TEST_CASE("a client is not evicted while the report that precedes its recall reply is in the log") {
+  Fixture fixture;
+  fixture.options.silenceMax = fixture.options.clientTerm;
+  fixture.restart();
+  SharedFile shared(fixture);
+  auto &a = shared.a, &b = shared.b;
+  REQUIRE(!a.lookup("absent").hasNode());
+  a.notes->answers = false;
+  auto creating = KJ_ASSERT_NONNULL(b.session).executeRequest();
+  creating.setSlot(100);
+  creating.setSequence(1);
+  creation("absent", S_IFIFO)(creating.initOp());
+  auto created = creating.send();
+  fixture.until([&] { return !a.notes->recalls.empty(); });
+
+  fixture.storage->close();
+  auto reporting = KJ_ASSERT_NONNULL(a.session).executeRequest();
+  reporting.setSlot(100);
+  reporting.setSequence(1);
+  auto report = reporting.initOp().initReport();
+  report.setInode(shared.file.value);
+  report.setStillWriting(true);
+  auto reported = reporting.send();
+  auto renewThrough = [&](kj::Duration duration) {
+    for (auto end = fixture.timer.now() + duration; fixture.timer.now() < end;) {
+      fixture.advance(1 * kj::SECONDS);
+      shared.ost.renew();
+      for (auto* client : {&a, &b}) client->renew();
+    }
+  };
+  auto& service = fixture.server->core().service;
+  renewThrough(2 * fixture.options.silenceMax);
+  CHECK(service.valid({a.id}, a.epoch));
+
+  fixture.storage->open();
+  reported.wait(fixture.io.waitScope);
+  renewThrough(fixture.options.silenceMax + 2 * kj::SECONDS);
+  CHECK(!service.valid({a.id}, a.epoch));
+  fixture.stop();
+}
+
 TEST_CASE("a nearly full table recalls delegations, so that new ones can be granted") {
   Fixture fixture;
   fixture.options.delegationsMax = 32;
