@@ -73,15 +73,17 @@ expect 1 told
 mv "$WORK/log" "$WORK/log.1"
 kill -HUP "$(pgrep -f "trainfs-client.*$there")"
 until_true 60 test -e "$WORK/log"
-# The client warns when it loses an OST, so the check after the unmount would see such a warning.
+# The client warns when it needs an OST that is down, so the check after the unmount would see such a warning.
 "$tfs" setstripe -c 2 -S 64K "$there/wide"
 write_to_both() { dd if=/dev/zero of="$there/wide" bs=128K count=1 conv=notrunc,fsync status=none; }
-ost_warnings() { logged warning "$WORK/log" | grep -c OST; }
+ost_warnings() { logged warning "$WORK/log" | grep -cE "OSS|OST"; }
 write_to_both
 minicluster kill ost0
+write_to_both &
+writer=$!
 until_true 60 ost_warnings
 minicluster start ost0
-write_to_both
+wait $writer || fail "the write failed after the OST had returned"
 warnings=$(ost_warnings)
 umount "$there"
 # An orderly end is no news of servers.
