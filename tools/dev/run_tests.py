@@ -53,6 +53,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__
 FAST_JOBS, FULL_JOBS = 4, 2
 XFS_SECONDS = 60  # to make and unmount the file system of a unit test
 FUZZERS_AT_ONCE = 4
+LINT_SECONDS = 3600  # With an empty cache, clang-tidy needs longer than any test.
 FUZZ_END_SECONDS = 240  # for a fuzzer to end after its search: with its last input, and the sanitizer's check for leaks
 # Name of a build -> meson options. Sanitized builds run the Catch2 programs and the fuzzers only; how long they take to
 # compile is most of what they cost, so they are optimized only a little, and not asked in two ways for the same mistakes.
@@ -251,7 +252,7 @@ class Runner:
         if test.script:
             return self.scripts.run(test)
         if test.kind == "lint":  # `env` turns a missing program into a failed test.
-            return run_command(test.build, ["env", "-C", ROOT, "tools/lint"], self.args.timeout)
+            return run_command(test.build, ["env", "-C", ROOT, "tools/lint"], max(self.args.timeout, LINT_SECONDS))
         if test.stem not in self.meson[test.kind]:
             return Result(failed=1, output=f"{test.build} has no meson test '{test.stem}' in the suite '{test.kind}'")
         command = self.meson[test.kind][test.stem]["cmd"]
