@@ -39,7 +39,7 @@ void checkUringEnter(int result) {
 }
 
 std::string explainUringRefusal(const char* call, int error) {
-  const std::string failure = std::string(call) + ": " + std::generic_category().message(error);
+  std::string failure = std::string(call) + ": " + std::generic_category().message(error);
   const std::string disabled = firstLineOf("/proc/sys/kernel/io_uring_disabled");
   if (error == EPERM && (disabled == "1" || disabled == "2"))
     return failure + " (kernel.io_uring_disabled is " + disabled + ")";

@@ -1,6 +1,7 @@
 #include "mds/net/listener.h"
 
 #include <kj/debug.h>
+#include <kj/io.h>
 #include <kj/vector.h>
 #include <netinet/in.h>
 #include <sys/socket.h>

@@ -2,7 +2,7 @@
 //   copying_raft  raft_step() returns a copy of the array of entries, like libraft after 0.22.1
 //   lossy_raft    raft_step() returns every entry as a barrier
 //   lmdb_1        mdb_version() says 1.0.0
-#define _GNU_SOURCE
+#define _GNU_SOURCE  // NOLINT(readability-identifier-naming): named by glibc
 #include <dlfcn.h>
 #include <raft.h>
 #include <stdlib.h>
@@ -27,6 +27,7 @@ int raft_step(struct raft* raft, struct raft_event* event, struct raft_update* u
   return 0;
 }
 
+// NOLINTNEXTLINE(readability-identifier-naming): named by LMDB
 char* mdb_version(int* major, int* minor, int* patch) {
   char* (*version)(int*, int*, int*) = dlsym(RTLD_NEXT, "mdb_version");
   char* text = version(major, minor, patch);

@@ -1,7 +1,7 @@
 // A name server for tests, loaded with LD_PRELOAD. Names that end in ".test" resolve to 127.0.0.1.
 // A lookup hangs while the file $SLOW_NAMES/hold exists, and for ever if the name starts with
 // "stuck". Each lookup appends "PID NAME started" and "PID NAME done" to $SLOW_NAMES/lookups.
-#define _GNU_SOURCE
+#define _GNU_SOURCE  // NOLINT(readability-identifier-naming): named by glibc
 #include <dlfcn.h>
 #include <limits.h>
 #include <netdb.h>
