@@ -217,7 +217,13 @@ kj::Promise<void> MockOss::registerOst(Ost& ost) {
 kj::Promise<void> MockOss::renew(Ost& ost) {
   auto request = ost.lease->renewRequest();
   encodeSpace(kMockSpace, request.initStats());
-  return simulation_.timer.timeoutAfter(silenceMax(), request.send().ignoreResult());
+  // A real OSS does not share its event loop with thousands of clients, so that wait is excluded.
+  auto timedOut = simulation_.timer.afterDelay(silenceMax())
+                      .then([this] { return simulation_.caughtUp(); })
+                      .then([]() -> kj::Promise<void> {
+                        return KJ_EXCEPTION(OVERLOADED, "the renewal of an OST timed out");
+                      });
+  return request.send().ignoreResult().exclusiveJoin(kj::mv(timedOut));
 }
 
 MockStorage::MockStorage(Simulation& simulation) {

@@ -80,17 +80,21 @@ kj::Promise<void> Simulation::drainInbox() {
   }
 }
 
-// Measures how long a message waits for this process. A timer alone would not show that, because
-// the event loop runs timers ahead of most sockets that are ready.
-kj::Promise<void> Simulation::measureLag() {
+// The event loop runs timers ahead of most sockets that are ready. A byte in a pipe waits its turn.
+kj::Promise<void> Simulation::caughtUp() {
   auto pipe = io.provider->newOneWayPipe();
   char byte = 0;
+  auto received = pipe.in->read(&byte, 1);
+  co_await pipe.out->write("x", 1);
+  co_await received;
+}
+
+// Measures how long a message waits for this process.
+kj::Promise<void> Simulation::measureLag() {
   for (;;) {
     const auto due = Clock::now() + std::chrono::nanoseconds(kLagProbeInterval / kj::NANOSECONDS);
-    auto received = pipe.in->read(&byte, 1);
     co_await timer.afterDelay(kLagProbeInterval);
-    co_await pipe.out->write("x", 1);
-    co_await received;
+    co_await caughtUp();
     results.longestLag = std::max(results.longestLag, Clock::now() - due);
   }
 }

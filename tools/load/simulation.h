@@ -60,6 +60,8 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
   Simulation(kj::AsyncIoContext& context, Settings given);
 
   kj::Promise<kj::Own<kj::AsyncIoStream>> connect(HostPort server);
+  // Resolves when this process has read the messages that have already arrived for it.
+  kj::Promise<void> caughtUp();
   // An exception of the task counts as an error.
   void inBackground(kj::Promise<void> task) { tasks_.add(kj::mv(task)); }
   // Returns the results so far, and starts new ones.
