@@ -401,11 +401,13 @@ void MdsSession::noteAnswer() {
 // leads answers a renewal at once.
 kj::Promise<void> MdsSession::watchSilence() {
   while (awaited_ != 0) {
-    if (timer_.now() - silentSince_ >= kSilenceMax) {
+    // Replies take longer when thousands of clients act at once, and renewals would add to that.
+    const auto silenceMax = kSilenceMax + servers_.spread();
+    if (timer_.now() - silentSince_ >= silenceMax) {
       check();
       silentSince_ = timer_.now();
     }
-    co_await timer_.atTime(silentSince_ + kSilenceMax);
+    co_await timer_.atTime(silentSince_ + silenceMax);
   }
   watchesSilence_ = false;
 }
