@@ -234,6 +234,14 @@ int run(ServerProcess& process, const Config& config) {
 }  // namespace
 }  // namespace trainfs::mds
 
+// Read by jemalloc; the environment variable MALLOC_CONF overrides it. Requests of thousands of
+// clients touch memory all over the heap, and huge pages save much of the address translation.
+// Each arena takes a huge page, so there are few.
+extern "C" {
+// NOLINTNEXTLINE(readability-identifier-naming): named by jemalloc
+const char* malloc_conf = "thp:always,narenas:4";
+}
+
 int main(int argc, char** argv) {
   trainfs::mds::Config config;
   trainfs::ProgramOptions options("trainfs-mds",

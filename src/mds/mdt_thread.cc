@@ -20,6 +20,15 @@ kj::AutoCloseFd makeEvent() {
   return kj::AutoCloseFd(fd);
 }
 
+// Every closed connection and refused call makes exceptions, and their stack traces cost more than
+// the rest of the work. They are recorded only while debugging.
+class TracesWhileDebugging final : public kj::ExceptionCallback {
+ public:
+  StackTraceMode stackTraceMode() override {
+    return spdlog::should_log(spdlog::level::debug) ? next.stackTraceMode() : StackTraceMode::NONE;
+  }
+};
+
 }  // namespace
 
 MdtThread::MdtThread(const MdtConfig& mdt, std::unique_ptr<Journal> journal,
@@ -52,6 +61,7 @@ void MdtThread::run(const MdtConfig& mdt, std::unique_ptr<Journal> journal,
   auto name = targetName(mdt.target).substr(mdt.target.fsname.size() + 1);
   pthread_setname_np(pthread_self(), name.c_str());
   ServerProcess::KjLog kjLog;
+  TracesWhileDebugging traces;
   auto io = kj::setupAsyncIo();
   using Io = kj::LowLevelAsyncIoProvider;
   auto stop = io.lowLevelProvider->wrapInputFd(stop_, Io::ALREADY_CLOEXEC | Io::ALREADY_NONBLOCK);

@@ -82,7 +82,10 @@ std::vector<MdtAddress> decodeMdts(capnp::List<rpc::Mdt>::Reader in) {
 }
 
 kj::Array<kj::byte> encodeMapChanges(const MapChanges& changes) {
-  capnp::MallocMessageBuilder message;
+  // One segment, because pointers between segments are slow to follow.
+  constexpr size_t kWordsPerOst = 32;
+  capnp::MallocMessageBuilder message(capnp::SUGGESTED_FIRST_SEGMENT_WORDS +
+                                      (changes.osts.size() * kWordsPerOst));
   auto out = message.initRoot<rpc::MapChanges>();
   out.setFsname(changes.fsname);
   encodeOsts(changes.osts, out.initOsts(changes.osts.size()));

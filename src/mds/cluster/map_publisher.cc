@@ -1,6 +1,9 @@
 #include "mds/cluster/map_publisher.h"
 
+#include <capnp/orphan.h>
+
 #include <algorithm>
+#include <cstring>
 
 #include "mds/net/wire.h"
 #include "trainfs/base/exception_words.h"
@@ -21,11 +24,19 @@ constexpr size_t kEncodedChangesMax = 64;
 
 }  // namespace
 
+MapPublisher::Encoded::Encoded(kj::ArrayPtr<const kj::byte> changes)
+    : words(kj::heapArray<capnp::word>((changes.size() / sizeof(capnp::word)) + 1)),
+      bytes(words.asBytes().begin(), changes.size()) {
+  auto all = words.asBytes();
+  std::memset(all.begin(), 0, all.size());
+  std::memcpy(all.begin(), changes.begin(), changes.size());
+}
+
 void MapPublisher::subscribe(SessionId session, rpc::SessionRequest::Reader request,
-                             rpc::SessionOpened::Builder reply) {
+                             rpc::SessionOpened::Builder reply, Pin& pin) {
   if (request.getTakesMapUpdates())
     fillUpdate(Base::kAddresses, history_.findDigest(request.getMapDigest()).value_or(0),
-               reply.initMapUpdate());
+               reply.initMapUpdate(), &pin);
   else
     reply.setMap(wholeMap());
   subscribers_[session.value] =
@@ -95,19 +106,28 @@ kj::Promise<void> MapPublisher::send(Subscriber& subscriber) {
   return request.send().ignoreResult();
 }
 
-void MapPublisher::fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out) {
+void MapPublisher::fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out, Pin* pin) {
   dropStaleEncodings();
   auto found = encodedChanges_.find({base, version});
   if (found == encodedChanges_.end()) {
     if (encodedChanges_.size() >= kEncodedChangesMax) encodedChanges_.clear();
     auto changes = base == Base::kVersion ? history_.changesSince(version)
                                           : history_.changesSinceAddresses(version);
-    found = encodedChanges_.emplace(std::pair(base, version), encodeMapChanges(changes)).first;
+    auto encoded = std::make_shared<const Encoded>(encodeMapChanges(changes));
+    found = encodedChanges_.emplace(std::pair(base, version), std::move(encoded)).first;
   }
   out.setVersion(history_.map().version);
   out.setDigest(history_.digest());
   out.setWhole(version == 0);
-  out.setChanges(found->second.asPtr().asConst());
+  const auto& encoded = found->second;
+  // When all clients mount at once, a copy of the whole map for each would take hundreds of MiB.
+  if (version == 0 && pin != nullptr && *pin == nullptr) {
+    *pin = encoded;
+    auto orphanage = capnp::Orphanage::getForMessageContaining(out);
+    out.adoptChanges(orphanage.referenceExternalData(encoded->bytes));
+  } else {
+    out.setChanges(encoded->bytes);
+  }
 }
 
 rpc::ClusterMap::Reader MapPublisher::wholeMap() {

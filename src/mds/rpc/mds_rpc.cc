@@ -185,6 +185,7 @@ class MdsRpc final : public rpc::Mds::Server {
   ConnectionLimit::Slot slot_{endpoint_->connections};
   std::optional<uint64_t> greetedIn_;  // the term that `hello` has told
   FeatureLevel peerLevel_ = 0;         // the highest that the peer has reported in `hello`
+  MapPublisher::Pin mapPin_;           // the RPC system keeps this object until the connection ends
   std::shared_ptr<uint32_t> waiting_ = std::make_shared<uint32_t>(0);
 };
 
@@ -242,7 +243,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   out.setTermMilliseconds(core->options.clientTerm / kj::MILLISECONDS);
   auto removed = out.initRemoved(opened.removed.size());
   for (uint32_t i = 0; i < opened.removed.size(); ++i) removed.set(i, opened.removed[i].value);
-  core->service.subscribeToMap(opened, request, out);
+  core->service.subscribeToMap(opened, request, out, mapPin_);
 }
 
 kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {

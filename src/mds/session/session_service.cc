@@ -347,12 +347,12 @@ kj::Duration SessionService::reconnectSpread() const {
 
 void SessionService::subscribeToMap(const OpenedSession& opened,
                                     rpc::SessionRequest::Reader request,
-                                    rpc::SessionOpened::Builder reply) {
+                                    rpc::SessionOpened::Builder reply, MapPublisher::Pin& pin) {
   auto& session = *opened.session;
   if (session.attachment != opened.attachment)
     kj::throwFatalException(
         KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
-  maps_.subscribe(session.id, request, reply);
+  maps_.subscribe(session.id, request, reply, pin);
   if (session.ending) maps_.unsubscribe(session.id);
 }
 

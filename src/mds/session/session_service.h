@@ -83,7 +83,7 @@ class SessionService {
 
   // Puts the cluster map into the reply that opens or resumes a session, and sends later changes.
   void subscribeToMap(const OpenedSession& opened, rpc::SessionRequest::Reader request,
-                      rpc::SessionOpened::Builder reply);
+                      rpc::SessionOpened::Builder reply, MapPublisher::Pin& pin);
   // Sends the cluster map to everybody who has an older one.
   void pushMap() { maps_.publish(); }
   // Watches the terms, as long as the server runs.

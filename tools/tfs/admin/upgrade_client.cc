@@ -23,6 +23,7 @@ void askLeader(MdtLevels& mdt,
         mdt.source,
         [&](MdsConnection& connection, const MdsAddress& server) {
           reached = true;
+          // NOLINTNEXTLINE(bugprone-suspicious-semicolon): the macro ends in a loop
           KJ_REQUIRE(connection.leads(), "this replica is not the leader of the MDT");
           request(connection, server);
         },
