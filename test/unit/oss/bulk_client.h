@@ -7,10 +7,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstring>
 #include <map>
 #include <stdexcept>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "store_fixture.h"
@@ -127,18 +129,24 @@ class BulkClient {
   bool isCut() {
     char byte;
     while (true) {
-      ssize_t got = recv(socket_, &byte, 1, 0);
+      ssize_t got = receiveSome(&byte, 1);
       if (got == 0 || (got < 0 && errno == ECONNRESET)) return true;
       if (got < 0) return false;
     }
   }
 
  private:
+  // With SO_RCVTIMEO the kernel does not restart recv(). It interrupts a thread some time after
+  // that thread has closed an io_uring, which an earlier test may have done.
+  ssize_t receiveSome(void* data, size_t bytes) {
+    return TEMP_FAILURE_RETRY(recv(socket_, data, bytes, 0));
+  }
   void receiveBytes(void* data, size_t bytes) {
     auto* to = static_cast<char*>(data);
     while (bytes > 0) {
-      ssize_t got = recv(socket_, to, bytes, 0);
-      if (got <= 0) throw std::runtime_error("connection is over");
+      ssize_t got = receiveSome(to, bytes);
+      if (got < 0) throw std::system_error(errno, std::generic_category(), "recv");
+      if (got == 0) throw std::runtime_error("connection is over");
       to += got;
       bytes -= got;
     }
