@@ -16,6 +16,8 @@ namespace {
 
 constexpr uint32_t kFlappingOst = 0;
 constexpr int kFlaps = 2;
+// The OST keeps its own pace, so the scenario includes as many renewals per client at every size.
+constexpr auto kFlapInterval = 500 * kj::MILLISECONDS;
 
 }  // namespace
 
@@ -174,8 +176,10 @@ void Scenarios::setFlappingOst(bool up) {
 kj::Promise<void> Scenarios::flapOst() {
   for (int change = 0; change < 2 * kFlaps; ++change) {
     start_ = Clock::now();
+    auto nextChange = simulation_.timer.afterDelay(kFlapInterval);
     setFlappingOst(!flappingOstIsUp_);
     co_await onClients(&Scenarios::flapJob);
+    co_await nextChange;
   }
 }
 
