@@ -236,10 +236,11 @@ int run(ServerProcess& process, const Config& config) {
 
 // Read by jemalloc; the environment variable MALLOC_CONF overrides it. Requests of thousands of
 // clients touch memory all over the heap, and huge pages save much of the address translation.
-// Each arena takes a huge page, so there are few.
+// Each arena takes a huge page, so there are few. A burst of requests allocates thousands of
+// objects of one size, and large slabs make that cheaper.
 extern "C" {
 // NOLINTNEXTLINE(readability-identifier-naming): named by jemalloc
-const char* malloc_conf = "thp:always,narenas:4";
+const char* malloc_conf = "thp:always,metadata_thp:auto,narenas:4,slab_sizes:1-8192:16";
 }
 
 int main(int argc, char** argv) {

@@ -18,7 +18,8 @@ class Condition {
     return kj::mv(pair.promise);
   }
   void notify() {
-    for (auto& waiter : std::exchange(waiting_, {})) waiter->fulfill();
+    for (auto& waiter : waiting_) waiter->fulfill();  // runs no waiter yet
+    waiting_.clear();
   }
 
  private:

@@ -23,6 +23,8 @@ class Log {
   // does not have: to be waited for before an answer that was read from it leaves. Rejects like
   // append().
   virtual kj::Promise<void> confirm() = 0;
+  // True if confirm() would succeed without waiting.
+  virtual bool isConfirmed() const = 0;
   // False from the moment at which another server may lead.
   virtual bool isServing() const = 0;
 };

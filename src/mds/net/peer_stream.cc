@@ -10,7 +10,7 @@ namespace trainfs::mds {
 namespace {
 
 constexpr kj::Duration kLookAgain = 10 * kj::MILLISECONDS;
-constexpr size_t kReadBytes = 8 * kKiB;  // at once, of each connection
+constexpr size_t kReadBytes = 4 * kKiB;  // at once, of each connection
 // A peer that always has more to send must not keep the loop from polling.
 constexpr uint64_t kMessagesPerYield = 256;
 

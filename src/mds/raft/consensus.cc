@@ -400,6 +400,15 @@ size_t Consensus::voters() const {
                        [](auto& server) { return server.role == RAFT_VOTER; });
 }
 
+std::vector<ReplicaId> Consensus::voterIds() const {
+  auto& configuration = library_->raft.configuration;
+  std::vector<ReplicaId> ids;
+  ids.reserve(configuration.n);
+  for (unsigned i = 0; i < configuration.n; ++i)
+    if (configuration.servers[i].role == RAFT_VOTER) ids.push_back(configuration.servers[i].id);
+  return ids;
+}
+
 uint64_t Consensus::lastIndex() const {
   return raft_last_index(&library_->raft);
 }

@@ -84,6 +84,7 @@ class Consensus {
   Vote vote() const;
   Members members() const;  // those that count, whether or not the others know yet
   size_t voters() const;    // among them
+  std::vector<ReplicaId> voterIds() const;
   uint64_t lastIndex() const;
   uint64_t committedIndex() const;
   Instant timeoutAt() const;

@@ -412,7 +412,10 @@ kj::Promise<bool> Replica::caughtUp(ReplicaId replica) {
 
 bool Replica::hears(const Members& members) const {
   auto lately = preciseNow() - 2 * options_.electionTimeout;
-  return heardSince(members) >= lately;
+  std::vector<ReplicaId> voters;
+  for (auto& member : members)
+    if (member.role == Member::Role::kVoter) voters.push_back(member.id);
+  return heardSince(voters) >= lately;
 }
 
 ReplicaId Replica::successor(ReplicaId wanted) const {
@@ -453,15 +456,15 @@ bool Replica::isAlone() const {
   return consensus_.voters() == 1;
 }
 
-Consensus::Instant Replica::heardSince(const Members& members, uint64_t index) const {
+Consensus::Instant Replica::heardSince(const std::vector<ReplicaId>& voters, uint64_t index) const {
   std::vector<Consensus::Instant> heard;
-  for (auto& member : members) {
-    if (member.role != Member::Role::kVoter) continue;
-    auto found = heard_.find(member.id);
-    bool counts = found != heard_.end() && consensus_.matchIndex(member.id) >= index;
-    heard.push_back(member.id == options_.self.id ? preciseNow()
-                    : counts                      ? found->second
-                                                  : Consensus::Instant(0));
+  heard.reserve(voters.size());
+  for (auto id : voters) {
+    auto found = heard_.find(id);
+    bool counts = found != heard_.end() && consensus_.matchIndex(id) >= index;
+    heard.push_back(id == options_.self.id ? preciseNow()
+                    : counts               ? found->second
+                                           : Consensus::Instant(0));
   }
   std::sort(heard.rbegin(), heard.rend());
   return heard.empty() ? Consensus::Instant(0) : heard[heard.size() / 2];
@@ -469,13 +472,18 @@ Consensus::Instant Replica::heardSince(const Members& members, uint64_t index) c
 
 // Who has heard of this leader votes for no other until an election's time is over. A quarter of it
 // is for clocks that go at another pace. Who has asked another one to lead may be replaced at once.
+bool Replica::isConfirmed() const {
+  if (!serving_ || isAlone()) return serving_;
+  auto asked = preciseNow();
+  return heardSince(consensus_.voterIds(), reliedFrom_) + options_.electionTimeout * 3 / 4 > asked;
+}
+
 kj::Promise<void> Replica::confirm() {
   auto asked = preciseNow();
-  bool sure =
-      isAlone() || heardSince(members(), reliedFrom_) + options_.electionTimeout * 3 / 4 > asked;
+  bool sure = isConfirmed();
   while (serving_ && !sure) {
     co_await heardMore_.wait();
-    sure = heardSince(members()) > asked;
+    sure = heardSince(consensus_.voterIds()) > asked;
   }
   if (!serving_) kj::throwFatalException(deposed());
 }

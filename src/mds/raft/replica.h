@@ -70,6 +70,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   // works.
   kj::Promise<Outcome> append(Command command) override;
   kj::Promise<void> confirm() override;
+  bool isConfirmed() const override;
 
   // True: it leads, its store has all that was ever answered, and from now on it serves, until
   // isServing() says that others may have led since. What was known besides the store is void then.
@@ -151,7 +152,7 @@ class Replica final : public Log, private kj::TaskSet::ErrorHandler {
   bool isAlone() const;
   // Since when a majority of them has believed in this leader, by its own clock. Who does not have
   // the log up to `index` does not count.
-  Consensus::Instant heardSince(const Members& members, uint64_t index = 0) const;
+  Consensus::Instant heardSince(const std::vector<ReplicaId>& voters, uint64_t index = 0) const;
   void taskFailed(kj::Exception&& exception) override;
 
   ReplicaStorage& storage_;

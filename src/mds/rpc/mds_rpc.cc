@@ -24,6 +24,9 @@ namespace trainfs::mds {
 
 namespace {
 
+// Without a hint, Cap'n Proto allocates and clears 8 KiB for each reply.
+constexpr capnp::MessageSize kHandshakeSize{64, 0};
+
 constexpr uint32_t kWaitingMax = 16;  // openSession and registerOst of one connection
 
 class MdsRpc final : public rpc::Mds::Server {
@@ -33,7 +36,7 @@ class MdsRpc final : public rpc::Mds::Server {
 
   kj::Promise<void> hello(HelloContext context) override {
     endpoint_->requireRunning();
-    auto results = context.getResults();
+    auto results = context.getResults(kHandshakeSize);
     peerLevel_ = context.getParams().getHighestLevel();
     const auto floor = featureLevels(*endpoint_->store.snapshot()).floor;
     results.setProtocolVersion(protocolVersionAt(floor));
@@ -228,7 +231,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
     opened = co_await core->service.open(std::move(client), decodeOpens(request.getOpens()),
                                          request.getCallback());
   }
-  auto out = context.getResults().initOpened();
+  auto out = context.getResults(kHandshakeSize).initOpened();
   out.setError(opened.error);
   out.setMessage(opened.message.c_str());
   if (!opened.session) co_return;

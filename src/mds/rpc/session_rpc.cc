@@ -20,9 +20,19 @@ class SessionRpc final : public rpc::Session::Server {
       : core_(std::move(core)), session_(std::move(session)), attachment_(attachment) {}
   ~SessionRpc() { core_->service.detached(*session_, attachment_); }
 
+  // Cap'n Proto forks the promise of every call that may not be cancelled. A finished one may be.
+  DispatchCallResult dispatchCall(
+      uint64_t interface, uint16_t method,
+      capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer> context) override {
+    callIsFinished_ = false;
+    auto result = rpc::Session::Server::dispatchCall(interface, method, context);
+    result.allowCancellation |= callIsFinished_;
+    return result;
+  }
+
   kj::Promise<void> execute(ExecuteContext context) override { return start(runExecute(context)); }
-  kj::Promise<void> lookup(LookupContext context) override { return start(runLookup(context)); }
-  kj::Promise<void> getattr(GetattrContext context) override { return start(runGetattr(context)); }
+  kj::Promise<void> lookup(LookupContext context) override;
+  kj::Promise<void> getattr(GetattrContext context) override;
   kj::Promise<void> readdir(ReaddirContext context) override { return start(runReaddir(context)); }
   kj::Promise<void> open(OpenContext context) override { return start(runOpen(context)); }
   kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
@@ -72,14 +82,19 @@ class SessionRpc final : public rpc::Session::Server {
   };
 
   kj::Promise<void> start(kj::Promise<void> call) { return core_->guard(kj::mv(call)); }
+  // For a call whose reply is complete. Most calls are, and this spares them several promises.
+  kj::Promise<void> finished() {
+    callIsFinished_ = core_->isConfirmed();
+    return callIsFinished_ ? kj::READY_NOW : start(kj::READY_NOW);
+  }
   void requireLive() const;
   void requireLatest() const;
 
   void logChange(size_t kind, int error, std::chrono::nanoseconds took) const;
 
   kj::Promise<void> runExecute(ExecuteContext context);
-  kj::Promise<void> runLookup(LookupContext context);
-  kj::Promise<void> runGetattr(GetattrContext context);
+  kj::Promise<void> runLookup(LookupContext context, kj::Own<InFlight> inFlight);
+  kj::Promise<void> runGetattr(GetattrContext context, kj::Own<InFlight> inFlight);
   kj::Promise<void> runReaddir(ReaddirContext context);
   kj::Promise<void> runOpen(OpenContext context);
   kj::Promise<void> runRelease(ReleaseContext context);
@@ -100,10 +115,15 @@ class SessionRpc final : public rpc::Session::Server {
     if (node) encode(*node, results.initNode());
     finish(inFlight, node.errnoOrZero(), results);
   }
+  static void answer(InFlight& inFlight, const LookedUp& found, auto results) {
+    results.setKeepName(found.keepName);
+    answer(inFlight, found.node, results);
+  }
 
   std::shared_ptr<Core> core_;
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
+  bool callIsFinished_ = false;
 };
 
 void SessionRpc::requireLive() const {
@@ -142,7 +162,7 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
   auto good = decode(params.getOp(), request);
   context.releaseParams();
   ChangeReply reply{.error = good.errnoOrZero()};
-  if (good) reply = co_await core_->operations.execute(session_, std::move(request));
+  if (good) co_await core_->operations.execute(session_, std::move(request), reply);
   auto took = inFlight.took();
   inFlight.answered(reply.error, reply.time);
   core_->statistics.changes[kind].add(took, reply.error != 0, reply.time);
@@ -167,23 +187,39 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
     encode(reply.directories[i], directories[i]);
 }
 
-kj::Promise<void> SessionRpc::runLookup(LookupContext context) {
-  InFlight inFlight(*this, Call::kLookup);
+kj::Promise<void> SessionRpc::lookup(LookupContext context) {
+  auto inFlight = kj::heap<InFlight>(*this, Call::kLookup);
+  auto params = context.getParams();
+  auto found =
+      core_->operations.lookupAtOnce(*session_, {params.getParent()}, text(params.getName()));
+  if (!found) return start(runLookup(context, kj::mv(inFlight)));
+  answer(*inFlight, *found, context.getResults(kAnswerSize));
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runLookup(LookupContext context, kj::Own<InFlight> inFlight) {
   auto params = context.getParams();
   auto found =
       co_await core_->operations.lookup(session_, {params.getParent()}, text(params.getName()));
-  auto results = context.getResults(kAnswerSize);
-  results.setKeepName(found.keepName);
-  answer(inFlight, found.node, results);
+  answer(*inFlight, found, context.getResults(kAnswerSize));
 }
 
-kj::Promise<void> SessionRpc::runGetattr(GetattrContext context) {
-  InFlight inFlight(*this, Call::kGetattr);
+kj::Promise<void> SessionRpc::getattr(GetattrContext context) {
+  auto inFlight = kj::heap<InFlight>(*this, Call::kGetattr);
+  auto params = context.getParams();
+  if (params.getFilling()) return start(runGetattr(context, kj::mv(inFlight)));
+  auto node = core_->operations.getattrAtOnce(*session_, {params.getInode()});
+  if (!node) return start(runGetattr(context, kj::mv(inFlight)));
+  answer(*inFlight, *node, context.getResults(kAnswerSize));
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runGetattr(GetattrContext context, kj::Own<InFlight> inFlight) {
   InodeId inode{context.getParams().getInode()};
   // First, so that what is told of the file's size is not older.
   if (context.getParams().getFilling())
-    context.getResults().setMayFill(co_await core_->operations.fill(session_, inode));
-  answer(inFlight, co_await core_->operations.getattr(session_, inode),
+    context.getResults(kAnswerSize).setMayFill(co_await core_->operations.fill(session_, inode));
+  answer(*inFlight, co_await core_->operations.getattr(session_, inode),
          context.getResults(kAnswerSize));
 }
 
@@ -211,7 +247,8 @@ kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
   InFlight inFlight(*this, Call::kOpen);
   auto params = context.getParams();
   OpenedFile file{{params.getInode()}, params.getWriting()};
-  answer(inFlight, co_await core_->operations.open(session_, file), context.getResults());
+  answer(inFlight, co_await core_->operations.open(session_, file),
+         context.getResults(kAnswerSize));
 }
 
 kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
@@ -231,7 +268,7 @@ kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
   auto results = context.getResults(kAnswerSize);
   results.setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
   finish(timed, 0, results);
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
@@ -239,7 +276,7 @@ kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
   auto params = context.getParams();
   auto node =
       co_await core_->operations.instantiate(session_, {params.getInode()}, params.getComponent());
-  answer(inFlight, node, context.getResults());
+  answer(inFlight, node, context.getResults(kAnswerSize));
 }
 
 kj::Promise<void> SessionRpc::runWrote(WroteContext context) {
@@ -282,7 +319,7 @@ kj::Promise<void> SessionRpc::unlock(UnlockContext context) {
   timed.answered(lock.errnoOrZero());
   if (lock) core_->locks.unlock(*session_, *lock);
   context.getResults().setError(lock.errnoOrZero());
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
@@ -309,7 +346,7 @@ kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
   auto results = context.getResults();
   if (target) results.setTarget(bytes(*target));
   finish(timed, target.errnoOrZero(), results);
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::read(ReadContext context) {
@@ -319,7 +356,7 @@ kj::Promise<void> SessionRpc::read(ReadContext context) {
   auto results = context.getResults();
   if (data) results.setData(bytes(*data));
   finish(timed, data.errnoOrZero(), results);
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
@@ -330,7 +367,7 @@ kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
   auto results = context.getResults();
   if (value) results.setValue(bytes(*value));
   finish(timed, value.errnoOrZero(), results);
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
@@ -342,7 +379,7 @@ kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
   if (!names) return start(kj::READY_NOW);
   auto list = results.initNames(names->size());
   for (size_t i = 0; i < names->size(); ++i) list.set(i, (*names)[i].c_str());
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::runNames(NamesContext context) {
@@ -369,7 +406,7 @@ kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
     space.freeFiles += other.status.space.freeFiles;
   }
   encodeSpace(space, context.getResults().initStats());
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 kj::Promise<void> SessionRpc::renew(RenewContext context) {
@@ -378,6 +415,10 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
   requireLatest();
   context.getResults(kAnswerSize)
       .setSpreadMilliseconds(core_->service.reconnectSpread() / kj::MILLISECONDS);
+  if (core_->service.renewAtOnce(*session_)) {
+    context.getResults().setValid(true);
+    return finished();
+  }
   return start(core_->service.renew(session_).then(
       [context](bool valid) mutable { context.getResults().setValid(valid); }));
 }
@@ -385,7 +426,7 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
 kj::Promise<void> SessionRpc::map(MapContext context) {
   requireLive();
   encode(core_->osts.map(), context.getResults().initMap());
-  return start(kj::READY_NOW);
+  return finished();
 }
 
 }  // namespace

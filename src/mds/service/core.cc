@@ -92,7 +92,7 @@ void Core::requireServing() const {
 
 kj::Promise<void> Core::confirmed(kj::Promise<void> call) {
   co_await call;
-  co_await log_.confirm();
+  if (!log_.isConfirmed()) co_await log_.confirm();
 }
 
 void Core::stop() {

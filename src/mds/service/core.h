@@ -49,6 +49,8 @@ class Core final : private kj::TaskSet::ErrorHandler {
   // Every call that came over RPC runs under this: after stop() it is rejected and touches nothing.
   // Its answer leaves when no other server can have answered anything that it does not know.
   kj::Promise<void> guard(kj::Promise<void> call) { return calls_.wrap(confirmed(kj::mv(call))); }
+  // True if a reply that is complete now may leave without guard().
+  bool isConfirmed() const { return !stopped_ && log_.isConfirmed(); }
   void requireServing() const;
   Store& store() { return store_; }
   kj::Timer& timer() { return timer_; }

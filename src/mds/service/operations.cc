@@ -74,25 +74,32 @@ std::vector<Outdated::Name> entriesOf(const Operation& op) {
   return newNames(op);
 }
 
-}  // namespace
-
-kj::Promise<ChangeReply> Operations::execute(std::shared_ptr<Session> session,
-                                             ChangeRequest request) {
-  request.attachment = session->attachment;
-  if (parts_.mdts.several()) return insist(std::move(session), std::move(request));
-  return attempt(std::move(session), std::move(request));
+void requireAttachment(const Session& session, uint64_t attachment) {
+  if (session.attachment != attachment)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
 }
 
-kj::Promise<ChangeReply> Operations::insist(std::shared_ptr<Session> session,
-                                            ChangeRequest request) {
+}  // namespace
+
+kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRequest request,
+                                      ChangeReply& reply) {
+  request.attachment = session->attachment;
+  if (parts_.mdts.several()) return insist(std::move(session), std::move(request), reply);
+  return attempt(std::move(session), std::move(request), reply);
+}
+
+kj::Promise<void> Operations::insist(std::shared_ptr<Session> session, ChangeRequest request,
+                                     ChangeReply& reply) {
   // A cross-MDT transaction locks its directory, so those of one directory queue here. If they all
   // retried, the directory would never be free for the transactions that other MDTs coordinate.
   auto queue = parts_.names.hold();
   if (auto directory = jointDirectory(request); directory != kNoInode) queue.name(directory, {});
   if (!queue.isFirst()) co_await queue.untilFirst();
   for (auto delay = kPlanAnewDelayLeast;; delay = std::min(2 * delay, kPlanAnewDelayMost)) {
-    auto reply = co_await attempt(session, request);
-    if (reply.error != kPlanAnew) co_return reply;
+    co_await attempt(session, request, reply);
+    if (reply.error != kPlanAnew) co_return;
+    reply = {};
     co_await parts_.mdts.pause(delay);
   }
 }
@@ -116,45 +123,76 @@ int Operations::unloggedError(const ChangeRequest& request, const Session& sessi
   return error;
 }
 
-kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
-                                             ChangeRequest request) {
-  auto& truncations = parts_.truncations;
+kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRequest request,
+                                      ChangeReply& reply) {
   auto hold = parts_.names.hold();
   const auto entries = entriesOf(request.op);
   for (auto& entry : entries)
     if (checkName(entry.text)) hold.name(entry.directory, entry.text);
   if (!hold.isFirst()) co_await hold.untilFirst();
-  if (int error = entries.empty() ? 0 : unloggedError(request, *session); error != 0)
-    co_return ChangeReply{.error = error};
+  reply.error = entries.empty() ? 0 : unloggedError(request, *session);
+  if (reply.error != 0) co_return;
   LeaseService::Claim claim(parts_.leases, session->id);
-  while (!isItsTurn(request.op, claim))
-    if (!co_await waitForTurn(request.op, claim)) co_return ChangeReply{.error = EINPROGRESS};
+  while (!isItsTurn(request.op, claim)) {
+    if (co_await waitForTurn(request.op, claim)) continue;
+    reply.error = EINPROGRESS;
+    co_return;
+  }
   // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
-  if (session->attachment != request.attachment)
-    kj::throwFatalException(
-        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+  requireAttachment(*session, request.attachment);
   if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
-    co_return ChangeReply{.error = good.error().code()};
+    reply.error = good.error().code();
+  Submitted submitted;
+  if (reply.error == 0) reply.error = submit(*session, request, claim, submitted);
+  if (reply.error != 0) co_return;
+  auto outcome = co_await submitted.outcome;
+  reply.error = outcome.error;
+  reply.existed = outcome.existed;
+  reply.time = {.queue = submitted.at - request.received,
+                .disk = std::chrono::steady_clock::now() - submitted.at};
+  reply.sessionOver = outcome.error == ESTALE && outcome.value == kEndThisSession;
+  if (reply.error != 0) co_return;
+  tellNames(*session, claim, reply);
+  if (submitted.reap) parts_.reaper.kick();
+  if (submitted.report && outcome.value == kSizeToBeAsked) parts_.recovery.kick();
+  if (submitted.opens) {
+    if (auto good = co_await created(session, outcome, submitted.writing); !good) {
+      // Without a name nobody could ever reach it again.
+      if (outcome.value == kMadeUnnamed) (void)co_await release(session, outcome.inode);
+      reply = {.error = good.error().code()};
+      co_return;
+    }
+  }
+  if (outcome.inode == kNoInode) co_return;
+  // A recall waits for reports: these do not wait for OSTs that are away.
+  if (submitted.report && parts_.truncations.has(outcome.inode)) co_return;
+  const bool others = describe(*session, outcome.inode, submitted, reply);
+  hold.release();
+  if (others) (void)co_await settle(session->id, *reply.node);
+  if (reply.node && (submitted.report || submitted.writing)) tellRoom(*reply.node);
+}
 
-  cutWhatOthersWrote(*session, request.op);
-  bool reap = makesGarbage(request.op);
-  bool report = std::holds_alternative<ReportOp>(request.op);
+int Operations::submit(const Session& session, ChangeRequest& request,
+                       const LeaseService::Claim& claim, Submitted& submitted) {
+  cutWhatOthersWrote(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
-  bool opens = create != nullptr && request.opening && S_ISREG(create->mode);
-  bool writing = opens && create->writing;
-  bool makesDirectory = create != nullptr && S_ISDIR(create->mode);
+  submitted.reap = makesGarbage(request.op);
+  submitted.report = std::holds_alternative<ReportOp>(request.op);
+  submitted.opens = create != nullptr && request.opening && S_ISREG(create->mode);
+  submitted.writing = submitted.opens && create->writing;
+  submitted.makesDirectory = create != nullptr && S_ISDIR(create->mode);
   bool cuts = cutsObjects(request.op);
-  bool ofRoot = makesDirectory && create->parent == kRootInode;
+  bool ofRoot = submitted.makesDirectory && create->parent == kRootInode;
   if (ofRoot && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
   bool joint =
-      parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, *session);
+      parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, session);
   bool another = !joint && request.meant != kNoInode && claim.going() != request.meant;
-  if (another && !isRepeated(request, *session)) co_return ChangeReply{.error = ESTALE};
-  const auto names = newNames(request.op);
+  if (another && !isRepeated(request, session)) return ESTALE;
+  submitted.names = newNames(request.op);
   if (create != nullptr && !create->unnamed && !joint)
-    parts_.leases.table().noteNew(session->id, create->parent, create->newInode);
-  auto logged = std::chrono::steady_clock::now();
-  Command command{.session = session->id,
+    parts_.leases.table().noteNew(session.id, create->parent, create->newInode);
+  submitted.at = std::chrono::steady_clock::now();
+  Command command{.session = session.id,
                   .slot = request.slot,
                   .sequence = request.sequence,
                   .identity = std::move(request.identity),
@@ -162,61 +200,42 @@ kj::Promise<ChangeReply> Operations::attempt(std::shared_ptr<Session> session,
                   .op = std::move(request.op)};
   auto change = joint  ? parts_.coordinator.run({std::move(command), request.mdt,
                                                  std::move(request.keepOpen), request.meant})
-                : cuts ? truncations.run(std::move(command))
+                : cuts ? parts_.truncations.run(std::move(command))
                        : parts_.log.append(std::move(command));
-  if (report) change = change.attach(parts_.leases.noteReportInLog(*session));
-  auto outcome = co_await change;
-  ChangeReply reply{.error = outcome.error, .existed = outcome.existed};
-  reply.time = {.queue = logged - request.received,
-                .disk = std::chrono::steady_clock::now() - logged};
-  reply.sessionOver = outcome.error == ESTALE && outcome.value == kEndThisSession;
-  if (reply.error != 0) co_return reply;
-  tellNames(*session, claim, reply);
-  if (reap) parts_.reaper.kick();
-  if (report && outcome.value == kSizeToBeAsked) parts_.recovery.kick();
-  if (opens) {
-    if (auto good = co_await created(session, outcome, writing); !good) {
-      // Without a name nobody could ever reach it again.
-      if (outcome.value == kMadeUnnamed) (void)co_await release(session, outcome.inode);
-      co_return ChangeReply{.error = good.error().code()};
+  if (submitted.report) change = change.attach(parts_.leases.noteReportInLog(session));
+  submitted.outcome = kj::mv(change);
+  return 0;
+}
+
+bool Operations::describe(const Session& session, InodeId inode, const Submitted& submitted,
+                          ChangeReply& reply) {
+  auto& names = submitted.names;
+  auto view = parts_.store.snapshot();
+  if (!parts_.mdts.isHere(inode))
+    reply.node = nodeElsewhere(inode);
+  else if (auto node = loadNode(*view, inode))
+    reply.node = node->stripes.empty() ? *std::move(node) : nodeElsewhere(inode, DT_DIR);
+  const bool others = reply.node && writtenByOthers(*view, session.id, *reply.node);
+  if (reply.node && !others) lend(session, *reply.node);
+  // A repeated request is told what came of it, and the name may be another's by now.
+  auto kept = [&](auto& name) {
+    auto directory = loadDirectory(*view, name.directory, name.text);
+    auto entry = directory ? findEntry(*view, *directory, name.text) : std::nullopt;
+    bool isTold = entry && (entry->record.inode == inode || &name != &names.front());
+    return isTold && parts_.leases.keepName(session, name.directory, name.text);
+  };
+  reply.keepName = !names.empty() && std::ranges::all_of(names, kept);
+  // Whose delegation covers it is another directory now.
+  if (names.size() == 2) {
+    auto other = mds::lookup(*view, names.back().directory, names.back().text);
+    if (other && !writtenByOthers(*view, session.id, *other)) {
+      lend(session, *other, names.back().directory);
+      reply.exchanged = *std::move(other);
     }
   }
-  if (outcome.inode == kNoInode) co_return reply;
-  // A recall waits for reports: these do not wait for OSTs that are away.
-  if (report && truncations.has(outcome.inode)) co_return reply;
-  bool others = false;
-  {
-    auto view = parts_.store.snapshot();
-    if (!parts_.mdts.isHere(outcome.inode))
-      reply.node = nodeElsewhere(outcome.inode);
-    else if (auto node = loadNode(*view, outcome.inode))
-      reply.node = node->stripes.empty() ? *std::move(node) : nodeElsewhere(outcome.inode, DT_DIR);
-    others = reply.node && writtenByOthers(*view, session->id, *reply.node);
-    if (reply.node && !others) lend(*session, *reply.node);
-    // A repeated request is told what came of it, and the name may be another's by now.
-    auto kept = [&](auto& name) {
-      auto directory = loadDirectory(*view, name.directory, name.text);
-      auto entry = directory ? findEntry(*view, *directory, name.text) : std::nullopt;
-      bool isTold = entry && (entry->record.inode == outcome.inode || &name != &names.front());
-      return isTold && parts_.leases.keepName(*session, name.directory, name.text);
-    };
-    reply.keepName = !names.empty() && std::ranges::all_of(names, kept);
-    // Whose delegation covers it is another directory now.
-    if (names.size() == 2) {
-      auto other = mds::lookup(*view, names.back().directory, names.back().text);
-      if (other && !writtenByOthers(*view, session->id, *other)) {
-        lend(*session, *other, names.back().directory);
-        reply.exchanged = *std::move(other);
-      }
-    }
-    reply.keepNames = makesDirectory && reply.node && !reply.node->elsewhere &&
-                      isEmpty(*view, outcome.inode) &&
-                      parts_.leases.keepNames(*session, outcome.inode);
-  }
-  hold.release();
-  if (others) (void)co_await settle(session->id, *reply.node);
-  if (reply.node && (report || writing)) tellRoom(*reply.node);
-  co_return reply;
+  reply.keepNames = submitted.makesDirectory && reply.node && !reply.node->elsewhere &&
+                    isEmpty(*view, inode) && parts_.leases.keepNames(session, inode);
+  return others;
 }
 
 void Operations::tellNames(const Session& session, const LeaseService::Claim& claim,

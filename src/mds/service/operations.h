@@ -77,11 +77,18 @@ class Operations {
   };
   explicit Operations(const Parts& parts) : parts_(parts) {}
 
-  kj::Promise<ChangeReply> execute(std::shared_ptr<Session> session, ChangeRequest request);
+  // Fills in `reply`. A coroutine that returned one would keep a copy for each co_return in its
+  // frame, and thousands of requests may wait at once.
+  kj::Promise<void> execute(std::shared_ptr<Session> session, ChangeRequest request,
+                            ChangeReply& reply);
 
   kj::Promise<LookedUp> lookup(std::shared_ptr<Session> session, InodeId parent,
                                std::string_view name);
   kj::Promise<Result<Node>> getattr(std::shared_ptr<Session> session, InodeId inode);
+  // The same without a coroutine, or nothing if the answer needs another server or client.
+  std::optional<LookedUp> lookupAtOnce(const Session& session, InodeId parent,
+                                       std::string_view name);
+  std::optional<Result<Node>> getattrAtOnce(const Session& session, InodeId inode);
   // Whether pages of the file may be kept that are read from now on, although others write it.
   kj::Promise<bool> fill(std::shared_ptr<Session> session, InodeId inode);
   kj::Promise<Result<DirPage>> readdir(std::shared_ptr<Session> session, InodeId inode,
@@ -101,12 +108,27 @@ class Operations {
 
  private:
   // Once more while changes that several MDTs have a part in are in the way.
-  kj::Promise<ChangeReply> insist(std::shared_ptr<Session> session, ChangeRequest request);
-  kj::Promise<ChangeReply> attempt(std::shared_ptr<Session> session, ChangeRequest request);
+  kj::Promise<void> insist(std::shared_ptr<Session> session, ChangeRequest request,
+                           ChangeReply& reply);
+  kj::Promise<void> attempt(std::shared_ptr<Session> session, ChangeRequest request,
+                            ChangeReply& reply);
   // The directory of a mutation that may need a cross-MDT transaction, or none.
   InodeId jointDirectory(const ChangeRequest& request) const;
   // An error that can be returned without a recall or a log entry, or 0. See certainError().
   int unloggedError(const ChangeRequest& request, const Session& session);
+  // A mutation on its way through the log, and what has to be done afterwards.
+  struct Submitted {
+    kj::Promise<Outcome> outcome = nullptr;
+    bool reap = false, report = false, opens = false, writing = false, makesDirectory = false;
+    std::vector<Outdated::Name> names;  // new ones
+    std::chrono::steady_clock::time_point at;
+  };
+  // Returns an errno, or 0 if `submitted` is filled in. Takes the operation out of `request`.
+  int submit(const Session& session, ChangeRequest& request, const LeaseService::Claim& claim,
+             Submitted& submitted);
+  // Puts the inode and the new names into the reply. True: its size still has to be settled.
+  bool describe(const Session& session, InodeId inode, const Submitted& submitted,
+                ChangeReply& reply);
   bool isPromised(const Operation& op, const Outdated& outdated) const;
   // Fills in what the leader chooses, and enters the inode that it removes in `hold`.
   Status prepare(ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold);
@@ -132,6 +154,9 @@ class Operations {
   // Notes in the node that the session may keep it, if it may. The directory: by which it came to
   // it, or else the first that names it.
   void lend(const Session& session, Node& node, InodeId directory = kNoInode, bool listed = false);
+  // These set `others` if the node's size still has to be settled.
+  LookedUp readEntry(const Session& session, InodeId parent, std::string_view name, bool& others);
+  Result<Node> readInode(const Session& session, InodeId inode, bool& others);
   bool isOrphanOf(const Session& session, InodeId inode) const;
   // Whether the record may lag behind what somebody else has written.
   bool writtenByOthers(const View& view, SessionId asker, const Node& node);

@@ -46,34 +46,64 @@ void Operations::lend(const Session& session, Node& node, InodeId directory, boo
   node.lease = may ? directory : kNoInode;
 }
 
-kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, InodeId parent,
-                                         std::string_view name) {
-  if (parts_.promised.has(parent)) co_await parts_.participant.certain(parent);
+LookedUp Operations::readEntry(const Session& session, InodeId parent, std::string_view name,
+                               bool& others) {
   auto view = parts_.store.snapshot();
   LookedUp found{.node = mds::lookup(*view, parent, name)};
   auto& node = found.node;
   // Other MDTs' directories may have names of it that have come or gone.
   if (node && parts_.participant.isUncertain(node->attributes.inode)) {
     node = nodeElsewhere(node->attributes.inode, IFTODT(node->attributes.mode));
-    co_return found;
+    return found;
   }
-  bool others = node && writtenByOthers(*view, session->id, *node);
+  others = node && writtenByOthers(*view, session.id, *node);
   view = nullptr;
   if (node || node.error() == Errno(ENOENT))
-    found.keepName = parts_.leases.keepName(*session, parent, std::string(name), node.ok());
-  if (node && !others) lend(*session, *node, parent);
+    found.keepName = parts_.leases.keepName(session, parent, std::string(name), node.ok());
+  if (node && !others) lend(session, *node, parent);
+  return found;
+}
+
+std::optional<LookedUp> Operations::lookupAtOnce(const Session& session, InodeId parent,
+                                                 std::string_view name) {
+  if (parts_.promised.has(parent)) return std::nullopt;
+  bool others = false;
+  auto found = readEntry(session, parent, name, others);
+  if (others) return std::nullopt;
+  return found;
+}
+
+kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, InodeId parent,
+                                         std::string_view name) {
+  if (parts_.promised.has(parent)) co_await parts_.participant.certain(parent);
+  bool others = false;
+  auto found = readEntry(*session, parent, name, others);
   // What is damaged can be looked up all the same, and so be removed.
-  if (others) (void)co_await settle(session->id, *node);
+  if (others) (void)co_await settle(session->id, *found.node);
   co_return found;
+}
+
+Result<Node> Operations::readInode(const Session& session, InodeId inode, bool& others) {
+  auto view = parts_.store.snapshot();
+  auto node = loadNode(*view, inode);
+  others = node && writtenByOthers(*view, session.id, *node);
+  view = nullptr;
+  if (node && !others) lend(session, *node);
+  return node;
+}
+
+std::optional<Result<Node>> Operations::getattrAtOnce(const Session& session, InodeId inode) {
+  if (parts_.promised.has(inode)) return std::nullopt;
+  bool others = false;
+  auto node = readInode(session, inode, others);
+  if (others) return std::nullopt;
+  return std::optional<Result<Node>>(std::in_place, std::move(node));
 }
 
 kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, InodeId inode) {
   if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
-  auto view = parts_.store.snapshot();
-  auto node = loadNode(*view, inode);
-  bool others = node && writtenByOthers(*view, session->id, *node);
-  view = nullptr;
-  if (node && !others) lend(*session, *node);
+  bool others = false;
+  auto node = readInode(*session, inode, others);
   if (others) {
     if (auto settled = co_await settle(session->id, *node); !settled) co_return settled.error();
   }

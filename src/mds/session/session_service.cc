@@ -216,6 +216,12 @@ uint64_t SessionService::attach(Session& session, rpc::ClientCallback::Client ca
   return session.attachment;
 }
 
+bool SessionService::renewAtOnce(Session& session) {
+  if (session.ending || session.lapsed) return false;
+  session.lastRenewal = parts_.leases.clock().now();
+  return true;
+}
+
 kj::Promise<bool> SessionService::renew(std::shared_ptr<Session> session) {
   if (session->ending) co_return false;
   session->lastRenewal = parts_.leases.clock().now();

@@ -68,6 +68,8 @@ class SessionService {
 
   // False: it is ending.
   kj::Promise<bool> renew(std::shared_ptr<Session> session);
+  // False: the session has lapsed or is ending, and only renew() can answer.
+  bool renewAtOnce(Session& session);
   // The connection of that attachment is lost. The session stays until its silence is too long.
   void detached(Session& session, uint64_t attachment);
   // The client unmounts. Unless it is `settled`, requests of killed callers may still be on their
