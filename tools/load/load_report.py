@@ -1,5 +1,7 @@
 """Prints the results of loadgen, and compares them with the targets of --check."""
 
+from collections.abc import Sequence
+
 from load_scenarios import Result, Run
 
 MIB = 1 << 20
@@ -27,6 +29,8 @@ COLUMNS = [
 def notes(result: Result) -> list[str]:
     values = result.values
     lines = list(result.messages)
+    if (least := values.get("leader_cpu_seconds_min", 0)) != (most := values.get("leader_cpu_seconds_max", 0)):
+        lines.append(f"the leader's CPU ranged from {least:.2f} to {most:.2f} s")
     if values.get("generator_bound"):
         share = values["generator_cpu_seconds"] / values["seconds"]
         lines.append(
@@ -43,6 +47,23 @@ def notes(result: Result) -> list[str]:
             f"of CPU and {values['oss_peak_bytes'] / MIB:.0f} MiB"
         )
     return [f"{result.scenario}: {line}" for line in lines]
+
+
+def median_run(runs: Sequence[Run]) -> Run:
+    """For each scenario, the result with the median leader CPU. It gets the range of the CPU and the highest memory."""
+    if incomplete := [run for run in runs if failures(run) or run.not_run()]:
+        return incomplete[0]
+    chosen = []
+    for results in zip(*(run.results for run in runs), strict=True):
+        ordered = sorted(results, key=lambda result: result.values["leader_cpu_seconds"])
+        median = ordered[len(ordered) // 2]
+        extremes = {
+            "leader_cpu_seconds_min": ordered[0].values["leader_cpu_seconds"],
+            "leader_cpu_seconds_max": ordered[-1].values["leader_cpu_seconds"],
+            "mds_peak_bytes": max(result.values["mds_peak_bytes"] for result in results),
+        }
+        chosen.append(Result(median.scenario, median.values | extremes, median.messages))
+    return Run(runs[0].plan, chosen)
 
 
 def table(run: Run) -> str:

@@ -34,6 +34,7 @@ ROOT = Path(__file__).resolve().parents[2]
 OWN_BUILD = Path(os.environ.get("TRAINFS_BUILD") or ROOT / "build").resolve()
 GENERATOR = "tools/load/trainfs-load"
 CHECK_CLIENTS = (400, 4000)
+CHECK_REPEATS = 3
 DEFAULT_CLIENTS = 400
 DEFAULT_OSTS = 1000
 DATASET_FILES_MAX = 10_000_000
@@ -74,6 +75,8 @@ def make_parser() -> argparse.ArgumentParser:
     number("--reads", 1, 1_000_000, 16, "files that each client reads in an epoch")
     number("--idle", 0, 600, 5, "seconds of the idle scenario")
     number("--timeout", 1, 86400, 120, "seconds after which a step fails and the run ends")
+    repeat = f"runs; each scenario shows the one with the median CPU (default: 1, or {CHECK_REPEATS} with --check)"
+    number("--repeat", 1, 99, None, repeat)
     parser.add_argument("--build", type=Path, metavar="DIR", help="take the servers from this build directory")
     parser.add_argument("--dir", type=Path, default="/var/tmp", help="where to put the targets (default: /var/tmp)")
     parser.add_argument("--keep", action="store_true", help="do not remove the targets and logs")
@@ -145,13 +148,13 @@ def build_what_is_missing(with_servers: bool) -> None:
         print(f"loadgen: {GENERATOR} is out of date; run TARGETS={GENERATOR} tools/build", file=sys.stderr)
 
 
-def run_and_report(plans: list[Plan], check: bool, as_json: bool) -> bool:
-    runs = []
-    for plan in plans:
-        runs.append(execute(plan))
-        if not as_json:
-            print(load_report.table(runs[-1]), end="\n\n", flush=True)
-    failures = [failure for run in runs for failure in load_report.failures(run)]
+def run_and_report(plans: list[Plan], repeats: int, check: bool, as_json: bool) -> bool:
+    # The sizes alternate, so that a slow phase of the machine affects them alike.
+    rounds = [[execute(plan) for plan in plans] for _ in range(repeats)]
+    failures = [failure for runs in rounds for run in runs for failure in load_report.failures(run)]
+    runs = [load_report.median_run(same_size) for same_size in zip(*rounds, strict=True)]
+    if not as_json:
+        print(*map(load_report.table, runs), sep="\n\n", end="\n\n")
     ratios = load_report.cpu_ratios(runs[0], runs[-1]) if check else {}
     if check:
         failures += load_report.missed_targets(runs[0], runs[-1])
@@ -179,7 +182,8 @@ def main() -> int:
         signal.signal(number, exit_on_signal)
     try:
         build_what_is_missing(with_servers=args.build is None)
-        return 0 if run_and_report(plans, args.check, args.json) else 1
+        repeats = args.repeat or (CHECK_REPEATS if args.check else 1)
+        return 0 if run_and_report(plans, repeats, args.check, args.json) else 1
     except (LoadError, OSError) as error:
         print(f"loadgen: {error}", file=sys.stderr)
         return 1

@@ -10,6 +10,9 @@ loadgen --clients "$(by_form 48 400)" --osts "$(by_form 20 200)" --classes 2 --f
 scales_linearly
 expect "" ls "$WORK/load"
 
+loadgen --clients 2 --osts 1 --scenario mount --repeat 3 || fail "$(cat "$WORK/results")"
+results_show mount "leader_cpu_seconds_min <= leader_cpu_seconds <= leader_cpu_seconds_max"
+
 rejects() { # MESSAGE OPTION...
   local status=0
   loadgen "${@:2}" 2>"$WORK/err" || status=$?
