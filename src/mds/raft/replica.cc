@@ -25,10 +25,8 @@ constexpr uint64_t kApplyingMax = 256;
 constexpr size_t kLetterBytesMax = 8 * kMiB;
 // The library keeps the head of each entry until it is told that the log is shorter.
 constexpr uint64_t kCompactEvery = 4096;
-// A replica that copies the store, or has, is waited for so long without a word, and is there when
-// it lacks no more entries than this.
+// A replica that copies the store, or has, is waited for so long without a word.
 constexpr milliseconds kCopierPatience{60'000};
-constexpr uint64_t kNearlyThere = 8;
 constexpr int kCatchUpRoundsMax = 10;
 constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
@@ -158,11 +156,12 @@ void Replica::receive(ReplicaLetter letter) {
   }
   handle(std::move(*effects));
   if (auto copier = copiers_.find(letter.from.id); copier != copiers_.end()) {
-    uint64_t has = std::max(copier->second.has, consensus_.matchIndex(letter.from.id));
-    if (has + kNearlyThere > consensus_.committedIndex())
+    // What it is still copying does not count, even if nothing was written since.
+    const uint64_t matched = consensus_.matchIndex(letter.from.id);
+    if (matched >= consensus_.committedIndex())
       copiers_.erase(copier);
     else
-      copier->second = {has, preciseNow()};
+      copier->second = {std::max(copier->second.has, matched), preciseNow()};
     keepLogForOthers();
   }
 }
