@@ -133,6 +133,8 @@ def building_ahead(chosen):
     """Compiles `chosen`, build name -> targets, with processor time that nobody else wants (SCHED_IDLE of sched(7)). What
     is not done at the end of the context, or fails, is for build(), which also says so."""
     commands = "; ".join(shlex.join(build_command(name, only_targets)) for name, only_targets in chosen.items())
+    # With autogroups, a new session gets a full share of the processors whatever the policy of its processes.
+    commands = "echo 19 >/proc/self/autogroup; " + commands
     alive, held_by_all = os.pipe()
     process = subprocess.Popen(["chrt", "--idle", "0", "bash", "-c", commands], stdin=subprocess.DEVNULL,
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True,
