@@ -109,6 +109,7 @@ struct Inode {
   bool wantsPages = false;  // it, or the files in it: see Streaming
   std::atomic<uint64_t> streamedBytes{0};
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
+  std::atomic<uint64_t> pageFills{0};    // reads that began to fill the upper cache
   Unreported unreported;
   std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
   bool reporting = false;     // the reporter's last report is in line or under way

@@ -90,6 +90,7 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   if (!place) return;
   auto transfer = std::make_shared<Transfer>(request->answerBuffer(), std::move(place));
   auto& streaming = request->mount().streaming();
+  if (fills) ++handle.file.inode->pageFills;
   if (handle.streamed && fills) streaming.noteMapped(*handle.file.inode);
   if (handle.streamed && !fills && !(file->flags & O_DIRECT)) streaming.noteRead(handle, size);
   ops::read(request, handle.file,
@@ -116,6 +117,17 @@ BufferPool::Buffer keep(Request& request, std::span<const std::byte>& data, File
   return buffer;
 }
 
+// Before Linux 6.6 a write that bypasses the page cache leaves the old pages there. Before 6.19 the
+// kernel drops them only before the write, so a concurrent read can bring them back.
+Answer<size_t> afterDroppingPages(FuseMount& mount, const KernelHandle& handle, FileRange range,
+                                  Answer<size_t> answer) {
+  return [&mount, inode = handle.file.inode, fillsAtOpen = handle.pageFillsAtOpen, range,
+          answer = std::move(answer)](Result<size_t> written) {
+    if (inode->pageFills == fillsAtOpen) return answer(written);
+    mount.invalidator().invalidateRange(inode->id, range, [answer, written] { answer(written); });
+  };
+}
+
 // Write-back of a mapping is never given up, since its pages are not the caller's alone.
 void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t offset,
            fuse_file_info* file) {
@@ -130,11 +142,15 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
   if (!place) return;
   std::span data(reinterpret_cast<const std::byte*>(bytes), size);
   auto transfer = std::make_shared<Transfer>(keep(*request, data, mode->writer), std::move(place));
-  ops::write(request, handle, {static_cast<uint64_t>(offset), data, *mode, std::move(transfer)},
-             [request](Result<size_t> written) {
-               if (!written) return request->error(written.error().code());
-               request->written(*written);
-             });
+  Answer<size_t> reply = [request](Result<size_t> written) {
+    if (!written) return request->error(written.error().code());
+    request->written(*written);
+  };
+  const FileRange range{static_cast<uint64_t>(offset), size};
+  if (!file->writepage && !request->mount().kernelFeatures().dropsWrittenPages)
+    reply = afterDroppingPages(request->mount(), handleOf(file), range, std::move(reply));
+  ops::write(request, handle, {range.offsetBytes, data, *mode, std::move(transfer)},
+             std::move(reply));
 }
 
 }  // namespace

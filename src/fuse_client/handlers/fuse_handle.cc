@@ -9,9 +9,9 @@ namespace trainfs::client {
 namespace {
 
 // The cache mode is fixed at open. Readers use the page cache unless they are streamed, and keep
-// what is in it; writers go past it, in parallel, which drops the pages they overlap. While another
-// client writes the file, everything goes past it. What the kernel reads by itself has no pages
-// there.
+// what is in it; writers go past it, in parallel, and the pages they overlap are dropped. While
+// another client writes the file, everything goes past it. What the kernel reads by itself has no
+// pages there.
 //
 // A process that closes a file loses its record locks of it, and only a flush tells of that: what
 // is opened once there are such locks is flushed. Readers of mounts without any are spared the
@@ -39,6 +39,7 @@ void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_inf
     return request->error(EROFS);
   }
   auto handle = std::make_unique<KernelHandle>(std::move(opened));
+  handle->pageFillsAtOpen = inode->pageFills;
   file.fh = reinterpret_cast<uint64_t>(handle.get());
   bool given;
   {

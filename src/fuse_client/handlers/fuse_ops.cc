@@ -1,6 +1,10 @@
 #include "fuse_client/handlers/fuse_ops.h"
 
 #include <spdlog/spdlog.h>
+#include <sys/utsname.h>
+
+#include <cstdio>
+#include <utility>
 
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
@@ -39,6 +43,15 @@ constexpr uint64_t kUnwanted[] = {FUSE_CAP_AUTO_INVAL_DATA, FUSE_CAP_WRITEBACK_C
                                   FUSE_CAP_ATOMIC_O_TRUNC, FUSE_CAP_SPLICE_READ,
                                   FUSE_CAP_SPLICE_WRITE};
 
+// For behavior that neither a flag nor the protocol version announces.
+bool isLinuxAtLeast(unsigned major, unsigned minor) {
+  utsname system{};
+  std::pair<unsigned, unsigned> version;
+  return uname(&system) == 0 &&
+         std::sscanf(system.release, "%u.%u", &version.first, &version.second) == 2 &&
+         version >= std::pair(major, minor);
+}
+
 void init(void* userdata, fuse_conn_info* connection) {
   auto& mount = *static_cast<FuseMount*>(userdata);
   auto& features = mount.kernelFeatures();
@@ -63,6 +76,7 @@ void init(void* userdata, fuse_conn_info* connection) {
   connection->time_gran = 1;
   features.offersUring = (connection->capable_ext & FUSE_CAP_OVER_IO_URING) != 0;
   features.mapsDirectIo = fuse_get_feature_flag(connection, FUSE_CAP_DIRECT_IO_ALLOW_MMAP);
+  features.dropsWrittenPages = isLinuxAtLeast(6, 19);
   features.protocolMajor = connection->proto_major;
   features.protocolMinor = connection->proto_minor;
   features.maxWriteBytes = connection->max_write;

@@ -67,6 +67,10 @@ void Invalidator::invalidate(Inodes::Stale stale, std::function<void()> done) {
   add({.stale = std::move(stale), .done = std::move(done)});
 }
 
+void Invalidator::invalidateRange(InodeId inode, FileRange range, std::function<void()> done) {
+  add({.stale = {}, .done = std::move(done), .rangeOf = inode, .range = range});
+}
+
 void Invalidator::add(Job job) {
   if (leases_.isOn() && (job.all || job.stale.allNames)) {
     job.done = [this, done = std::move(job.done)] { leases_.afterAllExpired(done); };
@@ -98,11 +102,11 @@ void Invalidator::run() {
     busy_ = true;
     lock.unlock();
     if (session != nullptr) invalidate(session, jobs);
-    for (auto& [stale, all, done] : jobs) {
-      if (session == nullptr || stale.names.empty())
-        done();
+    for (auto& job : jobs) {
+      if (session == nullptr || job.stale.names.empty())
+        job.done();
       else
-        add({.stale = {.names = std::move(stale.names)}, .done = std::move(done)});
+        add({.stale = {.names = std::move(job.stale.names)}, .done = std::move(job.done)});
     }
     if (session != nullptr)
       for (auto inode : stalePages) invalidate(session, inode, What::kPages);
@@ -123,6 +127,11 @@ void Invalidator::invalidate(fuse_session* session, std::deque<Job>& jobs) {
       for (auto inode : *inodes) invalidate(session, inode, What::kAttributes);
   for (auto& job : jobs)
     for (auto inode : job.stale.data) invalidate(session, inode, What::kPages);
+  for (auto& job : jobs)
+    if (job.rangeOf != kNoInode)
+      fuse_lowlevel_notify_inval_inode(session, inodes_.nodeOf(job.rangeOf),
+                                       static_cast<off_t>(job.range.offsetBytes),
+                                       static_cast<off_t>(job.range.lengthBytes));
 }
 
 // Of a large directory some at a time: what is left in a job comes after the others.

@@ -47,6 +47,8 @@ class Invalidator final : public UpperCache {
   void invalidateAcls(InodeId inode) override;
   // Runs `done` afterwards. Pages wait for reads of them that are under way.
   void invalidate(Inodes::Stale stale, std::function<void()> done) override;
+  // The same for the pages that overlap a range.
+  void invalidateRange(InodeId inode, FileRange range, std::function<void()> done);
   // Some time soon.
   void invalidatePagesLater(InodeId inode) override;
   // Names, attributes and pages of all inodes; then runs `done`.
@@ -57,6 +59,8 @@ class Invalidator final : public UpperCache {
     Inodes::Stale stale;
     bool all = false;
     std::function<void()> done;
+    InodeId rangeOf = kNoInode;
+    FileRange range = {};
   };
   enum class What { kAttributes, kPages };
   void add(Job job);

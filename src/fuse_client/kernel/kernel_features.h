@@ -12,6 +12,7 @@ struct KernelFeatures {
   std::atomic<bool> cameByUring{false};  // a request has: io_uring is in use
   bool offersUring = false;              // the kernel said so
   bool mapsDirectIo = false;     // handles that go past the page cache can be mapped (Linux 6.6)
+  bool dropsWrittenPages = false;  // after a write through such a handle (Linux 6.19)
   bool libfuseMended = false;    // it loses no replies over io_uring
   std::string whyNoUring;        // empty: it is in use. Settled before the mount serves
   uint32_t uringQueueDepth = 0;  // requests per processor, if it is in use

@@ -26,6 +26,21 @@ def refused(code, call, *args, **named):
         raise AssertionError(f"{call.__name__}{args} went through, expected {errno.errorcode[code]}")
 
 
+# -- a write replaces what a reader has cached, also for a later reader --
+writer = os.open("cached", os.O_WRONLY | os.O_CREAT)
+os.write(writer, b"a" * 20_000)
+reader = os.open("cached", os.O_RDONLY)
+for new in (b"b", b"c"):
+    assert os.pread(reader, 3, 8191) != new * 3
+    os.pwrite(writer, new * 3, 8191)
+    assert os.pread(reader, 5, 8190) == b"a" + new * 3 + b"a"
+os.pwrite(writer, b"ddd", 8191)
+os.close(writer)
+os.close(reader)
+with open("cached", "rb") as again:
+    assert again.read()[8190:8195] == b"addda"
+os.unlink("cached")
+
 # -- data: random writes, truncations and reads against a copy in memory, through two descriptors and a mapping --
 content = bytearray()
 writer = os.open("data", os.O_RDWR | os.O_CREAT)
