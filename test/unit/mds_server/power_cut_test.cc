@@ -176,10 +176,19 @@ class PowerCuts {
     home_ = std::move(next);
   }
 
-  uint64_t commandsKept() const { return modelIndex_; }
+  // Cuts the power `wanted` times, and then on until more commands than that have survived. The
+  // cuts can all fall before the first command, and such a run would prove nothing.
+  void cutRepeatedly(uint64_t wanted, uint64_t killsLeast, uint64_t killsMost) {
+    for (uint64_t i = 0; i < wanted || modelIndex_ <= wanted; ++i) {
+      INFO("cut " << i);
+      REQUIRE(i < wanted + kExtraCutsMax);
+      liveAndDie(random_.between(killsLeast, killsMost));
+    }
+  }
 
  private:
   static constexpr uint64_t kMapBytes = 256 * kMiB;
+  static constexpr uint64_t kExtraCutsMax = 100;
 
   JournalOptions options() {
     JournalOptions options;
@@ -298,34 +307,19 @@ TEST_CASE("what three replicas answered outlives that all of them lose their pow
   uint64_t seed = testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
   PowerCuts<ServedReplicas> cuts(seed);
-  Random random(seed);
-  auto wanted = cutsWanted(kReplicaCutsShort);
-  for (uint64_t i = 0; i < wanted; ++i) {
-    INFO("cut " << i);
-    cuts.liveAndDie(/*kills=*/random.between(0, 1));
-  }
-  CHECK(cuts.commandsKept() > wanted);
+  cuts.cutRepeatedly(cutsWanted(kReplicaCutsShort), /*killsLeast=*/0, /*killsMost=*/1);
 }
 
 TEST_CASE("what an MDT answered outlives power cuts, and nothing is applied twice") {
   uint64_t seed = testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
   PowerCuts<ServedJournal> cuts(seed);
-  for (uint64_t i = 0; i < cutsWanted(); ++i) {
-    INFO("cut " << i);
-    cuts.liveAndDie(/*kills=*/0);
-  }
-  CHECK(cuts.commandsKept() > cutsWanted());
+  cuts.cutRepeatedly(cutsWanted(), /*killsLeast=*/0, /*killsMost=*/0);
 }
 
 TEST_CASE("what an MDT answered outlives power cuts that come after it was killed") {
   uint64_t seed = testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
   PowerCuts<ServedJournal> cuts(seed);
-  Random random(seed);
-  for (uint64_t i = 0; i < cutsWanted(); ++i) {
-    INFO("cut " << i);
-    cuts.liveAndDie(/*kills=*/random.between(1, 2));
-  }
-  CHECK(cuts.commandsKept() > cutsWanted());
+  cuts.cutRepeatedly(cutsWanted(), /*killsLeast=*/1, /*killsMost=*/2);
 }
