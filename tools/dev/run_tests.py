@@ -27,6 +27,7 @@ Before the last line, a line "failed: TEST: REASON" names each failed script or 
 A test is "skipped" if this machine lacks something that it needs, and "partial" if only a part of it was skipped.
 With CI=true in the environment, a skip that is not listed in test/expected_skips.txt fails the run.
 A randomized test that fails prints its seed. To replay it: TRAINFS_SEED=N tools/test --only NAME.
+The fast run always uses the same seed. --full and --long draw new ones.
 CONTRIBUTING.md explains how to add a test.
 """
 import argparse
@@ -71,6 +72,7 @@ SHORTER_FORMS = {"build-tsan": {"TRAINFS_POWER_CUTS": "8"}}
 LONG_FORMS = {"TRAINFS_POWER_CUTS": "1000", "TRAINFS_SCHEDULES": "1000", "TRAINFS_KILL_ROUNDS": "50",
               "TRAINFS_BIG_DIRECTORY": "1000000", "TRAINFS_SOURCE_FILES": "30000", "TRAINFS_TWO_CLIENTS_SECONDS": "600",
               "TRAINFS_HISTORIES_SECONDS": "6000", "TRAINFS_DAMAGED_STORES": "3000"}
+FAST_RUN_SEED = "1"
 LONG_FUZZ_SECONDS, LONG_TIMEOUT = 3600, 4 * 3600
 SANITIZERS = {
     "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=1",
@@ -341,6 +343,8 @@ def main():
         sys.exit("test: must run as root, because the tests mount file systems")
     if args.long:
         os.environ.update(LONG_FORMS)
+    if not args.full and not args.long:
+        os.environ.setdefault("TRAINFS_SEED", FAST_RUN_SEED)
     os.environ["TRAINFS_FORM"] = "full" if args.full else "short"
     os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
