@@ -14,6 +14,7 @@ namespace {
 
 constexpr size_t kMessagesMax = 8;
 constexpr auto kLagProbeInterval = 50 * kj::MILLISECONDS;
+constexpr std::chrono::milliseconds kLagTolerated{100};
 
 double inMilliseconds(Clock::duration duration) {
   return std::chrono::duration<double, std::milli>(duration).count();
@@ -92,11 +93,18 @@ kj::Promise<void> Simulation::caughtUp() {
 // Measures how long a message waits for this process.
 kj::Promise<void> Simulation::measureLag() {
   for (;;) {
-    const auto due = Clock::now() + std::chrono::nanoseconds(kLagProbeInterval / kj::NANOSECONDS);
+    probeDue_ = Clock::now() + std::chrono::nanoseconds(kLagProbeInterval / kj::NANOSECONDS);
     co_await timer.afterDelay(kLagProbeInterval);
     co_await caughtUp();
-    results.longestLag = std::max(results.longestLag, Clock::now() - due);
+    lastLag_ = Clock::now() - probeDue_;
+    results.longestLag = std::max(results.longestLag, lastLag_);
+    if (lastLag_ < kLagTolerated) inTime_.notify();
   }
+}
+
+kj::Promise<void> Simulation::pause(kj::Duration interval) {
+  co_await timer.afterDelay(interval);
+  if (std::max(lastLag_, Clock::now() - probeDue_) >= kLagTolerated) co_await inTime_.wait();
 }
 
 void Simulation::taskFailed(kj::Exception&& exception) {

@@ -62,6 +62,9 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
   kj::Promise<kj::Own<kj::AsyncIoStream>> connect(HostPort server);
   // Resolves when this process has read the messages that have already arrived for it.
   kj::Promise<void> caughtUp();
+  // Waits for `interval`, and then for as long as this process is behind with its input. Periodic
+  // work would otherwise take the one thread from replies that thousands of clients wait for.
+  kj::Promise<void> pause(kj::Duration interval);
   // An exception of the task counts as an error.
   void inBackground(kj::Promise<void> task) { tasks_.add(kj::mv(task)); }
   // Returns the results so far, and starts new ones.
@@ -79,6 +82,9 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
   kj::Promise<void> measureLag();
   void taskFailed(kj::Exception&& exception) override;
 
+  Clock::time_point probeDue_;  // of the lag probe in flight
+  Clock::duration lastLag_{};
+  Condition inTime_;  // a probe has found no lag
   kj::TaskSet tasks_;
 };
 

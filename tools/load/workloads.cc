@@ -128,7 +128,7 @@ kj::Promise<void> pollFor(Simulation& simulation, LightClient& node, Marker& mar
     const bool mustExist = marker.created;
     if (co_await node.stat(marker.path)) co_return;
     if (mustExist) failJob("stale cache: stat missed a file that another client had created");
-    co_await simulation.timer.afterDelay(kPollInterval);
+    co_await simulation.pause(kPollInterval);
   }
 }
 
