@@ -45,7 +45,9 @@ void addMade(const SessionService::Resumption& resumption, const View& view,
 SessionService::SessionService(const Parts& parts)
     : parts_(parts),
       fence_(parts.osts, parts.timer, parts.options, parts.tasks),
-      maps_(parts.osts.history(), parts.timer, parts.tasks) {
+      maps_(parts.osts.history(), parts.timer, parts.tasks),
+      ledSince_(parts.leases.clock().now()),
+      lastReclaim_(ledSince_) {
   parts_.tasks.add(fence_.run());
   parts_.tasks.add(maps_.run());
   for (auto& record : sessions(*parts_.store.snapshot())) {
@@ -156,6 +158,7 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
     co_return refuse(ESTALE, "the session has ended: it reclaimed locks that another client holds");
   }
   auto& leases = parts_.leases;
+  if (!session->known) lastReclaim_ = leases.clock().now();
   if (!session->known && !(resumption.reclaim && leases.reclaim(session->id, *resumption.reclaim)))
     spdlog::info("{} reclaimed no leases; its whole cache will be recalled", describe(*session));
   auto attachment = attach(*session, kj::mv(callback));
@@ -333,6 +336,7 @@ kj::Promise<void> SessionService::run() {
     for (auto& session : all) {
       // Its client cannot renew before it has the reply, which waits for the log.
       if (session->reconciling && !session->ending) session->lastRenewal = now;
+      extendGrace(*session);
       auto silence = now - session->lastRenewal;
       if (silence > parts_.options.silenceMax)
         evict(session, "it was unresponsive for too long");
@@ -343,6 +347,16 @@ kj::Promise<void> SessionService::run() {
         parts_.tasks.add(lapse(session));
     }
   }
+}
+
+// While sessions keep resuming after a failover, the others are probably queued behind them, in
+// the network or in DNS. So their leases last until none has resumed for a quarter of the duration.
+void SessionService::extendGrace(Session& session) const {
+  if (session.known || session.lapsed || session.ending) return;
+  const auto duration = parts_.options.clientTerm;
+  const auto graceEnds =
+      std::min(lastReclaim_ + duration / 4, ledSince_ + parts_.options.silenceMax);
+  session.lastRenewal = std::max(session.lastRenewal, graceEnds - duration);
 }
 
 kj::Duration SessionService::reconnectSpread() const {

@@ -103,6 +103,7 @@ class SessionService {
   kj::Promise<void> insistOnFinish(std::shared_ptr<Session> session, bool fence);
   kj::Promise<void> reconcile(std::shared_ptr<Session> session);
   kj::Promise<void> reconcileNow(std::shared_ptr<Session> session);
+  void extendGrace(Session& session) const;
   void beginEnding(Session& session);
   uint64_t attach(Session& session, rpc::ClientCallback::Client callback);
 
@@ -110,6 +111,10 @@ class SessionService {
   Fence fence_;
   MapPublisher maps_;
   uint32_t admitting_ = 0;  // not in the table yet
+  // By the lease clock: when this server began to lead, and when a session last resumed with it
+  // for the first time.
+  kj::TimePoint ledSince_;
+  kj::TimePoint lastReclaim_;
 };
 
 }  // namespace trainfs::mds

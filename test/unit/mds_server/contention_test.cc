@@ -289,3 +289,33 @@ TEST_CASE("a nearly full table recalls delegations, so that new ones can be gran
   CHECK(a.notes->recalls.front().what == Kept::kDirectory);
   CHECK(isDelegated(20));
 }
+
+TEST_CASE("after a restart no client is evicted while others are still resuming") {
+  Fixture fixture;
+  OstClient ost(fixture, 0);
+  REQUIRE(ost.registerOst() == 0);
+  Client writer(fixture, "writer"), dead(fixture, "dead");
+  std::deque<Client> slow;
+  for (int i = 0; i < 15; ++i) slow.emplace_back(fixture, "slow").open();
+  writer.open();
+  dead.open();
+  writer.create("f");
+  fixture.restart();
+  REQUIRE(ost.registerOst() == 0);
+  writer.resume({});
+  auto unlinking = writer.unlinking("f");
+  auto passSecond = [&](size_t resumed) {
+    REQUIRE(writer.renew());
+    for (size_t i = 0; i < resumed; ++i) REQUIRE(slow[i].renew());
+    fixture.advance(1 * kj::SECONDS);
+  };
+  for (size_t i = 0; i < slow.size(); ++i) {
+    passSecond(i);
+    slow[i].resume({});
+    REQUIRE(slow[i].error == 0);
+  }
+  CHECK(fixture.server->core().sessions.find({dead.id}) != nullptr);
+  for (int second = 0; second < 4; ++second) passSecond(slow.size());
+  CHECK(unlinking.wait(fixture.io.waitScope) == 0);
+  CHECK(fixture.server->core().sessions.find({dead.id}) == nullptr);
+}
