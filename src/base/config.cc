@@ -23,7 +23,7 @@ constexpr uint32_t kPositionalsMax = 1u << 20;
 template <typename T>  // uint32_t, or an optional one
 struct Number {
   T* value;
-  uint32_t least, most;
+  ValueRange range;
 };
 
 struct Text {
@@ -55,18 +55,20 @@ std::string setFrom(const toml::node& node, const Text& target, bool store) {
 
 std::string setFrom(const toml::node& node, bool* target, bool store) {
   auto value = node.value_exact<bool>();
-  if (!value) return "must be true or false";
+  if (auto text = node.value_exact<std::string>()) value = parseBoolean(*text);
+  if (auto number = node.value_exact<int64_t>()) value = parseBoolean(std::to_string(*number));
+  if (!value) return std::string("must be ") + kBooleanForms;
   if (store) *target = *value;
   return "";
 }
 
 template <typename T>
 std::string setFrom(const toml::node& node, Number<T> target, bool store) {
-  auto value = node.value_exact<int64_t>();
-  if (!value) return "must be an integer";
-  if (*value < target.least || *value > target.most)
-    return "is " + std::to_string(*value) + ", must be " + std::to_string(target.least) + " to " +
-           std::to_string(target.most);
+  auto text = node.value_exact<std::string>();
+  if (auto number = node.value_exact<int64_t>()) text = std::to_string(*number);
+  if (!text) return "must be " + target.range.describe();
+  auto value = target.range.parse(*text);
+  if (!value) return "is '" + *text + "', must be " + target.range.describe();
   if (store) *target.value = static_cast<uint32_t>(*value);
   return "";
 }
@@ -114,6 +116,17 @@ void checkFlag(CLI::Option* option, const ProgramOptions::Check& check) {
     auto wrong = check(text);
     return wrong.empty() ? wrong : "'" + text + "' " + wrong;
   });
+}
+
+// CLI11 gets plain decimal numbers: it knows no units, and reads a leading zero as octal.
+CLI::Validator toDecimal(ValueRange range) {
+  auto convert = [range](std::string& text) -> std::string {
+    auto value = range.parse(text);
+    if (!value) return "'" + text + "' must be " + range.describe();
+    text = std::to_string(*value);
+    return "";
+  };
+  return CLI::Validator(convert, fmt::format("[{} - {}]", range.least, range.most));
 }
 
 std::string checkLogLevel(const std::string& level) {
@@ -254,19 +267,21 @@ void ProgramOptions::add(const std::string& name, bool& value, const std::string
 }
 
 void ProgramOptions::add(const std::string& name, uint32_t& value, const std::string& help,
-                         uint32_t least, uint32_t most) {
+                         uint32_t least, uint32_t most, ValueUnit unit) {
+  const ValueRange range{least, most, unit};
   auto* option = impl_->app.add_option("--" + name, value, help)
                      ->take_last()
                      ->capture_default_str()
-                     ->check(CLI::Range(least, most));
-  impl_->enter(name, option, Number<uint32_t>{&value, least, most});
+                     ->transform(toDecimal(range));
+  impl_->enter(name, option, Number<uint32_t>{&value, range});
 }
 
 void ProgramOptions::add(const std::string& name, std::optional<uint32_t>& value,
                          const std::string& help, uint32_t least, uint32_t most) {
+  const ValueRange range{least, most};
   auto* option =
-      impl_->app.add_option("--" + name, value, help)->take_last()->check(CLI::Range(least, most));
-  impl_->enter(name, option, Number<std::optional<uint32_t>>{&value, least, most});
+      impl_->app.add_option("--" + name, value, help)->take_last()->transform(toDecimal(range));
+  impl_->enter(name, option, Number<std::optional<uint32_t>>{&value, range});
 }
 
 void ProgramOptions::add(const std::string& name, std::vector<std::string>& values,

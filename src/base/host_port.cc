@@ -56,9 +56,16 @@ bool parseHostPort(const std::string& text, uint16_t defaultPort, HostPort& resu
   return true;
 }
 
+bool parseListenAddress(const std::string& text, uint16_t defaultPort, HostPort& result) {
+  return parseHostPort(text.rfind(':') == 0 ? "*" + text : text, defaultPort, result);
+}
+
 std::string checkListenAddress(const std::string& text) {
+  // The resolver would take a bare port number for an IPv4 address. "0" is short for 0.0.0.0.
+  if (!text.empty() && text != "0" && text.find_first_not_of("0123456789") == std::string::npos)
+    return "must be HOST[:PORT] or :PORT; for a port, write :" + text;
   HostPort parsed;
-  return parseHostPort(text, 0, parsed) ? "" : "must be HOST[:PORT]";
+  return parseListenAddress(text, 0, parsed) ? "" : "must be HOST[:PORT] or :PORT";
 }
 
 bool isAnyHost(const std::string& host) {

@@ -13,6 +13,8 @@
 #include <memory>
 #include <utility>
 
+#include "trainfs/base/values.h"
+
 namespace trainfs {
 
 namespace {
@@ -21,6 +23,7 @@ constexpr std::pair<const char*, spdlog::level::level_enum> kLevels[] = {
     {"trace", spdlog::level::trace}, {"debug", spdlog::level::debug},
     {"info", spdlog::level::info},   {"warning", spdlog::level::warn},
     {"error", spdlog::level::err},   {"off", spdlog::level::off},
+    {"warn", spdlog::level::warn},
 };
 
 // "<4>": what the journal takes for a line's priority (sd-daemon(3)).
@@ -84,7 +87,7 @@ std::unique_ptr<spdlog::formatter> lineFormat(const std::string& message) {
 
 bool isLogLevel(const std::string& level) {
   for (auto& [name, value] : kLevels)
-    if (level == name) return true;
+    if (lowerCase(level) == name) return true;
   return false;
 }
 
@@ -101,7 +104,7 @@ bool startLogging(const std::string& program, const std::string& level) {
 
 bool setLogLevel(const std::string& level) {
   for (auto& [name, value] : kLevels) {
-    if (level != name) continue;
+    if (lowerCase(level) != name) continue;
     spdlog::default_logger_raw()->set_level(value);
     return true;
   }

@@ -50,11 +50,13 @@ void declare(ProgramOptions& options, Config& config) {
   options.add(
       "client-term", config.clientTermSeconds,
       "client lease duration in seconds: how long a client may use its caches after a renewal", 1,
-      600);
+      600, ValueUnit::kSeconds);
   options.add("ost-term", config.ostTermSeconds,
-              "OST lease duration in seconds: how long an OST may serve after a renewal", 5, 600);
+              "OST lease duration in seconds: how long an OST may serve after a renewal", 5, 600,
+              ValueUnit::kSeconds);
   options.add("evict-after", config.silenceSeconds,
-              "evict a client that has been unresponsive for this many seconds", 1, 86400);
+              "evict a client that has been unresponsive for this many seconds", 1, 86400,
+              ValueUnit::kSeconds);
   options.add("max-connections", config.connectionsMax,
               "maximum number of connections of clients and OSSs per MDT (0: as many as the limit "
               "on open files allows)",
@@ -63,11 +65,12 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("max-delegations", config.delegationThousands,
               "maximum number of directory delegations per MDT, in thousands", 1, 1000000);
   options.add("map-size", config.mapGigabytes,
-              "maximum size of the metadata store in GiB (reserved as address space)", 1, 16384);
+              "maximum size of the metadata store in GiB (reserved as address space)", 1, 16384,
+              ValueUnit::kGibibytes);
   options.add("reserve", config.reserveMegabytes,
               "disk space in MiB reserved for the metadata store; with less free space, only "
               "operations that free space are accepted",
-              64, 65536);
+              64, 65536, ValueUnit::kMebibytes);
   options.add(
       "changelog-max", config.changelogThousands,
       "deregister a changelog user that falls behind by more than this many thousand records", 1,
@@ -75,7 +78,7 @@ void declare(ProgramOptions& options, Config& config) {
   options.add(
       "changelog-idle", config.changelogIdleDays,
       "deregister a changelog user that has records to clear and is idle for this many days", 1,
-      3650);
+      3650, ValueUnit::kDays);
   options.add("metrics-listen", config.metricsListen,
               "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
               checkMetricsAddress);
@@ -128,7 +131,7 @@ std::vector<MdtConfig> loadMdts(const Config& config) {
   if (config.directories.size() > kTargetsMax)
     throw std::runtime_error("more than " + std::to_string(kTargetsMax) + " targets");
   HostPort at;
-  parseHostPort(config.listen, kDefaultMdsPort, at);
+  parseListenAddress(config.listen, kDefaultMdsPort, at);
   if (at.port + config.directories.size() - 1 > 65535)
     throw std::runtime_error("the port range extends beyond 65535; choose a lower first port");
   std::vector<MdtConfig> mdts;

@@ -45,7 +45,7 @@ std::string checkPlaceName(const std::string& name) {
 }
 
 std::string checkIoBackend(const std::string& name) {
-  return parseIoBackend(name) ? "" : "must be auto or epoll";
+  return parseIoBackend(lowerCase(name)) ? "" : "must be auto or epoll";
 }
 
 void declare(ProgramOptions& options, Config& config) {
@@ -66,10 +66,11 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("max-connections", config.connectionsMax,
               "maximum number of client connections (0: half the limit on open files)", 0, 1 << 20);
   options.add("idle-timeout", config.idleSeconds,
-              "seconds after which an unused client connection is closed", 1, 86400);
+              "seconds after which an unused client connection is closed", 1, 86400,
+              ValueUnit::kSeconds);
   options.add("spin-us", config.spinMicroseconds,
               "microseconds that a busy worker polls for more work before it sleeps", 0,
-              kSpinMicrosecondsMax);
+              kSpinMicrosecondsMax, ValueUnit::kMicroseconds);
   options.add("io-backend", config.ioBackend,
               "auto: use io_uring if it is allowed, otherwise epoll and threads; epoll: never use "
               "io_uring",
@@ -142,7 +143,7 @@ struct DataPorts {
 
 DataPorts openPorts(const Config& config) {
   HostPort place;
-  parseHostPort(config.dataListen, kDefaultOssDataPort, place);
+  parseListenAddress(config.dataListen, kDefaultOssDataPort, place);
   if (place.port + config.workers - 1 > 65535)
     throw std::runtime_error("the port range extends beyond 65535; choose a lower first port");
   DataPorts ports{place.host, {}};
@@ -202,7 +203,7 @@ int serve(ServerProcess& process, const Config& config) {
                   sessions);
 
   uint32_t connectionsMax = connectionLimit(config, process.descriptorsMax());
-  setDefaultIoBackend(parseIoBackend(config.ioBackend).value_or(IoBackend::kAuto));
+  setDefaultIoBackend(parseIoBackend(lowerCase(config.ioBackend)).value_or(IoBackend::kAuto));
   std::vector<std::unique_ptr<WorkerThread>> workers;
   for (uint32_t i = 0; i < config.workers; ++i) {
     WorkerConfig worker{.number = i, .count = config.workers};

@@ -56,7 +56,7 @@ class Page final : public prometheus::Collectable {
 // As civetweb has it, which does not know "*".
 std::string listenText(const std::string& at) {
   HostPort place;
-  parseHostPort(at, 0, place);
+  parseListenAddress(at, 0, place);
   if (place.host == "*") return "+" + std::to_string(place.port);
   // civetweb would resolve a name itself, preferring IPv4, and no signal could end the wait.
   auto addresses = resolveAtStartup(place.host);
@@ -175,9 +175,9 @@ std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,
 
 std::string checkMetricsAddress(const std::string& at) {
   HostPort place;
-  bool whole = at.empty() || (parseHostPort(at, 0, place) && at.rfind(':') != at.npos &&
+  bool whole = at.empty() || (parseListenAddress(at, 0, place) && at.rfind(':') != at.npos &&
                               at.back() != ']' && at != place.host);
-  return whole ? "" : "must be HOST:PORT";
+  return whole ? "" : "must be HOST:PORT or :PORT";
 }
 
 }  // namespace trainfs

@@ -13,6 +13,7 @@ fuzz_targets = {
   'layout_record': striping,
   'layout_text': striping,
   'config': base,
+  'values': base,
   'target_file': base,
   'mount_options': fuse_support_dep,
   'consensus': mds_core_dep,

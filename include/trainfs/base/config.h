@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "trainfs/base/host_port.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs {
 
@@ -39,7 +40,7 @@ class ProgramOptions {
   void add(const std::string& name, std::string& value, const std::string& help, Check check = {});
   void add(const std::string& name, bool& value, const std::string& help);
   void add(const std::string& name, uint32_t& value, const std::string& help, uint32_t least,
-           uint32_t most);
+           uint32_t most, ValueUnit unit = ValueUnit::kNone);
   void add(const std::string& name, std::optional<uint32_t>& value, const std::string& help,
            uint32_t least, uint32_t most);
   void add(const std::string& name, std::vector<std::string>& values, const std::string& help,

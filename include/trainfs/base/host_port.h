@@ -14,6 +14,8 @@ struct HostPort {
   friend bool operator==(const HostPort&, const HostPort&) = default;
 };
 bool parseHostPort(const std::string& text, uint16_t defaultPort, HostPort& result);
+// The same for a listener, where ":PORT" means "*:PORT".
+bool parseListenAddress(const std::string& text, uint16_t defaultPort, HostPort& result);
 
 // For options that say where to listen: what is wrong, or an empty string.
 std::string checkListenAddress(const std::string& text);

@@ -34,6 +34,7 @@ inline constexpr const char* kMountOptionHelp =
     "  spin_us=N              microseconds that busy threads poll for work (default: 200)\n"
     "  log_file=FILE, log_level=LEVEL, metrics_listen=HOST:PORT\n"
     "  ro, rw, noatime, nosuid, nodev, noexec, remount, _netdev, nofail, ...  see mount(8)\n"
+    "Switches also take a value (writeback=off); sizes and durations take units (4M, 10m).\n"
     "Examples:\n"
     "  mount -t trainfs mds1:/trainfs /mnt/trainfs\n"
     "  mount -t trainfs mds1:/trainfs/datasets /data -o ro,uring=auto,readahead_kb=16384\n"

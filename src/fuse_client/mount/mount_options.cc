@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstring>
 #include <functional>
 #include <span>
@@ -13,6 +12,7 @@
 
 #include "fuse_client/mount/mount_option_help.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/values.h"
 #include "trainfs/process/metrics.h"
 
 namespace trainfs::client {
@@ -65,18 +65,18 @@ bool startsWithAny(std::string_view text, std::span<const std::string_view> pref
 }
 
 std::string parseNumber(std::string_view name, std::string_view text, uint32_t least, uint32_t most,
-                        uint32_t& value) {
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error == std::errc() && end == text.data() + text.size() && value >= least && value <= most)
-    return {};
-  return "option " + std::string(name) + " takes a number from " + std::to_string(least) + " to " +
-         std::to_string(most) + ", not '" + std::string(text) + "'";
+                        uint32_t& value, ValueUnit unit = ValueUnit::kNone) {
+  const ValueRange range{least, most, unit};
+  auto parsed = range.parse(text);
+  if (!parsed) return fmt::format("option {} takes {}, not '{}'", name, range.describe(), text);
+  value = static_cast<uint32_t>(*parsed);
+  return {};
 }
 
 std::string parseSeconds(std::string_view name, std::string_view text,
                          std::chrono::seconds& value) {
   uint32_t seconds = 0;
-  auto wrong = parseNumber(name, text, 1, 86400, seconds);
+  auto wrong = parseNumber(name, text, 1, 86400, seconds, ValueUnit::kSeconds);
   if (wrong.empty()) value = std::chrono::seconds(seconds);
   return wrong;
 }
@@ -90,7 +90,7 @@ constexpr std::array kStreamed = {"auto", "local", "all", "none"};
 template <typename Enum>
 std::string parseChoice(std::string_view name, std::string_view text,
                         std::span<const char* const> choices, Enum& value) {
-  auto chosen = std::ranges::find(choices, text);
+  auto chosen = std::ranges::find(choices, lowerCase(text));
   if (chosen == choices.end())
     return fmt::format("option {} takes {} or {}, not '{}'", name,
                        fmt::join(choices.first(choices.size() - 1), ", "), choices.back(), text);
@@ -98,19 +98,50 @@ std::string parseChoice(std::string_view name, std::string_view text,
   return {};
 }
 
+constexpr const char* kLogLevelForms = "trace, debug, info, warning, error or off";
+
+// Options that are on or off.
+struct Switch {
+  std::string_view name, opposite;
+  void (*set)(MountOptions& options, bool on);
+};
+constexpr Switch kSwitches[] = {
+    {"soft", "hard", [](MountOptions& to, bool on) { to.soft = on; }},
+    {"allow_other", "noallow_other", [](MountOptions& to, bool on) { to.allowOther = on; }},
+    {"local_reads", "nolocal_reads", [](MountOptions& to, bool on) { to.localReads = on; }},
+    {"passthrough", "nopassthrough", [](MountOptions& to, bool on) { to.passthrough = on; }},
+    {"writeback", "nowriteback", [](MountOptions& to, bool on) { to.writesBack = on; }},
+    {"flock", "noflock",
+     [](MountOptions& to, bool on) { to.locking = on ? Locking::kCluster : Locking::kNone; }},
+    {"localflock", "nolocalflock",
+     [](MountOptions& to, bool on) {
+       if (on) to.locking = Locking::kLocal;
+       if (!on && to.locking == Locking::kLocal) to.locking = Locking::kCluster;
+     }},
+};
+
+// Returns nothing if `name` is not a switch, and otherwise what is wrong or an empty string.
+std::optional<std::string> parseSwitch(std::string_view name, std::string_view value,
+                                       MountOptions& options) {
+  for (const auto& each : kSwitches) {
+    if (name != each.name && name != each.opposite) continue;
+    auto on = parseBoolean(value);
+    if (!on) return fmt::format("option {} takes {}, not '{}'", name, kBooleanForms, value);
+    each.set(options, *on == (name == each.name));
+    return "";
+  }
+  return std::nullopt;
+}
+
 // Options of this program's own. nullopt: not one of them.
 std::optional<std::string> parseOwn(std::string_view name, std::string_view value,
                                     MountOptions& options) {
-  if (name == "soft") return options.soft = true, "";
-  if (name == "hard") return options.soft = false, "";
-  if (name == "allow_other") return options.allowOther = true, "";
-  if (name == "noallow_other") return options.allowOther = false, "";
-  if (name == "flock") return options.locking = Locking::kCluster, "";
-  if (name == "localflock") return options.locking = Locking::kLocal, "";
-  if (name == "noflock") return options.locking = Locking::kNone, "";
   if (name == "lookupcache") return parseChoice(name, value, kLookupCaches, options.lookupCache);
   if (name == "entry_cache") return parseNumber(name, value, 1024, 1 << 30, options.entryCache);
-  if (name == "uring") return parseChoice(name, value, kUringModes, options.uring);
+  if (name == "uring") {
+    if (auto on = parseBoolean(value)) value = *on ? "on" : "off";
+    return parseChoice(name, value, kUringModes, options.uring);
+  }
   if (name == "io_backend") return parseChoice(name, value, kIoBackends, options.ioBackend);
   if (name == "stream") return parseChoice(name, value, kStreamed, options.streamed);
   if (name == "io_uring_q_depth")
@@ -119,25 +150,21 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "data_workers") return parseNumber(name, value, 1, 16, options.dataWorkers);
   if (name == "lanes") return parseNumber(name, value, 1, 8, options.lanes);
   if (name == "spin_us")
-    return parseNumber(name, value, 0, kSpinMicrosecondsMax, options.spinMicroseconds);
-  if (name == "local_reads") return options.localReads = true, "";
-  if (name == "nolocal_reads") return options.localReads = false, "";
-  if (name == "passthrough") return options.passthrough = true, "";
-  if (name == "nopassthrough") return options.passthrough = false, "";
-  if (name == "writeback") return options.writesBack = true, "";
-  if (name == "nowriteback") return options.writesBack = false, "";
-  if (name == "readahead_kb") return parseNumber(name, value, 0, 1 << 20, options.readaheadKib);
+    return parseNumber(name, value, 0, kSpinMicrosecondsMax, options.spinMicroseconds,
+                       ValueUnit::kMicroseconds);
+  if (name == "readahead_kb")
+    return parseNumber(name, value, 0, 1 << 20, options.readaheadKib, ValueUnit::kKibibytes);
   if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
   if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
   if (name == "log_file") return options.logFile = value, "";
   if (name == "metrics_listen") {
     options.metricsListen = value;
     bool right = !value.empty() && checkMetricsAddress(options.metricsListen).empty();
-    return right ? "" : "option metrics_listen takes HOST:PORT, not '" + std::string(value) + "'";
+    return right ? "" : "option metrics_listen takes [HOST]:PORT, not '" + std::string(value) + "'";
   }
   if (name == "log_level") {
     if (!isLogLevel(std::string(value)))
-      return "option log_level: unknown log level '" + std::string(value) + "'";
+      return fmt::format("option log_level takes {}, not '{}'", kLogLevelForms, value);
     return options.logLevel = value, "";
   }
   return std::nullopt;
@@ -183,7 +210,9 @@ std::string parseOption(std::string_view option, bool sloppy, MountOptions& opti
   }
   auto equals = option.find('=');
   auto value = equals == option.npos ? std::string_view() : option.substr(equals + 1);
-  if (auto wrong = parseOwn(option.substr(0, equals), value, options)) return *wrong;
+  auto name = option.substr(0, equals);
+  if (auto wrong = parseSwitch(name, equals == option.npos ? "on" : value, options)) return *wrong;
+  if (auto wrong = parseOwn(name, value, options)) return *wrong;
   return sloppy ? std::string() : "unknown mount option '" + std::string(option) + "'";
 }
 
@@ -343,7 +372,8 @@ std::optional<MountUsage> parseMountOptions(int argc, const char* const* argv,
   for (auto& list : options.lists)
     if (auto text = parseOptionList(list, options.sloppy, options); !text.empty())
       return wrong(text);
-  if (!isLogLevel(options.logLevel)) return wrong("unknown log level '" + options.logLevel + "'");
+  if (!isLogLevel(options.logLevel))
+    return wrong(fmt::format("--log-level takes {}, not '{}'", kLogLevelForms, options.logLevel));
   // Of a mount that is there, the place says all.
   if (options.remount && places.size() == 1) places.insert(places.begin(), "");
   if (places.size() != 2) return wrong("a source and a mount point are required");

@@ -94,6 +94,20 @@ TEST_CASE("the file beats the default and a flag beats the file", "[config]") {
   CHECK(flagged.targets == std::vector<std::string>{"t"});
 }
 
+TEST_CASE("flags and keys take the same spellings", "[config]") {
+  test::TempDir dir;
+  auto file = dir.write("c.toml", "dry-run = 'Yes'\nlisten = ':80'\ndata.workers = '010'");
+  Program program;
+  program.sync = true;
+  REQUIRE_FALSE(program.run({"--config", file, "--index=010", "--data.sync=OFF", "t"}));
+  CHECK(program.dryRun);
+  CHECK(program.workers == 10);
+  CHECK(program.index == 10);
+  CHECK_FALSE(program.sync);
+  contains(Program().refusal({"--data.sync=maybe", "t"}), "data.sync");
+  contains(Program().refusal({"--listen=7171", "t"}), "write :7171");
+}
+
 TEST_CASE("of a flag given twice the last one counts", "[config]") {
   Program program;
   REQUIRE_FALSE(program.run({"--listen=a", "--listen=b", "t"}));
@@ -156,18 +170,18 @@ TEST_CASE("a wrong file is refused with file, line and key", "[config]") {
   contains(Program().refusalOf("[data]\nx = 1"), "c.toml:2: key 'data.x' is unknown");
   contains(Program().refusalOf("[other]\n"), "c.toml:1: key 'other' is unknown");
   contains(Program().refusalOf("listen = 1"), "c.toml:1: key 'listen' must be a string");
-  contains(Program().refusalOf("[data]\nsync = 1"), "key 'data.sync' must be true or false");
+  contains(Program().refusalOf("[data]\nsync = 2"), "key 'data.sync' must be true or false");
   contains(Program().refusalOf("[data]\nworkers = 65"),
-           "key 'data.workers' is 65, must be 1 to 64");
+           "key 'data.workers' is '65', must be an integer from 1 to 64");
   contains(Program().refusalOf("[data]\nworkers = -1"),
-           "key 'data.workers' is -1, must be 1 to 64");
-  contains(Program().refusalOf("[data]\nworkers = '3'"), "key 'data.workers' must be an integer");
+           "key 'data.workers' is '-1', must be an integer from 1 to 64");
+  contains(Program().refusalOf("[data]\nworkers = 3.5"), "key 'data.workers' must be an integer");
   contains(Program().refusalOf("node = 1"), "key 'node' must be a string or an array of strings");
   contains(Program().refusalOf("node = ['a', 1]"), "must be a string or an array of strings");
   contains(Program().refusalOf("\nlog-level = 'loud'"),
            "c.toml:2: key 'log-level' is 'loud', must be trace, debug");
-  contains(Program().refusalOf("listen = ':80'"),
-           "c.toml:1: key 'listen' is ':80', must be HOST[:PORT]");
+  contains(Program().refusalOf("listen = ':http'"),
+           "c.toml:1: key 'listen' is ':http', must be HOST[:PORT]");
   contains(Program().refusalOf("config = 'other.toml'"), "key 'config' is unknown");
 }
 
@@ -320,9 +334,9 @@ TEST_CASE("a host by which others reach us has no port and is not all addresses"
 }
 
 TEST_CASE("only the six levels start logging", "[config]") {
-  for (const char* level : {"trace", "debug", "info", "warning", "error", "off"})
+  for (const char* level : {"trace", "debug", "info", "warning", "error", "off", "INFO", "Warn"})
     CHECK(isLogLevel(level));
-  for (const char* level : {"", "INFO", "warn", "critical"}) {
+  for (const char* level : {"", "loud", "critical"}) {
     CHECK_FALSE(isLogLevel(level));
     CHECK_FALSE(startLogging("test", level));
   }

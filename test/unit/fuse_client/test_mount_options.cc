@@ -61,6 +61,27 @@ TEST_CASE("mount options of the kernel are passed on, of mount(8) dropped, of th
   CHECK(options.locking == Locking::kLocal);
 }
 
+TEST_CASE("a switch with a value means the same as its plain form", "[client]") {
+  auto meaning = [](const std::string& list) {
+    MountOptions options;
+    REQUIRE(parseOptionList(list, false, options) == "");
+    return optionList(options);
+  };
+  for (std::string name : {"writeback", "passthrough", "allow_other", "local_reads", "flock"}) {
+    CAPTURE(name);
+    CHECK(meaning(name) != meaning("no" + name));
+    CHECK(meaning(name + "=Off") == meaning("no" + name));
+    CHECK(meaning(name + "=1") == meaning(name));
+    CHECK(meaning("no" + name + "=false") == meaning(name));
+    MountOptions options;
+    for (const char* wrong : {"=", "=maybe"})
+      CHECK(parseOptionList(name + wrong, true, options).find(name) != std::string::npos);
+  }
+  CHECK(meaning("soft=no,localflock=0,uring=false") == meaning(""));
+  CHECK(meaning("readahead_kb=8M,soft_timeout=10m,spin_us=1ms,stream=ALL") ==
+        meaning("readahead_kb=8192,soft_timeout=600,spin_us=1000,stream=all"));
+}
+
 TEST_CASE("a wrong mount option is named", "[client]") {
   MountOptions options;
   CHECK(parseOptionList("nonsense", false, options).find("'nonsense'") != std::string::npos);

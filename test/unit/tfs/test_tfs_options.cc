@@ -138,9 +138,9 @@ TEST_CASE("setstripe says what is wrong with a command line") {
   REQUIRE(error("--mirror-count f").find("mirrors (-N) are not supported") == 0);
   REQUIRE(error("-L mdt f") ==
           "-L mdt requires -E with the size to store on the MDT: the limit is 64K");
-  REQUIRE(error("-E 1M -L mdt -E -1 f") == "-E is too large for -L mdt: the limit is 64K");
+  REQUIRE(error("-E 1M -L mdt -E -1 f") == "-E 1M is too large for -L mdt: the limit is 64K");
   REQUIRE(error("-E 64K -L mdt -S 64K f").find("-L mdt and -S are mutually exclusive") == 0);
-  REQUIRE(error("-E 64K -E 128K -L mdt f").find("-E is too large for -L mdt") == 0);
+  REQUIRE(error("-E 64K -E 128K -L mdt f").find("-E 128K is too large for -L mdt") == 0);
   REQUIRE(error("-L raid6 f") == "layout 'raid6' is unknown; expected 'raid0' or 'mdt'");
   REQUIRE(error("--comp-add -E -1 f").find("option '--comp-add' is not supported") == 0);
   REQUIRE(error("--nonsense f") == "unrecognized option '--nonsense'");

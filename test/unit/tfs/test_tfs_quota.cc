@@ -62,7 +62,7 @@ TEST_CASE("durations are written and read as 1w2d3h4m5s") {
   REQUIRE(seconds("90") == 90);
   uint64_t ignored = 0;
   for (const char* wrong :
-       {"", "w", "1x", "1w2", "-1", " 1", "1.5h", "99999999999999999999", "99999999999999w"}) {
+       {"", "w", "1x", "1w2", "-1", "1 1", "1.5s", "99999999999999999999", "99999999999999w"}) {
     INFO(wrong);
     REQUIRE_FALSE(parseDuration(wrong, ignored));
   }

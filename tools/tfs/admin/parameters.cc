@@ -1,7 +1,6 @@
 // tfs set_param, tfs get_param: what holds for the whole cluster.
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
@@ -9,6 +8,7 @@
 #include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -83,10 +83,11 @@ bool parseAssignment(const std::string& word, Assignment& assignment) {
   if (equals == word.npos) return false;
   assignment.name = word.substr(0, equals);
   auto value = word.substr(equals + 1);
-  if (value == kDefault) return true;
-  auto& number = assignment.value.emplace();
-  auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
-  return error == std::errc() && end == value.data() + value.size();
+  if (lowerCase(value) == kDefault) return true;
+  if (assignment.name == kQosThreshold.name && value.ends_with('%')) value.pop_back();
+  auto unit = assignment.name == kEvictAfter.name ? ValueUnit::kSeconds : ValueUnit::kNone;
+  assignment.value = parseQuantity(value, unit);
+  return assignment.value.has_value();
 }
 
 int set(int argc, char** argv) {
@@ -141,7 +142,7 @@ restores the default. Requires root.
   -P                     accepted for compatibility; all changes are persistent
 
 Examples:
-  tfs set_param evict-after=600          during network maintenance
+  tfs set_param evict-after=10m          during network maintenance
   tfs set_param evict-after=default
 )",
                            set};

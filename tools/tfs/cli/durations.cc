@@ -1,6 +1,6 @@
 #include "tfs/cli/durations.h"
 
-#include <charconv>
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -10,12 +10,6 @@ struct Unit {
   uint64_t seconds;
 };
 constexpr Unit kUnits[] = {{'w', 604800}, {'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
-
-uint64_t secondsOf(char letter) {
-  for (Unit unit : kUnits)
-    if (unit.letter == letter) return unit.seconds;
-  return 0;
-}
 
 }  // namespace
 
@@ -29,20 +23,9 @@ std::string formatDuration(uint64_t seconds) {
 }
 
 bool parseDuration(const std::string& text, uint64_t& seconds) {
-  bool onlyNumber = text.find_first_not_of("0123456789") == text.npos;
-  std::string parts = onlyNumber ? text + 's' : text;
-  const char* end = parts.data() + parts.size();
-  seconds = 0;
-  for (const char* part = parts.data(); part != end;) {
-    uint64_t number = 0;
-    auto [letter, error] = std::from_chars(part, end, number);
-    uint64_t unit = error != std::errc() || letter == end ? 0 : secondsOf(*letter);
-    if (unit == 0 || __builtin_mul_overflow(number, unit, &number) ||
-        __builtin_add_overflow(seconds, number, &seconds))
-      return false;
-    part = letter + 1;
-  }
-  return true;
+  auto parsed = parseQuantity(text, ValueUnit::kSeconds);
+  if (parsed) seconds = *parsed;
+  return parsed.has_value();
 }
 
 }  // namespace trainfs::tfs

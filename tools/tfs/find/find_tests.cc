@@ -11,6 +11,7 @@
 #include <map>
 
 #include "tfs/cli/sizes.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -277,10 +278,9 @@ Signed splitSign(const std::string& text) {
 }
 
 bool parseNumber(const std::string& text, Number& number) {
-  char* end = nullptr;
-  errno = 0;
-  number = std::strtoull(text.c_str(), &end, 0);
-  return !text.empty() && text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0;
+  auto parsed = parseUnsigned(text);
+  number = parsed.value_or(0);
+  return parsed && text[0] != '+';
 }
 
 Test emptiness() {

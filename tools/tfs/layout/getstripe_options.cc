@@ -4,6 +4,7 @@
 
 #include "tfs/cli/command.h"
 #include "tfs/cli/sizes.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -104,11 +105,9 @@ std::string takeOst(const std::string& value, std::optional<uint32_t>& ost) {
   size_t name = value.find("OST");
   bool named = name != value.npos;
   std::string digits = named ? value.substr(name + 3, value.find("_UUID") - (name + 3)) : value;
-  char* end = nullptr;
-  unsigned long index = std::strtoul(digits.c_str(), &end, named ? 16 : 0);
-  if (digits.empty() || digits[0] == '-' || *end != '\0' || index >= kSingleOstChains)
-    return "unknown OST '" + value + "'";
-  ost = static_cast<uint32_t>(index);
+  auto index = parseUnsigned(named ? "0x" + digits : digits);
+  if (!index || *index >= kSingleOstChains) return "unknown OST '" + value + "'";
+  ost = static_cast<uint32_t>(*index);
   return {};
 }
 
@@ -122,9 +121,8 @@ std::string takeFilter(int option, const std::string& value, Selection& selectio
     selection.initialized = value == "init";
     return {};
   }
-  char* end = nullptr;
-  unsigned long id = std::strtoul(value.c_str(), &end, 0);
-  if (*end != '\0' || id == 0 || id > kComponentsMax) return "bad component id '" + value + "'";
+  const uint64_t id = parseUnsigned(value).value_or(0);
+  if (id == 0 || id > kComponentsMax) return "bad component id '" + value + "'";
   selection.componentId = static_cast<uint32_t>(id);
   return {};
 }

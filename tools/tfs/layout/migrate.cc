@@ -13,6 +13,9 @@
 namespace trainfs::tfs {
 namespace {
 
+constexpr const char* kOnlyDirectories =
+    "file data cannot be moved or restriped; copy the file into a new one with the layout you want";
+
 struct Request {
   MdtChoice where;
   bool alone = false;
@@ -26,7 +29,8 @@ int migrate(const std::string& start, const Request& request) {
     if (result == 0) result = code;
   };
   struct stat status{};
-  if (lstat(start.c_str(), &status) == 0 && !S_ISDIR(status.st_mode)) errno = ENOTDIR;
+  if (lstat(start.c_str(), &status) == 0 && !S_ISDIR(status.st_mode))
+    return fail(start, std::string("Not a directory: ") + kOnlyDirectories, ENOTDIR), result;
   if (!S_ISDIR(status.st_mode)) return fail(start, std::strerror(errno), errno), result;
   std::string why;
   auto mdts = chooseMdts(start, request.where, why);
@@ -43,6 +47,14 @@ int migrate(const std::string& start, const Request& request) {
   return result;
 }
 
+// For an unrecognized option: true if `lfs migrate` uses it to restripe a file.
+bool isLayoutOption(const OptionReader& reader) {
+  if (optopt != 0) return std::strchr("SEiopLN", optopt) != nullptr;
+  const std::string word = reader.word();
+  return word.starts_with("--stripe") || word.starts_with("--pool") || word.starts_with("--ost") ||
+         word.starts_with("--comp");
+}
+
 int runMigrate(int argc, char** argv) {
   constexpr option kLongOptions[] = {{"mdt-index", required_argument, nullptr, 'm'},
                                      {"mdt-count", required_argument, nullptr, 'c'},
@@ -52,6 +64,7 @@ int runMigrate(int argc, char** argv) {
   Request request;
   OptionReader reader(argc, argv, ":hm:c:d", kLongOptions);
   for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' && isLayoutOption(reader)) return usageError(kMigrate.name, kOnlyDirectories);
     if (option == '?' || option == ':') return usageError(kMigrate.name, reader.complaint(option));
     if (option == 'h' || option == kLongHelp) return std::fputs(kMigrate.help, stdout), 0;
     if (option == 'd') {
@@ -62,7 +75,8 @@ int runMigrate(int argc, char** argv) {
     }
   }
   if (request.where.mdts.empty())
-    return usageError(kMigrate.name, "the destination MDT must be specified with -m");
+    return usageError(kMigrate.name,
+                      std::string("to move directories, name an MDT with -m; ") + kOnlyDirectories);
   if (reader.firstPositional() == argc)
     return usageError(kMigrate.name, "DIRECTORY must be specified");
   int result = 0;

@@ -7,6 +7,7 @@
 #include "striping/layout.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/sizes.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -52,6 +53,7 @@ struct ComponentOptions {
   std::optional<uint64_t> end, stripeBytes;
   std::optional<uint32_t> stripeCount, stripeOffset;
   std::vector<uint32_t> osts;
+  std::string endText;  // as typed
   std::string pool;
   bool onMdt = false;
 
@@ -81,12 +83,12 @@ class Parser {
   ComponentOptions current_;
 };
 
-// A whole number in C notation, as lfs takes it.
 bool parseInteger(const std::string& text, long least, long most, long& value) {
-  char* end = nullptr;
-  errno = 0;
-  value = std::strtol(text.c_str(), &end, 0);
-  return errno == 0 && end != text.c_str() && *end == '\0' && value >= least && value <= most;
+  const bool negative = text.starts_with('-');
+  auto magnitude = parseUnsigned(std::string_view(text).substr(negative ? 1 : 0));
+  if (!magnitude || *magnitude > INT32_MAX) return false;
+  value = static_cast<long>(*magnitude) * (negative ? -1 : 1);
+  return value >= least && value <= most;
 }
 
 std::string Parser::takeCount(const std::string& value) {
@@ -167,6 +169,7 @@ std::string Parser::takeEnd(const std::string& value) {
   if (current_.end)
     if (auto error = finishComponent(); !error.empty()) return error;
   current_.end = end;
+  current_.endText = value;
   return {};
 }
 
@@ -240,7 +243,8 @@ std::string Parser::finishComponent() {
   if (current_.onMdt) {
     if (!current_.end)
       return "-L mdt requires -E with the size to store on the MDT: the limit is 64K";
-    if (*current_.end > kMdtBytesMax) return "-E is too large for -L mdt: the limit is 64K";
+    if (*current_.end > kMdtBytesMax)
+      return "-E " + current_.endText + " is too large for -L mdt: the limit is 64K";
     if (current_.stripeBytes)
       return "-L mdt and -S are mutually exclusive: data on the MDT is not striped";
     component.pattern = Pattern::kMdt;

@@ -11,6 +11,7 @@
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
 #include "tfs/status/df_format.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -38,11 +39,9 @@ std::string takeIndex(const OptionReader& reader, const char* kind,
                       std::optional<uint32_t>& index) {
   if (!reader.hasArgument()) return {};
   std::string text = reader.argument();
-  char* end = nullptr;
-  unsigned long value = std::strtoul(text.c_str(), &end, 0);
-  if (text.empty() || text[0] == '-' || *end != '\0' || value >= 65536)
-    return std::string("invalid ") + kind + " index '" + text + "'";
-  index = static_cast<uint32_t>(value);
+  auto value = parseUnsigned(text);
+  if (!value || *value >= 65536) return std::string("invalid ") + kind + " index '" + text + "'";
+  index = static_cast<uint32_t>(*value);
   return {};
 }
 

@@ -13,6 +13,7 @@
 #include "tfs/status/server_stats.h"
 #include "tfs/status/stats_format.h"
 #include "tfs/status/stats_text.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -29,12 +30,12 @@ struct Request {
 bool parseSeconds(const std::string& text, double& seconds) {
   char* end = nullptr;
   seconds = std::strtod(text.c_str(), &end);
-  return !text.empty() && *end == '\0' && seconds >= 0.1 && seconds <= kIntervalMax;
+  if (*end != '\0') seconds = static_cast<double>(parseMicroseconds(text).value_or(0)) / 1e6;
+  return seconds >= 0.1 && seconds <= kIntervalMax;
 }
 
 std::string take(int option, const OptionReader& reader, Request& request) {
   std::string value = reader.argument();
-  char* end = nullptr;
   switch (option) {
     case 's':
       request.servers.push_back(value);
@@ -44,8 +45,8 @@ std::string take(int option, const OptionReader& reader, Request& request) {
         return "invalid interval '" + value + "': expected 0.1 to 86400 seconds";
       return {};
     case 'n':
-      request.count = std::strtoul(value.c_str(), &end, 10);
-      if (*end != '\0' || request.count == 0) return "invalid count '" + value + "'";
+      request.count = parseUnsigned(value).value_or(0);
+      if (request.count == 0) return "invalid count '" + value + "'";
       return {};
     default:
       request.json = true;
