@@ -42,10 +42,11 @@ _tfs() {
     case $command in
       check) words=(osts mdts mgts all servers) ;;
       mds) [ "$COMP_CWORD" = 2 ] && words=(status add remove transfer) ;;
+      clients) [ "$COMP_CWORD" = 2 ] && words=(list evict) ;;
       pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove destroy) ;;
       get_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*//') ;;
       set_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*/=/') ;;
-      df | fsck | upgrade | osts | mdts | features | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;
+      df | health | fsck | upgrade | osts | mdts | features | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;
       stats) mapfile -t words < <(_tfs_stats_words "$tfs" "${COMP_WORDS[COMP_CWORD - 1]}") ;;
       quota | setquota) mapfile -t words < <(_tfs_quota_words "${COMP_WORDS[COMP_CWORD - 1]}") ;;
     esac

@@ -25,7 +25,9 @@ const Command* const kCommands[] = {&kSetstripe,
                                     &kPool,
                                     &kGetParam,
                                     &kSetParam,
+                                    &kHealth,
                                     &kCheck,
+                                    &kClients,
                                     &kFsck,
                                     &kFeatures,
                                     &kStats,
@@ -60,7 +62,7 @@ void printHelp(FILE* out) {
       "  tfs getstripe FILE                   show which OSTs store a file\n"
       "  tfs find DIRECTORY -size +1G -ost 3  find large files with data on OST 3\n"
       "  tfs quota -h DIRECTORY               show your usage and limits\n"
-      "  tfs check all                        check that the servers respond\n"
+      "  tfs health                           check that all is well\n"
       "  tfs stats --interval 1               watch client statistics\n"
       "See also: tfs COMMAND --help, man tfs\n",
       out);

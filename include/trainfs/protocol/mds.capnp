@@ -22,7 +22,8 @@ interface Mds {
 
   hello @0 (protocolVersion :UInt32, highestLevel :UInt32)
       -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64,
-          highestLevel :UInt32, floor :UInt32);
+          highestLevel :UInt32, floor :UInt32, appliedIndex :UInt64);
+  # appliedIndex: how much of the log this replica has applied.
   # highestLevel: the highest feature level that the sender's program supports. floor: the MDT refuses sessions and
   # registrations on a connection that has reported a lower level, or none.
   # servers: HOST:PORT of every replica of this MDT, the one that leads first; empty if there is only one. The one that
@@ -131,6 +132,9 @@ interface Mds {
   upgrade @27 (step :UpgradeStep, level :UInt32, allowDownOsts :Bool) -> (error :UInt16, status :LevelStatus);
   # One step towards a feature level (docs/design/metadata.md). Every step can be repeated. EBUSY: `status` has
   # blockers, and nothing was changed. EINVAL: `activate` on another MDT than MDT0. EPERM likewise.
+
+  evictSession @28 (session :UInt64) -> (error :UInt16);
+  # Replies when the session has ended durably, or at once if it does not exist. EPERM likewise.
 }
 
 enum UpgradeStep {
@@ -678,6 +682,13 @@ struct ClusterStatus {
   osts @2 :List(TargetStatus);
   map @3 :ClusterMap;
   sessions @4 :List(SessionStatus);
+  refused @5 :List(RefusedTarget);  # in the last 45 seconds and not accepted since; at most 1,024
+}
+
+struct RefusedTarget {
+  target @0 :Text;           # the name that it asked for, such as "trainfs-OST0003"
+  host @1 :Text;             # where its registration came from
+  reason @2 :Text;
 }
 
 struct SessionStatus {
@@ -686,6 +697,9 @@ struct SessionStatus {
   clientName @2 :Text;
   connected @3 :Bool;
   delegations @4 :UInt32;    # directories
+  ending @5 :Bool;           # it is being evicted or unmounted
+  silentSeconds @6 :UInt32;  # since its last renewal
+  openFiles @7 :UInt32;      # that the client has reported
 }
 
 struct TargetStatus {

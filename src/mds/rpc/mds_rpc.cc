@@ -14,6 +14,7 @@
 #include "mds/rpc/peer_rpc.h"
 #include "mds/rpc/replica_rpc.h"
 #include "mds/rpc/session_rpc.h"
+#include "mds/rpc/status_rpc.h"
 #include "mds/rpc/upgrade_rpc.h"
 #include "protocol/hello.h"
 #include "protocol/reclaim_wire.h"
@@ -42,6 +43,7 @@ class MdsRpc final : public rpc::Mds::Server {
     results.setProtocolVersion(protocolVersionAt(floor));
     results.setHighestLevel(kFeatureLevelMax);
     results.setFloor(floor);
+    results.setAppliedIndex(endpoint_->replica.appliedIndex());
     results.setFsname(endpoint_->fsname.c_str());
     results.setMdtIndex(endpoint_->mdtIndex);
     greetedIn_ = endpoint_->leadingTerm();
@@ -121,6 +123,9 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> upgrade(UpgradeContext context) override {
     return runForRoot(context, &MdsRpc::runUpgrade);
   }
+  kj::Promise<void> evictSession(EvictSessionContext context) override {
+    return runForRoot(context, &MdsRpc::runEvictSession);
+  }
   // Not guarded: it is answered when this replica does not lead any more.
   kj::Promise<void> handOver(HandOverContext context) override {
     if (!peer_.isRoot()) return refuse(context);
@@ -167,6 +172,7 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> runConfig(ConfigContext context);
   kj::Promise<void> runStatistics(StatisticsContext context);
   kj::Promise<void> runUpgrade(UpgradeContext context);
+  kj::Promise<void> runEvictSession(EvictSessionContext context);
   static void answerWith(const Membership::Answer& answer, auto& context) {
     context.getResults().setError(answer.error);
     context.getResults().setMessage(answer.message.c_str());
@@ -267,31 +273,17 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
 
 kj::Promise<void> MdsRpc::status(StatusContext context) {
   auto core = endpoint_->leading();
-  auto status = context.getResults().initStatus();
-  status.setFsname(core->fsname.c_str());
-  auto& others = core->mdts.others();
-  auto mdts = status.initMdts(others.size() + 1);
-  encode(core->mdts.own(), mdts[0]);
-  uint32_t next = 1;
-  for (auto& [index, mdt] : others) encode(mdt.status, mdts[next++]);
-
-  auto osts = status.initOsts(core->osts.all().size());
-  uint32_t i = 0;
-  for (auto& [index, ost] : core->osts.all())
-    encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active, ost.connections},
-           osts[i++]);
-  encode(core->osts.map(), status.initMap());
-
-  auto all = core->sessions.all();
-  auto sessions = status.initSessions(all.size());
-  for (size_t s = 0; s < all.size(); ++s) {
-    sessions[s].setId(all[s]->id.value);
-    sessions[s].setEpoch(all[s]->epoch);
-    sessions[s].setClientName(all[s]->clientName.c_str());
-    sessions[s].setConnected(all[s]->callback != nullptr);
-    sessions[s].setDelegations(core->leases.delegations(all[s]->id));
-  }
+  encodeClusterStatus(*core, context.getResults().initStatus());
   return core->guard(kj::READY_NOW);
+}
+
+kj::Promise<void> MdsRpc::runEvictSession(EvictSessionContext context) {
+  Waiting waiting(waiting_);
+  auto core = endpoint_->leading();
+  auto session = core->sessions.find({context.getParams().getSession()});
+  if (!session) co_return;
+  core->service.evict(session, ("an administrator at " + peer_.host + " requested it").c_str());
+  while (core->sessions.find(session->id) == session) co_await session->changed.wait();
 }
 
 // ---- the changelog ----
@@ -471,6 +463,8 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   auto results = context.getResults();
   auto in = params.getStatus();
   auto refuse = [&](int error, const std::string& message) {
+    auto name = fmt::format("{}-MDT{:04x}", core->fsname, in.getIndex());
+    core->refusedTargets.add(text(in.getUuid()), {name, peer_.host, message, core->timer().now()});
     results.setError(error);
     results.setMessage(message.c_str());
   };
@@ -494,6 +488,7 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
             "MDT{:04x} is already registered with different metadata; choose another --index",
             in.getIndex()));
   if (!good) co_return refuse(good.errnoOrZero(), "malformed registration");
+  core->refusedTargets.accepted(text(in.getUuid()));
   auto mdts = core->mdts.addresses();
   encode(mdts, results.initMdts(mdts.size()));
   results.setFeatureLevel(core->levels.stored().level);

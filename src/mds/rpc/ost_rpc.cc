@@ -77,6 +77,8 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
   auto in = params.getRequest();
   auto refuse = [&](int error, const std::string& message) {
     spdlog::warn("refused to register OST {} from {}: {}", in.getIndex(), host, message);
+    core->refusedTargets.add(text(in.getUuid()), {ostName(core->fsname, in.getIndex()), host,
+                                                  message, core->timer().now()});
     results.setError(error);
     results.setMessage(message.c_str());
   };
@@ -122,6 +124,7 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
     refuse(outcome.error, refusalOf(outcome.error, ostName(core->fsname, record.index)));
     co_return false;
   }
+  core->refusedTargets.accepted(record.uuid);
   record.chainVersion = outcome.value;
   auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
                                             in.getServer());

@@ -14,6 +14,7 @@
 #include "mds/cluster/mdt_table.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/cluster/reaper.h"
+#include "mds/cluster/refused_targets.h"
 #include "mds/cluster/truncations.h"
 #include "mds/multi_mdt/coordinator.h"
 #include "mds/multi_mdt/mdt_links.h"
@@ -75,6 +76,7 @@ class Core final : private kj::TaskSet::ErrorHandler {
 
   Statistics& statistics;
   OstTable osts;
+  RefusedTargets refusedTargets;
   SessionTable sessions;
   LockService locks;
   LeaseService leases;

@@ -28,6 +28,26 @@ std::vector<TargetStatus> decode(capnp::List<rpc::TargetStatus>::Reader targets)
   return result;
 }
 
+void decodeLists(rpc::ClusterStatus::Reader in, ClusterStatus& status) {
+  for (auto session : in.getSessions())
+    status.sessions.push_back({.id = session.getId(),
+                               .clientName = session.getClientName().cStr(),
+                               .connected = session.getConnected(),
+                               .ending = session.getEnding(),
+                               .silentSeconds = session.getSilentSeconds(),
+                               .openFiles = session.getOpenFiles(),
+                               .delegations = session.getDelegations()});
+  for (auto refused : in.getRefused())
+    status.refused.push_back(
+        {refused.getTarget().cStr(), refused.getHost().cStr(), refused.getReason().cStr()});
+  for (auto mdt : in.getMap().getMdts()) {
+    auto known = std::ranges::find(status.mdts, mdt.getIndex(), &TargetStatus::index);
+    if (known == status.mdts.end()) continue;
+    for (auto address : mdt.getServers())
+      for (auto& server : parseServers(address.cStr())) known->replicas.push_back(server);
+  }
+}
+
 ClusterStatus ask(MdsConnection& connection, const MdsAddress& server) {
   auto answer = connection.call(connection.mds().statusRequest());
   auto status = answer.getStatus();
@@ -35,7 +55,9 @@ ClusterStatus ask(MdsConnection& connection, const MdsAddress& server) {
                        .fsname = status.getFsname().cStr(),
                        .mdts = decode(status.getMdts()),
                        .osts = decode(status.getOsts()),
-                       .config = decodeConfig(status.getMap().getConfig())};
+                       .config = decodeConfig(status.getMap().getConfig()),
+                       .featureLevel = status.getMap().getFeatureLevel()};
+  decodeLists(status, result);
   // What it listens on may be an address that nobody else can use; this one has been used.
   for (TargetStatus& mdt : result.mdts)
     if (mdt.index == connection.mdtIndex()) mdt.address = result.server;
@@ -84,12 +106,45 @@ std::vector<std::string> probe(const std::vector<DataPort>& ports) {
   return answers;
 }
 
+// OSTs share the ports of their OSS.
+std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
+  std::map<std::pair<std::string, uint16_t>, size_t> places;
+  std::vector<DataPort> distinct;
+  for (const DataPort& port : all)
+    if (places.try_emplace({port.host, port.port}, distinct.size()).second)
+      distinct.push_back(port);
+  auto answers = probe(distinct);
+  std::map<uint32_t, std::string> reasons;
+  for (const DataPort& port : all)
+    if (auto& answer = answers[places.at({port.host, port.port})]; !answer.empty())
+      reasons.try_emplace(port.ost, port.host + ":" + std::to_string(port.port) + ": " + answer);
+  return reasons;
+}
+
+int evictSession(const Mount& mdt, uint64_t session, std::string& reason) {
+  int error = ENOTCONN;
+  auto evict = [&](MdsConnection& connection, const MdsAddress&) {
+    auto request = connection.mds().evictSessionRequest();
+    request.setSession(session);
+    try {
+      error = connection.callWithPatience(request).getError();
+    } catch (const kj::Exception& exception) {
+      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED || !connection.leads()) throw;
+      error = EOPNOTSUPP;
+    }
+  };
+  reason = askServers(mdt, evict, AskAs::kRoot);
+  if (error == EPERM) reason = "only root may evict a client";
+  if (error == EOPNOTSUPP) reason = "the leading MDS is too old to evict on request; upgrade it";
+  return error;
+}
+
 std::vector<Mount> eachMdt(const Mount& mount) {
   std::vector<Mount> all{mount};
   for (auto& mdt : askCluster(mount).mdts) {
     if (mdt.index == 0) continue;
     all.push_back(mount);
-    all.back().servers = parseServers(mdt.address);
+    all.back().servers = mdt.replicas.empty() ? parseServers(mdt.address) : mdt.replicas;
   }
   return all;
 }

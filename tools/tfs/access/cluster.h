@@ -4,12 +4,14 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "tfs/access/mounts.h"
 #include "trainfs/protocol/cluster_config.h"
 #include "trainfs/protocol/connection_stats.h"
+#include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::tfs {
 
@@ -24,6 +26,26 @@ struct TargetStatus {
   uint64_t totalBytes = 0, freeBytes = 0, availableBytes = 0;
   uint64_t files = 0, freeFiles = 0;
   ConnectionStats connections;  // of its server
+  std::vector<MdsAddress> replicas;  // of MDTs
+};
+
+// True if the server has refused a connection in the last minute.
+inline bool isRefusing(const ConnectionStats& connections) {
+  return connections.refused > 0 && connections.refusedAgoSeconds < 60;
+}
+
+// See mds.capnp for these two.
+struct SessionStatus {
+  uint64_t id = 0;
+  std::string clientName;
+  bool connected = false, ending = false;
+  uint32_t silentSeconds = 0, openFiles = 0, delegations = 0;
+};
+struct RefusedTarget {
+  std::string target, host, reason;
+  std::string describe() const {
+    return "the MDS refused a registration from " + host + ": " + reason;
+  }
 };
 
 struct DataPort {
@@ -39,6 +61,9 @@ struct ClusterStatus {
   std::vector<TargetStatus> mdts, osts;
   std::vector<DataPort> dataPorts;
   ClusterConfig config;
+  FeatureLevel featureLevel = 0;
+  std::vector<SessionStatus> sessions;
+  std::vector<RefusedTarget> refused;
 };
 
 ClusterStatus askCluster(const Mount& mount);
@@ -48,5 +73,11 @@ std::vector<Mount> eachMdt(const Mount& mount);
 
 // One answer for each: empty if it accepts connections, else why not.
 std::vector<std::string> probe(const std::vector<DataPort>& ports);
+// For each OST with an unreachable port: the first such port, and the reason.
+std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all);
+
+// Waits until the session has ended, for as long as the leader responds. Returns 0, or an errno and
+// sets `reason`.
+int evictSession(const Mount& mdt, uint64_t session, std::string& reason);
 
 }  // namespace trainfs::tfs

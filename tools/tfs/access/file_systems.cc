@@ -2,6 +2,7 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <cstring>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -38,7 +39,27 @@ int forEachMount(const char* command, const std::vector<std::string>& paths,
 int forEachSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use) {
   bool isSource = words.size() == 1 && words[0][0] != '/' && words[0].find(":/") != words[0].npos;
-  return isSource ? use(mountFrom(words[0])) : forEachMount(command, words, use);
+  if (isSource) return use(mountFrom(words[0]));
+  std::vector<Mount> used;
+  return forEachMount(command, words, [&](const Mount& mount) {
+    auto isSame = [&](const Mount& other) {
+      return other.fsname == mount.fsname &&
+             std::ranges::find_first_of(other.servers, mount.servers) != other.servers.end();
+    };
+    if (std::ranges::any_of(used, isSame)) return 0;
+    used.push_back(mount);
+    return use(mount);
+  });
+}
+
+int withOneSource(const char* command, const std::vector<std::string>& words,
+                  const std::function<int(const Mount&)>& use) {
+  std::vector<Mount> mounts;
+  auto take = [&](const Mount& mount) { return mounts.push_back(mount), 0; };
+  if (int code = forEachSource(command, words, take); code != 0) return code;
+  if (mounts.size() != 1)
+    return usageError(command, "specify one file system: a path on it, or HOST:/FSNAME");
+  return use(mounts[0]);
 }
 
 int forEachFileSystem(const char* command, const std::vector<std::string>& paths,

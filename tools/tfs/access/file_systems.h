@@ -18,8 +18,12 @@ int forEachMount(const char* command, const std::vector<std::string>& paths,
                  const std::function<int(const Mount&)>& use);
 
 // The same; instead of paths one may say what is mounted, HOST[,HOST...]:/FSNAME, also where it is
-// not.
+// not. A file system that is mounted several times is used once.
 int forEachSource(const char* command, const std::vector<std::string>& words,
+                  const std::function<int(const Mount&)>& use);
+
+// The same for a command that must not act on more than one file system.
+int withOneSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use);
 
 // As forEachMount(), with its status (whose `error` may be set).

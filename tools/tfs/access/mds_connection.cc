@@ -73,7 +73,9 @@ void MdsConnection::greet() {
   KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),
              "the server belongs to a different file system", greeting.getFsname());
   mdtIndex_ = greeting.getMdtIndex();
-  leads_ = greeting.getTerm() != 0;
+  term_ = greeting.getTerm();
+  appliedIndex_ = greeting.getAppliedIndex();
+  highestLevel_ = greeting.getHighestLevel();
   servers_.clear();
   for (auto server : greeting.getServers()) {
     HostPort at;

@@ -29,7 +29,11 @@ class MdsConnection {
 
   rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
   uint16_t mdtIndex() const { return mdtIndex_; }
-  bool leads() const { return leads_; }
+  bool leads() const { return term_ != 0; }
+  // See `hello` in mds.capnp.
+  uint64_t term() const { return term_; }
+  uint64_t appliedIndex() const { return appliedIndex_; }
+  uint32_t highestLevel() const { return highestLevel_; }
   // All servers of the MDT, as this one says; none if it is the only one.
   const std::vector<MdsAddress>& servers() const { return servers_; }
 
@@ -61,7 +65,8 @@ class MdsConnection {
   kj::Own<kj::AsyncIoStream> stream_;
   kj::Own<capnp::TwoPartyClient> client_;
   uint16_t mdtIndex_ = 0;
-  bool leads_ = false;
+  uint64_t term_ = 0, appliedIndex_ = 0;
+  uint32_t highestLevel_ = 0;
   std::vector<MdsAddress> servers_;
 };
 

@@ -138,6 +138,7 @@ ReplicasAnswer askReplicas(const Mount& mount) {
         MdsConnection connection(io, replica.reachedAt, mount.fsname, AskAs::kRoot,
                                  kReplicaPatience);
         view = ask(connection);
+        KJ_REQUIRE(view.self == replica.id, "this address now belongs to a different target");
       }
     } catch (const kj::Exception& exception) {
       replica.error = words(exception);

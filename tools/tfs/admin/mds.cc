@@ -54,6 +54,8 @@ int status(const std::vector<std::string>& words, bool json) {
       else
         print(replica);
     }
+    if (std::ranges::count(answer.replicas, "leader", &ReplicaState::role) == 0)
+      return failure(kName, "no replica is the leader; run 'tfs health' for details", ENOTCONN);
     return code;
   });
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
@@ -123,13 +125,10 @@ int run(int argc, char** argv) {
   if (given) address = words[0], words.erase(words.begin());
   if (!given && verb != "transfer")
     return usageError(kName, "the server's HOST[:PORT] must be specified");
-  std::vector<Mount> mounts;
-  auto take = [&](const Mount& mount) { return mounts.push_back(mount), 0; };
-  if (int code = forEachSource(kName, words, take); code != 0) return code;
-  if (mounts.size() > 1)
-    return usageError(kName, "specify one file system: a path on it, or HOST:/FSNAME");
-  if (verb == "add") return add(mounts[0], address);
-  return verb == "remove" ? remove(mounts[0], address) : transfer(mounts[0], address);
+  return withOneSource(kName, words, [&](const Mount& mount) {
+    if (verb == "add") return add(mount, address);
+    return verb == "remove" ? remove(mount, address) : transfer(mount, address);
+  });
 }
 
 constexpr const char* kHelp = R"(Usage: tfs mds status [--json] [PATH|SOURCE]

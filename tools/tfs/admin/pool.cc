@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <cstring>
 #include <nlohmann/json.hpp>
-#include <set>
 
 #include "tfs/access/config_client.h"
 #include "tfs/access/file_systems.h"
@@ -57,15 +56,6 @@ std::vector<std::string> takePlaces(std::vector<std::string>& words) {
   return places;
 }
 
-// Each file system once, wherever it is mounted.
-int forEachOnce(const std::vector<std::string>& places,
-                const std::function<int(const Mount&)>& use) {
-  std::set<std::string> seen;
-  return forEachSource(kName, places, [&](const Mount& mount) {
-    return seen.insert(mount.source).second ? use(mount) : 0;
-  });
-}
-
 // ---- list ----
 
 std::vector<std::string> namesOf(const Pool& pool, const std::string& fsname) {
@@ -88,7 +78,7 @@ void print(const std::string& fsname, const Pool& pool) {
 int list(const std::vector<std::string>& places, const std::string& wanted, bool json) {
   nlohmann::json all = nlohmann::json::array();
   bool known = wanted.empty();
-  int result = forEachOnce(places, [&](const Mount& mount) {
+  int result = forEachSource(kName, places, [&](const Mount& mount) {
     PoolName name(wanted);
     bool whole = wanted.empty() || wanted == mount.fsname;
     if (!whole && !name.isOf(mount)) return 0;
@@ -123,7 +113,7 @@ int change(const Verb& verb, const std::vector<std::string>& places,
                       verb.takesOsts ? "at least one OST must be specified" : "too many arguments");
   PoolName name(words[0]);
   std::vector<Mount> mounts;
-  int code = forEachOnce(places, [&](const Mount& mount) {
+  int code = forEachSource(kName, places, [&](const Mount& mount) {
     if (name.isOf(mount)) mounts.push_back(mount);
     return 0;
   });

@@ -188,17 +188,7 @@ int run(int argc, char** argv) {
     options.json |= option == kLongJson;
   }
   const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  std::vector<Mount> mounts;
-  auto take = [&](const Mount& mount) {
-    const bool repeated = !mounts.empty() && mounts[0].fsname == mount.fsname &&
-                          std::ranges::is_permutation(mounts[0].servers, mount.servers);
-    if (!repeated) mounts.push_back(mount);
-    return 0;
-  };
-  if (const int code = forEachSource(kName, words, take); code != 0) return code;
-  if (mounts.size() != 1)
-    return usageError(kName, "specify one file system: a path on it, or HOST:/FSNAME");
-  return runOn(mounts[0], options);
+  return withOneSource(kName, words, [&](const Mount& mount) { return runOn(mount, options); });
 }
 
 constexpr const char* kHelp = R"(Usage: tfs upgrade [--allow-down-osts] [--json] [PATH|SOURCE]

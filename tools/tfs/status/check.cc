@@ -1,12 +1,15 @@
 // tfs check: do the servers answer? Of an OST both: does the MDS hear from it, and can this node
 // reach its ports.
+#include <algorithm>
 #include <cstdio>
-#include <map>
 #include <nlohmann/json.hpp>
 
 #include "tfs/access/file_systems.h"
+#include "tfs/access/survey.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
+#include "tfs/cli/plain_text.h"
+#include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -29,32 +32,14 @@ bool parseKinds(const std::string& word, Kinds& kinds) {
   return kinds.osts || kinds.mdts || kinds.mgts;
 }
 
-constexpr uint32_t kRecentSeconds = 60;
-
 struct Finding {
   std::string name;
   std::string reason;           // why it is inactive; empty: it is not
   ConnectionStats connections;  // of its server
+  std::vector<std::string> problems;  // other than being inactive or refusing
 
-  bool refusing() const {
-    return connections.refused > 0 && connections.refusedAgoSeconds < kRecentSeconds;
-  }
+  bool refusing() const { return isRefusing(connections); }
 };
-
-// By OST, why its first unreachable port is so. OSTs share the ports of their OSS.
-std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
-  std::map<std::pair<std::string, uint16_t>, size_t> places;
-  std::vector<DataPort> distinct;
-  for (const DataPort& port : all)
-    if (places.try_emplace({port.host, port.port}, distinct.size()).second)
-      distinct.push_back(port);
-  auto answers = probe(distinct);
-  std::map<uint32_t, std::string> reasons;
-  for (const DataPort& port : all)
-    if (auto& answer = answers[places.at({port.host, port.port})]; !answer.empty())
-      reasons.try_emplace(port.ost, port.host + ":" + std::to_string(port.port) + ": " + answer);
-  return reasons;
-}
 
 std::vector<Finding> checkOsts(const ClusterStatus& status) {
   auto refused = probeOsts(status.dataPorts);
@@ -68,6 +53,27 @@ std::vector<Finding> checkOsts(const ClusterStatus& status) {
   return findings;
 }
 
+// A target that was never accepted gets an entry of its own.
+void addProblem(std::vector<Finding>& findings, const std::string& name, std::string problem) {
+  auto known = std::ranges::find(findings, name, &Finding::name);
+  if (known == findings.end())
+    findings.push_back({name, std::move(problem)});
+  else
+    known->problems.push_back(std::move(problem));
+}
+
+void checkReplicas(const Mount& mount, std::vector<Finding>& findings) {
+  for (const auto& mdt : surveyCluster(mount).mdts) {
+    const auto name = targetLabel(mount.fsname, "MDT", mdt.index) + "-mdc";
+    if (mdt.leader() == nullptr) addProblem(findings, name, "no replica is the leader");
+    for (const auto& replica : mdt.replicas) {
+      const auto which = "replica " + hostPortText({replica.address.host, replica.address.port});
+      if (!replica.error.empty()) addProblem(findings, name, which + ": " + replica.error);
+      if (replica.lagEntries != 0) addProblem(findings, name, which + " is behind the leader");
+    }
+  }
+}
+
 std::vector<Finding> examine(const Kinds& kinds, const Mount& mount, const ClusterStatus& status) {
   std::vector<Finding> findings;
   bool reached = status.error.empty();
@@ -77,6 +83,12 @@ std::vector<Finding> examine(const Kinds& kinds, const Mount& mount, const Clust
       findings.push_back({targetLabel(status.fsname, "MDT", mdt.index) + "-mdc",
                           mdt.active ? "" : "not in contact with the MDS of MDT0000",
                           mdt.active ? mdt.connections : ConnectionStats()});
+  if (kinds.mdts && reached) checkReplicas(mount, findings);
+  for (const auto& refused : status.refused) {
+    const bool isOst = refused.target.starts_with(status.fsname + "-OST");
+    if (isOst ? kinds.osts : kinds.mdts)
+      addProblem(findings, refused.target + (isOst ? "-osc" : "-mdc"), refused.describe());
+  }
   // The cluster map is MDT0's: without it nothing else is known.
   if (kinds.mdts && !reached)
     findings.push_back({targetLabel(mount.fsname, "MDT", 0) + "-mdc", status.error});
@@ -99,6 +111,7 @@ nlohmann::json jsonOf(const std::string& fsname, const Finding& finding) {
           {"name", finding.name},
           {"active", finding.reason.empty()},
           {"reason", finding.reason},
+          {"problems", finding.problems},
           {"refusing", finding.refusing()},
           {"connections", connections}};
 }
@@ -106,6 +119,8 @@ nlohmann::json jsonOf(const std::string& fsname, const Finding& finding) {
 std::string textOf(const Finding& finding) {
   const ConnectionStats& stats = finding.connections;
   std::string text = finding.reason.empty() ? "active" : "inactive: " + finding.reason;
+  for (const auto& problem : finding.problems)
+    text += (finding.reason.empty() ? "; degraded: " : "; ") + problem;
   if (stats.refused == 0) return text;
   text += "; its server has refused " + std::to_string(stats.refused) +
           (stats.refused == 1 ? " connection" : " connections") + ", most recently " +
@@ -118,11 +133,12 @@ std::string textOf(const Finding& finding) {
 int report(const std::string& fsname, const std::vector<Finding>& findings, nlohmann::json* all) {
   int result = 0;
   for (const Finding& finding : findings) {
-    if (!finding.reason.empty() || finding.refusing()) result = ENOTCONN;
+    if (!finding.reason.empty() || finding.refusing() || !finding.problems.empty())
+      result = ENOTCONN;
     if (all != nullptr)
       all->push_back(jsonOf(fsname, finding));
     else
-      std::printf("%s %s.\n", finding.name.c_str(), textOf(finding).c_str());
+      std::printf("%s %s.\n", finding.name.c_str(), printable(textOf(finding)).c_str());
   }
   return result;
 }
@@ -158,7 +174,8 @@ Checks that the servers of the file system that contains PATH respond (default: 
 file systems). An OST is active if it is in contact with the MDS and its data ports accept
 connections from this node. The timeout is 5 seconds for the MDS and 5 for the OSTs. Connections
 that a server has refused at its limit are reported too. The exit status is 0 only if all targets
-are active and no server has refused a connection in the last minute.
+are active, all MDT replicas are up, and no server has recently refused a connection or a target.
+'tfs health' checks more, and says what to do.
 
       --json             print JSON
 

@@ -1,0 +1,59 @@
+#include "mds/rpc/status_rpc.h"
+
+#include "mds/net/wire.h"
+
+namespace trainfs::mds {
+namespace {
+
+void encodeTargetList(Core& core, rpc::ClusterStatus::Builder out) {
+  const auto& others = core.mdts.others();
+  auto mdts = out.initMdts(others.size() + 1);
+  uint32_t next = 0;
+  encode(core.mdts.own(), mdts[next++]);
+  for (const auto& [index, mdt] : others) encode(mdt.status, mdts[next++]);
+
+  auto osts = out.initOsts(core.osts.all().size());
+  next = 0;
+  for (const auto& [index, ost] : core.osts.all())
+    encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active, ost.connections},
+           osts[next++]);
+}
+
+void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {
+  const auto sessions = core.sessions.all();
+  const auto now = core.leases.clock().now();
+  auto list = out.initSessions(sessions.size());
+  for (size_t i = 0; i < sessions.size(); ++i) {
+    const Session& session = *sessions[i];
+    list[i].setId(session.id.value);
+    list[i].setEpoch(session.epoch);
+    list[i].setClientName(session.clientName.c_str());
+    list[i].setConnected(session.callback != nullptr);
+    list[i].setDelegations(core.leases.delegations(session.id));
+    list[i].setEnding(session.ending);
+    list[i].setSilentSeconds((now - session.lastRenewal) / kj::SECONDS);
+    list[i].setOpenFiles(session.opens.size());
+  }
+}
+
+void encodeRefusalList(Core& core, rpc::ClusterStatus::Builder out) {
+  const auto refused = core.refusedTargets.recent(core.timer().now());
+  auto list = out.initRefused(refused.size());
+  for (size_t i = 0; i < refused.size(); ++i) {
+    list[i].setTarget(refused[i].target.c_str());
+    list[i].setHost(refused[i].host.c_str());
+    list[i].setReason(refused[i].reason.c_str());
+  }
+}
+
+}  // namespace
+
+void encodeClusterStatus(Core& core, rpc::ClusterStatus::Builder out) {
+  out.setFsname(core.fsname.c_str());
+  encode(core.osts.map(), out.initMap());
+  encodeTargetList(core, out);
+  encodeSessionList(core, out);
+  encodeRefusalList(core, out);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,11 @@
+// The reply to `status`: targets, sessions and refusals, for tools. Runs on the MDS event loop.
+#pragma once
+
+#include "mds.capnp.h"
+#include "mds/service/core.h"
+
+namespace trainfs::mds {
+
+void encodeClusterStatus(Core& core, rpc::ClusterStatus::Builder out);
+
+}  // namespace trainfs::mds

@@ -1,0 +1,157 @@
+#include "tfs/access/survey.h"
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <thread>
+#include <tuple>
+
+#include "tfs/access/mds_connection.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/protocol/connect.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr kj::Duration kLookUpTimeout = 8 * kj::SECONDS;
+constexpr kj::Duration kGreetTimeout = 3 * kj::SECONDS;
+constexpr std::chrono::seconds kSettleTimeout{4};
+constexpr std::chrono::milliseconds kSettlePoll{200};
+constexpr size_t kThreadsMax = 16;
+
+// The timeouts of servers that do not respond must not add up.
+template <typename Item, typename Function>
+auto mapInParallel(const std::vector<Item>& items, const Function& function) {
+  using Value = decltype(function(items[0]));
+  std::vector<Value> values;
+  while (values.size() < items.size()) {
+    std::vector<std::future<Value>> batch;
+    for (size_t i = values.size(); i < items.size() && batch.size() < kThreadsMax; ++i)
+      batch.push_back(std::async(std::launch::async, function, std::cref(items[i])));
+    for (auto& future : batch) values.push_back(future.get());
+  }
+  return values;
+}
+
+ReplicaSurvey greetReplica(const MdsAddress& address, const std::string& fsname, uint32_t mdt) {
+  ReplicaSurvey replica{.address = address};
+  try {
+    auto io = kj::setupAsyncIo();
+    resolveServer(io.provider->getTimer(), {address.host, address.port}, kLookUpTimeout)
+        .wait(io.waitScope);
+    const MdsConnection connection(io, address, fsname, AskAs::kAnybody, kGreetTimeout);
+    if (connection.mdtIndex() != mdt) replica.error = "the server serves a different MDT";
+    replica.term = connection.term();
+    replica.appliedIndex = connection.appliedIndex();
+    replica.highestLevel = connection.highestLevel();
+    replica.members = connection.servers();
+  } catch (const kj::Exception& exception) {
+    replica.error = words(exception);
+  }
+  return replica;
+}
+
+// Orders servers by how reliable their list of members is. A replica that was removed may have a
+// stale list, and one that was formatted as a new file system leads a group of its own.
+auto authorityOf(const ReplicaSurvey& replica) {
+  return std::tuple(replica.error.empty(), replica.term != 0, !replica.members.empty(),
+                    replica.term, replica.appliedIndex);
+}
+
+MdtSurvey surveyOnce(const std::vector<MdsAddress>& seeds, const std::string& fsname,
+                     uint32_t index) {
+  auto greet = [&](const MdsAddress& address) { return greetReplica(address, fsname, index); };
+  const auto greeted = mapInParallel(seeds, greet);
+  const auto best = std::ranges::max_element(greeted, {}, authorityOf);
+  if (best == greeted.end() || !best->error.empty()) return {index, greeted};
+  if (best->members.empty()) return {index, {*best}};
+  auto surveyMember = [&](const MdsAddress& address) {
+    // A leader lists itself first, perhaps under another name than the seed's.
+    if (best->term != 0 && address == best->members.front()) return *best;
+    const auto known = std::ranges::find(greeted, address, &ReplicaSurvey::address);
+    auto replica = known != greeted.end() ? *known : greet(address);
+    replica.stranger = replica.error.empty() && replica.members.empty();
+    if (replica.stranger)
+      replica.error = replica.term != 0 ? "it serves another file system of the same name"
+                                        : "its copy of the metadata is empty";
+    return replica;
+  };
+  return {index, mapInParallel(best->members, surveyMember)};
+}
+
+// Under load a follower is always a little behind. So it only has to reach the position that the
+// leader had at first.
+void measureLag(MdtSurvey& mdt, const std::string& fsname) {
+  const uint64_t goal = mdt.leader()->appliedIndex;
+  const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
+  for (auto& replica : mdt.replicas) {
+    while (replica.error.empty() && replica.appliedIndex != 0 && replica.appliedIndex < goal) {
+      const bool last = std::chrono::steady_clock::now() >= deadline;
+      std::this_thread::sleep_for(kSettlePoll);
+      replica = greetReplica(replica.address, fsname, mdt.index);
+      if (!last) continue;
+      if (replica.error.empty()) replica.lagEntries = goal - std::min(goal, replica.appliedIndex);
+      break;
+    }
+  }
+}
+
+MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const std::string& fsname,
+                    uint32_t index) {
+  const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
+  auto mdt = surveyOnce(seeds, fsname, index);
+  while (mdt.leader() == nullptr && 2 * mdt.upCount() > mdt.replicas.size() &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kSettlePoll);
+    mdt = surveyOnce(seeds, fsname, index);
+  }
+  if (mdt.leader() != nullptr) measureLag(mdt, fsname);
+  return mdt;
+}
+
+// After a failover the OSTs need a moment to find the new leader. That is not an outage.
+ClusterStatus askSettledStatus(const Mount& mount) {
+  const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
+  // A leader knows the size of every OST that has registered with it.
+  auto isAwaited = [](const TargetStatus& ost) { return !ost.active && ost.totalBytes == 0; };
+  auto status = askCluster(mount);
+  while (!status.osts.empty() && std::ranges::all_of(status.osts, isAwaited) &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kSettlePoll);
+    status = askCluster(mount);
+  }
+  return status;
+}
+
+}  // namespace
+
+const ReplicaSurvey* MdtSurvey::leader() const {
+  const auto best = std::ranges::max_element(replicas, {}, authorityOf);
+  return best != replicas.end() && best->error.empty() && best->term != 0 ? &*best : nullptr;
+}
+
+size_t MdtSurvey::upCount() const {
+  return std::ranges::count_if(replicas, [](const auto& each) { return each.error.empty(); });
+}
+
+ClusterSurvey surveyCluster(const Mount& mount) {
+  ClusterSurvey survey{.mdts = {surveyMdt(mount.servers, mount.fsname, 0)}};
+  const auto* leader = survey.mdts[0].leader();
+  if (leader == nullptr) {
+    survey.status = {.error = "no replica is the leader", .fsname = mount.fsname};
+    return survey;
+  }
+  Mount atLeader = mount;
+  atLeader.servers = {leader->address};
+  survey.status = askSettledStatus(atLeader);
+  survey.status.fsname = mount.fsname;
+  auto others = survey.status.mdts;
+  std::erase_if(others, [](const TargetStatus& mdt) { return mdt.index == 0; });
+  auto surveyOther = [&](const TargetStatus& mdt) {
+    return surveyMdt(mdt.replicas, mount.fsname, mdt.index);
+  };
+  for (auto& mdt : mapInParallel(others, surveyOther)) survey.mdts.push_back(std::move(mdt));
+  return survey;
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,42 @@
+// Asks every replica of every MDT about itself. Needs no privileges, no mount and no leader, and
+// takes a bounded time.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tfs/access/cluster.h"
+#include "tfs/access/mounts.h"
+#include "trainfs/protocol/feature_level.h"
+
+namespace trainfs::tfs {
+
+struct ReplicaSurvey {
+  MdsAddress address;
+  std::string error;          // why it does not work as a replica; empty if it does
+  bool stranger = false;      // it responds, but is not a member of the group that lists it
+  uint64_t term = 0;          // in which it leads; 0: it does not
+  uint64_t appliedIndex = 0;  // 0: an older program, which does not report it
+  uint64_t lagEntries = 0;    // not 0: it lacks entries that the leader had seconds ago
+  FeatureLevel highestLevel = 0;
+  std::vector<MdsAddress> members;  // as it knows them; empty if it knows no other
+};
+
+struct MdtSurvey {
+  uint32_t index = 0;
+  std::vector<ReplicaSurvey> replicas;
+
+  const ReplicaSurvey* leader() const;
+  size_t upCount() const;
+};
+
+struct ClusterSurvey {
+  std::vector<MdtSurvey> mdts;  // only MDT0 if `status` has an error
+  ClusterStatus status;
+};
+
+// Gives an election, and a replica that is behind, a few seconds to finish.
+ClusterSurvey surveyCluster(const Mount& mount);
+
+}  // namespace trainfs::tfs

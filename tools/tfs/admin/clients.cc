@@ -1,0 +1,168 @@
+// tfs clients: lists the sessions of mounted clients, and evicts one.
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/cli/command.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/plain_text.h"
+#include "trainfs/base/values.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "clients";
+
+constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
+                                   {"help", no_argument, nullptr, kLongHelp},
+                                   {nullptr, 0, nullptr, 0}};
+
+struct MdtSessions {
+  uint32_t index = 0;
+  Mount source;  // has the servers of this MDT
+  std::vector<SessionStatus> sessions;
+};
+
+// Reports the MDTs that do not respond, and sets `error` for them.
+std::vector<MdtSessions> fetchSessions(const Mount& mount, int& error) {
+  std::vector<MdtSessions> all;
+  auto add = [&](uint32_t index, const Mount& source, const ClusterStatus& status) {
+    if (status.error.empty()) return all.push_back({index, source, status.sessions});
+    const auto name = targetLabel(mount.fsname, "MDT", index);
+    error = failure(kName, "cannot query " + name + ": " + status.error, ENOTCONN);
+  };
+  const auto first = askCluster(mount);
+  add(0, mount, first);
+  for (const auto& mdt : first.mdts) {
+    if (mdt.index == 0) continue;
+    Mount source = mount;
+    source.servers = mdt.replicas;
+    add(mdt.index, source, askCluster(source));
+  }
+  return all;
+}
+
+// ---- list ----
+
+const char* stateOf(const SessionStatus& session) {
+  if (session.ending) return "ending";
+  return session.connected ? "connected" : "disconnected";
+}
+
+nlohmann::json sessionJson(const MdtSessions& mdt, const SessionStatus& session) {
+  return {{"fsname", mdt.source.fsname},
+          {"mdt", targetLabel(mdt.source.fsname, "MDT", mdt.index)},
+          {"session", std::to_string(session.id)},  // too large for many JSON parsers
+          {"client", session.clientName},
+          {"state", stateOf(session)},
+          {"silent_seconds", session.silentSeconds},
+          {"open_files", session.openFiles},
+          {"delegations", session.delegations}};
+}
+
+void printSessions(const MdtSessions& mdt) {
+  constexpr const char* kRow = "{:<18} {:<12} {:>7} {:>6} {:>11}  {}\n";
+  auto text = targetLabel(mdt.source.fsname, "MDT", mdt.index) + ":\n" +
+              fmt::format(kRow, "SESSION", "STATE", "SILENT", "OPEN", "DELEGATIONS", "CLIENT");
+  for (const auto& session : mdt.sessions)
+    text +=
+        fmt::format(kRow, session.id, stateOf(session), std::to_string(session.silentSeconds) + "s",
+                    session.openFiles, session.delegations, printable(session.clientName));
+  std::fputs(text.c_str(), stdout);
+}
+
+int list(const std::vector<std::string>& places, bool json) {
+  auto all = nlohmann::json::array();
+  const int result = forEachSource(kName, places, [&](const Mount& mount) {
+    int error = 0;
+    for (const auto& mdt : fetchSessions(mount, error)) {
+      if (!json) printSessions(mdt);
+      for (const auto& session : mdt.sessions) all.push_back(sessionJson(mdt, session));
+    }
+    return error;
+  });
+  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  return result;
+}
+
+// ---- evict ----
+
+bool isNamedBy(const SessionStatus& session, const std::string& word) {
+  return parseUnsigned(word) == session.id || session.clientName == word ||
+         session.clientName.starts_with(word + ":/");
+}
+
+int evict(const Mount& mount, const std::string& word) {
+  int error = 0;
+  const auto mdts = fetchSessions(mount, error);
+  std::vector<std::pair<const Mount*, SessionStatus>> chosen;
+  std::set<uint32_t> indexes;
+  std::set<std::string> names;
+  for (const auto& mdt : mdts) {
+    for (const auto& session : mdt.sessions) {
+      if (!isNamedBy(session, word)) continue;
+      chosen.emplace_back(&mdt.source, session);
+      indexes.insert(mdt.index);
+      names.insert(session.clientName);
+    }
+  }
+  if (chosen.empty() && error == 0)
+    return failure(kName, "there is no client '" + word + "'; 'tfs clients' lists them", ENOENT);
+  // One client has one name, and at most one session with each MDT.
+  if (names.size() > 1 || indexes.size() < chosen.size())
+    return failure(
+        kName, "'" + word + "' matches several clients; give a session number from 'tfs clients'",
+        EINVAL);
+  for (const auto& [source, session] : chosen) {
+    std::printf("evicting session %s (%s); this waits until its lease has expired\n",
+                std::to_string(session.id).c_str(), printable(session.clientName).c_str());
+    std::string reason;
+    if (const int code = evictSession(*source, session.id, reason); code != 0)
+      return failure(kName, reason, code);
+  }
+  return error;
+}
+
+int run(int argc, char** argv) {
+  bool json = false;
+  OptionReader reader(argc, argv, ":h", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
+    if (option != kLongJson) return std::fputs(kClients.help, stdout), 0;
+    json = true;
+  }
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  const std::string verb = words.empty() ? "" : words[0];
+  if (verb == "list") words.erase(words.begin());
+  if (verb != "evict") return list(words, json);
+  if (words.size() < 2) return usageError(kName, "the client to evict must be specified");
+  if (json) return usageError(kName, "--json applies only to the list of clients");
+  return withOneSource(kName, {words.begin() + 2, words.end()},
+                       [&](const Mount& mount) { return evict(mount, words[1]); });
+}
+
+constexpr const char* kHelp = R"(Usage: tfs clients [list] [--json] [PATH|SOURCE]
+       tfs clients evict CLIENT [PATH|SOURCE]
+Lists the sessions of mounted clients, or evicts one client. A client has one session with each MDT
+that it has used.
+
+CLIENT is HOST:MOUNTPOINT, a HOST that has only one mount, or a session number. An evicted client
+loses its locks and buffered writes. If it is still running, it reconnects. Eviction requires root.
+
+      --json             print the list as JSON
+
+Examples:
+  tfs clients
+  tfs clients evict node17 mds1:/trainfs
+)";
+
+}  // namespace
+
+const Command kClients = {kName, "list and evict mounted clients", kHelp, run};
+
+}  // namespace trainfs::tfs

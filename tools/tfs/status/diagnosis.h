@@ -1,0 +1,27 @@
+// The rules of `tfs health`: turns what the servers report into findings. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tfs/access/survey.h"
+
+namespace trainfs::tfs {
+
+// The values are exit statuses.
+enum class Severity { kNotice = 0, kDegraded = 1, kUnavailable = 2 };
+
+struct HealthFinding {
+  Severity severity = Severity::kNotice;
+  std::string kind;  // a stable name for programs; tfs-health(1) lists them
+  std::string target, cause, effect, remedy;
+};
+
+// Returns the worst findings first. `unreachableOsts` is the result of probeOsts(). `mount` is
+// named in the commands of the remedies.
+std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& survey,
+                                    const std::map<uint32_t, std::string>& unreachableOsts);
+
+}  // namespace trainfs::tfs
