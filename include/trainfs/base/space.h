@@ -16,6 +16,15 @@ struct Space {
 // Of the file system that a directory is on.
 Result<Space> spaceOf(const std::string& directory);
 
+// A file needs an inode on an MDT and at least one on an OST. Lowers the free inodes in `total`,
+// which are the MDTs', to what the OSTs have left, and keeps the number in use.
+template <typename Total>
+void limitFilesToObjects(Total& total, uint64_t objects, uint64_t freeObjects) {
+  if (objects == 0 || freeObjects >= total.freeFiles) return;
+  total.files = (total.files > total.freeFiles ? total.files - total.freeFiles : 0) + freeObjects;
+  total.freeFiles = freeObjects;
+}
+
 // FsStats, OstStats and TargetStatus of the wire have the same fields.
 template <typename Builder>
 void encodeSpace(const Space& space, Builder out) {

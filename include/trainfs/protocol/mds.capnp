@@ -352,7 +352,8 @@ interface Session {
   readlink @4 (inode :UInt64) -> (error :UInt16, target :Data, took :UInt64);
   getxattr @5 (inode :UInt64, name :Text) -> (error :UInt16, value :Data, took :UInt64);
   listxattr @6 (inode :UInt64) -> (error :UInt16, names :List(Text), took :UInt64);
-  statfs @7 () -> (stats :FsStats);
+  statfs @7 (project :UInt32) -> (stats :FsStats);
+  # If the project has limits, they replace the size of the file system. 0: no project.
 
   open @8 (inode :UInt64, writing :Bool) -> (error :UInt16, node :Node, took :UInt64);
   # Tells that this client has the file open: unlinked, it stays readable until `release` or the session's end.

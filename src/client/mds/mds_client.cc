@@ -175,9 +175,14 @@ class KjMdsClient final : public MdsClient {
         },
         [](auto& response) { return decodeNames(response); }, std::move(answer));
   }
-  void statfs(Answer<FsStats> answer) override {
+  void statfs(uint32_t project, Answer<FsStats> answer) override {
     ask<FsStats>(
-        kStatfs, 0, [](rpc::Session::Client& session) { return session.statfsRequest().send(); },
+        kStatfs, 0,
+        [project](rpc::Session::Client& session) {
+          auto request = session.statfsRequest();
+          request.setProject(project);
+          return request.send();
+        },
         [](auto& response) { return decodeStats(response.getStats()); }, std::move(answer));
   }
   void release(InodeId inode, Answer<Done> answer) override {

@@ -260,7 +260,8 @@ class MdsClient {
   virtual void listxattr(InodeId inode, Answer<std::vector<std::string>> answer) = 0;
   // A page of the inode's names below `root`, after `after`.
   virtual void names(InodeId inode, InodeId root, NameCursor after, Answer<NamesPage> answer) = 0;
-  virtual void statfs(Answer<FsStats> answer) = 0;
+  // Within the quota of `project`, or of the whole file system if that is 0.
+  virtual void statfs(uint32_t project, Answer<FsStats> answer) = 0;
   virtual void open(InodeId inode, bool writing, Answer<Node> answer) = 0;
   virtual void release(InodeId inode, Answer<Done> answer) = 0;
   virtual void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) = 0;

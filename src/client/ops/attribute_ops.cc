@@ -205,4 +205,20 @@ void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>
   client.mds().listxattr(id, std::move(answer));
 }
 
+void statfs(const CallPtr& call, InodeId id, Answer<FsStats> answer) {
+  auto& client = call->client();
+  auto inode = client.inodes().obtain(id);
+  std::unique_lock lock(inode->mutex);
+  const Attributes cached = inode->attributes;
+  lock.unlock();
+  // The current attributes of a file could need an OST that is down.
+  if (S_ISREG(cached.mode)) return client.mds().statfs(cached.project, std::move(answer));
+  auto replied = [&client, answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
+    if (!taken && !isGone(taken.errnoOrZero())) return answer(taken.error());
+    const bool inherited = taken && (taken->attributes.flags & FS_PROJINHERIT_FL) != 0;
+    client.mds().statfs(inherited ? taken->attributes.project : 0, answer);
+  };
+  client.files().attributes(inode, std::move(replied));
+}
+
 }  // namespace trainfs::client::ops

@@ -28,4 +28,7 @@ void setXattr(const CallPtr& call, SetXattrOp op, Answer<Done> answer);
 void removeXattr(const CallPtr& call, RemoveXattrOp op, Answer<Done> answer);
 void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>> answer);
 
+// The size and free space of the file system, or of the project quota that governs the inode.
+void statfs(const CallPtr& call, InodeId id, Answer<FsStats> answer);
+
 }  // namespace trainfs::client::ops

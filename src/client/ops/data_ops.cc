@@ -55,7 +55,7 @@ Answer<size_t> afterSync(Client& client, const FileHandle& handle, Answer<size_t
 
 // The range may cover blocks that the file already has.
 void checkFreeSpace(Client& client, const InodePtr& inode, uint64_t bytes, Answer<Done> answer) {
-  client.mds().statfs([inode, bytes, answer = std::move(answer)](Result<FsStats> stats) {
+  client.mds().statfs(0, [inode, bytes, answer = std::move(answer)](Result<FsStats> stats) {
     if (!stats) return answer(stats.error());
     std::unique_lock lock(inode->mutex);
     const uint64_t used = inode->present().usedBytes;

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "client/ops/attribute_ops.h"
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_request.h"
@@ -95,10 +96,10 @@ void forgetMulti(fuse_req_t req, size_t count, fuse_forget_data* forgets) {
   fuse_reply_none(req);
 }
 
-void statfs(fuse_req_t req, fuse_ino_t) {
+void statfs(fuse_req_t req, fuse_ino_t node) {
   auto request = Request::begin(req);
   if (fuse_req_is_uring(req)) request->mount().kernelFeatures().cameByUring = true;
-  request->client().mds().statfs([request](Result<FsStats> stats) {
+  ops::statfs(request, inodeOf(req, node), [request](Result<FsStats> stats) {
     if (!stats) return request->error(stats.error().code());
     request->statfs(*stats);
   });

@@ -156,9 +156,10 @@ std::vector<striping::OstSpace> OstTable::space() const {
 
 // Keeps the totals current.
 void OstTable::setState(Ost& ost, bool active, const Space& space) {
-  for (auto bytes : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes}) {
-    if (ost.active) totalSpace_.*bytes -= ost.space.*bytes;
-    if (active) totalSpace_.*bytes += space.*bytes;
+  for (auto field : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes, &Space::files,
+                     &Space::freeFiles}) {
+    if (ost.active) totalSpace_.*field -= ost.space.*field;
+    if (active) totalSpace_.*field += space.*field;
   }
   active_ = active_ - ost.active + active;
   ost.active = active;

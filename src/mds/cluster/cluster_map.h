@@ -74,7 +74,7 @@ class OstTable {
   // Grows when placement must call space() again: at once if the map changes or an OST becomes full
   // or usable, and otherwise after a sixteenth of the OSTs have reported their space.
   uint64_t spaceVersion() const { return spaceVersion_; }
-  // The bytes of all active OSTs.
+  // The bytes and inodes of all active OSTs.
   const Space& totalSpace() const { return totalSpace_; }
   // Placement should wait for placementChanged() and look again: no OST serves, or one that this
   // server's former run knew has not come back yet and still may: within a lease term, or moments

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "mds/namespace/project_space.h"
+#include "mds/namespace/quota.h"
 #include "mds/net/wire.h"
 #include "trainfs/base/logging.h"
 
@@ -397,13 +399,20 @@ kj::Promise<void> SessionRpc::runNames(NamesContext context) {
 kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
   Timed timed(core_->statistics, Call::kStatfs);
   requireLive();
-  Space space = core_->osts.totalSpace();
+  const Space& osts = core_->osts.totalSpace();
+  Space space = osts;
   auto mdt = core_->mdts.own().space;
   space.files = mdt.files;
   space.freeFiles = mdt.freeFiles;
   for (auto& [index, other] : core_->mdts.others()) {
+    if (!other.status.active) continue;
     space.files += other.status.space.files;
     space.freeFiles += other.status.space.freeFiles;
+  }
+  limitFilesToObjects(space, osts.files, osts.freeFiles);
+  if (const uint32_t project = context.getParams().getProject(); project != 0) {
+    const auto quota = quotaOf(*core_->store().snapshot(), QuotaKind::kProject, project);
+    space = spaceWithinQuota(space, quota);
   }
   encodeSpace(space, context.getResults().initStats());
   return finished();

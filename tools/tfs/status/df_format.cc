@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include "striping/placement.h"
+#include "trainfs/base/space.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -190,10 +191,7 @@ TargetStatus summarise(const ClusterStatus& status) {
     sum.files += mdt.files;
     sum.freeFiles += mdt.freeFiles;
   }
-  if (objects > 0 && freeObjects < sum.freeFiles) {
-    sum.files = minus(sum.files, sum.freeFiles) + freeObjects;
-    sum.freeFiles = freeObjects;
-  }
+  limitFilesToObjects(sum, objects, freeObjects);
   return sum;
 }
 

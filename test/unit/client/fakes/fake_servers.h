@@ -117,7 +117,7 @@ class FakeMds final : public MdsClient {
   void getxattr(InodeId, std::string, Answer<std::string>) override {}
   void listxattr(InodeId, Answer<std::vector<std::string>>) override {}
   void names(InodeId, InodeId, NameCursor, Answer<NamesPage>) override {}
-  void statfs(Answer<FsStats>) override {}
+  void statfs(uint32_t, Answer<FsStats>) override {}
   std::shared_ptr<LockWait> lock(const FileLock& lock, bool, Answer<Done> answer) override {
     named = lock.owner;
     script_.add("lock", [this, answer] {
