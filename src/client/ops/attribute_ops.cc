@@ -26,6 +26,11 @@ bool mayClearPrivileges(Inode& inode, const Identity& caller) {
          (attributes.mode & (S_ISUID | S_ISGID)) == 0;
 }
 
+bool isOpenForWriting(Inode& inode) {
+  std::lock_guard lock(inode.mutex);
+  return inode.writers != 0;
+}
+
 void sendAttributes(const CallPtr& call, const InodePtr& inode, const SetAttrOp& op,
                     Answer<Inodes::Taken> answer) {
   // Only a member of the file's group can set the set-group-ID bit.
@@ -139,7 +144,12 @@ void setLayout(const CallPtr& call, const SetXattrOp& op, const Answer<Done>& an
 void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
                    Answer<Inodes::Taken> answer) {
   if (op.mask == 0) {
-    if (!mayClearPrivileges(*inode, call->identity())) return answer(Errno(EPERM));
+    if (!mayClearPrivileges(*inode, call->identity())) {
+      // This is chown(-1, -1), or the kernel's first step of fallocate or copy_file_range. Those
+      // need a writable handle, and clear the bits themselves when they change the data.
+      if (!isOpenForWriting(*inode)) return answer(Errno(EPERM));
+      return call->client().files().attributes(inode, std::move(answer));
+    }
     op.mask = kKillPrivileges;
   }
   auto replied = [call, inode, answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
