@@ -3,7 +3,6 @@
 #define FUSE_USE_VERSION 318
 #include <fuse_lowlevel.h>
 #include <spdlog/spdlog.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
@@ -100,6 +99,7 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, std::fun
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " + lastComplaint());
   }
+  ownMount_ = OwnMount(mountPoint_, fuse_session_fd(session_));
   mount_.invalidator().setSession(session_);
   mount_.passthrough().setDevice(fuse_session_fd(session_));
   uint32_t threads = options.threads != 0 ? options.threads
@@ -229,12 +229,8 @@ std::string KernelMount::setReadahead(uint32_t kib) {
 void KernelMount::detach(std::chrono::milliseconds patience) {
   auto detached = std::make_shared<std::promise<void>>();
   auto done = detached->get_future();
-  std::thread([detached, mountPoint = mountPoint_] {
-    if (umount2(mountPoint.c_str(), 0) != 0 && errno != EINVAL) {
-      spdlog::warn("{} is busy; detached it, and the unmount completes when it is no longer in use",
-                   mountPoint);
-      umount2(mountPoint.c_str(), MNT_DETACH);
-    }
+  std::thread([detached, own = ownMount_] {
+    own.detach();
     detached->set_value();
   }).detach();
   if (done.wait_for(patience) != std::future_status::ready)
@@ -250,7 +246,7 @@ void KernelMount::stop() {
   mount_.invalidator().setSession(nullptr);
   fuse_session_exit(session_);
   loop_.reset();
-  fuse_session_unmount(session_);
+  ownMount_.disconnect();  // fuse_session_unmount() would unmount whatever is at the path now
 }
 
 std::string KernelMount::describe() const {

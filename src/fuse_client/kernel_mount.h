@@ -9,6 +9,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/kernel/receive_loop.h"
 #include "fuse_client/mount/mount_options.h"
+#include "fuse_client/mount/own_mount.h"
 
 struct fuse_session;
 
@@ -50,6 +51,7 @@ class KernelMount {
   FuseMount& mount_;
   const MountOptions& options_;
   std::string mountPoint_;  // absolute
+  OwnMount ownMount_;
   fuse_session* session_ = nullptr;
   bool uring_ = false;         // asked of the kernel
   std::string readaheadFile_;  // of the kernel

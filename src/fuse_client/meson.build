@@ -20,6 +20,6 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_statx.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
   'handlers/mount_attributes.cc',
   'kernel/fuse_passthrough.cc', 'kernel/invalidator.cc', 'kernel/name_invalidator.cc', 'kernel/receive_loop.cc',
-  'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc',
+  'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc',
   dependencies: [pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))
