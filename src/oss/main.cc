@@ -12,6 +12,7 @@
 #include "oss/metrics.h"
 #include "process/lmdb_file.h"
 #include "trainfs/base/config.h"
+#include "trainfs/base/exception_words.h"
 #include "trainfs/base/io_backend.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
@@ -117,22 +118,40 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock) {
   return ost;
 }
 
+// One failed disk must not take the other disks of its node down. Returns null if it is skipped.
+std::unique_ptr<Ost> tryOpenOst(const std::string& directory, TargetLock& lock) {
+  std::string reason;
+  try {
+    return openOst(directory, lock);
+  } catch (const kj::Exception& exception) {
+    reason = words(exception);
+  } catch (const std::runtime_error& error) {
+    reason = error.what();
+  }
+  spdlog::error("not serving {}: {}; restart this server when that is fixed", directory, reason);
+  return nullptr;
+}
+
 std::vector<std::unique_ptr<Ost>> openOsts(const Config& config, std::vector<TargetLock>& locks) {
   if (config.directories.size() > kOstsMax)
     throw std::runtime_error("more than " + std::to_string(kOstsMax) + " targets");
-  locks.resize(config.directories.size());
+  const bool several = config.directories.size() > 1;
   std::vector<std::unique_ptr<Ost>> osts;
-  for (size_t i = 0; i < config.directories.size(); ++i) {
-    osts.push_back(openOst(config.directories[i], locks[i]));
-    for (size_t j = 0; j < i; ++j) {
-      if (osts[j]->target.fsname != osts[i]->target.fsname)
-        throw std::runtime_error(osts[j]->name + " and " + osts[i]->name +
+  for (const auto& directory : config.directories) {
+    TargetLock lock;
+    auto ost = several ? tryOpenOst(directory, lock) : openOst(directory, lock);
+    if (!ost) continue;
+    for (const auto& other : osts) {
+      if (other->target.fsname != ost->target.fsname)
+        throw std::runtime_error(other->name + " and " + ost->name +
                                  " belong to different file systems");
-      if (osts[j]->target.index == osts[i]->target.index)
-        throw std::runtime_error(osts[j]->directory + " and " + osts[i]->directory +
-                                 " have the same index");
+      if (other->target.index == ost->target.index)
+        throw std::runtime_error(other->directory + " and " + directory + " have the same index");
     }
+    locks.push_back(std::move(lock));
+    osts.push_back(std::move(ost));
   }
+  if (osts.empty()) throw std::runtime_error("none of the targets can be served");
   return osts;
 }
 
@@ -223,6 +242,8 @@ int serve(ServerProcess& process, const Config& config) {
     if (ost->unclean) leftovers.push_back(std::make_unique<Leftovers>(*ost, workers));
   auto stop = process.asksToStop(io.unixEventPort);
   auto description = describe(osts, ports);
+  if (const size_t skipped = config.directories.size() - osts.size(); skipped != 0)
+    description += fmt::format("; targets skipped because of errors: {}", skipped);
   spdlog::info("{}", description);
   process.serving(std::move(description));
   bool asked = control.run(workers, kj::mv(stop)).wait(io.waitScope);
