@@ -254,8 +254,8 @@ void Client::reportNowAndThen() {
     lock.unlock();
     for (auto& inode : inodes_.unreported()) files_.reportInPassing(inode);
     accessTimes_.tell();
-    if (onTick_) onTick_();
     inodes_.entries().tick();
+    if (onTick_) onTick_();
     namesAhead_.dropIdle();
     openAhead_.dropIdle();
     readAhead_.dropOld();

@@ -28,6 +28,7 @@ std::optional<EntryTable::Found> EntryTable::find(EntryName entry) {
   directories_.splice(directories_.begin(), directories_, indexed->second);
   auto& directory = *indexed->second;
   directory.usedAt = ticks_;
+  directory.released = false;
   if (auto found = directory.entries.find(entry.name); found != directory.entries.end())
     return Found{found->second, directory.quietSince};
   if (!directory.complete || !isEntryName(entry.name) || isChanging(entry)) return std::nullopt;
@@ -70,18 +71,14 @@ void EntryTable::recall(EntryName entry, Instant now) {
     if (indexed == index_.end()) return;
     auto& directory = *indexed->second;
     if (entry.name.empty()) {
-      size_ -= directory.entries.size() + 1;
-      gone.splice(gone.end(), directories_, indexed->second);
-      index_.erase(indexed);
+      moveOut(entry.directory, gone);
     } else {
       directory.complete = false;
       unsettle(directory, entry.name, dropped);
     }
   }
   report(dropped);
-  for (const auto& directory : gone)
-    for (const auto& [name, target] : directory.entries)
-      if (target.inode != kNoInode) onDropped_(target.inode);
+  report(gone);
 }
 
 void EntryTable::clear(Instant now) {
@@ -132,9 +129,29 @@ bool EntryTable::hasRoomFor(size_t entries) const {
   return size_ + entries < limit_ || (!directories_.empty() && isIdle(directories_.back()));
 }
 
-void EntryTable::tick() {
+void EntryTable::release(InodeId id) {
   std::lock_guard lock(mutex_);
-  ++ticks_;
+  auto* directory = directoryOf(id);
+  if (directory == nullptr) return;
+  directory->released = true;
+  directory->usedAt = ticks_;
+  released_.insert(id);
+}
+
+void EntryTable::tick() {
+  Directories gone;  // freed without the lock
+  {
+    std::lock_guard lock(mutex_);
+    ++ticks_;
+    std::erase_if(released_, [&](InodeId id) {
+      const auto* directory = directoryOf(id);
+      if (directory == nullptr || !directory->released) return true;
+      if (ticks_ - directory->usedAt < kReleasedTicks) return false;
+      moveOut(id, gone);
+      return true;
+    });
+  }
+  report(gone);
 }
 
 size_t EntryTable::size() const {
@@ -150,6 +167,18 @@ size_t EntryTable::slotOf(EntryName entry) {
 
 void EntryTable::report(const Dropped& dropped) const {
   for (auto inode : dropped) onDropped_(inode);
+}
+
+void EntryTable::report(const Directories& gone) const {
+  for (const auto& directory : gone)
+    for (const auto& [name, target] : directory.entries)
+      if (target.inode != kNoInode) onDropped_(target.inode);
+}
+
+void EntryTable::moveOut(InodeId id, Directories& gone) {
+  const auto directory = index_.extract(id).mapped();
+  size_ -= directory->entries.size() + 1;
+  gone.splice(gone.end(), directories_, directory);
 }
 
 bool EntryTable::isRecalledSince(EntryName entry, Instant askedAt) const {
@@ -176,6 +205,7 @@ EntryTable::Directory& EntryTable::use(InodeId id) {
   }
   directories_.splice(directories_.begin(), directories_, indexed->second);
   indexed->second->usedAt = ticks_;
+  indexed->second->released = false;
   return *indexed->second;
 }
 

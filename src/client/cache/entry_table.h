@@ -18,6 +18,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -41,6 +42,8 @@ class EntryTable {
   static constexpr size_t kNegativeMax = 16 * 1024;
   // A directory is idle after this many calls of tick() without a use.
   static constexpr uint32_t kIdleTicks = 12;
+  // A released directory is evicted after this many.
+  static constexpr uint32_t kReleasedTicks = 2;
 
   struct Target {
     InodeId inode;         // kNoInode: the name does not exist
@@ -76,6 +79,8 @@ class EntryTable {
 
   // True if that many new entries would displace none of a directory in use.
   bool hasRoomFor(size_t entries) const;
+  // The upper cache has evicted the directory. Its entries follow unless they are used again soon.
+  void release(InodeId id);
   void tick();
   size_t size() const;
 
@@ -93,6 +98,7 @@ class EntryTable {
     Clock::time_point quietSince;
     uint32_t usedAt = 0;    // by ticks_
     bool complete = false;  // every name that exists is in `entries` or in changes_
+    bool released = false;  // and not used since
     size_t negative = 0;
     Entries entries = {};
   };
@@ -105,7 +111,9 @@ class EntryTable {
 
   static size_t slotOf(EntryName entry);
   void report(const Dropped& dropped) const;
+  void report(const Directories& gone) const;
   // These need mutex_.
+  void moveOut(InodeId id, Directories& gone);
   bool isRecalledSince(EntryName entry, Instant askedAt) const;
   bool isChanging(EntryName entry) const;
   bool isIdle(const Directory& directory) const { return ticks_ - directory.usedAt >= kIdleTicks; }
@@ -120,6 +128,7 @@ class EntryTable {
   mutable std::mutex mutex_;
   Directories directories_;  // the most recently used one first
   std::unordered_map<InodeId, Directories::iterator> index_;
+  std::unordered_set<InodeId> released_;  // may also name directories that were used since
   size_t size_ = 0;
   size_t limit_ = kLimitDefault;
   uint32_t ticks_ = 0;

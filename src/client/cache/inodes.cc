@@ -433,11 +433,14 @@ void Inodes::forget(InodeId id, uint64_t lookups) {
   if (forgetResting(id, lookups)) return;
   auto inode = find(id);
   if (!inode) return;
+  bool isDirectory = false;
   {
     std::lock_guard lock(inode->mutex);
     inode->lookups -= std::min(lookups, inode->lookups);
     if (inode->lookups != 0) return;
+    isDirectory = S_ISDIR(inode->attributes.mode);
   }
+  if (isDirectory) entries_.release(id);
   inode.reset();
   dropIfUnused(id);
 }

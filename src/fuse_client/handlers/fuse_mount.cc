@@ -1,5 +1,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 
+#include <malloc.h>
+
 #include <algorithm>
 
 namespace trainfs::client {
@@ -17,6 +19,16 @@ AccessTimes::Policy accessTimePolicyOf(const MountOptions& options) {
   return {.files = files, .directories = files && !has("nodiratime")};
 }
 
+// By itself glibc returns only the top of a heap to the kernel. Trimming visits all free memory, so
+// it waits until a quarter of the inodes have gone.
+void trimHeap(size_t inodes, size_t& peakInodes) {
+  constexpr size_t kFreedInodesMin = 1024;
+  peakInodes = std::max(peakInodes, inodes);
+  if (peakInodes - inodes < std::max(kFreedInodesMin, peakInodes / 4)) return;
+  malloc_trim(0);
+  peakInodes = inodes;
+}
+
 }  // namespace
 
 FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
@@ -27,7 +39,10 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
   if (options.passthrough) passthrough_.want();
   client_.inodes().entries().setLimit(options.entryCache);
   follow(options);
-  client_.start(invalidator_, [this] { secondTries_.dropOld(); });
+  client_.start(invalidator_, [this, peakInodes = size_t{0}]() mutable {
+    secondTries_.dropOld();
+    trimHeap(client_.inodes().figures().known, peakInodes);
+  });
 }
 
 FuseMount::~FuseMount() {

@@ -31,6 +31,22 @@ struct Table {
   EntryTable entries{[this](InodeId inode) { dropped.push_back(inode); }};
 };
 
+TEST_CASE("a released directory is evicted unless it is used again", "[client]") {
+  Table table;
+  table.entries.putEmpty(kClasses, 1);
+  table.entries.put({kClasses, "a"}, {kImages}, 1);
+  table.entries.put({kImages, "b"}, {kSample}, 1);
+  table.entries.release(kClasses);
+  table.entries.release(kImages);
+  table.entries.tick();
+  CHECK(table.find(kImages, "b") == kSample);
+  for (uint32_t i = 0; i < EntryTable::kReleasedTicks; ++i) table.entries.tick();
+  CHECK(table.find(kImages, "b") == kSample);
+  CHECK_FALSE(table.find(kClasses, "a"));
+  CHECK(table.dropped == std::vector{kImages});
+  CHECK(table.entries.size() == 2);
+}
+
 TEST_CASE("the entry table refuses replies that were overtaken", "[client]") {
   Table table;
   auto& entries = table.entries;
