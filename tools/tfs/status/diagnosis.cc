@@ -200,10 +200,11 @@ std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& sur
     workingOsts += ost.active && reachable ? 1 : 0;
   }
   if (status.error.empty()) diagnosis.checkFileSystem(workingOsts);
-  std::stable_sort(
-      diagnosis.findings.begin(), diagnosis.findings.end(),
-      [](const auto& one, const auto& other) { return one.severity > other.severity; });
-  return std::move(diagnosis.findings);
+  std::vector<HealthFinding> sorted;
+  for (const auto severity : {kUnavailable, kDegraded, kNotice})
+    for (const auto& finding : diagnosis.findings)
+      if (finding.severity == severity) sorted.push_back(finding);
+  return sorted;
 }
 
 }  // namespace trainfs::tfs
