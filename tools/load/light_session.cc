@@ -38,7 +38,8 @@ kj::Promise<void> LightSession::start() {
     if (failure) simulation_.results.mountFailure = failure->reasons;
   };
   session_ = kj::heap<client::MdsSession>(0, options_.servers, options_, events, simulation_.inbox,
-                                          simulation_.io, onAttempt);
+                                          simulation_.io.provider->getNetwork(),
+                                          simulation_.nodeTimer, onAttempt);
   while (id_ == SessionId{}) co_await changed_.wait();
 }
 

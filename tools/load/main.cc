@@ -50,7 +50,14 @@ std::string readCommand(kj::AsyncInputStream& input, kj::WaitScope& scope) {
   return line;
 }
 
+// A failover makes tens of thousands of exceptions, and nothing prints their stack traces.
+class NoStackTraces final : public kj::ExceptionCallback {
+ public:
+  StackTraceMode stackTraceMode() override { return StackTraceMode::NONE; }
+};
+
 [[noreturn]] void serveCommands(Settings settings) {
+  NoStackTraces noStackTraces;
   auto io = kj::setupAsyncIo();
   auto input = io.lowLevelProvider->wrapInputFd(STDIN_FILENO);
   Simulation simulation(io, std::move(settings));

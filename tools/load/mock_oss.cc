@@ -165,7 +165,7 @@ kj::Promise<void> MockOss::stayRegistered() {
 
 // Ends with an exception when the server is lost or is not the leader.
 kj::Promise<void> MockOss::serve(HostPort server) {
-  auto& timer = simulation_.timer;
+  auto& timer = simulation_.nodeTimer;
   auto stream = co_await timer.timeoutAfter(kOssCallTimeout, simulation_.connect(server));
   capnp::TwoPartyClient connection(*stream);
   mds_ = connection.bootstrap().castAs<rpc::Mds>();
@@ -202,7 +202,7 @@ kj::Promise<void> MockOss::registerOst(Ost& ost) {
   registration.setServer(server + 1);
   encodeSpace(kMockSpace, registration.initStats());
   request.setControl(kj::heap<Control>(*this, ost));
-  auto reply = co_await simulation_.timer.timeoutAfter(kOssCallTimeout, request.send());
+  auto reply = co_await simulation_.nodeTimer.timeoutAfter(kOssCallTimeout, request.send());
   if (reply.getError() != 0) {
     simulation_.results.addError(std::string("the MDS refused an OST: ") +
                                  reply.getMessage().cStr());
@@ -217,13 +217,7 @@ kj::Promise<void> MockOss::registerOst(Ost& ost) {
 kj::Promise<void> MockOss::renew(Ost& ost) {
   auto request = ost.lease->renewRequest();
   encodeSpace(kMockSpace, request.initStats());
-  // A real OSS does not share its event loop with thousands of clients, so that wait is excluded.
-  auto timedOut = simulation_.timer.afterDelay(silenceMax())
-                      .then([this] { return simulation_.caughtUp(); })
-                      .then([]() -> kj::Promise<void> {
-                        return KJ_EXCEPTION(OVERLOADED, "the renewal of an OST timed out");
-                      });
-  return request.send().ignoreResult().exclusiveJoin(kj::mv(timedOut));
+  return simulation_.nodeTimer.timeoutAfter(silenceMax(), request.send().ignoreResult());
 }
 
 MockStorage::MockStorage(Simulation& simulation) {

@@ -13,7 +13,7 @@ namespace trainfs::load {
 namespace {
 
 constexpr size_t kMessagesMax = 8;
-constexpr auto kLagProbeInterval = 50 * kj::MILLISECONDS;
+constexpr auto kLagProbeInterval = 10 * kj::MILLISECONDS;
 constexpr std::chrono::milliseconds kLagTolerated{100};
 
 double inMilliseconds(Clock::duration duration) {
@@ -90,12 +90,14 @@ kj::Promise<void> Simulation::caughtUp() {
   co_await received;
 }
 
-// Measures how long a message waits for this process.
+// Measures how long a message waits for this process, and drives the nodes' timer.
 kj::Promise<void> Simulation::measureLag() {
   for (;;) {
     probeDue_ = Clock::now() + std::chrono::nanoseconds(kLagProbeInterval / kj::NANOSECONDS);
     co_await timer.afterDelay(kLagProbeInterval);
+    const auto probedAt = timer.now();
     co_await caughtUp();
+    nodeTimer.inputReadUntil(probedAt);
     lastLag_ = Clock::now() - probeDue_;
     results.longestLag = std::max(results.longestLag, lastLag_);
     if (lastLag_ < kLagTolerated) inTime_.notify();

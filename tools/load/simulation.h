@@ -13,6 +13,7 @@
 
 #include "client/base/statistics.h"
 #include "client/mds/mds_call.h"
+#include "load/node_timer.h"
 #include "mds/base/condition.h"
 #include "trainfs/base/host_port.h"
 
@@ -72,6 +73,7 @@ class Simulation final : private kj::TaskSet::ErrorHandler {
 
   kj::AsyncIoContext& io;
   kj::Timer& timer;
+  NodeTimer nodeTimer{timer};
   const Settings settings;
   Results results;
   client::Statistics statistics;

@@ -27,7 +27,31 @@ std::vector<HostPort> MdsServers::candidates() const {
   if (leader_) add(*leader_);
   for (auto& server : given_) add(server);
   for (auto& server : told_) add(server);
+  if (auto last = std::find(all.begin(), all.end(), unreachable_); last != all.end())
+    std::rotate(last, last + 1, all.end());
   return all;
+}
+
+void MdsServers::endSearch() {
+  leader_.reset();
+  unreachable_.reset();
+  parked_.clear();
+}
+
+kj::Promise<kj::Own<MdsConnection>> MdsServers::contact(HostPort server) {
+  auto failed = kj::defer([&] { unreachable_ = server; });
+  kj::Own<MdsConnection> connection;
+  auto parked = std::find_if(parked_.begin(), parked_.end(),
+                             [&](const auto& each) { return each->server == server; });
+  if (parked == parked_.end()) {
+    connection = co_await connectTo(server);
+  } else {
+    connection = kj::mv(*parked);
+    parked_.erase(parked);
+    co_await greet(*connection);
+  }
+  failed.cancel();
+  co_return kj::mv(connection);
 }
 
 void MdsServers::prefetchNames() const {

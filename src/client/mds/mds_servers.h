@@ -23,28 +23,32 @@ class MdsServers {
   // The longest pause between attempts while servers reply but none leads.
   static constexpr kj::Duration kElectionDelayMax = 200 * kj::MILLISECONDS;
 
-  MdsServers(uint16_t mdt, std::string fsname, std::vector<HostPort> given,
-             kj::AsyncIoProvider& provider)
+  MdsServers(uint16_t mdt, std::string fsname, std::vector<HostPort> given, kj::Network& network,
+             kj::Timer& timer)
       : mdt_(mdt),
         fsname_(std::move(fsname)),
-        network_(provider.getNetwork()),
-        timer_(provider.getTimer()),
+        network_(network),
+        timer_(timer),
         given_(std::move(given)) {}
 
   void setGiven(std::vector<HostPort> servers) { given_ = std::move(servers); }
   bool hasReplicas() const { return !told_.empty(); }
-  // The newly found leader, then the given servers, then those that a server has named.
+  // The newly found leader, then the given servers, then those that a server has named. The one
+  // that was unreachable most recently comes last.
   std::vector<HostPort> candidates() const;
   // Starts to resolve the names of the given servers.
   void prefetchNames() const;
 
   // Throws if the server is unreachable. Sets `wrong` if it replies but is unusable.
-  kj::Promise<kj::Own<MdsConnection>> connectTo(HostPort server);
+  kj::Promise<kj::Own<MdsConnection>> contact(HostPort server);
+  // Keeps the connection to a follower for the next contact(). During an election all clients ask
+  // all replicas again and again, and a new connection costs many times as much as a request.
+  void park(kj::Own<MdsConnection> connection) { parked_.push_back(kj::mv(connection)); }
 
   // Resolves when another server leads in a later term than `silent`, which is not replying.
   kj::Promise<void> whenReplaced(const MdsConnection& silent);
-  // The client has a session again, so the leader that whenReplaced() found loses its priority.
-  void forgetLeader() { leader_.reset(); }
+  // The client has a session again: closes parked connections, and resets the order of candidates.
+  void endSearch();
 
   // Thousands of clients lose a server at the same moment. Each waits for at least half of
   // `delay`, and at most for all of it plus the spread.
@@ -53,6 +57,7 @@ class MdsServers {
   kj::Duration spread() const { return spread_; }
 
  private:
+  kj::Promise<kj::Own<MdsConnection>> connectTo(HostPort server);
   kj::Promise<void> greet(MdsConnection& connection);
   void learnServers(capnp::List<capnp::Text>::Reader told);
   kj::Promise<void> whenLeads(HostPort server, uint64_t afterTerm);
@@ -63,7 +68,8 @@ class MdsServers {
   kj::Timer& timer_;
   std::vector<HostPort> given_;  // by the mount, or by MDT0's map
   std::vector<HostPort> told_;   // all replicas, from the last hello; empty if there is only one
-  std::optional<HostPort> leader_;
+  std::optional<HostPort> leader_, unreachable_;
+  std::vector<kj::Own<MdsConnection>> parked_;  // at most one for each server
   kj::Duration spread_ = 0 * kj::SECONDS;
 };
 

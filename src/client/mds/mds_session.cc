@@ -85,15 +85,15 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
 };
 
 MdsSession::MdsSession(uint16_t mdt, std::vector<HostPort> servers, const MdsClientOptions& options,
-                       MdsEvents& events, MdsInbox& inbox, kj::AsyncIoContext& io,
+                       MdsEvents& events, MdsInbox& inbox, kj::Network& network, kj::Timer& timer,
                        FirstSession onFirst)
     : mdt_(mdt),
       options_(options),
       events_(events),
       inbox_(inbox),
-      timer_(io.provider->getTimer()),
+      timer_(timer),
       onFirst_(std::move(onFirst)),
-      servers_(mdt, options.fsname, std::move(servers), *io.provider),
+      servers_(mdt, options.fsname, std::move(servers), network, timer),
       tasks_(*this) {
   tasks_.add(stayConnected());
 }
@@ -119,7 +119,7 @@ kj::Promise<void> MdsSession::stayConnected() {
     auto delay = 0 * kj::SECONDS;
     try {
       auto connection = co_await findServer();
-      servers_.forgetLeader();
+      servers_.endSearch();
       if (lost) spdlog::info("reconnected to the MDS");
       co_await renewUntilLost(*connection);
     } catch (const kj::Exception& exception) {
@@ -142,13 +142,18 @@ kj::Promise<kj::Own<MdsSession::Connection>> MdsSession::findServer() {
     for (auto& server : servers_.candidates()) {
       std::string reason;
       try {
-        auto connection = co_await servers_.connectTo(server);
+        auto connection = co_await servers_.contact(server);
         answered = true;
-        if (connection->wrong.empty()) {
+        if (!connection->wrong.empty()) {
+          reason = "unusable MDS: " + connection->wrong;
+        } else if (connection->term == 0 && servers_.hasReplicas()) {
+          reason = "this replica is not the leader of the MDT";
+          failure.wrongServers = false;
+          servers_.park(kj::mv(connection));
+        } else {
           co_await openSession(*connection);
           co_return kj::mv(connection);
         }
-        reason = "unusable MDS: " + connection->wrong;
       } catch (const kj::Exception& exception) {
         reason = words(exception);
         failure.wrongServers = false;

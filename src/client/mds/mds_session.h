@@ -27,7 +27,8 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   using FirstSession = std::function<void(std::optional<NoSession> failure)>;
 
   MdsSession(uint16_t mdt, std::vector<HostPort> servers, const MdsClientOptions& options,
-             MdsEvents& events, MdsInbox& inbox, kj::AsyncIoContext& io, FirstSession onFirst);
+             MdsEvents& events, MdsInbox& inbox, kj::Network& network, kj::Timer& timer,
+             FirstSession onFirst);
   ~MdsSession() noexcept(false);
 
   // What its map says of all MDTs.

@@ -21,7 +21,8 @@ std::vector<HostPort> parseAddresses(const std::vector<std::string>& addresses) 
 MdsSessions::MdsSessions(const MdsClientOptions& options, MdsEvents& events, MdsInbox& inbox,
                          kj::AsyncIoContext& io, MdsSession::FirstSession onFirst)
     : options_(options), events_(events), inbox_(inbox), io_(io) {
-  sessions_[0] = std::make_unique<MdsSession>(0, options.servers, options, events, inbox, io,
+  sessions_[0] = std::make_unique<MdsSession>(0, options.servers, options, events, inbox,
+                                              io.provider->getNetwork(), io.provider->getTimer(),
                                               std::move(onFirst));
   sessions_[0]->onMdts([this](auto& mdts) { learn(mdts); });
 }
@@ -61,7 +62,8 @@ std::vector<HostPort> MdsSessions::servers() const {
 MdsSession& MdsSessions::of(uint16_t mdt) {
   auto& session = sessions_[mdt];
   if (session == nullptr)
-    session = std::make_unique<MdsSession>(mdt, servers_[mdt], options_, events_, inbox_, io_,
+    session = std::make_unique<MdsSession>(mdt, servers_[mdt], options_, events_, inbox_,
+                                           io_.provider->getNetwork(), io_.provider->getTimer(),
                                            MdsSession::FirstSession());
   return *session;
 }

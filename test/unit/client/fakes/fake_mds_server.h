@@ -320,6 +320,7 @@ class FakeServer::MdsImpl final : public rpc::Mds::Server {
     std::lock_guard lock(world.mutex);
     if (world.silent) return kj::NEVER_DONE;
     ++world.hellos;
+    world.changed.notify_all();
     auto results = context.getResults();
     results.setTerm(world.term);
     auto servers = results.initServers(world.servers.size());

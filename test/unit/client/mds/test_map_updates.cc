@@ -163,7 +163,14 @@ struct SessionRig {
                            .clientName = "test"};
   RecordedEvents events;
   MdsInbox inbox;
-  MdsSession session{0, options.servers, options, events, inbox, io, {}};
+  MdsSession session{0,
+                     options.servers,
+                     options,
+                     events,
+                     inbox,
+                     io.provider->getNetwork(),
+                     io.provider->getTimer(),
+                     {}};
 };
 
 }  // namespace

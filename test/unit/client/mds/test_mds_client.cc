@@ -119,6 +119,21 @@ struct Fixture {
 
 }  // namespace
 
+TEST_CASE("a client waits for an election over one connection", "[client]") {
+  Fixture f;
+  f.world.change([&] {
+    f.world.servers = {"127.0.0.1:1", "127.0.0.1:" + std::to_string(f.server.port())};
+  });
+  f.client->start();
+  REQUIRE(f.world.await([&] { return f.world.hellos >= 4; }));
+  f.world.change([&] {
+    CHECK(f.world.accepted == 1);
+    CHECK(f.world.sessions == 0);
+    f.world.term = 1;
+  });
+  CHECK(f.world.await([&] { return f.world.sessions == 1; }));
+}
+
 // A mount that was still being made was asked for its locks, and crashed.
 TEST_CASE("nobody is told of a session before the client is started", "[client]") {
   Fixture f;

@@ -48,7 +48,8 @@ struct Loop {
   MdsInbox inbox;
   bool open = false;
   MdsSession session{
-      0, options.servers, options, events, inbox, io, [this](auto failure) { open = !failure; }};
+      0, options.servers, options, events, inbox, io.provider->getNetwork(),
+      io.provider->getTimer(), [this](auto failure) { open = !failure; }};
 
   // False: not within its time.
   template <typename Condition>
