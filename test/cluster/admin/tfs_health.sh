@@ -29,6 +29,10 @@ chmod a+x "$WORK"
 expect_soon "trainfs is healthy (MDT replicas up: 3 of 3, OSTs up: 2 of 2, clients: 1)" \
   setpriv --reuid=65534 ./tfs health "$source"
 fails_with "is not of the form" "$tfs" health "no host:/trainfs"
+until_true 60 fails_with wrong_name "$tfs" health --json "${source%/*}/typo"
+freeze client0
+fails_with mount_failed timeout -s KILL 60 "$tfs" health --json "$mnt"
+thaw
 
 minicluster kill ost1
 expect_soon "1 ost_down:trainfs-OST0001" health

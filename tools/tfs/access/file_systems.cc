@@ -40,16 +40,22 @@ int forEachSource(const char* command, const std::vector<std::string>& words,
                   const std::function<int(const Mount&)>& use) {
   bool isSource = words.size() == 1 && words[0][0] != '/' && words[0].find(":/") != words[0].npos;
   if (isSource) return use(mountFrom(words[0]));
-  std::vector<Mount> used;
-  return forEachMount(command, words, [&](const Mount& mount) {
+  std::vector<Mount> distinct;
+  int result = forEachMount(command, words, [&](const Mount& mount) {
     auto isSame = [&](const Mount& other) {
       return other.fsname == mount.fsname &&
              std::ranges::find_first_of(other.servers, mount.servers) != other.servers.end();
     };
-    if (std::ranges::any_of(used, isSame)) return 0;
-    used.push_back(mount);
-    return use(mount);
+    auto same = std::ranges::find_if(distinct, isSame);
+    if (same == distinct.end())
+      distinct.push_back(mount);
+    else if (!mount.failedPoints.empty())
+      same->failedPoints.push_back(mount.point);
+    return 0;
   });
+  for (const Mount& mount : distinct)
+    if (int code = use(mount); result == 0) result = code;
+  return result;
 }
 
 int withOneSource(const char* command, const std::vector<std::string>& words,

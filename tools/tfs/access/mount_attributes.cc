@@ -4,7 +4,9 @@
 
 #include <cinttypes>
 #include <cstdio>
+#include <future>
 #include <sstream>
+#include <thread>
 
 #include "striping/layout_text.h"
 #include "striping/placement.h"
@@ -35,7 +37,14 @@ Result<std::string> readMountAttribute(const std::string& point, const std::stri
 }
 
 Mount withPresentServers(Mount mount) {
-  auto known = readMountAttribute(mount.point, "servers");
+  // A client that is stopped never replies. The thread then ends with the process.
+  constexpr std::chrono::seconds kClientTimeout{5};
+  std::packaged_task ask([point = mount.point] { return readMountAttribute(point, "servers"); });
+  auto reply = ask.get_future();
+  std::thread(std::move(ask)).detach();
+  Result<std::string> known = Errno(ENOTCONN);
+  if (reply.wait_for(kClientTimeout) == std::future_status::ready) known = reply.get();
+  if (known.errnoOrZero() == ENOTCONN) mount.failedPoints.push_back(mount.point);
   auto servers = known ? parseServers(*known) : std::vector<MdsAddress>();
   if (!servers.empty()) mount.servers = std::move(servers);
   return mount;

@@ -19,6 +19,8 @@ struct Mount {
   std::string source;  // HOST[:PORT][,HOST[:PORT]...]:/FSNAME
   std::string fsname;  // empty: the source has another form
   std::vector<MdsAddress> servers;
+  // Mount points of this file system whose client has exited or does not respond.
+  std::vector<std::string> failedPoints;
 };
 
 // HOST[:PORT][,HOST[:PORT]...]. None: it is something else.

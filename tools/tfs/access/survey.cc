@@ -47,6 +47,8 @@ ReplicaSurvey greetReplica(const MdsAddress& address, const std::string& fsname,
     replica.members = connection.servers();
   } catch (const kj::Exception& exception) {
     replica.error = words(exception);
+    replica.otherName =
+        replica.error.find("belongs to a different file system") != std::string::npos;
   }
   return replica;
 }
@@ -100,7 +102,8 @@ MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const std::string& fsn
                     uint32_t index) {
   const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
   auto mdt = surveyOnce(seeds, fsname, index);
-  while (mdt.leader() == nullptr && 2 * mdt.upCount() > mdt.replicas.size() &&
+  // A majority is about to elect a leader, and a leader without one is about to step down.
+  while ((mdt.leader() != nullptr) != mdt.hasQuorum() &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kSettlePoll);
     mdt = surveyOnce(seeds, fsname, index);
@@ -109,13 +112,14 @@ MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const std::string& fsn
   return mdt;
 }
 
-// After a failover the OSTs need a moment to find the new leader. That is not an outage.
+// After a failover the other targets need a moment to find the new leader. That is not an outage.
 ClusterStatus askSettledStatus(const Mount& mount) {
   const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
-  // A leader knows the size of every OST that has registered with it.
-  auto isAwaited = [](const TargetStatus& ost) { return !ost.active && ost.totalBytes == 0; };
+  // A leader knows the size of every target that has registered with it.
+  auto isAwaited = [](const TargetStatus& each) { return !each.active && each.totalBytes == 0; };
   auto status = askCluster(mount);
-  while (!status.osts.empty() && std::ranges::all_of(status.osts, isAwaited) &&
+  while ((std::ranges::any_of(status.osts, isAwaited) ||
+          std::ranges::any_of(status.mdts, isAwaited)) &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kSettlePoll);
     status = askCluster(mount);

@@ -16,6 +16,7 @@ struct ReplicaSurvey {
   MdsAddress address;
   std::string error;          // why it does not work as a replica; empty if it does
   bool stranger = false;      // it responds, but is not a member of the group that lists it
+  bool otherName = false;     // it serves a file system of another name
   uint64_t term = 0;          // in which it leads; 0: it does not
   uint64_t appliedIndex = 0;  // 0: an older program, which does not report it
   uint64_t lagEntries = 0;    // not 0: it lacks entries that the leader had seconds ago
@@ -29,6 +30,7 @@ struct MdtSurvey {
 
   const ReplicaSurvey* leader() const;
   size_t upCount() const;
+  bool hasQuorum() const { return 2 * upCount() > replicas.size(); }
 };
 
 struct ClusterSurvey {

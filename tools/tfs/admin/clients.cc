@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -116,15 +117,20 @@ int evict(const Mount& mount, const std::string& word) {
   // One client has one name, and at most one session with each MDT.
   if (names.size() > 1 || indexes.size() < chosen.size())
     return failure(
-        kName, "'" + word + "' matches several clients; give a session number from 'tfs clients'",
+        kName, "'" + word + "' matches several clients; give HOST:MOUNTPOINT or a session number",
         EINVAL);
+  std::vector<std::future<int>> evictions;  // the leases of all MDTs run out together
   for (const auto& [source, session] : chosen) {
     std::printf("evicting session %s (%s); this waits until its lease has expired\n",
                 std::to_string(session.id).c_str(), printable(session.clientName).c_str());
-    std::string reason;
-    if (const int code = evictSession(*source, session.id, reason); code != 0)
-      return failure(kName, reason, code);
+    evictions.push_back(std::async(std::launch::async, [mdt = source, id = session.id] {
+      std::string reason;
+      const int code = evictSession(*mdt, id, reason);
+      return code == 0 ? 0 : failure(kName, reason, code);
+    }));
   }
+  for (auto& eviction : evictions)
+    if (const int code = eviction.get(); error == 0) error = code;
   return error;
 }
 

@@ -101,7 +101,9 @@ int set(int argc, char** argv) {
   std::vector<Assignment> assignments;
   for (auto& word : takeNames(words))
     if (!parseAssignment(word, assignments.emplace_back()))
-      return usageError(command, "'" + word + "' is not NAME=NUMBER or NAME=default");
+      return usageError(command, "'" + word +
+                                     "' is not NAME=NUMBER, NAME=default or a duration such as "
+                                     "evict-after=1m30s");
   if (assignments.empty()) return usageError(command, "NAME=VALUE must be specified");
   return forEachSource(command, words, [&](const Mount& mount) {
     for (auto& [name, value] : assignments)

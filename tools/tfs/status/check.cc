@@ -65,7 +65,9 @@ void addProblem(std::vector<Finding>& findings, const std::string& name, std::st
 void checkReplicas(const Mount& mount, std::vector<Finding>& findings) {
   for (const auto& mdt : surveyCluster(mount).mdts) {
     const auto name = targetLabel(mount.fsname, "MDT", mdt.index) + "-mdc";
-    if (mdt.leader() == nullptr) addProblem(findings, name, "no replica is the leader");
+    auto finding = std::ranges::find(findings, name, &Finding::name);
+    if (finding != findings.end() && finding->reason.empty() && mdt.leader() == nullptr)
+      finding->reason = "no replica is the leader";
     for (const auto& replica : mdt.replicas) {
       const auto which = "replica " + hostPortText({replica.address.host, replica.address.port});
       if (!replica.error.empty()) addProblem(findings, name, which + ": " + replica.error);

@@ -52,7 +52,7 @@ void Diagnosis::checkQuorum(const MdtSurvey& mdt) {
   const char* effect = mdt.index == 0 ? "mounts fail, and calls on existing mounts wait"
                                       : "calls on its directories wait, and clients cache nothing";
   const auto count = fmt::format("{} of {} replicas are up", mdt.upCount(), mdt.replicas.size());
-  if (mdt.leader() == nullptr && 2 * mdt.upCount() <= mdt.replicas.size())
+  if (mdt.leader() == nullptr && !mdt.hasQuorum())
     findings.push_back({kUnavailable, "no_quorum", name, count + ", and a majority is needed",
                         effect, "on each replica that is down: systemctl start trainfs-mds@NAME"});
   else if (mdt.leader() == nullptr)
@@ -185,7 +185,19 @@ void Diagnosis::checkFileSystem(size_t workingOsts) {
 std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& survey,
                                     const std::map<uint32_t, std::string>& unreachableOsts) {
   const auto& status = survey.status;
+  const auto& first = survey.mdts.front();
+  const auto misnamed = std::ranges::find_if(first.replicas, &ReplicaSurvey::otherName);
+  if (first.upCount() == 0 && misnamed != first.replicas.end())
+    return {{kUnavailable, "wrong_name", mount.source, misnamed->error,
+             "this source cannot be mounted", "correct the name after ':/', or the servers"}};
   Diagnosis diagnosis(mount, status);
+  for (const auto& point : mount.failedPoints)
+    diagnosis.findings.push_back({kDegraded, "mount_failed", point,
+                                  "its client has exited or does not respond",
+                                  "calls on this mount fail or wait",
+                                  fmt::format("if trainfs-client is stopped, send it SIGCONT; "
+                                              "otherwise: umount -l {}, and mount again",
+                                              shellWord(point))});
   for (const auto& mdt : survey.mdts) {
     diagnosis.checkQuorum(mdt);
     for (const auto& replica : mdt.replicas) diagnosis.checkReplica(mdt, replica);
