@@ -9,6 +9,7 @@
 
 #include "oss/control/control.h"
 #include "oss/control/leftovers.h"
+#include "oss/late_targets.h"
 #include "oss/metrics.h"
 #include "process/lmdb_file.h"
 #include "trainfs/base/config.h"
@@ -128,7 +129,7 @@ std::unique_ptr<Ost> tryOpenOst(const std::string& directory, TargetLock& lock) 
   } catch (const std::runtime_error& error) {
     reason = error.what();
   }
-  spdlog::error("not serving {}: {}; restart this server when that is fixed", directory, reason);
+  spdlog::error("not serving {}: {}", directory, reason);
   return nullptr;
 }
 
@@ -206,7 +207,9 @@ std::string describe(const std::vector<std::unique_ptr<Ost>>& osts, const DataPo
   return text;
 }
 
-int serve(ServerProcess& process, const Config& config) {
+// Returns the exit status, or nothing if the server must start over to add a late target.
+std::optional<int> serve(ServerProcess& process, const Config& config) {
+  const LateTargets late(config.directories);
   std::vector<TargetLock> locks;
   auto osts = openOsts(config, locks);
   auto ports = openPorts(config);
@@ -240,7 +243,13 @@ int serve(ServerProcess& process, const Config& config) {
   std::vector<std::unique_ptr<Leftovers>> leftovers;
   for (auto& ost : osts)
     if (ost->unclean) leftovers.push_back(std::make_unique<Leftovers>(*ost, workers));
-  auto stop = process.asksToStop(io.unixEventPort);
+  bool startOver = false;
+  auto appeared = late.appeared(io.provider->getTimer(), osts).then([&](std::string directory) {
+    spdlog::info("{} has appeared; restarting to serve it too", directory);
+    startOver = true;
+  });
+  auto signalled = process.asksToStop(io.unixEventPort);
+  auto stop = signalled.exclusiveJoin(kj::mv(appeared));
   auto description = describe(osts, ports);
   if (const size_t skipped = config.directories.size() - osts.size(); skipped != 0)
     description += fmt::format("; targets skipped because of errors: {}", skipped);
@@ -255,6 +264,7 @@ int serve(ServerProcess& process, const Config& config) {
   for (auto& ost : osts)
     if (!ost->unclean) ost->index->noteOrderlyStop();
   spdlog::info("stopped");
+  if (asked && startOver) return std::nullopt;
   return asked ? 0 : 1;
 }
 
@@ -272,6 +282,7 @@ int main(int argc, char** argv) {
       "  trainfs-oss --check-config --config=/etc/trainfs/oss0.toml\n");
   return trainfs::runServer(options, argc, argv, [&](trainfs::ServerProcess& process) {
     trainfs::nameLostPages();
-    return trainfs::oss::serve(process, config);
+    for (;;)
+      if (auto status = trainfs::oss::serve(process, config)) return *status;
   });
 }

@@ -56,7 +56,7 @@ strange=$tree/strang$'\xe9'
 echo x >"$strange"
 set_arguments() {
   case $1 in
-    df | fsck | osts | mdts | features | stats | quota | changelog | changelog_register | get_param) arguments=("$mnt") ;;
+    health | clients | df | fsck | osts | mdts | features | stats | quota | changelog | changelog_register | get_param) arguments=("$mnt") ;;
     check) arguments=(all "$mnt") ;;
     upgrade) arguments=(--status "$mnt") ;;
     mds) arguments=(status "$mnt") ;;

@@ -120,13 +120,15 @@ for log in mds oss; do until_true 60 grep -q "log level debug" "$WORK/srv/$log.l
 # From its next start on, the OSS runs without io_uring, under the same filter.
 sed -i '$a io-backend = "epoll"' "$WORK/srv/etc/oss0.toml"
 
-# A server that dies is started again, for as long as it takes its disk to come back.
+# A server that dies is started again, for as long as it takes its disk to come back. An OSS with other disks waits for it.
 for target in mdt0 ost1; do mv "$WORK/srv/$target" "$WORK/srv/$target.away"; done
 for unit in "${units[@]}"; do inside kill -9 "$(property "$unit" MainPID)"; done
 tried() { [ "$(property "$1" NRestarts)" -gt 5 ]; }
-for unit in "${units[@]}"; do until_true 60 tried "$unit"; done
+until_true 60 tried trainfs-mds@mdt0
+until_true 60 grep -q "not serving /srv/ost1" "$WORK/srv/oss.log"
 for target in mdt0 ost1; do mv "$WORK/srv/$target.away" "$WORK/srv/$target"; done
 for unit in "${units[@]}"; do until_true 60 active "$unit"; done
+until_true 60 grep -q "/srv/ost1 has appeared" "$WORK/srv/oss.log"
 echo again >"$mnt/again"
 sync "$mnt/again"
 umount "$mnt"

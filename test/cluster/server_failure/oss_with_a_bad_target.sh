@@ -16,6 +16,12 @@ done
 echo served | dd of="$mnt/file" conv=fsync status=none
 expect served cat "$mnt/file"
 
+# A disk that comes late is served without a restart by hand.
+"$build/tools/mkfs.trainfs" --fsname=trainfs --ost --index=3 --mgsnode="$(mds_address)" "$WORK/unformatted" >/dev/null
+until_true 60 checked 3 'entry["active"]'
+echo again | dd of="$mnt/file" conv=fsync status=none
+expect again cat "$mnt/file"
+
 status=0
 "$build/src/oss/trainfs-oss" --data-listen=127.0.0.1:0 "$WORK/missing" "$WORK/corrupt" 2>"$WORK/said" || status=$?
 [ $status = 1 ] || fail "an OSS without a good target exited with $status"
