@@ -203,7 +203,7 @@ TEST_CASE("an endpoint for Prometheus has a host and a port, and stays what it i
   CHECK(options.metricsListen == "[::1]:9100");
   REQUIRE(parseOptionList(optionList(options), false, wanted) == "");
   CHECK(checkRemount(options, wanted).empty());
-  for (std::string value : {"", "host", "9100", "host:", "host:x", ":9100"}) {
+  for (std::string value : {"", "host", "9100", "host:", "host:x", ":"}) {
     INFO(value);
     MountOptions other;
     CHECK(parseOptionList("metrics_listen=" + value, false, other).find("metrics_listen") !=
