@@ -36,6 +36,7 @@ void encodeOsts(const std::vector<OstAddress>& in, capnp::List<rpc::Ost>::Builde
     entry.setActive(ost.active);
     entry.setNode(ost.node);
     entry.setRack(ost.rack);
+    entry.setLost(ost.lost);
   }
 }
 
@@ -63,7 +64,8 @@ std::vector<OstAddress> decodeOsts(capnp::List<rpc::Ost>::Reader in) {
                     .chainVersion = ost.getChainVersion(),
                     .active = ost.getActive(),
                     .node = ost.getNode().cStr(),
-                    .rack = ost.getRack().cStr()});
+                    .rack = ost.getRack().cStr(),
+                    .lost = ost.getLost()});
     for (auto port : ports) osts.back().ports.push_back(port);
   }
   return osts;

@@ -21,6 +21,7 @@ struct OstAddress {
   uint32_t chainVersion = 0;    // of the chain of this one OST
   bool active = false;
   std::string node, rack;  // where it is: what may fail together; empty: not told
+  bool lost = false;       // an operator has declared its data gone; never together with `active`
   friend bool operator==(const OstAddress&, const OstAddress&) = default;
 };
 

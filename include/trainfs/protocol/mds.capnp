@@ -20,9 +20,10 @@ const releasesMax :UInt32 = 256;
 interface Mds {
   # The bootstrap interface of every MDS.
 
-  hello @0 (protocolVersion :UInt32, highestLevel :UInt32)
+  hello @0 (protocolVersion :UInt32, highestLevel :UInt32, expected :Replicas.FileSystemId)
       -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64,
-          highestLevel :UInt32, floor :UInt32, appliedIndex :UInt64);
+          highestLevel :UInt32, floor :UInt32, appliedIndex :UInt64, identity :Replicas.FileSystemId);
+  # expected: what the caller remembers of this MDT, if anything. identity: the server's; see src/protocol/identity.h.
   # appliedIndex: how much of the log this replica has applied.
   # highestLevel: the highest feature level that the sender's program supports. floor: the MDT refuses sessions and
   # registrations on a connection that has reported a lower level, or none.
@@ -76,7 +77,7 @@ interface Mds {
   # ---- replicas of this MDT (docs/formats/mds-rpc.md) ----
   # What follows is EPERM for connections from ports from 1024 on.
 
-  replica @12 (fsname :Text, mdtIndex :UInt16, from :Replicas.Member, to :UInt64)
+  replica @12 (fsname :Text, mdtIndex :UInt16, from :Replicas.Member, to :UInt64, identity :Replicas.FileSystemId)
       -> (error :UInt16, message :Text, replica :Replicas.Replica);
   # Any server answers. EINVAL: it has another target than `to`, or of another file system or MDT.
 
@@ -105,7 +106,8 @@ interface Mds {
 
   # ---- other MDTs (docs/formats/mds-rpc.md): EPERM for connections from ports from 1024 on ----
 
-  registerMdt @20 (fsname :Text, id :UInt64, servers :List(Text), status :TargetStatus)
+  registerMdt @20 (fsname :Text, id :UInt64, servers :List(Text), status :TargetStatus,
+                   identity :Replicas.FileSystemId)
       -> (error :UInt16, message :Text, mdts :List(Oss.Mdt), layout :Data, featureLevel :UInt32);
   # MDT0 answers, every few seconds. id: of its metadata, made by mkfs. mdts: all that there are. layout: the root's default, a
   # layout record (docs/formats/layout.md). EINVAL: wrong fsname, or this is not MDT0. EEXIST: that index belongs to other
@@ -135,6 +137,9 @@ interface Mds {
 
   evictSession @28 (session :UInt64) -> (error :UInt16);
   # Replies when the session has ended durably, or at once if it does not exist. EPERM likewise.
+
+  ostAdmin @29 () -> (error :UInt16, admin :Oss.OstAdmin);
+  # The leader replies. EPERM likewise.
 }
 
 enum UpgradeStep {
@@ -179,6 +184,7 @@ struct ReplicaStatus {
   members @4 :List(Replicas.Member);
   appliedIndex @5 :UInt64;   # of the log
   term @6 :UInt64;
+  identity @7 :Replicas.FileSystemId;
 }
 
 enum QuotaKind {
@@ -675,6 +681,7 @@ struct Ost {
   active @5 :Bool;           # its lease with the MDS is current
   node @6 :Text;             # names that its operator has given to the machine, and to the rack that this is in; empty: none
   rack @7 :Text;
+  lost @8 :Bool;             # an operator has declared its data gone: requests for it fail with EIO at once
 }
 
 struct ClusterStatus {
@@ -714,4 +721,5 @@ struct TargetStatus {
   files @7 :UInt64;
   freeFiles @8 :UInt64;
   connections @9 :Oss.ConnectionStats;  # of the target's server
+  lost @10 :Bool;                       # as Ost.lost
 }

@@ -64,6 +64,10 @@ interface OstLease {
   # registered over this connection before the call. UNIMPLEMENTED: use `checkSession`.
 }
 
+interface OstAdmin {
+  # Implemented by the leader of each MDT, called by `tfs ost`.
+}
+
 struct Mdt {
   index @0 :UInt16;
   servers @1 :List(Text);    # HOST:PORT of its replicas

@@ -5,6 +5,12 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("trainfs::rpc");
 
+struct FileSystemId {
+  # See src/protocol/identity.h.
+  uuid @0 :Text;
+  generation @1 :UInt64;
+}
+
 struct Member {
   id @0 :UInt64;             # of one copy of an MDT; never 0, never given twice
   address @1 :Text;          # HOST:PORT of its server

@@ -55,6 +55,11 @@ class OstTable {
   void expire(kj::Duration stalled);
 
   const Ost* find(uint32_t index) const;
+  // An operator has declared its data gone. changed(index) resolves when that happens.
+  bool isLost(uint32_t index) const {
+    const auto* ost = map().find(index);
+    return ost != nullptr && ost->lost;
+  }
   // This very target is registered at another place, and may be served there until its lease is
   // over: two copies of one target must never serve at the same time.
   bool servedElsewhere(const OstRecord& record) const;

@@ -126,6 +126,12 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> evictSession(EvictSessionContext context) override {
     return runForRoot(context, &MdsRpc::runEvictSession);
   }
+  kj::Promise<void> ostAdmin(OstAdminContext context) override {
+    auto core = endpoint_->leading();
+    if (!peer_.isRoot()) return refuse(context);
+    context.getResults().setAdmin(makeOstAdmin(endpoint_));
+    return core->guard(kj::READY_NOW);
+  }
   // Not guarded: it is answered when this replica does not lead any more.
   kj::Promise<void> handOver(HandOverContext context) override {
     if (!peer_.isRoot()) return refuse(context);

@@ -70,6 +70,10 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
 
 }  // namespace
 
+rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint>) {
+  return nullptr;
+}
+
 kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string host,
                               rpc::Mds::RegisterOstParams::Reader params,
                               rpc::Mds::RegisterOstResults::Builder results) {

@@ -14,4 +14,6 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
                               rpc::Mds::RegisterOstParams::Reader params,
                               rpc::Mds::RegisterOstResults::Builder results);
 
+rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint> endpoint);
+
 }  // namespace trainfs::mds
