@@ -276,6 +276,7 @@ struct Unanswered {
 struct OpenFile {
   inode @0 :UInt64;
   writing @1 :Bool;
+  executing @2 :Bool;      # a process runs it as a program
 }
 
 struct SessionOpened {
@@ -319,6 +320,13 @@ interface ClientCallback {
   # Replaces `mapChanged` for a client that got SessionOpened.mapUpdate. At most one call is in flight per client; changes
   # made meanwhile are combined in the next. The first call can overtake the reply to `openSession`: the client then applies
   # it after that reply. A client that cannot apply an update throws, and the server sends a whole one.
+
+  grown @5 (inode :UInt64, sizeBytes :UInt64) -> (wanted :Bool);
+  # Another client has extended a file that this one has open. Replies when mappings reach that far. wanted false: none of
+  # its descriptors can be mapped.
+
+  uses @6 (inode :UInt64) -> (writing :Bool, executing :Bool);
+  # How the file is open at this moment. Replies at once. After `writing` false, the next open for writing calls `open`.
 }
 
 struct Recall {
@@ -347,7 +355,9 @@ interface Session {
 
   lookup @1 (parent :UInt64, name :Text) -> (error :UInt16, node :Node, keepName :Bool, took :UInt64);
   # keepName: until the name is recalled (`names` of the parent), the answer stays true, ENOENT as well.
-  getattr @2 (inode :UInt64, filling :Bool) -> (error :UInt16, node :Node, mayFill :Bool, took :UInt64);
+  getattr @2 (inode :UInt64, filling :Bool, mayEstimate :Bool)
+      -> (error :UInt16, node :Node, mayFill :Bool, took :UInt64);
+  # mayEstimate: see Node.estimated. Without it, the call fails with OVERLOADED while the size is unknown.
   # filling: for pages that the kernel keeps, of an old handle or a mapping, although others write the file. mayFill: they
   # are recalled (`data`) before the next write is answered to its caller.
   readdir @3 (inode :UInt64, cookie :UInt64, entriesMax :UInt32, namesOnly :Bool, withData :Bool)
@@ -361,11 +371,13 @@ interface Session {
   statfs @7 (project :UInt32) -> (stats :FsStats);
   # If the project has limits, they replace the size of the file system. 0: no project.
 
-  open @8 (inode :UInt64, writing :Bool) -> (error :UInt16, node :Node, took :UInt64);
+  open @8 (inode :UInt64, writing :Bool, executing :Bool) -> (error :UInt16, node :Node, took :UInt64, shared :Bool);
   # Tells that this client has the file open: unlinked, it stays readable until `release` or the session's end.
   # writing: durable when answered, so that the file's size can be asked of the OSTs if this client dies.
   # EINPROGRESS, here and from `execute` for what changes size, mtime or layout of a file: this client is asked for
   # its data by a recall that it has to answer first.
+  # ETXTBSY, here and from `execute` for a truncation: one client would write a file that another is executing.
+  # shared: other clients have the file open, so a writer calls `grew`.
   release @9 (inode :UInt64) -> (error :UInt16, took :UInt64);
   # This client has no handle of it any more.
   releaseMany @20 (inodes :List(UInt64)) -> (error :UInt16, left :List(UInt64), took :UInt64);
@@ -409,6 +421,10 @@ interface Session {
 
   read @19 (inode :UInt64) -> (error :UInt16, data :Data, took :UInt64);
   # What the MDT has of a file's data. Where it ends before the file does, or before the part of the MDT, zeros follow.
+
+  grew @21 (inode :UInt64, sizeBytes :UInt64) -> (goOn :Bool);
+  # A write has extended the file. Replies when the other clients that have it open know (ClientCallback.grown). goOn false:
+  # the writer need not call this again until it receives ClientCallback.written.
 }
 
 enum LockKind {
@@ -487,6 +503,9 @@ struct Node {
   stripes @5 :List(DirectoryStripe);
   # In answers of `getattr`, of a directory of which other MDTs have names, too: see docs/formats/mds-rpc.md.
   hashSeed @6 :UInt64;
+  estimated @7 :Bool;
+  # The size depends on an OST that is down. It is the least that is known, or that of a pending truncation. Good for stat(2),
+  # but not for reading. Never with a `lease`.
 }
 
 struct DirectoryStripe {

@@ -50,6 +50,11 @@ void Truncations::leave(InodeId inode, UnderWay& entry, Outcome outcome) {
   changed_.notify();
 }
 
+std::optional<uint64_t> Truncations::pendingSize(InodeId inode) const {
+  auto found = underWay_.find(inode);
+  return found == underWay_.end() ? std::nullopt : found->second->sizeBytes;
+}
+
 kj::Promise<void> Truncations::changed(kj::TimePoint deadline) {
   if (timer_.now() >= deadline)
     kj::throwFatalException(
@@ -82,6 +87,7 @@ kj::Promise<void> Truncations::begin(Command command, std::shared_ptr<UnderWay> 
 
 kj::Promise<void> Truncations::carryOn(Command command, std::shared_ptr<UnderWay> entry) {
   InodeId inode = setOf(command).inode;
+  entry->sizeBytes = setOf(command).sizeBytes;
   auto outcome = co_await cutAndApply(kj::mv(command));
   leave(inode, *entry, outcome);
   if (outcome.value == kSizeToBeAsked) sizeToBeAsked_();
@@ -146,6 +152,7 @@ kj::Promise<int> Truncations::cutObjects(const SetAttrOp& set) {
 // still cut what is written after a second one has been answered.
 kj::Promise<int> Truncations::cutOn(uint32_t index, Cuts cuts) {
   for (;;) {
+    if (osts_.isLost(index)) co_return 0;
     KJ_IF_MAYBE (control, osts_.control(index)) {
       auto registration = osts_.find(index)->registration;
       try {

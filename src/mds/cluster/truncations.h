@@ -6,8 +6,10 @@
 
 #include <kj/timer.h>
 
+#include <algorithm>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <unordered_map>
 #include <vector>
 
@@ -34,10 +36,14 @@ class Truncations {
 
   // Nothing that is known of the inode's size is true until it is over.
   bool has(InodeId inode) const { return underWay_.contains(inode); }
+  // The size that a truncation of the inode will set, once that is in the store.
+  std::optional<uint64_t> pendingSize(InodeId inode) const;
   // Counts them.
   uint64_t begun() const { return begun_; }
   // Until when a caller is asked to wait who comes now.
   kj::TimePoint deadline() const { return timer_.now() + options_.patience; }
+  // The same for a caller that can do with pendingSize().
+  kj::TimePoint shortDeadline() const { return std::min(deadline(), timer_.now() + kj::SECONDS); }
   // Resolves when one is over, of this inode or another, or throws OVERLOADED after the deadline.
   // Who has waited looks anew: others who waited may have begun the next one.
   kj::Promise<void> changed(kj::TimePoint deadline);
@@ -49,6 +55,7 @@ class Truncations {
   struct UnderWay {
     bool over = false;
     Outcome outcome;
+    std::optional<uint64_t> sizeBytes;
   };
   struct Cut {
     ObjectId object;

@@ -34,6 +34,7 @@ struct Node {
   // Directories: which MDTs have its names, if not this one all; and the seed of nameHash().
   DirectoryStripes stripes;
   uint64_t hashSeed = 0;
+  bool estimated = false;  // the size depends on an OST that is down
 
   Layout layout() const;  // throws, naming the inode, if it is damaged
 };

@@ -210,7 +210,8 @@ Identity decode(rpc::Identity::Reader in) {
 std::vector<OpenedFile> decodeOpens(capnp::List<rpc::OpenFile>::Reader in) {
   std::vector<OpenedFile> opens;
   opens.reserve(in.size());
-  for (auto file : in) opens.push_back({{file.getInode()}, file.getWriting()});
+  for (auto file : in)
+    opens.push_back({{file.getInode()}, file.getWriting(), file.getExecuting()});
   return opens;
 }
 
@@ -237,6 +238,7 @@ void encode(const Node& in, rpc::Node::Builder out) {
   out.setLease(in.lease.value);
   out.setRoom(in.room);
   out.setElsewhere(in.elsewhere);
+  out.setEstimated(in.estimated);
   if (in.elsewhere) return;
   if (!in.stripes.empty()) {
     out.setHashSeed(in.hashSeed);

@@ -34,6 +34,7 @@ inline constexpr uint16_t kAnyMdt = 0xffff;  // for a new directory: whichever t
 struct OpenedFile {
   InodeId inode;
   bool writing = false;
+  bool executing = false;
 };
 
 // A request of a client to change something, as it came: what the leader has to choose is not in it

@@ -50,6 +50,7 @@ class SessionRpc final : public rpc::Session::Server {
     return start(runTestLock(context));
   }
   kj::Promise<void> wrote(WroteContext context) override { return start(runWrote(context)); }
+  kj::Promise<void> grew(GrewContext context) override { return start(runGrew(context)); }
   kj::Promise<void> unlock(UnlockContext context) override;
   kj::Promise<void> readlink(ReadlinkContext context) override;
   kj::Promise<void> read(ReadContext context) override;
@@ -104,6 +105,7 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> runLock(LockContext context);
   kj::Promise<void> runTestLock(TestLockContext context);
   kj::Promise<void> runWrote(WroteContext context);
+  kj::Promise<void> runGrew(GrewContext context);
   kj::Promise<void> runNames(NamesContext context);
 
   // Last of all. For results with the fields error and took.
@@ -221,7 +223,8 @@ kj::Promise<void> SessionRpc::runGetattr(GetattrContext context, kj::Own<InFligh
   // First, so that what is told of the file's size is not older.
   if (context.getParams().getFilling())
     context.getResults(kAnswerSize).setMayFill(co_await core_->operations.fill(session_, inode));
-  answer(*inFlight, co_await core_->operations.getattr(session_, inode),
+  const auto size = context.getParams().getMayEstimate() ? Size::kMayEstimate : Size::kExact;
+  answer(*inFlight, co_await core_->operations.getattr(session_, inode, size),
          context.getResults(kAnswerSize));
 }
 
@@ -248,9 +251,11 @@ kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
 kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
   InFlight inFlight(*this, Call::kOpen);
   auto params = context.getParams();
-  OpenedFile file{{params.getInode()}, params.getWriting()};
-  answer(inFlight, co_await core_->operations.open(session_, file),
-         context.getResults(kAnswerSize));
+  OpenedFile file{{params.getInode()}, params.getWriting(), params.getExecuting()};
+  auto node = co_await core_->operations.open(session_, file);
+  auto results = context.getResults(kAnswerSize);
+  results.setShared(core_->leases.openers().any(file.inode, session_->id));
+  answer(inFlight, node, results);
 }
 
 kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
@@ -285,6 +290,14 @@ kj::Promise<void> SessionRpc::runWrote(WroteContext context) {
   requireLive();
   InodeId inode{context.getParams().getInode()};
   context.getResults().setGoOn(co_await core_->leases.wrote(session_->id, inode));
+}
+
+kj::Promise<void> SessionRpc::runGrew(GrewContext context) {
+  requireLive();
+  auto params = context.getParams();
+  const bool goOn = co_await core_->leases.openers().announceWrite(
+      session_->id, {params.getInode()}, params.getSizeBytes());
+  context.getResults(kAnswerSize).setGoOn(goOn);
 }
 
 // What waits is not among the requests in flight, of which there are few: it may do so for days.

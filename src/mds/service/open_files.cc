@@ -7,13 +7,25 @@
 
 namespace trainfs::mds {
 
+namespace {
+
+// Then the client retries, so that the wait takes none of its request slots.
+constexpr auto kPlacementWait = 500 * kj::MILLISECONDS;
+
+}  // namespace
+
 kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, OpenedFile file) {
   LeaseService::Claim claim(parts_.leases, session->id);
   for (;;) {
     while (parts_.names.doomed(file.inode)) co_await parts_.names.changed(file.inode);
     if (!file.writing) break;
-    if (claim.covers(outdatedByWriting(*parts_.store.snapshot(), file.inode))) break;
-    if (!co_await parts_.leases.recall(claim, file.inode)) co_return Errno(EINPROGRESS);
+    if (!claim.covers(outdatedByWriting(*parts_.store.snapshot(), file.inode))) {
+      if (!co_await parts_.leases.recall(claim, file.inode)) co_return Errno(EINPROGRESS);
+      continue;
+    }
+    // The replies to the recalls have said which clients execute it.
+    if (!parts_.leases.openers().mayBeExecuted(file.inode, session->id)) break;
+    if (co_await parts_.leases.isExecuted(file.inode, session->id)) co_return Errno(ETXTBSY);
   }
   auto node = loadNode(*parts_.store.snapshot(), file.inode);
   if (!node) co_return node.error();
@@ -22,6 +34,8 @@ kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, Ope
       !isOrphanOf(*session, file.inode))
     co_return Errno(ESTALE);
   if (!parts_.sessions.opened(*session, file)) co_return Errno(ENFILE);
+  if (file.executing && co_await parts_.leases.openers().isWritten(file.inode, session->id))
+    co_return Errno(ETXTBSY);
   if (file.writing) {
     parts_.leases.opened(session->id, file.inode);
     auto outcome = co_await parts_.commands.run(OpenWriteOp{file.inode}, session->id);
@@ -66,10 +80,12 @@ kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> sessi
       co_return Errno(EINVAL);
     auto& wanted = layout.components[component];
     if (wanted.instantiated()) break;
-    // A pause for the writer instead of an error or a lopsided file; ends with the client's
-    // connection.
+    // A pause for the writer instead of an error or a lopsided file.
     if (parts_.choices.mustWait(wanted)) {
-      co_await parts_.osts.placementChanged();
+      co_await parts_.osts.placementChanged().exclusiveJoin(
+          parts_.mdts.pause(kPlacementWait).then([]() -> kj::Promise<void> {
+            return KJ_EXCEPTION(OVERLOADED, "waiting for an OST to place the file on");
+          }));
       continue;
     }
     auto chains = parts_.choices.chains(wanted);
@@ -79,7 +95,7 @@ kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> sessi
     if (outcome.error != 0) co_return Errno(outcome.error);
     break;
   }
-  co_return co_await getattr(kj::mv(session), inode);
+  co_return co_await getattr(kj::mv(session), inode, Size::kMayEstimate);
 }
 
 }  // namespace trainfs::mds

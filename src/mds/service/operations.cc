@@ -138,6 +138,13 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
     reply.error = EINPROGRESS;
     co_return;
   }
+  if (auto* set = std::get_if<SetAttrOp>(&request.op);
+      set != nullptr && (set->mask & kSetSize) &&
+      parts_.leases.openers().mayBeExecuted(set->inode, session->id) &&
+      !isRepeated(request, *session)) {
+    reply.error = co_await parts_.leases.isExecuted(set->inode, session->id) ? ETXTBSY : EINPROGRESS;
+    co_return;
+  }
   // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
   requireAttachment(*session, request.attachment);
   if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
@@ -164,6 +171,8 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
     }
   }
   if (outcome.inode == kNoInode) co_return;
+  if (submitted.grownBytes != 0)
+    co_await parts_.leases.openers().announceSize(session->id, outcome.inode, submitted.grownBytes);
   // A recall waits for reports: these do not wait for OSTs that are away.
   if (submitted.report && parts_.truncations.has(outcome.inode)) co_return;
   const bool others = describe(*session, outcome.inode, submitted, reply);
@@ -175,6 +184,7 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
 int Operations::submit(const Session& session, ChangeRequest& request,
                        const LeaseService::Claim& claim, Submitted& submitted) {
   cutWhatOthersWrote(session, request.op);
+  submitted.grownBytes = growthToAnnounce(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
   submitted.reap = makesGarbage(request.op);
   submitted.report = std::holds_alternative<ReportOp>(request.op);
@@ -205,6 +215,29 @@ int Operations::submit(const Session& session, ChangeRequest& request,
   if (submitted.report) change = change.attach(parts_.leases.noteReportInLog(session));
   submitted.outcome = kj::mv(change);
   return 0;
+}
+
+// The reports of many writers would cost writers times readers, so they are not announced.
+uint64_t Operations::growthToAnnounce(const Session& session, const Operation& op) {
+  InodeId file = kNoInode;
+  uint64_t sizeBytes = 0;
+  auto* report = std::get_if<ReportOp>(&op);
+  if (report != nullptr) {
+    file = report->inode;
+    sizeBytes = report->sizeBytes;
+  } else if (auto* write = std::get_if<WriteOp>(&op)) {
+    file = write->inode;
+    sizeBytes = write->offsetBytes + write->data.size();
+  } else if (auto* set = std::get_if<SetAttrOp>(&op); set && (set->mask & (kSetSize | kGrowSize))) {
+    file = set->inode;
+    sizeBytes = set->sizeBytes;
+  }
+  if (sizeBytes == 0 || !parts_.leases.openers().any(file, session.id)) return 0;
+  auto record = findInode(*parts_.store.snapshot(), file);
+  if (!record || sizeBytes <= record->attributes.sizeBytes) return 0;
+  if (report == nullptr) return sizeBytes;
+  const bool counts = !report->overtaken && report->settings == record->attributes.settings;
+  return counts && !hasManyWriters(file) ? sizeBytes : 0;
 }
 
 bool Operations::describe(const Session& session, InodeId inode, const Submitted& submitted,

@@ -54,6 +54,12 @@ struct LookedUp {
   bool keepName = false;  // that it is there, or is not (ENOENT), until it is recalled
 };
 
+// What a caller accepts while the size of a file depends on an OST that is down.
+enum class Size : uint8_t {
+  kExact,        // the call throws OVERLOADED, and the client retries
+  kMayEstimate,  // see Node::estimated
+};
+
 class Operations {
  public:
   struct Parts {
@@ -84,7 +90,8 @@ class Operations {
 
   kj::Promise<LookedUp> lookup(std::shared_ptr<Session> session, InodeId parent,
                                std::string_view name);
-  kj::Promise<Result<Node>> getattr(std::shared_ptr<Session> session, InodeId inode);
+  kj::Promise<Result<Node>> getattr(std::shared_ptr<Session> session, InodeId inode,
+                                    Size size = Size::kExact);
   // The same without a coroutine, or nothing if the answer needs another server or client.
   std::optional<LookedUp> lookupAtOnce(const Session& session, InodeId parent,
                                        std::string_view name);
@@ -121,6 +128,7 @@ class Operations {
     kj::Promise<Outcome> outcome = nullptr;
     bool reap = false, report = false, opens = false, writing = false, makesDirectory = false;
     std::vector<Outdated::Name> names;  // new ones
+    uint64_t grownBytes = 0;            // the new size, if other clients have to learn of it
     std::chrono::steady_clock::time_point at;
   };
   // Returns an errno, or 0 if `submitted` is filled in. Takes the operation out of `request`.
@@ -129,6 +137,7 @@ class Operations {
   // Puts the inode and the new names into the reply. True: its size still has to be settled.
   bool describe(const Session& session, InodeId inode, const Submitted& submitted,
                 ChangeReply& reply);
+  uint64_t growthToAnnounce(const Session& session, const Operation& op);
   bool isPromised(const Operation& op, const Outdated& outdated) const;
   // Fills in what the leader chooses, and enters the inode that it removes in `hold`.
   Status prepare(ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold);
@@ -157,6 +166,7 @@ class Operations {
   // These set `others` if the node's size still has to be settled.
   LookedUp readEntry(const Session& session, InodeId parent, std::string_view name, bool& others);
   Result<Node> readInode(const Session& session, InodeId inode, bool& others);
+  bool hasManyWriters(InodeId inode) const;
   bool isOrphanOf(const Session& session, InodeId inode) const;
   // Whether the record may lag behind what somebody else has written.
   bool writtenByOthers(const View& view, SessionId asker, const Node& node);
@@ -165,7 +175,9 @@ class Operations {
   // Nothing: not all of the others say what they have written. Either way the OSTs have it then.
   kj::Promise<std::optional<FileTruth>> askWriters(SessionId asker, InodeId inode);
   // EIO if part of the file cannot be looked at; then the node says what the rest does.
-  kj::Promise<Status> settle(SessionId asker, Node& node);
+  kj::Promise<Status> settle(SessionId asker, Node& node, Size size = Size::kMayEstimate);
+  kj::Promise<void> awaitTruncation(Node node, kj::TimePoint deadline);
+  Status estimate(Node& node);
   kj::Promise<Status> settleAlone(SessionId asker, Node& node);
   kj::Promise<Status> settleTogether(Node& node);
 

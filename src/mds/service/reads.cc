@@ -29,11 +29,11 @@ size_t countWriters(const View& view, InodeId inode, size_t most) {
   return count;
 }
 
-bool hasManyWriters(const View& view, InodeId inode) {
-  return countWriters(view, inode, kWritersAskedMax + 1) > kWritersAskedMax;
-}
-
 }  // namespace
+
+bool Operations::hasManyWriters(InodeId inode) const {
+  return countWriters(*parts_.store.snapshot(), inode, kWritersAskedMax + 1) > kWritersAskedMax;
+}
 
 void Operations::lend(const Session& session, Node& node, InodeId directory, bool listed) {
   if (node.elsewhere) return;
@@ -100,12 +100,14 @@ std::optional<Result<Node>> Operations::getattrAtOnce(const Session& session, In
   return std::optional<Result<Node>>(std::in_place, std::move(node));
 }
 
-kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, InodeId inode) {
+kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, InodeId inode,
+                                              Size size) {
   if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
   bool others = false;
   auto node = readInode(*session, inode, others);
   if (others) {
-    if (auto settled = co_await settle(session->id, *node); !settled) co_return settled.error();
+    if (auto settled = co_await settle(session->id, *node, size); !settled)
+      co_return settled.error();
   }
   co_return node;
 }
@@ -209,24 +211,56 @@ kj::Promise<bool> Operations::fill(std::shared_ptr<Session> session, InodeId ino
 
 kj::Promise<std::optional<FileTruth>> Operations::askWriters(SessionId asker, InodeId inode) {
   // None of them buffers writes: that needs the file's data, which the next writer has recalled.
-  if (hasManyWriters(*parts_.store.snapshot(), inode)) co_return std::nullopt;
+  if (hasManyWriters(inode)) co_return std::nullopt;
   if (auto writers = otherWriters(asker, inode))
     if (auto told = co_await parts_.glimpse.askWriters(inode, std::move(*writers))) co_return told;
   const auto writers = writersOf(*parts_.store.snapshot(), inode);
   const auto deadline = parts_.glimpse.patience();
-  for (auto writer : writers)
-    if (writer != asker) co_await parts_.leases.writtenBack(writer, inode, deadline);
+  const auto node = loadNode(*parts_.store.snapshot(), inode);
+  const auto layout = node ? node->layout() : Layout{};
+  for (auto writer : writers) {
+    const auto session = parts_.sessions.find(writer);
+    if (writer == asker || !session || !session->writesBack) continue;
+    co_await parts_.leases.writtenBack(writer, inode, deadline)
+        .exclusiveJoin(parts_.glimpse.failWhenDown(layout));
+  }
   co_return std::nullopt;
 }
 
 // A writer is not asked on its own behalf, so its answer cannot be shared unless no writer is
 // asked.
-kj::Promise<Status> Operations::settle(SessionId asker, Node& node) {
+kj::Promise<Status> Operations::settle(SessionId asker, Node& node, Size size) {
   const InodeId inode = node.attributes.inode;
-  auto view = parts_.store.snapshot();
-  bool alone = related(*view, Relation::kWriter, asker, inode) && !hasManyWriters(*view, inode);
-  view = nullptr;
-  return alone ? settleAlone(asker, node) : settleTogether(node);
+  auto& truncations = parts_.truncations;
+  try {
+    if (size == Size::kMayEstimate && truncations.has(inode))
+      co_await awaitTruncation(node, truncations.shortDeadline());
+    const bool alone = related(*parts_.store.snapshot(), Relation::kWriter, asker, inode) &&
+                       !hasManyWriters(inode);
+    co_return co_await (alone ? settleAlone(asker, node) : settleTogether(node));
+  } catch (const kj::Exception& exception) {
+    if (size == Size::kExact || exception.getType() != kj::Exception::Type::OVERLOADED) throw;
+  }
+  co_return estimate(node);
+}
+
+// Throws OVERLOADED after the deadline, or as soon as an OST of the file is down.
+kj::Promise<void> Operations::awaitTruncation(Node node, kj::TimePoint deadline) {
+  while (parts_.truncations.has(node.attributes.inode))
+    co_await parts_.truncations.changed(deadline).exclusiveJoin(
+        parts_.glimpse.failWhenDown(node.layout()));
+}
+
+Status Operations::estimate(Node& node) {
+  auto recorded = loadNode(*parts_.store.snapshot(), node.attributes.inode);
+  if (!recorded) return recorded.error();
+  node = *std::move(recorded);
+  node.estimated = true;
+  if (auto sizeBytes = parts_.truncations.pendingSize(node.attributes.inode)) {
+    node.attributes.sizeBytes = *sizeBytes;
+    ++node.attributes.settings;
+  }
+  return Done{};
 }
 
 kj::Promise<Status> Operations::settleTogether(Node& node) {
@@ -265,7 +299,7 @@ kj::Promise<Status> Operations::settleAlone(SessionId asker, Node& node) {
   auto& truncations = parts_.truncations;
   const auto deadline = truncations.deadline();
   for (int attempt = 0; attempt < kGlimpsesOfOneFile; ++attempt) {
-    while (truncations.has(inode)) co_await truncations.changed(deadline);
+    if (truncations.has(inode)) co_await awaitTruncation(node, deadline);
     auto told = co_await askWriters(asker, inode);
     {
       auto view = parts_.store.snapshot();

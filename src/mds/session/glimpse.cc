@@ -92,17 +92,44 @@ kj::Promise<std::vector<Glimpse::Found>> Glimpse::askOst(uint32_t index,
                                                          std::vector<ObjectId> objects,
                                                          kj::TimePoint deadline) {
   for (;;) {
+    // Any of them may have had data, so reading them must fail instead of returning zeros.
+    if (osts_.isLost(index)) {
+      std::vector<Found> lost;
+      for (auto& object : objects) lost.push_back({.object = object, .exists = true});
+      co_return lost;
+    }
+    requireUp(index);
     KJ_IF_MAYBE (control, osts_.control(index)) {
+      auto changed = osts_.changed(index).then([]() -> kj::Promise<std::vector<Found>> {
+        return KJ_EXCEPTION(DISCONNECTED, "the OST's registration has changed");
+      });
       try {
-        co_return co_await timer_.timeoutAfter(options_.ostTerm, stat(*control, objects));
+        co_return co_await timer_.timeoutAfter(
+            options_.ostTerm, stat(*control, objects).exclusiveJoin(kj::mv(changed)));
       } catch (const kj::Exception&) {
-        // Away or hanging: both may pass.
+        requireUp(index);
       }
     }
     if (timer_.now() >= deadline)
       kj::throwFatalException(
-          KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file is down", index));
+          KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file does not respond", index));
     co_await osts_.changed(index).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+  }
+}
+
+// After a failover, an OST that has yet to find the new leader is not down.
+void Glimpse::requireUp(uint32_t index) const {
+  const auto* ost = osts_.find(index);
+  if (ost != nullptr && !ost->active && !ost->awaited && !osts_.isLost(index))
+    kj::throwFatalException(
+        KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file is down", index));
+}
+
+kj::Promise<void> Glimpse::failWhenDown(Layout layout) {
+  for (;;) {
+    for (auto& component : layout.components)
+      for (auto chain : component.chains) requireUp(chain.value);
+    co_await timer_.afterDelay(options_.retryDelay);
   }
 }
 

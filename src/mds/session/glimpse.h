@@ -37,14 +37,16 @@ class Glimpse {
   Glimpse(OstTable& osts, kj::Timer& timer, const ServerOptions& options)
       : osts_(osts), timer_(timer), options_(options) {}
 
-  // Waits for OSTs that are away until the deadline, then throws OVERLOADED: no answer is better
-  // than a wrong one, and the asker may ask again.
+  // Throws OVERLOADED if an OST is down, or does not reply by the deadline. The caller may retry.
   kj::Promise<FileTruth> ask(InodeId inode, Layout layout, kj::TimePoint deadline);
   // The same of the clients that write it, who know it best and answer from memory. Nothing: not
   // all of them do. What the record says is to be read after that: it has what they do not mention.
   kj::Promise<std::optional<FileTruth>> askWriters(InodeId inode,
                                                    std::vector<std::shared_ptr<Session>> writers);
   kj::TimePoint patience() const { return timer_.now() + options_.patience; }
+
+  // Throws OVERLOADED as soon as an OST of the layout is down, and never resolves.
+  kj::Promise<void> failWhenDown(Layout layout);
 
   struct Found {
     ObjectId object;
@@ -58,6 +60,7 @@ class Glimpse {
                                               const std::vector<ObjectId>& objects);
 
  private:
+  void requireUp(uint32_t index) const;
   kj::Promise<std::vector<Found>> askOst(uint32_t index, std::vector<ObjectId> objects,
                                          kj::TimePoint deadline);
 

@@ -19,6 +19,7 @@
 #include "mds/cluster/cluster_map.h"
 #include "mds/session/lease_clock.h"
 #include "mds/session/lease_table.h"
+#include "mds/session/openers.h"
 #include "mds/session/session_table.h"
 
 namespace trainfs::mds {
@@ -96,6 +97,13 @@ class LeaseService {
   // the deadline: an OST may be away.
   kj::Promise<void> writtenBack(SessionId writer, InodeId file, kj::TimePoint deadline);
 
+  // ---- files that others have open ----
+
+  Openers& openers() { return openers_; }
+  kj::Promise<bool> isExecuted(InodeId file, SessionId but) {
+    return openers_.isExecuted(file, but, clock_.now() - options_.clientTerm);
+  }
+
   // ---- sessions ----
 
   // The clock of Session::lastRenewal, and of every deadline whose expiry evicts a client.
@@ -157,6 +165,7 @@ class LeaseService {
   kj::TaskSet& tasks_;
   Evict evict_;
   LeaseTable table_;
+  Openers openers_{sessions_, timer_, tasks_};
   std::map<SessionId, Recipient> recipients_;
   std::vector<SessionId> scheduled_;
   std::map<Recall, std::map<SessionId, Condition>> waiting_;  // by the mutating session

@@ -44,11 +44,20 @@ bool SessionTable::opened(Session& session, OpenedFile file) {
   auto [entry, isNew] = session.opens.try_emplace(file.inode, false);
   entry->second |= file.writing;
   if (isNew) openers_.emplace(file.inode.value, session.id.value);
+  if (file.executing) {
+    session.programs[file.inode] = ++programReports_;
+    executors_.emplace(file.inode.value, session.id.value);
+  }
   return true;
 }
 
 void SessionTable::released(Session& session, InodeId inode) {
   if (session.opens.erase(inode) != 0) openers_.erase({inode.value, session.id.value});
+  stoppedExecuting(session, inode);
+}
+
+void SessionTable::stoppedExecuting(Session& session, InodeId inode) {
+  if (session.programs.erase(inode) != 0) executors_.erase({inode.value, session.id.value});
 }
 
 void SessionTable::known(Session& session, const std::vector<OpenedFile>& opens) {
@@ -60,6 +69,7 @@ void SessionTable::known(Session& session, const std::vector<OpenedFile>& opens)
 void SessionTable::replaceOpens(Session& session, const std::vector<OpenedFile>& opens) {
   for (auto& [inode, writing] : session.opens) openers_.erase({inode.value, session.id.value});
   session.opens.clear();
+  while (!session.programs.empty()) stoppedExecuting(session, session.programs.begin()->first);
   for (auto& file : opens) opened(session, file);
 }
 
@@ -70,6 +80,22 @@ std::vector<SessionId> SessionTable::holders(InodeId inode) const {
     holders.push_back({at->second});
   holders.insert(holders.end(), unknown_.begin(), unknown_.end());
   return holders;
+}
+
+std::vector<std::shared_ptr<Session>> SessionTable::openers(InodeId inode, SessionId but,
+                                                            size_t most) const {
+  std::vector<std::shared_ptr<Session>> found;
+  for (auto at = openers_.lower_bound({inode.value, 0});
+       at != openers_.end() && at->first == inode.value && found.size() < most; ++at)
+    if (at->second != but.value) found.push_back(find({at->second}));
+  return found;
+}
+
+std::shared_ptr<Session> SessionTable::executor(InodeId inode, SessionId but) const {
+  for (auto at = executors_.lower_bound({inode.value, 0});
+       at != executors_.end() && at->first == inode.value; ++at)
+    if (at->second != but.value) return find({at->second});
+  return nullptr;
 }
 
 bool SessionTable::mayBeOpen(InodeId inode) const {

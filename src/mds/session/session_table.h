@@ -54,6 +54,9 @@ struct Session {
   Condition changed;
 
   std::unordered_map<InodeId, bool> opens;  // -> writing. Changed through SessionTable only
+  // Those of `opens` that it may be executing, each with a number that is new for every report.
+  std::unordered_map<InodeId, uint64_t> programs;
+  uint32_t overdueNotices = 0;  // see Openers
 };
 
 class SessionTable {
@@ -76,6 +79,11 @@ class SessionTable {
   kj::Promise<void> whenAllKnown();
   // Sessions that have the inode open, or may have, because they are not known yet.
   std::vector<SessionId> holders(InodeId inode) const;
+  // Up to `most` sessions other than `but` that have reported the inode as open.
+  std::vector<std::shared_ptr<Session>> openers(InodeId inode, SessionId but, size_t most) const;
+  // One other than `but` that may be executing the file, or null.
+  std::shared_ptr<Session> executor(InodeId inode, SessionId but) const;
+  void stoppedExecuting(Session& session, InodeId inode);
   // False: nobody has it open.
   bool mayBeOpen(InodeId inode) const;
 
@@ -86,6 +94,8 @@ class SessionTable {
   std::map<uint64_t, std::shared_ptr<Session>> sessions_;
   std::set<SessionId> unknown_;
   std::set<std::pair<uint64_t, uint64_t>> openers_;  // inode, session
+  std::set<std::pair<uint64_t, uint64_t>> executors_;  // likewise
+  uint64_t programReports_ = 0;
   Condition allKnown_;
 };
 

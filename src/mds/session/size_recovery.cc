@@ -1,6 +1,7 @@
 #include "mds/session/size_recovery.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "mds/namespace/namespace.h"
 #include "trainfs/base/exception_words.h"
@@ -35,14 +36,15 @@ void SizeRecovery::kick() {
 }
 
 kj::Promise<void> SizeRecovery::run() {
-  for (;;) {
+  for (size_t logged = 0;;) {
     auto files = writtenBy(*store_.snapshot(), kMdsItself);
     pending_ = !files.empty();
+    if (std::exchange(logged, files.size()) != files.size() && pending_)
+      spdlog::info("recovering the sizes of {} files from the OSTs", files.size());
     if (files.empty()) {
       co_await work_.wait();
       continue;
     }
-    spdlog::info("recovering the sizes of {} files from the OSTs", files.size());
     bool progress = false;
     for (size_t begin = 0; begin < files.size(); begin += kRecoveriesAtOnce) {
       size_t count = std::min(kRecoveriesAtOnce, files.size() - begin);
@@ -63,7 +65,7 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
     try {
       truth = co_await glimpse_.ask(inode, node->layout(), glimpse_.patience());
     } catch (const kj::Exception& e) {
-      spdlog::warn("cannot recover the size of inode {:#x} yet: {}", inode.value, words(e));
+      spdlog::debug("cannot recover the size of inode {:#x} yet: {}", inode.value, words(e));
       co_return false;
     }
     if (truth.error != 0)
