@@ -25,11 +25,12 @@ Options counted(Options options, Statistics& statistics) {
 
 Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
     : writesBack_(mds.writesBack),
+      softTimeout_(mds.soft ? std::optional(mds.softTimeout) : std::nullopt),
       data_(DataClient::create(counted(data, statistics_))),
       mds_(MdsClient::create(counted(mds, statistics_), *this)),
       accessTimes_(*mds_),
       appendTurns_(*mds_, coherence_, [this](InodeId inode) { return inodes_.isKept(inode); }),
-      files_(*mds_, *data_, inodes_, coherence_, appendTurns_, recalls_,
+      files_(*mds_, *data_, inodes_, coherence_, appendTurns_, recalls_, alarms_,
              [this](InodeId inode, std::function<void()> done) {
                upper_->invalidateAttributes(inode, std::move(done));
              }),
@@ -59,6 +60,7 @@ void Client::stop() {
   }
   changed_.notify_all();
   reporter_.join();
+  alarms_.stop();
   // What one of them still answers may ask the other, so both objects stay until both have stopped.
   mds_->stop();
   data_.reset();
@@ -155,7 +157,8 @@ void Client::loseLocks(uint16_t mdt) {
 }
 
 void Client::afterAbandoned(InodeId id, std::function<void()> next) {
-  abandonedChanges_.afterAll([this, id, next = std::move(next)] {
+  const Subjects needed{{Subject::Part::kAnyMetadata}, {Subject::Part::kData, id}};
+  abandonedChanges_.after(needed, [this, id, next = std::move(next)] {
     if (auto inode = inodes_.find(id))
       inode->access->shared([next](OrderedAccess::Pass) { next(); });
     else
@@ -181,9 +184,33 @@ void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
       for (auto id : *ids)
         if (auto inode = inodes_.find(id); inode && inodes_.isUnreported(*inode))
           written->push_back(std::move(inode));
-    reportSome(std::move(written), MdsClient::Urgency::kUrgent,
+    reportSome(std::move(written), Reason::kRecall,
                [this, stale, forgotten] { upper_->invalidate(*stale, forgotten); });
   });
+}
+
+void Client::grown(InodeId id, uint64_t sizeBytes, std::function<void(bool)> done) {
+  auto inode = inodes_.find(id);
+  if (!inode || sizeBytes > kFileBytesMax) return done(false);
+  std::unique_lock lock(inode->mutex);
+  const bool mappable = inode->mappable != 0;
+  lock.unlock();
+  if (!mappable) return done(false);
+  upper_->extend(id, sizeBytes, [done = std::move(done)] { done(true); });
+}
+
+OpenFile Client::uses(InodeId id) {
+  auto inode = inodes_.find(id);
+  if (!inode) return {id};
+  std::lock_guard lock(inode->mutex);
+  if (inode->writers == 0) inode->marked = false;
+  return {id, inode->writers != 0, inode->executors != 0};
+}
+
+// The client that asks may be opening the file.
+ReportOp Client::written(InodeId id) {
+  if (auto inode = inodes_.find(id)) inodes_.tellGrowth(*inode);
+  return inodes_.unreported(id);
 }
 
 void Client::writeBack(InodeId id, std::function<void()> done) {
@@ -229,20 +256,19 @@ void Client::allowCaching() {
 // ---- reports ----
 
 // The others after these, so that callers' own changes find their turn between.
-void Client::reportSome(std::shared_ptr<std::vector<InodePtr>> left, MdsClient::Urgency urgency,
+void Client::reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reason,
                         std::function<void()> done) {
   if (left->empty()) return done();
   auto first = left->end() - static_cast<ptrdiff_t>(std::min(left->size(), kReportsAtOnce));
   std::vector<InodePtr> some(first, left->end());
   left->erase(first, left->end());
   auto afterLast =
-      std::shared_ptr<void>(nullptr, [=, this](void*) { reportSome(left, urgency, done); });
+      std::shared_ptr<void>(nullptr, [=, this](void*) { reportSome(left, reason, done); });
   for (auto& inode : some) {
-    auto reported = [afterLast](Status) {};
-    if (urgency == MdsClient::Urgency::kUrgent)
-      files_.reportUrgently(inode, reported);
+    if (reason == Reason::kRecall)
+      files_.reportForRecall(inode, [afterLast] {});
     else
-      files_.report(inode, reported);
+      files_.reportUrgently(inode, [afterLast](Status) {});
   }
 }
 
@@ -271,11 +297,18 @@ bool Client::finish(std::chrono::milliseconds patience) {
   // Last reports may still wait for their turn: those that are on their way are seen as unreported,
   // too. Urgently: an fsync of a caller that is gone may wait for an OST that is away.
   auto deadline = std::chrono::steady_clock::now() + patience;
+  while (!mappedWrites_.isSettled()) {
+    if (std::chrono::steady_clock::now() >= deadline) {
+      spdlog::error("stores to memory-mapped files were lost: their OSTs did not respond");
+      return false;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
   for (auto left = inodes_.unreported(); !left.empty(); left = inodes_.unreported()) {
     auto finished = std::make_shared<bool>(false);
     auto gate = std::make_shared<std::pair<std::mutex, std::condition_variable>>();
     auto written = std::make_shared<std::vector<InodePtr>>(left);
-    reportSome(std::move(written), MdsClient::Urgency::kUrgent, [finished, gate] {
+    reportSome(std::move(written), Reason::kUnmount, [finished, gate] {
       std::lock_guard lock(gate->first);
       *finished = true;
       gate->second.notify_all();

@@ -8,9 +8,12 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <thread>
 
+#include "client/base/abandoned_changes.h"
+#include "client/base/alarms.h"
 #include "client/base/outstanding.h"
 #include "client/base/statistics.h"
 #include "client/cache/coherence.h"
@@ -19,6 +22,7 @@
 #include "client/file/file_io.h"
 #include "client/file/file_locks.h"
 #include "client/file/held_locks.h"
+#include "client/file/mapped_writes.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
 #include "client/prefetch/names_ahead.h"
@@ -52,15 +56,18 @@ class Client final : private MdsEvents {
   // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
-  // Changes whose callers were killed before the answer came, and which may still happen: a server
-  // that is away gets them when it is back. What comes later waits until their fate is known, so
-  // that nobody who has seen a process end is surprised by it afterwards.
-  Outstanding& abandonedChanges() { return abandonedChanges_; }
+  MappedWrites& mappedWrites() { return mappedWrites_; }
+  AbandonedChanges& abandonedChanges() { return abandonedChanges_; }
+  Alarms& alarms() { return alarms_; }
   // Recalls that are not answered yet.
   Outstanding& recalls() { return recalls_; }
 
   Statistics& statistics() { return statistics_; }
   bool writesBack() const { return writesBack_; }
+  // True on a `soft` mount, if a call has waited for that long.
+  bool timesOutAfter(std::chrono::nanoseconds waited) const {
+    return softTimeout_ && waited >= *softTimeout_;
+  }
 
   // Makes a directory the root of the mount, before there is one: `path` is the names that lead to
   // it. Returns what is wrong, or an empty string.
@@ -88,7 +95,9 @@ class Client final : private MdsEvents {
   void trusted(uint16_t mdt, BootClock::time_point until) override;
   void lapsed(uint16_t mdt) override;
   void tellWrites(InodeId inode) override { inodes_.tellWrites(inode); }
-  ReportOp written(InodeId inode) override { return inodes_.unreported(inode); }
+  void grown(InodeId inode, uint64_t sizeBytes, std::function<void(bool)> done) override;
+  OpenFile uses(InodeId inode) override;
+  ReportOp written(InodeId inode) override;
   void writeBack(InodeId inode, std::function<void()> done) override;
   std::vector<OpenFile> openFiles(uint16_t mdt) override { return inodes_.openFiles(mdt); }
   std::vector<OpenFile> openAmong(const std::vector<InodeId>& inodes) override {
@@ -100,7 +109,8 @@ class Client final : private MdsEvents {
   // Runs `next` after what callers who were killed have left under way, of this file or of names.
   void afterAbandoned(InodeId id, std::function<void()> next);
   void allowCaching();
-  void reportSome(std::shared_ptr<std::vector<InodePtr>> left, MdsClient::Urgency urgency,
+  enum class Reason { kRecall, kUnmount };
+  void reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reason,
                   std::function<void()> done);
   void reportNowAndThen();
 
@@ -110,19 +120,22 @@ class Client final : private MdsEvents {
   std::set<uint16_t> lapsed_;                          // that have said nothing for too long
 
   const bool writesBack_;
+  const std::optional<std::chrono::milliseconds> softTimeout_;
   UpperCache* upper_ = nullptr;
   std::function<void()> onTick_;
   Statistics statistics_;
   Inodes inodes_;
   HeldLocks heldLocks_;
   Coherence coherence_;
-  Outstanding abandonedChanges_;
+  AbandonedChanges abandonedChanges_;
+  Alarms alarms_;
   Outstanding recalls_;
   std::unique_ptr<DataClient> data_;
   std::unique_ptr<MdsClient> mds_;
   AccessTimes accessTimes_;
   AppendTurns appendTurns_;
   FileIo files_;
+  MappedWrites mappedWrites_{files_, alarms_};
   FileLocks locks_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_, coherence_, statistics_};

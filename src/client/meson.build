@@ -24,5 +24,7 @@ client_core_lib = static_library('client_core',
   'prefetch/read_pattern.cc',
   'cache/compact_inode.cc', 'cache/entry_table.cc', 'cache/shared_values.cc', 'ops/entry_change.cc',
   'mds/map_receiver.cc', 'mds/mds_servers.cc',
+  'base/abandoned_changes.cc', 'base/alarms.cc', 'cache/pending_writes.cc', 'file/file_sharing.cc',
+  'file/mapped_writes.cc',
   dependencies: [client_data_dep, striping, rpc])
 client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, striping, rpc])

@@ -26,6 +26,8 @@ class UpperCache {
   virtual void invalidateAll(std::function<void()> done) = 0;
   // Drops the inode's pages and attributes soon. Nothing waits for it.
   virtual void invalidatePagesLater(InodeId inode) = 0;
+  // Raises the size that limits mappings of the file, then calls `done`.
+  virtual void extend(InodeId inode, uint64_t sizeBytes, std::function<void()> done) { done(); }
   // Drops the inode's ACLs at once, including one that a reply in flight is about to deliver.
   virtual void invalidateAcls(InodeId inode) = 0;
   // From now on, every cached directory entry is looked up again before its next use.

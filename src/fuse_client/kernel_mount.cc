@@ -21,6 +21,7 @@
 #include "base/small_file.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/kernel/thread_progress.h"
+#include "fuse_client/mount/abort_watch.h"
 #include "fuse_client/mount/dead_mount.h"
 #include "trainfs/base/io_backend.h"
 
@@ -178,6 +179,13 @@ void KernelMount::settle() {
   mount_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);
 }
 
+std::string KernelMount::watchForAbort() {
+  auto file = openAbortFile(connection_);
+  if (!file) return std::string("fusectl: ") + strerror(file.error().code());
+  abortFile_ = std::move(*file);
+  return startAbortWatch(abortFile_);
+}
+
 // Without epochs, lookupcache=all falls back to leases.
 void KernelMount::chooseLookupCache() {
   auto& features = mount_.kernelFeatures();
@@ -243,6 +251,8 @@ void KernelMount::stop() {
   if (auto waiting = mount_.inFlight().all().size(); waiting != 0)
     spdlog::error("failing {} requests on {} that got no reply from the servers", waiting,
                   mountPoint_);
+  // Closing the device is not enough: a notification that waits for a request keeps it open.
+  if (abortFile_) abortConnection(abortFile_);
   mount_.invalidator().setSession(nullptr);
   fuse_session_exit(session_);
   loop_.reset();

@@ -10,6 +10,7 @@
 #include "fuse_client/kernel/receive_loop.h"
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/mount/own_mount.h"
+#include "trainfs/base/descriptor.h"
 
 struct fuse_session;
 
@@ -25,8 +26,8 @@ class KernelMount {
 
   // Waits until the mount serves, then gives it its read-ahead.
   void settle();
-  // After that: the kernel's number of it.
-  uint32_t connection() const { return connection_; }
+  // After that, on the main thread: see abort_watch.h. Returns what is wrong, or an empty string.
+  std::string watchForAbort();
   // Takes it out of the tree, also when it is busy. The kernel may have pages to write first: if
   // that is not done within `patience`, it goes on.
   void detach(std::chrono::milliseconds patience);
@@ -56,6 +57,7 @@ class KernelMount {
   bool uring_ = false;         // asked of the kernel
   std::string readaheadFile_;  // of the kernel
   uint32_t connection_ = 0;
+  Descriptor abortFile_;
   std::unique_ptr<ReceiveLoop> loop_;
 };
 

@@ -155,7 +155,7 @@ int serve(const MountOptions& options, Daemon& daemon) {
       (void)!write(ended, &one, sizeof one);
     });
     mount->settle();
-    if (auto wrong = startAbortWatch(mount->connection()); !wrong.empty())
+    if (auto wrong = mount->watchForAbort(); !wrong.empty())
       spdlog::warn("processes that use the mount may hang if this client is killed: {}", wrong);
     control.onReadahead([&mount](uint32_t kib) { return mount->setReadahead(kib); });
   } catch (const std::exception& error) {

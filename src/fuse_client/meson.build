@@ -4,7 +4,7 @@ fuse_support_lib = static_library('fuse_support',
   'kernel/passage.cc', 'kernel/second_tries.cc', 'kernel/streaming.cc', 'kernel/told_directories.cc',
   'kernel/wanted_mdts.cc',
   'mount/mount_control.cc', 'mount/mount_options.cc', 'mount/mount_table.cc', 'mount/remount.cc',
-  'kernel/name_leases.cc', 'kernel/thread_progress.cc',
+  'kernel/name_leases.cc', 'kernel/thread_progress.cc', 'kernel/page_invalidator.cc', 'kernel/page_use.cc',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_core_dep, metrics])
 fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, metrics])
@@ -20,6 +20,6 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_statx.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
   'handlers/mount_attributes.cc',
   'kernel/fuse_passthrough.cc', 'kernel/invalidator.cc', 'kernel/name_invalidator.cc', 'kernel/receive_loop.cc',
-  'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc',
+  'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'handlers/fuse_data.cc',
   dependencies: [pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

@@ -29,14 +29,6 @@ Places::Place Places::take() {
   return makePlace();
 }
 
-Places::Place Places::takeAlways() {
-  {
-    std::lock_guard lock(mutex_);
-    if (++taken_ == most_) movedAt_ = std::chrono::steady_clock::now();
-  }
-  return makePlace();
-}
-
 void Places::giveBack() {
   {
     std::lock_guard lock(mutex_);

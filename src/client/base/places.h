@@ -22,8 +22,6 @@ class Places : public std::enable_shared_from_this<Places> {
       : most_(most), patience_(patience) {}
 
   Place take();  // null: refused
-  // For those who cannot be refused, and are bounded otherwise: also beyond the limit.
-  Place takeAlways();
 
  private:
   Place makePlace();

@@ -100,7 +100,7 @@ std::optional<OpenFile> Inode::asOpen() const {
   // Also while a last report is to come, which says that nobody writes any more.
   bool writing = writers != 0 || (toldWriting && (unreported.any() || handles != 0));
   if (!writing && handles == 0) return std::nullopt;
-  return OpenFile{id, writing};
+  return OpenFile{id, writing, executors != 0};
 }
 
 }  // namespace trainfs::client

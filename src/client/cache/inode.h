@@ -16,6 +16,7 @@
 #include "client/cache/forgotten.h"
 #include "client/cache/held_write.h"
 #include "client/cache/losses.h"
+#include "client/cache/pending_writes.h"
 #include "client/cache/quota_rooms.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
@@ -68,6 +69,7 @@ struct Inode {
   // exclusive.
   const std::shared_ptr<OrderedAccess> access = OrderedAccess::create();
   const std::shared_ptr<OrderedAccess> syncs = OrderedAccess::create();  // one fsync after another
+  PendingWrites writes;
 
   std::mutex mutex;
   bool known = false;  // attributes and layout are the MDS's last word
@@ -93,6 +95,7 @@ struct Inode {
   uint64_t lookups = 0;  // of the kernel
   bool recent = false;   // something was told of it since Inodes looked for unused ones
   uint32_t handles = 0, writers = 0;
+  uint32_t mappable = 0, executors = 0;  // handles that can read, and those of running programs
   bool toldOpen = false, toldWriting = false;  // the MDS was told, or may have been
   bool releasing = false;                      // and is being told that it is not open any more
   bool marked = false;  // the MDS has said that it knows of the writing, and has not been told
@@ -102,6 +105,9 @@ struct Inode {
   // Others keep pages of it, and are to forget them after each write: when the MDS said so last. 0:
   // nobody does.
   Instant tellsWritesSince = 0;
+  // The same for others that have it open, and must learn when it grows.
+  Instant tellsGrowthSince = 0;
+  bool watched = false;  // that was so at some time since it was opened
 
   QuotaRooms::Taken taken;
   LastRead lastRead;
@@ -109,7 +115,7 @@ struct Inode {
   bool wantsPages = false;  // it, or the files in it: see Streaming
   std::atomic<uint64_t> streamedBytes{0};
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
-  std::atomic<uint64_t> pageFills{0};    // reads that began to fill the upper cache
+  std::atomic<uint64_t> shownSizeBytes{UINT64_MAX};  // that the upper cache was last given
   Unreported unreported;
   std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
   bool reporting = false;     // the reporter's last report is in line or under way

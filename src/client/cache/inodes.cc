@@ -134,6 +134,7 @@ bool Inodes::rest(Shard& shard, const InodePtr& inode) {
 
 Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   std::unique_lock lock(inode.mutex);
+  if (node.estimated && inode.changedAt <= askedAt) return adoptEstimate(inode, node);
   if (inode.changedAt > askedAt) {
     inode.attributes.sizeBytes = sizeKnowing(inode.attributes, node.attributes);
     if (inode.known) return {inode.present(), !inode.overtaken(), inode.changedAt};
@@ -207,8 +208,24 @@ std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, 
           }};
 }
 
+// Reads and writes in flight go on with the size and layout that they know.
+Inodes::Taken Inodes::adoptEstimate(Inode& inode, const Node& node) {
+  auto shown = node.attributes;
+  shown.sizeBytes = sizeKnowing(shown, inode.attributes);
+  const auto before = std::exchange(inode.attributes, node.attributes);
+  inode.attributes.sizeBytes = before.sizeBytes;
+  inode.attributes.settings = before.settings;
+  if (!inode.layout) inode.layout = node.layout;
+  inode.known = inode.kept = false;
+  return {inode.withUnreported(shown), false, inode.changedAt, true};
+}
+
 void Inodes::adopt(Inode& inode, const Node& node) {
   inode.recent = true;
+  if (inode.layout && node.layout && inode.layout->generation < node.layout->generation) {
+    inode.unreported.exists.clear();  // the objects of the old layout are garbage
+    inode.unsynced.clear();
+  }
   inode.attributes = node.attributes;
   inode.layout = layoutKnowing(inode, node);
   inode.data = node.data;
@@ -223,6 +240,7 @@ void Inodes::adopt(Inode& inode, const Node& node) {
 Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt) {
   std::unique_lock lock(inode.mutex);
   inode.changedAt = tick();
+  if (node.estimated) return adoptEstimate(inode, node);
   // Answers to two changes may arrive the other way round; the MDS's clock tells.
   if (!inode.known || node.attributes.ctime >= inode.attributes.ctime) {
     auto sizeBytes = sizeKnowing(node.attributes, inode.attributes);
@@ -596,6 +614,12 @@ void Inodes::tellWrites(InodeId id) {
   if (!inode) return;  // nor does it write it any more
   std::lock_guard lock(inode->mutex);
   inode->tellsWritesSince = tick();
+}
+
+void Inodes::tellGrowth(Inode& inode) {
+  std::lock_guard lock(inode.mutex);
+  inode.tellsGrowthSince = tick();
+  inode.watched = true;
 }
 
 ReportOp Inodes::unreported(InodeId id) {

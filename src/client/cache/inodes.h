@@ -68,6 +68,7 @@ class Inodes {
     Attributes attributes;
     bool current = false;
     Instant changedAt = 0;  // of the inode
+    bool estimated = false;  // see Node::estimated; never current
   };
   Taken take(Inode& inode, const Node& node, Instant askedAt);
   // All that is lent of a page, before the kernel asks for it: most of what it costs to meet an
@@ -144,6 +145,7 @@ class Inodes {
   std::vector<InodePtr> unreported();
   ReportOp unreported(InodeId id);
   void tellWrites(InodeId id);
+  void tellGrowth(Inode& inode);
 
  private:
   static constexpr size_t kShards = 64;
@@ -174,6 +176,7 @@ class Inodes {
   void restSome(Shard& shard);
   bool rest(Shard& shard, const InodePtr& inode);
   void adopt(Inode& inode, const Node& node);  // its mutex held
+  static Taken adoptEstimate(Inode& inode, const Node& node);  // its mutex held
   InodePtr findToChange(InodeId id);
   void leaveTable(InodeId id);
   void recallNames(InodeId directory, const std::string& name, Stale& stale);

@@ -14,14 +14,21 @@ namespace {
 // for.
 constexpr uint32_t kReportsPerQuestion = 3;
 
+// Each holds a request slot for as long as an OST hangs.
+constexpr uint32_t kCutsMax = 128;
+
 }  // namespace
 
 void FileIo::attributes(InodePtr inode, Answer<Inodes::Taken> answer) {
-  askAttributes(inode, kReportsPerQuestion, std::move(answer));
+  askAttributes(inode, false, kReportsPerQuestion, std::move(answer));
+}
+
+void FileIo::attributesOrEstimate(InodePtr inode, Answer<Inodes::Taken> answer) {
+  askAttributes(inode, true, kReportsPerQuestion, std::move(answer));
 }
 
 void FileIo::attributesForStat(InodePtr inode, Answer<Inodes::Taken> answer) {
-  attributes(inode, [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
+  attributesOrEstimate(inode, [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
     if (!isGone(taken.errnoOrZero())) return answer(std::move(taken));
     Inodes::Taken last;
     {
@@ -38,7 +45,7 @@ void FileIo::attributesForStat(InodePtr inode, Answer<Inodes::Taken> answer) {
 
 // What others have overtaken is reported first: with that the MDS knows that it has to ask the
 // objects.
-void FileIo::askAttributes(const InodePtr& inode, uint32_t reportsLeft,
+void FileIo::askAttributes(const InodePtr& inode, bool mayEstimate, uint32_t reportsLeft,
                            Answer<Inodes::Taken> answer) {
   bool overtaken;
   {
@@ -50,14 +57,17 @@ void FileIo::askAttributes(const InodePtr& inode, uint32_t reportsLeft,
       return answer(taken);
     }
   }
-  if (overtaken) {
+  // The report could be queued behind an fsync or a flush.
+  if (overtaken && mayEstimate && needsDownOst(*inode)) {
+    reportsLeft = 0;
+  } else if (overtaken) {
     return report(inode, [=, this, answer = std::move(answer)](Status reported) {
       if (!reported) return answer(reported.error());
-      askAttributes(inode, reportsLeft - 1, answer);
+      askAttributes(inode, mayEstimate, reportsLeft - 1, answer);
     });
   }
   auto askedAt = inodes_.now();
-  mds_.getattr(inode->id, [=, this, answer = std::move(answer)](Result<Node> node) {
+  auto replied = [=, this, answer = std::move(answer)](Result<Node> node) {
     if (!node) return answer(node.error());
     auto taken = inodes_.take(*inode, *node, askedAt);
     bool again;
@@ -65,33 +75,39 @@ void FileIo::askAttributes(const InodePtr& inode, uint32_t reportsLeft,
       std::lock_guard lock(inode->mutex);
       again = reportsLeft != 0 && inode->overtaken();
     }
-    if (again) return askAttributes(inode, reportsLeft, answer);
+    if (again) return askAttributes(inode, mayEstimate, reportsLeft, answer);
     answer(taken);
-  });
+  };
+  if (mayEstimate) return mds_.getattrOrEstimate(inode->id, std::move(replied));
+  mds_.getattr(inode->id, std::move(replied));
 }
 
 // The answer to a change cannot say how long the file is when others have set something since some
 // of what was written here was sent.
 Answer<Inodes::Taken> FileIo::withSize(const InodePtr& inode, Answer<Inodes::Taken> answer) {
   return [=, this](Result<Inodes::Taken> taken) {
-    if (!taken || taken->current) return answer(std::move(taken));
-    attributes(inode, [=](Result<Inodes::Taken> newest) { answer(newest ? newest : taken); });
+    if (!taken || taken->current || taken->estimated) return answer(std::move(taken));
+    attributesOrEstimate(inode,
+                         [=](Result<Inodes::Taken> newest) { answer(newest ? newest : taken); });
   };
 }
 
 void FileIo::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
-                           Answer<Inodes::Taken> answer) {
+                           Answer<Inodes::Taken> answer, std::function<bool()> isUnwanted) {
   answer = withSize(inode, std::move(answer));
   if ((op.mask & (kSetSizeOrMtime | kSetFlags)) == 0)
     return setAttributesNow(inode, std::move(identity), op, std::move(answer));
-  answer = orAgain(answer, [=, this] { setAttributes(inode, identity, op, answer); });
+  answer = orAgain(answer, [=, this] { setAttributes(inode, identity, op, answer, isUnwanted); });
   // Alone on the inode: no write across a new size or new flags, and no report under way.
-  inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
+  exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
     auto set = [=, this](Result<Inodes::Taken> taken) {
       if (!taken) return answer(taken.error());
       inode->syncs->exclusive([=, this](Pass syncPass) {
         auto finish = [answer, pass, syncPass](Result<Inodes::Taken> set) { answer(set); };
-        writeBack_.flush(inode, [=, this] { setAttributesNow(inode, identity, op, finish); });
+        writeBack_.flush(inode, [=, this] {
+          if (isUnwanted && isUnwanted()) return finish(Errno(EINTR));
+          setAttributesNow(inode, identity, op, finish);
+        });
       });
     };
     if (op.mask & kSetSize) return attributes(inode, set);
@@ -102,9 +118,14 @@ void FileIo::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
 void FileIo::setAttributesNow(const InodePtr& inode, const Identity& identity, SetAttrOp op,
                               Answer<Inodes::Taken> answer) {
   if (op.mask & (kSetSize | kGrowSize)) cutIfNeeded(*inode, op);
+  const bool cuts = (op.mask & kCutObjects) != 0;
+  if (cuts && (op.mask & kSetSize) && (cuts_ >= kCutsMax || needsDownOst(*inode)))
+    return answer(Errno(EHOSTDOWN));
+  cuts_ += cuts;
   mds_.execute(
       identity, op,
       [=, this, askedAt = inodes_.now(), answer = std::move(answer)](Result<Outcome> outcome) {
+        cuts_ -= cuts;
         if (!outcome) {
           std::lock_guard lock(inode->mutex);
           inode->cutUnknown |= (op.mask & kCutObjects) != 0;

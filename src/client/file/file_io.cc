@@ -33,6 +33,23 @@ bool isOf(const Layout* layout, const ObjectId& object) {
 
 }  // namespace
 
+bool FileIo::needsDownOst(Inode& inode) const {
+  std::unique_lock lock(inode.mutex);
+  const auto layout = inode.layout;
+  lock.unlock();
+  auto isDown = [&](ChainId chain) { return data_.isDown(inode.id.birthMdt(), chain); };
+  return layout && std::ranges::any_of(layout->components, [&](const Component& component) {
+           return std::ranges::any_of(component.chains, isDown);
+         });
+}
+
+void FileIo::exclusively(const InodePtr& inode, OrderedAccess::Operation operation) {
+  inode->writes.afterWriteBacks(PendingWrites::Stage::kStored,
+                                [inode, operation = std::move(operation)]() mutable {
+                                  inode->access->exclusive(std::move(operation));
+                                });
+}
+
 // ---- reading ----
 
 void FileIo::read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
@@ -116,6 +133,16 @@ std::vector<ReadPiece> FileIo::planRead(const InodePtr& inode, const Layout& lay
 
 void FileIo::write(InodePtr inode, uint64_t offset, std::span<const std::byte> data, Writer writer,
                    Answer<size_t> answer, TransferPtr transfer) {
+  bool grows;
+  {
+    std::lock_guard lock(inode->mutex);
+    grows = !inode->known || offset + data.size() > inode->present().sizeBytes;
+  }
+  answer = [=, this, onStored = std::exchange(writer.onStored, nullptr),
+            answer = std::move(answer)](Result<size_t> written) {
+    if (onStored) onStored(written);
+    tellOthers(inode, written, written && grows ? offset + *written : 0, answer);
+  };
   auto write = [=, this, answer = std::move(answer)](Pass pass) mutable {
     writeNow(inode, offset, data, writer, {std::move(pass), {}}, std::move(answer), transfer);
   };
@@ -132,30 +159,16 @@ void FileIo::fill(InodePtr inode, Answer<bool> answer) {
   });
 }
 
-// Without access to the inode: to forget its pages, others may have to wait for what this client
-// does with it.
-template <typename T>
-void FileIo::answerTold(const InodePtr& inode, T result, const Answer<T>& answer) {
-  Instant since;
-  {
-    std::lock_guard lock(inode->mutex);
-    since = inode->tellsWritesSince;
-  }
-  if (since == 0) return answer(result);
-  mds_.wrote(inode->id, [inode, since, result, answer](Result<bool> goOn) {
-    if (!goOn) return answer(goOn.error());
-    {
-      std::lock_guard lock(inode->mutex);
-      // The MDS may have asked anew while this was on its way.
-      if (!*goOn && inode->tellsWritesSince == since) inode->tellsWritesSince = 0;
-    }
-    answer(result);
-  });
-}
-
 // The turn first: the wait for another client's should not hold up what this one reads and writes.
 void FileIo::append(InodePtr inode, std::span<const std::byte> data, Writer writer,
                     Answer<Appended> answer, TransferPtr transfer) {
+  answer = [=, this, onStored = std::exchange(writer.onStored, nullptr),
+            answer = std::move(answer)](Result<Appended> appended) {
+    const auto written = appended ? Result<size_t>(appended->bytes) : appended.error();
+    if (onStored) onStored(written);
+    tellOthers(inode, written, appended ? appended->offsetBytes + appended->bytes : 0,
+               [=](Result<size_t> told) { answer(told ? appended : told.error()); });
+  };
   appendTurns_.take(
       inode->id, [=, this, answer = std::move(answer)](Result<AppendTurns::TurnPtr> turn) mutable {
         if (!turn) return answer(turn.error());
@@ -223,7 +236,7 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
     auto written = [=, this, answer = std::move(answer),
                     hold = std::move(hold)](Status status) mutable {
       if (!status) return answer(status.error());
-      if (onMdt == data.size()) return answerTold(inode, onMdt, answer);
+      if (onMdt == data.size()) return answer(onMdt);
       writeNow(
           inode, offset + onMdt, data.subspan(onMdt), writer, std::move(hold),
           [=](Result<size_t> rest) { answer(onMdt + (rest ? *rest : 0)); }, transfer);
@@ -281,17 +294,14 @@ void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answ
       inode->strayBytes |= sent.end > inode->present().sizeBytes;
       inode->noteFailedChange();
       lock.unlock();
-      if (verifiers.error() != Errno(EINTR)) return answer(verifiers.error());
-      // Of a killed caller: it may have happened, and others keep pages from before.
-      return answerTold<Done>(inode, {}, [answer](Status) { answer(Errno(EINTR)); });
+      return answer(verifiers.error());
     }
     bool privileged = wrote(inode, sent, *verifiers);
-    if (!privileged) return answerTold(inode, size_t{sent.end - sent.offset}, answer);
+    if (!privileged) return answer(size_t{sent.end - sent.offset});
     report(inode, [this, inode, answer, bytes = sent.end - sent.offset](Status reported) {
       if (!reported) return answer(reported.error());
       // A write makes the kernel ask for new times and size, but not for a new mode.
-      forgetMode_(inode->id,
-                  [this, inode, answer, bytes] { answerTold(inode, size_t{bytes}, answer); });
+      forgetMode_(inode->id, [answer, bytes] { answer(size_t{bytes}); });
     });
   };
   data_.write(std::move(pieces), std::move(done), unwantedOf(transfer), std::move(misplaced));
@@ -374,7 +384,7 @@ bool FileIo::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers
 
 void FileIo::punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
   answer = orAgain(answer, [=, this] { punch(inode, range, extend, answer); });
-  inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
+  exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
     attributes(inode, [=, this](Result<Inodes::Taken> taken) {
       if (!taken) return answer(taken.error());
       auto finish = [answer, pass](Status status) { answer(status); };
@@ -430,7 +440,7 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
     }
     if (!verifiers) return answer(verifiers.error());
     noteModified(inode);
-    answerTold(inode, Done{}, answer);
+    tellPages(inode, answer);
   };
   if (extents.empty()) return punched(Verifiers{});
   data_.punch(std::move(extents), punched);

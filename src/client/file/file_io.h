@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <span>
 
+#include "client/base/alarms.h"
 #include "client/base/outstanding.h"
 #include "client/cache/coherence.h"
 #include "client/cache/inodes.h"
@@ -29,17 +30,20 @@ class FileIo {
   using ForgetMode = std::function<void(InodeId, std::function<void()>)>;
 
   FileIo(MdsClient& mds, DataClient& data, Inodes& inodes, Coherence& coherence,
-         AppendTurns& appendTurns, Outstanding& recalls, ForgetMode forgetMode)
+         AppendTurns& appendTurns, Outstanding& recalls, Alarms& alarms, ForgetMode forgetMode)
       : mds_(mds),
         data_(data),
         inodes_(inodes),
         coherence_(coherence),
         appendTurns_(appendTurns),
         recalls_(recalls),
+        alarms_(alarms),
         forgetMode_(std::move(forgetMode)) {}
 
   // Present attributes; the answer comes at once if this client may rely on what it knows.
   void attributes(InodePtr inode, Answer<Inodes::Taken> answer);
+  // The same without waiting for an OST that is down: the result may be `estimated`.
+  void attributesOrEstimate(InodePtr inode, Answer<Inodes::Taken> answer);
   // The same; and if the MDS has it no more, how it was, without links: a working directory that
   // was removed, and descriptors of O_PATH, are not open to the MDS.
   void attributesForStat(InodePtr inode, Answer<Inodes::Taken> answer);
@@ -50,6 +54,9 @@ class FileIo {
     return inode->isLent() && coherence_.mayCache();
   }
 
+  // An OST that may hold part of the file is down.
+  bool needsDownOst(Inode& inode) const;
+
   // `into` and `data` must stay valid until the answer; or they are of `transfer`. Fewer bytes than
   // asked for: the end of the file.
   void read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
@@ -58,6 +65,8 @@ class FileIo {
     bool killPrivileges = false;  // without CAP_FSETID: set-user-ID and set-group-ID bits go first
     bool ignoresQuotas = false;   // CAP_SYS_RESOURCE; else EDQUOT where there is no room
     bool mayBeHeldBack = false;   // while no other client uses the file, see WriteBack
+    // Runs once before the answer, which may also wait for other clients.
+    Answer<size_t> onStored = {};
   };
   void write(InodePtr inode, uint64_t offset, std::span<const std::byte> data, Writer writer,
              Answer<size_t> answer, TransferPtr transfer = {});
@@ -77,8 +86,10 @@ class FileIo {
   enum class Direction { kRead, kWrite };
   void withdraw(const InodePtr& inode, Transfer& transfer, Direction direction);
 
-  // Any change of attributes; with kSetSize the MDS has the objects cut first.
-  void setAttributes(InodePtr inode, Identity identity, SetAttrOp op, Answer<Inodes::Taken> answer);
+  // Any change of attributes; with kSetSize the MDS has the objects cut first. EHOSTDOWN: that has
+  // to wait for an OST, and nothing was sent. EINTR: it was unwanted when its turn came.
+  void setAttributes(InodePtr inode, Identity identity, SetAttrOp op, Answer<Inodes::Taken> answer,
+                     std::function<bool()> isUnwanted = nullptr);
   // The range reads as zeros afterwards. Beyond the size nothing happens, unless `extend`, which
   // comes first: EFBIG changes nothing.
   void punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer);
@@ -97,6 +108,8 @@ class FileIo {
   // so that they do not add up while there is no MDS.
   void reportInPassing(const InodePtr& inode);
   void reportUrgently(InodePtr inode, Answer<Done> answer);
+  // Runs `done` after an urgent report, or without it if buffered writes are stuck.
+  void reportForRecall(const InodePtr& inode, std::function<void()> done);
   // What the MDS says to a writer of how much more he may write. The inode's mutex held.
   void noteRoom(Inode& inode, uint64_t room, uint64_t reported = 0) {
     rooms_.told(inode.taken, QuotaRooms::ownersOf(inode.attributes), reported, room);
@@ -138,7 +151,10 @@ class FileIo {
       answer(std::move(result));
     };
   }
-  void askAttributes(const InodePtr& inode, uint32_t reportsLeft, Answer<Inodes::Taken> answer);
+  // Alone on the inode, after the write-backs of mapped pages that have begun.
+  void exclusively(const InodePtr& inode, OrderedAccess::Operation operation);
+  void askAttributes(const InodePtr& inode, bool mayEstimate, uint32_t reportsLeft,
+                     Answer<Inodes::Taken> answer);
   struct Read {
     InodePtr inode;
     uint64_t offset;
@@ -191,8 +207,12 @@ class FileIo {
                         Answer<Inodes::Taken> answer);
   void cutIfNeeded(Inode& inode, SetAttrOp& op);
   // What was changed is not kept by anybody any more when it is answered.
-  template <typename T>
-  void answerTold(const InodePtr& inode, T result, const Answer<T>& answer);
+  void tellPages(const InodePtr& inode, Answer<Done> answer);
+  void tellGrowth(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer);
+  // After a write. `grownBytes`: where it ends if it may have extended the file, else 0.
+  void tellOthers(const InodePtr& inode, Result<size_t> written, uint64_t grownBytes,
+                  Answer<size_t> answer);
+  void closeNow(const InodePtr& inode, bool writing);
   void whenCutIsKnown(const InodePtr& inode, Answer<Done> next);
   void punchNow(const InodePtr& inode, FileRange range, Answer<Done> answer);
   void punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer);
@@ -220,6 +240,8 @@ class FileIo {
   Coherence& coherence_;
   AppendTurns& appendTurns_;
   Outstanding& recalls_;
+  Alarms& alarms_;
+  std::atomic<uint32_t> cuts_{0};  // truncations in flight that need OSTs
   std::atomic<uint32_t> removals_{0};  // under way
   QuotaRooms rooms_;
   WriteBack writeBack_{data_};

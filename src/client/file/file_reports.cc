@@ -12,6 +12,22 @@ namespace trainfs::client {
 
 namespace {
 
+// How long other files and other clients wait for the OSTs of a file that has to be reported.
+constexpr std::chrono::milliseconds kFlushTimeout{500};
+
+// Runs `function` at the first call of any copy.
+std::function<void()> onlyOnce(std::function<void()> function) {
+  struct State {
+    std::atomic_flag called;
+    std::function<void()> function;
+  };
+  auto state = std::make_shared<State>();
+  state->function = std::move(function);
+  return [state] {
+    if (!state->called.test_and_set()) std::exchange(state->function, nullptr)();
+  };
+}
+
 Status takeLosses(Inode& inode, const Losses::Mark& mark) {
   std::lock_guard lock(inode.mutex);
   return inode.losses.take(mark);
@@ -106,13 +122,17 @@ void FileIo::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
   };
   auto others = inodes_.unreported();
   std::erase_if(others, [&, owners = ownersOf(*inode)](const InodePtr& other) {
-    return other == inode || ownersOf(*other) != owners;
+    return other == inode || ownersOf(*other) != owners || needsDownOst(*other);
   });
   auto left = std::make_shared<std::atomic<size_t>>(others.size() + 1);
   auto next = [=, this, answer = std::move(answer)](Status) {
     if (--*left == 0) reportWithUse(inode, true, answer);
   };
-  for (auto& other : others) reportWithUse(other, false, next);
+  for (auto& other : others) {
+    auto once = onlyOnce([next] { next(Done{}); });
+    alarms_.after(2 * kFlushTimeout, once);
+    reportWithUse(other, false, [once](Status) { once(); });
+  }
   next(Done{});
 }
 
@@ -131,9 +151,24 @@ void FileIo::reportUrgently(InodePtr inode, Answer<Done> answer) {
   sendReport(inode, true, {}, MdsClient::Urgency::kUrgent, std::move(answer));
 }
 
+// The file stays marked as being written, so the MDS asks this client before others use its data.
+void FileIo::reportForRecall(const InodePtr& inode, std::function<void()> done) {
+  if (!writeBack_.isEmpty()) {
+    done = onlyOnce(std::move(done));
+    alarms_.after(kFlushTimeout, [inode, done] {
+      std::unique_lock lock(inode->mutex);
+      const bool stuck = !inode->held.empty();
+      lock.unlock();
+      if (stuck) done();
+    });
+  }
+  reportUrgently(inode, [done = std::move(done)](Status) { done(); });
+}
+
 void FileIo::exclusivelyReported(InodePtr inode, std::function<void(Status, Pass)> next) {
-  inode->access->exclusive(
-      [=, this](Pass pass) { report(inode, [next, pass](Status status) { next(status, pass); }); });
+  exclusively(inode, [=, this](Pass pass) {
+    report(inode, [next, pass](Status status) { next(status, pass); });
+  });
 }
 
 // What a sync has to cover. mutex held.
@@ -168,7 +203,9 @@ void FileIo::noteSynced(Inode& inode, const UnsyncedObjects& objects,
 }
 
 void FileIo::sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer) {
-  writeBack_.flush(inode, [=, this] { syncInTurn(inode, mark, answer); });
+  inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible, [=, this] {
+    writeBack_.flush(inode, [=, this] { syncInTurn(inode, mark, answer); });
+  });
 }
 
 void FileIo::syncInTurn(const InodePtr& inode, Losses::Mark mark, Answer<Done> answer) {
@@ -240,15 +277,17 @@ void FileIo::open(InodePtr inode, bool writing, Answer<Done> answer) {
 void FileIo::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer) {
   answer = orAgain(answer, [=, this] { openInTurn(inode, writing, answer); });
   auto tell = [=, this](Pass pass) {
+    OpenFile file{inode->id, writing};
     {
       std::unique_lock lock(inode->mutex);
+      file.executing = !writing && inode->executors != 0;
       if (writing && inode->marked && inode->isLent() && coherence_.mayCache()) {
         lock.unlock();
         return answer(Done{});
       }
     }
     auto askedAt = inodes_.now();
-    mds_.open(inode->id, writing, [=, this, pass = pass](Result<Node> node) {
+    mds_.open(file, [=, this, pass = pass](Result<Node> node) {
       if (node.errnoOrZero() == EINPROGRESS) return answer(node.error());  // nobody was told
       {
         std::lock_guard lock(inode->mutex);
@@ -257,6 +296,7 @@ void FileIo::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer
       }
       if (!node) return answer(node.error());
       inodes_.take(*inode, *node, askedAt);
+      if (writing && node->shared) inodes_.tellGrowth(*inode);
       std::unique_lock lock(inode->mutex);
       inode->marked |= writing;
       if (writing) noteRoom(*inode, node->room);
@@ -273,14 +313,26 @@ void FileIo::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer
 }
 
 void FileIo::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {
-  writeBack_.flush(inode, [=, this, answer = std::move(answer)] {
+  auto flushed = [=, this, answer = std::move(answer)] {
     auto whole = takeLosses(*inode, mark);
-    if (!whole || !writing || isAlone(inode)) return answer(whole);
+    std::unique_lock lock(inode->mutex);
+    const bool watched = inode->watched;
+    lock.unlock();
+    if (!whole || !writing || (isAlone(inode) && !watched)) return answer(whole);
     report(inode, answer);
-  });
+  };
+  inode->writes.afterWriteBacks(PendingWrites::Stage::kVisible,
+                                [=, this] { writeBack_.flush(inode, flushed); });
 }
 
+// The last report has to cover the write-backs that were answered early.
 void FileIo::close(InodePtr inode, bool writing) {
+  if (!writing) return closeNow(inode, false);
+  inode->writes.afterWriteBacks(PendingWrites::Stage::kStored,
+                                [=, this] { closeNow(inode, true); });
+}
+
+void FileIo::closeNow(const InodePtr& inode, bool writing) {
   auto left = inodes_.dropHandle(inode, writing);
   auto report = [=, this] {
     inode->access->exclusive([=, this](Pass pass) { reportLast(inode, std::move(pass)); });
@@ -406,6 +458,8 @@ void FileIo::releaseIfClosed(const InodePtr& inode, Pass pass) {
     std::lock_guard lock(inode->mutex);
     if (inode->handles != 0 || !(inode->toldOpen || inode->orphan)) return;
     inode->toldOpen = inode->toldWriting = inode->marked = inode->orphan = false;
+    inode->watched = false;
+    inode->tellsGrowthSince = 0;
     inode->releasing = true;
     rooms_.drop(inode->taken);
   }

@@ -87,7 +87,10 @@ class KjMdsClient final : public MdsClient {
   }
 
   void getattr(InodeId inode, Answer<Node> answer) override {
-    getattr(inode, std::move(answer), 0);
+    getattr(inode, false, std::move(answer), 0);
+  }
+  void getattrOrEstimate(InodeId inode, Answer<Node> answer) override {
+    getattr(inode, true, std::move(answer), 0);
   }
   void getattrToFill(InodeId inode, Answer<Node> answer) override {
     ask<Node>(
@@ -110,16 +113,33 @@ class KjMdsClient final : public MdsClient {
         kOther, inode.birthMdt(), about(inode, &rpc::Session::Client::wroteRequest),
         [](auto& response) { return response.getGoOn(); }, std::move(answer), /*waits=*/true);
   }
-  void open(InodeId inode, bool writing, Answer<Node> answer) override {
-    askNode(
-        kOpen, inode.birthMdt(),
-        [inode, writing](rpc::Session::Client& session) {
-          auto request = session.openRequest();
+  void grew(InodeId inode, uint64_t sizeBytes, Answer<bool> answer) override {
+    ask<bool>(
+        kOther, inode.birthMdt(),
+        [=](rpc::Session::Client& session) {
+          auto request = session.grewRequest();
           request.setInode(inode.value);
-          request.setWriting(writing);
+          request.setSizeBytes(sizeBytes);
           return request.send();
         },
-        std::move(answer), writing ? std::vector{inode} : std::vector<InodeId>());
+        [](auto& response) { return response.getGoOn(); }, std::move(answer), /*waits=*/true);
+  }
+  void open(OpenFile file, Answer<Node> answer) override {
+    ask<Node>(
+        kOpen, file.inode.birthMdt(),
+        [file](rpc::Session::Client& session) {
+          auto request = session.openRequest();
+          request.setInode(file.inode.value);
+          request.setWriting(file.writing);
+          request.setExecuting(file.executing);
+          return request.send();
+        },
+        [](auto& response) {
+          auto node = decodeNode(response.getNode());
+          node.shared = response.getShared();
+          return node;
+        },
+        std::move(answer), false, file.writing ? std::vector{file.inode} : std::vector<InodeId>());
   }
   void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) override {
     askNode(
@@ -262,7 +282,7 @@ class KjMdsClient final : public MdsClient {
       if (!found || !found->node || !found->node->elsewhere) return answer(std::move(found));
       auto inode = found->node->attributes.inode;
       if (inode == gone) return answer(LookedUp{});
-      getattr(inode, [=, this, found = *found](Result<Node> node) mutable {
+      getattrOrEstimate(inode, [=, this, found = *found](Result<Node> node) mutable {
         if (isGone(node.errnoOrZero())) return lookup(parent, name, answer, misled, inode);
         if (!node) return answer(node.error());
         found.foreignFile = found.keepName && !mayKeepNameOf(*node);
@@ -316,14 +336,15 @@ class KjMdsClient final : public MdsClient {
 
   // ---- inodes ----
 
-  void getattr(InodeId inode, Answer<Node> answer, int misled) {
-    getattrAt(inode.birthMdt(), inode, [=, this, answer = std::move(answer)](Result<Node> node) {
+  void getattr(InodeId inode, bool mayEstimate, Answer<Node> answer, int misled) {
+    auto whole = [=, this, answer = std::move(answer)](Result<Node> node) {
       if (!node || !S_ISDIR(node->attributes.mode)) return answer(std::move(node));
       striped_.learn(*node);
       auto mdts = striping::mdtsOf(node->stripes, inode);
       std::erase(mdts, inode.birthMdt());
       addParts(*std::move(node), std::move(mdts), answer, misled);
-    });
+    };
+    getattrAt(inode.birthMdt(), inode, mayEstimate, std::move(whole));
   }
 
   // Of a directory: what the MDTs say that have names of it besides its own.
@@ -337,7 +358,7 @@ class KjMdsClient final : public MdsClient {
     auto parts = std::make_shared<Parts>(Parts{std::move(node), mdts.size()});
     auto inode = parts->node.attributes.inode;
     for (auto mdt : mdts)
-      getattrAt(mdt, inode, [=, this](Result<Node> part) {
+      getattrAt(mdt, inode, false, [=, this](Result<Node> part) {
         if (part)
           addPart(parts->node, *part);
         else
@@ -345,14 +366,22 @@ class KjMdsClient final : public MdsClient {
         if (--parts->missing != 0) return;
         // Its names have gone to others meanwhile.
         if (parts->error == ESTALE && misled < kMisledMax)
-          return getattr(inode, answer, misled + 1);
+          return getattr(inode, false, answer, misled + 1);
         if (parts->error != 0) return answer(Errno(parts->error));
         answer(parts->node);
       });
   }
 
-  void getattrAt(uint16_t mdt, InodeId inode, Answer<Node> answer) {
-    askNode(kGetattr, mdt, about(inode, &rpc::Session::Client::getattrRequest), std::move(answer));
+  void getattrAt(uint16_t mdt, InodeId inode, bool mayEstimate, Answer<Node> answer) {
+    askNode(
+        kGetattr, mdt,
+        [=](rpc::Session::Client& session) {
+          auto request = session.getattrRequest();
+          request.setInode(inode.value);
+          request.setMayEstimate(mayEstimate);
+          return request.send();
+        },
+        std::move(answer));
   }
 
   // Who owns a file the kernel hears when it looks the name up, and nobody has it do so: the MDT
@@ -362,7 +391,7 @@ class KjMdsClient final : public MdsClient {
   // What another MDT has, that one is asked about.
   void completeNode(std::optional<Node> node, std::function<void(std::optional<Node>)> next) {
     if (!node || !node->elsewhere) return next(std::move(node));
-    getattr(node->attributes.inode, [next = std::move(next)](Result<Node> told) {
+    getattrOrEstimate(node->attributes.inode, [next = std::move(next)](Result<Node> told) {
       next(told ? std::optional(*std::move(told)) : std::nullopt);
     });
   }
@@ -394,12 +423,10 @@ class KjMdsClient final : public MdsClient {
     put(mdt, std::move(call));
   }
   template <typename Ask>
-  void askNode(MdsCallKind kind, uint16_t mdt, Ask question, Answer<Node> answer,
-               std::vector<InodeId> touched = {}) {
+  void askNode(MdsCallKind kind, uint16_t mdt, Ask question, Answer<Node> answer) {
     ask<Node>(
         kind, mdt, std::move(question),
-        [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer), false,
-        std::move(touched));
+        [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer));
   }
 
   void noteEnded() {

@@ -55,6 +55,8 @@ struct Node {
   // Directories: which MDTs have its names, if not its own all; and the seed of nameHash().
   DirectoryStripes stripes = {};
   uint64_t hashSeed = 0;
+  bool estimated = false;  // the size depends on an OST that is down: see mds.capnp
+  bool shared = false;     // in answers to open: other clients have the file open
 };
 
 // Whether that is what the MDS answers of an inode that is there no more, or only for others.
@@ -96,6 +98,7 @@ struct FsStats {
 struct OpenFile {
   InodeId inode;
   bool writing = false;
+  bool executing = false;
 };
 
 // ---- mutations: what Session.execute carries (the others: protocol/changes.h) ----
@@ -169,6 +172,13 @@ class MdsEvents {
   virtual void recalled(const std::vector<Recall>& recalls, Forgotten done) = 0;
   // Others keep pages of a file that is written here: MdsClient::wrote is to be called from now on.
   virtual void tellWrites(InodeId inode) = 0;
+  // Another client has extended a file that is open here. `done` may be called from any thread,
+  // once, when mappings reach that far: with whether any handle can be mapped.
+  virtual void grown(InodeId inode, uint64_t sizeBytes, std::function<void(bool)> done) {
+    done(false);
+  }
+  // How the file is open at this moment.
+  virtual OpenFile uses(InodeId inode) { return {inode}; }
   // What was written of the file here, and not reported. At once.
   virtual ReportOp written(InodeId inode) = 0;
   // The OSTs are to have all of that. `done` may be called from any thread, once, when they do.
@@ -245,12 +255,19 @@ class MdsClient {
 
   virtual void lookup(InodeId parent, std::string name, Answer<LookedUp> answer) = 0;
   virtual void getattr(InodeId inode, Answer<Node> answer) = 0;
+  // The same without waiting for an OST that is down: the node may be `estimated`.
+  virtual void getattrOrEstimate(InodeId inode, Answer<Node> answer) {
+    getattr(inode, std::move(answer));
+  }
   // The same before the kernel reads pages that it keeps, although others may write the file.
   // Without Node::mayFill it must forget them at once.
   virtual void getattrToFill(InodeId inode, Answer<Node> answer) = 0;
   // Something was written: answers when nobody keeps pages from before. False: need not be called
   // any more, until MdsEvents::tellWrites.
   virtual void wrote(InodeId inode, Answer<bool> answer) = 0;
+  // A write has extended the file: answers when the other clients that have it open know. False:
+  // need not be called any more, until MdsEvents::written.
+  virtual void grew(InodeId inode, uint64_t sizeBytes, Answer<bool> answer) = 0;
   virtual void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
                        Answer<DirPage> answer) = 0;
   virtual void readlink(InodeId inode, Answer<std::string> answer) = 0;
@@ -262,7 +279,7 @@ class MdsClient {
   virtual void names(InodeId inode, InodeId root, NameCursor after, Answer<NamesPage> answer) = 0;
   // Within the quota of `project`, or of the whole file system if that is 0.
   virtual void statfs(uint32_t project, Answer<FsStats> answer) = 0;
-  virtual void open(InodeId inode, bool writing, Answer<Node> answer) = 0;
+  virtual void open(OpenFile file, Answer<Node> answer) = 0;
   virtual void release(InodeId inode, Answer<Done> answer) = 0;
   virtual void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) = 0;
 

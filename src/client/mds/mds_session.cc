@@ -16,6 +16,8 @@ namespace {
 
 constexpr auto kRetryDelayMin = 50 * kj::MILLISECONDS;
 constexpr auto kRetryDelayMax = 1 * kj::SECONDS;
+// However many requests the MDS has refused, it gets about 500 of them again per second.
+constexpr auto kRetrySpacing = 2 * kj::MILLISECONDS;
 // Where an MDT has several servers: how long requests go without any reply before a renewal.
 constexpr auto kSilenceMax = 1 * kj::SECONDS;
 constexpr size_t kLingeringMax = 4'096;
@@ -69,6 +71,22 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
   }
   kj::Promise<void> tellWrites(TellWritesContext context) override {
     session_.events_.tellWrites(InodeId{context.getParams().getInode()});
+    return kj::READY_NOW;
+  }
+  kj::Promise<void> grown(GrownContext context) override {
+    auto params = context.getParams();
+    auto paf = kj::newPromiseAndFulfiller<bool>();
+    auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<bool>>>(kj::mv(paf.fulfiller));
+    auto done = [&inbox = session_.inbox_, fulfiller = std::move(fulfiller)](bool wanted) mutable {
+      inbox.post([fulfiller = std::move(fulfiller), wanted] { (*fulfiller)->fulfill(bool{wanted}); });
+    };
+    session_.events_.grown(InodeId{params.getInode()}, params.getSizeBytes(), std::move(done));
+    context.getResults().setWanted(co_await paf.promise);
+  }
+  kj::Promise<void> uses(UsesContext context) override {
+    const auto open = session_.events_.uses(InodeId{context.getParams().getInode()});
+    context.getResults().setWriting(open.writing);
+    context.getResults().setExecuting(open.executing);
     return kj::READY_NOW;
   }
   kj::Promise<void> mapChanged(MapChangedContext context) override {
@@ -344,7 +362,8 @@ void MdsSession::submit(std::unique_ptr<MdsCall> call) {
 kj::Promise<void> MdsSession::run(std::unique_ptr<MdsCall> call) {
   mutations_ += call->mutation;
   try {
-    bool turn = call->touched.empty() || co_await comesToItsTurn(*call);
+    // A recall waits for an urgent report, which a late change cannot undo.
+    bool turn = call->touched.empty() || call->urgent || co_await comesToItsTurn(*call);
     if (turn && (!call->needsSlot() || co_await getsSlot(*call))) co_await attempts(*call);
   } catch (const kj::Exception& exception) {
     reportFailure(exception);
@@ -473,7 +492,7 @@ kj::Promise<void> MdsSession::attempts(MdsCall& call) {
         call.fail(EOPNOTSUPP);
         co_return;
       }
-      if (!disconnected && delay == kRetryDelayMin)
+      if (!disconnected && delay == kRetryDelayMin && refused_ == 0)
         spdlog::warn("MDS request failed, retrying: {}", words(exception));
     }
     // What a `soft` mount bears is silence of the server, not of other clients.
@@ -488,9 +507,25 @@ kj::Promise<void> MdsSession::attempts(MdsCall& call) {
       }
     }
     // Also after a lost connection, which the other end of it may learn of a little later.
-    co_await timer_.afterDelay(disconnected ? kRetryDelayMin : delay);
+    if (disconnected)
+      co_await timer_.afterDelay(kRetryDelayMin);
+    else if (!co_await backOff(call, delay))
+      co_return;
     delay = kj::min(delay * 2, kRetryDelayMax);
   }
+}
+
+// The request may be waiting for an OST that is down. It must not keep a slot from others
+// meanwhile, unless the slot identifies it. False: it has failed.
+kj::Promise<bool> MdsSession::backOff(MdsCall& call, kj::Duration delay) {
+  const bool yields = call.needsSlot() && !call.mutation;
+  if (yields) call.slot = {};
+  {
+    ++refused_;
+    KJ_DEFER(--refused_);
+    co_await timer_.afterDelay(kj::max(delay, refused_ * kRetrySpacing));
+  }
+  co_return !yields || co_await getsSlot(call);
 }
 
 // What failed is sent all the same, if it lingers: few enough do.

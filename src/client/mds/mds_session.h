@@ -64,6 +64,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   kj::Promise<bool> comesToItsTurn(MdsCall& call);
   kj::Promise<bool> getsSlot(MdsCall& call);
   kj::Promise<void> attempts(MdsCall& call);
+  kj::Promise<bool> backOff(MdsCall& call, kj::Duration delay);
   bool mayLinger(const MdsCall& call, bool& lingering);
   void giveUp(MdsCall& call);
   kj::Promise<void> nextConnection();
@@ -98,6 +99,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   uint32_t awaited_ = 0;               // answers that do not wait for other clients
   kj::TimePoint silentSince_ = kj::origin<kj::TimePoint>();  // while some are awaited
   bool watchesSilence_ = false;
+  uint32_t refused_ = 0;  // calls that wait to be sent again
   size_t lingering_ = 0;                       // calls that have failed, and are sent all the same
   kj::Own<kj::PromiseFulfiller<void>> quiet_;  // somebody waits for that
   bool ended_ = false;

@@ -199,6 +199,7 @@ Node decodeNode(rpc::Node::Reader reader) {
             .lease = InodeId{reader.getLease()},
             .room = reader.getRoom(),
             .elsewhere = reader.getElsewhere()};
+  node.estimated = reader.getEstimated();
   KJ_REQUIRE(node.attributes.inode != kNoInode, "the MDS reply has no inode");
   if (reader.hasStripes()) {
     KJ_REQUIRE(reader.getStripes().size() <= kDirectoryStripesMax,
@@ -331,6 +332,7 @@ void encodeOpens(const std::vector<OpenFile>& opens, capnp::List<rpc::OpenFile>:
   for (uint32_t i = 0; i < opens.size(); ++i) {
     builder[i].setInode(opens[i].inode.value);
     builder[i].setWriting(opens[i].writing);
+    builder[i].setExecuting(opens[i].executing);
   }
 }
 

@@ -31,18 +31,50 @@ bool isOpenForWriting(Inode& inode) {
   return inode.writers != 0;
 }
 
+struct AttributeChange {
+  CallPtr call;
+  InodePtr inode;
+  SetAttrOp op;
+  Identity identity;
+  Answer<Inodes::Taken> answer;
+  Alarms::Clock::time_point begunAt = Alarms::Clock::now();
+};
+using AttributeChangePtr = std::shared_ptr<AttributeChange>;
+
+void startChange(const AttributeChangePtr& change);
+
+// A truncation waits here instead of at the MDS, so that it has no effect if its caller is killed.
+void retryWhenOstsAreUp(const AttributeChangePtr& change) {
+  constexpr std::chrono::milliseconds kRetryDelay{100};
+  auto& client = change->call->client();
+  client.alarms().after(kRetryDelay, [change, &client] {
+    if (change->call->hasGivenUp()) return change->answer(Errno(EINTR));
+    if (!client.files().needsDownOst(*change->inode)) return startChange(change);
+    if (client.timesOutAfter(Alarms::Clock::now() - change->begunAt))
+      return change->answer(Errno(EIO));
+    retryWhenOstsAreUp(change);
+  });
+}
+
+void startChange(const AttributeChangePtr& change) {
+  startMutation(change->call, {subjectOf(change->op)}, [change](const Result<InDoubt>& started) {
+    if (!started) return change->answer(started.error());
+    auto replied = [change, inDoubt = *started](const Result<Inodes::Taken>& taken) {
+      if (taken.errnoOrZero() == EHOSTDOWN) return retryWhenOstsAreUp(change);
+      change->answer(taken);
+    };
+    change->call->client().files().setAttributes(change->inode, change->identity, change->op,
+                                                 std::move(replied),
+                                                 [change] { return change->call->hasGivenUp(); });
+  });
+}
+
 void sendAttributes(const CallPtr& call, const InodePtr& inode, const SetAttrOp& op,
                     Answer<Inodes::Taken> answer) {
   // Only a member of the file's group can set the set-group-ID bit.
   bool setsGroupBit = (op.mask & kSetMode) != 0 && (op.mode & S_ISGID) != 0;
   auto identity = setsGroupBit ? call->identityWithGroups() : call->identity();
-  startMutation(call, [&client = call->client(), inode, op, identity,
-                       answer = std::move(answer)](const Result<InDoubt>& started) {
-    if (!started) return answer(started.error());
-    client.files().setAttributes(
-        inode, identity, op,
-        [answer, inDoubt = *started](const Result<Inodes::Taken>& taken) { answer(taken); });
-  });
+  startChange(std::make_shared<AttributeChange>(call, inode, op, identity, std::move(answer)));
 }
 
 // ---- extended attributes ----
@@ -153,9 +185,8 @@ void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
     op.mask = kKillPrivileges;
   }
   auto replied = [call, inode, answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
-    // The upper cache will not get this answer, and may have read the old attributes meanwhile.
-    if (taken && call->hasGivenUp())
-      call->client().upperCache().invalidateAttributes(inode->id, [] {});
+    // The upper cache will not get this answer, and may have read the old state meanwhile.
+    if (taken && call->hasGivenUp()) call->client().upperCache().invalidatePages(inode->id, [] {});
     answer(taken);
   };
   sendAttributes(call, inode, op, std::move(replied));

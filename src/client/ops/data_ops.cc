@@ -7,6 +7,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include "client/file/file_flags.h"
@@ -16,12 +17,39 @@ namespace trainfs::client::ops {
 
 namespace {
 
-void withdrawOnGiveUp(CallContext& call, const InodePtr& inode, const TransferPtr& transfer,
-                      FileIo::Direction direction) {
-  call.onGiveUp([&files = call.client().files(), inode, weak = std::weak_ptr(transfer), direction] {
+std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
+                                 FileIo::Direction direction) {
+  return [&files = client.files(), inode, weak = std::weak_ptr(transfer), direction] {
     if (auto alive = weak.lock()) files.withdraw(inode, *alive, direction);
-  });
+  };
 }
+
+// Ends a write's entry in PendingWrites, also if the write is withdrawn and never answers.
+class PendingWrite {
+ public:
+  PendingWrite(InodePtr inode, FileRange range, bool shields, const Waiter& start)
+      : inode_(std::move(inode)),
+        range_(range),
+        ticket_(inode_->writes.begin(
+            range, shields ? PendingWrites::Source::kShieldedCall : PendingWrites::Source::kCall,
+            start)) {}
+  ~PendingWrite() { end(false); }
+  PendingWrite(const PendingWrite&) = delete;
+  PendingWrite& operator=(const PendingWrite&) = delete;
+
+  void end(bool written) {
+    if (std::exchange(ended_, true)) return;
+    if (!written) inode_->writes.unshield(range_);
+    inode_->writes.stored(ticket_);
+    inode_->writes.visible(ticket_);
+  }
+
+ private:
+  const InodePtr inode_;
+  const FileRange range_;
+  const PendingWrites::Ticket ticket_;
+  bool ended_ = false;
+};
 
 ReadAhead::Reader readerOf(const ReadRequest& request) {
   if ((request.flags & O_DIRECT) != 0) return ReadAhead::Reader::kDirect;
@@ -88,7 +116,8 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
           Answer<ReadAhead::Parts> answer) {
   auto& client = call->client();
   const bool fillsPageCache = request.fillsPageCache;
-  withdrawOnGiveUp(*call, handle.inode, request.transfer, FileIo::Direction::kRead);
+  const FileRange range{request.offsetBytes, request.buffer.size()};
+  call->onGiveUp(withdrawal(client, handle.inode, request.transfer, FileIo::Direction::kRead));
   auto start = [&client, inode = handle.inode, request = std::move(request),
                 answer = std::move(answer)](Result<bool> mustDropPages) mutable {
     if (!mustDropPages) return answer(mustDropPages.error());
@@ -105,8 +134,13 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
     if (reader == ReadAhead::Reader::kCached)
       client.openAhead().read(*inode, request.buffer.size());
   };
-  if (!fillsPageCache) return start(false);
-  client.files().fill(handle.inode, std::move(start));
+  auto prepare = [&client, inode = handle.inode, fillsPageCache, start = std::move(start)]() mutable {
+    if (!fillsPageCache) return start(false);
+    client.files().fill(inode, std::move(start));
+  };
+  const auto inode = handle.inode;
+  if (inode->writes.isIdle()) return prepare();
+  inode->writes.beforeRead(range, fillsPageCache, makeWaiter(std::move(prepare)));
 }
 
 Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& handle,
@@ -123,17 +157,32 @@ Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& han
                               .ignoresQuotas = source.fromMapping || call.identity().uid == 0,
                               .mayBeHeldBack = call.client().writesBack() && !writeThrough},
                    .appends = appends,
-                   .durable = durable};
+                   .durable = durable,
+                   .fromMapping = source.fromMapping};
 }
 
 void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,
            Answer<size_t> answer) {
   auto& client = call->client();
+  const auto inode = handle.inode;
+  if (request.mode.fromMapping)
+    return client.mappedWrites().write(inode, request.offsetBytes, request.data, std::move(answer));
   if (request.mode.durable) answer = afterSync(client, handle, std::move(answer));
-  withdrawOnGiveUp(*call, handle.inode, request.transfer, FileIo::Direction::kWrite);
-  if (request.mode.appends) return append(client, handle.inode, request, std::move(answer));
-  client.files().write(handle.inode, request.offsetBytes, request.data, request.mode.writer,
-                       std::move(answer), request.transfer);
+  const FileRange range{request.offsetBytes, request.data.size()};
+  auto pending = std::make_shared<std::optional<PendingWrite>>();
+  const auto start = makeWaiter([&client, inode, pending, write = request,
+                                 answer = std::move(answer)]() mutable {
+    write.mode.writer.onStored = [pending](Result<size_t> written) { (*pending)->end(written.ok()); };
+    if (write.mode.appends) return append(client, inode, write, std::move(answer));
+    client.files().write(inode, write.offsetBytes, write.data, write.mode.writer, std::move(answer),
+                         write.transfer);
+  });
+  pending->emplace(inode, range, request.shields, start);
+  call->onGiveUp([inode, range,
+                  withdraw = withdrawal(client, inode, request.transfer, FileIo::Direction::kWrite)] {
+    inode->writes.unshield(range);
+    withdraw();
+  });
 }
 
 void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,
@@ -159,10 +208,12 @@ void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Soug
           Answer<uint64_t> answer) {
   auto& client = call->client();
   auto search = [&client, inode, offsetBytes, sought, answer = std::move(answer)] {
-    client.files().seek(inode, offsetBytes, sought, answer);
+    inode->writes.afterWriteBacks(PendingWrites::Stage::kStored, [=, &client] {
+      client.files().seek(inode, offsetBytes, sought, answer);
+    });
   };
   std::unique_lock lock(inode->mutex);
-  const bool hasWriters = inode->writers != 0;
+  const bool hasWriters = inode->writers != 0 && inode->mappable != 0;
   lock.unlock();
   // Dirty pages of a shared mapping may cover what is still a hole on the OSTs.
   if (hasWriters) return client.upperCache().invalidatePages(inode->id, std::move(search));

@@ -35,6 +35,7 @@ struct WriteMode {
   FileIo::Writer writer;
   bool appends = false;
   bool durable = false;
+  bool fromMapping = false;  // the data is copied, and no transfer is needed
 };
 // A step of its own, because a caller whose buffer can change after giveUp() has to copy the data
 // if `writer.mayBeHeldBack` is set.
@@ -46,6 +47,9 @@ struct WriteRequest {
   std::span<const std::byte> data;
   WriteMode mode;
   TransferPtr transfer;
+  // The upper cache may have older pages of the range that a mapping can dirty. It must drop them
+  // after a successful write, before its caller goes on. See PendingWrites.
+  bool shields = false;
 };
 // Answers with the number of bytes written, which may be fewer than requested.
 void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,

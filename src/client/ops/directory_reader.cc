@@ -73,6 +73,16 @@ void DirectoryReader::close() {
 
 void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch> answer) {
   auto self = shared_from_this();  // The answer may drop the caller's reference.
+  auto& abandoned = client_.abandonedChanges();
+  if (abandoned.anyMetadata()) {
+    const Subjects entries{{Subject::Part::kAnyEntry, directory_->id}};
+    if (abandoned.concerns(entries)) {
+      return abandoned.after(entries, [=] {
+        if (call->hasGivenUp()) return answer(Errno(EINTR));
+        self->read(call, position, answer);
+      });
+    }
+  }
   client_.accessTimes().read(directory_, flags_);
   auto next = takePrefetch(position);
   if (!next) return answerOrFetch(position, nullptr, answer);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/ops/entry_change.h"
+#include "striping/layout_text.h"
 
 namespace trainfs::client::ops {
 
@@ -32,31 +33,86 @@ void updateDirectories(Inodes& inodes, const std::vector<InodeId>& directories,
   inodes.takeDirectories(directories, nodes, askedAt);
 }
 
+// The entries that it changes, and their inodes as far as the entry table has them.
+Subjects subjectsOf(Inodes& inodes, const Operation& operation) {
+  using enum Subject::Part;
+  Subjects subjects;
+  auto addEntry = [&](InodeId directory, const std::string& name) {
+    if (name.empty()) return;
+    subjects.push_back({kEntry, directory, name});
+    const auto found = inodes.entries().find({directory, name});
+    if (found && found->target.inode != kNoInode)
+      subjects.push_back({kAttributes, found->target.inode});
+  };
+  std::visit(
+      [&](auto& op) {
+        if constexpr (requires { op.parent; }) addEntry(op.parent, op.name);
+        if constexpr (requires { op.newParent; }) addEntry(op.newParent, op.newName);
+        if constexpr (requires { op.inode; }) subjects.push_back({kAttributes, op.inode});
+      },
+      operation);
+  const auto* xattr = std::get_if<SetXattrOp>(&operation);
+  if (xattr != nullptr && xattr->name == striping::kLayoutXattr) subjects.front().part = kData;
+  return subjects;
+}
+
+// A new entry inherits from its directory, and whether a directory can go depends on its entries.
+Subjects neededFor(const Subjects& changed) {
+  using enum Subject::Part;
+  Subjects needed = changed;
+  for (const auto& subject : changed) {
+    needed.push_back({kAttributes, subject.inode});
+    if (subject.part == kAttributes) needed.push_back({kAnyEntry, subject.inode});
+  }
+  return needed;
+}
+
+// Caches must not answer for what may change at any moment.
+void abandon(Client& client, const Subjects& changed) {
+  client.abandonedChanges().add(changed);
+  if (changed.empty()) return;
+  if (changed.front().part == Subject::Part::kData)
+    client.inodes().forgetState(changed.front().inode);
+  else
+    client.upperCache().expireNames();
+}
+
 }  // namespace
 
-void startMutation(const CallPtr& call, Answer<InDoubt> start) {
-  call->client().abandonedChanges().afterAll([call, start = std::move(start)] {
+Subject subjectOf(const SetAttrOp& op) {
+  const bool ordersData = (op.mask & (kSetSizeOrMtime | kSetFlags)) != 0;
+  return {ordersData ? Subject::Part::kData : Subject::Part::kAttributes, op.inode};
+}
+
+void startMutation(const CallPtr& call, Subjects changed, Answer<InDoubt> start) {
+  auto needed = neededFor(changed);
+  auto begin = [call, changed = std::move(changed), start = std::move(start)]() mutable {
     auto& client = call->client();
-    // The mutation ends and the caller gives up in either order. The second event settles it.
-    auto first = std::make_shared<std::atomic_flag>();
-    auto arrive = [first, &client] {
-      if (first->test_and_set()) client.abandonedChanges().settled();
+    struct State {
+      Subjects changed;
+      std::atomic_flag arrived = {};
     };
-    bool wanted = call->onGiveUp([arrive, &client] {
-      client.abandonedChanges().add();
-      client.upperCache().expireNames();
+    // The mutation ends and the caller gives up in either order. The second event settles it.
+    auto state = std::make_shared<State>(std::move(changed));
+    auto arrive = [state, &client] {
+      if (state->arrived.test_and_set()) client.abandonedChanges().settled(state->changed);
+    };
+    bool wanted = call->onGiveUp([state, arrive, &client] {
+      abandon(client, state->changed);
       arrive();
     });
     if (!wanted) return start(Errno(EINTR));
     start(InDoubt(nullptr, [arrive](void*) { arrive(); }));
-  });
+  };
+  call->client().abandonedChanges().after(std::move(needed), std::move(begin));
 }
 
 void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcome> answer) {
   auto& client = call->client();
   auto changing = std::make_shared<KeptNames::Changing>(client.inodes().names(), directoriesOf(op));
-  startMutation(call, [call, &client, changing, identity = std::move(identity), op = std::move(op),
-                       answer = std::move(answer)](const Result<InDoubt>& started) mutable {
+  auto changed = subjectsOf(client.inodes(), op);
+  auto send = [call, &client, changing, identity = std::move(identity), op = std::move(op),
+               answer = std::move(answer)](const Result<InDoubt>& started) mutable {
     if (!started) return answer(started.error());
     auto entries = std::make_shared<EntryChange>(client.inodes(), op);
     auto replied = [call, &client, changing, entries, askedAt = client.inodes().now(),
@@ -70,7 +126,8 @@ void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcom
       if (late) client.forgetLateMutation();
     };
     client.mds().execute(std::move(identity), std::move(op), std::move(replied));
-  });
+  };
+  startMutation(call, std::move(changed), std::move(send));
 }
 
 void executeCreate(const CallPtr& call, CreateOp op, Answer<Outcome> answer) {

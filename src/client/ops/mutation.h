@@ -12,9 +12,13 @@ namespace trainfs::client::ops {
 // Held until the outcome of a mutation is known.
 using InDoubt = std::shared_ptr<void>;
 
-// Runs `start` once no abandoned mutation is in doubt, or with EINTR if the caller has given up by
-// then. If the caller gives up later, this mutation holds up later ones until InDoubt is released.
-void startMutation(const CallPtr& call, Answer<InDoubt> start);
+// Runs `start` once no abandoned mutation concerns what this one changes, or with EINTR if the
+// caller has given up by then. If the caller gives up later, this mutation holds up the calls that
+// depend on `changed` until InDoubt is released.
+void startMutation(const CallPtr& call, Subjects changed, Answer<InDoubt> start);
+
+// What a change of attributes changes.
+Subject subjectOf(const SetAttrOp& op);
 
 // Sends a mutation to the MDS.
 void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcome> answer);

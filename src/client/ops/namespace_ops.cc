@@ -24,7 +24,7 @@ constexpr int kLookupsMax = 16;
 // Answers with up-to-date attributes. If the inode is gone, runs `ifGone` instead when it is set.
 void answerWithNewest(Client& client, const InodePtr& inode, const ToldName& name,
                       const Answer<Entry>& answer, const std::function<void()>& ifGone = nullptr) {
-  client.files().attributes(inode, [=](Result<Inodes::Taken> newest) {
+  client.files().attributesOrEstimate(inode, [=](Result<Inodes::Taken> newest) {
     if (ifGone && isGone(newest.errnoOrZero())) return ifGone();
     if (!newest) return answer(newest.error());
     answer(Entry{inode, *newest, name});
@@ -105,7 +105,8 @@ void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instan
       answerWithNewest(client, inode, name, lookup->answer, retry);
     });
   }
-  if (taken.current) return lookup->answer(Entry{std::move(inode), taken, std::move(name)});
+  if (taken.current || taken.estimated)
+    return lookup->answer(Entry{std::move(inode), taken, std::move(name)});
   // A mutation has overtaken the reply, or this client has writes to report first.
   answerWithNewest(client, inode, name, lookup->answer, retry);
 }
@@ -116,7 +117,7 @@ void startLookup(const LookupPtr& lookup) {
   const auto& name = lookup->name;
   const Instant askedAt = client.inodes().now();
   if (name == ".") {
-    return client.mds().getattr(directory, [lookup, askedAt](Result<Node> node) {
+    return client.mds().getattrOrEstimate(directory, [lookup, askedAt](Result<Node> node) {
       if (!node) return lookup->answer(node.error());
       finishLookup(lookup, LookedUp{.node = *std::move(node)}, askedAt);
     });
@@ -124,6 +125,11 @@ void startLookup(const LookupPtr& lookup) {
   client.mds().lookup(directory, name, [lookup, askedAt](const Result<LookedUp>& reply) {
     finishLookup(lookup, reply, askedAt);
   });
+}
+
+void lookupNow(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
+  if (auto entry = cachedEntry(*call, directory, name)) return answer(*std::move(entry));
+  startLookup(std::make_shared<Lookup>(call, directory, std::move(name), std::move(answer)));
 }
 
 // ---- removing entries ----
@@ -219,14 +225,19 @@ void removeEntry(const CallPtr& call, InodeId parent, const std::string& name, c
 }  // namespace
 
 void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
-  // An abandoned mutation may still change this name or its inode.
   auto& abandoned = call->client().abandonedChanges();
-  if (abandoned.isEmpty())
-    if (auto entry = cachedEntry(*call, directory, name)) return answer(*std::move(entry));
-  auto state = std::make_shared<Lookup>(call, directory, std::move(name), std::move(answer));
-  abandoned.afterAll([state = std::move(state)] {
-    if (state->call->hasGivenUp()) return state->answer(Errno(EINTR));
-    startLookup(state);
+  if (!abandoned.anyMetadata()) return lookupNow(call, directory, std::move(name), std::move(answer));
+  // An abandoned mutation may still change this name or its inode.
+  auto found = [=, &abandoned](Result<Entry> entry) {
+    if (!entry || !entry->inode) return answer(std::move(entry));
+    const Subjects inode{{Subject::Part::kAttributes, entry->inode->id}};
+    if (!abandoned.concerns(inode)) return answer(std::move(entry));
+    call->client().inodes().dropIfUnused(entry->inode->id);
+    abandoned.after(inode, [=] { lookup(call, directory, name, answer); });
+  };
+  abandoned.after({{Subject::Part::kEntry, directory, name}}, [=] {
+    if (call->hasGivenUp()) return answer(Errno(EINTR));
+    lookupNow(call, directory, name, found);
   });
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/file/file_flags.h"
+#include "client/ops/attribute_ops.h"
 #include "client/ops/mutation.h"
 #include "striping/layout.h"
 
@@ -23,13 +24,31 @@ bool isWriting(int flags) {
   return (flags & O_ACCMODE) != O_RDONLY;
 }
 
-// For an inode that already counts this handle.
-FileHandle makeHandle(const InodePtr& inode, bool writing) {
+// Recalls and announcements of growth must find a handle counted while it is still being opened.
+FileHandle countUse(const InodePtr& inode, int flags) {
+  FileHandle handle{.inode = inode,
+                    .writing = isWriting(flags),
+                    .mappable = (flags & O_ACCMODE) != O_WRONLY,
+                    .executing = (flags & kOpenToExecute) != 0};
   std::lock_guard lock(inode->mutex);
-  return {.inode = inode,
-          .writing = writing,
-          .losses = inode->losses.newMark(),
-          .appendOnly = writing && (inode->attributes.flags & FS_APPEND_FL) != 0};
+  inode->mappable += handle.mappable;
+  inode->executors += handle.executing;
+  return handle;
+}
+
+void uncountUse(const FileHandle& handle) {
+  std::lock_guard lock(handle.inode->mutex);
+  handle.inode->mappable -= handle.mappable;
+  handle.inode->executors -= handle.executing;
+}
+
+// For an inode that FileIo has opened.
+FileHandle finishHandle(FileHandle handle) {
+  auto& inode = *handle.inode;
+  std::lock_guard lock(inode.mutex);
+  handle.losses = inode.losses.newMark();
+  handle.appendOnly = handle.writing && (inode.attributes.flags & FS_APPEND_FL) != 0;
+  return handle;
 }
 
 // A reader of one file with data on the MDT is likely to read others in the same directory.
@@ -46,7 +65,7 @@ void hintDataOnMdt(Client& client, Inode& inode) {
 // ---- create ----
 
 // The MDS has created the file and recorded it as open.
-CreatedFile adoptCreated(Client& client, const CreateOp& op, const Outcome& outcome,
+CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Outcome& outcome,
                          Instant askedAt) {
   const auto& node = *outcome.node;
   auto inode = client.inodes().obtain(node.attributes.inode);
@@ -62,7 +81,7 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, const Outcome& outc
     inode->orphan = op.unnamed;
     client.files().noteRoom(*inode, node.room);
   }
-  return {makeHandle(inode, writing),
+  return {finishHandle(countUse(inode, flags)),
           {inode, taken, {op.parent, op.name, outcome.keepName, askedAt}}};
 }
 
@@ -99,8 +118,10 @@ void openExisting(const CreationPtr& creation, InodeId id) {
   client.inodes().setParent(*inode, creation->op.parent);
   const bool writing = creation->op.opening == Opening::kWriting;
   auto finish = [=, &client](const Result<Inodes::Taken>& taken) {
-    if (taken)
-      return creation->answer(CreatedFile{makeHandle(inode, writing), {inode, *taken, {}}});
+    if (taken) {
+      auto handle = finishHandle(countUse(inode, creation->flags));
+      return creation->answer(CreatedFile{std::move(handle), {inode, *taken, {}}});
+    }
     client.files().close(inode, writing);
     creation->answer(taken.error());
   };
@@ -109,7 +130,7 @@ void openExisting(const CreationPtr& creation, InodeId id) {
     if (!opened) return creation->answer(opened.error());
     if ((creation->flags & O_TRUNC) == 0) return client.files().attributes(inode, finish);
     SetAttrOp truncate{.inode = id, .mask = kSetSize | kKillPrivileges};
-    client.files().setAttributes(inode, creation->call->identity(), truncate, finish);
+    setAttributes(creation->call, inode, truncate, finish);
   });
 }
 
@@ -130,7 +151,9 @@ void openOnLastAttempt(const CreationPtr& creation) {
 void startCreation(const CreationPtr& creation) {
   auto& client = creation->call->client();
   auto replied = [creation, &client, askedAt = client.inodes().now()](Result<Outcome> outcome) {
-    if (outcome) return creation->answer(adoptCreated(client, creation->op, *outcome, askedAt));
+    if (outcome)
+      return creation->answer(
+          adoptCreated(client, creation->op, creation->flags, *outcome, askedAt));
     if (outcome.error() != Errno(EEXIST) || (creation->flags & O_EXCL) != 0)
       return creation->answer(outcome.error());
     if (creation->retriesLeft == 0 || !creation->call->isLastAttempt())
@@ -146,23 +169,27 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
   auto& client = call->client();
   auto inode = client.inodes().obtain(id);
   const bool writing = isWriting(flags);
-  Answer<Done> opened = [&client, inode, flags, writing,
+  Answer<Done> opened = [&client, handle = countUse(inode, flags), flags,
                          answer = std::move(answer)](Status status) {
-    if (!status) return answer(status.error());
-    if (writing && !mayOpenToWrite(flagsOf(*inode), flags)) {
-      client.files().close(inode, writing);
-      return answer(Errno(EPERM));
+    if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
+      client.files().close(handle.inode, handle.writing);
+      status = Errno(EPERM);
     }
-    if (!writing) hintDataOnMdt(client, *inode);
-    answer(makeHandle(inode, writing));
+    if (!status) {
+      uncountUse(handle);
+      return answer(status.error());
+    }
+    if (!handle.writing) hintDataOnMdt(client, *handle.inode);
+    answer(finishHandle(handle));
   };
   auto start = [call, inode, writing, opened = std::move(opened)]() mutable {
     if (call->hasGivenUp()) return opened(Errno(EINTR));
     call->client().files().open(inode, writing, std::move(opened));
   };
   // An abandoned mutation may still unlink the file. A writer must then fail, and look it up again.
-  if (writing) return client.abandonedChanges().afterAll(std::move(start));
-  start();
+  if (!writing) return start();
+  client.abandonedChanges().after({{Subject::Part::kAttributes, id}, {Subject::Part::kData, id}},
+                                  std::move(start));
 }
 
 void create(const CallPtr& call, InodeId parent, std::string name, uint32_t mode, int flags,
@@ -183,9 +210,9 @@ void createUnnamed(const CallPtr& call, InodeId parent, uint32_t mode, int flags
               .linkable = (flags & O_EXCL) == 0};
   executeCreate(
       call, op,
-      [&client = call->client(), op, answer = std::move(answer)](Result<Outcome> outcome) {
+      [&client = call->client(), op, flags, answer = std::move(answer)](Result<Outcome> outcome) {
         if (!outcome) return answer(outcome.error());
-        answer(adoptCreated(client, op, *outcome, 0));
+        answer(adoptCreated(client, op, flags, *outcome, 0));
       });
 }
 
@@ -202,6 +229,7 @@ void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, An
 void close(Client& client, const FileHandle& handle) {
   const InodeId id = handle.inode->id;
   client.locks().ended(id, &handle);
+  uncountUse(handle);
   client.files().close(handle.inode, handle.writing);
   if (!client.inodes().isOpen(id)) client.readAhead().drop(id);
 }

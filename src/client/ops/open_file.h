@@ -17,7 +17,13 @@ struct FileHandle {
   bool writing = false;
   Losses::Mark losses;      // the write errors that this handle has already reported
   bool appendOnly = false;  // the file had the append-only flag when it was opened for writing
+  bool mappable = false;    // it was not opened with O_WRONLY
+  bool executing = false;
 };
+
+// The flag that the kernel adds for execve(2). An open with it fails with ETXTBSY while another
+// client has the file open for writing, and the other way round.
+inline constexpr int kOpenToExecute = 040;
 
 // Ignores O_TRUNC: the caller truncates with setAttributes().
 void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer);

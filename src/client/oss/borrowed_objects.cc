@@ -26,7 +26,8 @@ BorrowedObjects::~BorrowedObjects() {
 void BorrowedObjects::setMap(const ClusterMap& map) {
   std::lock_guard lock(mutex_);
   for (auto& told : map.osts) {
-    if (told.ports.empty()) continue;
+    if (told.lost && osts_.erase(told.index) != 0) giveBackOf(told.index);
+    if (told.ports.empty() || told.lost) continue;
     Ost& ost = osts_[told.index];
     auto workers = static_cast<uint32_t>(told.ports.size());
     if (ost.uuid == told.uuid && ost.workers == workers && ost.chainVersion == told.chainVersion)

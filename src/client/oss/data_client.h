@@ -118,6 +118,9 @@ class DataClient {
   // Called on a worker thread when an OSS says that the session is over (at most once per epoch).
   virtual void onStaleSession(std::function<void()> callback) = 0;
 
+  // By that MDT's map. An OST that was declared lost is not down: its requests fail with EIO.
+  virtual bool isDown(uint16_t mdt, ChainId chain) const { return false; }
+
   // How many OSTs are found to be on this machine, and are read without their OSS.
   virtual size_t localOsts() const = 0;
   virtual bool isLocal(ChainId chain) const = 0;

@@ -145,6 +145,8 @@ bool DataWorker::handleInbox() {
     // It may have become unwanted on its way here, after the last withdrawal.
     if (request->canBeLeftOut())
       finish(request, EINTR);
+    else if (router_.isLost(*request))
+      finish(request, EIO);
     else
       parked_.emplace(now + delay, request);
   }
@@ -153,6 +155,11 @@ bool DataWorker::handleInbox() {
     attendNow(connection);
   }
   if (inbox.withdraw) leaveOutUnwanted();
+  if (inbox.unpark && router_.anyLost()) {
+    // A request that was sent fails only after its channel has closed, so this takes several turns.
+    sweepsUntil_ = now + std::chrono::seconds(2);
+    nextExpiry_ = now;
+  }
   if (inbox.unpark || stopping()) routeParked(true, now);
   if (inbox.review)
     for (const ConnectionPtr& connection : connections_) connection->review();
@@ -192,9 +199,14 @@ void DataWorker::runTimers() {
   }
   routeParked(false, now);
   if (nextExpiry_ && *nextExpiry_ <= now) {
-    expire(now - options_.softTimeout);
-    nextExpiry_ = now + std::clamp<milliseconds>(options_.softTimeout / 4, milliseconds(10),
-                                                 milliseconds(1000));
+    expire(options_.soft ? now - options_.softTimeout : Instant::min());
+    if (now < sweepsUntil_)
+      nextExpiry_ = now + milliseconds(50);
+    else if (options_.soft)
+      nextExpiry_ = now + std::clamp<milliseconds>(options_.softTimeout / 4, milliseconds(10),
+                                                   milliseconds(1000));
+    else
+      nextExpiry_.reset();
   }
 }
 
@@ -218,9 +230,12 @@ void DataWorker::leaveOutUnwanted() {
 }
 
 void DataWorker::expire(Instant startedBefore) {
-  failParked([=](const Request& request) { return request.started < startedBefore; }, EIO);
+  const auto late = [startedBefore, lost = router_.lostOsts()](const Request& request) {
+    return request.started < startedBefore || lost.contains({request.mdt, request.chain.value});
+  };
+  failParked(late, EIO);
   for (const ConnectionPtr& connection : connections_)
-    if (connection->load() > 0) connection->expire(startedBefore);
+    if (connection->load() > 0) connection->expire(late);
 }
 
 milliseconds DataWorker::untilNextTimer() const {

@@ -122,7 +122,8 @@ class DataWorker {
   bool reportedLimit_ = false;
   std::multimap<Instant, std::weak_ptr<OssConnection>> timers_;
   std::multimap<Instant, Request*> parked_;
-  std::optional<Instant> nextExpiry_;  // `soft` only
+  std::optional<Instant> nextExpiry_;  // on `soft` mounts, and after a map with a lost OST
+  Instant sweepsUntil_;
 };
 
 }  // namespace trainfs::client

@@ -256,8 +256,7 @@ void OssConnection::leaveOutUnwanted() {
   fail(std::move(unwanted), EINTR);
 }
 
-void OssConnection::expire(Instant startedBefore) {
-  auto late = [=](const Request& request) { return request.started < startedBefore; };
+void OssConnection::expire(const std::function<bool(const Request&)>& late) {
   RequestList failed;
   for (OssChannel* channel : channels()) {
     bool unanswered = false, stuck = false;
@@ -273,9 +272,9 @@ void OssConnection::expire(Instant startedBefore) {
     // then it is in the queue, and the next call finds it there.
     if (!unanswered || state_ != State::kReady) continue;
     if (stuck)
-      breakOff("no reply within soft_timeout");
+      breakOff("no reply within soft_timeout, or the OST is lost");
     else
-      abandon(*channel, "no reply within soft_timeout");
+      abandon(*channel, "no reply within soft_timeout, or the OST is lost");
   }
   if (failed.empty()) return;
   review();

@@ -15,6 +15,7 @@
 #include <sys/uio.h>
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -75,8 +76,8 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   // Does whatever is due. Harmless when nothing is.
   void attend();
   void timerExpired(Instant when);
-  // Fails what is older, for `soft` mounts.
-  void expire(Instant startedBefore);
+  // Fails the requests that have timed out or whose OST is lost. `late` takes no lock.
+  void expire(const std::function<bool(const Request&)>& late);
   // Fails what nobody waits for and no server can have.
   void leaveOutUnwanted();
   // Closes the socket if no request is queued or unanswered.

@@ -47,14 +47,19 @@ void RequestRouter::setMap(ClusterMap map) {
     bool upgraded = !shareConnections_ && map.featureLevel >= kLevelSharedConnections;
     shareConnections_ |= upgraded;
     for (OstAddress& ost : map.osts) {
+      const EndpointKey key{map.mdt, ost.index};
+      down_.erase(key);
+      lost_.erase(key);
+      if (!ost.active) (ost.lost ? lost_ : down_).insert(key);
       // Not registered yet, or not again: its last address is the best guess.
       if (ost.ports.empty()) continue;
-      Endpoint& endpoint = endpoints_[{map.mdt, ost.index}];
+      Endpoint& endpoint = endpoints_[key];
       endpoint.host = std::move(ost.host);
       endpoint.ports = std::move(ost.ports);
       endpoint.chainVersion = ost.chainVersion;
       retarget(endpoint);
     }
+    anyLost_.store(!lost_.empty(), std::memory_order_release);
     if (upgraded)
       for (auto& [key, endpoint] : endpoints_) retarget(endpoint);
   }
@@ -171,6 +176,22 @@ uint32_t RequestRouter::portCount(uint16_t mdt, ChainId chain) const {
   return found == endpoints_.end() ? 0 : found->second.ports.size();
 }
 
+bool RequestRouter::isDown(uint16_t mdt, ChainId chain) const {
+  std::shared_lock lock(endpointsMutex_);
+  return down_.contains({mdt, chain.value});
+}
+
+bool RequestRouter::isLost(const Request& request) const {
+  if (!anyLost()) return false;
+  std::shared_lock lock(endpointsMutex_);
+  return lost_.contains({request.mdt, request.chain.value});
+}
+
+std::set<RequestRouter::EndpointKey> RequestRouter::lostOsts() const {
+  std::shared_lock lock(endpointsMutex_);
+  return lost_;
+}
+
 void RequestRouter::submit(Operation* operation, RequestList requests) {
   if (operations_.fetch_add(1, std::memory_order_relaxed) >= kOperationsMax) {
     while (Request* request = requests.popFront()) pool_.give(request);
@@ -205,7 +226,7 @@ void RequestRouter::route(Request* request) {
   for (;;) {
     uint32_t ports = portCount(request->mdt, request->chain);
     DataWorker& worker = anyWorker(request->id);
-    if (ports == 0 || worker.stopping()) return worker.park(request, kMapPoll);
+    if (ports == 0 || worker.stopping() || isLost(*request)) return worker.park(request, kMapPoll);
     if (ports != request->portCount) return split(request);
     OssChannel* channel = choose(*request);
     if (channel != nullptr && channel->submit(request)) return;

@@ -46,6 +46,7 @@ class RequestRouter {
 
   // Data ports of the OST of a chain, as the MDT's map has it; 0: no such OST is known.
   uint32_t portCount(uint16_t mdt, ChainId chain) const;
+  bool isDown(uint16_t mdt, ChainId chain) const;
   RequestPool& pool() { return pool_; }
   // Sends each of an operation's new requests on its way, under numbers of their own.
   void submit(Operation* operation, RequestList requests);
@@ -62,6 +63,10 @@ class RequestRouter {
   bool isSessionEnding() const { return sessionEnds_.load(std::memory_order_acquire); }
   // It must not be sent: it concerns an inode whose objects are gone, or is misplaced.
   bool isRefused(const Request& request) const;
+  // Its OST was declared lost.
+  bool isLost(const Request& request) const;
+  std::set<std::pair<uint16_t, uint32_t>> lostOsts() const;  // MDT, OST
+  bool anyLost() const { return anyLost_.load(std::memory_order_acquire); }
   // An OSS says that this session is over; tells the owner, once per session and epoch.
   void staleSession(Session session);
   // The connection that a channel is to use: a shared one, or else a new one of its own.
@@ -105,6 +110,8 @@ class RequestRouter {
 
   mutable std::shared_mutex endpointsMutex_;
   std::map<EndpointKey, Endpoint> endpoints_;  // an OST that left the map stays
+  std::set<EndpointKey> down_, lost_;
+  std::atomic<bool> anyLost_{false};
   bool shareConnections_ = false;              // a map has had the feature level for it
 
   std::mutex connectionsMutex_;

@@ -31,6 +31,11 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     place_.reset();
     return true;
   }
+  // After a read has completed, so that it can be repeated.
+  void rewind() {
+    auto begun = State::kBegun;
+    state_.compare_exchange_strong(begun, State::kWaiting);
+  }
   // For the requests to the OSTs; keeps the memory as long as one of them may be under way.
   Unwanted unwanted() { return Unwanted(shared_from_this(), &unwanted_); }
 

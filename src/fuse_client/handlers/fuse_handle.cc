@@ -8,11 +8,23 @@ namespace trainfs::client {
 
 namespace {
 
-// The cache mode is fixed at open. Readers use the page cache unless they are streamed, and keep
-// what is in it; writers go past it, in parallel, and the pages they overlap are dropped. While
-// another client writes the file, everything goes past it. What the kernel reads by itself has no
-// pages there.
-//
+// The kernel fixes the cache mode at open. docs/design/fuse.md has the table and the reasons.
+void chooseCacheMode(FuseMount& mount, KernelHandle& handle, int flags, bool alone) {
+  const auto& file = handle.file;
+  if (!file.mappable || (file.writing && (flags & O_APPEND) != 0)) return;
+  if (!mount.kernelFeatures().mapsDirectIo || file.executing) {
+    handle.cached = true;
+  } else if (!alone) {
+    handle.cached = Streaming::wantsPages(*file.inode);
+  } else if (file.writing) {
+    handle.cached = (flags & O_DIRECT) == 0;
+  } else {
+    // O_DIRECT goes past the cache by itself, and with all requests of a read at once.
+    handle.streamed = (flags & O_DIRECT) == 0 && mount.streaming().suits(*file.inode);
+    handle.cached = !handle.streamed;
+  }
+}
+
 // A process that closes a file loses its record locks of it, and only a flush tells of that: what
 // is opened once there are such locks is flushed. Readers of mounts without any are spared the
 // request.
@@ -20,10 +32,41 @@ void setCacheMode(fuse_file_info& file, const KernelHandle& handle, Passthrough:
                   bool recordLocks) {
   bool direct = !handle.cached && !way.reads;
   file.backing_id = way.file;
-  file.keep_cache = handle.cached || handle.streamed;
   file.direct_io = direct;
   file.parallel_direct_writes = direct;
   file.noflush = !handle.file.writing && !recordLocks;
+}
+
+void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
+                     const ops::Entry* created, const ObjectFile& object) {
+  auto& mount = request->mount();
+  auto& client = request->client();
+  const auto inode = opened.inode;
+  auto handle = std::make_unique<KernelHandle>(std::move(opened));
+  bool first = false;
+  handle->pages = mount.invalidator().pages().open(inode->id, first);
+  file.fh = reinterpret_cast<uint64_t>(handle.get());
+  {
+    Coherence::Answering answering(client.coherence());
+    bool recordLocks = client.locks().hadRecordLocks();
+    bool alone = client.files().isAlone(inode);
+    auto way = mount.passthrough().enter(*inode, alone ? object : nullptr);
+    if (way.file == 0) chooseCacheMode(mount, *handle, file.flags, alone);
+    setCacheMode(file, *handle, way, recordLocks);
+    // Dropping the pages of other handles would wait for their reads, uninterruptibly.
+    file.keep_cache = way.file == 0 && (!first || (alone && handle->file.mappable));
+    handle->pages->opened(handle->dirtiesPages(), first && file.keep_cache == 0);
+    if (created ? request->created(*created, file, answering) : request->opened(file))
+      return (void)handle.release();  // NOLINT(bugprone-unused-return-value): the kernel owns it
+  }
+  closeHandle(mount, *handle);
+}
+
+// The file's size if the kernel knows a smaller one, else 0.
+uint64_t unseenSize(Inode& inode) {
+  std::lock_guard lock(inode.mutex);
+  const uint64_t sizeBytes = inode.present().sizeBytes;
+  return sizeBytes > inode.shownSizeBytes ? sizeBytes : 0;
 }
 
 }  // namespace
@@ -31,37 +74,23 @@ void setCacheMode(fuse_file_info& file, const KernelHandle& handle, Passthrough:
 void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
                 const ops::Entry* created, const ObjectFile& object) {
   auto& mount = request->mount();
-  auto& client = request->client();
-  const auto inode = opened.inode;
-  const bool writing = opened.writing;
-  if (writing && mount.passthrough().isInUse()) {  // made writable past mount.trainfs(8)
-    ops::close(client, opened);
+  if (opened.writing && mount.passthrough().isInUse()) {  // made writable past mount.trainfs(8)
+    ops::close(request->client(), opened);
     return request->error(EROFS);
   }
-  auto handle = std::make_unique<KernelHandle>(std::move(opened));
-  handle->pageFillsAtOpen = inode->pageFills;
-  file.fh = reinterpret_cast<uint64_t>(handle.get());
-  bool given;
-  {
-    Coherence::Answering answering(client.coherence());
-    bool recordLocks = client.locks().hadRecordLocks();
-    bool alone = client.files().isAlone(inode);
-    auto way = mount.passthrough().enter(*inode, alone ? object : nullptr);
-    if (!writing && alone && way.file == 0) {
-      // O_DIRECT goes past the cache by itself, and with all requests of a read at once.
-      handle->streamed = !(file.flags & O_DIRECT) && mount.kernelFeatures().mapsDirectIo &&
-                         mount.streaming().suits(*inode);
-      handle->cached = !handle->streamed;
-    }
-    setCacheMode(file, *handle, way, recordLocks);
-    given = created ? request->created(*created, file, answering) : request->opened(file);
-  }
-  if (given) {
-    handle.release();
-  } else {
-    mount.passthrough().leave(*inode);
-    ops::close(client, handle->file);
-  }
+  // The file may have grown since the lookup, and a mapping would not ask.
+  const uint64_t sizeBytes = created == nullptr && opened.mappable ? unseenSize(*opened.inode) : 0;
+  if (sizeBytes == 0) return replyWithHandle(request, std::move(opened), file, created, object);
+  opened.inode->shownSizeBytes = sizeBytes;
+  mount.invalidator().extend(opened.inode->id, sizeBytes,
+                             [=] { replyWithHandle(request, opened, file, nullptr, object); });
+}
+
+void closeHandle(FuseMount& mount, const KernelHandle& handle) {
+  handle.pages->closed(handle.dirtiesPages());
+  mount.invalidator().pages().close(handle.file.inode->id);
+  mount.passthrough().leave(*handle.file.inode);
+  ops::close(mount.client(), handle.file);
 }
 
 }  // namespace trainfs::client

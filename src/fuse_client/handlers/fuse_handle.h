@@ -14,5 +14,6 @@ inline KernelHandle& handleOf(fuse_file_info* file) {
 // a reply to a create. `object`: see Passthrough::borrow.
 void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
                 const ops::Entry* created = nullptr, const ObjectFile& object = {});
+void closeHandle(FuseMount& mount, const KernelHandle& handle);
 
 }  // namespace trainfs::client

@@ -36,13 +36,19 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
               });
 }
 
-void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info*) {
+// With a handle, the kernel asks on behalf of a read or a seek, which must not end at an estimate.
+void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
-  client.files().attributesForStat(inode, [request, inode](Result<Inodes::Taken> taken) {
+  auto reply = [request, inode](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
     request->attributes(*inode, *taken);
+  };
+  if (file == nullptr) return client.files().attributesForStat(inode, std::move(reply));
+  client.files().attributesForStat(inode, [&client, inode, reply](Result<Inodes::Taken> taken) {
+    if (taken && taken->estimated) return client.files().attributes(inode, reply);
+    reply(std::move(taken));
   });
 }
 
@@ -74,6 +80,10 @@ void setattr(fuse_req_t req, fuse_ino_t id, struct stat* attr, int valid, fuse_f
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
+  auto pages = valid & FUSE_SET_ATTR_SIZE ? request->mount().invalidator().pages().find(inode->id)
+                                          : nullptr;
+  if (pages)
+    request->locksPages(pages->hold(PageUse::Lock::Kind::kTruncation, {}, PageUse::Clock::now()));
   ops::setAttributes(request, inode, decodeSetAttr(inode->id, *attr, valid),
                      [request, inode](Result<Inodes::Taken> taken) {
                        if (!taken) return request->error(taken.error().code());

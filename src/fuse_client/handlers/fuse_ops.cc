@@ -16,7 +16,9 @@ namespace trainfs::client {
 namespace {
 
 constexpr uint32_t kReadaheadBytes = 4 << 20;
-constexpr uint32_t kBackgroundMax = 128;  // read-ahead and asynchronous direct requests in flight
+// Read-ahead, write-back and asynchronous direct requests in flight. From the lower number on, the
+// kernel reads ahead only what a process waits for. At the higher one, all of them wait.
+constexpr uint32_t kCongestedAt = 128, kBackgroundMax = 1024;
 
 struct Feature {
   uint64_t flag;
@@ -73,10 +75,14 @@ void init(void* userdata, fuse_conn_info* connection) {
   connection->max_write = kRequestBytesMax;
   connection->max_readahead = std::min(connection->max_readahead, kReadaheadBytes);
   connection->max_background = kBackgroundMax;
-  connection->congestion_threshold = kBackgroundMax;
+  connection->congestion_threshold = kCongestedAt;
   connection->time_gran = 1;
   features.offersUring = (connection->capable_ext & FUSE_CAP_OVER_IO_URING) != 0;
   features.mapsDirectIo = fuse_get_feature_flag(connection, FUSE_CAP_DIRECT_IO_ALLOW_MMAP);
+  if (!features.mapsDirectIo)
+    spdlog::info(
+        "this kernel cannot map a descriptor that was opened with O_RDWR|O_APPEND as MAP_SHARED "
+        "(ENODEV), and reads files that other clients write more slowly; Linux 6.6 has neither limit");
   features.dropsWrittenPages = isLinuxAtLeast(6, 19);
   features.protocolMajor = connection->proto_major;
   features.protocolMinor = connection->proto_minor;
@@ -117,6 +123,7 @@ fuse_lowlevel_ops fuseOps() {
   addXattrOps(ops);
   addDirOps(ops);
   addFileOps(ops);
+  addDataOps(ops);
   addCreateOps(ops);
   addSpaceOps(ops);
   addLockOps(ops);

@@ -14,6 +14,7 @@ void addMetaOps(fuse_lowlevel_ops& ops);  // names and attributes
 void addXattrOps(fuse_lowlevel_ops& ops);
 void addDirOps(fuse_lowlevel_ops& ops);
 void addFileOps(fuse_lowlevel_ops& ops);
+void addDataOps(fuse_lowlevel_ops& ops);
 void addCreateOps(fuse_lowlevel_ops& ops);
 void addSpaceOps(fuse_lowlevel_ops& ops);  // holes
 void addLockOps(fuse_lowlevel_ops& ops);

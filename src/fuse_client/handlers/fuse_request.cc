@@ -131,6 +131,7 @@ bool Request::claim(int error) {
   client().statistics().of(kind_).add(took, error != 0);
   log(error, took);
   place_.reset();
+  pages_.reset();
   return true;
 }
 
@@ -157,10 +158,22 @@ void Request::giveUp() {
   CallContext::giveUp();
   // Lookups now wait for the outcome of the mutation, but leased entries would pass them by.
   // InterruptWatch calls this again.
-  if (mayChangeDirectory(kind_) && !client().abandonedChanges().isEmpty() &&
+  if (mayChangeDirectory(kind_) && client().abandonedChanges().anyMetadata() &&
       mount_.invalidator().leases().isAnyValid())
     return;
   if (ringMemory_.expired() && !ignoresKill_) error(EINTR);
+}
+
+void Request::timeOut() {
+  timedOut_ = true;
+  giveUp();
+}
+
+// Each call to a server has a timeout of its own, but calls on one file can queue behind each other.
+bool Request::isOverdue() const {
+  if (endsAtSignal() || !client().timesOutAfter(age())) return false;
+  const auto inode = client().inodes().find(client().inodes().ofNode(node_));
+  return inode && client().files().needsDownOst(*inode);
 }
 
 Identity Request::identityWithGroups() {
@@ -181,6 +194,7 @@ Answer<Done> Request::replyWithStatus() {
 }
 
 void Request::error(int code) {
+  if (code == EINTR && timedOut_) code = EIO;
   if (!claim(code)) return;
   if (code == ESTALE && caller_ != 0) mount_.secondTries().refused(caller_);
   fuse_reply_err(request_, errorThatKeepsMounts(code));
@@ -226,6 +240,7 @@ fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& ta
   entry.ino = mount.client().inodes().nodeOf(inode.id);
   entry.generation = 0;  // numbers are never reused
   entry.attr = toStat(taken.attributes);
+  inode.shownSizeBytes = taken.attributes.sizeBytes;
   auto what = S_ISDIR(entry.attr.st_mode) ? NameOf::kDirectory : NameOf::kOther;
   mount.toldDirectories().tell({name.directory, name.name},
                                what == NameOf::kDirectory ? inode.id : kNoInode);
@@ -258,7 +273,7 @@ void Request::entry(const Result<ops::Entry>& found) {
 // table since before this request.
 NameLeases::Clock::duration Request::leaseDuration(const ops::Entry& found) const {
   if (kind_ != RequestKind::kLookup || !S_ISDIR(found.taken.attributes.mode) ||
-      !mount_.invalidator().leases().isOn() || !client().abandonedChanges().isEmpty() ||
+      !mount_.invalidator().leases().isOn() || client().abandonedChanges().anyMetadata() ||
       !client().inodes().isLookedUp(found.inode->id))
     return {};
   const auto cached = client().inodes().entries().find({found.name.directory, found.name.name});
@@ -315,6 +330,7 @@ bool Request::opened(const fuse_file_info& file) {
 void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
   if (!claim()) return;
   auto attributes = toStat(taken.attributes);
+  inode.shownSizeBytes = taken.attributes.sizeBytes;
   Coherence::Answering answering(client().coherence());
   fuse_reply_attr(request_, &attributes,
                   attributesTimeout(inode, withoutRace(inode, taken), answering));
@@ -323,6 +339,7 @@ void Request::attributes(Inode& inode, const Inodes::Taken& taken) {
 void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {
   if (!claim()) return;
   auto attributes = toStatx(taken.attributes);
+  inode.shownSizeBytes = taken.attributes.sizeBytes;
   Coherence::Answering answering(client().coherence());
   fuse_reply_statx(request_, 0, &attributes, attributesTimeout(inode, taken, answering));
 }

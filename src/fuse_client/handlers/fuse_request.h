@@ -72,6 +72,23 @@ class Request final : public CallContext,
   // Keeps the place until it is answered. Before any other thread knows of the request.
   void keep(Places::Place place) { place_ = std::move(place); }
 
+  // Likewise for a PageUse::Held.
+  void locksPages(std::shared_ptr<void> held) { pages_ = std::move(held); }
+  // The same for a read into the page cache. One of several pages is a read-ahead, which may fail at
+  // any time: the kernel then requests each page that a process needs.
+  void fillsPages(std::shared_ptr<void> held, bool severalPages) {
+    pages_ = std::move(held);
+    fills_ = true;
+    readsAhead_ = severalPages;
+  }
+  bool isFlush() const { return kind_ == RequestKind::kFlush; }
+  bool fillsPages() const { return fills_; }
+  bool readsAhead() const { return readsAhead_; }
+  // As giveUp(), for a caller that lives: it gets EIO.
+  void timeOut();
+  // True on a `soft` mount if it has waited too long, and an OST of its file is down.
+  bool isOverdue() const;
+
   // Only the first call asks the kernel, and it must come from the handler: the kernel's request
   // ends with the reply, and a killed caller may get its reply at any time after that.
   Identity identityWithGroups() override;
@@ -130,7 +147,10 @@ class Request final : public CallContext,
   std::chrono::steady_clock::time_point begunAt_ = std::chrono::steady_clock::now();
   std::atomic<bool> answered_{false};
   std::atomic<bool> ignoresKill_{false};
+  std::atomic<bool> timedOut_{false};
+  bool fills_ = false, readsAhead_ = false;
   Places::Place place_;
+  std::shared_ptr<void> pages_;
   std::weak_ptr<std::byte> ringMemory_;
 };
 using RequestPtr = std::shared_ptr<Request>;

@@ -1,11 +1,17 @@
 #include "fuse_client/handlers/interrupt_watch.h"
 
 #include <signal.h>
+#include <sys/wait.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
+#include <iterator>
+#include <sstream>
+#include <string>
 #include <utility>
 
 namespace trainfs::client {
@@ -15,6 +21,25 @@ constexpr std::chrono::milliseconds kLookEvery{200};
 constexpr std::chrono::milliseconds kPause{5};  // however many interruptions there are
 // Most are answered by then, and nothing is left behind whose fate is unknown.
 constexpr std::chrono::milliseconds kAnsweredWithin{100};
+// A read into the page cache counts as stalled after this time. Beyond this many, read-ahead fails.
+constexpr std::chrono::seconds kStalledAfter{2};
+constexpr size_t kStalledReadsMax = 64;
+
+bool isStalledFill(const Request& request) {
+  return request.fillsPages() && request.age() >= kStalledAfter;
+}
+
+// The signal is no longer pending while a killed thread closes its files. Field 52 is its exit code.
+bool isExitingOnSignal(int thread) {
+  constexpr int kExitCodeAfterName = 50;
+  constexpr long kExiting = 4;  // PF_EXITING, in field 9
+  std::ifstream file("/proc/" + std::to_string(thread) + "/stat");
+  const std::string text(std::istreambuf_iterator<char>(file), {});
+  std::istringstream rest(text.substr(text.rfind(')') + 1));
+  const std::vector<std::string> fields(std::istream_iterator<std::string>(rest), {});
+  return fields.size() >= kExitCodeAfterName && (std::atol(fields[6].c_str()) & kExiting) != 0 &&
+         WIFSIGNALED(std::atoi(fields[kExitCodeAfterName - 1].c_str()));
+}
 }  // namespace
 
 CallerState callerState(int thread) {
@@ -59,8 +84,12 @@ void InterruptWatch::run() {
     bool now = std::exchange(interrupted_, false);
     lock.unlock();
     if (now) watched = inFlight_.all();
+    const auto stalled = std::ranges::count_if(watched, [](auto& weak) {
+      auto request = weak.lock();
+      return request && isStalledFill(*request);
+    });
     for (auto& weak : watched)
-      if (auto request = weak.lock()) look(*request, now);
+      if (auto request = weak.lock()) look(*request, now, std::cmp_greater(stalled, kStalledReadsMax));
     watched = inFlight_.all();
     lock.lock();
     changed_.wait_for(lock, kPause, [&] { return stopping_; });
@@ -69,7 +98,7 @@ void InterruptWatch::run() {
 
 // Waiting for its answer, a caller sleeps ('S') until a signal hits it, and from then on cannot be
 // woken by another ('D'). In between it runs.
-void InterruptWatch::look(Request& request, bool told) {
+void InterruptWatch::look(Request& request, bool told, bool shedsReadAhead) {
   auto& seen = request.seen();
   if (told) seen.asleep = false;
   if (seen.asleep) return;  // the kernel would have told
@@ -81,7 +110,13 @@ void InterruptWatch::look(Request& request, bool told) {
       request.signal();
     }
   }
-  if (caller.killed && request.age() >= kAnsweredWithin) request.giveUp();
+  if (request.age() < kAnsweredWithin) return;
+  if (caller.killed || (request.isFlush() && isExitingOnSignal(request.caller())))
+    return request.giveUp();
+  const bool unneeded =
+      isStalledFill(request) && ((shedsReadAhead && request.readsAhead()) || caller.letter == 'Z' ||
+                                 (kill(request.caller(), 0) != 0 && errno == ESRCH));
+  if (unneeded || request.isOverdue()) request.timeOut();
 }
 
 }  // namespace trainfs::client

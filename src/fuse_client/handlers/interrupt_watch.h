@@ -11,6 +11,9 @@
 // Waits for locks may be many and long: once such a caller has been seen asleep, the kernel will
 // tell of its signal, and only then they are looked at again. They must not be ended without one,
 // or the caller would see an error that is the kernel's own (ERESTARTSYS).
+//
+// It also ends what no process needs and holds up others: stalled read-ahead keeps pages locked and
+// fills the kernel's queue of background requests. And it ends overdue requests of `soft` mounts.
 #pragma once
 
 #include <condition_variable>
@@ -32,7 +35,7 @@ class InterruptWatch {
 
  private:
   void run();
-  void look(Request& request, bool told);
+  void look(Request& request, bool told, bool shedsReadAhead);
 
   InFlight& inFlight_;
   std::mutex mutex_;

@@ -2,8 +2,12 @@
 
 #define FUSE_USE_VERSION 318
 #include <fuse_lowlevel.h>
+#include <linux/fuse.h>
+#include <sys/mman.h>
+#include <sys/uio.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <chrono>
 #include <iterator>
@@ -67,8 +71,8 @@ void Invalidator::invalidate(Inodes::Stale stale, std::function<void()> done) {
   add({.stale = std::move(stale), .done = std::move(done)});
 }
 
-void Invalidator::invalidateRange(InodeId inode, FileRange range, std::function<void()> done) {
-  add({.stale = {}, .done = std::move(done), .rangeOf = inode, .range = range});
+void Invalidator::extend(InodeId inode, uint64_t sizeBytes, std::function<void()> done) {
+  pages_.extend(inode, sizeBytes, makeWaiter(std::move(done)));
 }
 
 void Invalidator::add(Job job) {
@@ -98,40 +102,64 @@ void Invalidator::run() {
     // One invalidation serves all that asked before it began.
     auto jobs = std::exchange(jobs_, {});
     auto stalePages = std::exchange(stalePages_, {});
-    auto* session = session_;
+    auto* session = session_.load();
     busy_ = true;
     lock.unlock();
+    for (auto inode : stalePages) jobs.push_back({.stale = {.data = {inode}}, .done = [] {}});
     if (session != nullptr) invalidate(session, jobs);
     for (auto& job : jobs) {
-      if (session == nullptr || job.stale.names.empty())
+      if (session == nullptr)
         job.done();
       else
-        add({.stale = {.names = std::move(job.stale.names)}, .done = std::move(job.done)});
+        finish(std::move(job));
     }
-    if (session != nullptr)
-      for (auto inode : stalePages) invalidate(session, inode, What::kPages);
     lock.lock();
     busy_ = false;
     changed_.notify_all();
   }
 }
 
-// Names and attributes first: those are not waited for. Pages wait for reads in flight of the
-// inode; those are answered by OSSes and need nothing of what is being recalled.
+// Names and attributes, which no request in flight holds up.
 void Invalidator::invalidate(fuse_session* session, std::deque<Job>& jobs) {
   for (auto& job : jobs)
     if (job.all) job.stale.data = inodes_.everyId();
   invalidateNames(session, jobs);
   for (auto& job : jobs)
     for (auto* inodes : {&job.stale.attributes, &job.stale.data})
-      for (auto inode : *inodes) invalidate(session, inode, What::kAttributes);
-  for (auto& job : jobs)
-    for (auto inode : job.stale.data) invalidate(session, inode, What::kPages);
-  for (auto& job : jobs)
-    if (job.rangeOf != kNoInode)
-      fuse_lowlevel_notify_inval_inode(session, inodes_.nodeOf(job.rangeOf),
-                                       static_cast<off_t>(job.range.offsetBytes),
-                                       static_cast<off_t>(job.range.lengthBytes));
+      for (auto inode : *inodes) invalidateAttributesNow(session, inode);
+}
+
+// The job's pages, and the names that it has left.
+void Invalidator::finish(Job job) {
+  const auto done = makeWaiter(std::move(job.done));
+  for (auto inode : job.stale.data)
+    if (inodes_.isLookedUp(inode)) pages_.invalidate(inode, kAllPages, done);
+  if (!job.stale.names.empty())
+    add({.stale = {.names = std::move(job.stale.names)}, .done = [done] {}});
+}
+
+void Invalidator::dropPages(InodeId inode, FileRange range) {
+  auto* session = session_.load();
+  if (session == nullptr) return;
+  const auto lengthBytes = range.endBytes() == kAllPages.endBytes() ? 0 : range.lengthBytes;
+  fuse_lowlevel_notify_inval_inode(session, inodes_.nodeOf(inode),
+                                   static_cast<off_t>(range.offsetBytes),
+                                   static_cast<off_t>(lengthBytes));
+}
+
+// No notification sets the size, but STORE raises it before it copies the data. The data here is
+// unreadable, so the call then fails with EFAULT and leaves the page as it is.
+void Invalidator::raiseSize(InodeId inode, uint64_t sizeBytes) {
+  static void* const kUnreadable = mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  auto* session = session_.load();
+  if (session == nullptr || sizeBytes == 0 || kUnreadable == MAP_FAILED) return;
+  struct {
+    fuse_out_header header;
+    fuse_notify_store_out store;
+  } message{{.len = sizeof message + 1, .error = FUSE_NOTIFY_STORE, .unique = 0},
+            {.nodeid = inodes_.nodeOf(inode), .offset = sizeBytes - 1, .size = 1}};
+  const std::array<iovec, 2> parts{{{&message, sizeof message}, {kUnreadable, 1}}};
+  (void)!writev(fuse_session_fd(session), parts.data(), parts.size());
 }
 
 // Of a large directory some at a time: what is left in a job comes after the others.
@@ -161,15 +189,14 @@ void Invalidator::invalidateNames(fuse_session* session, std::deque<Job>& jobs) 
 // The kernel may make an inode only when its caller gets to run, some time after it was sent the
 // answer: then it keeps what that said, and is told again; and once more, since it may be in the
 // middle of it. As long as it has the inode, or will have it, its lookups count.
-void Invalidator::invalidate(fuse_session* session, InodeId id, What what) {
+void Invalidator::invalidateAttributesNow(fuse_session* session, InodeId id) {
   constexpr auto kPatience = std::chrono::seconds(10);
   constexpr std::chrono::microseconds kPauseLeast(20), kPauseMost(10'000);
   const auto begin = std::chrono::steady_clock::now();
   bool isNew = false;
   for (auto pause = kPauseLeast; std::chrono::steady_clock::now() - begin < kPatience;
        pause = std::min(2 * pause, kPauseMost)) {
-    int error = fuse_lowlevel_notify_inval_inode(session, inodes_.nodeOf(id),
-                                                 what == What::kPages ? 0 : -1, 0);
+    int error = fuse_lowlevel_notify_inval_inode(session, inodes_.nodeOf(id), -1, 0);
     if (error == -ENOENT ? !inodes_.isLookedUp(id) : !isNew) return;
     isNew = error == -ENOENT;
     std::this_thread::sleep_for(pause);

@@ -14,6 +14,7 @@
 #include "client/upper_cache.h"
 #include "fuse_client/kernel/name_invalidator.h"
 #include "fuse_client/kernel/name_leases.h"
+#include "fuse_client/kernel/page_invalidator.h"
 
 struct fuse_session;
 
@@ -29,6 +30,7 @@ class Invalidator final : public UpperCache {
   void setSession(fuse_session* session);
   // The default way to let the kernel cache entries. Start it only if epochs are not used.
   NameLeases& leases() { return leases_; }
+  PageInvalidator& pages() { return pages_; }
   // Whether the kernel can be told to look every name up again (Linux 6.16). Until setSession's
   // caller has asked for that, it keeps none.
   bool cachesNames() const override { return hasEpochs_; }
@@ -45,10 +47,9 @@ class Invalidator final : public UpperCache {
   // What the kernel keeps of the inode's ACLs, and what it is being told of them right now: an
   // answer that leaves afterwards serves who asked, and nobody else. At once, from any thread.
   void invalidateAcls(InodeId inode) override;
-  // Runs `done` afterwards. Pages wait for reads of them that are under way.
+  // Runs `done` afterwards.
   void invalidate(Inodes::Stale stale, std::function<void()> done) override;
-  // The same for the pages that overlap a range.
-  void invalidateRange(InodeId inode, FileRange range, std::function<void()> done);
+  void extend(InodeId inode, uint64_t sizeBytes, std::function<void()> done) override;
   // Some time soon.
   void invalidatePagesLater(InodeId inode) override;
   // Names, attributes and pages of all inodes; then runs `done`.
@@ -59,14 +60,14 @@ class Invalidator final : public UpperCache {
     Inodes::Stale stale;
     bool all = false;
     std::function<void()> done;
-    InodeId rangeOf = kNoInode;
-    FileRange range = {};
   };
-  enum class What { kAttributes, kPages };
   void add(Job job);
   void run();
   void invalidate(fuse_session* session, std::deque<Job>& jobs);
-  void invalidate(fuse_session* session, InodeId inode, What what);
+  void invalidateAttributesNow(fuse_session* session, InodeId inode);
+  void finish(Job job);
+  void dropPages(InodeId inode, FileRange range);
+  void raiseSize(InodeId inode, uint64_t sizeBytes);
   void invalidateNames(fuse_session* session, std::deque<Job>& jobs);
 
   void raiseEpoch(fuse_session* session);
@@ -79,9 +80,11 @@ class Invalidator final : public UpperCache {
   std::condition_variable changed_;
   std::deque<Job> jobs_;
   std::unordered_set<InodeId> stalePages_;
-  fuse_session* session_ = nullptr;
+  std::atomic<fuse_session*> session_{nullptr};  // changed under the mutex
   bool busy_ = false, stopping_ = false;
   std::atomic<bool> hasEpochs_{false}, forgetsSingleNames_{false};
+  PageInvalidator pages_{{[this](InodeId id, FileRange range) { dropPages(id, range); },
+                          [this](InodeId id, uint64_t sizeBytes) { raiseSize(id, sizeBytes); }}};
   std::thread thread_;
 };
 

@@ -24,8 +24,13 @@ class Streaming {
 
   // Of a handle that is streamed.
   void noteRead(KernelHandle& handle, size_t bytes);
-  // Each mmap(2) of such a handle drops the file's pages, also those of other processes.
+  // Each mmap(2) of a handle that bypasses the page cache drops the file's pages, also those of
+  // other processes.
   void noteMapped(Inode& file) { wantPages(file); }
+  static bool wantsPages(Inode& file) {
+    std::lock_guard lock(file.mutex);
+    return file.wantsPages;
+  }
 
  private:
   static constexpr uint64_t kFileBytesLeast = 64 * kMiB;

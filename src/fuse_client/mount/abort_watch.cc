@@ -56,15 +56,21 @@ int openAbort(uint32_t connection) {
 
 }  // namespace
 
-std::string startAbortWatch(uint32_t connection) {
-  int file = openAbort(connection);
-  if (file < 0) return std::string("fusectl: ") + std::strerror(errno);
+Result<Descriptor> openAbortFile(uint32_t connection) {
+  Descriptor file(openAbort(connection));
+  if (!file) return Errno(errno);
+  return file;
+}
+
+void abortConnection(const Descriptor& abortFile) {
+  (void)!write(*abortFile, "1", 1);
+}
+
+std::string startAbortWatch(const Descriptor& abortFile) {
   auto client = getpid();
   auto watch = fork();
-  if (watch == 0) becomeWatch(file, client);
-  int error = errno;
-  close(file);
-  return watch > 0 ? "" : std::string("fork: ") + std::strerror(error);
+  if (watch == 0) becomeWatch(*abortFile, client);
+  return watch > 0 ? "" : std::string("fork: ") + std::strerror(errno);
 }
 
 bool isAbortWatch(const char* programName) {

@@ -7,12 +7,18 @@
 #include <cstdint>
 #include <string>
 
+#include "trainfs/base/descriptor.h"
+#include "trainfs/result.h"
+
 namespace trainfs::client {
 
-// On the main thread, once there is a mount. `connection`: the minor number of its device, by which
-// fusectl knows it (Linux Documentation/filesystems/fuse.rst). Returns what is wrong, or an empty
-// string.
-std::string startAbortWatch(uint32_t connection);
+// The fusectl file that aborts this connection, and never a later one with the same number.
+// `connection`: the minor number of its device (Linux Documentation/filesystems/fuse.rst).
+Result<Descriptor> openAbortFile(uint32_t connection);
+void abortConnection(const Descriptor& abortFile);
+
+// On the main thread, once there is a mount. Returns what is wrong, or an empty string.
+std::string startAbortWatch(const Descriptor& abortFile);
 
 // For main(), before anything else: whether this process is such a watch. Then runAbortWatch()
 // returns when its work is done, with the exit status.

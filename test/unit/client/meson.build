@@ -15,7 +15,7 @@ test('client',
     'file/test_file_truncation.cc', 'file/test_killed_writes.cc', 'file/test_names_ahead.cc', 'file/test_read_ahead.cc',
     'file/test_write_back.cc',
     'mds/test_held_leases.cc', 'mds/test_mds_client.cc', 'mds/test_mds_inbox.cc', 'mds/test_mds_session.cc',
-    'mds/test_mds_wire.cc', 'test_entry_table.cc',
+    'mds/test_mds_wire.cc', 'test_entry_table.cc', 'test_abandoned_changes.cc', 'test_pending_writes.cc',
     cpp_pch: 'fakes/file_io_fixture.h', include_directories: include_directories('../..'),
     dependencies: [client_core_dep, catch2], override_options: test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 120)

@@ -31,16 +31,6 @@ TEST_CASE("places: without one given back for a while, others are refused at onc
   CHECK(places->take() != nullptr);
 }
 
-TEST_CASE("places: those who cannot be refused count", "[client]") {
-  auto places = std::make_shared<Places>(1, 0ms);
-  auto ordinary = places->take(), beyond = places->takeAlways();
-  REQUIRE(beyond != nullptr);
-  ordinary.reset();
-  CHECK(places->take() == nullptr);
-  beyond.reset();
-  CHECK(places->take() != nullptr);
-}
-
 TEST_CASE("places: many threads never hold more than there are", "[client]") {
   auto places = std::make_shared<Places>(3);
   std::atomic<int> held{0}, wrong{0};

@@ -97,8 +97,11 @@ class FakeMds final : public MdsClient {
         [answer](Result<Node> node) { answer(node ? Result<bool>(false) : node.error()); });
   }
   void getattr(InodeId, Answer<Node> answer) override { ask("getattr", answer); }
-  void open(InodeId, bool writing, Answer<Node> answer) override {
-    script_.add(writing ? "open to write" : "open", [this, answer] {
+  void grew(InodeId, uint64_t, Answer<bool> answer) override {
+    script_.add("grew", [answer] { answer(false); });
+  }
+  void open(OpenFile file, Answer<Node> answer) override {
+    script_.add(file.writing ? "open to write" : "open", [this, answer] {
       if (openError != 0) return answer(Errno(openError));
       answer(node);
     });

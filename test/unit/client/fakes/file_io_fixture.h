@@ -25,6 +25,7 @@ struct FileFixture {
   Coherence coherence;
   std::vector<InodeId> modesForgotten;
   Outstanding recalls;
+  Alarms alarms;
   AppendTurns turns{mds, coherence, [this](InodeId id) { return inodes.isKept(id); }};
   FileIo files{mds,
                data,
@@ -32,6 +33,7 @@ struct FileFixture {
                coherence,
                turns,
                recalls,
+               alarms,
                [this](InodeId inode, std::function<void()> done) {
                  modesForgotten.push_back(inode);
                  done();

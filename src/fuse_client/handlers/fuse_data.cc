@@ -1,0 +1,188 @@
+// FUSE handlers for reads and writes.
+#include <fcntl.h>
+
+#include <algorithm>
+#include <cstring>
+#include <memory>
+#include <utility>
+
+#include "client/ops/data_ops.h"
+#include "fuse_client/handlers/fuse_handle.h"
+#include "fuse_client/handlers/fuse_mount.h"
+#include "fuse_client/handlers/fuse_ops.h"
+#include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/kernel/receive_loop.h"
+
+namespace trainfs::client {
+
+namespace {
+
+using PageLock = PageUse::Lock::Kind;
+
+// Reads and writes may wait for an OST, and may take five eighths of one of the kernel's rings. With
+// a quarter for lock waits (fuse_locks.cc), that leaves room for other requests. Each of libfuse's
+// threads serves one ring.
+Places& placesInRing(uint32_t depth) {
+  thread_local auto places = std::make_shared<Places>(std::max(1U, depth * 5 / 8));
+  return *places;
+}
+
+// A transfer slot. Null: there is none, and the request has been refused.
+Places::Place placeFor(Request& request) {
+  auto& mount = request.mount();
+  auto place = mount.transfers().take();
+  if (place && fuse_req_is_uring(request.raw())) {
+    auto inRing = placesInRing(mount.kernelFeatures().uringQueueDepth).take();
+    if (!inRing) place.reset();
+    request.keep(std::move(inRing));
+  }
+  if (!place) request.error(ENOBUFS);
+  return place;
+}
+
+// The kernel names the lock owner in all requests that bypass the page cache.
+bool usesPageCache(const fuse_file_info& file) {
+  return file.lock_owner == 0;
+}
+
+// ---- reads ----
+
+struct KernelRead {
+  RequestPtr request;
+  ops::FileHandle file;
+  ops::ReadRequest read;
+  std::shared_ptr<PageUse> pages;
+  std::weak_ptr<PageUse::Lock> fill;  // the request holds it
+};
+
+void startRead(KernelRead&& started) {
+  const auto request = started.request;
+  const auto file = started.file;
+  auto read = started.read;
+  // A withdrawn transfer must not outlive the operation.
+  const std::weak_ptr transfer = std::exchange(started.read.transfer, nullptr);
+  auto reply = [started = std::move(started), transfer](Result<ReadAhead::Parts> parts) mutable {
+    auto& request = *started.request;
+    auto fill = started.fill.lock();
+    if (!parts) {
+      const FileRange range{started.read.offsetBytes, started.read.buffer.size()};
+      if (fill && range.lengthBytes > pageBytes() && request.client().timesOutAfter(request.age()))
+        started.pages->noteTimeout(range, PageUse::Clock::now());
+      fill.reset();
+      return request.error(parts.error().code());
+    }
+    const bool current = !fill || started.pages->finishFill(*fill, PageUse::Clock::now());
+    fill.reset();
+    if (current) return request.read(*parts);
+    started.read.transfer = transfer.lock();
+    if (!started.read.transfer) return request.error(EINTR);
+    started.read.transfer->rewind();
+    startRead(std::move(started));
+  };
+  ops::read(request, file, std::move(read), std::move(reply));
+}
+
+void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {
+  auto request = Request::begin(req);
+  auto& handle = handleOf(file);
+  const FileRange range{static_cast<uint64_t>(offset), std::min<size_t>(size, kRequestBytesMax)};
+  const bool fills = usesPageCache(*file);
+  auto place = placeFor(*request);
+  if (!place) return;
+  PageUse::Held fill;
+  if (fills) {
+    const auto now = PageUse::Clock::now();
+    if (size <= pageBytes() && handle.pages->hasJustTimedOut(range, now)) return request->error(EIO);
+    fill = handle.pages->hold(PageLock::kFill, range, now);
+    request->fillsPages(fill, size > pageBytes());
+  }
+  auto transfer = std::make_shared<Transfer>(request->answerBuffer(), std::move(place));
+  auto& streaming = request->mount().streaming();
+  if (!handle.cached && fills) streaming.noteMapped(*handle.file.inode);
+  if (handle.streamed && !fills && !(file->flags & O_DIRECT)) streaming.noteRead(handle, size);
+  const std::span buffer(transfer->memory(), range.lengthBytes);
+  startRead({.request = request,
+             .file = handle.file,
+             .read = {.offsetBytes = range.offsetBytes,
+                      .buffer = buffer,
+                      .flags = file->flags,
+                      .fillsPageCache = fills,
+                      .transfer = std::move(transfer)},
+             .pages = handle.pages,
+             .fill = std::exchange(fill, nullptr)});
+}
+
+// ---- writes ----
+
+// Keeps the data of a write alive. The kernel's ring cannot be kept: its memory changes when a killed
+// caller gets its reply, and is not written then (DataClient::write). A buffered write gets its
+// checksums too late for that, so it is copied.
+BufferPool::Buffer keep(Request& request, std::span<const std::byte>& data, bool mayBeBuffered) {
+  if (!fuse_req_is_uring(request.raw())) return ReceiveLoop::keep();
+  if (!mayBeBuffered) return nullptr;
+  auto buffer = request.mount().buffers().take();
+  std::memcpy(buffer.get(), data.data(), data.size());
+  data = {buffer.get(), data.size()};
+  return buffer;
+}
+
+void replyToWrite(Request& request, Result<size_t> written) {
+  if (!written) return request.error(written.error().code());
+  request.written(*written);
+}
+
+Answer<size_t> replyAfterDroppingPages(const RequestPtr& request, const KernelHandle& handle,
+                                       const PageUse::Write& write) {
+  return [request, inode = handle.file.inode, pages = handle.pages, write](Result<size_t> written) {
+    auto& mount = request->mount();
+    // The kernel drops pages only after a write that it knows to have succeeded.
+    const bool kernelDrops =
+        mount.kernelFeatures().dropsWrittenPages && written && !request->answered();
+    const auto stale = pages->finishWrite(write, mount.client().files().isAlone(inode), kernelDrops);
+    if (!stale) return replyToWrite(*request, written);
+    mount.invalidator().pages().invalidate(
+        inode->id, *stale, makeWaiter([request, written] { replyToWrite(*request, written); }));
+  };
+}
+
+// Write-back of a mapping is never refused or given up, since its pages are not the caller's alone.
+void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t offset,
+           fuse_file_info* file) {
+  const bool fromMapping = file->writepage != 0;
+  auto request = Request::begin(req, !fromMapping);
+  auto& handle = handleOf(file);
+  const ops::WriteSource source{.flags = file->flags,
+                                .fromMapping = fromMapping,
+                                .clearsPrivileges = file->kill_suidgid != 0};
+  const auto mode = ops::chooseWriteMode(*request, handle.file, source, size);
+  if (!mode) return request->error(mode.error().code());
+  const FileRange range{static_cast<uint64_t>(offset), size};
+  std::span data(reinterpret_cast<const std::byte*>(bytes), size);
+  if (fromMapping) {
+    request->locksPages(handle.pages->hold(PageLock::kWriteBack, range, PageUse::Clock::now()));
+    return ops::write(request, handle.file, {range.offsetBytes, data, *mode},
+                      [request](Result<size_t> written) { replyToWrite(*request, written); });
+  }
+  auto place = placeFor(*request);
+  if (!place) return;
+  auto transfer = std::make_shared<Transfer>(keep(*request, data, mode->writer.mayBeHeldBack),
+                                             std::move(place));
+  const auto write = handle.pages->beginWrite(range, handle.cached && usesPageCache(*file));
+  const bool partial = range.endBytes() % pageBytes() != 0 || size < pageBytes();
+  if (write.cached && partial) {
+    request->locksPages(
+        handle.pages->hold(PageLock::kLastPage, {range.endBytes() - 1, 1}, PageUse::Clock::now()));
+  }
+  ops::write(request, handle.file,
+             {range.offsetBytes, data, *mode, std::move(transfer), write.shields},
+             replyAfterDroppingPages(request, handle, write));
+}
+
+}  // namespace
+
+void addDataOps(fuse_lowlevel_ops& ops) {
+  ops.read = read;
+  ops.write = write;
+}
+
+}  // namespace trainfs::client

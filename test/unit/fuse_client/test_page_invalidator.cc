@@ -1,0 +1,106 @@
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <future>
+#include <vector>
+
+#include "client/cache/pending_writes.h"
+#include "fuse_client/kernel/page_invalidator.h"
+
+namespace trainfs::client {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+struct PagesFixture {
+  using Kind = PageUse::Lock::Kind;
+  using Ranges = std::vector<FileRange>;
+
+  std::shared_ptr<PageUse> use = std::make_shared<PageUse>();
+  const PageUse::Clock::time_point start = PageUse::Clock::now();
+  const uint64_t page = pageBytes();
+  const FileRange third{2 * page, page};
+  const Ranges aroundThird{{0, 2 * page}, {3 * page, kAllPages.lengthBytes - (3 * page)}};
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(PagesFixture, "pages: an invalidation skips a slow read, which is then repeated",
+                 "[fuse]") {
+  auto fill = use->hold(Kind::kFill, third, start);
+  CHECK(use->plan(kAllPages, start) == Ranges{kAllPages});
+  CHECK_FALSE(use->detour(kAllPages, 10ms, start + 10ms));
+  const auto late = start + PageUse::kFillPatience;
+  CHECK(use->detour(kAllPages, 100ms, late).value().parts == aroundThird);
+  CHECK(use->plan(kAllPages, late) == aroundThird);
+
+  CHECK_FALSE(use->finishFill(*fill, late));
+  CHECK(use->plan(kAllPages, late + PageUse::kFillPatience) == Ranges{kAllPages});
+  CHECK(use->finishFill(*fill, late));
+  CHECK(use->plan(kAllPages, late + 1h) == Ranges{kAllPages});
+}
+
+TEST_CASE_METHOD(PagesFixture, "pages: the last page of a write is skipped only if it is locked",
+                 "[fuse]") {
+  auto write = use->hold(Kind::kLastPage, {third.offsetBytes + 5, 1}, start);
+  CHECK(use->plan(kAllPages, start + 1s) == Ranges{kAllPages});
+  auto parts = aroundThird;
+  parts.push_back(third);
+  CHECK(use->detour(kAllPages, 1s, start + 1s).value().parts == parts);
+  CHECK(use->detour(third, 1s, start + 2s).value().parts.empty());
+  CHECK(use->plan(kAllPages, start + 2s) == aroundThird);
+
+  use->hold(Kind::kFill, third, start + 2s);
+  CHECK(use->plan(kAllPages, start + 2s) == Ranges{kAllPages});
+}
+
+TEST_CASE_METHOD(PagesFixture, "pages: dirty pages that a truncation holds are invalidated later",
+                 "[fuse]") {
+  auto truncation = use->hold(Kind::kTruncation, {}, start);
+  CHECK_FALSE(use->detour(kAllPages, 1s, start + 1s));
+  use->opened(true, false);
+  const auto detour = use->detour(kAllPages, 1s, start + 1s).value();
+  CHECK(detour.parts.empty());
+  CHECK(use->plan(kAllPages, start + 1s).empty());
+  truncation.reset();
+  CHECK(use->endDetour(detour));
+}
+
+TEST_CASE_METHOD(PagesFixture, "pages: what a write leaves to be dropped", "[fuse]") {
+  const FileRange range{page - 1, page + 2};
+  auto dropped = [&](bool cached, bool alone, bool kernelDrops) {
+    return use->finishWrite(use->beginWrite(range, cached), alone, kernelDrops);
+  };
+  use->opened(false, true);
+  CHECK_FALSE(dropped(false, true, false));
+  CHECK_FALSE(dropped(true, true, false));
+  CHECK(dropped(true, false, false) == FileRange{page, page});
+  CHECK(dropped(false, true, false) == FileRange{0, 3 * page});
+  CHECK_FALSE(dropped(false, true, true));
+  use->opened(true, false);
+  CHECK(dropped(false, true, true) == FileRange{0, 3 * page});
+
+  use->beginInvalidation(kAllPages);
+  use->endInvalidation();
+  use->hold(Kind::kFill, third, start);
+  CHECK(dropped(true, true, true) == FileRange{0, 3 * page});
+  CHECK_FALSE(dropped(true, true, true));
+}
+
+TEST_CASE("pages: a blocked invalidation holds up no other file", "[fuse]") {
+  constexpr uint64_t kBlockedFiles = 5;
+  std::promise<void> unblock, healthy;
+  const auto unblocked = unblock.get_future().share();
+  PageInvalidator pages({.invalidate =
+                             [&](InodeId inode, FileRange) {
+                               if (inode.value <= kBlockedFiles) unblocked.wait();
+                             },
+                         .extend = [](InodeId, uint64_t) {}});
+  for (uint64_t inode = 1; inode <= kBlockedFiles; ++inode)
+    pages.invalidate({inode}, kAllPages, nullptr);
+  pages.invalidate({kBlockedFiles + 1}, kAllPages, makeWaiter([&] { healthy.set_value(); }));
+  CHECK(healthy.get_future().wait_for(60s) == std::future_status::ready);
+  unblock.set_value();
+}
+
+}  // namespace trainfs::client
