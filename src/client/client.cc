@@ -219,6 +219,11 @@ void Client::writeBack(InodeId id, std::function<void()> done) {
   files_.writeBack().flush(inode, std::move(done));
 }
 
+bool Client::isWriteBackStuck(InodeId id) {
+  auto inode = inodes_.find(id);
+  return inode && files_.writeBack().isStuck(*inode);
+}
+
 std::vector<FileLock> Client::heldLocks(uint16_t mdt) {
   auto locks = heldLocks_.all();
   std::ranges::copy(appendTurns_.claims(), std::back_inserter(locks));

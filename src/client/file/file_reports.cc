@@ -154,6 +154,7 @@ void FileIo::reportUrgently(InodePtr inode, Answer<Done> answer) {
 // The file stays marked as being written, so the MDS asks this client before others use its data.
 void FileIo::reportForRecall(const InodePtr& inode, std::function<void()> done) {
   if (!writeBack_.isEmpty()) {
+    if (writeBack_.isStuck(*inode)) return done();
     done = onlyOnce(std::move(done));
     alarms_.after(kFlushTimeout, [inode, done] {
       std::unique_lock lock(inode->mutex);

@@ -70,6 +70,13 @@ void WriteBack::sendFull(const InodePtr& inode) {
   for (auto write : full) send(inode, write);
 }
 
+bool WriteBack::isStuck(Inode& inode) const {
+  std::lock_guard lock(inode.mutex);
+  return std::ranges::any_of(inode.held, [&](const HeldWrite& write) {
+    return data_.isDown(inode.id.birthMdt(), write.extent.chain);
+  });
+}
+
 void WriteBack::flushFor(const InodePtr& inode, std::shared_ptr<void> waiter) {
   {
     std::lock_guard lock(inode->mutex);

@@ -26,6 +26,8 @@ class WriteBack {
   // overlap what is held, and nothing is taken. The inode's mutex held.
   bool hold(Inode& inode, std::span<const WritePiece> pieces);
   void sendFull(const InodePtr& inode);
+  // A flush would wait for an OST that is down.
+  bool isStuck(Inode& inode) const;
   bool isEmpty() const { return held_ == 0; }
 
   // Sends what is held of the file, and runs `next` when the OSTs have it or it is among the

@@ -183,6 +183,8 @@ class MdsEvents {
   virtual ReportOp written(InodeId inode) = 0;
   // The OSTs are to have all of that. `done` may be called from any thread, once, when they do.
   virtual void writeBack(InodeId inode, std::function<void()> done) = 0;
+  // That would wait for an OST that is down.
+  virtual bool isWriteBackStuck(InodeId inode) { return false; }
   // The MDS has answered: until then nobody else changes what this client keeps. After each
   // sessionOpened, and whenever the session was renewed.
   virtual void trusted(uint16_t mdt, BootClock::time_point until) = 0;

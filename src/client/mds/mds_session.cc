@@ -61,6 +61,8 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
     InodeId inode{context.getParams().getInode()};
     encodeReport(session_.events_.written(inode), context.getResults().initReport());
     if (!session_.options_.writesBack) return kj::READY_NOW;
+    if (session_.events_.isWriteBackStuck(inode))
+      return KJ_EXCEPTION(OVERLOADED, "buffered writes are waiting for an OST that is down");
     auto paf = kj::newPromiseAndFulfiller<void>();
     auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(paf.fulfiller));
     session_.events_.writeBack(
