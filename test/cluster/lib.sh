@@ -197,6 +197,9 @@ no_objects() {
 # none must also provoke one, to prove that it would have seen it.
 logged() { grep -h "\] $1: " "${@:2}"; }
 
+# evicted_nobody: no MDS has evicted a client. evicted_client_goes_on.sh provokes the line.
+evicted_nobody() { ! grep "is evicted" "$cluster"/log/md*.log || fail "a client was evicted"; }
+
 # lock_waits MOUNT N: exactly N requests of that mount wait for locks of files.
 lock_waits() {
   [ "$(counter "$1" lock.waits)" = "$2" ]

@@ -4,6 +4,7 @@
   ROOT=CHECKOUT TRAINFS_BUILD=BUILD two_clients.py DIR [--seconds N] [--seed S] [--kill LIST] [--pause LIST] [--cut LIST]
                                    [--clock LIST] [--late LIST] [--without LIST] [--shrink] [--only compared|histories] [--steps N]
                                    [--layout OPTIONS] [--mds N] [--mdts N] [--osts N] [-o OPTIONS]
+                                   [--outage SECONDS [--timed]]
 
 Compared: one step at a time on one mount or the other, by names, handles that stay open and mappings, and the same on a tree
 in memory beside it (/dev/shm), which says what the outcome has to be. A seed is one round of --steps; a failure
@@ -17,6 +18,10 @@ while (SIGSTOP), --cut mds,ost cuts their network, at times one way only (as roo
 mds,mdt,ost,client sets their wall clocks, by seconds or hours. --without LIST leaves out
 steps, e.g. load,store (shared mappings); times: what writes do to mtime and ctime; or registers, e.g. Replaced. --late
 LIST lets steps show old data for a moment, e.g. read,pread; rename: it may be refused once with ESTALE.
+
+--outage SECONDS keeps the last OST down for that long, again and again, while calls of every kind wait for it or are killed.
+The compared files are on the other OSTs. No client may be evicted. With --timed, no compared step may take longer than 2 s,
+or 15 s just after the OST went down; this needs a quiet machine.
 
 --layout: options of tfs setstripe for all files.
 
@@ -41,6 +46,7 @@ sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}
 from compared_trees import ComparedTrees, Difference, shrink, steps_about  # noqa: E402
 from clusters import ROOT, Broken, Cluster, Killer, add_options, names  # noqa: E402
 from histories import History, Wrong  # noqa: E402
+from outages import Outages  # noqa: E402
 from random_steps import RandomSteps  # noqa: E402
 from tree_view import View  # noqa: E402
 
@@ -54,6 +60,7 @@ class Test:
     def __init__(self, args):
         self.args, self.cluster = args, Cluster(args)
         self.killer = Killer(self.cluster, args)
+        self.outages = Outages(self.cluster, args.osts - 1, args.outage, args.seed) if args.outage else None
         self.trees, self.model = None, None
         self.rounds, self.steps_done, self.operations = 0, 0, 0
 
@@ -69,6 +76,8 @@ class Test:
                 seed += 1
                 self.rounds += 1
         self.killer.stop()
+        if self.outages:
+            print(self.outages.stop(self.args.timed), flush=True)
 
     def record(self, seed):
         name = f"history{seed}"
@@ -101,7 +110,8 @@ class Test:
         self.trees = trees = ComparedTrees(self.cluster.mounts, self.model, name, self.args.late,
                                            "times" not in self.args.without)
         try:
-            trees.run(steps, lambda: self.kill_client_if_due(trees), deadline=self.deadline)
+            timing = {"timed": self.outages.note} if self.outages else {}
+            trees.run(steps, lambda: self.kill_client_if_due(trees), deadline=self.deadline, **timing)
             first = len(steps)
             steps += trees.looks_at_everything()
             trees.run(steps, first=first)
@@ -155,8 +165,12 @@ def main():
     parser.add_argument("--late", type=names, default=[], metavar="LIST", help="of steps")
     parser.add_argument("--without", type=names, default=[], metavar="LIST", help="of steps, or times")
     parser.add_argument("--shrink", action="store_true")
+    parser.add_argument("--outage", type=float, metavar="SECONDS")
+    parser.add_argument("--timed", action="store_true")
     add_options(parser)
     args = parser.parse_args()
+    if args.outage:
+        args.layout = f"-S 64K -o 0-{args.osts - 2}"
     args.dir = os.path.realpath(args.dir)
     View.mdts = args.mdts
     print(f"starts with --seed {args.seed}", flush=True)

@@ -19,4 +19,4 @@ sleep 1
 kill -CONT "$client"
 wait "$mkdir" || fail "mkdir failed"
 [ -d "$mnt/new" ] || fail "the first mount does not see the new directory"
-! grep "is evicted" "$cluster/log/mds0.log" || fail "a client was evicted"
+evicted_nobody

@@ -31,4 +31,4 @@ echo "$recalls recalls for $nodes mounts"
 mkdir -p "$mnt/striped/a/b"
 "$tfs" mkdir -c 2 "$mnt/striped/a/b/step"
 crowd sharded striped
-! grep "is evicted" "$cluster"/log/md*.log || fail "a client was evicted"
+evicted_nobody

@@ -13,10 +13,12 @@ is_cut() { timeout 5 cmp -s "$b/$1" "$WORK/cut"; }
 truncate_without_ost() {
   cp "$WORK/content" "$a/$1"
   sync -f "$a/$1"
-  minicluster kill ost1
+  freeze ost1 # a client does not begin a truncation while it knows that the OST is down
   truncate -s 100000 "$a/$1" &
   truncating=$!
   until_true 20 ost0_has_cut
+  minicluster kill ost1
+  frozen=""
   alive $truncating || fail "$1: truncated without an OST"
 }
 # The objects of the OST that is there: no large one is left.
@@ -28,9 +30,9 @@ rest() { # rest NAME: the OST is back, and the file what it is to be
   expect 100000 stat -c %s "$b/$1"
 }
 
-echo "-- nobody is killed; others wait"
+echo "-- nobody is killed; others see the new size"
 truncate_without_ost calm
-timeout 2 stat "$b/calm" >/dev/null && fail "its size was told before it had one"
+expect 100000 timeout 20 stat -c %s "$b/calm"
 rest calm
 wait $truncating || fail "the truncation failed"
 rm "$b"/*

@@ -49,7 +49,7 @@ class ComparedTrees:
         self.times = {}  # the model's number -> what both said last, and when
         self.done, self.under_way = 0, None
 
-    def run(self, steps, between=lambda: None, first=0, deadline=math.inf):
+    def run(self, steps, between=lambda: None, first=0, deadline=math.inf, timed=lambda begun, seconds, step: None):
         """From the first one on, as many as there is time for; `between` is called before each."""
         for number, (view, step) in enumerate(steps[first:], first):
             between()
@@ -57,6 +57,7 @@ class ComparedTrees:
             if self.under_way[0] > deadline:
                 break
             wanted, found = self.models[view].do(step), self.views[view].do(step)
+            timed(self.under_way[0], time.monotonic() - self.under_way[0], step)
             if wanted != found and (wrong := self.difference(wanted, found)):
                 if not self.right_in_the_end(view, step, wanted, found):
                     raise Difference(number, wrong)

@@ -20,12 +20,17 @@ Attributes = collections.namedtuple("Attributes", "inode mode links uid gid byte
 NOTHING_OPEN = Refused("nothing is open there")
 AT_FDCWD, F_OFD_SETLK = -100, 37
 USER = 12_345
+MAPPED_BYTES, MS_SYNC = 1 << 20, 4
 RENAME_NOREPLACE, RENAME_EXCHANGE = 1, 2
 CLIENT_IS_DEAD = (errno.ENOTCONN, errno.ECONNABORTED, errno.ECANCELED, errno.EIO)  # what the kernel says then
 _WANT_MDT = 0x40047473  # an ioctl, see src/fuse_client/kernel/wanted_mdts.h
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.fallocate.argtypes = [ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64]
+_libc.mmap.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_int64]
+_libc.mmap.restype = ctypes.c_ssize_t
+_libc.munmap.argtypes = [ctypes.c_void_p, ctypes.c_size_t]
+_libc.msync.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
 _scratch = os.memfd_create("mapped")
 
 
@@ -260,31 +265,33 @@ class View:
 
 
 class Mapping:
+    """Reaches beyond the end of the file, so that it shows what is added later."""
+
     def __init__(self, fd, writable):
-        self.fd, self.writable, self.bytes = fd, writable, os.fstat(fd).st_size
-        if not self.bytes:
-            raise OSError(errno.EINVAL, "empty")
-        self.memory = mmap.mmap(fd, self.bytes, prot=mmap.PROT_READ | (mmap.PROT_WRITE if writable else 0))
+        self.fd, self.writable = fd, writable
+        protection = mmap.PROT_READ | (mmap.PROT_WRITE if writable else 0)
+        self.address = _libc.mmap(None, MAPPED_BYTES, protection, mmap.MAP_SHARED, fd, 0)
+        if self.address == -1:
+            raise OSError(ctypes.get_errno(), "mmap")
+        self.memory = memoryview((ctypes.c_char * MAPPED_BYTES).from_address(self.address))
 
     def close(self):
-        self.memory.close()
+        _libc.munmap(self.address, MAPPED_BYTES)
         os.close(self.fd)
 
     def load(self, offset, length):
-        with memoryview(self.memory) as memory, memory[offset:self.end(offset, length)] as part:
-            return os.pread(_scratch, os.pwrite(_scratch, part, 0), 0)  # copied by the kernel: an error, no signal
+        """Copied by the kernel: an error, no signal. No stat call refreshes the size before."""
+        return os.pread(_scratch, os.pwrite(_scratch, self.memory[offset:offset + length], 0), 0)
 
-    def store(self, offset, data):
+    def store(self, offset, data, sync=True):
         if not self.writable:
             return Refused("not writable")
-        with memoryview(self.memory) as memory, memory[offset:self.end(offset, len(data))] as part:
-            os.pwrite(_scratch, data, 0)
-            stored = os.preadv(_scratch, [part], 0)
-        self.memory.flush()
+        end = max(offset, min(offset + len(data), os.fstat(self.fd).st_size))
+        os.pwrite(_scratch, data, 0)
+        stored = os.preadv(_scratch, [self.memory[offset:end]], 0)
+        if sync and _libc.msync(self.address, MAPPED_BYTES, MS_SYNC):
+            raise OSError(ctypes.get_errno(), "msync")
         return stored
-
-    def end(self, offset, length):
-        return max(offset, min(offset + length, self.bytes, os.fstat(self.fd).st_size))
 
 
 def want_mdt(directory, mdt):

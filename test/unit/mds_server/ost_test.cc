@@ -135,34 +135,27 @@ TEST_CASE("the size of a file that another client writes is what its objects say
   CHECK(ost.notes->stats == 2);
 }
 
-TEST_CASE("a size that needs an OST that is away is not answered until it is back") {
+TEST_CASE("a size that needs an OST that is down is estimated or refused until it is back") {
   Fixture fixture;
   SharedFile shared(fixture);
   auto& [ost, a, b, file] = shared;
   ost.notes->objects[objectsOf(fixture, file).front()] = 777;
   ost.disconnect();
-  auto ask = [&] {
+  auto ask = [&](bool mayEstimate) {
     auto request = KJ_ASSERT_NONNULL(b.session).getattrRequest();
     request.setInode(file.value);
-    return request.send();
+    request.setMayEstimate(mayEstimate);
+    return request.send().wait(fixture.io.waitScope);
   };
-  auto answer = ask();
-  CHECK(!answer.poll(fixture.io.waitScope));
-  fixture.advance(5 * kj::SECONDS);
-  CHECK(!answer.poll(fixture.io.waitScope));
-  REQUIRE(ost.registerOst() == 0);
-  CHECK(answer.wait(fixture.io.waitScope).getNode().getAttributes().getSizeBytes() == 777);
-
-  ost.disconnect();
-  auto unanswered = ask();
-  fixture.settle();
-  for (int second = 0; second < 22; ++second) {
-    a.renew();
-    b.renew();
-    fixture.advance(1 * kj::SECONDS);
-  }
-  auto failure = kj::runCatchingExceptions([&] { unanswered.wait(fixture.io.waitScope); });
+  auto failure = kj::runCatchingExceptions([&] { ask(false); });
   CHECK(KJ_ASSERT_NONNULL(failure).getType() == kj::Exception::Type::OVERLOADED);
+  CHECK(ask(true).getNode().getEstimated());
+  CHECK(b.lookup("f").getNode().getEstimated());
+
+  REQUIRE(ost.registerOst() == 0);
+  auto exact = ask(true);
+  CHECK(!exact.getNode().getEstimated());
+  CHECK(exact.getNode().getAttributes().getSizeBytes() == 777);
 }
 
 TEST_CASE("the size that an evicted writer left is taken over, also if the OST comes back late") {
