@@ -22,6 +22,7 @@ man_pages = [
   'tfs-mdts.1',
   'tfs-migrate.1',
   'tfs-mkdir.1',
+  'tfs-ost.1',
   'tfs-osts.1',
   'tfs-path2fid.1',
   'tfs-pool.1',

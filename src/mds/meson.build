@@ -45,6 +45,7 @@ mds_server_lib = static_library('mds_server',
   'net/listener.cc', 'net/message_queue.cc', 'net/request_scheduler.cc', 'rpc/connection_limit.cc',
   'service/level_service.cc', 'rpc/upgrade_rpc.cc',
   'service/certain_error.cc',
+  'cluster/lost_osts.cc',
   'cluster/map_history.cc', 'cluster/map_publisher.cc', 'raft/self_check.cc', 'rpc/status_rpc.cc',
   include_directories: includes, dependencies: [mds_core_dep, reserved_port, rpc])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,

@@ -113,6 +113,7 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock) {
   ost->directory = directory;
   ost->mgsNodes = std::make_unique<MgsNodes>(directory, ost->target);
   requireIndexOfObjects(directory);
+  ost->affiliation = Affiliation(directory);
   std::string note = std::string(VerifierNote::kDirectory) + "/" + ost->target.uuid;
   ost->index = std::make_unique<ObjectIndex>(directory + "/index", note);
   ost->unclean = ost->index->foundUnclean();

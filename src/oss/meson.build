@@ -8,6 +8,7 @@ oss_core_lib = static_library('oss_core',
   'store/range_lock.cc', 'store/verifier_note.cc',
   'control/leftovers.cc', # not in one unity group with data/request.cc: each defines an Outcome
   'data/channel.cc', 'data/connection_table.cc', 'data/listener.cc',
+  'store/affiliation.cc', 'store/object_store_lost.cc',
   include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,

@@ -15,6 +15,12 @@ void encodeConfig(const ClusterConfig& in, rpc::ClusterConfig::Builder out) {
     parameters[i].setName(in.parameters[i].name.c_str());
     parameters[i].setValue(in.parameters[i].value);
   }
+  if (in.lostTargets.empty()) return;
+  auto lost = out.initLostTargets(in.lostTargets.size());
+  for (size_t i = 0; i < in.lostTargets.size(); ++i) {
+    lost[i].setIndex(in.lostTargets[i].index);
+    lost[i].setUuid(in.lostTargets[i].uuid.c_str());
+  }
 }
 
 ClusterConfig decodeConfig(rpc::ClusterConfig::Reader in) {
@@ -26,6 +32,8 @@ ClusterConfig decodeConfig(rpc::ClusterConfig::Reader in) {
   }
   for (auto parameter : in.getParameters())
     config.parameters.push_back({parameter.getName().cStr(), parameter.getValue()});
+  for (auto target : in.getLostTargets())
+    config.lostTargets.push_back({target.getIndex(), target.getUuid().cStr()});
   return config;
 }
 

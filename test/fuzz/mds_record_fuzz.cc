@@ -43,7 +43,8 @@ std::vector<std::string> fuzz::seeds() {
       encodeQuotaGrace({}),
       encodeClusterConfig({.version = 3,
                            .pools = {{"flash", {0, 2}}, {"slow", {}}},
-                           .parameters = {{"evict-after", 60}}}),
+                           .parameters = {{"evict-after", 60}},
+                           .lostTargets = {{2, "0f8fad5b"}}}),
       encodeAcl({{0x01, 7, ~0u}, {0x02, 5, 7}, {0x04, 5, ~0u}, {0x10, 4, ~0u}, {0x20, 0, ~0u}})};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
   return seeds;

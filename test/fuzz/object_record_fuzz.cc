@@ -1,5 +1,6 @@
 // Records of the OST's index, and the names of its files: refused, or exactly these bytes.
 #include "oss/store/object_record.h"
+#include "oss/store/affiliation.h"
 #include "target.h"
 #include "trainfs/protocol/object_id.h"
 
@@ -18,6 +19,7 @@ std::vector<std::string> fuzz::seeds() {
           encodeSums({1, 2, 3}),
           encodeRun({.boot = 5, .verifier = 6, .serving = true}),
           encodeStart({.accepted = 7, .current = 8}),
+          encodeIdentity({.uuid = "0f8fad5b", .generations = {{0, 1}, {3, 2}}}),
           objectIdHex({InodeId{5}, 1, 2, 3})};
 }
 
@@ -27,6 +29,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (auto sums = decodeSums(bytes)) require(encodeSums(*sums) == bytes);
   if (auto run = decodeRun(bytes)) require(encodeRun(*run) == bytes);
   if (auto start = decodeStart(bytes)) require(encodeStart(*start) == bytes);
+  if (auto identity = decodeIdentity(bytes)) require(encodeIdentity(*identity) == bytes);
   if (auto id = parseObjectIdHex(bytes)) require(objectIdHex(*id) == bytes);
   return 0;
 }

@@ -47,6 +47,17 @@ fill_tree() {
   chmod 4751 first/components
 }
 
+# Leaves a lost target in the cluster configuration, and the record of a lost object on OST 1.
+replace_ost1() {
+  "$tfs" setstripe -i 1 -c 1 "$mnt/lost"
+  echo lost >"$mnt/lost"
+  minicluster kill ost1
+  "$build/tools/mkfs.trainfs" --fsname=trainfs --ost --replace --reformat --index=1 --mgsnode="$(mds_address)" "$cluster/ost1"
+  minicluster start ost1
+  until_true 60 mdt1_has_replacement
+}
+mdt1_has_replacement() { grep -q "OST0001 is up" <(sed -n '/is taking over/,$p' "$cluster/log/mdt1.log"); }
+
 trap 'minicluster down' EXIT
 minicluster up --mdts 2 --osts 2 --mount "$mnt" ${upgraded:+--feature-level 0} >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
@@ -54,6 +65,7 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 "$tfs" pool new flash "$mnt"
 "$tfs" pool add flash OST0001 "$mnt"
 "$tfs" setquota -u 1234 -I 777 "$mnt"
+[ -n "$upgraded" ] || replace_ost1
 (cd "$mnt/tree" && fill_tree)
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"

@@ -43,6 +43,7 @@ _tfs() {
       check) words=(osts mdts mgts all servers) ;;
       mds) [ "$COMP_CWORD" = 2 ] && words=(status add remove transfer) ;;
       clients) [ "$COMP_CWORD" = 2 ] && words=(list evict) ;;
+      ost) [ "$COMP_CWORD" = 2 ] && words=(lost found) ;;
       pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove destroy) ;;
       get_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*//') ;;
       set_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*/=/') ;;

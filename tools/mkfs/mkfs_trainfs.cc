@@ -39,6 +39,7 @@ struct Request {
   Target target;
   std::string directory;
   bool replica = false;  // of an MDT that there is: the others fill it
+  bool replace = false;  // an OST that takes over the index of another
   bool createsFileSystem = false;
   FeatureLevel featureLevel = 0;
   bool reformat = false;
@@ -110,6 +111,8 @@ Request parse(int argc, char** argv) {
               "with --mdt: also store the cluster map (MGS) on this target");
   options.add("replica", request.replica,
               "with --mdt: format an empty replica of an existing MDT, for 'tfs mds add'");
+  options.add("replace", request.replace,
+              "with --ost: take over the index of an OST whose disk is lost");
   options.add("index", index, "target index (default for an MDT: 0)", 0, UINT16_MAX);
   options.add("mgsnode", mgsNodes, "address of the MGS, HOST[:PORT][,...]; may be repeated",
               checkMgsNodes);
@@ -125,6 +128,7 @@ Request parse(int argc, char** argv) {
       "  mkfs.trainfs --fsname=trainfs --mdt --mgs /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --mdt --replica /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --ost --index=0 --mgsnode=mds1 /srv/trainfs/ost0\n"
+      "  mkfs.trainfs --fsname=trainfs --ost --replace --index=0 --mgsnode=mds1 /srv/trainfs/ost0\n"
       "  mkfs.trainfs -n --fsname=trainfs --ost --index=1 --mgsnode=mds1 /srv/trainfs/ost1\n");
   options.parseOrExit(argc, argv);
 
@@ -133,6 +137,8 @@ Request parse(int argc, char** argv) {
   if (request.target.fsname.empty()) usage("--fsname is missing");
   if (ost && !index) usage("--index is missing: each OST needs a unique index");
   if (ost && request.replica) usage("--replica requires --mdt");
+  if (mdt && request.replace)
+    usage("--replace requires --ost; for a new disk of an MDT, use --replica");
   request.directory = directories[0];
   request.target.kind = mdt ? Target::Kind::kMdt : Target::Kind::kOst;
   request.target.index = index.value_or(0);
@@ -293,6 +299,14 @@ void makePlaces(const Request& request) {
   syncDirectory(request.directory);
 }
 
+void markAsReplacement(const Request& request) {
+  auto path = request.directory + "/" + kReplaceDownFile;
+  int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (fd < 0) failErrno(path);
+  close(fd);
+  syncDirectory(fs::path(path).parent_path());
+}
+
 void makeMetadata(const Request& request) {
   auto path = request.directory + "/" + placesOf(Target::Kind::kMdt)[0];
   timespec now;
@@ -320,8 +334,8 @@ void printTarget(const Request& request, const std::string& fileSystem) {
   std::printf("Index:       %u\n", target.index);
   std::printf("trainfs FS:  %s\n", target.fsname.c_str());
   std::printf("Mount type:  %s\n", fileSystem.c_str());
-  std::printf("Flags:       %s%s\n", target.kind == Target::Kind::kMdt ? "MDT" : "OST",
-              target.mgs ? " MGS" : "");
+  std::printf("Flags:       %s%s%s\n", target.kind == Target::Kind::kMdt ? "MDT" : "OST",
+              target.mgs ? " MGS" : "", request.replace ? " replace" : "");
   std::printf("UUID:        %s\n", target.uuid.c_str());
   if (request.createsFileSystem) std::printf("Level:       %u\n", request.featureLevel);
   std::printf("Parameters:  %s\n\n", nodes.c_str());
@@ -353,6 +367,7 @@ void format(const Request& request) {
   std::printf("formatting %s\n", request.directory.c_str());
   makePlaces(request);
   if (request.target.kind == Target::Kind::kMdt) makeMetadata(request);
+  if (request.replace) markAsReplacement(request);
   if (auto wrong = saveTarget(request.directory, request.target); !wrong.empty())
     throw Failure(wrong);
   std::printf("wrote %s/%s\n", request.directory.c_str(), kTargetFile);

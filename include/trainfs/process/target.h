@@ -21,6 +21,12 @@ inline constexpr const char* kTargetFile = "trainfs-target.toml";
 // did not finish.
 inline constexpr const char* kTargetDraftFile = "trainfs-target.toml.new";
 
+// Empty files that let an OST take over its index from another target: from one that is down, or
+// only from one that has been declared lost. They are in index/, which --reformat of every release
+// removes.
+inline constexpr const char* kReplaceDownFile = "index/replace-down";
+inline constexpr const char* kReplaceLostFile = "index/replace-lost";
+
 struct Target {
   enum class Kind { kMdt, kOst };
   Kind kind = Kind::kOst;

@@ -9,6 +9,13 @@ struct ClusterConfig {
   version @0 :UInt64;        # grows by one with each change; 0: nothing was laid down yet
   pools @1 :List(Pool);
   parameters @2 :List(Parameter);  # those that were set
+  lostTargets @3 :List(LostTarget);
+}
+
+struct LostTarget {
+  # A target that must never serve again. The entry stays when another target takes over the index.
+  index @0 :UInt32;          # of the OST
+  uuid @1 :Text;
 }
 
 struct Pool {

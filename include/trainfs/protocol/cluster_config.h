@@ -28,11 +28,24 @@ inline constexpr ParameterKind kParameterKinds[] = {kEvictAfter, kQosThreshold};
 
 enum class PoolChange { kMake, kAdd, kRemove, kDestroy };  // as in cluster_config.capnp
 
+// A target that must never serve again. The entry stays when another target takes over the index.
+struct LostTarget {
+  uint32_t index = 0;  // of the OST
+  std::string uuid;
+  friend bool operator==(const LostTarget&, const LostTarget&) = default;
+};
+
 struct ClusterConfig {
   uint64_t version = 0;               // grows by one with each change; 0: nothing laid down yet
   std::vector<Pool> pools;            // by name
   std::vector<Parameter> parameters;  // likewise; those that were set
+  std::vector<LostTarget> lostTargets = {};  // oldest first; only from kLevelLostOsts on
 
+  bool isLost(uint32_t index, const std::string& uuid) const {
+    for (auto& target : lostTargets)
+      if (target.index == index && target.uuid == uuid) return true;
+    return false;
+  }
   uint64_t valueOf(const ParameterKind& kind, uint64_t otherwise) const {
     for (auto& parameter : parameters)
       if (parameter.name == kind.name) return parameter.value;

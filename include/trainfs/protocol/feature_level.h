@@ -12,7 +12,10 @@ using FeatureLevel = uint32_t;
 // A client may use one data connection for all OSTs and MDTs of an OSS port (bulk frame version 4).
 inline constexpr FeatureLevel kLevelSharedConnections = 1;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelSharedConnections;
+// An OST can be declared lost, and a new target can take over its index.
+inline constexpr FeatureLevel kLevelLostOsts = 2;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelLostOsts;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

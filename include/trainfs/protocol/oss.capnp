@@ -23,6 +23,16 @@ struct OstRegistration {
   server @11 :UInt64;
   # Random, and the same for all OSTs of one OSS process. It promises that OssControl.fenceMany is implemented and that a call
   # on any of these OSTs fences all of them. 0: the MDS calls `fence` on this OST for each session.
+  replaces @12 :Replaces;
+  # Whether this target may take over the index from another. Before the MDS accepts that, it calls OssControl.recreate for all
+  # its objects on that OST, and replies EBUSY until it has finished. EADDRINUSE: the other target is serving. ENOTRECOVERABLE:
+  # this target has been declared lost. EOPNOTSUPP: the feature level is too low.
+}
+
+enum Replaces {
+  nothing @0;
+  lostTarget @1;             # a target that has been declared lost
+  downTarget @2;             # also a target that is down: MDT0 then declares it lost
 }
 
 const sessionsPerCallMax :UInt32 = 4096;
@@ -65,7 +75,14 @@ interface OstLease {
 }
 
 interface OstAdmin {
-  # Implemented by the leader of each MDT, called by `tfs ost`.
+  # Implemented by the leader of each MDT, called by `tfs ost`. Only MDT0 accepts these calls (otherwise EINVAL); the other MDTs
+  # follow its configuration. Each call can be repeated. ENOENT: no such OST. `message` explains an error.
+
+  declareLost @0 (index :UInt32) -> (error :UInt16, message :Text);
+  # Waits until the OST's lease has expired. EBUSY: the OST is serving. EOPNOTSUPP: the feature level is too low.
+
+  declareFound @1 (index :UInt32) -> (error :UInt16, message :Text);
+  # Reverts `declareLost`. EEXIST: another target has taken over the index, or is taking it over.
 }
 
 struct Mdt {
@@ -100,6 +117,11 @@ interface OssControl {
 
   fenceMany @6 (sessions :List(SessionEpoch)) -> ();
   # `fence` for up to `sessionsPerCallMax` sessions, on all OSTs of this OSS. See OstRegistration.server.
+
+  recreate @7 (objects :List(ObjectCut)) -> ();
+  # For a target that replaces another; needs no lease. Each object had up to `sizeBytes` on the former target. An object of 0
+  # bytes is created empty. Any other is durably marked as lost: reads and writes fail with EIO until `truncate` cuts it to 0
+  # bytes. An object that has been written on this target stays as it is.
 }
 
 struct ObjectCut {
@@ -116,4 +138,5 @@ struct ObjectStat {
   mtimeSeconds @3 :Int64;
   mtimeNanoseconds @4 :UInt32;
   error @5 :UInt16;
+  lost @6 :Bool;             # see OssControl.recreate; the object exists and has size 0
 }

@@ -62,7 +62,12 @@ Result<std::vector<ChainId>> Choices::chains(const Component& component) {
 }
 
 bool Choices::mustWait(const Component& component) const {
-  return osts_.settling() || !placerFor(component.pool).anyServes();
+  if (osts_.settling()) return true;
+  if (placerFor(component.pool).anyServes()) return false;
+  // Waiting cannot help a pool whose OSTs are all lost.
+  const auto* pool = striping::findPool(osts_.config().pools, component.pool);
+  return pool == nullptr || pool->osts.empty() ||
+         !std::ranges::all_of(pool->osts, [&](uint32_t index) { return osts_.isLost(index); });
 }
 
 const striping::Placer& Choices::placerFor(const std::string& pool) const {

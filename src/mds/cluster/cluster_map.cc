@@ -10,7 +10,7 @@ namespace trainfs::mds {
 
 namespace {
 
-OstAddress addressInMap(const OstRecord& record, bool active) {
+OstAddress addressInMap(const OstRecord& record, bool active, bool lost) {
   return {.index = record.index,
           .uuid = record.uuid,
           .host = record.host,
@@ -18,15 +18,17 @@ OstAddress addressInMap(const OstRecord& record, bool active) {
           .chainVersion = record.chainVersion,
           .active = active,
           .node = record.node,
-          .rack = record.rack};
+          .rack = record.rack,
+          .lost = lost};
 }
 
 ClusterMap storedMap(const View& view) {
   ClusterMap map;
   map.fsname = fsname(view);
-  for (auto& record : osts(view)) map.osts.push_back(addressInMap(record, false));
-  std::ranges::sort(map.osts, {}, &OstAddress::index);
   map.config = clusterConfig(view);
+  for (auto& record : osts(view))
+    map.osts.push_back(addressInMap(record, false, map.config.isLost(record.index, record.uuid)));
+  std::ranges::sort(map.osts, {}, &OstAddress::index);
   map.featureLevel = featureLevels(view).level;
   return map;
 }
@@ -47,16 +49,19 @@ OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& opti
   for (auto& record : osts(view)) {
     Ost& ost = osts_[record.index];
     ost.record = record;
+    ost.lost = config().isLost(record.index, record.uuid);
+    if (ost.lost) continue;
     ost.leaseUntil = timer_.now() + term_;
     ost.awaited = true;
+    ++awaited_;
   }
-  awaited_ = osts_.size();
 }
 
 uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control, Space space,
                               uint64_t server) {
   Ost& ost = osts_[record.index];
   ost.record = std::move(record);
+  ost.lost = false;
   setState(ost, true, space);
   if (std::exchange(ost.awaited, false)) --awaited_;
   ost.server = server;
@@ -94,7 +99,8 @@ void OstTable::lost(uint32_t index, uint64_t registration, const char* why) {
 
 void OstTable::expire(kj::Duration stalled) {
   auto now = timer_.now();
-  bool mostAreBack = 2 * active_ > osts_.size();
+  size_t expected = std::ranges::count_if(osts_, [](auto& each) { return !each.second.lost; });
+  bool mostAreBack = 2 * active_ > expected;
   bool othersAreAway = mostAreBack && lastRegistration_ + kLastOneMax + stalled <= now;
   size_t awaitedBefore = awaited_;
   for (auto& [index, ost] : osts_) {
@@ -138,7 +144,23 @@ void OstTable::setMdts(std::vector<MdtAddress> mdts) {
 void OstTable::setConfig(ClusterConfig config) {
   if (config == map().config) return;
   history_.setConfig(std::move(config));
+  for (auto& [index, ost] : osts_) setLost(ost, map().config.isLost(index, ost.record.uuid));
   newVersion();
+}
+
+// The OST can be active here if it has lost contact only with MDT0.
+void OstTable::setLost(Ost& ost, bool lost) {
+  if (std::exchange(ost.lost, lost) == lost) return;
+  const auto name = ostName(map().fsname, ost.record.index);
+  if (lost) {
+    spdlog::warn("{} is declared lost; target {} is refused from now on", name, ost.record.uuid);
+    setState(ost, false, {});
+    ost.control = nullptr;
+    if (std::exchange(ost.awaited, false)) --awaited_;
+  } else {
+    spdlog::info("{} is no longer declared lost", name);
+  }
+  ostChanged(ost);
 }
 
 void OstTable::setFeatureLevel(FeatureLevel level) {
@@ -174,7 +196,7 @@ void OstTable::deactivate(Ost& ost, const char* why) {
 }
 
 void OstTable::ostChanged(const Ost& ost) {
-  history_.setOst(addressInMap(ost.record, ost.active));
+  history_.setOst(addressInMap(ost.record, ost.active, ost.lost));
   ostChanged_[ost.record.index].notify();
   newVersion();
 }

@@ -29,6 +29,7 @@ struct Ost {
   ConnectionStats connections;  // of its OSS, as of the last renewal
   bool active = false;
   bool awaited = false;  // known from the store, not back yet, and not given up
+  bool lost = false;     // the configuration lists the target of `record` as lost
   kj::Maybe<rpc::OssControl::Client> control;  // there while the OST is active
   // Until then the OST may go on serving the sessions that it knows, whether we reach it or not.
   kj::TimePoint leaseUntil = kj::origin<kj::TimePoint>();
@@ -57,7 +58,7 @@ class OstTable {
   const Ost* find(uint32_t index) const;
   // An operator has declared its data gone. changed(index) resolves when that happens.
   bool isLost(uint32_t index) const {
-    const auto* ost = map().find(index);
+    const auto* ost = find(index);
     return ost != nullptr && ost->lost;
   }
   // This very target is registered at another place, and may be served there until its lease is
@@ -90,7 +91,7 @@ class OstTable {
   // After every new map version.
   void onChange(std::function<void()> changed) { onChange_ = std::move(changed); }
   kj::Promise<void> changed() { return changed_.wait(); }
-  // After that OST has registered or gone down.
+  // After that OST has registered, gone down, or been declared lost or found.
   kj::Promise<void> changed(uint32_t index);
   // After a change that leaves the table not settling.
   kj::Promise<void> placementChanged() { return placementChanged_.wait(); }
@@ -101,6 +102,7 @@ class OstTable {
   void setState(Ost& ost, bool active, const Space& space);
   void ostChanged(const Ost& ost);
   void deactivate(Ost& ost, const char* why);
+  void setLost(Ost& ost, bool lost);
   void newVersion();
 
   kj::Timer& timer_;

@@ -15,6 +15,7 @@ uint64_t hashOfAddress(const OstAddress& ost) {
   for (uint16_t port : ost.ports) text.append(" ").append(std::to_string(port));
   for (const auto* field : {&ost.uuid, &ost.host, &ost.node, &ost.rack})
     text.append("/").append(std::to_string(field->size())).append(":").append(*field);
+  if (ost.lost) text.append("/lost");
   return XXH3_64bits(text.data(), text.size());
 }
 

@@ -55,6 +55,7 @@ Reaper::Round Reaper::plan(std::optional<Garbage>& last) {
   last = files.size() < kReapFilesPerRound ? std::nullopt : std::optional(files.back());
   for (auto& file : files) {
     auto objects = striping::objectsOf(file.inode, file.layout, false);
+    std::erase_if(objects, [&](auto& placed) { return osts_.isLost(placed.chain.value); });
     bool reachable = std::all_of(objects.begin(), objects.end(), [&](auto& placed) {
       return osts_.control(placed.chain.value) != nullptr;
     });

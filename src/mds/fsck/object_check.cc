@@ -1,6 +1,7 @@
 #include "mds/fsck/object_check.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "mds/cluster/reaper.h"
@@ -20,16 +21,6 @@ namespace {
 constexpr size_t kFilesMax = 1024;
 constexpr size_t kObjectsMax = 4096;
 constexpr kj::Duration kPatience = 30 * kj::SECONDS;  // with an OST's disk
-
-// A record that cannot be read is what the check of the store tells of.
-std::vector<striping::PlacedObject> objectsOf(InodeId inode, std::string_view value) {
-  std::vector<striping::PlacedObject> objects;
-  auto damage = kj::runCatchingExceptions([&] {
-    auto record = decodeInode(inode, value);
-    if (record.isRegular()) objects = striping::objectsOf(inode, decodeLayoutOf(record), true);
-  });
-  return damage == nullptr ? objects : std::vector<striping::PlacedObject>();
-}
 
 // Whether a file has it, there.
 bool belongs(const View& view, const ObjectId& object, uint32_t ost) {
@@ -55,6 +46,13 @@ bool isNobodys(const View& view, const ObjectId& object, uint32_t ost) {
   if (object.generation != layout.generation) return object.generation < layout.generation;
   auto& components = layout.components;
   return object.component < components.size() && components[object.component].instantiated();
+}
+
+// Null if the object is as it should be.
+const char* problemOf(rpc::ObjectStat::Reader stat, bool mustExist) {
+  if (stat.getError() != 0) return "corrupt";
+  if (stat.getLost()) return "lost";
+  return mustExist && !stat.getExists() ? "missing" : nullptr;
 }
 
 std::string describe(const ObjectId& object) {
@@ -86,7 +84,7 @@ kj::Promise<ObjectCheck::Found> ObjectCheck::next() {
 
 kj::Promise<void> ObjectCheck::goOn(Found& found) {
   if (!from_.empty()) {
-    std::map<uint32_t, Objects> byOst;
+    std::map<uint32_t, std::vector<Expected>> byOst;
     nextFiles(byOst);
     for (auto& [ost, objects] : byOst) co_await requireObjects(ost, objects, found);
   } else if (!left_.empty()) {
@@ -110,38 +108,74 @@ kj::Maybe<rpc::OssControl::Client> ObjectCheck::reach(uint32_t ost, Found& found
   return control;
 }
 
-void ObjectCheck::nextFiles(std::map<uint32_t, Objects>& byOst) {
+void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst) {
   auto view = store_.snapshot();
   size_t files = 0, objects = 0;
   bool all = true;
+  // On these OSTs an object can be lost although the MDT never learned that it exists.
+  std::set<uint32_t> everLost;
+  for (auto& target : osts_.config().lostTargets) everLost.insert(target.index);
+  auto addObjects = [&](InodeId inode, std::string_view value) {
+    auto record = decodeInode(inode, value);
+    if (!record.isRegular()) return;
+    auto layout = decodeLayoutOf(record);
+    for (auto& [object, chain, exists] : striping::objectsOf(inode, layout, false)) {
+      if (!exists && !everLost.contains(chain.value)) continue;
+      auto fileBytes = record.attributes.sizeBytes;
+      auto size = striping::objectSize(layout, object.component, object.stripe, fileBytes);
+      byOst[chain.value].push_back({object, exists, size != 0});
+      ++objects;
+    }
+  };
   view->scan(from_, inodesPrefix(), [&](std::string_view key, std::string_view value) {
     if (files++ == kFilesMax || objects >= kObjectsMax) {
       from_ = key;
       return all = false;
     }
-    for (auto& placed : objectsOf(inodeOfKey(key), value)) {
-      byOst[placed.chain.value].push_back(placed.object);
-      ++objects;
-    }
+    // The check of the store reports a record that cannot be read.
+    (void)kj::runCatchingExceptions([&] { addObjects(inodeOfKey(key), value); });
     return true;
   });
   if (all) from_.clear();
 }
 
-kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const Objects& objects, Found& found) {
+kj::Promise<void> ObjectCheck::report(ObjectId object, uint32_t ost, const char* state,
+                                      Found& found) {
+  if (!belongs(*store_.snapshot(), object, ost)) co_return;  // it was removed meanwhile
+  auto path = co_await pathOf_(object.inode);
+  found.problems.push_back(
+      fmt::format("{} ({}) is {} on {}", describe(object), path, state, ostName(fsname_, ost)));
+}
+
+kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const std::vector<Expected>& objects,
+                                              Found& found) {
+  if (osts_.isLost(ost)) {
+    seen_ += objects.size();
+    for (auto& expected : objects)
+      if (expected.exists && expected.inFile)
+        co_await report(expected.object, ost, "lost", found);
+    co_return;
+  }
   auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
   try {
-    auto there = co_await timer_.timeoutAfter(kPatience, Glimpse::stat(control, objects));
-    seen_ += there.size();
-    std::vector<Glimpse::Found> lost;
-    for (auto view = store_.snapshot(); auto& one : there) {  // it may have been removed meanwhile
-      if ((one.exists && one.error == 0) || !belongs(*view, one.object, ost)) continue;
-      lost.push_back(one);
+    for (size_t begin = 0; begin < objects.size(); begin += kStatObjectsMax) {
+      size_t count = std::min(kStatObjectsMax, objects.size() - begin);
+      auto part = std::span(objects).subspan(begin, count);
+      auto request = control.statRequest();
+      auto list = request.initObjects(part.size());
+      for (size_t i = 0; i < part.size(); ++i) {
+        auto id = encodeObjectId(part[i].object);
+        list.set(i, kj::arrayPtr(id.data(), id.size()));
+      }
+      auto reply = co_await timer_.timeoutAfter(kPatience, request.send());
+      KJ_REQUIRE(reply.getResults().size() == part.size(),
+                 "OST reply has the wrong number of objects");
+      seen_ += part.size();
+      for (size_t i = 0; i < part.size(); ++i) {
+        const char* problem = problemOf(reply.getResults()[i], part[i].exists);
+        if (problem != nullptr) co_await report(part[i].object, ost, problem, found);
+      }
     }
-    for (auto& one : lost)
-      found.problems.push_back(fmt::format(
-          "{} ({}) is {} on {}", describe(one.object), co_await pathOf_(one.object.inode),
-          one.error == 0 ? "missing" : "corrupt", ostName(fsname_, ost)));
   } catch (const kj::Exception& e) {
     giveUp(ost, words(e), found);
   }
@@ -149,6 +183,7 @@ kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const Objects& objec
 
 kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
   uint32_t from = std::exchange(place_, 0);
+  if (osts_.isLost(ost)) co_return;
   auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
   try {
     auto request = control.listRequest();

@@ -37,8 +37,15 @@ class ObjectCheck {
   using Objects = std::vector<ObjectId>;
 
   kj::Promise<void> goOn(Found& found);
-  void nextFiles(std::map<uint32_t, Objects>& byOst);
-  kj::Promise<void> requireObjects(uint32_t ost, const Objects& objects, Found& found);
+  struct Expected {
+    ObjectId object;
+    bool exists = false;   // the MDT knows that it was created
+    bool inFile = false;   // the file's size reaches into it
+  };
+  void nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst);
+  kj::Promise<void> requireObjects(uint32_t ost, const std::vector<Expected>& objects,
+                                   Found& found);
+  kj::Promise<void> report(ObjectId object, uint32_t ost, const char* state, Found& found);
   kj::Promise<void> requireFiles(uint32_t ost, Found& found);
   // Those that no file was found to have.
   kj::Promise<void> judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,

@@ -18,6 +18,10 @@ constexpr uint8_t kCommandVersionNewest = kCommandVersion + kFeatureLevelMax;
 // A command has the version of the lowest feature level that can apply it. A program below that
 // level stops at the command instead of misreading it.
 uint8_t commandVersionOf(const Operation& op) {
+  // The first byte of a configuration is its version; version 2 lists lost targets.
+  const auto* configure = std::get_if<ConfigureOp>(&op);
+  if (configure != nullptr && configure->config.starts_with('\2'))
+    return kCommandVersion + kLevelLostOsts;
   const auto* raise = std::get_if<RaiseLevelOp>(&op);
   if (raise == nullptr) return kCommandVersion;
   return static_cast<uint8_t>(kCommandVersion + std::max<FeatureLevel>(raise->floor, 1));

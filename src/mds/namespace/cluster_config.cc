@@ -6,13 +6,15 @@
 #include <iterator>
 
 #include "mds/model/keys.h"
+#include "mds/model/records.h"
 #include "striping/layout.h"
 #include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
 namespace {
 
-constexpr uint8_t kConfigVersion = 1;
+// Version 2 adds the lost targets. It is written only if there are any.
+constexpr uint8_t kConfigVersion = 2, kConfigVersionOldest = 1;
 constexpr size_t kParameterNameBytesMax = 255;
 
 // To `setstripe -p`.
@@ -54,13 +56,17 @@ Refusal remove(Pool& pool, const std::vector<uint32_t>& osts) {
 
 std::string encodeClusterConfig(const ClusterConfig& config) {
   Writer writer;
-  writer.put(kConfigVersion).put(config.version).put(static_cast<uint32_t>(config.pools.size()));
+  writer.put(config.lostTargets.empty() ? kConfigVersionOldest : kConfigVersion);
+  writer.put(config.version).put(static_cast<uint32_t>(config.pools.size()));
   for (auto& pool : config.pools) {
     writer.putString(pool.name).put(static_cast<uint32_t>(pool.osts.size()));
     for (uint32_t ost : pool.osts) writer.put(ost);
   }
   writer.put(static_cast<uint32_t>(config.parameters.size()));
   for (auto& parameter : config.parameters) writer.putString(parameter.name).put(parameter.value);
+  if (config.lostTargets.empty()) return writer.take();
+  writer.put(static_cast<uint32_t>(config.lostTargets.size()));
+  for (auto& target : config.lostTargets) writer.put(target.index).putString(target.uuid);
   return writer.take();
 }
 
@@ -86,6 +92,14 @@ ClusterConfig decodeClusterConfig(std::string_view bytes) {
     auto& parameter = config.parameters.emplace_back();
     parameter.name = reader.getString(kParameterNameBytesMax);
     parameter.value = reader.get<uint64_t>();
+  }
+  if (version >= 2) {
+    for (auto targets = count(kLostTargetsMax); targets > 0 && reader.ok(); --targets) {
+      auto& target = config.lostTargets.emplace_back();
+      target.index = reader.get<uint32_t>();
+      target.uuid = reader.getString(kOstTextBytesMax);
+    }
+    if (config.lostTargets.empty()) reader.fail();
   }
   KJ_REQUIRE(version > 0 && reader.finished(), "corrupt cluster configuration", bytes.size());
   return config;

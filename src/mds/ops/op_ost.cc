@@ -1,8 +1,9 @@
 // An OST says who and where it is. Its index is its name in every layout, so it belongs to one
 // target for good: another uuid is refused. So is an older copy of the target: its last start was
-// not the last one here.
+// not the last one here. Only a target that has been declared lost gives up its index.
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
+#include "mds/namespace/cluster_config.h"
 #include "mds/ops/op_run.h"
 
 namespace trainfs::mds {
@@ -21,10 +22,13 @@ Result<Outcome> run(const RegisterOstOp& op, const Command&, Txn& txn) {
                 .start = op.start,
                 .node = op.node,
                 .rack = op.rack};
+  const auto config = clusterConfig(txn);
+  if (config.isLost(op.index, op.uuid)) return Errno(ENOTRECOVERABLE);
   if (auto bytes = txn.get(ostKey(op.index))) {
     auto known = decodeOst(*bytes);
-    if (known.uuid != op.uuid) return Errno(EEXIST);
-    bool newest = known.start == op.acceptedStart || known.start == op.start;
+    const bool replaces = known.uuid != op.uuid;
+    if (replaces && !config.isLost(known.index, known.uuid)) return Errno(EEXIST);
+    bool newest = replaces || known.start == op.acceptedStart || known.start == op.start;
     if (!newest && !op.olderCopy) return Errno(ESTALE);
     ost.chainVersion = known.chainVersion;
   }

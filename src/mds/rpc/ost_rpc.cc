@@ -7,9 +7,20 @@
 namespace trainfs::mds {
 namespace {
 
-std::string refusalOf(int error, const std::string& ost) {
+std::string refusalOf(int error, const Core& core, const OstRecord& record) {
+  const auto ost = ostName(core.fsname, record.index);
   if (error == EEXIST)
-    return ost + " is already registered as a different target; choose another --index";
+    return ost +
+           " is already registered as a different target; choose another --index or, for a new "
+           "disk in place of that target, format with --replace";
+  const auto* known = core.osts.find(record.index);
+  if (error == ENOTRECOVERABLE && known != nullptr && known->record.uuid != record.uuid)
+    return ost + " has been replaced by another disk; stop serving this one";
+  if (error == ENOTRECOVERABLE)
+    return fmt::format(
+        "{} has been declared lost; stop serving this disk or, if that was a mistake, run 'tfs ost "
+        "found {}'",
+        ost, record.index);
   // Starts are random numbers: which of the two is older nobody can tell.
   if (error == ESTALE)
     return ost +
@@ -68,10 +79,50 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
   const uint64_t registration_;
 };
 
+class OstAdminRpc final : public rpc::OstAdmin::Server {
+ public:
+  explicit OstAdminRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+
+  kj::Promise<void> declareLost(DeclareLostContext context) override {
+    core_->requireServing();
+    return reply(context, core_->lostOsts.declareLost(context.getParams().getIndex()));
+  }
+  kj::Promise<void> declareFound(DeclareFoundContext context) override {
+    core_->requireServing();
+    return reply(context, core_->lostOsts.declareFound(context.getParams().getIndex()));
+  }
+
+ private:
+  template <typename Context>
+  kj::Promise<void> reply(Context context, kj::Promise<Refusal> outcome) {
+    return core_->guard(outcome.then([context](Refusal refusal) mutable {
+      context.getResults().setError(refusal.error);
+      context.getResults().setMessage(refusal.message.c_str());
+    }));
+  }
+
+  std::shared_ptr<Core> core_;
+};
+
+// No error: the target may register, as far as lost targets and replacements are concerned.
+kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
+                           rpc::Mds::RegisterOstParams::Reader params) {
+  if (core.osts.config().isLost(record.index, record.uuid))
+    return Refusal{ENOTRECOVERABLE, refusalOf(ENOTRECOVERABLE, core, record)};
+  const auto* known = core.osts.find(record.index);
+  if (known == nullptr || known->record.uuid == record.uuid) return Refusal{};
+  const auto replaces = params.getRequest().getReplaces();
+  if (replaces == rpc::Replaces::NOTHING) return Refusal{EEXIST, refusalOf(EEXIST, core, record)};
+  if (record.uuid.empty() || record.ports.empty() || params.getRequest().getStart() == 0)
+    return Refusal{EINVAL, refusalOf(EINVAL, core, record)};
+  return core.lostOsts.prepareReplacement({record.index, record.uuid, replaces},
+                                          params.getControl());
+}
+
 }  // namespace
 
-rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint>) {
-  return nullptr;
+rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint> endpoint) {
+  return kj::heap<OstAdminRpc>(endpoint->leading());
 }
 
 kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string host,
@@ -114,6 +165,17 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
                    .ports = op.ports,
                    .node = op.node,
                    .rack = op.rack};
+  auto admitting = admit(*core, record, params);
+  const Refusal admission = co_await admitting;
+  if (admission.error == EBUSY) {  // a replacement is in progress
+    results.setError(EBUSY);
+    results.setMessage(admission.message.c_str());
+    co_return false;
+  }
+  if (admission.error != 0) {
+    refuse(admission.error, admission.message);
+    co_return false;
+  }
   if (core->osts.servedElsewhere(record)) {
     auto& there = core->osts.find(record.index)->record;
     refuse(
@@ -124,11 +186,13 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
     co_return false;
   }
   auto outcome = co_await core->commands.run(std::move(op));
+  if (core->osts.config().isLost(record.index, record.uuid)) outcome.error = ENOTRECOVERABLE;
   if (outcome.error != 0) {
-    refuse(outcome.error, refusalOf(outcome.error, ostName(core->fsname, record.index)));
+    refuse(outcome.error, refusalOf(outcome.error, *core, record));
     co_return false;
   }
   core->refusedTargets.accepted(record.uuid);
+  core->lostOsts.registered(record.index);
   record.chainVersion = outcome.value;
   auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
                                             in.getServer());

@@ -14,9 +14,11 @@ void encodeTargetList(Core& core, rpc::ClusterStatus::Builder out) {
 
   auto osts = out.initOsts(core.osts.all().size());
   next = 0;
-  for (const auto& [index, ost] : core.osts.all())
+  for (const auto& [index, ost] : core.osts.all()) {
     encode({index, ost.record.uuid, ost.record.host, ost.space, ost.active, ost.connections},
-           osts[next++]);
+           osts[next]);
+    osts[next++].setLost(ost.lost);
+  }
 }
 
 void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {

@@ -31,6 +31,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       changelog(store_, commands, choices, timer_, options),
       mdts(parts.network, store_, commands, options, parts.servers),
       config(store_, commands, osts, timer_),
+      lostOsts({store_, osts, config, timer_, options}),
       levels({parts.network, store_, commands, osts, sessions, mdts}),
       quotas({store_, commands, mdts, timer_},
              [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); }),

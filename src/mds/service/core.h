@@ -11,6 +11,7 @@
 #include "mds/cluster/choices.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/cluster/config_service.h"
+#include "mds/cluster/lost_osts.h"
 #include "mds/cluster/mdt_table.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/cluster/reaper.h"
@@ -91,6 +92,7 @@ class Core final : private kj::TaskSet::ErrorHandler {
   ChangelogService changelog;
   MdtTable mdts;
   ConfigService config;
+  LostOsts lostOsts;
   LevelService levels;
   QuotaExchange quotas;
   MdtLinks links;

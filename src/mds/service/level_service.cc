@@ -101,6 +101,7 @@ kj::Promise<UpgradeBlockers> LevelService::examine(UpgradeRequest request, bool 
 void LevelService::addOstBlockers(const UpgradeRequest& request, UpgradeBlockers& blockers) const {
   const auto now = parts_.network.timer.now();
   for (const auto& [index, ost] : parts_.osts.all()) {
+    if (ost.lost) continue;
     const auto name = ostName(fsname_, index);
     const auto reported = ostLevels_.find(index);
     if (ost.active && reported != ostLevels_.end()) {

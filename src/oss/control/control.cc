@@ -73,6 +73,19 @@ uint64_t newServerId() {
   return std::uniform_int_distribution<uint64_t>(1)(device);
 }
 
+rpc::Replaces replacesOnWire(Affiliation::Replaces replaces) {
+  if (replaces == Affiliation::Replaces::kNothing) return rpc::Replaces::NOTHING;
+  return replaces == Affiliation::Replaces::kLostTarget ? rpc::Replaces::LOST_TARGET
+                                                        : rpc::Replaces::DOWN_TARGET;
+}
+
+// A full disk must still be served, so that files can be removed. The next registration retries.
+void recordAcceptance(Ost& ost, uint16_t mdt, const FileSystemId& identity) {
+  for (const auto& wrong : {ost.affiliation.remember(mdt, identity.uuid, identity.generation),
+                            ost.affiliation.stopDisplacing()})
+    if (!wrong.empty()) spdlog::error("{}: cannot record the registration: {}", ost.name, wrong);
+}
+
 std::string portList(const std::vector<uint16_t>& ports) {
   std::string list;
   for (uint16_t port : ports) list += (list.empty() ? "" : ",") + std::to_string(port);
@@ -192,13 +205,73 @@ kj::Promise<void> Control::holdConnection(Link& link, std::string node) {
 
 kj::Promise<void> Control::greet(Link& link, rpc::Mds::Client mds) {
   auto helloRequest = makeHelloRequest(mds);
+  encodeFileSystemId(expectedIdentity(link.mdt), helloRequest.initExpected());
   auto hello = co_await timer_.timeoutAfter(patienceWith(link), helloRequest.send());
   const auto mismatch = protocolMismatch(hello);
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(hello.getMdtIndex() == link.mdt, "the MDS serves a different MDT",
              hello.getMdtIndex());
+  link.identity = decodeFileSystemId(hello.getIdentity());
+  if (const auto reason = whyStranger(link.identity, link.mdt); !reason.empty()) {
+    logStranger(link, reason);
+    kj::throwFatalException(
+        kj::Exception(kj::Exception::Type::FAILED, __FILE__, __LINE__, kj::str(reason.c_str())));
+  }
+  // A server without a UUID has not proved that it belongs to this file system.
+  if (link.identity.uuid.empty() && !expectedIdentity(link.mdt).uuid.empty()) co_return;
   link.told = namesIn(hello.getServers());
   prefetchServers(link.told);
+}
+
+FileSystemId Control::knownIdentity(uint32_t number, uint16_t mdt) const {
+  const auto& affiliation = osts_[number]->affiliation;
+  return {.uuid = affiliation.uuid(), .generation = affiliation.generation(mdt)};
+}
+
+// Empty if the OSTs remember no file system, or different ones.
+FileSystemId Control::expectedIdentity(uint16_t mdt) const {
+  FileSystemId expected;
+  for (uint32_t number = 0; number < osts_.size(); ++number) {
+    const auto known = knownIdentity(number, mdt);
+    if (known.uuid.empty()) continue;
+    if (!expected.uuid.empty() && expected.uuid != known.uuid) return {};
+    expected = {.uuid = known.uuid, .generation = std::max(expected.generation, known.generation)};
+  }
+  return expected;
+}
+
+// Why no OST may use the server; empty if some may. A new OST follows the other OSTs of this OSS.
+// If they disagree, one disk of another file system must not stop the rest.
+std::string Control::whyStranger(const FileSystemId& offered, uint16_t mdt) const {
+  if (const auto expected = expectedIdentity(mdt); !expected.uuid.empty())
+    return identityMismatch(expected, offered);
+  std::string reason;
+  for (uint32_t number = 0; number < osts_.size(); ++number) {
+    const auto known = knownIdentity(number, mdt);
+    if (known.uuid.empty()) continue;
+    reason = identityMismatch(known, offered);
+    if (reason.empty()) break;
+  }
+  return reason;
+}
+
+void Control::logStranger(Link& link, const std::string& reason) {
+  if (link.strangerLogged && timer_.now() - *link.strangerLogged < kStrangerLogEvery) return;
+  link.strangerLogged = timer_.now();
+  spdlog::error("refusing the MDS{} at {}: {}; stop that server, or start the right one there",
+                ofMdt(link.mdt), link.node, reason);
+}
+
+void Control::noteRefusal(Registration& own, int error, const std::string& message) {
+  auto& ost = *osts_[own.number];
+  if (std::exchange(own.refusal, message) != message)
+    spdlog::log(error == EBUSY ? spdlog::level::warn : spdlog::level::err,
+                "{}: the MDS{} refused to register this target, retrying: {}", ost.name,
+                ofMdt(own.mdt), message);
+  // After a mistyped --index, this target must not take over when the other one next restarts.
+  if (error != EADDRINUSE) return;
+  if (auto wrong = ost.affiliation.stopDisplacing(); !wrong.empty())
+    spdlog::error("{}: {}", ost.name, wrong);
 }
 
 // Ends as holdConnection() does. A failure of this OST alone leaves the others connected.
@@ -245,6 +318,14 @@ kj::Promise<void> Control::writeStart(Registration& own,
 kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, std::string host) {
   auto& ost = *osts_[own.number];
   auto& index = *ost.index;
+  const FileSystemId offered = links_.at(own.mdt).identity;
+  if (auto reason = identityMismatch(knownIdentity(own.number, own.mdt), offered);
+      !reason.empty()) {
+    if (std::exchange(own.refusal, reason) != reason)
+      spdlog::error("{}: refusing the MDS{} at {}: {}", ost.name, ofMdt(own.mdt),
+                    links_.at(own.mdt).node, reason);
+    co_return EINVAL;
+  }
   co_await writeStart(own, &ObjectIndex::beginStart);
   auto sent = std::chrono::steady_clock::now();
   auto response = co_await offerStart(own, mds, host);
@@ -255,14 +336,10 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
     response = co_await offerStart(own, mds, host);
   }
   if (response.getError() != 0) {
-    std::string refusal = response.getMessage().cStr();
-    auto level = response.getError() == EBUSY ? spdlog::level::warn : spdlog::level::err;
-    if (refusal != own.refusal)
-      spdlog::log(level, "{}: the MDS{} refused to register this target, retrying: {}", ost.name,
-                  ofMdt(own.mdt), refusal);
-    own.refusal = refusal;
+    noteRefusal(own, response.getError(), response.getMessage().cStr());
     co_return response.getError();
   }
+  recordAcceptance(ost, own.mdt, offered);
   own.client = response.getLease();
   own.termMilliseconds = response.getTermMilliseconds();
   own.refusal.clear();
@@ -295,6 +372,7 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   registration.setNode(config_.node.c_str());
   registration.setRack(config_.rack.c_str());
   registration.setServer(serverId_);
+  registration.setReplaces(replacesOnWire(ost.affiliation.replaces()));
   request.setControl(makeOssControl(own.number, ost, own.mdt, sessions_, workers_));
   co_return co_await timer_.timeoutAfter(kCallMax, request.send());
 }

@@ -21,6 +21,7 @@
 #include "oss.capnp.h"
 #include "oss/control/session_checks.h"
 #include "oss/data/data_worker.h"
+#include "protocol/identity.h"
 #include "trainfs/base/config.h"
 
 namespace trainfs::oss {
@@ -64,6 +65,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   static constexpr kj::Duration kBackoffMost = 300 * kj::MILLISECONDS;  // clients wait for us then
   static constexpr kj::Duration kRefusedMax = 30 * kj::SECONDS;  // then the MDS is asked again
 
+  static constexpr kj::Duration kStrangerLogEvery = 60 * kj::SECONDS;
+
   // The MDS allows 16 pending registrations per connection.
   static constexpr size_t kOffersMax = 8;
 
@@ -85,6 +88,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     std::vector<std::string> told;     // the same, by the last server that answered
     bool served = false;               // an OST has registered over this connection
     bool reported = false;             // that the MDS is unreachable: once is enough
+    FileSystemId identity;             // of the server of this connection
+    std::optional<kj::TimePoint> strangerLogged;  // when a server was last refused in the log
     size_t offers = 0;                 // registerOst calls in flight
     std::vector<Registration> osts;    // by number
     std::unique_ptr<SessionChecks> checks;
@@ -97,6 +102,11 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   kj::Promise<void> keepConnected(Link& link);
   kj::Promise<void> holdConnection(Link& link, std::string node);
   kj::Promise<void> greet(Link& link, rpc::Mds::Client mds);
+  FileSystemId knownIdentity(uint32_t number, uint16_t mdt) const;
+  FileSystemId expectedIdentity(uint16_t mdt) const;
+  std::string whyStranger(const FileSystemId& offered, uint16_t mdt) const;
+  void logStranger(Link& link, const std::string& reason);
+  void noteRefusal(Registration& own, int error, const std::string& message);
   kj::Promise<void> keepRegistered(Link& link, Registration& own, rpc::Mds::Client mds,
                                    std::string host);
   // Returns 0, or the errno with which the MDS refuses the OST.

@@ -88,6 +88,10 @@ Task<int> destroyOn(DataWorker& worker, uint32_t ost, std::vector<ObjectId> obje
   co_return (co_await worker.destroy(ost, std::move(objects))).errnoOrZero();
 }
 
+Task<int> recreateOn(DataWorker& worker, uint32_t ost, Cuts objects) {
+  co_return (co_await worker.recreate(ost, std::move(objects))).errnoOrZero();
+}
+
 // Figures of an object by its place in the MDS's list.
 using Found = std::vector<std::pair<size_t, Result<Figures>>>;
 using Wanted = std::vector<std::pair<size_t, ObjectId>>;
@@ -136,6 +140,21 @@ class OssControlServer final : public rpc::OssControl::Server {
       KJ_REQUIRE(error == 0, "some objects could not be destroyed", strerror(error));
   }
 
+  kj::Promise<void> recreate(RecreateContext context) override {
+    std::vector<Cuts> byWorker(workers_.size());
+    for (auto each : context.getParams().getObjects()) {
+      auto object = decodeObject(each.getObject());
+      byWorker[workerOf(object, workers_.size())].push_back({object, each.getSizeBytes()});
+    }
+    auto calls = kj::heapArrayBuilder<kj::Promise<int>>(workers_.size());
+    for (size_t i = 0; i < workers_.size(); ++i)
+      calls.add(runOn<int>(*workers_[i], [ost = ost_, mine = byWorker[i]](DataWorker& worker) {
+        return recreateOn(worker, ost, mine);
+      }));
+    for (int error : co_await kj::joinPromises(calls.finish()))
+      KJ_REQUIRE(error == 0, "some objects could not be recorded", strerror(error));
+  }
+
   kj::Promise<void> stat(StatContext context) override {
     auto objects = decodeObjects(context.getParams().getObjects());
     std::vector<Wanted> byWorker(workers_.size());
@@ -158,6 +177,7 @@ class OssControlServer final : public rpc::OssControl::Server {
           continue;
         }
         out.setExists(figures->exists);
+        out.setLost(figures->lost);
         out.setSizeBytes(figures->sizeBytes);
         out.setUsedBytes(figures->usedBytes);
         out.setMtimeSeconds(figures->mtime.seconds);

@@ -140,6 +140,11 @@ namespace {
 Task<Status> cutDurably(ObjectStore& store, DataWorker::Cut cut, Admission admission) {
   auto figures = co_await store.stat(cut.object);
   if (!figures) co_return figures.error();
+  if (figures->lost) {
+    if (cut.sizeBytes != 0) co_return Done{};  // what remains is still lost
+    if (!admission.holds()) co_return Errno(EAGAIN);
+    co_return co_await store.resetLost(cut.object);
+  }
   if (figures->sizeBytes > cut.sizeBytes) {
     auto existed = co_await store.truncate(cut.object, cut.sizeBytes, admission);
     if (!existed) co_return existed.error();
@@ -149,7 +154,25 @@ Task<Status> cutDurably(ObjectStore& store, DataWorker::Cut cut, Admission admis
   co_return existed ? Status(Done{}) : Status(existed.error());
 }
 
+Task<> recreateOne(ObjectStore& store, DataWorker::Cut former, Permits& permits, Status& first) {
+  Status status = co_await store.markLost(former.object);
+  if (status && former.sizeBytes == 0) status = co_await store.resetLost(former.object);
+  if (first) first = status;
+  permits.release();
+}
+
 }  // namespace
+
+Task<Status> DataWorker::recreate(uint32_t ost, std::vector<Cut> objects) {
+  Status status = Done{};
+  Permits permits(reactor_, kChangingMax);
+  for (auto& object : objects) {
+    co_await permits.acquire();
+    spawn(recreateOne(*stores_[ost], object, permits, status));
+  }
+  for (uint32_t i = 0; i < kChangingMax; ++i) co_await permits.acquire();
+  co_return status;
+}
 
 Task<> DataWorker::cutOne(ObjectStore& store, Cut cut, Admission admission, Permits& permits,
                           Status& status) {

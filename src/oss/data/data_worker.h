@@ -78,6 +78,8 @@ class DataWorker {
     ObjectId object;
     uint64_t sizeBytes;
   };
+  // See OssControl.recreate. Returns the first error.
+  Task<Status> recreate(uint32_t ost, std::vector<Cut> objects);
   // Durably; what is missing or shorter stays so. All of them are this worker's. An outcome each:
   // see ObjectStore.
   Task<std::vector<Status>> truncate(uint32_t ost, std::vector<Cut> cuts, Admission admission);

@@ -17,6 +17,9 @@ struct ObjectRecord {
   uint64_t sizeBytes = 0;  // in the last one
   // Blocks that may have changed since, if it is dirty. Those beyond its size say nothing anyway.
   BlockRange changed;
+
+  // Without a file, this record marks an object whose data was on a former disk of the OST.
+  bool isPlaceholder() const { return !dirty && version == 0; }
 };
 
 struct StoredRecord {

@@ -332,6 +332,7 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
 
 Task<Result<ObjectStore::Figures>> ObjectStore::stat(ObjectId id) {
   Pin object(*this, stateOf(id));
+  if (isLost(*object)) co_return Figures{.exists = true, .lost = true};
   if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
   if (object->missing()) co_return Figures{};
   struct stat attributes;

@@ -75,6 +75,7 @@ class ObjectStore {
     bool exists = false;
     uint64_t sizeBytes = 0, usedBytes = 0;
     Time mtime;
+    bool lost = false;  // see markLost()
   };
   // Each tells whether the object exists; none makes one.
   using Existed = Result<bool>;
@@ -92,6 +93,12 @@ class ObjectStore {
   Task<Result<Loan>> lend(ObjectId id);
   // Durably gone when it returns.
   Task<Status> destroy(ObjectId id);
+
+  // Records that the object's data was on a former disk of this OST. Every request but stat() and
+  // destroy() then fails with EIO. An object that has been written here stays as it is.
+  Task<Status> markLost(ObjectId id);
+  // Turns a lost object into an empty one, durably. Other objects stay as they are.
+  Task<Status> resetLost(ObjectId id);
 
   // Cleans what an earlier server left dirty, unless it is known here and so the business of
   // tick().
@@ -228,6 +235,10 @@ class ObjectStore {
   Task<> cleanInBackground(Object& object);
   Task<> cleanOne(ObjectId id, Permits& permits);
   Task<Status> destroyHeld(Object& object);
+
+  // -- object_store_lost.cc: objects of a former disk --
+  bool isLost(const Object& object);
+  Task<Status> createEmptyFile(ObjectId id);
 
   // -- object_store_sums.cc: sums made from files, and checked with them --
   Status findDoubtful(Object& object);

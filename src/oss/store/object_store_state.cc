@@ -161,8 +161,12 @@ Task<Status> ObjectStore::load(Object& object) {
       object.presence = Object::Presence::kMissing;
       co_return Done{};
     }
-    spdlog::error("{}: object {} is in the index, but its file is missing", name_,
-                  objectIdHex(object.id));
+    if (found && found->record.isPlaceholder())
+      spdlog::error("{}: object {} was lost with the former disk of this OST", name_,
+                    objectIdHex(object.id));
+    else
+      spdlog::error("{}: object {} is in the index, but its file is missing", name_,
+                    objectIdHex(object.id));
     co_return Errno(EIO);
   }
   struct stat attributes;

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "oss/store/affiliation.h"
 #include "oss/store/lease.h"
 #include "oss/store/object_index.h"
 #include "trainfs/process/mgs_nodes.h"
@@ -20,6 +21,7 @@ struct Ost {
   std::string directory;  // of the target
   std::unique_ptr<ObjectIndex> index;
   std::unique_ptr<MgsNodes> mgsNodes;  // of the control thread
+  Affiliation affiliation;             // likewise
 
   // Written by the control thread.
   std::atomic<uint32_t> chainVersion{0};

@@ -54,10 +54,15 @@ mkdir "$mnt/new"
 chmod 755 "$mnt/tree" &
 chmod 755 "$mnt/tree/first"
 wait $!
+if [ -e "$mnt/lost" ]; then
+  fails_with "Input/output error" cat "$mnt/lost"
+  fails_with "has been replaced" "$tfs" ost found 1 "$mnt"
+  rm "$mnt/lost"
+fi
 has_its_contents
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "1/1 1/1"
+until_true 60 levels_are "2/2 2/2"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

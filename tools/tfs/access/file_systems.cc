@@ -82,6 +82,14 @@ std::string targetLabel(const std::string& fsname, const char* kind, uint32_t in
   return fmt::format("{}-{}{:04x}", fsname, kind, index);
 }
 
+std::vector<DataPort> portsInUse(const ClusterStatus& status) {
+  auto ports = status.dataPorts;
+  for (const auto& ost : status.osts)
+    if (isLost(status, ost))
+      std::erase_if(ports, [&](const DataPort& port) { return port.ost == ost.index; });
+  return ports;
+}
+
 nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
                           const TargetStatus& target) {
   nlohmann::json shown = {{"fsname", status.fsname},
@@ -95,6 +103,7 @@ nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
                           {"available_bytes", target.availableBytes},
                           {"inodes", target.files},
                           {"free_inodes", target.freeFiles}};
+  if (kind[0] == 'O') shown["lost"] = isLost(status, target);
   if (kind[0] == 'O') {
     shown["node"] = target.node;
     shown["rack"] = target.rack;

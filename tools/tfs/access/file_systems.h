@@ -36,6 +36,14 @@ int unreachable(const char* command, const Mount& mount, const ClusterStatus& st
 // "trainfs-OST0003", as Lustre.
 std::string targetLabel(const std::string& fsname, const char* kind, uint32_t index);
 
+// True if the OST has been declared lost, and has not been replaced.
+inline bool isLost(const ClusterStatus& status, const TargetStatus& ost) {
+  return status.config.isLost(ost.index, ost.uuid);
+}
+
+// The data ports of the OSTs that are not lost. The node of a lost OST may never respond.
+std::vector<DataPort> portsInUse(const ClusterStatus& status);
+
 nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
                           const TargetStatus& target);
 

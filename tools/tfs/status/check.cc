@@ -37,18 +37,21 @@ struct Finding {
   std::string reason;           // why it is inactive; empty: it is not
   ConnectionStats connections;  // of its server
   std::vector<std::string> problems;  // other than being inactive or refusing
+  bool lost = false;                  // inactive for good, which is not a failure
 
   bool refusing() const { return isRefusing(connections); }
 };
 
 std::vector<Finding> checkOsts(const ClusterStatus& status) {
-  auto refused = probeOsts(status.dataPorts);
+  auto refused = probeOsts(portsInUse(status));
   std::vector<Finding> findings;
   for (const TargetStatus& ost : status.osts) {
     std::string reason = refused[ost.index];
     if (!ost.active) reason = "not in contact with the MDS" + (reason.empty() ? "" : "; " + reason);
+    if (isLost(status, ost)) reason = "declared lost";
     findings.push_back({targetLabel(status.fsname, "OST", ost.index) + "-osc", reason,
                         ost.active ? ost.connections : ConnectionStats()});
+    findings.back().lost = isLost(status, ost);
   }
   return findings;
 }
@@ -112,6 +115,7 @@ nlohmann::json jsonOf(const std::string& fsname, const Finding& finding) {
   return {{"fsname", fsname},
           {"name", finding.name},
           {"active", finding.reason.empty()},
+          {"lost", finding.lost},
           {"reason", finding.reason},
           {"problems", finding.problems},
           {"refusing", finding.refusing()},
@@ -135,8 +139,8 @@ std::string textOf(const Finding& finding) {
 int report(const std::string& fsname, const std::vector<Finding>& findings, nlohmann::json* all) {
   int result = 0;
   for (const Finding& finding : findings) {
-    if (!finding.reason.empty() || finding.refusing() || !finding.problems.empty())
-      result = ENOTCONN;
+    const bool down = !finding.reason.empty() && !finding.lost;
+    if (down || finding.refusing() || !finding.problems.empty()) result = ENOTCONN;
     if (all != nullptr)
       all->push_back(jsonOf(fsname, finding));
     else
@@ -177,7 +181,7 @@ file systems). An OST is active if it is in contact with the MDS and its data po
 connections from this node. The timeout is 5 seconds for the MDS and 5 for the OSTs. Connections
 that a server has refused at its limit are reported too. The exit status is 0 only if all targets
 are active, all MDT replicas are up, and no server has recently refused a connection or a target.
-'tfs health' checks more, and says what to do.
+An OST that has been declared lost is no failure. 'tfs health' checks more, and says what to do.
 
       --json             print JSON
 

@@ -212,6 +212,8 @@ std::string formatDf(const ClusterStatus& status, const std::string& mountPoint,
               fmt::format("{}[{}:{}]", mountPoint, kind, target.index), target};
       if (target.active)
         text += joined(fields, [&](DfField field) { return value(field, row, options); });
+      else if (kind[0] == 'O' && status.config.isLost(target.index, target.uuid))
+        text += fmt::format("{:<20}: inactive device (lost)\n", row.source);
       else
         text += fmt::format("{:<20}: inactive device\n", row.source);
     }

@@ -132,6 +132,14 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
   const auto name = label("OST", ost.index);
   const auto& node = ost.node.empty() ? ost.address : ost.node;
   const auto findFiles = fmt::format("tfs find {} -type f -ost {}", path_, ost.index);
+  const auto replace = fmt::format("mkfs.trainfs --ost --replace --index={}", ost.index);
+  if (isLost(status_, ost)) {
+    findings.push_back({kNotice, "ost_lost", name, "it has been declared lost",
+                        "reads and writes of its files fail with EIO; new files go to other OSTs",
+                        fmt::format("remove or restore its files: {}; to use a new disk: {}",
+                                    findFiles, replace)});
+    return;
+  }
   if (!ost.active) {
     const bool responds = whyUnreachable.empty();
     findings.push_back(
@@ -139,9 +147,12 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
          responds ? "its data ports accept connections, but it is not registered with the MDS"
                   : "it is not in contact with the MDS; " + whyUnreachable,
          "reads and writes of its files wait; new files go to other OSTs",
-         "on " + node +
-             (responds ? ", find the reason: journalctl -u 'trainfs-oss@*'"
-                       : ": systemctl restart trainfs-oss@NAME")});
+         fmt::format("on {}{}; if its disk is gone for good: tfs ost lost {} {}, or format a new "
+                     "disk with {}",
+                     node,
+                     responds ? ", find the reason: journalctl -u 'trainfs-oss@*'"
+                              : ": systemctl restart trainfs-oss@NAME",
+                     ost.index, source_, replace)});
     return;
   }
   if (!whyUnreachable.empty())

@@ -80,7 +80,7 @@ int run(int argc, char** argv) {
     if (mount.fsname.empty())
       return usageError(kName, "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
     Report report{.survey = surveyCluster(mount)};
-    report.findings = diagnose(mount, report.survey, probeOsts(report.survey.status.dataPorts));
+    report.findings = diagnose(mount, report.survey, probeOsts(portsInUse(report.survey.status)));
     worst = std::max(worst, report.state());
     if (json)
       all.push_back(reportJson(mount, report));

@@ -21,7 +21,9 @@ void print(const ClusterStatus& status, const char* kind, bool verbose) {
   for (const TargetStatus& target : mdts ? status.mdts : status.osts) {
     std::printf("%u: %s_UUID %s", target.index,
                 targetLabel(status.fsname, kind, target.index).c_str(),
-                target.active ? "ACTIVE" : "INACTIVE");
+                target.active                      ? "ACTIVE"
+                : !mdts && isLost(status, target) ? "INACTIVE LOST"
+                                                  : "INACTIVE");
     if (verbose) {
       std::printf(" %s %s", target.address.c_str(), target.uuid.c_str());
       if (!target.node.empty()) std::printf(" node=%s", target.node.c_str());
