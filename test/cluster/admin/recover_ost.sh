@@ -96,7 +96,11 @@ until_true 60 succeeds_quietly tfs health "$mnt"
 expect "3: trainfs-OST0003_UUID INACTIVE LOST" grep OST0003 <(tfs osts "$mnt")
 tfs check osts "$mnt"
 fails_with "first/kept) is lost on trainfs-OST0003" tfs fsck "$mnt"
+is_lost mnt/second/kept 1
+cp data mnt/first/kept
 procedure "An OST is lost" '2,$'
+cmp data mnt/first/kept
+rm mnt/first/kept
 [ ! -e mnt/second/kept ] || fail "the procedure has missed a file"
 has_no_objects() { [ -z "$(find ost0/objects -type f)" ]; }
 until_true 60 has_no_objects
