@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <stdexcept>
 
+#include "mds/force_new_cluster.h"
 #include "mds/fsck/store_check.h"
 #include "mds/mdt_thread.h"
 #include "mds/metrics.h"
@@ -33,7 +34,7 @@ struct Config {
   uint32_t reserveMegabytes = 64;
   uint32_t changelogThousands = 10000, changelogIdleDays = 30;
   std::string metricsListen;
-  bool check = false;
+  bool check = false, forceNewCluster = false;
   std::vector<std::string> directories;
 };
 
@@ -85,6 +86,9 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("check", config.check,
               "check the metadata for consistency, print the problems and exit (status 1 if there "
               "are any)");
+  options.add("force-new-cluster", config.forceNewCluster,
+              "after a majority of the replicas is lost for good, serve this replica, or a copy of "
+              "one, as the only one; the latest operations may be missing");
   options.addPositional("DIR", config.directories,
                         "target directories, formatted with mkfs.trainfs --mdt", 1, "target");
 }
@@ -204,6 +208,7 @@ int serve(ServerProcess& process, const Config& config, std::vector<MdtConfig> m
     spdlog::warn("--listen={} resolves to a loopback address: other nodes cannot reach it", host);
   auto journals = openJournals(mdts);  // all, before any serves
   auto io = kj::setupAsyncIo();
+  prepareMdts(io, mdts, journals, config.forceNewCluster);
   auto end = process.asksToStop(io.unixEventPort).then([] { return 0; });
   Roles roles(process, mdts.size());
   std::vector<std::unique_ptr<MdtThread>> threads;

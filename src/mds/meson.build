@@ -19,6 +19,7 @@ mds_core_lib = static_library('mds_core',
   'txn/joint_plan.cc', 'txn/parts.cc', 'txn/stripes_part.cc',
   'ops/op_level.cc',
   'session/delegation_index.cc', 'session/recall_ledger.cc',
+  'log/generation.cc', 'log/identity_file.cc',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, base, lmdb_file])
 mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: includes,
@@ -46,10 +47,12 @@ mds_server_lib = static_library('mds_server',
   'service/level_service.cc', 'rpc/upgrade_rpc.cc',
   'service/certain_error.cc',
   'cluster/map_history.cc', 'cluster/map_publisher.cc', 'raft/self_check.cc', 'rpc/status_rpc.cc',
+  'raft/identity_keeper.cc',
   include_directories: includes, dependencies: [mds_core_dep, reserved_port, rpc])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, reserved_port, rpc])
 
-trainfs_mds = executable('trainfs-mds', 'main.cc', 'mdt_thread.cc', 'metrics.cc', 'served_mdt.cc', include_directories: includes,
+trainfs_mds = executable('trainfs-mds', 'main.cc', 'mdt_thread.cc', 'metrics.cc', 'served_mdt.cc',
+  'force_new_cluster.cc', include_directories: includes,
   dependencies: [allocator, mds_server_dep, server_process, metrics],
   install: true, install_dir: get_option('sbindir'))

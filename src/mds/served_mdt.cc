@@ -10,6 +10,7 @@
 #include "mds/log/journal_writer.h"
 #include "mds/namespace/namespace.h"
 #include "mds/net/listener.h"
+#include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_links.h"
 #include "mds/raft/store_copy.h"
 #include "mds/rpc/server.h"
@@ -32,16 +33,6 @@ class BootClock final : public kj::MonotonicClock {
     return kj::origin<kj::TimePoint>() + time.tv_sec * kj::SECONDS + time.tv_nsec * kj::NANOSECONDS;
   }
 };
-
-// By its address the others reach it, and clients that know another one.
-Member replicaOf(const MdtConfig& mdt) {
-  HostPort at = mdt.listen;
-  if (!mdt.advertise.empty()) at.host = mdt.advertise;
-  if (isAnyHost(at.host)) at.host = ownHostName();
-  auto& uuid = mdt.target.uuid;
-  return {.id = std::stoull(uuid.substr(0, 8) + uuid.substr(9, 4), nullptr, 16) + 1,
-          .address = hostPortText(at)};
-}
 
 void warnIfUnreachable(const MdtConfig& mdt, const Member& self) {
   HostPort advertised;
@@ -85,6 +76,15 @@ constexpr kj::Duration kHandOverMax = 1 * kj::SECONDS, kLookForLeader = 10 * kj:
 
 }  // namespace
 
+Member replicaOf(const MdtConfig& mdt) {
+  HostPort at = mdt.listen;
+  if (!mdt.advertise.empty()) at.host = mdt.advertise;
+  if (isAnyHost(at.host)) at.host = ownHostName();
+  auto& uuid = mdt.target.uuid;
+  return {.id = std::stoull(uuid.substr(0, 8) + uuid.substr(9, 4), nullptr, 16) + 1,
+          .address = hostPortText(at)};
+}
+
 Space spaceOfMdt(const std::string& directory) {
   auto space = spaceOf(directory);
   if (!space) return {};
@@ -108,7 +108,8 @@ ServedMdt::ServedMdt(kj::AsyncIoContext& io, MdtConfig mdt, Statistics& statisti
   auto& at = mdt_.listen;
   listener_ = listenAt(*io_.lowLevelProvider, at);
   at.port = static_cast<uint16_t>(listener_->getPort());
-  identity_ = {replicaOf(mdt_), mdt_.target.fsname, static_cast<uint16_t>(mdt_.target.index)};
+  identity_ = {replicaOf(mdt_), mdt_.target.fsname, static_cast<uint16_t>(mdt_.target.index),
+               mdt_.server.identity};
   warnIfUnreachable(mdt_, identity_.self);
 }
 
@@ -123,6 +124,11 @@ void ServedMdt::run(std::unique_ptr<Journal> journal, kj::Promise<void> stop) {
 // Until the process is to end. True: or there is the copy of another replica's store.
 bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
   const BootClock clock;
+  // The replica's first messages already need the identity.
+  identity_.keeper->open(*journal.store().snapshot(), journal.vote().term);
+  if (auto own = identity_.keeper->own(); !own.uuid.empty())
+    spdlog::info("the file system's UUID is {}, and this MDT's generation is {}", own.uuid,
+                 own.generation);
   JournalWriter writer(journal, &statistics_.storage);
   ReplicaLinks others(network_, identity_);
   Replica replica(writer, others, network_.timer, clock,

@@ -29,6 +29,9 @@ struct MdtConfig {
   ServerOptions server;  // terms and limits; the rest follows from the target
 };
 
+// By its address the others reach it, and clients that know another one.
+Member replicaOf(const MdtConfig& mdt);
+
 // Throws kj::Exception that says what is wrong with it.
 std::unique_ptr<Journal> openJournal(const MdtConfig& mdt);
 

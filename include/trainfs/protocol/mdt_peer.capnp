@@ -5,6 +5,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("trainfs::rpc");
+using Replicas = import "replica.capnp";
 
 interface MdtPeer {
   # ---- for who plans a change: how it is now ----
@@ -49,6 +50,11 @@ interface MdtPeer {
 
   limitedQuotas @10 (kind :UInt8, id :UInt32) -> (quotas :List(LimitedQuota));
   # Who has a limit here, with what he uses here, in the order of kinds and ids, from this one on; at most 4096.
+
+  # ---- identity (docs/design/identity.md) ----
+
+  introduce @11 (mdt :UInt16, identity :Replicas.FileSystemId) -> (refusal :Text);
+  # The first call, with the caller's own identity. A caller that gets a refusal must close the connection.
 }
 
 struct LimitedQuota {

@@ -9,6 +9,18 @@ struct FileSystemId {
   # See src/protocol/identity.h.
   uuid @0 :Text;
   generation @1 :UInt64;
+  unused @2 :Bool;
+}
+
+struct KnownIdentity {
+  # What a replica has learned from other MDTs. See docs/design/identity.md.
+  uuid @0 :Text;
+  mdts @1 :List(MdtGeneration);
+}
+
+struct MdtGeneration {
+  index @0 :UInt16;
+  generation @1 :UInt64;
 }
 
 struct Member {
@@ -37,6 +49,7 @@ struct Letter {
   heard @1 :Moment;          # `sent` of the last letter that the sender has got from the receiver as its leader
   head @2 :Data;             # src/mds/raft/consensus_message.cc
   entries @3 :List(LogEntry);
+  known @4 :KnownIdentity;   # in the first message of a connection, and after each change
 }
 
 struct Moment {

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
+
+class IdentityKeeper;
 
 struct ServerOptions {
   // A client may rely on its caches this long after its last renewal, an OST on its session
@@ -57,6 +60,8 @@ struct ServerOptions {
   std::function<uint64_t()> random = systemRandom;
 
   std::vector<std::string> mgsNodes;  // servers of MDT0; of other MDTs only
+  // Null: the Server makes one that saves nothing.
+  std::shared_ptr<IdentityKeeper> identity;
   std::string targetUuid, address;    // shown by status
   // Of the MDT; freeFiles: about, and MdtTable::own() has the files.
   std::function<Space()> space = [] { return Space{}; };

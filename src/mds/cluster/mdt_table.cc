@@ -4,9 +4,12 @@
 
 #include <algorithm>
 
+#include "mds/model/keys.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/quota.h"
 #include "mds/net/wire.h"
+#include "mds/raft/identity_keeper.h"
+#include "protocol/identity_choice.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 
@@ -88,10 +91,56 @@ kj::Promise<void> MdtTable::run() {
   return watch(*this);
 }
 
+// ---- identity ----
+
+kj::Promise<kj::Own<ReplicaConnection>> MdtTable::connect(uint16_t mdt, std::string server) {
+  auto connection = co_await connectToServer(network_, server, options_.identity->expectedOf(mdt));
+  const auto& greeting = connection->greeting;
+  KJ_REQUIRE(greeting.mdtIndex == mdt, "the server serves a different MDT", greeting.mdtIndex);
+  const auto wrong = admit(mdt, greeting.identity, server);
+  KJ_REQUIRE(wrong.empty(), "cannot use the server", wrong);
+  co_return kj::mv(connection);
+}
+
+kj::Promise<void> MdtTable::introduce(rpc::MdtPeer::Client peer) {
+  auto request = peer.introduceRequest();
+  request.setMdt(mdt_);
+  encodeFileSystemId(options_.identity->own(), request.initIdentity());
+  std::string refusal;
+  try {
+    refusal = (co_await timer_.timeoutAfter(kAnswerMax, request.send())).getRefusal().cStr();
+  } catch (const kj::Exception& exception) {
+    if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;  // an older program
+  }
+  KJ_REQUIRE(refusal.empty(), "the other MDT refuses this server", refusal);
+}
+
+std::string MdtTable::admit(uint16_t mdt, const FileSystemId& offered, const std::string& server) {
+  auto& keeper = *options_.identity;
+  const bool knowsUuid = !keeper.own().uuid.empty();
+  auto wrong = keeper.refusalOfMdt(mdt, offered);
+  // OSTs find this MDT only through MDT0, so its MDT0 has OSTs too.
+  if (!knowsUuid && mdt == 0 && offered.unused && !osts(*store_.snapshot()).empty())
+    wrong = "the server belongs to another, empty file system of the same name";
+  if (!wrong.empty())
+    keeper.logRefusal(server, fmt::format("refusing MDT{:04x} at {}: {}; {}", mdt, server, wrong,
+                                          kStrangerAdvice));
+  else if (knowsUuid)
+    keeper.learn(mdt, offered);
+  return wrong;
+}
+
 // ---- MDT0 ----
+
+bool MdtTable::isTaken(uint16_t index, uint64_t id) const {
+  const auto view = store_.snapshot();
+  const auto stored = view->get(mdtKey(index));
+  return stored && decodeMdt(*stored).id != id;
+}
 
 kj::Promise<Status> MdtTable::heard(MdtRecord record, TargetStatus status) {
   auto index = record.index;
+  if (isTaken(index, record.id)) co_return Errno(EEXIST);
   auto servers = record.servers;
   auto known = others_.find(index);
   bool isNews =
@@ -137,7 +186,7 @@ kj::Promise<void> MdtTable::keepRegistered() {
     KJ_REQUIRE(!nodes.empty(), "this target has no MGS address (mgsnode)");
     auto node = nodes[attempt % nodes.size()];
     try {
-      co_await registerAt(node);
+      co_await registerAt(node, attempt + 1 < nodes.size());
     } catch (const kj::Exception& exception) {
       if (!std::exchange(told, true))
         spdlog::warn("cannot reach MDT0000 at {}: {}; retrying", node, words(exception));
@@ -148,23 +197,35 @@ kj::Promise<void> MdtTable::keepRegistered() {
 }
 
 // Until the connection is lost.
-kj::Promise<void> MdtTable::registerAt(const std::string& node) {
-  auto connection = co_await connectToServer(network_, node);
+kj::Promise<void> MdtTable::registerAt(const std::string& node, bool othersUntried) {
+  auto connection = co_await connect(0, node);
+  const auto identity = connection->greeting.identity;
+  // Joining is permanent, and this may be a replica that was formatted as a new file system.
+  if (othersUntried && options_.identity->own().uuid.empty() && identity.unused &&
+      connection->servers.empty())
+    co_return;
   if (!connection->servers.empty()) others_[0].servers = connection->servers;
-  co_await keepTelling(connection->mds, node).exclusiveJoin(besides_(connection->mds));
+  co_await keepTelling(connection->mds, node, identity).exclusiveJoin(besides_(connection->mds));
 }
 
-kj::Promise<void> MdtTable::keepTelling(rpc::Mds::Client mdt0, std::string node) {
+kj::Promise<void> MdtTable::keepTelling(rpc::Mds::Client mdt0, std::string node,
+                                        FileSystemId identity) {
   for (;;) {
     auto request = mdt0.registerMdtRequest();
     request.setFsname(fsname_.c_str());
     request.setId(metadataId(*store_.snapshot()));
+    encodeFileSystemId(options_.identity->own(), request.initIdentity());
     auto servers = servers_();
     auto out = request.initServers(servers.size());
     for (size_t i = 0; i < servers.size(); ++i) out.set(i, servers[i].c_str());
     encode(own(), request.initStatus());
     auto answer = co_await timer_.timeoutAfter(kAnswerMax, request.send());
+    if (answer.getError() == EEXIST || answer.getError() == ESTALE)
+      options_.identity->logRefusal(
+          node, fmt::format("MDT0000 at {} refused to register this MDT: {}", node,
+                            answer.getMessage().cStr()));
     KJ_REQUIRE(answer.getError() == 0, "MDT0000 refused to register this MDT", answer.getMessage());
+    options_.identity->learn(0, identity);
     learn(answer, node);
     co_await timer_.afterDelay(kTellEvery).exclusiveJoin(askNow_.wait());
   }

@@ -51,6 +51,13 @@ class MdtTable {
   using Besides = std::function<kj::Promise<void>(rpc::Mds::Client)>;
   void besides(Besides besides) { besides_ = std::move(besides); }
 
+  // Connects to a server of another MDT. Rejects if it is not a server of this file system.
+  kj::Promise<kj::Own<ReplicaConnection>> connect(uint16_t mdt, std::string server);
+  // The first call on a connection to another MDT's leader. Rejects if that refuses this MDT.
+  kj::Promise<void> introduce(rpc::MdtPeer::Client peer);
+  // Logs and returns why a server of another MDT is refused, or remembers its generation.
+  std::string admit(uint16_t mdt, const FileSystemId& offered, const std::string& server);
+
   // The layout record of the root directory, which MDT0 has; of the others, and empty at first.
   const std::string& rootLayout() const { return rootLayout_; }
   // On the other MDTs: the feature level in MDT0's last reply, and when the next reply arrives.
@@ -61,6 +68,8 @@ class MdtTable {
 
   // Another one says who it is. EINVAL; EEXIST: its index belongs to other metadata.
   kj::Promise<Status> heard(MdtRecord record, TargetStatus status);
+  // True if the index belongs to metadata with another ID.
+  bool isTaken(uint16_t index, uint64_t id) const;
   // Resolves when those that serve have asked again, and so know the servers that this MDT has now;
   // or after some seconds. Of the others: at once.
   kj::Promise<void> othersLearned();
@@ -70,8 +79,8 @@ class MdtTable {
 
  private:
   kj::Promise<void> keepRegistered();
-  kj::Promise<void> registerAt(const std::string& node);
-  kj::Promise<void> keepTelling(rpc::Mds::Client mdt0, std::string node);
+  kj::Promise<void> registerAt(const std::string& node, bool othersUntried);
+  kj::Promise<void> keepTelling(rpc::Mds::Client mdt0, std::string node, FileSystemId identity);
   void learn(rpc::Mds::RegisterMdtResults::Reader answer, const std::string& node);
   void rememberMdt0();
   void expire();

@@ -154,12 +154,13 @@ class MdtLinks::Link final : public PeerMdt {
     if (servers.empty()) reasons = "MDT0000 has not reported its address";
     for (auto& server : servers) {
       try {
-        auto connection = co_await connectToServer(links_.network_, server);
+        auto connection = co_await links_.mdts_.connect(mdt_, server);
         auto request = connection->mds.peerRequest();
         request.setFsname(links_.fsname_.c_str());
         auto answer = co_await timer().timeoutAfter(links_.answerMax_, request.send());
         KJ_REQUIRE(answer.getError() == 0, "the server refused the request", answer.getError());
         auto client = answer.getPeer();
+        co_await links_.mdts_.introduce(client);
         peer_ = std::make_shared<Peer>(kj::mv(connection), kj::mv(client));
         co_return peer_;
       } catch (const kj::Exception& exception) {

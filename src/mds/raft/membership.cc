@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "mds/net/wire.h"
+#include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -96,6 +97,10 @@ kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
     candidate.wrong = "it belongs to file system " + std::string(text(status.getFsname()));
   else if (status.getMdtIndex() != identity_.mdtIndex)
     candidate.wrong = "it belongs to MDT " + std::to_string(status.getMdtIndex());
+  else if (auto wrong = identityMismatch(identity_.keeper->own(), connection->greeting.identity);
+           !wrong.empty())
+    candidate.wrong = "it already holds metadata: " + wrong +
+                      "; format an empty replica with mkfs.trainfs --replica";
   else if (status.getAppliedIndex() != 0 && !find(replica_.members(), candidate.member.id))
     candidate.wrong =
         "it already holds metadata; format an empty replica with mkfs.trainfs --replica";

@@ -4,21 +4,26 @@
 #include <capnp/rpc-twoparty.h>
 #include <kj/async-io.h>
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "mds.capnp.h"
 #include "mds/model/log_entry.h"
 #include "mds/net/network.h"
+#include "protocol/identity.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::mds {
+
+class IdentityKeeper;
 
 // Who asks.
 struct ReplicaIdentity {
   Member self;
   std::string fsname;
   uint16_t mdtIndex = 0;
+  std::shared_ptr<IdentityKeeper> keeper;
 };
 
 // From a server's reply to hello.
@@ -26,6 +31,8 @@ struct ServerGreeting {
   std::string fsname;
   uint16_t mdtIndex = 0;
   FeatureLevel highestLevel = 0, floor = 0;
+  uint64_t term = 0, appliedIndex = 0;
+  FileSystemId identity;
 };
 
 struct ReplicaConnection {
@@ -41,8 +48,10 @@ struct ReplicaConnection {
 };
 
 // Only greeted. Rejects when it cannot be reached within some seconds, or is of another version.
+// The server logs it if it is not `expected`; the caller must check the greeting itself.
 kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
-                                                        const std::string& address);
+                                                        const std::string& address,
+                                                        FileSystemId expected = {});
 // Rejects as well when it is not that replica.
 kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
                                                          const ReplicaIdentity& identity,

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "mds/base/condition.h"
+#include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -77,7 +78,9 @@ class ReplicaLinks::Link {
     underWay.tasks.add(connection.rpc.onDisconnect().then([]() -> kj::Promise<void> {
       return KJ_EXCEPTION(DISCONNECTED, "the connection was closed");
     }));
-    while (!moved_) {
+    const auto& keeper = *identity_.keeper;
+    uint64_t versionSent = 0;
+    while (!moved_ && keeper.superseded().empty()) {
       KJ_IF_MAYBE (failure, underWay.failure) kj::throwFatalException(kj::mv(*failure));
       if (waiting_.empty() || underWay.letters == kUnderWayMax) {
         co_await more_.wait();
@@ -85,6 +88,8 @@ class ReplicaLinks::Link {
       }
       auto request = connection.replica.deliverRequest();
       encode(waiting_.front(), request.initLetter());
+      if (std::exchange(versionSent, keeper.version()) != keeper.version())
+        keeper.encode(request.getLetter().initKnown());
       waiting_.pop_front();
       ++underWay.letters;
       underWay.tasks.add(

@@ -10,6 +10,7 @@
 #include "mds/log/checkpoint_file.h"
 #include "mds/namespace/namespace.h"
 #include "mds/net/wire.h"
+#include "mds/raft/identity_keeper.h"
 #include "mds/store/lmdb_store.h"
 #include "trainfs/base/logging.h"
 
@@ -75,6 +76,7 @@ kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& ident
     spdlog::info("copied {} MiB of metadata from the replica at {}, up to log entry {}",
                  bytes / kMiB, from.address, last.index);
   }
+  saveIdentityRecord(path, identity.keeper->record());
   syncDirectory(path);
   rename(path, finishedOf(directory), directory);
 }

@@ -6,6 +6,7 @@
 
 #include "mds/namespace/namespace.h"
 #include "mds/net/wire.h"
+#include "mds/raft/identity_keeper.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -14,13 +15,19 @@ Endpoint::Endpoint(const Network& network, Store& store, Replica& replica, const
                    Statistics& statistics, ServerOptions options)
     : fsname(mds::fsname(*store.snapshot())),
       mdtIndex(mds::mdtIndex(*store.snapshot())),
-      identity({.self = self, .fsname = fsname, .mdtIndex = mdtIndex}),
+      identity(
+          {.self = self,
+           .fsname = fsname,
+           .mdtIndex = mdtIndex,
+           .keeper = options.identity ? options.identity : std::make_shared<IdentityKeeper>()}),
       options(std::move(options)),
       statistics(statistics),
       store(store),
       replica(replica),
       membership(network, replica, identity),
-      connections(this->options, statistics, network.timer) {}
+      connections(this->options, statistics, network.timer) {
+  identity.keeper->open(*store.snapshot(), replica.term());
+}
 
 void Endpoint::stop() {
   stopped = true;

@@ -1,12 +1,17 @@
 #include "mds/rpc/mds_rpc.h"
 
+#include <capnp/message.h>
+
 #include <algorithm>
 #include <optional>
 
 #include "mds/cluster/ost_figures.h"
+#include "mds/log/generation.h"
+#include "mds/model/keys.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/quota.h"
 #include "mds/net/wire.h"
+#include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
 #include "mds/rpc/check_rpc.h"
 #include "mds/rpc/config_rpc.h"
@@ -30,6 +35,13 @@ constexpr capnp::MessageSize kHandshakeSize{64, 0};
 
 constexpr uint32_t kWaitingMax = 16;  // openSession and registerOst of one connection
 
+// After --force-new-cluster, the OST's latest starts may have been in the lost end of the log.
+bool isStartUnknown(Store& store, uint32_t ost) {
+  auto view = store.snapshot();
+  auto bytes = view->get(ostKey(ost));
+  return bytes && decodeOst(*bytes).start == kUnknownOstStart;
+}
+
 class MdsRpc final : public rpc::Mds::Server {
  public:
   MdsRpc(std::shared_ptr<Endpoint> endpoint, Peer peer, std::shared_ptr<bool> served)
@@ -39,7 +51,13 @@ class MdsRpc final : public rpc::Mds::Server {
     endpoint_->requireRunning();
     auto results = context.getResults(kHandshakeSize);
     peerLevel_ = context.getParams().getHighestLevel();
-    const auto floor = featureLevels(*endpoint_->store.snapshot()).floor;
+    const auto view = endpoint_->store.snapshot();
+    const auto floor = featureLevels(*view).floor;
+    auto identity = keeper().report(*view);
+    // A follower may just not have heard yet that its MDT has joined.
+    if (endpoint_->mdtIndex != 0 && endpoint_->leadingTerm() == 0) identity.unused = false;
+    encodeFileSystemId(identity, results.initIdentity());
+    checkExpected(decodeFileSystemId(context.getParams().getExpected()), identity);
     results.setProtocolVersion(protocolVersionAt(floor));
     results.setHighestLevel(kFeatureLevelMax);
     results.setFloor(floor);
@@ -57,6 +75,7 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> openSession(OpenSessionContext context) override {
     auto core = endpoint_->core;
     if (core == nullptr) return endpoint_->refusal();
+    requireSameIdentity();
     // It may have been long on its way, and say nothing of what other leaders have lent meanwhile.
     if (greetedIn_ && *greetedIn_ != endpoint_->leadingTerm())
       return KJ_EXCEPTION(DISCONNECTED,
@@ -65,6 +84,7 @@ class MdsRpc final : public rpc::Mds::Server {
   }
   kj::Promise<void> registerOst(RegisterOstContext context) override {
     auto core = endpoint_->leading();
+    requireSameIdentity();
     return core->guard(runRegisterOst(context));
   }
   kj::Promise<void> status(StatusContext context) override;
@@ -139,6 +159,12 @@ class MdsRpc final : public rpc::Mds::Server {
   }
 
  private:
+  IdentityKeeper& keeper() const { return *endpoint_->identity.keeper; }
+  void checkExpected(const FileSystemId& expected, const FileSystemId& own);
+  void requireSameIdentity() const {
+    const auto& wrong = keeper().superseded().empty() ? mismatch_ : keeper().superseded();
+    KJ_REQUIRE(wrong.empty(), "the server refuses this connection", wrong);
+  }
   // What the leader checks.
   template <typename Context>
   kj::Promise<void> check(Context context, rpc::Check::Client (*make)(std::shared_ptr<Core>)) {
@@ -190,6 +216,7 @@ class MdsRpc final : public rpc::Mds::Server {
   template <typename Context>
   kj::Promise<void> runForRoot(Context context, kj::Promise<void> (MdsRpc::*run)(Context)) {
     auto core = endpoint_->leading();
+    requireSameIdentity();
     if (!peer_.isRoot()) return refuse(context);
     return core->guard((this->*run)(context));
   }
@@ -200,9 +227,25 @@ class MdsRpc final : public rpc::Mds::Server {
   ConnectionLimit::Slot slot_{endpoint_->connections};
   std::optional<uint64_t> greetedIn_;  // the term that `hello` has told
   FeatureLevel peerLevel_ = 0;         // the highest that the peer has reported in `hello`
+  std::string mismatch_;               // why this is not the server that `hello` has expected
   MapPublisher::Pin mapPin_;           // the RPC system keeps this object until the connection ends
   std::shared_ptr<uint32_t> waiting_ = std::make_shared<uint32_t>(0);
 };
+
+void MdsRpc::checkExpected(const FileSystemId& expected, const FileSystemId& own) {
+  mismatch_.clear();
+  if (expected.uuid.size() > kUuidBytesMax ||
+      expected.uuid.find_first_not_of("0123456789abcdef-") != std::string::npos)
+    KJ_FAIL_REQUIRE("the expected UUID is malformed");
+  mismatch_ = identityMismatch(expected, own);
+  if (mismatch_.empty()) return;
+  keeper().logRefusal(
+      peer_.host,
+      fmt::format("refusing {}, which expects another MDT at this address: {}; if this server is "
+                  "meant to be a replica, stop it, format its target with mkfs.trainfs --mdt "
+                  "--replica and run tfs mds add",
+                  peer_.host, mismatch_));
+}
 
 kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   Waiting waiting(waiting_);
@@ -269,8 +312,15 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
     co_return answerWith({EPROTO, tooOld}, context);
   const LevelService::Joining joining(core->levels, peerLevel);
   const uint32_t index = context.getParams().getRequest().getIndex();
-  bool leased =
-      co_await mds::registerOst(endpoint_, peer_.host, context.getParams(), context.getResults());
+  auto params = context.getParams();
+  std::optional<capnp::MallocMessageBuilder> copy;
+  if (isStartUnknown(core->store(), index)) {
+    copy.emplace().setRoot(params);
+    auto accepting = copy->getRoot<rpc::Mds::RegisterOstParams>();
+    accepting.getRequest().setOlderCopy(true);
+    params = accepting.asReader();
+  }
+  bool leased = co_await mds::registerOst(endpoint_, peer_.host, params, context.getResults());
   if (!leased) co_return;
   *served_ = true;
   slot_.take();
@@ -403,7 +453,17 @@ kj::Promise<void> MdsRpc::replica(ReplicaContext context) {
     results.setMessage("this address now belongs to a different target");
     return kj::READY_NOW;
   }
-  results.setReplica(makeReplicaRpc(endpoint_, decode(params.getFrom())));
+  const auto from = decode(params.getFrom());
+  const auto wrong = params.hasIdentity()
+                         ? keeper().refusalOfReplica(decodeFileSystemId(params.getIdentity()))
+                         : keeper().superseded();
+  if (!wrong.empty()) {
+    keeper().logRefusal(from.address, "refusing the replica at " + from.address + ": " + wrong);
+    results.setError(EINVAL);
+    results.setMessage(wrong);
+    return kj::READY_NOW;
+  }
+  results.setReplica(makeReplicaRpc(endpoint_, from));
   return kj::READY_NOW;
 }
 
@@ -420,6 +480,7 @@ kj::Promise<void> MdsRpc::replicas(ReplicasContext context) {
   encode(members, status.initMembers(members.size()));
   status.setAppliedIndex(replica.appliedIndex());
   status.setTerm(replica.term());
+  encodeFileSystemId(keeper().report(*endpoint_->store.snapshot()), status.initIdentity());
   return kj::READY_NOW;
 }
 
@@ -481,20 +542,34 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
     co_return refuse(EPROTO, tooOld);
   MdtRecord record{
       .index = static_cast<uint16_t>(in.getIndex()), .id = params.getId(), .servers = {}};
+  const uint16_t index = record.index;
+  auto identity = decodeFileSystemId(params.getIdentity());
+  // An MDT learns the UUID only after it has registered. Until then its ID vouches for it.
+  if (params.hasIdentity() && identity.uuid.empty()) identity.uuid = keeper().own().uuid;
+  if (auto wrong = keeper().refusalOfMdt(index, identity);
+      !wrong.empty() && !core->mdts.isTaken(index, record.id)) {
+    keeper().logRefusal(peer_.host, fmt::format("refusing MDT{:04x} at {}: {}; stop that server",
+                                                index, peer_.host, wrong));
+    co_return refuse(ESTALE, wrong);
+  }
   if (params.getServers().size() > kMdtServersMax) co_return refuse(EINVAL, "too many servers");
   for (auto server : params.getServers()) record.servers.emplace_back(text(server));
   auto good = co_await core->mdts.heard(
       std::move(record),
       {in.getIndex(), std::string(text(in.getUuid())), std::string(text(in.getAddress())),
        decodeSpace(in), true, decodeConnections(in.getConnections())});
-  if (good.errnoOrZero() == EEXIST)
-    co_return refuse(
-        EEXIST,
-        fmt::format(
-            "MDT{:04x} is already registered with different metadata; choose another --index",
-            in.getIndex()));
+  if (good.errnoOrZero() == EEXIST) {
+    const auto wrong = fmt::format(
+        "MDT{:04x} is already registered with different metadata; choose another --index, or "
+        "format "
+        "a further replica with --replica",
+        index);
+    keeper().logRefusal(peer_.host, fmt::format("refusing an MDT at {}: {}", peer_.host, wrong));
+    co_return refuse(EEXIST, wrong);
+  }
   if (!good) co_return refuse(good.errnoOrZero(), "malformed registration");
   core->refusedTargets.accepted(text(in.getUuid()));
+  keeper().learn(index, identity);
   auto mdts = core->mdts.addresses();
   encode(mdts, results.initMdts(mdts.size()));
   results.setFeatureLevel(core->levels.stored().level);

@@ -34,6 +34,14 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     return guard(runLimitedQuotas(context));
   }
 
+  kj::Promise<void> introduce(IntroduceContext context) override {
+    core_->requireServing();
+    auto params = context.getParams();
+    const auto identity = decodeFileSystemId(params.getIdentity());
+    context.getResults().setRefusal(core_->mdts.admit(params.getMdt(), identity, "another server"));
+    return kj::READY_NOW;
+  }
+
  private:
   kj::Promise<void> guard(kj::Promise<void> call) { return core_->guard(kj::mv(call)); }
   Participant& participant() {

@@ -6,6 +6,7 @@
 
 #include "mds/namespace/namespace.h"
 #include "mds/net/wire.h"
+#include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
 #include "trainfs/base/logging.h"
 
@@ -70,7 +71,15 @@ class ReplicaRpc final : public rpc::Replica::Server {
     if (number_ != endpoint_->callers[from_.id].connection)
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the replica has switched to a newer connection"));
-    endpoint_->replica.receive(decode(context.getParams().getLetter(), from_));
+    auto letter = context.getParams().getLetter();
+    auto& keeper = *endpoint_->identity.keeper;
+    // An older program reports no generation when it connects, but its term has it.
+    if (auto wrong = keeper.admitTerm(letter.getSent().getTerm()); !wrong.empty()) {
+      keeper.logRefusal(from_.address, "refusing the replica at " + from_.address + ": " + wrong);
+      KJ_FAIL_REQUIRE("the Raft message was refused", wrong);
+    }
+    if (letter.hasKnown()) keeper.merge(letter.getKnown());
+    endpoint_->replica.receive(decode(letter, from_));
     return kj::READY_NOW;
   }
 

@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "mds/log/generation.h"
 #include "mds/net/peer_stream.h"
 #include "mds/rpc/mds_rpc.h"
 #include "trainfs/base/descriptor.h"
@@ -78,6 +79,14 @@ void keepAlive(kj::AsyncIoStream& stream) {
   set(IPPROTO_TCP, TCP_KEEPCNT, 4);
 }
 
+// Their clients may have cached what was lost with the majority, so they must not resume.
+void evictEarlierGenerations(Core& core, uint64_t generation) {
+  if (generation == 0) return;
+  for (auto& session : core.sessions.all())
+    if (session->id.value < firstSessionOf(core.mdtIndex, generation).value)
+      core.service.evict(session, "the MDT was recovered with --force-new-cluster");
+}
+
 }  // namespace
 
 struct Server::Connection {
@@ -135,6 +144,7 @@ Server::Server(const Parts& parts, ServerOptions options)
 
 ServerOptions Server::coreOptions() {
   auto options = endpoint_->options;
+  options.identity = endpoint_->identity.keeper;
   options.connections = [endpoint = endpoint_.get()] { return endpoint->connections.stats(); };
   // A reply to a recall that waits in a queue here has not been seen yet.
   if (options.pollInput)
@@ -156,6 +166,7 @@ kj::Promise<void> Server::followRole() {
                     .statistics = endpoint_->statistics,
                     .servers = [endpoint = endpoint_.get()] { return endpoint->replicas(); }},
         coreOptions());
+    evictEarlierGenerations(*endpoint_->core, generationOfTerm(replica.term()));
     endpoint_->membership.noteAddress(endpoint_->identity.self);
     for (auto& [id, caller] : endpoint_->callers) endpoint_->membership.noteAddress(caller.replica);
     while (replica.isServing()) co_await replica.changed();
