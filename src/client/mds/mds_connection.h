@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "mds.capnp.h"
+#include "protocol/identity.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::client {
@@ -33,6 +35,8 @@ struct MdsConnection : kj::Refcounted {
   std::string wrong;        // why this server is unusable; empty if it is usable
   uint64_t term = 0;        // in which this server leads; 0: it does not, or does not say
   uint64_t mapVersion = 0;  // the newest of this server's maps; each server counts its own
+  FileSystemId identity;    // from the last hello, as are the members
+  std::vector<std::string> members;
   // A map update that overtook the reply to openSession. Its call waits for the fulfiller.
   kj::Own<rpc::MapUpdate::Reader> earlyUpdate;
   kj::Own<kj::PromiseFulfiller<void>> earlyUpdateTaken;

@@ -1,6 +1,8 @@
 #include "client/mds/mds_servers.h"
 
+#include <kj/debug.h>
 #include <spdlog/fmt/fmt.h>
+#include <spdlog/spdlog.h>
 
 #include <algorithm>
 
@@ -16,6 +18,13 @@ namespace {
 // How long a renewal goes without a reply before the client asks the other servers who leads.
 constexpr auto kRenewalSilenceMax = 500 * kj::MILLISECONDS;
 constexpr size_t kToldServersMax = 16;
+// How long a new mount waits for the other servers of its source once a file system that is in use
+// has replied.
+constexpr auto kOtherServersWait = 1 * kj::SECONDS;
+
+ServerIdentity identityOf(const MdsConnection& connection) {
+  return {hostPortText(connection.server), connection.identity, connection.members};
+}
 
 }  // namespace
 
@@ -50,6 +59,9 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::contact(HostPort server) {
     parked_.erase(parked);
     co_await greet(*connection);
   }
+  if (connection->wrong.empty() && identity_.uuid.empty() && !connection->identity.uuid.empty())
+    co_await identify(*connection);
+  admit(*connection);
   failed.cancel();
   co_return kj::mv(connection);
 }
@@ -70,6 +82,7 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::connectTo(HostPort server) {
 // Learns which server this is and whether it leads. It can be repeated.
 kj::Promise<void> MdsServers::greet(MdsConnection& connection) {
   auto request = makeHelloRequest(connection.mds);
+  encodeFileSystemId(identity_, request.initExpected());
   auto hello = co_await timer_.timeoutAfter(kConnectTimeout, request.send());
   if (auto mismatch = protocolMismatch(hello); !mismatch.empty())
     connection.wrong = std::move(mismatch);
@@ -79,16 +92,83 @@ kj::Promise<void> MdsServers::greet(MdsConnection& connection) {
   else if (hello.getMdtIndex() != mdt_)
     connection.wrong =
         fmt::format("the server serves a different MDT, MDT{:04x}", hello.getMdtIndex());
-  else
-    learnServers(hello.getServers());
   connection.term = hello.getTerm();
+  connection.identity = decodeFileSystemId(hello.getIdentity());
+  connection.members.clear();
+  for (auto address : hello.getServers())
+    if (connection.members.size() < kToldServersMax)
+      connection.members.emplace_back(address.cStr());
+  // An empty replica knows no members, which does not mean that the MDT has only one.
+  if (hello.hasIdentity() && hello.getAppliedIndex() == 0)
+    for (auto& server : told_) connection.members.push_back(hostPortText(server));
 }
 
-void MdsServers::learnServers(capnp::List<capnp::Text>::Reader told) {
+// The first identity binds the mount for good, so all servers of the source have a say in it.
+kj::Promise<void> MdsServers::identify(MdsConnection& first) {
+  if (mdt_ != 0 || !refusalOf(first).empty()) co_return;
+  std::vector<ServerIdentity> identities{identityOf(first)};
+  kj::Vector<kj::Promise<void>> requests;
+  for (auto& server : given_)
+    if (server != first.server) requests.add(addIdentityOf(server, identities));
+  const size_t others = requests.size();
+  if (others == 0) co_return;
+  co_await kj::joinPromises(requests.releaseAsArray())
+      .exclusiveJoin(
+          timer_.afterDelay(first.identity.unused ? kConnectTimeout : kOtherServersWait));
+  const auto choice = chooseIdentity(identities);
+  first.wrong = choice.conflict;
+  if (!first.wrong.empty()) co_return;
+  // An older program reports no identity, but its list of replicas can expose a stranger.
+  for (auto& each : identities)
+    if (each.identity.uuid.empty() && !each.members.empty()) learnServers(each.members);
+  if (choice.identity.uuid == first.identity.uuid) {
+    if (!refusalOf(first).empty()) co_return;
+    KJ_REQUIRE(!first.identity.unused || !first.members.empty() || identities.size() > others,
+               "the server has an empty file system without OSTs or replicas, and other servers "
+               "of the source do not respond; to mount it anyway, list only this server");
+  }
+  identity_ = choice.identity;
+  for (auto& each : identities)
+    if (auto wrong = identityMismatch(identity_, each.identity);
+        !wrong.empty() && refusals_.isDue(each.address))
+      spdlog::error("refusing the MDS at {}: {}; {}", each.address, wrong, kStrangerAdvice);
+  co_await greet(first);  // so that a stranger logs the refusal too
+}
+
+kj::Promise<void> MdsServers::addIdentityOf(HostPort server,
+                                            std::vector<ServerIdentity>& identities) {
+  try {
+    auto connection = co_await connectTo(server);
+    identities.push_back(connection->wrong.empty() ? identityOf(*connection) : ServerIdentity{});
+  } catch (const kj::Exception&) {
+    // A server that is down has no say.
+  }
+}
+
+std::string MdsServers::refusalOf(const MdsConnection& connection) const {
+  if (identity_.uuid.empty() && hasReplicas() && connection.identity.unused &&
+      connection.members.empty())
+    return "the server belongs to another, empty file system of the same name";
+  return identityMismatch(identity_, connection.identity);
+}
+
+// Only a server of this file system may change what the client remembers.
+void MdsServers::admit(MdsConnection& connection) {
+  if (!connection.wrong.empty()) return;
+  connection.wrong = refusalOf(connection);
+  if (connection.wrong.empty()) {
+    if (!connection.identity.uuid.empty()) identity_ = connection.identity;
+    learnServers(connection.members);
+  } else if (auto address = hostPortText(connection.server); refusals_.isDue(address)) {
+    spdlog::error("refusing the MDS at {}: {}; {}", address, connection.wrong, kStrangerAdvice);
+  }
+}
+
+void MdsServers::learnServers(const std::vector<std::string>& told) {
   std::vector<HostPort> servers;
-  for (auto address : told) {
+  for (auto& address : told) {
     HostPort server;
-    if (servers.size() < kToldServersMax && parseHostPort(address.cStr(), kDefaultMdsPort, server))
+    if (servers.size() < kToldServersMax && parseHostPort(address, kDefaultMdsPort, server))
       servers.push_back(server);
   }
   told_ = std::move(servers);
@@ -115,7 +195,10 @@ kj::Promise<void> MdsServers::whenLeads(HostPort server, uint64_t afterTerm) {
         connection = co_await connectTo(server);
       else
         co_await greet(*connection);
-      if (connection->wrong.empty() && connection->term > afterTerm) {
+      admit(*connection);
+      if (!connection->wrong.empty()) {
+        connection = nullptr;
+      } else if (connection->term > afterTerm) {
         leader_ = server;
         co_return;
       }

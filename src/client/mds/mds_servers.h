@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "client/mds/mds_connection.h"
+#include "protocol/identity_choice.h"
+#include "protocol/refusal_log.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::client {
@@ -32,6 +34,11 @@ class MdsServers {
         given_(std::move(given)) {}
 
   void setGiven(std::vector<HostPort> servers) { given_ = std::move(servers); }
+  // Of the file system; empty until a server has reported it. All MDTs must report the same one.
+  const std::string& uuid() const { return identity_.uuid; }
+  void expectUuid(const std::string& uuid) {
+    if (identity_.uuid.empty()) identity_.uuid = uuid;
+  }
   bool hasReplicas() const { return !told_.empty(); }
   // The newly found leader, then the given servers, then those that a server has named. The one
   // that was unreachable most recently comes last.
@@ -59,7 +66,11 @@ class MdsServers {
  private:
   kj::Promise<kj::Own<MdsConnection>> connectTo(HostPort server);
   kj::Promise<void> greet(MdsConnection& connection);
-  void learnServers(capnp::List<capnp::Text>::Reader told);
+  kj::Promise<void> identify(MdsConnection& first);
+  kj::Promise<void> addIdentityOf(HostPort server, std::vector<ServerIdentity>& identities);
+  void admit(MdsConnection& connection);
+  std::string refusalOf(const MdsConnection& connection) const;
+  void learnServers(const std::vector<std::string>& told);
   kj::Promise<void> whenLeads(HostPort server, uint64_t afterTerm);
 
   const uint16_t mdt_;
@@ -68,6 +79,8 @@ class MdsServers {
   kj::Timer& timer_;
   std::vector<HostPort> given_;  // by the mount, or by MDT0's map
   std::vector<HostPort> told_;   // all replicas, from the last hello; empty if there is only one
+  FileSystemId identity_;
+  RefusalLog refusals_;
   std::optional<HostPort> leader_, unreachable_;
   std::vector<kj::Own<MdsConnection>> parked_;  // at most one for each server
   kj::Duration spread_ = 0 * kj::SECONDS;
