@@ -6,6 +6,7 @@
 
 #include "protocol/hello.h"
 #include "tfs/access/cluster.h"
+#include "tfs/access/source_identity.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/protocol/connect.h"
@@ -48,11 +49,12 @@ std::string resolveAny(kj::AsyncIoContext& io, const std::vector<MdsAddress>& se
 
 }  // namespace
 
-MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server,
-                             const std::string& fsname, AskAs who, kj::Duration patience)
+MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, const Mount& mount,
+                             AskAs who, kj::Duration patience)
     : io_(io),
       timer_(io.provider->getTimer()),
-      fsname_(fsname),
+      source_(mount.source),
+      fsname_(mount.fsname),
       patience_(patience),
       deadline_(timer_.now() + patience) {
   const HostPort at{server.host, server.port};
@@ -67,12 +69,16 @@ MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server,
 
 void MdsConnection::greet() {
   auto hello = makeHelloRequest(mds());
+  hello.initExpected().setUuid(expectedUuid(source_));
   auto greeting = call(hello);
   const auto mismatch = protocolMismatch(greeting);
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),
              "the server belongs to a different file system", greeting.getFsname());
   mdtIndex_ = greeting.getMdtIndex();
+  identity_ = decodeFileSystemId(greeting.getIdentity());
+  if (auto wrong = admitServer(source_, mdtIndex_, identity_); !wrong.empty())
+    throw StrangerError(wrong);
   term_ = greeting.getTerm();
   appliedIndex_ = greeting.getAppliedIndex();
   highestLevel_ = greeting.getHighestLevel();
@@ -97,13 +103,14 @@ std::string askServers(const Mount& mount,
     return "the mount source '" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME";
   auto io = kj::setupAsyncIo();
   if (auto errors = resolveAny(io, mount.servers); !errors.empty()) return errors;
+  if (auto conflict = identifySource(io, mount); !conflict.empty()) return conflict;
   auto patience = kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
   std::string errors;
   auto servers = mount.servers;
   for (size_t i = 0; i < servers.size(); ++i) {
     auto server = servers[i];
     try {
-      MdsConnection connection(io, server, mount.fsname, who, patience);
+      MdsConnection connection(io, server, mount, who, patience);
       learn(servers, connection.servers());
       question(connection, server);
       return {};

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "mds.capnp.h"
+#include "protocol/identity.h"
 #include "tfs/access/mounts.h"
 
 namespace trainfs::tfs {
@@ -18,14 +19,21 @@ namespace trainfs::tfs {
 // Some questions an MDS answers to root only, whom it knows by the port.
 enum class AskAs { kAnybody, kRoot };
 
+// The server responds, but is not the file system or the generation that this command has met.
+class StrangerError final : public kj::Exception {
+ public:
+  explicit StrangerError(const std::string& reason)
+      : kj::Exception(Type::FAILED, __FILE__, __LINE__, kj::str(reason.c_str())) {}
+};
+
 class MdsConnection {
   auto bounded(auto promise) {
     return timer_.timeoutAt(deadline_, kj::mv(promise)).wait(io_.waitScope);
   }
 
  public:
-  MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, const std::string& fsname,
-                AskAs who, kj::Duration patience);
+  MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, const Mount& mount, AskAs who,
+                kj::Duration patience);
 
   rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
   uint16_t mdtIndex() const { return mdtIndex_; }
@@ -34,6 +42,7 @@ class MdsConnection {
   uint64_t term() const { return term_; }
   uint64_t appliedIndex() const { return appliedIndex_; }
   uint32_t highestLevel() const { return highestLevel_; }
+  const FileSystemId& identity() const { return identity_; }
   // All servers of the MDT, as this one says; none if it is the only one.
   const std::vector<MdsAddress>& servers() const { return servers_; }
 
@@ -59,7 +68,7 @@ class MdsConnection {
 
   kj::AsyncIoContext& io_;
   kj::Timer& timer_;
-  const std::string fsname_;
+  const std::string source_, fsname_;
   const kj::Duration patience_;
   kj::TimePoint deadline_;
   kj::Own<kj::AsyncIoStream> stream_;
@@ -67,6 +76,7 @@ class MdsConnection {
   uint16_t mdtIndex_ = 0;
   uint64_t term_ = 0, appliedIndex_ = 0;
   uint32_t highestLevel_ = 0;
+  FileSystemId identity_;
   std::vector<MdsAddress> servers_;
 };
 

@@ -73,7 +73,7 @@ ReplicaChange change(const Mount& mount,
   if (leader == nullptr) return {EAGAIN, kNoLeader};
   try {
     auto io = kj::setupAsyncIo();
-    MdsConnection connection(io, leader->reachedAt, mount.fsname, AskAs::kRoot, kWorkPatience);
+    MdsConnection connection(io, leader->reachedAt, mount, AskAs::kRoot, kWorkPatience);
     return question(connection);
   } catch (const kj::Exception& exception) {
     return {ENOTCONN, leader->address + ": " + words(exception)};
@@ -92,7 +92,7 @@ std::string follow(const Mount& mount, const ReplicaState& replica, const Findin
                    const Begin& begin) {
   try {
     auto io = kj::setupAsyncIo();
-    MdsConnection connection(io, replica.reachedAt, mount.fsname, AskAs::kRoot, kWorkPatience);
+    MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kWorkPatience);
     auto response = connection.call(begin(connection.mds()));
     if (response.getError() != 0) return "only root may run this command";
     auto check = response.getCheck();
@@ -122,6 +122,8 @@ ReplicasAnswer askReplicas(const Mount& mount) {
         first = ask(connection);
         KJ_REQUIRE(!first.members.empty(), "the replica is empty and knows no other replicas");
         firstAt = server;
+        answer.uuid = connection.identity().uuid;
+        answer.generation = connection.identity().generation;
       },
       AskAs::kRoot);
   answer.mdt = first.mdt;
@@ -135,11 +137,13 @@ ReplicasAnswer askReplicas(const Mount& mount) {
       if (replica.id != first.self) {
         replica.reachedAt = addressOf(replica.address);
         auto io = kj::setupAsyncIo();
-        MdsConnection connection(io, replica.reachedAt, mount.fsname, AskAs::kRoot,
-                                 kReplicaPatience);
+        MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kReplicaPatience);
         view = ask(connection);
         KJ_REQUIRE(view.self == replica.id, "this address now belongs to a different target");
       }
+    } catch (const StrangerError& error) {
+      replica.error = "this address now belongs to a different target: " + words(error);
+      continue;
     } catch (const kj::Exception& exception) {
       replica.error = words(exception);
       continue;

@@ -22,6 +22,8 @@ struct ReplicaState {
 struct ReplicasAnswer {
   std::string error;  // not empty: nobody answered, and why
   uint32_t mdt = 0;   // index
+  std::string uuid;   // of the file system; empty if the server does not report it
+  uint64_t generation = 0;
   std::vector<ReplicaState> replicas;
 };
 ReplicasAnswer askReplicas(const Mount& mount);

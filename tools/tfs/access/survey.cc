@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "tfs/access/mds_connection.h"
+#include "tfs/access/source_identity.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/connect.h"
 
@@ -33,18 +34,21 @@ auto mapInParallel(const std::vector<Item>& items, const Function& function) {
   return values;
 }
 
-ReplicaSurvey greetReplica(const MdsAddress& address, const std::string& fsname, uint32_t mdt) {
+ReplicaSurvey greetReplica(const MdsAddress& address, const Mount& mount, uint32_t mdt) {
   ReplicaSurvey replica{.address = address};
   try {
     auto io = kj::setupAsyncIo();
     resolveServer(io.provider->getTimer(), {address.host, address.port}, kLookUpTimeout)
         .wait(io.waitScope);
-    const MdsConnection connection(io, address, fsname, AskAs::kAnybody, kGreetTimeout);
+    const MdsConnection connection(io, address, mount, AskAs::kAnybody, kGreetTimeout);
     if (connection.mdtIndex() != mdt) replica.error = "the server serves a different MDT";
     replica.term = connection.term();
     replica.appliedIndex = connection.appliedIndex();
     replica.highestLevel = connection.highestLevel();
     replica.members = connection.servers();
+  } catch (const StrangerError& error) {
+    replica.error = words(error);
+    replica.stranger = true;
   } catch (const kj::Exception& exception) {
     replica.error = words(exception);
     replica.otherName =
@@ -60,9 +64,8 @@ auto authorityOf(const ReplicaSurvey& replica) {
                     replica.term, replica.appliedIndex);
 }
 
-MdtSurvey surveyOnce(const std::vector<MdsAddress>& seeds, const std::string& fsname,
-                     uint32_t index) {
-  auto greet = [&](const MdsAddress& address) { return greetReplica(address, fsname, index); };
+MdtSurvey surveyOnce(const std::vector<MdsAddress>& seeds, const Mount& mount, uint32_t index) {
+  auto greet = [&](const MdsAddress& address) { return greetReplica(address, mount, index); };
   const auto greeted = mapInParallel(seeds, greet);
   const auto best = std::ranges::max_element(greeted, {}, authorityOf);
   if (best == greeted.end() || !best->error.empty()) return {index, greeted};
@@ -72,10 +75,10 @@ MdtSurvey surveyOnce(const std::vector<MdsAddress>& seeds, const std::string& fs
     if (best->term != 0 && address == best->members.front()) return *best;
     const auto known = std::ranges::find(greeted, address, &ReplicaSurvey::address);
     auto replica = known != greeted.end() ? *known : greet(address);
-    replica.stranger = replica.error.empty() && replica.members.empty();
-    if (replica.stranger)
-      replica.error = replica.term != 0 ? "it serves another file system of the same name"
-                                        : "its copy of the metadata is empty";
+    if (!replica.error.empty() || !replica.members.empty()) return replica;
+    replica.stranger = true;
+    replica.error = replica.term != 0 ? "it serves another file system of the same name"
+                                      : "its copy of the metadata is empty";
     return replica;
   };
   return {index, mapInParallel(best->members, surveyMember)};
@@ -83,14 +86,14 @@ MdtSurvey surveyOnce(const std::vector<MdsAddress>& seeds, const std::string& fs
 
 // Under load a follower is always a little behind. So it only has to reach the position that the
 // leader had at first.
-void measureLag(MdtSurvey& mdt, const std::string& fsname) {
+void measureLag(MdtSurvey& mdt, const Mount& mount) {
   const uint64_t goal = mdt.leader()->appliedIndex;
   const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
   for (auto& replica : mdt.replicas) {
     while (replica.error.empty() && replica.appliedIndex != 0 && replica.appliedIndex < goal) {
       const bool last = std::chrono::steady_clock::now() >= deadline;
       std::this_thread::sleep_for(kSettlePoll);
-      replica = greetReplica(replica.address, fsname, mdt.index);
+      replica = greetReplica(replica.address, mount, mdt.index);
       if (!last) continue;
       if (replica.error.empty()) replica.lagEntries = goal - std::min(goal, replica.appliedIndex);
       break;
@@ -98,17 +101,16 @@ void measureLag(MdtSurvey& mdt, const std::string& fsname) {
   }
 }
 
-MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const std::string& fsname,
-                    uint32_t index) {
+MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const Mount& mount, uint32_t index) {
   const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
-  auto mdt = surveyOnce(seeds, fsname, index);
+  auto mdt = surveyOnce(seeds, mount, index);
   // A majority is about to elect a leader, and a leader without one is about to step down.
   while ((mdt.leader() != nullptr) != mdt.hasQuorum() &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kSettlePoll);
-    mdt = surveyOnce(seeds, fsname, index);
+    mdt = surveyOnce(seeds, mount, index);
   }
-  if (mdt.leader() != nullptr) measureLag(mdt, fsname);
+  if (mdt.leader() != nullptr) measureLag(mdt, mount);
   return mdt;
 }
 
@@ -139,7 +141,11 @@ size_t MdtSurvey::upCount() const {
 }
 
 ClusterSurvey surveyCluster(const Mount& mount) {
-  ClusterSurvey survey{.mdts = {surveyMdt(mount.servers, mount.fsname, 0)}};
+  if (auto conflict = identifySource(mount); !conflict.empty())
+    return {.mdts = {{.replicas =
+                          {{.address = mount.servers[0], .error = conflict, .otherName = true}}}},
+            .status = {.error = conflict, .fsname = mount.fsname}};
+  ClusterSurvey survey{.mdts = {surveyMdt(mount.servers, mount, 0)}};
   const auto* leader = survey.mdts[0].leader();
   if (leader == nullptr) {
     survey.status = {.error = "no replica is the leader", .fsname = mount.fsname};
@@ -152,7 +158,7 @@ ClusterSurvey surveyCluster(const Mount& mount) {
   auto others = survey.status.mdts;
   std::erase_if(others, [](const TargetStatus& mdt) { return mdt.index == 0; });
   auto surveyOther = [&](const TargetStatus& mdt) {
-    return surveyMdt(mdt.replicas, mount.fsname, mdt.index);
+    return surveyMdt(mdt.replicas, mount, mdt.index);
   };
   for (auto& mdt : mapInParallel(others, surveyOther)) survey.mdts.push_back(std::move(mdt));
   return survey;

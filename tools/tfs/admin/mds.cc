@@ -21,9 +21,12 @@ constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
                                    {"help", no_argument, nullptr, kLongHelp},
                                    {nullptr, 0, nullptr, 0}};
 
-nlohmann::json replicaJson(const Mount& mount, uint32_t mdt, const ReplicaState& replica) {
+nlohmann::json replicaJson(const Mount& mount, const ReplicasAnswer& answer,
+                           const ReplicaState& replica) {
   return {{"fsname", mount.fsname},
-          {"mdt", targetLabel(mount.fsname, "MDT", mdt)},
+          {"mdt", targetLabel(mount.fsname, "MDT", answer.mdt)},
+          {"fs_uuid", answer.uuid},
+          {"generation", answer.generation},
           {"address", replica.address},
           {"replica", replica.id},
           {"role", replica.role},
@@ -50,10 +53,13 @@ int status(const std::vector<std::string>& words, bool json) {
     for (auto& replica : answer.replicas) {
       if (!replica.error.empty()) code = ENOTCONN;
       if (json)
-        all.push_back(replicaJson(mount, answer.mdt, replica));
+        all.push_back(replicaJson(mount, answer, replica));
       else
         print(replica);
     }
+    if (!json && !answer.uuid.empty())
+      std::printf("UUID %s, generation %llu\n", answer.uuid.c_str(),
+                  static_cast<unsigned long long>(answer.generation));
     if (std::ranges::count(answer.replicas, "leader", &ReplicaState::role) == 0)
       return failure(kName, "no replica is the leader; run 'tfs health' for details", ENOTCONN);
     return code;
@@ -139,7 +145,7 @@ Shows and changes the servers that replicate the metadata. One replica is the le
 clients. If it fails, another takes over, provided that a majority of the replicas are up. Use 3 or
 5 replicas. Requires root.
 
-  status      show the address, role and log position of each replica
+  status      show the address, role and log position of each replica, and the file system's UUID
   add         copy the metadata to the server's empty replica (mkfs.trainfs --mdt --replica), then
               make it a voting member; returns when both are done
   remove      remove the server's replica from the group; the server can then be shut down
