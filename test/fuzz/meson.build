@@ -19,6 +19,7 @@ fuzz_targets = {
   'consensus': mds_core_dep,
   'map_update': [rpc, base],
   'mds_checkpoint': mds_core_dep,
+  'mds_identity': mds_core_dep,
   'mds_log': mds_core_dep,
   'mds_record': mds_core_dep,
   'mds_wire': [mds_server_dep, client_core_dep],

@@ -23,3 +23,7 @@ test('mds_log',
     dependencies: [mds_server_dep, mem_store_dep, recorded_disk, reserved_port, catch2],
     override_options: test_options),
   suite: ['unit', 'memory', 'threads', 'xfs'], timeout: 120)
+test('mds_identity',
+  executable('test_mds_identity', 'identity_test.cc',
+    dependencies: [mds_server_dep, mem_store_dep, catch2], override_options: test_options),
+  suite: ['unit', 'memory'], timeout: 120)
