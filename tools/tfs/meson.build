@@ -19,6 +19,7 @@ tfs_lib = static_library('tfs',
   'admin/ost.cc',
   'admin/upgrade.cc', 'admin/upgrade_client.cc',
   'access/survey.cc', 'admin/clients.cc', 'status/diagnosis.cc', 'status/health.cc',
+  'access/source_identity.cc',
   cpp_pch: 'cli/json_text.h', include_directories: tfs_includes,
   dependencies: [striping, base, rpc, reserved_port, dependencies['nlohmann_json']],
   override_options: 'unity=off')
