@@ -10,7 +10,9 @@
 #include "mds/model/command_record.h"
 #include "mds/model/keys.h"
 #include "mds/model/protection.h"
+#include "mds/model/records.h"
 #include "mds/namespace/changelog.h"
+#include "mds/namespace/cluster_config.h"
 #include "mds/namespace/inode_acls.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/namespace.h"
@@ -80,6 +82,37 @@ void setSize(Attributes& attributes, uint64_t sizeBytes, Time now) {
   attributes.mtime = now;
 }
 
+bool isLost(const Txn& txn, const ClusterConfig& config, uint32_t ost) {
+  auto bytes = txn.get(ostKey(ost));
+  return bytes && config.isLost(ost, decodeOst(*bytes).uuid);
+}
+
+// An emptied file gives up its objects if one of them is on a lost OST, so that it can be written
+// again. It keeps them while another client writes it, which would go on using them.
+void leaveLostOsts(Txn& txn, SessionId session, InodeRecord& record) {
+  const auto config = clusterConfig(txn);
+  if (config.lostTargets.empty()) return;
+  const auto inode = record.attributes.inode;
+  for (SessionId writer : sessionsOf(txn, Relation::kWriter, inode))
+    if (writer != session && writer != kMdsItself) return;
+  const auto old = decodeLayoutOf(record);
+  auto layout = old;
+  auto lost = [&](uint32_t ost) { return isLost(txn, config, ost); };
+  bool affected = false;
+  for (auto& component : layout.components) {
+    affected |= std::ranges::any_of(component.chains, lost, &ChainId::value);
+    component.chains.clear();
+    component.exists.clear();
+    if (std::ranges::any_of(component.ostList, lost)) component.ostList.clear();
+    if (component.stripeOffset != kAnyOst && lost(component.stripeOffset))
+      component.stripeOffset = kAnyOst;
+  }
+  if (!affected) return;
+  putGarbage(txn, inode, old);
+  ++layout.generation;
+  record.layout = striping::encodeLayout(layout);
+}
+
 // One record for one request, of what weighs most in it, as Lustre. Nobody follows access times.
 std::optional<ChangeType> changeType(uint32_t mask) {
   if (mask & (kSetSize | kGrowSize)) return ChangeType::kTruncate;
@@ -116,6 +149,7 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   bool grows = (op.mask & kGrowSize) && op.sizeBytes > attributes.sizeBytes;
   if (grows || (op.mask & kSetSize)) setSize(attributes, op.sizeBytes, command.now);
   if (cut || (op.mask & kSetSize)) cutData(txn, op.inode, cut ? op.keepBytes : op.sizeBytes);
+  if ((op.mask & kSetSize) && op.sizeBytes == 0) leaveLostOsts(txn, command.session, *record);
   if (op.mask & kSetAtime) attributes.atime = op.atime;
   if (op.mask & kSetMtime) attributes.mtime = op.mtime;
   if (op.mask & kSetAtimeNow) attributes.atime = command.now;

@@ -29,6 +29,12 @@ bool makesGarbage(const Operation& op) {
          std::holds_alternative<SetLayoutOp>(op);
 }
 
+// This makes garbage if the file has an object on a lost OST.
+bool emptiesFile(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  return set != nullptr && (set->mask & kSetSize) && set->sizeBytes == 0;
+}
+
 bool removesName(const Operation& op) {
   return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RmdirOp>(op);
 }
@@ -186,7 +192,8 @@ int Operations::submit(const Session& session, ChangeRequest& request,
   cutWhatOthersWrote(session, request.op);
   submitted.grownBytes = growthToAnnounce(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
-  submitted.reap = makesGarbage(request.op);
+  submitted.reap = makesGarbage(request.op) ||
+                   (emptiesFile(request.op) && !parts_.osts.config().lostTargets.empty());
   submitted.report = std::holds_alternative<ReportOp>(request.op);
   submitted.opens = create != nullptr && request.opening && S_ISREG(create->mode);
   submitted.writing = submitted.opens && create->writing;
