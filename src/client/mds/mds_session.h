@@ -35,6 +35,7 @@ class MdsSession final : private kj::TaskSet::ErrorHandler {
   using OnMdts = std::function<void(const std::vector<MdtAddress>& mdts)>;
   void onMdts(OnMdts call) { onMdts_ = std::move(call); }
   void setServers(std::vector<HostPort> servers) { servers_.setGiven(std::move(servers)); }
+  MdsServers& servers() { return servers_; }
   void submit(std::unique_ptr<MdsCall> call);
   void check();  // renew now
   // Ends the session at the server, once every mutation submitted before is answered.

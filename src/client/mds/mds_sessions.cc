@@ -61,10 +61,12 @@ std::vector<HostPort> MdsSessions::servers() const {
 // Its servers may not be known yet: then it waits for the map.
 MdsSession& MdsSessions::of(uint16_t mdt) {
   auto& session = sessions_[mdt];
-  if (session == nullptr)
+  if (session == nullptr) {
     session = std::make_unique<MdsSession>(mdt, servers_[mdt], options_, events_, inbox_,
                                            io_.provider->getNetwork(), io_.provider->getTimer(),
                                            MdsSession::FirstSession());
+    session->servers().expectUuid(sessions_[0]->servers().uuid());
+  }
   return *session;
 }
 

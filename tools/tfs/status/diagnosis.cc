@@ -53,8 +53,10 @@ void Diagnosis::checkQuorum(const MdtSurvey& mdt) {
                                       : "calls on its directories wait, and clients cache nothing";
   const auto count = fmt::format("{} of {} replicas are up", mdt.upCount(), mdt.replicas.size());
   if (mdt.leader() == nullptr && !mdt.hasQuorum())
-    findings.push_back({kUnavailable, "no_quorum", name, count + ", and a majority is needed",
-                        effect, "on each replica that is down: systemctl start trainfs-mds@NAME"});
+    findings.push_back(
+        {kUnavailable, "no_quorum", name, count + ", and a majority is needed", effect,
+         "on each replica that is down: systemctl start trainfs-mds@NAME; only if "
+         "their disks are lost, on the survivor: trainfs-mds --force-new-cluster DIR"});
   else if (mdt.leader() == nullptr)
     findings.push_back({kUnavailable, "no_leader", name, count + ", but none is the leader", effect,
                         "check that the replicas can reach each other, and read their logs: "
