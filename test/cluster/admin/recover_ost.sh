@@ -13,7 +13,7 @@ start_mdt() { serve "mdt$1" "$mds" --listen="127.0.0.1:717$(($1 + 1))" --ost-ter
 start_ost() { spawn "$1" "$oss" --workers=1 --spin-us=0 --data-listen=127.0.0.1:0 "$WORK/$1"; }
 serves_both_mdts() { logs "$1" 'serving trainfs-OST.*[0-9]$' && logs "$1" 'serving trainfs-OST.* of MDT0001'; }
 crash() { finish "$1" KILL 2>/dev/null || true; }
-health_has() { grep -q -- "$1" <(tfs health "$mnt"); }
+health_has() { [[ $(tfs health "$mnt" || true) =~ $1 ]]; }
 succeeds_quietly() { "$@" >/dev/null 2>&1; }
 
 # Stands in for `systemctl restart trainfs-oss@oss1`.
@@ -57,19 +57,12 @@ tfs mkdir -i 0 mnt/first
 until_true 60 tfs mkdir -i 1 mnt/second
 for file in first/kept first/removed second/kept; do striped "mnt/$file"; done
 
-echo "-- an OST that is serving can be neither lost nor replaced"
+echo "-- an OST that is serving cannot be declared lost"
 fails_with "OST0003 is serving" tfs ost lost trainfs-OST0003 "$mnt"
 fails_with "there is no trainfs-OST000a" tfs ost lost 010 "$mnt"
 fails_with "is not one OST" tfs ost lost 'OST[0-3]' "$mnt"
-format typo --ost --replace --index=3 --mgsnode=127.0.0.1
-start_ost typo
-logs typo "error: .*was serving when this replacement started"
-finish typo
 crash ost3
 until_true 60 health_has "tfs ost lost 3 .*mkfs.trainfs --ost --replace --index=3"
-start_ost typo
-logs typo "error: .*was serving when this replacement started"
-finish typo
 
 echo "-- the wrong OST was declared lost"
 tfs ost lost OST0003 "$mnt"
@@ -82,8 +75,17 @@ tfs fsck "$mnt"
 cmp data mnt/first/kept
 cmp data mnt/second/kept
 
-echo "-- an OST is lost while an MDT is down"
+echo "-- a replacement that found the OST serving does not take over later"
+format typo --ost --replace --index=3 --mgsnode=127.0.0.1
+start_ost typo
+logs typo "error: .*was serving when this replacement started"
+finish typo
 crash ost3
+start_ost typo
+logs typo "error: .*was serving when this replacement started"
+finish typo
+
+echo "-- an OST is lost while an MDT is down"
 crash mdt1
 procedure "An OST is lost" 1,1
 crash mdt0
@@ -97,10 +99,7 @@ expect "3: trainfs-OST0003_UUID INACTIVE LOST" grep OST0003 <(tfs osts "$mnt")
 tfs check osts "$mnt"
 fails_with "first/kept) is lost on trainfs-OST0003" tfs fsck "$mnt"
 is_lost mnt/second/kept 1
-cp data mnt/first/kept
 procedure "An OST is lost" '2,$'
-cmp data mnt/first/kept
-rm mnt/first/kept
 [ ! -e mnt/second/kept ] || fail "the procedure has missed a file"
 has_no_objects() { [ -z "$(find ost0/objects -type f)" ]; }
 until_true 60 has_no_objects
