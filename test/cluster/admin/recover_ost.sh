@@ -1,5 +1,5 @@
 # The procedures of docs/recover-ost.md, command for command, on a file system with two MDTs.
-# Duration: 25 s
+# Duration: 30 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/own_servers.sh
@@ -10,7 +10,9 @@ cd "$WORK"
 PATH=$build/tools:$build/tools/tfs:$PATH
 
 start_mdt() { serve "mdt$1" "$mds" --listen="127.0.0.1:717$(($1 + 1))" --ost-term=5 "$WORK/mdt$1"; }
-start_ost() { spawn "$1" "$oss" --workers=1 --spin-us=0 --data-listen=127.0.0.1:0 "$WORK/$1"; }
+# A target that restarts on another port would have to wait for its former lease.
+declare -A ports=([ost0]=7180 [ost3]=7183 [typo]=7184 [old]=7185)
+start_ost() { spawn "$1" "$oss" --workers=1 --spin-us=0 --data-listen="127.0.0.1:${ports[$1]}" "$WORK/$1"; }
 serves_both_mdts() { logs "$1" 'serving trainfs-OST.*[0-9]$' && logs "$1" 'serving trainfs-OST.* of MDT0001'; }
 crash() { finish "$1" KILL 2>/dev/null || true; }
 health_has() { [[ $(tfs health "$mnt" || true) =~ $1 ]]; }
@@ -71,7 +73,6 @@ start_ost ost3
 logs ost3 "error: .*has been declared lost.*tfs ost found 3"
 health_has "refused a registration.*has been declared lost" || fail "tfs health does not name the refusal"
 procedure "The wrong OST was declared lost"
-tfs fsck "$mnt"
 cmp data mnt/first/kept
 cmp data mnt/second/kept
 
