@@ -78,9 +78,11 @@ MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
   if (addressesOf == 0) changes.fsname = map_.fsname;
   for (size_t i = 0; i < map_.osts.size(); ++i) {
     auto& ost = map_.osts[i];
-    if (ostVersions_[i].address > addressesOf)
+    const bool stateChanged = ostVersions_[i].state > restOf;
+    // An entry in `down` cannot say that the OST is lost.
+    if (ostVersions_[i].address > addressesOf || (stateChanged && ost.lost))
       changes.osts.push_back(ost);
-    else if (ostVersions_[i].state > restOf)
+    else if (stateChanged)
       (ost.active ? changes.up : changes.down).push_back(ost.index);
   }
   if (mdtsVersion_ > restOf) changes.mdts = map_.mdts;

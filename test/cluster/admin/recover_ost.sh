@@ -99,6 +99,7 @@ until_true 60 succeeds_quietly tfs health "$mnt"
 expect "3: trainfs-OST0003_UUID INACTIVE LOST" grep OST0003 <(tfs osts "$mnt")
 tfs check osts "$mnt"
 fails_with "first/kept) is lost on trainfs-OST0003" tfs fsck "$mnt"
+is_lost mnt/first/kept 1
 is_lost mnt/second/kept 1
 procedure "An OST is lost" '2,$'
 [ ! -e mnt/second/kept ] || fail "the procedure has missed a file"
