@@ -141,7 +141,7 @@ kj::Promise<void> MdsServers::addIdentityOf(HostPort server,
     auto connection = co_await connectTo(server);
     identities.push_back(connection->wrong.empty() ? identityOf(*connection) : ServerIdentity{});
   } catch (const kj::Exception&) {
-    // A server that is down has no say.
+    co_return;  // a server that is down has no say
   }
 }
 
