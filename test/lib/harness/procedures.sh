@@ -75,7 +75,7 @@ follow() {
     node=${node/oss/ost}
     read -r -a words <<<"$line"
     for number in 1 2 3; do words=("${words[@]/#mds$number/${addresses[number - 1]}}"); done
-    words=("${words[@]/#\/data\/[a-z][a-z]t0/$cluster/$node}")
+    words=("${words[@]/#\/data\/???0/$cluster/$node}")
     words=("${words[@]/#\/backup/$WORK/backup}")
     words=("${words[@]/#\/mnt\/trainfs/$mnt}")
     case $line in
