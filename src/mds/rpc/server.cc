@@ -187,11 +187,13 @@ void Server::publish() {
   uint64_t executing = 0, serving = 0, sessions = 0, locks = 0, waits = 0, osts = 0;
   if (auto& core = endpoint_->core; core != nullptr) {
     for (auto& session : core->sessions.all()) executing += session->requestsInFlight;
-    for (auto& [index, ost] : core->osts.all()) serving += ost.active;
+    for (auto& [index, ost] : core->osts.all()) {
+      serving += ost.active;
+      osts += !ost.lost;
+    }
     sessions = core->sessions.size();
     locks = core->locks.table().locks();
     waits = core->locks.table().waiting();
-    osts = core->osts.all().size();
   }
   figures.sessions.set(sessions);
   figures.executing.set(executing);

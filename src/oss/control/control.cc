@@ -319,8 +319,13 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   auto& ost = *osts_[own.number];
   auto& index = *ost.index;
   const FileSystemId offered = links_.at(own.mdt).identity;
-  if (auto reason = identityMismatch(knownIdentity(own.number, own.mdt), offered);
-      !reason.empty()) {
+  const FileSystemId known = knownIdentity(own.number, own.mdt);
+  auto reason = identityMismatch(known, offered);
+  // An OST that has served only under older programs has not stored a UUID yet.
+  const bool hasServed = own.mdt == 0 && index.start(0).accepted != 0;
+  if (known.uuid.empty() && hasServed && offered.unused && !config_.acceptOlderCopy)
+    reason = "the server belongs to another file system of the same name: it has never had an OST";
+  if (!reason.empty()) {
     if (std::exchange(own.refusal, reason) != reason)
       spdlog::error("{}: refusing the MDS{} at {}: {}", ost.name, ofMdt(own.mdt),
                     links_.at(own.mdt).node, reason);

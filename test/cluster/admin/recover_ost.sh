@@ -101,7 +101,10 @@ tfs check osts "$mnt"
 fails_with "first/kept) is lost on trainfs-OST0003" tfs fsck "$mnt"
 is_lost mnt/first/kept 1
 is_lost mnt/second/kept 1
+cp data mnt/first/kept
 procedure "An OST is lost" '2,$'
+cmp data mnt/first/kept
+rm mnt/first/kept
 [ ! -e mnt/second/kept ] || fail "the procedure has missed a file"
 has_no_objects() { [ -z "$(find ost0/objects -type f)" ]; }
 until_true 60 has_no_objects

@@ -38,9 +38,16 @@ refused "replica_foreign" "$tfs" health --json "$stranger,$first:/trainfs"
 halt KILL mds0 mds1
 until_true 60 in_log client0 "error: refusing the MDS at $stranger"
 until_true 60 in_log mdt1 "error: refusing MDT0000 at $stranger"
-halt TERM mds2
+# An OST of an older release has not stored the UUID.
+halt TERM ost0
+rm "$cluster/ost0/index/identity"
+trainfs-oss --workers=1 --data-listen=127.0.0.1:0 "$cluster/ost0" >"$cluster/log/upgraded.log" 2>&1 &
+server_pids["upgraded"]=$!
+until_true 60 in_log upgraded "refusing the MDS at $stranger.* it has never had an OST"
+halt TERM upgraded mds2
 minicluster start mds0
 minicluster start mds1
+minicluster start ost0
 expect precious cat "$mnt/file"
 expect 1 grep -c "error: refusing the MDS" "$cluster/log/client0.log"
 

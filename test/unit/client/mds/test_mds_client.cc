@@ -393,7 +393,7 @@ TEST_CASE("what a soft mount has given up is not overtaken by later changes of t
   CHECK(f.world.await([&] { return f.world.slotsRefused.size() == 2; }));
   CHECK(other.error() == EIO);
   Awaited<Node> opened;  // what was given up could be the end of earlier writing
-  f.client->open(InodeId{9}, true, opened.answer());
+  f.client->open({.inode = InodeId{9}, .writing = true}, opened.answer());
   CHECK(opened.error() == EIO);
   f.world.change([&] { CHECK(f.world.opens == 0); });
 
@@ -409,7 +409,7 @@ TEST_CASE("what a server does not know or damages is an error, not a loop", "[cl
   Awaited<std::string> link;
   Awaited<Node> node;
   f.client->readlink(InodeId{3}, link.answer());
-  f.client->open(InodeId{3}, false, node.answer());
+  f.client->open({.inode = InodeId{3}}, node.answer());
   CHECK(link.error() == EOPNOTSUPP);
   CHECK(node.error() == EIO);
 }
