@@ -39,9 +39,7 @@ done
 
 
 def run(*command):
-    return subprocess.run(
-        command, check=True, timeout=SECONDS, stdout=subprocess.PIPE, text=True
-    ).stdout
+    return subprocess.run(command, check=True, timeout=SECONDS, stdout=subprocess.PIPE, text=True).stdout
 
 
 def minicluster(verb, *rest):

@@ -15,6 +15,7 @@ import time
 
 import lmdb
 import numpy
+
 from tree_view import Mapping
 
 PAGE = mmap.PAGESIZE
