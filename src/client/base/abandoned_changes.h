@@ -1,6 +1,7 @@
-// Mutations whose callers were killed before the reply came. A server that is down can still execute
-// them when it returns. Later calls that concern the same entry or inode wait for the outcome, so
-// that a process has no effect after it was seen to end. All other calls go on. Thread-safe.
+// Mutations whose callers were killed before the reply came. A server that is down can still
+// execute them when it returns. Later calls that concern the same entry or inode wait for the
+// outcome, so that a process has no effect after it was seen to end. All other calls go on.
+// Thread-safe.
 #pragma once
 
 #include <atomic>

@@ -1,5 +1,6 @@
-// Runs functions after a delay, on a thread of its own that starts with the first one. They must not
-// block. Thread-safe. Callers bound the number of alarms by the requests that they have in flight.
+// Runs functions after a delay, on a thread of its own that starts with the first one. They must
+// not block. Thread-safe. Callers bound the number of alarms by the requests that they have in
+// flight.
 #pragma once
 
 #include <chrono>

@@ -28,7 +28,8 @@ void PendingWrites::shield(FileRange range) {
     shields_.back().lengthBytes += range.lengthBytes;
     return;
   }
-  if (shields_.size() >= kShieldsMax) shields_.erase(shields_.begin(), shields_.end() - kShieldsMax + 1);
+  if (shields_.size() >= kShieldsMax)
+    shields_.erase(shields_.begin(), shields_.end() - kShieldsMax + 1);
   shields_.push_back(range);
 }
 

@@ -70,7 +70,7 @@ class PendingWrites {
 
  private:
   void holdForWriteBacks(Stage stage, const Waiter& waiter);
-  void shield(FileRange range);                                     // mutex_ held
+  void shield(FileRange range);                                       // mutex_ held
   void noteChange() { idle_ = writes_.empty() && shields_.empty(); }  // mutex_ held
 
   std::mutex mutex_;

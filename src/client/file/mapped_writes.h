@@ -1,6 +1,6 @@
 // Write-back of the dirty pages of shared mappings. The kernel waits for it uninterruptibly, and so
-// does every invalidation of the file. Its reply therefore never waits for another client, and comes
-// from memory if the OSTs are slow or down. fsync and close wait for the rest. Thread-safe.
+// does every invalidation of the file. Its reply therefore never waits for another client, and
+// comes from memory if the OSTs are slow or down. fsync and close wait for the rest. Thread-safe.
 #pragma once
 
 #include <atomic>

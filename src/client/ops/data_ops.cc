@@ -134,7 +134,8 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
     if (reader == ReadAhead::Reader::kCached)
       client.openAhead().read(*inode, request.buffer.size());
   };
-  auto prepare = [&client, inode = handle.inode, fillsPageCache, start = std::move(start)]() mutable {
+  auto prepare = [&client, inode = handle.inode, fillsPageCache,
+                  start = std::move(start)]() mutable {
     if (!fillsPageCache) return start(false);
     client.files().fill(inode, std::move(start));
   };
@@ -170,19 +171,22 @@ void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& re
   if (request.mode.durable) answer = afterSync(client, handle, std::move(answer));
   const FileRange range{request.offsetBytes, request.data.size()};
   auto pending = std::make_shared<std::optional<PendingWrite>>();
-  const auto start = makeWaiter([&client, inode, pending, write = request,
-                                 answer = std::move(answer)]() mutable {
-    write.mode.writer.onStored = [pending](Result<size_t> written) { (*pending)->end(written.ok()); };
-    if (write.mode.appends) return append(client, inode, write, std::move(answer));
-    client.files().write(inode, write.offsetBytes, write.data, write.mode.writer, std::move(answer),
-                         write.transfer);
-  });
+  const auto start =
+      makeWaiter([&client, inode, pending, write = request, answer = std::move(answer)]() mutable {
+        write.mode.writer.onStored = [pending](Result<size_t> written) {
+          (*pending)->end(written.ok());
+        };
+        if (write.mode.appends) return append(client, inode, write, std::move(answer));
+        client.files().write(inode, write.offsetBytes, write.data, write.mode.writer,
+                             std::move(answer), write.transfer);
+      });
   pending->emplace(inode, range, request.shields, start);
-  call->onGiveUp([inode, range,
-                  withdraw = withdrawal(client, inode, request.transfer, FileIo::Direction::kWrite)] {
-    inode->writes.unshield(range);
-    withdraw();
-  });
+  call->onGiveUp(
+      [inode, range,
+       withdraw = withdrawal(client, inode, request.transfer, FileIo::Direction::kWrite)] {
+        inode->writes.unshield(range);
+        withdraw();
+      });
 }
 
 void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange range,

@@ -226,7 +226,8 @@ void removeEntry(const CallPtr& call, InodeId parent, const std::string& name, c
 
 void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Entry> answer) {
   auto& abandoned = call->client().abandonedChanges();
-  if (!abandoned.anyMetadata()) return lookupNow(call, directory, std::move(name), std::move(answer));
+  if (!abandoned.anyMetadata())
+    return lookupNow(call, directory, std::move(name), std::move(answer));
   // An abandoned mutation may still change this name or its inode.
   auto found = [=, &abandoned](Result<Entry> entry) {
     if (!entry || !entry->inode) return answer(std::move(entry));

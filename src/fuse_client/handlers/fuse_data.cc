@@ -19,9 +19,9 @@ namespace {
 
 using PageLock = PageUse::Lock::Kind;
 
-// Reads and writes may wait for an OST, and may take five eighths of one of the kernel's rings. With
-// a quarter for lock waits (fuse_locks.cc), that leaves room for other requests. Each of libfuse's
-// threads serves one ring.
+// Reads and writes may wait for an OST, and may take five eighths of one of the kernel's rings.
+// With a quarter for lock waits (fuse_locks.cc), that leaves room for other requests. Each of
+// libfuse's threads serves one ring.
 Places& placesInRing(uint32_t depth) {
   thread_local auto places = std::make_shared<Places>(std::max(1U, depth * 5 / 8));
   return *places;
@@ -92,7 +92,8 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
   PageUse::Held fill;
   if (fills) {
     const auto now = PageUse::Clock::now();
-    if (size <= pageBytes() && handle.pages->hasJustTimedOut(range, now)) return request->error(EIO);
+    if (size <= pageBytes() && handle.pages->hasJustTimedOut(range, now))
+      return request->error(EIO);
     fill = handle.pages->hold(PageLock::kFill, range, now);
     request->fillsPages(fill, size > pageBytes());
   }
@@ -114,9 +115,9 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
 
 // ---- writes ----
 
-// Keeps the data of a write alive. The kernel's ring cannot be kept: its memory changes when a killed
-// caller gets its reply, and is not written then (DataClient::write). A buffered write gets its
-// checksums too late for that, so it is copied.
+// Keeps the data of a write alive. The kernel's ring cannot be kept: its memory changes when a
+// killed caller gets its reply, and is not written then (DataClient::write). A buffered write gets
+// its checksums too late for that, so it is copied.
 BufferPool::Buffer keep(Request& request, std::span<const std::byte>& data, bool mayBeBuffered) {
   if (!fuse_req_is_uring(request.raw())) return ReceiveLoop::keep();
   if (!mayBeBuffered) return nullptr;
@@ -138,7 +139,8 @@ Answer<size_t> replyAfterDroppingPages(const RequestPtr& request, const KernelHa
     // The kernel drops pages only after a write that it knows to have succeeded.
     const bool kernelDrops =
         mount.kernelFeatures().dropsWrittenPages && written && !request->answered();
-    const auto stale = pages->finishWrite(write, mount.client().files().isAlone(inode), kernelDrops);
+    const auto stale =
+        pages->finishWrite(write, mount.client().files().isAlone(inode), kernelDrops);
     if (!stale) return replyToWrite(*request, written);
     mount.invalidator().pages().invalidate(
         inode->id, *stale, makeWaiter([request, written] { replyToWrite(*request, written); }));

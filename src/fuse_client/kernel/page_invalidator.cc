@@ -146,7 +146,8 @@ void PageInvalidator::perform(Worker& worker, Task task, std::unique_lock<std::m
     if (use) use->endInvalidation();
     lock.lock();
     task = *std::exchange(worker.task, std::nullopt);
-    if (worker.detour && worker.use->endDetour(*worker.detour)) addFirst(inode, {kAllPages}, nullptr);
+    if (worker.detour && worker.use->endDetour(*worker.detour))
+      addFirst(inode, {kAllPages}, nullptr);
     worker.replaced = false;
     worker.detour.reset();
     worker.use.reset();

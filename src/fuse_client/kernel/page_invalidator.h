@@ -57,7 +57,7 @@ class PageInvalidator {
     Descriptor status;  // its /proc/thread-self/stat
     std::optional<Task> task;
     Clock::time_point since;
-    bool replaced = false;  // nothing waits for its task any more
+    bool replaced = false;         // nothing waits for its task any more
     std::shared_ptr<PageUse> use;  // that made `detour`
     std::optional<PageUse::Detour> detour;
   };

@@ -193,7 +193,8 @@ bool PageUse::hasStuckDirtyPages(Clock::time_point now) const {
 
 bool PageUse::isBusy(FileRange range) const {
   return std::ranges::any_of(locks_, [range](const Lock& each) {
-    return (each.kind == Kind::kFill || each.kind == Kind::kWriteBack) && overlap(each.range, range);
+    return (each.kind == Kind::kFill || each.kind == Kind::kWriteBack) &&
+           overlap(each.range, range);
   });
 }
 

@@ -32,7 +32,8 @@ struct WritesFixture {
 
 }  // namespace
 
-TEST_CASE_METHOD(WritesFixture, "pending writes: write-back and writes of one range keep their order",
+TEST_CASE_METHOD(WritesFixture,
+                 "pending writes: write-back and writes of one range keep their order",
                  "[client]") {
   const auto first = begin(1, {0, 4096}, kMapping);
   const auto second = begin(2, {10, 1}, kCall);
@@ -66,8 +67,8 @@ TEST_CASE_METHOD(WritesFixture, "pending writes: the oldest shields end at the l
   CHECK(writtenBackOf({0, 3}) == std::vector<FileRange>{{0, 2}});
 }
 
-TEST_CASE_METHOD(WritesFixture, "pending writes: fsync waits for other clients, truncation does not",
-                 "[client]") {
+TEST_CASE_METHOD(WritesFixture,
+                 "pending writes: fsync waits for other clients, truncation does not", "[client]") {
   const auto write = begin(1, {0, 4096}, kMapping);
   writes.afterWriteBacks(PendingWrites::Stage::kVisible, [&] { started.push_back(3); });
   writes.afterWriteBacks(PendingWrites::Stage::kStored, [&] { started.push_back(2); });
