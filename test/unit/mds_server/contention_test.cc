@@ -158,7 +158,8 @@ TEST_CASE("concurrent requests for the size of a file share their questions") {
   auto objects = objectsOf(t.fixture, t.old);
   REQUIRE(objects.size() == 1);
   t.ost.notes->objects[objects.front()] = 77;
-  t.ost.disconnect();
+  t.ost.notes->answersStats = false;
+  t.ost.notes->stats = 0;
   std::vector<capnp::RemotePromise<rpc::Session::GetattrResults>> replies;
   for (auto& client : t.clients) {
     auto request = KJ_ASSERT_NONNULL(client.session).getattrRequest();
@@ -167,8 +168,9 @@ TEST_CASE("concurrent requests for the size of a file share their questions") {
     t.fixture.until(
         [&] { return t.fixture.server->core().sessions.find({client.id})->requestsInFlight == 1; });
   }
-  t.ost.notes->stats = 0;
-  REQUIRE(t.ost.registerOst() == 0);
+  t.fixture.until([&] { return !t.ost.notes->held.empty(); });
+  t.ost.notes->answersStats = true;
+  t.ost.notes->release();
   for (auto& reply : replies)
     CHECK(reply.wait(t.fixture.io.waitScope).getNode().getAttributes().getSizeBytes() == 77);
   CHECK(t.ost.notes->stats == 2);

@@ -84,7 +84,10 @@ kj::Promise<void> FakeOst::stat(StatContext context) {
     results[i].setSizeBytes(found->second);
     results[i].setUsedBytes(found->second);
   }
-  return kj::READY_NOW;
+  if (notes_->answersStats) return kj::READY_NOW;
+  auto held = kj::newPromiseAndFulfiller<void>();
+  notes_->held.push_back(kj::mv(held.fulfiller));
+  return kj::mv(held.promise);
 }
 
 kj::Promise<void> FakeOst::list(ListContext context) {

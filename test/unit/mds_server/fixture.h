@@ -53,6 +53,7 @@ class FakeOst final : public rpc::OssControl::Server {
     std::set<std::string> uncuttable;         // hex ids
     int stats = 0, truncations = 0;           // calls
     bool answersFences = true;                // false: hold them back
+    bool answersStats = true;                 // false: hold them back
     bool cuts = true;                         // false: hold what is to be cut back
     std::vector<kj::Own<kj::PromiseFulfiller<void>>> held;
     void release() {

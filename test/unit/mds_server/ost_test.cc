@@ -235,7 +235,7 @@ TEST_CASE("a report that a truncation has overtaken makes the MDS ask the object
   CHECK(a.report(file, 400, true, 1) == 0);
   CHECK(recorded() == 400);
 
-  // The writer is gone with its last report, and the OST away: nobody is told a wrong size.
+  // The writer is gone with its last report, and the OST away: the size is only an estimate.
   REQUIRE(b.truncate(file, 0) == 0);
   ost.notes->objects[object] = 50;
   ost.disconnect();
@@ -246,11 +246,10 @@ TEST_CASE("a report that a truncation has overtaken makes the MDS ask the object
   report.setInode(file.value);
   report.setSizeBytes(400);
   report.setSettings(1);
-  auto last = request.send();
-  fixture.settle();
-  CHECK(!last.poll(fixture.io.waitScope));
+  auto last = request.send().wait(fixture.io.waitScope);
+  CHECK(last.getReply().getError() == 0);
+  CHECK(last.getReply().getNode().getEstimated());
   REQUIRE(ost.registerOst() == 0);
-  CHECK(last.wait(fixture.io.waitScope).getReply().getError() == 0);
   CHECK(size(b) == 50);
   fixture.until([&] {
     fixture.advance(1 * kj::SECONDS);

@@ -463,10 +463,18 @@ TEST_CASE("a change of a file that is gone by now is answered as it was when it 
 
 namespace {
 
-auto instantiate(Client& client, InodeId file) {
-  auto request = KJ_ASSERT_NONNULL(client.session).instantiateRequest();
-  request.setInode(file.value);
-  return request.send();
+// Repeats the request while the MDS answers that it is still waiting, as a client does.
+kj::Promise<capnp::Response<rpc::Session::InstantiateResults>> instantiate(Client& client,
+                                                                           InodeId file) {
+  for (;;) {
+    auto request = KJ_ASSERT_NONNULL(client.session).instantiateRequest();
+    request.setInode(file.value);
+    try {
+      co_return co_await request.send();
+    } catch (const kj::Exception& exception) {
+      if (exception.getType() != kj::Exception::Type::OVERLOADED) throw;
+    }
+  }
 }
 
 }  // namespace

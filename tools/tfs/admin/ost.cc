@@ -121,6 +121,8 @@ OST is an index (10) or a name (OST000a, trainfs-OST000a). PATH is any path on t
 SOURCE is a mount source, HOST[,HOST...]:/FSNAME. Both are optional if exactly one trainfs file
 system is mounted.
 
+  -h, --help             print this help
+
 Examples:
   tfs ost lost 3 /mnt/trainfs
   tfs ost found trainfs-OST0003 mds1:/trainfs
