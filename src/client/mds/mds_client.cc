@@ -73,6 +73,10 @@ class KjMdsClient final : public MdsClient {
     inbox_.post([this, answer = std::move(answer)] { answer(sessions_->servers()); });
   }
 
+  void uuid(Answer<std::string> answer) override {
+    inbox_.post([this, answer = std::move(answer)] { answer(sessions_->uuid()); });
+  }
+
   void soon(std::function<void()> calls) override {
     if (gathering_.add(std::move(calls))) inbox_.post([this] { ticking_ = tick(); });
   }

@@ -240,6 +240,8 @@ class MdsClient {
   virtual void checkSession() = 0;
   // Where MDT0 is served, as far as the client knows now. Asks nobody.
   virtual void servers(Answer<std::vector<HostPort>> answer) = 0;
+  // The UUID of the file system; empty if its servers report none. Sends no request.
+  virtual void uuid(Answer<std::string> answer) { answer(std::string()); }
 
   // Runs what makes calls that nobody waits for: now, or with more of the kind within 10 ms, or at
   // hurry().

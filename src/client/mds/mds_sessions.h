@@ -20,6 +20,7 @@ class MdsSessions {
   kj::Promise<void> end(bool settled);  // see MdsSession
   // Of MDT0: those that it has told of, then those of the mount.
   std::vector<HostPort> servers() const;
+  std::string uuid() const { return sessions_.at(0)->servers().uuid(); }
 
  private:
   MdsSession& of(uint16_t mdt);

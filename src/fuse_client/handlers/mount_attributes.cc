@@ -181,6 +181,13 @@ void servers(const RequestPtr& request, size_t size) {
   });
 }
 
+void uuid(const RequestPtr& request, size_t size) {
+  request->client().mds().uuid([request, size](Result<std::string> uuid) {
+    if (!uuid) return request->error(uuid.error().code());
+    tell(request, *uuid, size);
+  });
+}
+
 // The mount's root may be a directory below that of the file system.
 void defaultLayout(const RequestPtr& request, size_t size) {
   request->client().mds().getxattr(kRootInode, striping::kLayoutXattr,
@@ -200,6 +207,7 @@ void mountAttribute(const RequestPtr& request, std::string_view name, size_t siz
   if (name == "features") return tell(request, features(request->mount()), size);
   if (name == "stats") return tell(request, request->client().statistics().text(), size);
   if (name == "servers") return servers(request, size);
+  if (name == "uuid") return uuid(request, size);
   if (name == "layout") return defaultLayout(request, size);
   if (name.starts_with(kNames)) return names(request, name.substr(kNames.size()), size);
   request->error(ENODATA);

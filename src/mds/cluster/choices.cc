@@ -25,6 +25,13 @@ uint64_t leastInode(const View& view, Time now) {
   return std::max(next, next / kNumbersOfMdt * kNumbersOfMdt + ticks);
 }
 
+// A directory's default layout may name an OST that has been declared lost since.
+void dropLostOsts(Component& component, const OstTable& osts) {
+  auto isLost = [&](uint32_t index) { return osts.isLost(index); };
+  if (std::ranges::any_of(component.ostList, isLost)) component.ostList.clear();
+  if (isLost(component.stripeOffset)) component.stripeOffset = kAnyOst;
+}
+
 }  // namespace
 
 Choices::Choices(const View& view, const OstTable& osts, std::function<Time()> wallClock)
@@ -49,7 +56,9 @@ void Choices::skipInodes(InodeId next) {
   nextInode_ = std::max(nextInode_, next.value);
 }
 
-Result<Layout> Choices::place(const Layout& layout) {
+Result<Layout> Choices::place(const Layout& requested) {
+  auto layout = requested;
+  for (auto& component : layout.components) dropLostOsts(component, osts_);
   if (osts_.settling()) return striping::place(layout, {}, turn_);
   auto pool = layout.components.empty() ? std::string() : layout.components[0].pool;
   auto placed = placerFor(pool).place(layout, turn_++);

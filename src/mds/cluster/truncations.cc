@@ -68,7 +68,8 @@ kj::Promise<Outcome> Truncations::run(Command command) {
   if (isRepeated(command, *store_.snapshot())) co_return co_await log_.append(kj::mv(command));
   auto entry = enter(inode);
   tasks_.add(begin(kj::mv(command), entry));
-  for (auto until = deadline(); !entry->over;) co_await changed(until);
+  // The client checks its soft timeout only between attempts.
+  for (auto until = shortDeadline(); !entry->over;) co_await changed(until);
   co_return entry->outcome;
 }
 

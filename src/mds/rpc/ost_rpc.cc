@@ -110,8 +110,13 @@ kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
   if (core.osts.config().isLost(record.index, record.uuid))
     return Refusal{ENOTRECOVERABLE, refusalOf(ENOTRECOVERABLE, core, record)};
   const auto* known = core.osts.find(record.index);
-  if (known == nullptr || known->record.uuid == record.uuid) return Refusal{};
   const auto replaces = params.getRequest().getReplaces();
+  // Only a target that MDT0 has never accepted asks to replace one that is down.
+  if (known == nullptr && core.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET)
+    return Refusal{ENOENT, fmt::format("there is no {} to replace; check --index or, to add an "
+                                       "OST, format without --replace",
+                                       ostName(core.fsname, record.index))};
+  if (known == nullptr || known->record.uuid == record.uuid) return Refusal{};
   if (replaces == rpc::Replaces::NOTHING) return Refusal{EEXIST, refusalOf(EEXIST, core, record)};
   if (record.uuid.empty() || record.ports.empty() || params.getRequest().getStart() == 0)
     return Refusal{EINVAL, refusalOf(EINVAL, core, record)};

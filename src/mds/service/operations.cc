@@ -313,7 +313,7 @@ bool Operations::isItsTurn(const Operation& op, LeaseService::Claim& claim) {
 kj::Promise<bool> Operations::waitForTurn(const Operation& op, LeaseService::Claim& claim) {
   auto& truncations = parts_.truncations;
   const auto shaped = fileShapedBy(op);
-  for (auto deadline = truncations.deadline(); truncations.has(shaped);)
+  for (auto deadline = truncations.shortDeadline(); truncations.has(shaped);)
     co_await truncations.changed(deadline);
   auto outdated = outdatedBy(*parts_.store.snapshot(), op);
   if (isPromised(op, outdated)) {
@@ -430,11 +430,10 @@ Result<Layout> Operations::newLayout(const Node& node, std::string_view text) {
 
 // A directory's default is not placed, and would make every create in it fail.
 bool Operations::namesKnownOsts(const Layout& layout) const {
-  auto& known = parts_.osts.all();
+  auto isKnown = [&](uint32_t ost) { return parts_.osts.find(ost) && !parts_.osts.isLost(ost); };
   for (auto& component : layout.components) {
-    if (component.stripeOffset != kAnyOst && !known.contains(component.stripeOffset)) return false;
-    for (uint32_t ost : component.ostList)
-      if (!known.contains(ost)) return false;
+    if (component.stripeOffset != kAnyOst && !isKnown(component.stripeOffset)) return false;
+    if (!std::ranges::all_of(component.ostList, isKnown)) return false;
   }
   return true;
 }

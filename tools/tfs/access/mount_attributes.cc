@@ -10,6 +10,7 @@
 
 #include "striping/layout_text.h"
 #include "striping/placement.h"
+#include "tfs/access/source_identity.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -39,11 +40,17 @@ Result<std::string> readMountAttribute(const std::string& point, const std::stri
 Mount withPresentServers(Mount mount) {
   // A client that is stopped never replies. The thread then ends with the process.
   constexpr std::chrono::seconds kClientTimeout{5};
-  std::packaged_task ask([point = mount.point] { return readMountAttribute(point, "servers"); });
+  std::packaged_task ask([point = mount.point] {
+    return std::pair(readMountAttribute(point, "servers"), readMountAttribute(point, "uuid"));
+  });
   auto reply = ask.get_future();
   std::thread(std::move(ask)).detach();
   Result<std::string> known = Errno(ENOTCONN);
-  if (reply.wait_for(kClientTimeout) == std::future_status::ready) known = reply.get();
+  if (reply.wait_for(kClientTimeout) == std::future_status::ready) {
+    auto [servers, uuid] = reply.get();
+    known = std::move(servers);
+    if (uuid) expectUuid(mount.source, *uuid);
+  }
   if (known.errnoOrZero() == ENOTCONN) mount.failedPoints.push_back(mount.point);
   auto servers = known ? parseServers(*known) : std::vector<MdsAddress>();
   if (!servers.empty()) mount.servers = std::move(servers);

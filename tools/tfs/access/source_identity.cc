@@ -93,6 +93,12 @@ std::string expectedUuid(const std::string& source) {
   return withSource(source, [](const KnownSource& known) { return known.uuid; });
 }
 
+void expectUuid(const std::string& source, const std::string& uuid) {
+  withSource(source, [&](KnownSource& known) {
+    if (!uuid.empty() && known.uuid != uuid) known = {.uuid = uuid};
+  });
+}
+
 std::string admitServer(const std::string& source, uint16_t mdt, const FileSystemId& offered) {
   return withSource(source, [&](KnownSource& known) {
     auto wrong = identityMismatch({known.uuid, known.generations[mdt]}, offered);
@@ -109,10 +115,12 @@ std::string identifySource(kj::AsyncIoContext& io, const Mount& mount) {
   if (mount.servers.size() < 2 || withSource(mount.source, isSurveyed)) return {};
   const auto replies = greetAll(io, mount);
   const auto choice = chooseIdentity(replies.servers);
-  if (!choice.conflict.empty()) return choice.conflict;
+  const FileSystemId expected{.uuid = expectedUuid(mount.source)};
+  if (!choice.conflict.empty() && expected.uuid.empty()) return choice.conflict;
   withSource(mount.source, [](KnownSource& known) { known.surveyed = true; });
-  admitServer(mount.source, replies.mdt, choice.identity);
-  warnOfStrangers(mount, replies, choice.identity);
+  const bool accepted =
+      choice.conflict.empty() && admitServer(mount.source, replies.mdt, choice.identity).empty();
+  warnOfStrangers(mount, replies, accepted ? choice.identity : expected);
   return {};
 }
 

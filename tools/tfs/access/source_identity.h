@@ -16,6 +16,9 @@ namespace trainfs::tfs {
 // Empty if no server of the source has reported one yet.
 std::string expectedUuid(const std::string& source);
 
+// A mount of the source knows which file system it belongs to. An empty UUID changes nothing.
+void expectUuid(const std::string& source, const std::string& uuid);
+
 // Returns why the server must be refused, or remembers its identity.
 std::string admitServer(const std::string& source, uint16_t mdt, const FileSystemId& offered);
 

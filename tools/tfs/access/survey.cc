@@ -118,8 +118,10 @@ MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const Mount& mount, ui
 ClusterStatus askSettledStatus(const Mount& mount) {
   const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
   // A leader knows the size of every target that has registered with it.
-  auto isAwaited = [](const TargetStatus& each) { return !each.active && each.totalBytes == 0; };
   auto status = askCluster(mount);
+  auto isAwaited = [&status](const TargetStatus& each) {
+    return !each.active && each.totalBytes == 0 && !status.config.isLost(each.index, each.uuid);
+  };
   while ((std::ranges::any_of(status.osts, isAwaited) ||
           std::ranges::any_of(status.mdts, isAwaited)) &&
          std::chrono::steady_clock::now() < deadline) {

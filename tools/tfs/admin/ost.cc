@@ -66,10 +66,16 @@ int declareLost(const Mount& mount, uint32_t index) {
 }
 
 int declareFound(const Mount& mount, uint32_t index) {
+  const auto before = askCluster(mount);
+  const auto& lostTargets = before.config.lostTargets;
+  const bool wasLost =
+      !before.error.empty() ||
+      std::ranges::find(lostTargets, index, &LostTarget::index) != lostTargets.end();
   const int error = callAdmin(mount, index, [](auto admin) { return admin.declareFoundRequest(); });
   if (error != 0) return error;
-  std::printf("%s is not declared lost. When it serves again, run: tfs fsck --repair\n",
-              targetLabel(mount.fsname, "OST", index).c_str());
+  std::printf("%s %s\n", targetLabel(mount.fsname, "OST", index).c_str(),
+              wasLost ? "may serve again. When it does, run: tfs fsck --repair"
+                      : "was not declared lost, so nothing has changed.");
   return 0;
 }
 

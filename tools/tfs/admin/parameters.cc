@@ -103,7 +103,8 @@ int set(int argc, char** argv) {
     if (!parseAssignment(word, assignments.emplace_back()))
       return usageError(command, "'" + word +
                                      "' is not NAME=NUMBER, NAME=default or a duration such as "
-                                     "evict-after=1m30s");
+                                     "evict-after=1m30s ('tfs get_param' lists the names; a path "
+                                     "must contain a slash)");
   if (assignments.empty()) return usageError(command, "NAME=VALUE must be specified");
   return forEachSource(command, words, [&](const Mount& mount) {
     for (auto& [name, value] : assignments)

@@ -49,7 +49,7 @@ std::string layoutError(int code) {
     case EBUSY:
       return "another client is writing the file";
     case EINVAL:
-      return "the layout was rejected; check that its OSTs exist (see 'tfs osts')";
+      return "the layout was rejected; check that its OSTs exist and are not lost (see 'tfs osts')";
     case EPROTO:
       return "the layout is corrupt, or its format is too new for this tfs";
     default:

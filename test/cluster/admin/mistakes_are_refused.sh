@@ -1,0 +1,45 @@
+# A lost OST gets no new files, --replace needs an existing index, a soft truncation times out on a hung OSS, and tfs
+# does not take an empty file system for the mounted one.
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/procedures.sh
+. "$ROOT/test/lib/harness/procedures.sh"
+mount_options=soft,soft_timeout=1
+start_cluster 2
+mkdir "$mnt/first" "$mnt/listed"
+"$tfs" setstripe -i 1 "$mnt/first"
+"$tfs" setstripe -S 64K -o 0,1 "$mnt/listed"
+echo data >"$mnt/first/old"
+
+# The truncation must fail while the hung OST still has its lease.
+oss=$(awk '{print $1}' "$cluster/run/ost1")
+kill -STOP "$oss"
+refused "Input/output error" truncate -s 1 "$mnt/first/old"
+! in_log mds0 "OST0001 is down" || fail "the truncation waited for the end of the lease"
+halt KILL ost1
+until_true 60 in_log mds0 "OST0001 is down"
+
+"$tfs" ost lost 1 "$mnt" >/dev/null
+head -c 300K /dev/urandom >"$WORK/data"
+for directory in first listed; do
+  cp "$WORK/data" "$mnt/$directory/new"
+  cmp "$WORK/data" "$mnt/$directory/new"
+done
+refused "not lost" "$tfs" setstripe -i 1 "$mnt/named"
+expect "trainfs-OST0000 was not declared lost, so nothing has changed." "$tfs" ost found 0 "$mnt"
+
+mkdir "$WORK/typo"
+mkfs.trainfs --fsname=trainfs --ost --replace --index=11 "--mgsnode=$(address mds0)" "$WORK/typo" >/dev/null
+trainfs-oss --workers=1 --data-listen=127.0.0.1:0 "$WORK/typo" >"$cluster/log/typo.log" 2>&1 &
+server_pids["typo"]=$!
+until_true 60 in_log typo "there is no trainfs-OST000b to replace"
+halt TERM typo
+
+lose_disk mds0
+mkfs.trainfs --fsname=trainfs --mdt --mgs "$cluster/mds0" >/dev/null
+minicluster start mds0
+refused "another file system" "$tfs" check all "$mnt"
+refused "another file system" "$tfs" fsck "$mnt"
+refused "another file system" "$tfs" mds status "$mnt"
+refused "another file system" "$tfs" set_param evict-after=10m "$mnt"
+refused "another file system" "$tfs" health "$mnt"
