@@ -35,7 +35,9 @@ server_pids["typo"]=$!
 until_true 60 in_log typo "there is no trainfs-OST000b to replace"
 halt TERM typo
 
-lose_disk mds0
+halt TERM mds0
+mv "$cluster/mds0" "$WORK/mds0"
+mkdir "$cluster/mds0"
 mkfs.trainfs --fsname=trainfs --mdt --mgs "$cluster/mds0" >/dev/null
 minicluster start mds0
 refused "another file system" "$tfs" check all "$mnt"
@@ -43,3 +45,8 @@ refused "another file system" "$tfs" fsck "$mnt"
 refused "another file system" "$tfs" mds status "$mnt"
 refused "another file system" "$tfs" set_param evict-after=10m "$mnt"
 refused "another file system" "$tfs" health "$mnt"
+halt TERM mds0
+rm -r "${cluster:?}/mds0"
+mv "$WORK/mds0" "$cluster/mds0"
+minicluster start mds0
+until_true 60 "$tfs" mds status "$mnt"

@@ -24,13 +24,23 @@ struct KnownSource {
   bool surveyed = false;
 };
 
+struct KnownSources {
+  std::mutex mutex;
+  std::map<std::string, KnownSource> bySource;
+};
+
+// Outside withSource(), whose instantiations would each have their own statics.
+KnownSources& knownSources() {
+  static KnownSources known;
+  return known;
+}
+
 // Calls `use` with what is known of the source, under a lock.
 template <typename Use>
 auto withSource(const std::string& source, const Use& use) {
-  static std::mutex mutex;
-  static std::map<std::string, KnownSource> sources;
-  const std::lock_guard lock(mutex);
-  return use(sources[source]);
+  auto& known = knownSources();
+  const std::lock_guard lock(known.mutex);
+  return use(known.bySource[source]);
 }
 
 struct Replies {
