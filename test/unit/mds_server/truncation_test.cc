@@ -211,6 +211,10 @@ TEST_CASE("an OST that is slow is not asked twice in one registration") {
     t.ost.renew();
     t.fixture.advance(1 * kj::SECONDS);
   }
+  auto failure = kj::runCatchingExceptions([&] { t.answer(cut); });
+  CHECK(KJ_ASSERT_NONNULL(failure).getType() == kj::Exception::Type::OVERLOADED);
+  cut = t.truncating(t.a, 10);  // the client retries
+  CHECK(!t.answered(cut));
   CHECK(t.ost.notes->truncations == 1);
   REQUIRE(t.ost.registerOst() == 0);
   CHECK(!t.answered(cut));
