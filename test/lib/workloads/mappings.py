@@ -134,11 +134,23 @@ def mapping_again_fetches_nothing():
         with mmap.mmap(descriptor, 0, prot=mmap.PROT_READ) as memory:
             assert memory[::PAGE] == b"x" * (4 * MIB // PAGE)
 
+    def open_cached(path, flags):
+        """The other node's close reaches the MDS in the background. Until then descriptors bypass the page cache."""
+        deadline = time.monotonic() + 30
+        while True:
+            descriptor = os.open(path, flags)
+            touch(descriptor)
+            before = fetched_bytes()
+            touch(descriptor)
+            if fetched_bytes() == before:
+                return descriptor
+            os.close(descriptor)
+            assert time.monotonic() < deadline, "each mapping fetches the file again"
+
     for first in os.O_RDONLY, os.O_RDWR:
         make(f"{OTHER}/again{first}", b"x" * 4 * MIB)
         path, cold = f"{ONE}/again{first}", fetched_bytes()
-        kept = os.open(path, first)
-        touch(kept)
+        kept = open_cached(path, first)
         warm = fetched_bytes()
         assert warm != cold
         touch(kept)
