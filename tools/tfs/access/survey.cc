@@ -6,6 +6,7 @@
 #include <thread>
 #include <tuple>
 
+#include "tfs/access/file_systems.h"
 #include "tfs/access/mds_connection.h"
 #include "tfs/access/source_identity.h"
 #include "trainfs/base/exception_words.h"
@@ -120,7 +121,7 @@ ClusterStatus askSettledStatus(const Mount& mount) {
   // A leader knows the size of every target that has registered with it.
   auto status = askCluster(mount);
   auto isAwaited = [&status](const TargetStatus& each) {
-    return !each.active && each.totalBytes == 0 && !status.config.isLost(each.index, each.uuid);
+    return !each.active && each.totalBytes == 0 && !isLost(status, each);
   };
   while ((std::ranges::any_of(status.osts, isAwaited) ||
           std::ranges::any_of(status.mdts, isAwaited)) &&
