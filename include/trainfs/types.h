@@ -77,6 +77,19 @@ struct ChainId {
 };
 inline constexpr uint32_t kSingleOstChains = 65536;
 
+// The ID of a replicated chain (protocol/chain.h) is its number of copies (8 bits) . a counter (24).
+inline constexpr uint32_t kCopiesMax = 3;
+inline constexpr uint32_t kChainsPerCopies = 1u << 24;
+constexpr bool isReplicated(ChainId chain) {
+  return chain.value >= kSingleOstChains;
+}
+constexpr uint32_t copiesOf(ChainId chain) {
+  return isReplicated(chain) ? chain.value / kChainsPerCopies : 1;
+}
+constexpr ChainId replicatedChain(uint32_t copies, uint32_t number) {
+  return {(copies * kChainsPerCopies) + number};
+}
+
 // A client's session with one MDT, made and evicted by that one: MDT (16) . counter (48). The epoch
 // grows with each eviction.
 struct SessionId {
@@ -131,6 +144,8 @@ struct Component {
       ostList;                  // `-o`: exactly these OSTs, in this order; empty: placement chooses
   std::vector<ChainId> chains;  // one per stripe; empty until the component is first written
   std::vector<bool> exists;     // per stripe: the MDT knows that this object exists
+  // As requested; 0: the default of its pool or file system. copiesOf(chain) is what a stripe has.
+  uint8_t copies = 0;
   bool instantiated() const { return !chains.empty(); }
   bool isOnMdt() const { return pattern == Pattern::kMdt; }
   friend bool operator==(const Component&, const Component&) = default;
@@ -147,6 +162,7 @@ struct Layout {
 struct Pool {
   std::string name;            // see striping::checkPoolName
   std::vector<uint32_t> osts;  // indexes, ascending
+  uint8_t copies = 0;          // default of its files; 0: that of the file system
   friend bool operator==(const Pool&, const Pool&) = default;
 };
 

@@ -42,6 +42,8 @@ const char* opName(BulkOp op) {
       return "seek hole";
     case BulkOp::kReserve:
       return "reserve";
+    case BulkOp::kPeerHello:
+      return "peer hello";
   }
   return nullptr;
 }
@@ -137,7 +139,7 @@ std::string checkTotals(const BulkHeader& header, const Totals& totals) {
 }
 
 std::string checkStatus(const BulkHeader& header) {
-  if (header.status > (header.version == kBulkVersion ? BulkStatus::kRetry : BulkStatus::kBusy))
+  if (header.status > (header.version == kBulkVersion ? BulkStatus::kRetry : BulkStatus::kAskHead))
     return "unknown status " + number(static_cast<uint8_t>(header.status));
   if (!(header.flags & kBulkReply) && header.status != BulkStatus::kOk)
     return "status " + number(static_cast<uint8_t>(header.status)) + " in a request";
@@ -151,7 +153,7 @@ std::string checkStatus(const BulkHeader& header) {
 std::string checkCounts(const BulkHeader& header) {
   if (header.op == BulkOp::kReserve && header.lane > kBulkPayloadBytesMax)
     return "buffer of " + number(header.lane) + " bytes, at most " + number(kBulkPayloadBytesMax);
-  bool bare = header.op == BulkOp::kHello || header.op == BulkOp::kReserve;
+  bool bare = header.op == BulkOp::kHello || header.op >= BulkOp::kReserve;
   uint32_t least = bare || header.status != BulkStatus::kOk ? 0 : 1;
   uint32_t most = bare ? 0 : kBulkExtentsMax;
   if (header.extentCount < least || header.extentCount > most)
@@ -230,7 +232,7 @@ std::string checkHeader(const BulkHeader& header) {
   if (header.version != kBulkVersion && !shared)
     return "bulk frame version " + number(header.version) + ", but only " + number(kBulkVersion) +
            " and " + number(kBulkVersionShared) + " are supported";
-  if (opName(header.op) == nullptr || (header.op == BulkOp::kReserve && !shared))
+  if (opName(header.op) == nullptr || (header.op >= BulkOp::kReserve && !shared))
     return "unknown operation " + number(static_cast<uint8_t>(header.op));
   if (header.flags & ~kBulkReply)
     return frameName(header) + ": unknown flags " + number(header.flags);

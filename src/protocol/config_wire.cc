@@ -9,12 +9,15 @@ void encodeConfig(const ClusterConfig& in, rpc::ClusterConfig::Builder out) {
     auto& osts = in.pools[i].osts;
     pools[i].setName(in.pools[i].name.c_str());
     pools[i].setOsts(kj::arrayPtr(osts.data(), osts.size()));
+    pools[i].setCopies(in.pools[i].copies);
   }
   auto parameters = out.initParameters(in.parameters.size());
   for (size_t i = 0; i < in.parameters.size(); ++i) {
     parameters[i].setName(in.parameters[i].name.c_str());
     parameters[i].setValue(in.parameters[i].value);
   }
+  if (!in.maintenance.empty())
+    out.setMaintenance(kj::arrayPtr(in.maintenance.data(), in.maintenance.size()));
   if (in.lostTargets.empty()) return;
   auto lost = out.initLostTargets(in.lostTargets.size());
   for (size_t i = 0; i < in.lostTargets.size(); ++i) {
@@ -28,12 +31,14 @@ ClusterConfig decodeConfig(rpc::ClusterConfig::Reader in) {
   for (auto pool : in.getPools()) {
     auto& taken = config.pools.emplace_back();
     taken.name = pool.getName().cStr();
+    taken.copies = pool.getCopies();
     for (uint32_t ost : pool.getOsts()) taken.osts.push_back(ost);
   }
   for (auto parameter : in.getParameters())
     config.parameters.push_back({parameter.getName().cStr(), parameter.getValue()});
   for (auto target : in.getLostTargets())
     config.lostTargets.push_back({target.getIndex(), target.getUuid().cStr()});
+  for (uint32_t ost : in.getMaintenance()) config.maintenance.push_back(ost);
   return config;
 }
 

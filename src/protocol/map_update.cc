@@ -83,6 +83,23 @@ std::vector<MdtAddress> decodeMdts(capnp::List<rpc::Mdt>::Reader in) {
   return mdts;
 }
 
+void encodeChains(const std::vector<ChainRow>& in, capnp::List<capnp::Data>::Builder out) {
+  for (size_t i = 0; i < in.size(); ++i) {
+    const std::string bytes = encodeChainRow(in[i]);
+    out.set(i, kj::arrayPtr(bytes.data(), bytes.size()).asBytes());
+  }
+}
+
+std::vector<ChainRow> decodeChains(capnp::List<capnp::Data>::Reader in) {
+  std::vector<ChainRow> rows;
+  for (auto bytes : in) {
+    auto row = decodeChainRow({bytes.asChars().begin(), bytes.size()});
+    if (!row) KJ_FAIL_REQUIRE("the MDS sent a malformed chain");
+    rows.push_back(std::move(*row));
+  }
+  return rows;
+}
+
 kj::Array<kj::byte> encodeMapChanges(const MapChanges& changes) {
   // One segment, because pointers between segments are slow to follow.
   constexpr size_t kWordsPerOst = 32;
@@ -96,6 +113,7 @@ kj::Array<kj::byte> encodeMapChanges(const MapChanges& changes) {
   if (changes.mdts) encodeMdts(*changes.mdts, out.initMdts(changes.mdts->size()));
   if (changes.config) encodeConfig(*changes.config, out.initConfig());
   out.setFeatureLevel(changes.featureLevel);
+  if (!changes.chains.empty()) encodeChains(changes.chains, out.initChains(changes.chains.size()));
   kj::VectorOutputStream packed;
   capnp::writePackedMessage(packed, message);
   return kj::heapArray<kj::byte>(packed.getArray());
@@ -115,6 +133,7 @@ MapChanges decodeMapChanges(kj::ArrayPtr<const kj::byte> bytes) {
   if (in.hasMdts()) changes.mdts = decodeMdts(in.getMdts());
   if (in.hasConfig()) changes.config = decodeConfig(in.getConfig());
   changes.featureLevel = in.getFeatureLevel();
+  changes.chains = decodeChains(in.getChains());
   return changes;
 }
 

@@ -22,6 +22,7 @@ struct MapChanges {
   std::optional<std::vector<MdtAddress>> mdts;
   std::optional<ClusterConfig> config;
   FeatureLevel featureLevel = 0;
+  std::vector<ChainRow> chains = {};  // new or changed publicRow()s, by ascending ID
   friend bool operator==(const MapChanges&, const MapChanges&) = default;
 };
 
@@ -32,6 +33,8 @@ MapChanges decodeMapChanges(kj::ArrayPtr<const kj::byte> bytes);
 // The parts that whole maps have too. The lists must already have the right size.
 void encodeOsts(const std::vector<OstAddress>& in, capnp::List<rpc::Ost>::Builder out);
 void encodeMdts(const std::vector<MdtAddress>& in, capnp::List<rpc::Mdt>::Builder out);
+void encodeChains(const std::vector<ChainRow>& in, capnp::List<capnp::Data>::Builder out);
+std::vector<ChainRow> decodeChains(capnp::List<capnp::Data>::Reader in);
 std::vector<OstAddress> decodeOsts(capnp::List<rpc::Ost>::Reader in);
 std::vector<MdtAddress> decodeMdts(capnp::List<rpc::Mdt>::Reader in);
 

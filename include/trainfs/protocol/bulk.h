@@ -21,6 +21,10 @@
 //      unanswered ones. kStaleSession means that the channel is closed: go back to step 2.
 //   4. kBusy: the write was discarded. Send kReserve, wait for its reply, and resend the write.
 //
+// A request for a replicated chain (feature level 3) has that chain in `chain` and its epoch in
+// `chainVersion`. Any serving member answers a read, in any epoch. All other requests go to the
+// head, and changes and syncs count only in the head's epoch: otherwise kStaleChain.
+//
 // A hello restarts its channel: earlier requests of the same (session, lane), on this or an older
 // connection of either version, are finished or dropped before it is answered.
 #pragma once
@@ -58,7 +62,11 @@ enum class BulkOp : uint8_t {
   kSeekHole = 9,
   // Version 4, no extents. Waits in line for a buffer of `lane` bytes, which the OSS then holds for
   // the channel's next write for about a second. In the reply, `lane` is 1 if it had to wait.
+  // `chain` is that of the write.
   kReserve = 10,
+  // Version 4, no extents, the first frame of a connection: after the reply the connection carries
+  // the messages between the members of chains (docs/formats/chains.md).
+  kPeerHello = 11,
 };
 
 inline constexpr uint64_t kBulkNowhere = kFileBytesMax;
@@ -87,6 +95,7 @@ enum class BulkStatus : uint8_t {
   kBadSum = 4,        // a payload sum does not match: resend
   kRetry = 5,         // not now (starting, or limits reached): resend later
   kBusy = 6,          // version 4, writes: the OST had no buffer, nothing was done: see kReserve
+  kAskHead = 7,       // version 4, reads of a replicated chain: the object is being written
 };
 
 struct BulkHeader {

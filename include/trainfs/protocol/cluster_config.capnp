@@ -10,6 +10,7 @@ struct ClusterConfig {
   pools @1 :List(Pool);
   parameters @2 :List(Parameter);  # those that were set
   lostTargets @3 :List(LostTarget);
+  maintenance @4 :List(UInt32);  # OSTs whose replicas are not rebuilt while they are down, ascending
 }
 
 struct LostTarget {
@@ -21,6 +22,7 @@ struct LostTarget {
 struct Pool {
   name @0 :Text;
   osts @1 :List(UInt32);     # indexes, ascending
+  copies @2 :UInt8;          # default of its files; 0: that of the file system
 }
 
 struct Parameter {
@@ -47,4 +49,8 @@ interface ConfigKeeper {
 
   follow @2 (version :UInt64) -> (config :ClusterConfig) $Cxx.allowCancellation;
   # Answers when its version is another than this one.
+
+  setPoolCopies @3 (pool :Text, copies :UInt8) -> (error :UInt16, message :Text);
+  # copies: 0 for the default of the file system. ENOENT. ERANGE: the pool has too few nodes. EOPNOTSUPP: the feature level is
+  # too low.
 }

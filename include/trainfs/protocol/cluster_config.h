@@ -24,7 +24,21 @@ struct ParameterKind {
 };
 inline constexpr ParameterKind kEvictAfter = {"evict-after", 1, 86400},
                                kQosThreshold = {"qos-threshold-rr", 0, 100};
-inline constexpr ParameterKind kParameterKinds[] = {kEvictAfter, kQosThreshold};
+// From kLevelReplication on.
+inline constexpr ParameterKind kDefaultCopies = {"copies", 1, kCopiesMax},
+                               kCopiesInTwoRacks = {"copies-in-two-racks", 0, 1},
+                               kCopiesShareNodes = {"copies-share-nodes", 0, 1},
+                               kChainsPerOst = {"chains-per-ost", 1, 64},
+                               kRebuildAfter = {"rebuild-after", 1, 30 * 86400},   // seconds
+                               kRebuildRate = {"rebuild-rate", 1, 1 << 20},        // MiB/s per OST
+                               kScrubInterval = {"scrub-interval", 0, 365 * 86400},  // seconds
+                               kScrubRate = {"scrub-rate", 1, 1 << 20};            // MiB/s per OST
+inline constexpr uint64_t kChainsPerOstDefault = 8, kRebuildAfterDefault = 600,
+                          kRebuildRateDefault = 200, kScrubIntervalDefault = 30 * 86400,
+                          kScrubRateDefault = 50;
+inline constexpr ParameterKind kParameterKinds[] = {
+    kChainsPerOst, kDefaultCopies, kCopiesInTwoRacks, kCopiesShareNodes, kEvictAfter,
+    kQosThreshold, kRebuildAfter,  kRebuildRate,      kScrubInterval,    kScrubRate};
 
 enum class PoolChange { kMake, kAdd, kRemove, kDestroy };  // as in cluster_config.capnp
 
@@ -40,6 +54,7 @@ struct ClusterConfig {
   std::vector<Pool> pools;            // by name
   std::vector<Parameter> parameters;  // likewise; those that were set
   std::vector<LostTarget> lostTargets = {};  // oldest first; only from kLevelLostOsts on
+  std::vector<uint32_t> maintenance = {};    // OSTs, ascending; only from kLevelReplication on
 
   bool isLost(uint32_t index, const std::string& uuid) const {
     for (auto& target : lostTargets)

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_config.h"
 #include "trainfs/protocol/feature_level.h"
 
@@ -40,6 +41,7 @@ struct ClusterMap {
   std::vector<MdtAddress> mdts;  // likewise; of MDT0's map only
   ClusterConfig config;          // servers and tools only: clients have no use for it
   FeatureLevel featureLevel = 0;  // in use, as this MDT knows it; it never decreases
+  std::vector<ChainRow> chains = {};  // publicRow()s, by ascending ID
   const OstAddress* find(uint32_t index) const {
     for (auto& ost : osts)
       if (ost.index == index) return &ost;

@@ -15,7 +15,10 @@ inline constexpr FeatureLevel kLevelSharedConnections = 1;
 // An OST can be declared lost, and a new target can take over its index.
 inline constexpr FeatureLevel kLevelLostOsts = 2;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelLostOsts;
+// File data can have several copies, on chains of OSTs.
+inline constexpr FeatureLevel kLevelReplication = 3;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelReplication;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

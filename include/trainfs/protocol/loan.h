@@ -32,11 +32,25 @@ struct LoanRequest {
 };
 static_assert(sizeof(LoanRequest) == 32 && std::is_trivially_copyable_v<LoanRequest>);
 
+// With this bit in LoanRequest::chainVersion, the other bits are the epoch of a replicated chain,
+// and a ChainLoan follows the request. Only from kLevelReplication on.
+inline constexpr uint32_t kLoanOfChain = 1u << 31;
+
+// A replica goes stale when its OST leaves the chain, so its loan expires. A successful reply
+// extends all loans of that chain and epoch from that OST by LoanReply::validMilliseconds.
+// kStaleChain: the OST does not serve the chain in that epoch. kAskHead: the object is being written.
+struct ChainLoan {
+  uint32_t chain = 0;
+  uint32_t renewOnly = 0;  // 1: no object is wanted, and the reply has no descriptor
+};
+static_assert(sizeof(ChainLoan) == 8 && std::is_trivially_copyable_v<ChainLoan>);
+
 // With kOk it brings the descriptor (SCM_RIGHTS), and the sums of all blocks follow, 64 bits each.
 struct LoanReply {
   uint64_t sizeBytes = 0;
   BulkStatus status = BulkStatus::kOk;
-  uint8_t reserved[7] = {};
+  uint8_t reserved[3] = {};
+  uint32_t validMilliseconds = 0;  // for a ChainLoan, counted from the sending of the request
 };
 static_assert(sizeof(LoanReply) == 16 && std::is_trivially_copyable_v<LoanReply>);
 

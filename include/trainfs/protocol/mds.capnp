@@ -35,7 +35,8 @@ interface Mds {
 
   registerOst @2 (request :Oss.OstRegistration, control :Oss.OssControl)
       -> (error :UInt16, message :Text, lease :Oss.OstLease, chainVersion :UInt32,
-          termMilliseconds :UInt32);
+          termMilliseconds :UInt32, chains :Oss.ChainUpdate);
+  # chains: from MDT0. The OST applies it before it uses the lease.
   # error: EEXIST (that index belongs to another target), ESTALE (an older copy of the target: see OstRegistration.start),
   # EINVAL (wrong fsname or malformed), EBUSY (the target is
   # registered at another address or other ports, and may be served there until that lease is over: try again).
@@ -140,6 +141,9 @@ interface Mds {
 
   ostAdmin @29 () -> (error :UInt16, admin :Oss.OstAdmin);
   # The leader replies. EPERM likewise.
+
+  chainKeeper @30 () -> (error :UInt16, keeper :Oss.ChainKeeper);
+  # MDT0 replies; another MDT: EINVAL. EPERM likewise.
 }
 
 enum UpgradeStep {
@@ -255,6 +259,8 @@ struct SessionRequest {
   writesBack @11 :Bool;        # new: the client answers writes before the OSTs have them, see ClientCallback.written
   takesMapUpdates @12 :Bool;   # the client understands SessionOpened.mapUpdate and ClientCallback.mapUpdated
   mapDigest @13 :UInt64;       # MapUpdate.digest of the last update that it applied, from any leader of this MDT; 0: none
+  node @14 :Text;              # where the client is, by the names in Ost; at most 255 bytes each, may be empty
+  rack @15 :Text;
 }
 
 struct Reclaim {
@@ -670,6 +676,7 @@ struct ClusterMap {
   mdts @3 :List(Oss.Mdt);    # of MDT0 only: a client opens a session with each whose inodes it meets
   config @4 :Config.ClusterConfig;  # as this MDT knows it
   featureLevel @5 :UInt32;   # in use, as this MDT knows it; it never decreases
+  chains @6 :List(Data);     # public rows (protocol/chain.h), by ascending ID
 }
 
 struct MapUpdate {
@@ -689,6 +696,7 @@ struct MapChanges {
   mdts @4 :List(Oss.Mdt);    # all of them; null: unchanged
   config @5 :Config.ClusterConfig;  # null: unchanged
   featureLevel @6 :UInt32;   # always set
+  chains @7 :List(Data);     # public rows that are new or changed; chains are never deleted
 }
 
 struct Ost {
@@ -710,6 +718,7 @@ struct ClusterStatus {
   map @3 :ClusterMap;
   sessions @4 :List(SessionStatus);
   refused @5 :List(RefusedTarget);  # in the last 45 seconds and not accepted since; at most 1,024
+  replication @6 :Oss.ReplicationStatus;  # from MDT0
 }
 
 struct RefusedTarget {

@@ -27,6 +27,65 @@ struct OstRegistration {
   # Whether this target may take over the index from another. Before the MDS accepts that, it calls OssControl.recreate for all
   # its objects on that OST, and replies EBUSY until it has finished. EADDRINUSE: the other target is serving. ENOTRECOVERABLE:
   # this target has been declared lost. EOPNOTSUPP: the feature level is too low.
+  verifier @13 :UInt64;      # of the OST's unsynced writes (docs/formats/ost.md)
+  chains @14 :List(UInt32);  # to MDT0: the chains of which the OST stores objects, at most `chainsPerOstMax`
+}
+
+const chainsPerOstMax :UInt32 = 65536;
+
+struct ChainUpdate {
+  # Everything that one OST needs for replication. It replaces the previous update.
+  version @0 :UInt64;        # not 0; comparable only within one registration
+  rows @1 :List(Data);       # protocol/chain.h: of its chains, of those that it has left, and of OstRegistration.chains
+  peers @2 :List(ChainPeer); # the members of these chains
+  rebuildBytesPerSecond @3 :UInt64;
+  scrubBytesPerSecond @4 :UInt64;
+  scrubIntervalSeconds @5 :UInt64;  # 0: only on request
+}
+
+struct ChainPeer {
+  index @0 :UInt32;
+  host @1 :Text;             # a wildcard address: the host at which the OSS reaches MDT0
+  ports @2 :List(UInt16);
+}
+
+struct ChainReport {
+  # See protocol/chain.h.
+  enum Kind {
+    activate @0;
+    resigned @1;
+    resynced @2;
+    unreachable @3;
+    interrupted @4;
+  }
+  chain @0 :UInt32;
+  epoch @1 :UInt32;
+  kind @2 :Kind;
+  suspect @3 :UInt32;
+}
+
+struct ResyncProgress {
+  # Of one chain, as its head reports it. It starts again from 0 in each epoch.
+  chain @0 :UInt32;
+  epoch @1 :UInt32;
+  objectsDone @2 :UInt64;
+  objectsTotal @3 :UInt64;   # an estimate
+  bytesSent @4 :UInt64;
+  seconds @5 :UInt32;        # since the resync began
+  objectsStuck @6 :UInt64;   # the head cannot read them, and the resync cannot finish
+}
+
+struct ScrubStatus {
+  # Of the pass that is running, or else of the last one.
+  running @0 :Bool;
+  startedSeconds @1 :Int64;  # Unix time; 0: never
+  finishedSeconds @2 :Int64; # of the last complete pass; 0: never
+  objectsDone @3 :UInt64;
+  objectsTotal @4 :UInt64;   # an estimate
+  bytesDone @5 :UInt64;
+  repaired @6 :UInt64;       # objects
+  corrupt @7 :UInt64;        # objects that could not be repaired
+  corruptObjects @8 :List(Data);  # 16-byte IDs of the first 16 of them
 }
 
 enum Replaces {
@@ -49,6 +108,8 @@ struct OstStats {
   files @3 :UInt64;
   freeFiles @4 :UInt64;
   connections @5 :ConnectionStats;  # data connections of the whole OSS
+  resyncs @6 :List(ResyncProgress); # to MDT0 only
+  scrub @7 :ScrubStatus;            # likewise
 }
 
 struct ConnectionStats {
@@ -72,6 +133,18 @@ interface OstLease {
   checkSessions @2 (sessions :List(SessionEpoch)) -> (valid :List(Bool));
   # `checkSession` for up to `sessionsPerCallMax` sessions, answered in order. The answers hold for every OST that was
   # registered over this connection before the call. UNIMPLEMENTED: use `checkSession`.
+
+  # ---- MDT0 only, at any feature level ----
+
+  watchChains @3 (version :UInt64) -> (update :ChainUpdate) $Cxx.allowCancellation;
+  # Replies when the OST's update has another version than this.
+
+  reportChains @4 (reports :List(ChainReport)) -> ();
+  # At most `chainsPerOstMax`. The effect arrives through `watchChains`.
+
+  resignAll @5 () -> ();
+  # The OST is shutting down and has stopped serving its chains. MDT0 drops it from them without waiting for its lease, and does
+  # not admit it again in this registration.
 }
 
 interface OstAdmin {
@@ -83,6 +156,40 @@ interface OstAdmin {
 
   declareFound @1 (index :UInt32) -> (error :UInt16, message :Text);
   # Reverts `declareLost`. EEXIST: another target has taken over the index, or is taking it over.
+
+  setMaintenance @2 (index :UInt32, on :Bool) -> (error :UInt16, message :Text);
+  # While it is on, the OST's replicas are not rebuilt elsewhere when it is down. EOPNOTSUPP: the feature level is too low.
+
+  forceChain @3 (chain :UInt32, index :UInt32) -> (error :UInt16, message :Text);
+  # Makes this member the head of a chain that has none, whatever it has missed. ENOENT: no such chain or member. EEXIST: the
+  # chain has a head. EHOSTDOWN: the OST is down.
+
+  startScrub @4 (osts :List(UInt32)) -> (error :UInt16, message :Text);
+  # Calls OssControl.startScrub on these OSTs; none: on all that are up. EHOSTDOWN: one of those listed is down.
+}
+
+interface ChainKeeper {
+  # Implemented by the leader of MDT0, called by the other MDTs.
+
+  follow @0 (version :UInt64) -> (version :UInt64, rows :List(Data)) $Cxx.allowCancellation;
+  # Replies with the public rows that have changed since `version`, when there are any. 0: all rows, at once. Versions are
+  # comparable only within this capability.
+
+  want @1 (pool :Text, copies :UInt8) -> ();
+  # Placement needs such chains. MDT0 creates them as far as the OSTs allow it.
+}
+
+struct ReplicationStatus {
+  # From MDT0. The rows are in ClusterStatus.map.
+  resyncs @0 :List(ResyncProgress);  # of the chains' current epochs
+  osts @1 :List(OstReplication);     # by ascending index
+  heldBack @2 :Text;                 # why no rebuild starts although one is due; empty: none is held back
+}
+
+struct OstReplication {
+  index @0 :UInt32;
+  scrub @1 :ScrubStatus;     # as last reported
+  downSeconds @2 :UInt32;    # as far as this leader knows; 0: it is up
 }
 
 struct Mdt {
@@ -94,16 +201,20 @@ struct Mdt {
 interface OssControl {
   # Implemented by the OSS for one OST, called by the MDS.
 
-  destroy @0 (objects :List(Data)) -> ();
+  # `destroy`, `stat` and `truncate` take a replicated chain and its epoch, or 0 for objects with one copy. With a chain the OST
+  # must be its head in that epoch, and acts on all members; otherwise, or if the chain cannot take changes now, the call throws.
+
+  destroy @0 (objects :List(Data), chain :UInt32, epoch :UInt32) -> ();
   # 16-byte object ids. Answered when they are durably gone; missing ones are fine.
 
-  stat @1 (objects :List(Data)) -> (results :List(ObjectStat));
+  stat @1 (objects :List(Data), chain :UInt32, epoch :UInt32) -> (results :List(ObjectStat));
+  # Without a chain it also describes this OST's own replica of a replicated object.
 
   fence @2 (session :UInt64, epoch :UInt32) -> ();
   # From the answer on, no request of that session with an epoch <= `epoch` is executed, and none is still
   # being executed.
 
-  truncate @3 (cuts :List(ObjectCut)) -> (errors :List(UInt16));
+  truncate @3 (cuts :List(ObjectCut), chain :UInt32, epoch :UInt32) -> (errors :List(UInt16));
   # No object is longer than said afterwards, durably, whatever its length was; missing ones are fine. An errno each: EIO,
   # the object is damaged where it would be cut, or the disk refuses. Done only in the registration that this
   # capability came with: after that, or if the lease has run out, an exception, and what was not cut yet is not.
@@ -122,6 +233,9 @@ interface OssControl {
   # For a target that replaces another; needs no lease. Each object had up to `sizeBytes` on the former target. An object of 0
   # bytes is created empty. Any other is durably marked as lost: reads and writes fail with EIO until `truncate` cuts it to 0
   # bytes. An object that has been written on this target stays as it is.
+
+  startScrub @8 () -> ();
+  # Starts to verify every object, unless a pass is running. OstStats.scrub shows that by the next renewal.
 }
 
 struct ObjectCut {
