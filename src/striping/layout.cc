@@ -74,6 +74,15 @@ std::string checkOsts(const Component& component) {
   return {};
 }
 
+std::string checkCopyCounts(const Component& component) {
+  if (component.copies > kCopiesMax)
+    return "the number of copies is not between 1 and " + std::to_string(kCopiesMax);
+  for (ChainId chain : component.chains)
+    if (isReplicated(chain) && (copiesOf(chain) < 2 || copiesOf(chain) > kCopiesMax))
+      return std::to_string(chain.value) + " is not the number of a chain";
+  return {};
+}
+
 std::string checkOnMdt(const Component& component) {
   if (component.startBytes != 0) return "only the first component can be on the MDT";
   if (component.endBytes > kMdtBytesMax) return "a component on the MDT is limited to 64K";
@@ -104,6 +113,7 @@ std::string checkComponent(const Component& component) {
   if (!component.exists.empty() && component.exists.size() != component.chains.size())
     return "'exists' does not have one value per chain";
   if (auto error = checkPoolName(component.pool); !error.empty()) return error;
+  if (auto error = checkCopyCounts(component); !error.empty()) return error;
   return checkOsts(component);
 }
 

@@ -1,20 +1,23 @@
 #include "striping/layout_record.h"
 
+#include "striping/copies.h"
 #include "striping/layout.h"
 #include "trainfs/base/codec.h"
 
 namespace trainfs::striping {
 namespace {
 
+constexpr uint8_t kVersionWithCopies = 2;
 constexpr uint8_t kHasChains = 1;
 constexpr uint8_t kHasExists = 2;
 
-void encodeComponent(Writer& writer, const Component& component) {
+void encodeComponent(Writer& writer, const Component& component, bool withCopies) {
   uint8_t flags = 0;
   if (!component.chains.empty()) flags |= kHasChains;
   if (!component.exists.empty()) flags |= kHasExists;
   writer.put(component.startBytes).put(component.endBytes);
   writer.put(static_cast<uint8_t>(component.pattern)).put(flags);
+  if (withCopies) writer.put(component.copies);
   writer.put(component.stripeBytes).put(component.stripeCount).put(component.stripeOffset);
   writer.putString(component.pool);
   writer.put(static_cast<uint16_t>(component.ostList.size()));
@@ -42,11 +45,12 @@ void decodeExists(Reader& reader, Component& component) {
   }
 }
 
-void decodeComponent(Reader& reader, Component& component) {
+void decodeComponent(Reader& reader, Component& component, bool withCopies) {
   component.startBytes = reader.get<uint64_t>();
   component.endBytes = reader.get<uint64_t>();
   component.pattern = static_cast<Pattern>(reader.get<uint8_t>());
   auto flags = reader.get<uint8_t>();
+  if (withCopies) component.copies = reader.get<uint8_t>();
   component.stripeBytes = reader.get<uint64_t>();
   component.stripeCount = reader.get<uint32_t>();
   component.stripeOffset = reader.get<uint32_t>();
@@ -68,9 +72,10 @@ void decodeComponent(Reader& reader, Component& component) {
 
 std::string encodeLayout(const Layout& layout) {
   Writer writer;
-  writer.put(kLayoutRecordVersion).put(layout.generation);
+  bool withCopies = usesCopies(layout);
+  writer.put(withCopies ? kVersionWithCopies : kLayoutRecordVersion).put(layout.generation);
   writer.put(static_cast<uint8_t>(layout.components.size()));
-  for (const Component& component : layout.components) encodeComponent(writer, component);
+  for (const Component& component : layout.components) encodeComponent(writer, component, withCopies);
   return writer.take();
 }
 
@@ -78,13 +83,16 @@ Result<Layout> decodeLayout(std::string_view bytes) {
   Layout layout;
   if (bytes.empty()) return layout;
   Reader reader(bytes);
-  if (reader.get<uint8_t>() != kLayoutRecordVersion) return Errno(EPROTO);
+  auto version = reader.get<uint8_t>();
+  bool withCopies = version == kVersionWithCopies;
+  if (version != kLayoutRecordVersion && !withCopies) return Errno(EPROTO);
   layout.generation = reader.get<uint32_t>();
   auto count = reader.get<uint8_t>();
   if (count > kComponentsMax) return Errno(EPROTO);
   for (uint8_t i = 0; i < count && reader.ok(); i++)
-    decodeComponent(reader, layout.components.emplace_back());
+    decodeComponent(reader, layout.components.emplace_back(), withCopies);
   if (!reader.finished() || !checkLayout(layout).empty()) return Errno(EPROTO);
+  if (usesCopies(layout) != withCopies) return Errno(EPROTO);  // each layout has one encoding
   return layout;
 }
 

@@ -64,6 +64,13 @@ bool parseEnd(std::string_view text, uint64_t& end) {
   return parseSize(text, end);
 }
 
+bool parseCopies(std::string_view text, uint8_t& copies) {
+  uint64_t number = 0;
+  if (!parseNumber(text, number) || number > kCopiesMax) return false;
+  copies = static_cast<uint8_t>(number);
+  return true;
+}
+
 // False: no such value. `known` is false if there is no such field.
 bool parseField(std::string_view key, std::string_view value, Line& line, bool& known) {
   Component& component = line.component;
@@ -74,6 +81,7 @@ bool parseField(std::string_view key, std::string_view value, Line& line, bool& 
   if (key == "stripe_size") return parseSize(value, line.stripeBytes.emplace());
   if (key == "stripe_count") return parseCount(value, line.stripeCount.emplace());
   if (key == "stripe_offset") return parseCount(value, component.stripeOffset);
+  if (key == "copies") return parseCopies(value, component.copies);
   if (key == "pool") return component.pool = value, checkPoolName(component.pool).empty();
   if (key == "osts")
     return parseList(value, kSingleOstChains - 1, [&](uint64_t ost) {
@@ -170,6 +178,7 @@ std::string formatComponent(const Component& component) {
   line += " stripe_size=" + std::to_string(component.stripeBytes);
   line += " stripe_count=" + countText(component.stripeCount);
   line += " stripe_offset=" + countText(component.stripeOffset);
+  if (component.copies != 0) line += " copies=" + std::to_string(component.copies);
   if (!component.pool.empty()) line += " pool=" + component.pool;
   appendList(line, " osts=", component.ostList, [](uint32_t ost) { return std::to_string(ost); });
   appendList(line, " chains=", component.chains,

@@ -1,6 +1,6 @@
 // The text form of a layout: the value of the xattr trainfs.layout, and what `tfs` passes around.
 // One line per component:
-//   start=0 end=eof pattern=raid0 stripe_size=4194304 stripe_count=4 stripe_offset=-1 pool=flash osts=0,1,2,3 chains=0,1,2,3 exists=1,1,0,0
+//   start=0 end=eof pattern=raid0 stripe_size=4194304 stripe_count=4 stripe_offset=-1 copies=1 pool=flash osts=0,1,2,3 chains=0,1,2,3 exists=1,1,0,0
 // preceded, when read, by a line `generation=N`. Written in this order, fields without a value left out;
 // read in any order. Sizes accept K M G T P E suffixes; stripe_count and stripe_offset accept -1.
 // What is not given: start where the component before ends, end eof, pattern raid0, stripe_size 4 MiB or
