@@ -6,7 +6,7 @@ _trainfs_minicluster() {
     words="--help $("$program" --help 2>/dev/null | sed -nE 's/^    ([a-z]+) .*/\1/p')"
   elif [[ $word == -* ]]; then
     words=$("$program" "$verb" --help 2>/dev/null | grep -oE '^  -[^ ,]+(, --[a-z]+)?' | tr -d ,)
-  elif [ "$COMP_CWORD" = 3 ] && [[ $verb == @(kill|stop|start) ]]; then
+  elif [ "$COMP_CWORD" = 3 ] && [[ $verb == @(kill|stop|start|pid|replace) ]]; then
     words=$("$program" status "${COMP_WORDS[2]}" 2>/dev/null | cut -d ' ' -f 1)
   else
     mapfile -t COMPREPLY < <(compgen -d -- "$word")
