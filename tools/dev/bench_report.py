@@ -19,6 +19,9 @@ TARGETS = (
     ("trainfs", "stat_1_cold_client", 3), ("trainfs", "ls_l_10k_cold_client", 1.5), ("trainfs", "readdir_10k_cold_client", 1),
     ("trainfs", "seq_write_fsync", 1), ("trainfs", "seq_write_fsync", 0.9, "local"),
     ("trainfs-network", "cpu_per_gb_read", 1),
+    *(("trainfs-3-copies", f"seq_read_{readers}_cold_client", 0.9, "trainfs-1-copy") for readers in (1, 4)),
+    *(("trainfs-3-copies", row, 1, f"{peer}-3-copies")
+      for row in ("seq_write_fsync", "small_create_write_100k") for peer in ("glusterfs", "moosefs")),
     *((system, "mmap_read_cold_client", 0.5, system, "plain_read_cold_client") for system in ("trainfs", "trainfs-network")))
 
 

@@ -1,6 +1,7 @@
 """Benchmarks trainfs and other file systems on this machine, and compares them by ratio.
 
   bench [--turns N] [--scale F] [--only NAME,...] [--variant NAME=MOUNT_OPTIONS]... [--dir DIR] [--results FILE]
+  bench --replication ...             compare replicated systems instead; about five minutes
   bench --show FILE                   print saved results
   bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
   bench ... --page docs/performance.md
@@ -22,6 +23,14 @@ local        the underlying file system, without a server or a client; its cache
 bare         a minimal FUSE file system (test/bench/bare.cc) that shows the cost of FUSE, of a flush for each create and unlink,
              and of a round trip to a server
 
+With --replication, all data travels over loopback TCP, and only the sequential and the small-file workloads run. Each run first
+checks that the system stores as many copies as its name says. The defaults are --turns 3 --scale 0.5 --results bench-replication.json.
+
+trainfs-3-copies, trainfs-1-copy
+             1 MDS and 3 OSTs in 3 racks, with -o nolocal_reads
+glusterfs-3-copies, moosefs-3-copies
+             3 bricks with `replica 3`; 3 chunkservers with goal 3
+
 Microbenchmarks: ninja -C build test/bench/micro && build/test/bench/micro
 
 Each run is saved to the results file when it ends. If the file exists, new runs are added, and the medians cover all of them.
@@ -37,6 +46,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import uuid
 
 import bench_report
 from bench_results import Results, machine
@@ -169,14 +179,53 @@ class Bare(System):
         super().up(log)
 
 
+class Replicated(System):
+    """A peer that stores `copies` copies of all data."""
+
+    def __init__(self, name, directory, copies=3):
+        super().__init__(name, directory)
+        self.copies = copies
+        self.environment["PEER_COPIES"] = str(copies)
+
+    def command(self, verb):
+        return [os.path.join(BENCH, "peers", self.name.partition("-")[0]), verb, self.mount]
+
+    def rows(self, scale, log):
+        if (stored := self.stored_copies()) != self.copies:
+            raise Failure(f"it stores {stored} copies of a file instead of {self.copies}")
+        return fsbench(self, scale, log, "--throughput")
+
+    def stored_copies(self):
+        """Writes a unique text, and counts the servers' files that contain it. Hard links count once."""
+        text = uuid.uuid4().hex
+        with open(os.path.join(self.mount, "probe"), "wb", buffering=0) as file:
+            file.write(text.encode().ljust(CHUNK))
+            os.fsync(file.fileno())
+        found = subprocess.run(["grep", "-rlF", text, self.environment["PEER_STATE"]], capture_output=True, text=True)
+        return len({os.stat(path).st_ino for path in found.stdout.splitlines()})
+
+
+class ReplicatedTrainfs(Replicated):
+    def command(self, verb):
+        options = {"up": ["--osts", "3", "--racks", "3", "--mount", self.mount, "-o", "nolocal_reads"],
+                   "remount": [self.mount], "down": []}
+        return [os.path.join(TOOLS, "minicluster"), verb, self.environment["PEER_STATE"], *options[verb]]
+
+    def rows(self, scale, log):
+        tfs = runpy.run_path(os.path.join(TOOLS, "minicluster"))["program"]("tfs")
+        run([tfs, "setstripe", "--copies", str(self.copies), self.mount], log)
+        run([tfs, "health", "--wait", "60", self.mount], log)
+        return super().rows(scale, log)
+
+
 # ---- one turn ----
 
-def fsbench(system, scale, log):
+def fsbench(system, scale, log, *options):
     work = os.path.join(system.mount, "fsbench")
     os.mkdir(work)
     with tempfile.NamedTemporaryFile() as file:
         remount = system.remount_command()
-        run([sys.executable, os.path.join(BENCH, "fsbench"), work, "--scale", str(scale), "--json", file.name,
+        run([sys.executable, os.path.join(BENCH, "fsbench"), work, "--scale", str(scale), "--json", file.name, *options,
              *(["--remount", remount] if remount else [])], log)
         return json.load(file)["rows"]
 
@@ -256,6 +305,10 @@ def chosen(args):
             made[name] = System
     made["local"] = Local
     made["bare"] = Bare
+    if args.replication:
+        peers = {f"{name}-3-copies": Replicated for name in ("glusterfs", "moosefs") if name in made}
+        made = {"trainfs-3-copies": ReplicatedTrainfs,
+                "trainfs-1-copy": lambda name, directory: ReplicatedTrainfs(name, directory, copies=1), **peers}
     wanted = args.only.split(",") if args.only else list(made)
     for name in wanted:
         if name not in made:
@@ -295,7 +348,12 @@ def parse():
     parser.add_argument("--show", metavar="FILE", help="print the results saved in FILE instead of measuring")
     parser.add_argument("--docs", metavar="DIR", help="write DIR/speed.md and DIR/speed.svg")
     parser.add_argument("--page", metavar="FILE", help="replace the generated tables in this Markdown file, and keep its other text")
+    parser.add_argument("--replication", action="store_true", help="compare systems that store three copies")
+    if parser.parse_args().replication:
+        parser.set_defaults(turns=3, scale=0.5, results="bench-replication.json")
     args = parser.parse_args()
+    if args.replication and (args.variant or args.page or args.docs):
+        parser.error("--replication cannot be combined with --variant, --page or --docs")
     if args.turns < 1 or not 0 < args.scale <= 1000:
         parser.error("--turns must be at least 1, and --scale greater than 0 and at most 1000")
     return args
