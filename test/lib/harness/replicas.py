@@ -1,0 +1,69 @@
+"""Compares the object files of a minicluster's OSTs with each other, and corrupts them.
+
+replicas.py compare CLUSTER COPIES [--without OST]...   fails unless each object has COPIES equal files
+replicas.py flip FILE OFFSET                            flips one bit
+"""
+
+import argparse
+import hashlib
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+PROBLEMS_SHOWN_MAX = 10
+
+
+def describe(path):
+    try:
+        with path.open("rb") as file:
+            return f"{hashlib.file_digest(file, 'sha1').hexdigest()[:12]} ({file.tell()} bytes)"
+    except FileNotFoundError:
+        return "just removed"
+
+
+def differences(cluster, copies, without=()):
+    """Returns a line for each object that does not have exactly `copies` equal files."""
+    objects = defaultdict(dict)
+    for path in Path(cluster).glob("ost*/objects/*/*/*"):
+        if (ost := path.parents[3].name) not in without:
+            objects[path.name][ost] = describe(path)
+    if not objects:
+        return [f"{cluster} has no objects to compare"]
+    return [
+        f"object {name}: " + ", ".join(f"{ost} {content}" for ost, content in sorted(replicas.items()))
+        for name, replicas in sorted(objects.items())
+        if len(replicas) != copies or len(set(replicas.values())) != 1
+    ]
+
+
+def compare(args):
+    if problems := differences(args.cluster, args.copies, args.without):
+        sys.exit("\n".join(problems[:PROBLEMS_SHOWN_MAX]))
+
+
+def flip(args):
+    with open(args.file, "r+b") as file:
+        file.seek(args.offset)
+        byte = file.read(1)[0]
+        file.seek(args.offset)
+        file.write(bytes([byte ^ 1]))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    verbs = parser.add_subparsers(required=True)
+    verb = verbs.add_parser("compare")
+    verb.add_argument("cluster")
+    verb.add_argument("copies", type=int)
+    verb.add_argument("--without", action="append", default=[])
+    verb.set_defaults(run=compare)
+    verb = verbs.add_parser("flip")
+    verb.add_argument("file")
+    verb.add_argument("offset", type=int)
+    verb.set_defaults(run=flip)
+    args = parser.parse_args()
+    args.run(args)
+
+
+if __name__ == "__main__":
+    main()
