@@ -2,6 +2,7 @@
 // goes out.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -66,6 +67,14 @@ Result<Layout> place(Layout layout, const std::vector<OstSpace>& osts, uint64_t 
 
 // Gives the component its chains; no object exists yet.
 void setChains(Component& component, std::vector<ChainId> chains);
+
+// Makes the component stop asking by name for OSTs that are gone. A list is dropped as a whole.
+template <typename IsGone>
+void dropNamedOsts(Component& component, IsGone isGone) {
+  if (std::ranges::any_of(component.ostList, isGone)) component.ostList.clear();
+  if (component.stripeOffset != kAnyOst && isGone(component.stripeOffset))
+    component.stripeOffset = kAnyOst;
+}
 
 // Fills in what an inherited or given layout leaves open: generation 1, default component.
 Layout defaultLayout();  // one component [0, EOF), 4 MiB, one stripe
