@@ -21,6 +21,8 @@
 #include <filesystem>
 #include <stdexcept>
 
+#include "mds/model/keys.h"
+#include "mds/namespace/cluster_config.h"
 #include "mds/ops/state_machine.h"
 #include "mds/store/lmdb_store.h"
 #include "trainfs/base/config.h"
@@ -317,6 +319,11 @@ void makeMetadata(const Request& request) {
   format(*txn, request.target.fsname, static_cast<uint16_t>(request.target.index),
          {.seconds = now.tv_sec, .nanoseconds = static_cast<uint32_t>(now.tv_nsec)});
   mds::setFeatureLevels(*txn, {.floor = request.featureLevel, .level = request.featureLevel});
+  if (request.createsFileSystem && request.featureLevel >= kLevelReplication) {
+    const ClusterConfig config{
+        .version = 1, .pools = {}, .parameters = {{std::string(kDefaultCopies.name), kCopiesMax}}};
+    txn->put(mds::kClusterConfigKey, mds::encodeClusterConfig(config));
+  }
   txn->commit();
   txn.reset();
   store.reset();
