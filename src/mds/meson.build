@@ -49,6 +49,7 @@ mds_server_lib = static_library('mds_server',
   'cluster/lost_osts.cc',
   'cluster/map_history.cc', 'cluster/map_publisher.cc', 'raft/self_check.cc', 'rpc/status_rpc.cc',
   'raft/identity_keeper.cc',
+  'cluster/chain_heads.cc', 'fsck/replica_check.cc',
   include_directories: includes, dependencies: [mds_core_dep, reserved_port, rpc])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, reserved_port, rpc])

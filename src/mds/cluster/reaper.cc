@@ -36,76 +36,86 @@ kj::Promise<void> Reaper::run() {
 kj::Promise<Reaper::Lap> Reaper::goOverAll() {
   Lap lap;
   for (std::optional<Garbage> last;;) {
-    Round round = plan(last);
-    lap.left |= round.postponed;
+    Round round = plan(last, lap);
     if (round.files.empty()) {
       co_await kj::evalLast([] {});  // the lap may be long, and others use this loop
     } else {
-      bool done = co_await reap(std::move(round));
-      (done ? lap.reaped : lap.left) = true;
+      co_await reap(std::move(round), lap);
     }
     if (!last) co_return lap;
   }
 }
 
 // The records behind `last`, which moves on; none: there are no more.
-Reaper::Round Reaper::plan(std::optional<Garbage>& last) {
+Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
   Round round;
   auto files = garbage(*store_.snapshot(), kReapFilesPerRound, last ? &*last : nullptr);
   last = files.size() < kReapFilesPerRound ? std::nullopt : std::optional(files.back());
   for (auto& file : files) {
     auto objects = striping::objectsOf(file.inode, file.layout, false);
-    std::erase_if(objects, [&](auto& placed) { return osts_.isLost(placed.chain.value); });
+    std::erase_if(objects, [&](auto& placed) { return isChainLost(osts_, placed.chain); });
     bool reachable = std::all_of(objects.begin(), objects.end(), [&](auto& placed) {
-      return osts_.control(placed.chain.value) != nullptr;
+      return takesChanges(osts_, placed.chain) && !lap.failed.contains(placed.chain.value);
     });
     if (!reachable) {
-      round.postponed = true;
+      lap.left = true;
       continue;
     }
-    for (auto& placed : objects) round.byOst[placed.chain.value].push_back(placed.object);
+    for (auto& placed : objects) round.byChain[placed.chain.value].push_back(placed.object);
     round.files.push_back(std::move(file));
   }
   return round;
 }
 
-// True: all records of the round are gone.
-kj::Promise<bool> Reaper::reap(Round round) {
-  auto calls = kj::heapArrayBuilder<kj::Promise<bool>>(round.byOst.size());
-  for (auto& [ost, objects] : round.byOst) calls.add(destroyOn(ost, std::move(objects)));
-  bool all = true;
-  for (bool done : co_await kj::joinPromises(calls.finish())) all &= done;
-  if (!all) co_return false;
+// Removes the record of each file whose objects are all gone.
+kj::Promise<void> Reaper::reap(Round round, Lap& lap) {
+  auto calls = kj::heapArrayBuilder<kj::Promise<void>>(round.byChain.size());
+  for (auto& [chain, objects] : round.byChain)
+    calls.add(destroyOn({chain}, std::move(objects), lap));
+  co_await kj::joinPromises(calls.finish());
 
+  auto hasFailed = [&](ChainId chain) { return lap.failed.contains(chain.value); };
+  lap.left |= 0 != std::erase_if(round.files, [&](const Garbage& file) {
+    return std::ranges::any_of(file.layout.components, [&](const Component& component) {
+      return std::ranges::any_of(component.chains, hasFailed);
+    });
+  });
+  if (round.files.empty()) co_return;
   auto forgotten = kj::heapArrayBuilder<kj::Promise<Outcome>>(round.files.size());
   for (auto& file : round.files)
     forgotten.add(commands_.run(ReapedOp{file.inode, file.layout.generation}));
   co_await kj::joinPromises(forgotten.finish());
   spdlog::debug("destroyed the objects of {} files", round.files.size());
-  co_return true;
+  lap.reaped = true;
 }
 
-kj::Promise<bool> Reaper::destroyOn(uint32_t index, std::vector<ObjectId> objects) {
+kj::Promise<void> Reaper::destroyOn(ChainId chain, std::vector<ObjectId> objects, Lap& lap) {
   try {
-    co_await destroy(KJ_UNWRAP_OR(osts_.control(index), co_return false), timer_, objects);
-    co_return true;
+    if (const auto head = headOf(osts_, chain)) {
+      co_await whileHead(osts_, *head, destroy(controlOf(osts_, *head), timer_, objects, *head));
+      co_return;
+    }
   } catch (const kj::Exception& e) {
-    spdlog::warn("cannot destroy objects on OST {} yet: {}", index, words(e));
+    // A replicated chain refuses calls for a moment in every new epoch.
+    spdlog::log(isReplicated(chain) ? spdlog::level::debug : spdlog::level::warn,
+                "cannot destroy objects on {} yet: {}", describeChain(chain), words(e));
   }
-  co_return false;
+  lap.failed.insert(chain.value);
 }
 
 kj::Promise<void> Reaper::destroy(rpc::OssControl::Client control, kj::Timer& timer,
-                                  const std::vector<ObjectId>& objects) {
+                                  const std::vector<ObjectId>& objects, ChainHead head) {
+  const auto timeout = isReplicated(head.chain) ? kChainDestroyTimeout : kDestroyTimeout;
   for (size_t begin = 0; begin < objects.size(); begin += kReapObjectsPerCall) {
     size_t count = std::min(kReapObjectsPerCall, objects.size() - begin);
     auto request = control.destroyRequest();
+    head.address(request);
     auto list = request.initObjects(count);
     for (size_t i = 0; i < count; ++i) {
       auto id = encodeObjectId(objects[begin + i]);
       list.set(i, kj::arrayPtr(id.data(), id.size()));
     }
-    co_await timer.timeoutAfter(kDestroyTimeout, request.send().ignoreResult());
+    co_await timer.timeoutAfter(timeout, request.send().ignoreResult());
   }
 }
 

@@ -7,8 +7,10 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
+#include "mds/cluster/chain_heads.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/store/store.h"
@@ -23,6 +25,8 @@ inline constexpr size_t kReapObjectsPerCall = 1024;
 // costs the OSTs and the log a flush.
 inline constexpr kj::Duration kReapGathering = 100 * kj::MILLISECONDS;
 inline constexpr kj::Duration kDestroyTimeout = 60 * kj::SECONDS;
+// A replicated chain can wait for other OSTs, and the next round waits for it.
+inline constexpr kj::Duration kChainDestroyTimeout = 15 * kj::SECONDS;
 inline constexpr kj::Duration kReapBackoffMax = 30 * kj::SECONDS;
 
 class Reaper {
@@ -33,9 +37,9 @@ class Reaper {
 
   // A commit may have made garbage.
   void kick();
-  // What these name is gone afterwards, durably.
+  // What these name is gone afterwards, durably. Without `head`: only from that OST.
   static kj::Promise<void> destroy(rpc::OssControl::Client control, kj::Timer& timer,
-                                   const std::vector<ObjectId>& objects);
+                                   const std::vector<ObjectId>& objects, ChainHead head = {});
   // Runs as long as the server does.
   kj::Promise<void> run();
 
@@ -43,17 +47,17 @@ class Reaper {
   // Over all records, so that files of an OST that is away hide none behind them.
   struct Lap {
     bool reaped = false, left = false;  // some were
+    std::set<uint32_t> failed;          // chains that are not called again in this lap
   };
   kj::Promise<Lap> goOverAll();
 
   struct Round {
-    std::vector<Garbage> files;                       // whose OSTs are all there
-    std::map<uint32_t, std::vector<ObjectId>> byOst;  // their objects
-    bool postponed = false;                           // others wait for an OST
+    std::vector<Garbage> files;                         // whose chains all take changes
+    std::map<uint32_t, std::vector<ObjectId>> byChain;  // their objects
   };
-  Round plan(std::optional<Garbage>& last);
-  kj::Promise<bool> reap(Round round);
-  kj::Promise<bool> destroyOn(uint32_t ost, std::vector<ObjectId> objects);
+  Round plan(std::optional<Garbage>& last, Lap& lap);
+  kj::Promise<void> reap(Round round, Lap& lap);
+  kj::Promise<void> destroyOn(ChainId chain, std::vector<ObjectId> objects, Lap& lap);
 
   Store& store_;
   OwnCommands& commands_;

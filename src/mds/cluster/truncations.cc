@@ -133,13 +133,13 @@ kj::Promise<int> Truncations::cutObjects(const SetAttrOp& set) {
   auto node = loadNode(*store_.snapshot(), set.inode);
   if (!node) co_return 0;  // removed meanwhile, as the objects will be
   auto layout = node->layout();
-  std::map<uint32_t, Cuts> byOst;
+  std::map<uint32_t, Cuts> byChain;
   for (auto& [object, chain, exists] : striping::objectsOf(set.inode, layout, false)) {
     auto size = striping::objectSize(layout, object.component, object.stripe, set.keepBytes);
-    byOst[chain.value].push_back({object, size});
+    byChain[chain.value].push_back({object, size});
   }
-  auto calls = kj::heapArrayBuilder<kj::Promise<int>>(byOst.size());
-  for (auto& [index, cuts] : byOst) calls.add(cutOn(index, std::move(cuts)));
+  auto calls = kj::heapArrayBuilder<kj::Promise<int>>(byChain.size());
+  for (auto& [chain, cuts] : byChain) calls.add(cutOn({chain}, std::move(cuts)));
   int error = 0;
   for (int each : co_await kj::joinPromises(calls.finish()))
     if (each != 0) error = each;
@@ -149,37 +149,29 @@ kj::Promise<int> Truncations::cutObjects(const SetAttrOp& set) {
   co_return error;
 }
 
-// A call is given up only with the registration that it was made in: as long as that lasts, it may
-// still cut what is written after a second one has been answered.
-kj::Promise<int> Truncations::cutOn(uint32_t index, Cuts cuts) {
+// A call is abandoned only when the head's registration or the chain's epoch is over. Until then it
+// may still cut what is written after a second call has been acknowledged.
+kj::Promise<int> Truncations::cutOn(ChainId chain, Cuts cuts) {
   for (;;) {
-    if (osts_.isLost(index)) co_return 0;
-    KJ_IF_MAYBE (control, osts_.control(index)) {
-      auto registration = osts_.find(index)->registration;
+    if (isChainLost(osts_, chain)) co_return 0;
+    if (const auto head = headOf(osts_, chain)) {
       try {
-        co_return co_await cut(*control, cuts).exclusiveJoin(registrationOver(index, registration));
+        co_return co_await whileHead(osts_, *head, cut(*head, cuts));
       } catch (const kj::Exception& e) {
-        spdlog::debug("cannot truncate objects on OST {} yet: {}", index, words(e));
+        spdlog::debug("cannot truncate objects on {} yet: {}", describeChain(chain), words(e));
       }
     }
-    co_await osts_.changed(index).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+    co_await headChanged(osts_, chain).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
   }
 }
 
-kj::Promise<int> Truncations::registrationOver(uint32_t index, uint64_t registration) {
-  for (;;) {
-    auto* ost = osts_.find(index);
-    if (ost == nullptr || !ost->active || ost->registration != registration)
-      kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the OST is no longer registered", index));
-    co_await osts_.changed(index);
-  }
-}
-
-kj::Promise<int> Truncations::cut(rpc::OssControl::Client control, const Cuts& cuts) {
+kj::Promise<int> Truncations::cut(ChainHead head, const Cuts& cuts) {
+  auto control = controlOf(osts_, head);
   int error = 0;
   for (size_t begin = 0; begin < cuts.size(); begin += kCutObjectsMax) {
     size_t count = std::min(kCutObjectsMax, cuts.size() - begin);
     auto request = control.truncateRequest();
+    head.address(request);
     auto list = request.initCuts(count);
     for (size_t i = 0; i < count; ++i) {
       auto id = encodeObjectId(cuts[begin + i].object);

@@ -13,6 +13,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "mds/cluster/chain_heads.h"
 #include "mds/cluster/choices.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/log/log.h"
@@ -69,9 +70,8 @@ class Truncations {
   kj::Promise<void> carryOn(Command command, std::shared_ptr<UnderWay> entry);
   kj::Promise<Outcome> cutAndApply(Command command);
   kj::Promise<int> cutObjects(const SetAttrOp& set);
-  kj::Promise<int> cutOn(uint32_t index, Cuts cuts);
-  static kj::Promise<int> cut(rpc::OssControl::Client control, const Cuts& cuts);
-  kj::Promise<int> registrationOver(uint32_t index, uint64_t registration);
+  kj::Promise<int> cutOn(ChainId chain, Cuts cuts);
+  kj::Promise<int> cut(ChainHead head, const Cuts& cuts);
   kj::Promise<Outcome> append(Command command);
 
   Store& store_;

@@ -1,6 +1,7 @@
 #include "mds/fsck/object_check.h"
 
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -20,15 +21,34 @@ namespace {
 // At once. The event loop does nothing else while it reads their records.
 constexpr size_t kFilesMax = 1024;
 constexpr size_t kObjectsMax = 4096;
-constexpr kj::Duration kPatience = 30 * kj::SECONDS;  // with an OST's disk
+// For a new row to reach this MDT, and for a former member to delete its replicas.
+constexpr kj::Duration kChainGrace = 1 * kj::SECONDS;
+
+// The chain on which a file has the object; nothing if no file has it.
+std::optional<ChainId> chainOfObject(const View& view, const ObjectId& object) {
+  auto record = findInode(view, object.inode);
+  if (!record || !record->isRegular()) return std::nullopt;
+  const auto layout = decodeLayoutOf(*record);
+  if (object.generation != layout.generation || object.component >= layout.components.size())
+    return std::nullopt;
+  const auto& chains = layout.components[object.component].chains;
+  return object.stripe < chains.size() ? std::optional(chains[object.stripe]) : std::nullopt;
+}
 
 // Whether a file has it, there.
-bool belongs(const View& view, const ObjectId& object, uint32_t ost) {
-  auto record = findInode(view, object.inode);
-  if (!record || !record->isRegular()) return false;
-  auto objects = striping::objectsOf(object.inode, decodeLayoutOf(*record), false);
-  return std::ranges::any_of(
-      objects, [&](auto& placed) { return placed.object == object && placed.chain.value == ost; });
+bool belongs(const View& view, const OstTable& osts, const ObjectId& object, uint32_t ost) {
+  const auto chain = chainOfObject(view, object);
+  if (!chain || !isReplicated(*chain)) return chain == ChainId{ost};
+  const ChainRow* row = osts.chain(*chain);
+  return row != nullptr && (row->find(ost) != nullptr || std::ranges::count(row->former, ost) != 0);
+}
+
+// Such an OST still has replicas that its chains have destroyed without it.
+bool isCatchingUp(const OstTable& osts, uint32_t ost) {
+  return std::ranges::any_of(osts.map().chains, [&](const ChainRow& row) {
+    const ChainMember* member = row.find(ost);
+    return member != nullptr && !member->serves() && !member->leaving && row.head() != nullptr;
+  });
 }
 
 bool isToBeDestroyed(const View& view, const ObjectId& object) {
@@ -38,7 +58,8 @@ bool isToBeDestroyed(const View& view, const ObjectId& object) {
 // No file has it, there, nor will any: numbers of inodes and of their layouts are used once, and a
 // component's chains are chosen once. False: it may be what is left of a file.
 bool isNobodys(const View& view, const ObjectId& object, uint32_t ost) {
-  if (belongs(view, object, ost)) return false;
+  if (const auto chain = chainOfObject(view, object))
+    return !isReplicated(*chain) && chain->value != ost;
   auto record = findInode(view, object.inode);
   if (!record) return isAccountedFor(view, object.inode);
   if (!record->isRegular()) return false;
@@ -85,8 +106,10 @@ kj::Promise<ObjectCheck::Found> ObjectCheck::next() {
 kj::Promise<void> ObjectCheck::goOn(Found& found) {
   if (!from_.empty()) {
     std::map<uint32_t, std::vector<Expected>> byOst;
-    nextFiles(byOst);
+    std::vector<Replicated> replicated;
+    nextFiles(byOst, replicated);
     for (auto& [ost, objects] : byOst) co_await requireObjects(ost, objects, found);
+    co_await requireReplicas(std::move(replicated), found);
   } else if (!left_.empty()) {
     co_await requireFiles(left_.front(), found);
     if (place_ == 0) left_.pop_front();
@@ -108,7 +131,8 @@ kj::Maybe<rpc::OssControl::Client> ObjectCheck::reach(uint32_t ost, Found& found
   return control;
 }
 
-void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst) {
+void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
+                            std::vector<Replicated>& replicated) {
   auto view = store_.snapshot();
   size_t files = 0, objects = 0;
   bool all = true;
@@ -123,7 +147,10 @@ void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst) {
       if (!exists && !everLost.contains(chain.value)) continue;
       auto fileBytes = record.attributes.sizeBytes;
       auto size = striping::objectSize(layout, object.component, object.stripe, fileBytes);
-      byOst[chain.value].push_back({object, exists, size != 0});
+      if (isReplicated(chain))
+        replicated.push_back({object, chain, size != 0});
+      else
+        byOst[chain.value].push_back({object, exists, size != 0});
       ++objects;
     }
   };
@@ -141,7 +168,7 @@ void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst) {
 
 kj::Promise<void> ObjectCheck::report(ObjectId object, uint32_t ost, const char* state,
                                       Found& found) {
-  if (!belongs(*store_.snapshot(), object, ost)) co_return;  // it was removed meanwhile
+  if (!belongs(*store_.snapshot(), osts_, object, ost)) co_return;  // it was removed meanwhile
   auto path = co_await pathOf_(object.inode);
   found.problems.push_back(
       fmt::format("{} ({}) is {} on {}", describe(object), path, state, ostName(fsname_, ost)));
@@ -167,7 +194,7 @@ kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const std::vector<Ex
         auto id = encodeObjectId(part[i].object);
         list.set(i, kj::arrayPtr(id.data(), id.size()));
       }
-      auto reply = co_await timer_.timeoutAfter(kPatience, request.send());
+      auto reply = co_await timer_.timeoutAfter(kOstCheckTimeout, request.send());
       KJ_REQUIRE(reply.getResults().size() == part.size(),
                  "OST reply has the wrong number of objects");
       seen_ += part.size();
@@ -188,7 +215,7 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
   try {
     auto request = control.listRequest();
     request.setPlace(from);
-    auto list = co_await timer_.timeoutAfter(kPatience, request.send());
+    auto list = co_await timer_.timeoutAfter(kOstCheckTimeout, request.send());
     Objects strays;
     {
       auto view = store_.snapshot();
@@ -197,7 +224,7 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
         auto object = decodeObjectId(id.begin());
         if (object.inode.birthMdt() != mdt_) continue;  // another MDT's check looks at it
         if (task_ == Task::kRemove) ++seen_;
-        if (!belongs(*view, object, ost) && !isToBeDestroyed(*view, object))
+        if (!belongs(*view, osts_, object, ost) && !isToBeDestroyed(*view, object))
           strays.push_back(object);
       }
     }
@@ -210,11 +237,26 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
 
 kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
                                      Found& found) {
-  auto there = co_await timer_.timeoutAfter(kPatience, Glimpse::stat(control, strays));
+  if (!strays.empty() && !osts_.map().chains.empty()) co_await timer_.afterDelay(kChainGrace);
+  auto there = co_await timer_.timeoutAfter(kOstCheckTimeout, Glimpse::stat(control, strays));
   Objects nobodys, unknown;
   for (auto view = store_.snapshot(); auto& one : there) {
     if (!one.exists && one.error == 0) continue;  // destroyed since it was listed
-    (isNobodys(*view, one.object, ost) ? nobodys : unknown).push_back(one.object);
+    const auto chain = chainOfObject(*view, one.object);
+    if (!chain || !isReplicated(*chain)) {
+      (isNobodys(*view, one.object, ost) ? nobodys : unknown).push_back(one.object);
+    } else if (osts_.chain(*chain) == nullptr) {
+      if (task_ == Task::kFind)
+        skipChain(*chain, "this MDT has not received it from MDT0000 yet", found);
+    } else if (task_ == Task::kFind && !belongs(*view, osts_, one.object, ost)) {
+      found.problems.push_back(fmt::format("{} is on {}, which is not a member of its {}",
+                                           describe(one.object), ostName(fsname_, ost),
+                                           describeChain(*chain)));
+    }
+  }
+  if (!nobodys.empty() && isCatchingUp(osts_, ost)) {
+    giveUp(ost, "it is catching up with its chains; check again when they are healthy", found);
+    co_return;
   }
   if (task_ == Task::kRemove) co_await Reaper::destroy(control, timer_, nobodys);
   auto tell = [&](const Objects& objects, const char* why) {

@@ -42,7 +42,14 @@ class ObjectCheck {
     bool exists = false;   // the MDT knows that it was created
     bool inFile = false;   // the file's size reaches into it
   };
-  void nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst);
+  // A replicated object that the MDT knows to exist.
+  struct Replicated {
+    ObjectId object;
+    ChainId chain;
+    bool inFile = false;
+  };
+  void nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
+                 std::vector<Replicated>& replicated);
   kj::Promise<void> requireObjects(uint32_t ost, const std::vector<Expected>& objects,
                                    Found& found);
   kj::Promise<void> report(ObjectId object, uint32_t ost, const char* state, Found& found);
@@ -50,6 +57,19 @@ class ObjectCheck {
   // Those that no file was found to have.
   kj::Promise<void> judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
                           Found& found);
+
+  // In replica_check.cc.
+  struct Flaw {
+    size_t position = 0;  // of the object
+    std::string text;
+    bool ofSize = false;
+  };
+  kj::Promise<void> requireReplicas(std::vector<Replicated> objects, Found& found);
+  kj::Promise<std::vector<Flaw>> compareReplicas(const std::vector<Replicated>& objects,
+                                                 Found& found);
+  kj::Promise<void> confirmFlaws(const std::vector<Replicated>& suspects, Found& found);
+  void skipChain(ChainId chain, const std::string& why, Found& found);
+
   // Nothing: it is away, which is told once.
   kj::Maybe<rpc::OssControl::Client> reach(uint32_t ost, Found& found);
   void giveUp(uint32_t ost, const std::string& why, Found& found);
@@ -64,7 +84,7 @@ class ObjectCheck {
   std::string from_;           // the next file's record; empty: all were looked at
   std::deque<uint32_t> left_;  // OSTs whose objects were not all looked at
   uint32_t place_ = 0;         // in the first of them
-  std::set<uint32_t> givenUp_;
+  std::set<uint32_t> givenUp_;  // OSTs and replicated chains
   uint64_t seen_ = 0;
 };
 

@@ -21,6 +21,7 @@
 #include "mds/ops/op_run.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
+#include "striping/placement.h"
 
 namespace trainfs::mds {
 namespace {
@@ -100,12 +101,15 @@ void leaveLostOsts(Txn& txn, SessionId session, InodeRecord& record) {
   auto lost = [&](uint32_t ost) { return isLost(txn, config, ost); };
   bool affected = false;
   for (auto& component : layout.components) {
+    // A replicated chain replaces its lost members itself.
+    if (std::ranges::any_of(component.chains, isReplicated)) {
+      component.exists.assign(component.chains.size(), false);
+      continue;
+    }
     affected |= std::ranges::any_of(component.chains, lost, &ChainId::value);
     component.chains.clear();
     component.exists.clear();
-    if (std::ranges::any_of(component.ostList, lost)) component.ostList.clear();
-    if (component.stripeOffset != kAnyOst && lost(component.stripeOffset))
-      component.stripeOffset = kAnyOst;
+    striping::dropNamedOsts(component, lost);
   }
   if (!affected) return;
   putGarbage(txn, inode, old);

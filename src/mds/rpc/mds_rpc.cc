@@ -293,6 +293,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   *served_ = true;
   auto& session = *opened.session;
   session.highestLevel = peerLevel;
+  if (request.getNode().size() <= kOstTextBytesMax) session.node = text(request.getNode());
   out.setSession(makeSessionRpc(core, opened.session, opened.attachment));
   out.setId(session.id.value);
   out.setEpoch(session.epoch);

@@ -412,7 +412,15 @@ kj::Promise<void> SessionRpc::runNames(NamesContext context) {
 kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
   Timed timed(core_->statistics, Call::kStatfs);
   requireLive();
-  const Space& osts = core_->osts.totalSpace();
+  // Most bytes of large files are in the last component.
+  const auto layout =
+      inheritedLayout(*core_->store().snapshot(), kRootInode, core_->mdts.rootLayout());
+  const uint32_t copies =
+      layout.components.empty() ? 1 : core_->choices.copiesFor(layout.components.back());
+  Space osts = core_->osts.totalSpace();
+  for (auto field : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes, &Space::files,
+                     &Space::freeFiles})
+    osts.*field /= copies;
   Space space = osts;
   auto mdt = core_->mdts.own().space;
   space.files = mdt.files;

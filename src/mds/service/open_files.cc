@@ -80,15 +80,15 @@ kj::Promise<Result<Node>> Operations::instantiate(std::shared_ptr<Session> sessi
       co_return Errno(EINVAL);
     auto& wanted = layout.components[component];
     if (wanted.instantiated()) break;
-    // A pause for the writer instead of an error or a lopsided file.
-    if (parts_.choices.mustWait(wanted)) {
+    auto chains = parts_.choices.chains(wanted, session->node);
+    // A pause for the writer instead of an error, a lopsided file or fewer copies.
+    if (!chains && chains.error() == Errno(EAGAIN)) {
       co_await parts_.osts.placementChanged().exclusiveJoin(
           parts_.mdts.pause(kPlacementWait).then([]() -> kj::Promise<void> {
             return KJ_EXCEPTION(OVERLOADED, "waiting for an OST to place the file on");
           }));
       continue;
     }
-    auto chains = parts_.choices.chains(wanted);
     if (!chains) co_return chains.error();
     InstantiateOp op{.inode = inode, .component = component, .chains = *std::move(chains)};
     auto outcome = co_await parts_.commands.run(std::move(op), session->id);

@@ -356,7 +356,7 @@ kj::Promise<Status> Operations::created(std::shared_ptr<Session> session, Outcom
 Status Operations::prepare(ChangeRequest& request, const Session& session,
                            NamesInFlight::Hold& hold) {
   if (auto* create = std::get_if<CreateOp>(&request.op))
-    return prepareCreate(*create, request.layoutText);
+    return prepareCreate(*create, request.layoutText, session);
   if (auto* rmdir = std::get_if<RmdirOp>(&request.op)) {
     prepareRemoval(rmdir->parent, rmdir->name, request, session, hold, rmdir->holders);
   } else if (auto* unlink = std::get_if<UnlinkOp>(&request.op)) {
@@ -365,30 +365,32 @@ Status Operations::prepare(ChangeRequest& request, const Session& session,
     if (rename->whiteout) rename->newInode = parts_.choices.newInode();
     prepareRemoval(rename->newParent, rename->newName, request, session, hold, rename->holders);
   } else {
-    return prepareLayout(request);
+    return prepareLayout(request, session);
   }
   return Done{};
 }
 
-Status Operations::prepareCreate(CreateOp& op, const std::string& layoutText) {
+Status Operations::prepareCreate(CreateOp& op, const std::string& layoutText,
+                                 const Session& session) {
   op.newInode = parts_.choices.newInode();
   bool regular = S_ISREG(op.mode);
   if (!layoutText.empty()) {
     auto parsed = striping::parseLayout(layoutText);
     if (!parsed.error.empty()) return Errno(EINVAL);
+    if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good;
     op.layout = std::move(parsed.layout);
   } else if (regular) {
     op.layout = inheritedLayout(*parts_.store.snapshot(), op.parent, parts_.mdts.rootLayout());
   }
   if (!regular) return Done{};
-  auto placed = parts_.choices.place(op.layout);
+  auto placed = parts_.choices.place(op.layout, session.node);
   if (!placed) return placed.error();
   op.layout = *std::move(placed);
   return Done{};
 }
 
 // The attribute trainfs.layout is not stored as one.
-Status Operations::prepareLayout(ChangeRequest& request) {
+Status Operations::prepareLayout(ChangeRequest& request, const Session& session) {
   auto* set = std::get_if<SetXattrOp>(&request.op);
   auto* remove = std::get_if<RemoveXattrOp>(&request.op);
   if (remove != nullptr && remove->name == kLayoutXattr) {
@@ -396,7 +398,7 @@ Status Operations::prepareLayout(ChangeRequest& request) {
   } else if (set != nullptr && set->name == kLayoutXattr) {
     auto node = loadNode(*parts_.store.snapshot(), set->inode);
     if (!node) return node.error();
-    auto layout = newLayout(*node, set->value);
+    auto layout = newLayout(*node, set->value, session);
     if (!layout) return layout.error();
     request.op = SetLayoutOp{.inode = set->inode,
                              .layout = *std::move(layout),
@@ -418,14 +420,16 @@ void Operations::cutWhatOthersWrote(const Session& session, Operation& op) {
   set->keepBytes = set->sizeBytes;
 }
 
-Result<Layout> Operations::newLayout(const Node& node, std::string_view text) {
+Result<Layout> Operations::newLayout(const Node& node, std::string_view text,
+                                     const Session& session) {
   auto parsed = striping::parseLayout(text);
   if (!parsed.error.empty() || parsed.layout.components.empty()) return Errno(EINVAL);
   if (!namesKnownOsts(parsed.layout)) return Errno(EINVAL);
   if (!striping::checkPools(parsed.layout, parts_.osts.config().pools).empty())
     return Errno(EINVAL);
+  if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good.error();
   if (!S_ISREG(node.attributes.mode)) return parsed.layout;
-  return parts_.choices.place(parsed.layout);
+  return parts_.choices.place(parsed.layout, session.node);
 }
 
 // A directory's default is not placed, and would make every create in it fail.

@@ -142,10 +142,10 @@ class Operations {
   // Fills in what the leader chooses, and enters the inode that it removes in `hold`.
   Status prepare(ChangeRequest& request, const Session& session, NamesInFlight::Hold& hold);
   bool isRepeated(const ChangeRequest& request, const Session& session);
-  Status prepareCreate(CreateOp& op, const std::string& layoutText);
-  Status prepareLayout(ChangeRequest& request);
+  Status prepareCreate(CreateOp& op, const std::string& layoutText, const Session& session);
+  Status prepareLayout(ChangeRequest& request, const Session& session);
   void cutWhatOthersWrote(const Session& session, Operation& op);
-  Result<Layout> newLayout(const Node& node, std::string_view text);
+  Result<Layout> newLayout(const Node& node, std::string_view text, const Session& session);
   bool namesKnownOsts(const Layout& layout) const;
   void tellRoom(Node& node);  // for writers
   // What has become of names, and of the directories that they are in.

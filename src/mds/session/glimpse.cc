@@ -28,12 +28,13 @@ void mergeTruth(Node& node, const FileTruth& truth) {
 }
 
 kj::Promise<FileTruth> Glimpse::ask(InodeId inode, Layout layout, kj::TimePoint deadline) {
-  std::map<uint32_t, std::vector<ObjectId>> byOst;
+  std::map<uint32_t, std::vector<ObjectId>> byChain;
   for (auto& placed : striping::objectsOf(inode, layout, false))
-    byOst[placed.chain.value].push_back(placed.object);
+    byChain[placed.chain.value].push_back(placed.object);
 
-  auto answers = kj::heapArrayBuilder<kj::Promise<std::vector<Found>>>(byOst.size());
-  for (auto& [index, objects] : byOst) answers.add(askOst(index, std::move(objects), deadline));
+  auto answers = kj::heapArrayBuilder<kj::Promise<std::vector<Found>>>(byChain.size());
+  for (auto& [chain, objects] : byChain)
+    answers.add(askChain({chain}, std::move(objects), deadline));
 
   FileTruth truth;
   std::vector<striping::ObjectSize> sizes;
@@ -88,57 +89,57 @@ kj::Promise<std::optional<FileTruth>> Glimpse::askWriters(
   co_return truth;
 }
 
-kj::Promise<std::vector<Glimpse::Found>> Glimpse::askOst(uint32_t index,
-                                                         std::vector<ObjectId> objects,
-                                                         kj::TimePoint deadline) {
+kj::Promise<std::vector<Glimpse::Found>> Glimpse::askChain(ChainId chain,
+                                                           std::vector<ObjectId> objects,
+                                                           kj::TimePoint deadline) {
   for (;;) {
     // Any of them may have had data, so reading them must fail instead of returning zeros.
-    if (osts_.isLost(index)) {
+    if (isChainLost(osts_, chain)) {
       std::vector<Found> lost;
       for (auto& object : objects) lost.push_back({.object = object, .exists = true});
       co_return lost;
     }
-    requireUp(index);
-    KJ_IF_MAYBE (control, osts_.control(index)) {
-      auto changed = osts_.changed(index).then([]() -> kj::Promise<std::vector<Found>> {
-        return KJ_EXCEPTION(DISCONNECTED, "the OST's registration has changed");
-      });
+    requireUp(chain);
+    if (const auto head = headOf(osts_, chain)) {
       try {
-        co_return co_await timer_.timeoutAfter(
-            options_.ostTerm, stat(*control, objects).exclusiveJoin(kj::mv(changed)));
+        auto call = whileHead(osts_, *head, stat(controlOf(osts_, *head), objects, *head));
+        co_return co_await timer_.timeoutAfter(options_.ostTerm, kj::mv(call));
       } catch (const kj::Exception&) {
-        requireUp(index);
+        requireUp(chain);
       }
     }
-    if (timer_.now() >= deadline)
-      kj::throwFatalException(
-          KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file does not respond", index));
-    co_await osts_.changed(index).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
+    if (timer_.now() >= deadline) {
+      const auto where = describeChain(chain);
+      kj::throwFatalException(KJ_EXCEPTION(
+          OVERLOADED, "an OST that holds part of the file does not respond", where));
+    }
+    co_await headChanged(osts_, chain).exclusiveJoin(timer_.afterDelay(options_.retryDelay));
   }
 }
 
-// After a failover, an OST that has yet to find the new leader is not down.
-void Glimpse::requireUp(uint32_t index) const {
-  const auto* ost = osts_.find(index);
-  if (ost != nullptr && !ost->active && !ost->awaited && !osts_.isLost(index))
-    kj::throwFatalException(
-        KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file is down", index));
+void Glimpse::requireUp(ChainId chain) const {
+  if (!isChainDown(osts_, chain)) return;
+  const auto where = describeChain(chain);
+  kj::throwFatalException(
+      KJ_EXCEPTION(OVERLOADED, "an OST that holds part of the file is down", where));
 }
 
 kj::Promise<void> Glimpse::failWhenDown(Layout layout) {
   for (;;) {
     for (auto& component : layout.components)
-      for (auto chain : component.chains) requireUp(chain.value);
+      for (auto chain : component.chains) requireUp(chain);
     co_await timer_.afterDelay(options_.retryDelay);
   }
 }
 
 kj::Promise<std::vector<Glimpse::Found>> Glimpse::stat(rpc::OssControl::Client control,
-                                                       const std::vector<ObjectId>& objects) {
+                                                       const std::vector<ObjectId>& objects,
+                                                       ChainHead head) {
   std::vector<Found> found;
   for (size_t begin = 0; begin < objects.size(); begin += kStatObjectsMax) {
     size_t count = std::min(kStatObjectsMax, objects.size() - begin);
     auto request = control.statRequest();
+    head.address(request);
     auto list = request.initObjects(count);
     for (size_t i = 0; i < count; ++i) {
       auto id = encodeObjectId(objects[begin + i]);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <vector>
 
+#include "mds/cluster/chain_heads.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/namespace/namespace.h"
 #include "mds/session/session_table.h"
@@ -37,7 +38,7 @@ class Glimpse {
   Glimpse(OstTable& osts, kj::Timer& timer, const ServerOptions& options)
       : osts_(osts), timer_(timer), options_(options) {}
 
-  // Throws OVERLOADED if an OST is down, or does not reply by the deadline. The caller may retry.
+  // Throws OVERLOADED if a chain is down, or does not reply by the deadline. The caller may retry.
   kj::Promise<FileTruth> ask(InodeId inode, Layout layout, kj::TimePoint deadline);
   // The same of the clients that write it, who know it best and answer from memory. Nothing: not
   // all of them do. What the record says is to be read after that: it has what they do not mention.
@@ -45,7 +46,7 @@ class Glimpse {
                                                    std::vector<std::shared_ptr<Session>> writers);
   kj::TimePoint patience() const { return timer_.now() + options_.patience; }
 
-  // Throws OVERLOADED as soon as an OST of the layout is down, and never resolves.
+  // Throws OVERLOADED as soon as a chain of the layout is down, and never resolves.
   kj::Promise<void> failWhenDown(Layout layout);
 
   struct Found {
@@ -55,14 +56,15 @@ class Glimpse {
     uint64_t sizeBytes = 0, usedBytes = 0;
     Time mtime;
   };
-  // Of one OST's objects, in the same order.
+  // Of one OST's objects, in the same order. Without `head`: its own replicas.
   static kj::Promise<std::vector<Found>> stat(rpc::OssControl::Client control,
-                                              const std::vector<ObjectId>& objects);
+                                              const std::vector<ObjectId>& objects,
+                                              ChainHead head = {});
 
  private:
-  void requireUp(uint32_t index) const;
-  kj::Promise<std::vector<Found>> askOst(uint32_t index, std::vector<ObjectId> objects,
-                                         kj::TimePoint deadline);
+  void requireUp(ChainId chain) const;
+  kj::Promise<std::vector<Found>> askChain(ChainId chain, std::vector<ObjectId> objects,
+                                           kj::TimePoint deadline);
 
   OstTable& osts_;
   kj::Timer& timer_;

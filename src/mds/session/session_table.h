@@ -31,6 +31,7 @@ struct Session {
   SessionId id;
   uint32_t epoch = 0;
   std::string clientName;
+  std::string node;         // where the client runs; empty until it opens or resumes
   bool writesBack = false;  // see SessionRecord
   std::optional<FeatureLevel> highestLevel;  // of its client; unknown until it opens or resumes
 

@@ -63,7 +63,16 @@ kj::Promise<void> FakeCallback::mapChanged(MapChangedContext context) {
   return kj::READY_NOW;
 }
 
+template <typename Params>
+static void noteChain(FakeOst::Notes& notes, Params params) {
+  notes.chain = params.getChain();
+  notes.epoch = params.getEpoch();
+  if (notes.chain != 0 && notes.refusesChains)
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the chain is peering"));
+}
+
 kj::Promise<void> FakeOst::destroy(DestroyContext context) {
+  noteChain(*notes_, context.getParams());
   for (auto object : context.getParams().getObjects()) {
     notes_->destroyed.push_back(hexOf(object));
     notes_->objects.erase(hexOf(object));
@@ -73,6 +82,7 @@ kj::Promise<void> FakeOst::destroy(DestroyContext context) {
 
 kj::Promise<void> FakeOst::stat(StatContext context) {
   ++notes_->stats;
+  noteChain(*notes_, context.getParams());
   auto objects = context.getParams().getObjects();
   auto results = context.getResults().initResults(objects.size());
   for (uint32_t i = 0; i < objects.size(); ++i) {
@@ -110,6 +120,7 @@ kj::Promise<void> FakeOst::fence(FenceContext context) {
 
 kj::Promise<void> FakeOst::truncate(TruncateContext context) {
   ++notes_->truncations;
+  noteChain(*notes_, context.getParams());
   if (!notes_->cuts) {
     auto held = kj::newPromiseAndFulfiller<void>();
     notes_->held.push_back(kj::mv(held.fulfiller));

@@ -55,6 +55,8 @@ class FakeOst final : public rpc::OssControl::Server {
     bool answersFences = true;                // false: hold them back
     bool answersStats = true;                 // false: hold them back
     bool cuts = true;                         // false: hold what is to be cut back
+    uint32_t chain = 0, epoch = 0;            // of the last destroy, stat or truncate
+    bool refusesChains = false;               // true: calls with a chain throw
     std::vector<kj::Own<kj::PromiseFulfiller<void>>> held;
     void release() {
       for (auto& call : held) call->fulfill();

@@ -1,0 +1,202 @@
+// Files on replicated chains. The tests give the MDS its rows directly, without MDT0's supervisor.
+#include <catch2/catch_test_macros.hpp>
+#include <deque>
+
+#include "fixture.h"
+#include "mds/service/core.h"
+#include "trainfs/protocol/changes.h"
+
+using namespace trainfs;
+using namespace trainfs::mds;
+using namespace trainfs::mds::test;
+
+namespace {
+
+constexpr ChainId kFirstChain = replicatedChain(3, 900);
+constexpr ChainId kSecondChain = replicatedChain(3, 901);
+
+struct ThreeCopies {
+  explicit ThreeCopies(uint32_t count = 4) : client(fixture, "a") {
+    for (uint32_t i = 0; i < count; ++i) REQUIRE(osts.emplace_back(fixture, i).registerOst() == 0);
+    table().setConfig(
+        {.version = 1, .pools = {}, .parameters = {{"copies", 3}, {"copies-share-nodes", 1}}});
+    client.open();
+  }
+  OstTable& table() { return fixture.server->core().osts; }
+  // The members from `serving` on are offline.
+  void setChain(ChainId id, uint32_t epoch, const std::vector<uint32_t>& members,
+                size_t serving = 3) {
+    ChainRow row{.id = id, .epoch = epoch, .pool = {}, .members = {}, .former = {}};
+    for (uint32_t ost : members)
+      row.members.push_back(
+          {ost, row.members.size() < serving ? MemberState::kServing : MemberState::kOffline});
+    table().setChains({row});
+    fixture.settle();
+  }
+  Component firstComponent(InodeId file) {
+    return loadNode(*fixture.store.snapshot(), file)->layout().components[0];
+  }
+  // A file of 1,000 bytes on OSTs 0 to 2, still open for writing.
+  std::pair<InodeId, std::string> write(const char* name) {
+    const InodeId file = client.create(name, true);
+    const auto object = objectsOf(fixture, file).front();
+    for (uint32_t i = 0; i < 3; ++i) osts[i].notes->objects[object] = 1000;
+    client.execute([&](rpc::Operation::Builder op) {
+      auto report = op.initReport();
+      report.setInode(file.value);
+      report.setSizeBytes(1000);
+      report.setStillWriting(true);
+      report.initExists(1);
+    });
+    return {file, object};
+  }
+  int setRootLayout(const std::string& text) {
+    const auto reply = client.execute([&](rpc::Operation::Builder op) {
+      auto set = op.initSetxattr();
+      set.setInode(kRootInode.value);
+      set.setName("trainfs.layout");
+      set.setValue(kj::StringPtr(text.c_str()).asBytes());
+    });
+    return reply.getReply().getError();
+  }
+  uint64_t totalBytes() {
+    auto request = KJ_ASSERT_NONNULL(client.session).statfsRequest();
+    return request.send().wait(fixture.io.waitScope).getStats().getTotalBytes();
+  }
+  // One line per problem.
+  std::string fsck(bool repair = false) {
+    Connection tool(fixture, true);
+    auto& scope = fixture.io.waitScope;
+    auto check = repair ? tool.mds.mendObjectsRequest().send().wait(scope).getCheck()
+                        : tool.mds.checkObjectsRequest().send().wait(scope).getCheck();
+    for (std::string problems;;) {
+      auto next = check.nextRequest().send();
+      for (fixture.settle(); !next.poll(scope);) fixture.advance(250 * kj::MILLISECONDS);
+      auto found = next.wait(scope);
+      for (auto problem : found.getProblems()) problems += std::string(problem.cStr()) + "\n";
+      if (found.getEnd()) return problems;
+    }
+  }
+
+  Fixture fixture;
+  std::deque<OstClient> osts;
+  Client client;
+};
+
+bool mentions(const std::string& text, const char* part) {
+  return text.find(part) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_CASE("a file waits for its chains instead of getting fewer copies") {
+  ThreeCopies t;
+  const InodeId file = t.client.create("f", true);
+  CHECK(!t.firstComponent(file).instantiated());
+  CHECK(t.table().wantedChains().contains({"", 3}));
+  auto request = KJ_ASSERT_NONNULL(t.client.session).instantiateRequest();
+  request.setInode(file.value);
+  auto reply = request.send();
+  t.fixture.settle();
+  CHECK(!reply.poll(t.fixture.io.waitScope));
+  t.setChain(kFirstChain, 1, {0, 1, 2});
+  CHECK(reply.wait(t.fixture.io.waitScope).getError() == 0);
+  CHECK(t.firstComponent(file).chains == std::vector{kFirstChain});
+}
+
+TEST_CASE("the default is limited by the nodes, and explicit copies are checked") {
+  ThreeCopies t(2);
+  const uint64_t raw = t.table().totalSpace().totalBytes;
+  CHECK(t.totalBytes() == raw / 2);
+  CHECK(t.setRootLayout("copies=2") == EOPNOTSUPP);
+  CHECK(t.setRootLayout("copies=1") == 0);
+  CHECK(loadNode(*t.fixture.store.snapshot(), kRootInode)->layoutRecord[0] == 1);
+
+  t.table().setFeatureLevel(kLevelReplication);
+  CHECK(t.setRootLayout("copies=3") == ERANGE);
+  CHECK(t.setRootLayout("copies=1") == 0);
+  CHECK(t.totalBytes() == raw);
+  CHECK(!isReplicated(t.firstComponent(t.client.create("f")).chains.at(0)));
+
+  CHECK(t.setRootLayout("copies=2") == 0);
+  t.table().setConfig({.version = 2, .pools = {}, .parameters = {}});  // one node from now on
+  auto request = KJ_ASSERT_NONNULL(t.client.session).instantiateRequest();
+  request.setInode(t.client.create("g", true).value);
+  CHECK(request.send().wait(t.fixture.io.waitScope).getError() == ENOSPC);
+}
+
+TEST_CASE("a truncation goes to the head, and to the next head only in a new epoch") {
+  ThreeCopies t;
+  t.setChain(kFirstChain, 1, {0, 1, 2});
+  const auto [file, object] = t.write("f");
+  t.osts[0].notes->cuts = false;
+  auto request = KJ_ASSERT_NONNULL(t.client.session).executeRequest();
+  request.setSlot(100);
+  request.setSequence(1);
+  auto set = request.initOp().initSetattr();
+  set.setInode(file.value);
+  set.setMask(kSetSize | kCutObjects);
+  auto reply = request.send();
+  t.fixture.settle();
+  t.fixture.advance(750 * kj::MILLISECONDS);
+  CHECK(t.osts[0].notes->truncations == 1);
+  CHECK(t.osts[0].notes->chain == kFirstChain.value);
+  CHECK(t.osts[1].notes->truncations == 0);
+
+  const InodeId inode = file;
+  t.setChain(kFirstChain, 2, {1, 2, 0}, 2);
+  t.fixture.advance(500 * kj::MILLISECONDS);
+  t.fixture.until([&] { return !truncating(*t.fixture.store.snapshot(), inode); });
+  CHECK(t.osts[1].notes->epoch == 2);
+  CHECK(t.osts[1].notes->objects[object] == 0);
+}
+
+TEST_CASE("a glimpse asks the head") {
+  ThreeCopies t;
+  t.setChain(kFirstChain, 5, {2, 1, 0});
+  const auto [file, object] = t.write("f");
+  t.osts[2].notes->objects[object] = 3000;
+  Client other(t.fixture, "b");
+  other.open();
+  CHECK(other.getattr(file).getNode().getAttributes().getSizeBytes() == 3000);
+  CHECK(t.osts[2].notes->epoch == 5);
+}
+
+TEST_CASE("a chain that refuses to destroy does not delay the garbage of other chains") {
+  ThreeCopies t;
+  t.setChain(kFirstChain, 1, {0, 1, 2});
+  t.setChain(kSecondChain, 1, {1, 2, 0});
+  t.osts[0].notes->refusesChains = true;
+  for (const char* name : {"f", "g"}) {
+    t.client.release(t.write(name).first);
+    REQUIRE(t.client.unlink(name) == 0);
+  }
+  const auto left = [&] { return garbage(*t.fixture.store.snapshot(), 10, nullptr).size(); };
+  t.fixture.advance(kj::SECONDS);
+  CHECK(left() == 1);
+  CHECK(t.osts[1].notes->chain == kSecondChain.value);
+  t.setChain(kFirstChain, 2, {2, 1, 0}, 2);
+  t.fixture.until([&] { return left() == 0; });
+  CHECK(t.osts[2].notes->destroyed.size() == 1);
+}
+
+TEST_CASE("fsck compares the replicas of a file and never destroys one") {
+  ThreeCopies t;
+  t.setChain(kFirstChain, 1, {0, 1, 2});
+  const auto [file, object] = t.write("f");
+  t.osts[1].notes->objects[object] = 2000;
+  CHECK(t.fsck().empty());  // it is being written
+  t.client.release(file);
+  t.fixture.advance(500 * kj::MILLISECONDS);
+  CHECK(mentions(t.fsck(), "1000 bytes on trainfs-OST0000 but 2000 on trainfs-OST0001"));
+
+  t.osts[1].notes->objects.clear();
+  CHECK(mentions(t.fsck(), "(/f) is missing on trainfs-OST0001 (chain 3-900)"));
+  t.setChain(kFirstChain, 2, {0, 2, 1}, 2);
+  CHECK(t.fsck().empty());
+
+  t.osts[3].notes->objects[object] = 1000;
+  CHECK(mentions(t.fsck(), "on trainfs-OST0003, which is not a member of its chain 3-900"));
+  CHECK(t.fsck(true).empty());
+  for (auto& ost : t.osts) CHECK(ost.notes->destroyed.empty());
+}
