@@ -134,12 +134,12 @@ TEST_CASE("emptier chains get more files") {
 }
 
 TEST_CASE("chains with a member that is down, full or outside the pool are avoided") {
-  ChainCluster cluster(12);
+  ChainCluster cluster(24);
   cluster.stop(0);
   cluster.osts[3].space.active = false;  // its rows do not show it yet
   cluster.osts[6].space.availableBytes = replicaReserveBytes(1000 * kGiB) + kMiB;
   cluster.osts[9].space.eligible = false;
-  for (auto [ost, count] : cluster.replicas(50, {}, "node0")) CHECK(ost % 3 != 0);
+  for (auto [ost, count] : cluster.replicas(50, {}, "node0")) CHECK((ost > 9 || ost % 3 != 0));
 }
 
 TEST_CASE("degraded chains come last, and unwritable ones are waited for") {
