@@ -28,6 +28,7 @@ class Lease {
   bool holds() const { return std::chrono::steady_clock::now().time_since_epoch().count() < end_; }
   // In this order: it must not be the next registration's lease that holds.
   bool holdsIn(uint32_t registration) const { return holds() && registration_ == registration; }
+  Instant end() const { return Instant(Instant::duration(end_)); }
   class Admission admission() const;
 
  private:
@@ -41,11 +42,17 @@ class Admission {
   Admission() = default;
   Admission(const Lease& lease, uint32_t registration)
       : lease_(&lease), registration_(registration) {}
-  bool holds() const { return lease_ != nullptr && lease_->holdsIn(registration_); }
+  // Of a replicated change, which counts until its chain's epoch has ended.
+  explicit Admission(const std::atomic<bool>& ended) : ended_(&ended) {}
+  bool holds() const {
+    if (ended_ != nullptr) return !*ended_;
+    return lease_ != nullptr && lease_->holdsIn(registration_);
+  }
 
  private:
   const Lease* lease_ = nullptr;
   uint32_t registration_ = 0;
+  const std::atomic<bool>* ended_ = nullptr;
 };
 
 inline Admission Lease::admission() const {

@@ -374,7 +374,22 @@ int ObjectIndex::applyRun(MDB_txn* transaction, const IndexChange& change) {
   return storeRun(transaction, run);
 }
 
+int ObjectIndex::applyKeys(MDB_txn* transaction, const IndexChange& change) {
+  for (auto& added : change.addKeys) {
+    MDB_val key = valueOf(added), value{0, key.mv_data};
+    int code = mdb_put(transaction, table_, &key, &value, MDB_NOOVERWRITE);
+    if (code != MDB_SUCCESS && code != MDB_KEYEXIST) return code;
+  }
+  for (auto& erased : change.eraseKeys) {
+    MDB_val key = valueOf(erased);
+    int code = mdb_del(transaction, table_, &key, nullptr);
+    if (code != MDB_SUCCESS && code != MDB_NOTFOUND) return code;
+  }
+  return MDB_SUCCESS;
+}
+
 int ObjectIndex::apply(MDB_txn* transaction, const IndexChange& change) {
+  if (change.kind == IndexChange::Kind::kKeys) return applyKeys(transaction, change);
   if (change.kind == IndexChange::Kind::kStart)
     return storeStart(transaction, change.mdt, change.start);
   if (isOfNoObject(change)) return applyRun(transaction, change);
@@ -447,6 +462,37 @@ Result<std::string> ObjectIndex::Reader::get(const std::string& key) {
   if (code == MDB_NOTFOUND) return Errno(ENOENT);
   if (code != MDB_SUCCESS) return Errno(index_.errnoOf(code, "read"));
   return bytes;
+}
+
+Result<std::vector<std::string>> ObjectIndex::Reader::keys(const std::string& prefix,
+                                                           const std::string& from, size_t most) {
+  if (int code = mdb_txn_renew(transaction_); code != MDB_SUCCESS)
+    return Errno(index_.errnoOf(code, "renew"));
+  std::vector<std::string> found;
+  MDB_cursor* cursor = nullptr;
+  int code = mdb_cursor_open(transaction_, index_.table_, &cursor);
+  if (code == MDB_SUCCESS) {
+    MDB_val key = valueOf(from), value;
+    code = mdb_cursor_get(cursor, &key, &value, from.empty() ? MDB_FIRST : MDB_SET_RANGE);
+    while (code == MDB_SUCCESS && found.size() < most && bytesOf(key).starts_with(prefix)) {
+      found.emplace_back(bytesOf(key));
+      code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
+    }
+    mdb_cursor_close(cursor);
+  }
+  mdb_txn_reset(transaction_);
+  if (code != MDB_SUCCESS && code != MDB_NOTFOUND) return Errno(index_.errnoOf(code, "list"));
+  return found;
+}
+
+Result<uint64_t> ObjectIndex::Reader::nextChunk(const ObjectId& object, uint64_t chunk) {
+  auto found = keys(keyOf(object), keyOf(object, chunk), 1);
+  if (!found) return found.error();
+  if (found->empty()) return ~uint64_t{0};
+  uint64_t next = 0;
+  for (char byte : found->front().substr(kObjectIdBytes))
+    next = next << 8 | static_cast<uint8_t>(byte);
+  return next;
 }
 
 Result<ObjectIndex::Found> ObjectIndex::Reader::find(const ObjectId& object) {

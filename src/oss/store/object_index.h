@@ -35,6 +35,7 @@ struct IndexChange {
     kMarkDirty,  // the record, if there is one, says that the sums of `record.changed` are in doubt
     kClean,      // `record` replaces the old one
     kRemove,     // nothing is left
+    kKeys,       // only `addKeys` and `eraseKeys`, which are marks of chains (oss/chain/marks.h)
     // Of no object:
     kDisown,       // the next server takes another verifier
     kOrderlyStop,  // nothing is dirty
@@ -49,6 +50,7 @@ struct IndexChange {
   // apply.
   uint64_t dropFirst = 0, dropEnd = 0;
   std::map<uint64_t, std::vector<uint64_t>> chunks;
+  std::vector<std::string> addKeys, eraseKeys;
 };
 
 // Names this run of the machine; another after each start of it.
@@ -105,9 +107,15 @@ class ObjectIndex {
     Result<Found> find(const ObjectId& object);
     // Sums of a chunk other than the first; none: zero blocks.
     Result<std::vector<uint64_t>> sums(const ObjectId& object, uint64_t chunk);
+    // The first chunk from `chunk` (not 0) on that has sums; ~0: none.
+    Result<uint64_t> nextChunk(const ObjectId& object, uint64_t chunk);
+    // ENOENT: no such key.
+    Result<std::string> get(const std::string& key);
+    // Up to `most` keys that start with `prefix`, ascending from `from`.
+    Result<std::vector<std::string>> keys(const std::string& prefix, const std::string& from,
+                                          size_t most);
 
    private:
-    Result<std::string> get(const std::string& key);
     ObjectIndex& index_;
     MDB_txn* transaction_ = nullptr;
   };
@@ -137,6 +145,7 @@ class ObjectIndex {
   // `culprit`: the one that could not be applied, if it was that.
   int commit(std::vector<Waiting>& batch, std::vector<Waiting>::iterator& culprit);
   int apply(MDB_txn* transaction, const IndexChange& change);
+  int applyKeys(MDB_txn* transaction, const IndexChange& change);
   int drop(MDB_txn* transaction, const IndexChange& change);
   int errnoOf(int code, const char* what) const;
 

@@ -100,6 +100,29 @@ class ObjectStore {
   // Turns a lost object into an empty one, durably. Other objects stay as they are.
   Task<Status> resetLost(ObjectId id);
 
+  // Durably no longer than that. A missing object stays missing.
+  Task<Status> cut(ObjectId id, uint64_t sizeBytes, Admission admission);
+
+  // ---- for replicas ----
+
+  static constexpr uint64_t kNoBlock = ~uint64_t{0};
+  struct Checksums {
+    bool exists = false, lost = false;
+    uint64_t sizeBytes = 0;
+    std::vector<uint64_t> sums;     // of the blocks asked for, as far as the object has them
+    uint64_t nextBlock = kNoBlock;  // the blocks between those and this one are zeros
+  };
+  // What the blocks should hold; it reads only those without a checksum. EIO also if the disk has
+  // lost writes of the object.
+  Task<Result<Checksums>> checksums(ObjectId id, BlockRange blocks);
+  // EIO if a change of this range would fail because it keeps part of a corrupt block.
+  Task<Status> checkEdges(ObjectId id, FileRange range);
+  // Makes the object if need be.
+  Task<Status> resize(ObjectId id, uint64_t sizeBytes, Admission admission);
+  Task<Status> setMtime(ObjectId id, Time mtime);
+  // Durably rewrites a corrupt block. False: `data` does not match the block's checksum.
+  Task<Result<bool>> restoreBlock(ObjectId id, uint64_t block, std::span<const std::byte> data);
+
   // Cleans what an earlier server left dirty, unless it is known here and so the business of
   // tick().
   Task<Status> cleanLeftover(ObjectId id);
@@ -239,6 +262,9 @@ class ObjectStore {
   // -- object_store_lost.cc: objects of a former disk --
   bool isLost(const Object& object);
   Task<Status> createEmptyFile(ObjectId id);
+
+  // -- object_store_replica.cc --
+  uint64_t nextUsedBlock(const Object& object, uint64_t block);
 
   // -- object_store_sums.cc: sums made from files, and checked with them --
   Status findDoubtful(Object& object);

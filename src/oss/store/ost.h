@@ -8,6 +8,7 @@
 #include <string>
 
 #include "oss/store/affiliation.h"
+#include "oss/store/chain_board.h"
 #include "oss/store/lease.h"
 #include "oss/store/object_index.h"
 #include "trainfs/process/mgs_nodes.h"
@@ -26,6 +27,7 @@ struct Ost {
   // Written by the control thread.
   std::atomic<uint32_t> chainVersion{0};
   std::array<Lease, kMdtsMax> leases;  // by the index of the MDT
+  ChainBoard chains;
 
   // Some object may be dirty that no worker's cleaner knows of, or can make clean.
   std::atomic<bool> unclean{false};

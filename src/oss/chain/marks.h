@@ -1,0 +1,60 @@
+// What an OST's index records about its replicas: three sets of objects for each chain
+// (docs/formats/ost.md). Belongs to one data worker.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "oss/loop/reactor.h"
+#include "oss/store/object_index.h"
+#include "trainfs/result.h"
+#include "trainfs/types.h"
+
+namespace trainfs::oss {
+
+enum class Mark : uint8_t {
+  kObject = 'b',  // it belongs to the chain
+  kOpen = 'o',    // its replicas may differ
+  kOwed = 'w',    // an absent member may lack its last change, or its removal
+};
+
+// One of several data workers. A list for it has only the objects that it owns.
+struct WorkerShare {
+  uint32_t number = 0, count = 1;
+};
+
+class ChainMarks {
+ public:
+  static constexpr size_t kPageKeys = 1000;
+
+  ChainMarks(Reactor& reactor, ObjectIndex& index)
+      : reactor_(reactor), index_(index), reader_(index) {}
+
+  Result<bool> has(Mark mark, ChainId chain, const ObjectId& object);
+
+  struct Page {
+    std::vector<ObjectId> objects;  // ascending
+    std::optional<ObjectId> last;   // the page covers everything up to here; none: to the end
+  };
+  // Looks at up to kPageKeys marks after `after`. ObjectId{} is before all objects.
+  Result<Page> list(Mark mark, ChainId chain, const ObjectId& after, WorkerShare share = {});
+
+  // All three are durable when they return.
+  Task<Status> open(ChainId chain, ObjectId object);
+  Task<Status> settle(ChainId chain, ObjectId object, bool exists, bool owed);
+  Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
+
+  // The chains with marks of any kind.
+  static Result<std::vector<ChainId>> chains(ObjectIndex::Reader& reader);
+
+ private:
+  Task<Status> commit(IndexChange change);
+
+  Reactor& reactor_;
+  ObjectIndex& index_;
+  ObjectIndex::Reader reader_;
+};
+
+}  // namespace trainfs::oss

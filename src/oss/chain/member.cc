@@ -1,0 +1,392 @@
+#include "oss/chain/member.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+constexpr uint32_t kSettlingMax = 64, kResyncingMax = 16, kCopyBuffersMax = 8;
+// A peer that refuses connections for this long is reported.
+constexpr std::chrono::seconds kUnreachableAfter{3};
+// So is one that keeps answering EAGAIN, which a hung disk causes.
+constexpr std::chrono::seconds kRefusingAfter{120};
+constexpr std::chrono::milliseconds kRoomMaxAge{50};
+// What a request without data counts for the rebuild rate.
+constexpr uint64_t kResyncRequestBytes = 4 * kKiB;
+
+template <typename T>
+Status statusOf(const Result<T>& result) {
+  return result ? Status(Done{}) : Status(result.error());
+}
+
+uint8_t presenceFlags(bool exists, bool lost = false) {
+  return (exists ? kPeerExists : 0) | (lost ? kPeerLost : 0);
+}
+
+}  // namespace
+
+void appendObjectWords(std::vector<uint64_t>& words, const ObjectId& object) {
+  words.resize(words.size() + 2);
+  std::memcpy(&words[words.size() - 2], encodeObjectId(object).data(), kObjectIdBytes);
+}
+
+ObjectId objectOfWords(const uint64_t* words) {
+  std::array<uint8_t, kObjectIdBytes> id{};
+  std::memcpy(id.data(), words, id.size());
+  return decodeObjectId(id.data());
+}
+
+Task<> sleepFor(Reactor& reactor, std::chrono::microseconds time) {
+  __kernel_timespec length{.tv_sec = time.count() / 1'000'000,
+                           .tv_nsec = time.count() % 1'000'000 * 1000};
+  co_await reactor.operate([&](io_uring_sqe* sqe) { io_uring_prep_timeout(sqe, &length, 0, 0); });
+}
+
+Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseconds time) {
+  constexpr std::chrono::microseconds kSlice{100'000};
+  for (; time.count() > 0 && !epoch.ended; time -= kSlice)
+    co_await sleepFor(reactor, std::min(time, kSlice));
+}
+
+Task<> Backoff::wait() {
+  co_await sleepFor(reactor_, next_);
+  waited_ += next_;
+  next_ = std::min(2 * next_, std::chrono::milliseconds(50));
+}
+
+Member::Member(MemberContext context)
+    : MemberContext(std::move(context)),
+      marks(reactor, index),
+      settling(reactor, kSettlingMax),
+      resyncing(reactor, kResyncingMax),
+      copyBuffers(reactor, kCopyBuffersMax) {}
+
+Task<> Member::counted(Task<> task) {
+  ++tasks_;
+  co_await std::move(task);
+  --tasks_;
+}
+
+uint64_t Member::roomBytes() {
+  const auto now = std::chrono::steady_clock::now();
+  if (now - roomCheckedAt_ >= kRoomMaxAge || writtenSinceRoom_ >= roomBytes_ / 1024) {
+    roomCheckedAt_ = now;
+    writtenSinceRoom_ = 0;
+    // If the disk has failed, the next write finds that out.
+    roomBytes_ = ~uint64_t{0};
+    if (const auto found = space()) {
+      const uint64_t reserve = replicaReserveBytes(found->totalBytes);
+      const bool lacksInodes =
+          found->files > 0 && found->freeFiles < std::min<uint64_t>(found->files / 200, 4096);
+      roomBytes_ = lacksInodes ? 0 : std::max(found->availableBytes, reserve) - reserve;
+    }
+  }
+  return roomBytes_;
+}
+
+// ---- other members ----
+
+void Member::end(ChainEpoch& epoch) {
+  if (!epoch.ended.exchange(true)) board.onChange();
+}
+
+Task<PeerReply> Member::callOnce(ChainEpoch& epoch, size_t position, PeerRequest& request) {
+  request.ost = epoch.path[position];
+  request.chain = epoch.row.id;
+  request.epoch = epoch.row.epoch;
+  request.verifier = epoch.row.verifier;
+  const auto address = board.addressOf(request.ost);
+  if (!address || address->ports.empty()) co_return PeerReply{.error = EHOSTUNREACH};
+  co_return co_await links.call(*address, request, epoch.ended);
+}
+
+// A change with an unknown outcome is not sent again: its first copy could arrive after later
+// changes. The epoch ends instead, and the next one starts with a reconciliation.
+Task<PeerReply> Member::call(ChainEpoch& epoch, size_t position, PeerRequest request) {
+  using enum ChainReport::Kind;
+  Backoff backoff(reactor);
+  std::chrono::milliseconds answeredAt{0};
+  while (!epoch.ended) {
+    auto reply = co_await callOnce(epoch, position, request);
+    if (epoch.ended) break;
+    const int error = reply.error;
+    if (error == EAGAIN) answeredAt = backoff.waited();
+    if (error == ESTALE) {
+      end(epoch);
+    } else if (error == ECONNRESET && !mayRepeat(request.op)) {
+      spdlog::warn("{}: chain {}: lost the connection to OST {} during a change", name,
+                   chainName(epoch.row.id), request.ost);
+      board.report(epoch, kInterrupted);
+    } else if (error != EAGAIN && error != EHOSTUNREACH && error != ECONNRESET &&
+               error != ETIMEDOUT) {
+      co_return reply;
+    } else if (error == ETIMEDOUT || backoff.waited() - answeredAt >= kUnreachableAfter ||
+               backoff.waited() >= kRefusingAfter) {
+      spdlog::warn("{}: chain {}: OST {} does not respond; reporting it to the MDS", name,
+                   chainName(epoch.row.id), request.ost);
+      board.report(epoch, kUnreachable, request.ost);
+    } else {
+      co_await backoff.wait();
+    }
+  }
+  co_return PeerReply{.error = ESTALE};
+}
+
+Task<> Member::forward(ChainEpoch& epoch, PeerRequest request, PeerReply& reply, Event& done) {
+  --request.hops;
+  reply = co_await call(epoch, epoch.position + 1, request);
+  done.set();
+}
+
+Task<PeerReply> Member::apply(ChainEpoch& epoch, PeerRequest request) {
+  request.chain = epoch.row.id;
+  if (request.hops == 0) co_return co_await applyHere(epoch, request);
+  PeerReply theirs;
+  Event forwarded(reactor);
+  spawn(forward(epoch, request, theirs, forwarded));
+  auto reply = co_await applyHere(epoch, request);
+  // The only serving member has failed, and the syncing ones may be ahead of it.
+  if (reply.error != 0 && !epoch.ended) board.report(epoch, ChainReport::Kind::kInterrupted);
+  co_await forwarded;
+  if (reply.error == 0 && theirs.error != 0) {
+    if (!epoch.ended) board.report(epoch, ChainReport::Kind::kInterrupted);
+    reply.error = ESTALE;
+  }
+  reply.roomBytes = theirs.roomBytes;
+  co_return reply;
+}
+
+// ---- this OST's replica ----
+
+Task<int> Member::giveUp(ChainEpoch& epoch, ObjectId object, int error) {
+  if (epoch.ended) co_return ESTALE;
+  if (epoch.serves() && epoch.serving == 1) co_return error;
+  spdlog::error("{}: chain {}: object {}: {}; leaving the chain to be resynced", name,
+                chainName(epoch.row.id), objectIdHex(object), std::strerror(error));
+  if (object != ObjectId{}) {
+    // The mark makes the resync look at the object. If the index has failed too, the next request
+    // for the object fails again.
+    const LocalChange running(epoch);
+    if (!epoch.ended) (void)co_await marks.open(epoch.row.id, object);
+  }
+  board.resign(epoch);
+  co_return ESTALE;
+}
+
+Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request) {
+  PeerReply reply;
+  Status status = Done{};
+  if (mayRepeat(request.op)) {
+    status = co_await inspect(request, reply);
+  } else {
+    const LocalChange running(epoch);
+    if (epoch.ended) co_return PeerReply{.error = ESTALE};
+    status = co_await change(epoch, request, reply);
+  }
+  if ((request.flags & kPeerResyncs) != 0) {
+    board.statistics.resyncReceivedBytes += request.data.size();
+    reply.pause = board.pace(std::max<uint64_t>(request.data.size(), kResyncRequestBytes));
+  }
+  if (status) co_return reply;
+  const int error = status.error().code();
+  // The sender deals with these.
+  const bool reconciles = (request.flags & kPeerReconciles) != 0;
+  if (request.op == PeerOp::kFetch ||
+      (reconciles && error == EIO && (!epoch.serves() || epoch.isHead())))
+    co_return PeerReply{.error = EIO};
+  const ObjectId object = request.op == PeerOp::kList ? ObjectId{} : request.object;
+  co_return PeerReply{.error = co_await giveUp(epoch, object, error)};
+}
+
+Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {
+  const ObjectId object = request.object;
+  if (request.op == PeerOp::kFinish) co_return co_await finish(epoch, request);
+  if (request.op == PeerOp::kDiscard) co_return Errno(EBADMSG);
+  if (request.op == PeerOp::kSettle) co_return co_await settle(epoch, object);
+  if ((request.flags & kPeerResyncs) != 0 && request.data.size() > roomBytes())
+    co_return Errno(ENOSPC);
+  if (auto status = co_await marks.open(epoch.row.id, object); !status) co_return status;
+  if (epoch.ended) co_return Errno(ESTALE);
+  const Admission admission(epoch.ended);
+  reply.flags = kPeerExists;
+  switch (request.op) {
+    case PeerOp::kWrite:
+      writtenSinceRoom_ += request.data.size();
+      co_return co_await store.write(object, request.offsetBytes, request.data,
+                                     request.words.data(), admission);
+    case PeerOp::kPunch: {
+      const auto existed =
+          co_await store.punch(object, {request.offsetBytes, request.lengthBytes}, admission);
+      reply.flags = presenceFlags(existed && *existed);
+      co_return statusOf(existed);
+    }
+    case PeerOp::kCut:
+      co_return co_await store.cut(object, request.offsetBytes, admission);
+    case PeerOp::kDestroy:
+      co_return co_await store.destroy(object);
+    default:
+      co_return co_await putCorrupt(request, admission);
+  }
+}
+
+// No member has the block's data. This replica must fail reads too instead of returning older data,
+// and keeps the checksum so that a member that returns can still repair it.
+Task<Status> Member::putCorrupt(const PeerRequest& request, Admission admission) {
+  const std::vector<std::byte> filler(request.lengthBytes, std::byte{0xdb});
+  co_return co_await store.write(request.object, request.offsetBytes, filler, request.words.data(),
+                                 admission);
+}
+
+Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
+  const ObjectId object = request.object;
+  const bool exists = (request.flags & kPeerExists) != 0, lost = (request.flags & kPeerLost) != 0;
+  const bool settles = (request.flags & kPeerSettles) != 0;
+  const auto now = co_await store.stat(object);
+  const bool differs =
+      !now || now->exists != exists || now->lost != lost || now->sizeBytes != request.offsetBytes;
+  if (differs || !settles)
+    if (auto status = co_await marks.open(epoch.row.id, object); !status) co_return status;
+  if (epoch.ended) co_return Errno(ESTALE);
+  Status status = Done{};
+  if (exists && !lost) {
+    status = co_await store.resize(object, request.offsetBytes, Admission(epoch.ended));
+    if (status) status = co_await store.setMtime(object, request.mtime);
+    if (status) status = statusOf(co_await store.sync(object));
+  } else if (differs || !lost) {
+    status = co_await store.destroy(object);
+    if (status && lost) status = co_await store.markLost(object);
+  }
+  if (status && settles) status = co_await settle(epoch, object);
+  co_return status;
+}
+
+Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object) {
+  const auto figures = co_await store.stat(object);
+  if (!figures) co_return figures.error();
+  co_return co_await marks.settle(epoch.row.id, object, figures->exists, !epoch.row.allServe());
+}
+
+Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
+  switch (request.op) {
+    case PeerOp::kSync: {
+      const auto existed = co_await store.sync(request.object);
+      reply.flags = presenceFlags(existed && *existed);
+      if (existed) co_return Done{};
+      const auto figures = co_await store.stat(request.object);
+      if (!figures || !figures->lost) co_return existed.error();
+      reply.flags = presenceFlags(true, true);
+      co_return Done{};
+    }
+    case PeerOp::kDigest:
+      co_return co_await digest(request.object, reply);
+    case PeerOp::kChecksums: {
+      auto found = co_await store.checksums(
+          request.object, {request.offsetBytes, request.offsetBytes + request.lengthBytes});
+      if (!found) co_return found.error();
+      reply.flags = presenceFlags(found->exists, found->lost);
+      reply.sizeBytes = found->sizeBytes;
+      reply.value = found->nextBlock;
+      reply.words = std::move(found->sums);
+      co_return Done{};
+    }
+    case PeerOp::kFetch:
+      co_return co_await fetch(request.object, request.offsetBytes, reply);
+    case PeerOp::kList:
+      co_return list(request, reply);
+    default:
+      co_return Done{};
+  }
+}
+
+// Blocks of zeros are left out, so holes and written zeros give the same digest.
+Task<Status> Member::digest(ObjectId object, PeerReply& reply) {
+  const PeerRequest sync{.op = PeerOp::kSync, .object = object};
+  if (auto status = co_await inspect(sync, reply); !status) co_return status;
+  std::vector<uint64_t> words{reply.flags};
+  for (uint64_t block = 0; block != ObjectStore::kNoBlock;) {
+    const auto found = co_await store.checksums(object, {block, block + kChunkBlocks});
+    if (!found) co_return found.error();
+    for (size_t i = 0; i < found->sums.size(); ++i)
+      if (found->sums[i] != zeroBlockSum()) words.insert(words.end(), {block + i, found->sums[i]});
+    if (words.size() > 1) words = {blockSum(words.data(), words.size() * sizeof(uint64_t))};
+    reply.sizeBytes = found->sizeBytes;
+    block = found->nextBlock;
+    // Nothing above waits for the disk, and other requests need the thread.
+    if (block != ObjectStore::kNoBlock) co_await reactor.operate(io_uring_prep_nop);
+  }
+  words.push_back(reply.sizeBytes);
+  reply.value = blockSum(words.data(), words.size() * sizeof(uint64_t));
+  co_return Done{};
+}
+
+Task<Status> Member::fetch(ObjectId object, uint64_t block, PeerReply& reply) {
+  reply.data.resize(kBlockBytes);
+  const auto slice = co_await store.read(object, {block * kBlockBytes, kBlockBytes}, reply.data,
+                                         ObjectStore::Reading::kVerified);
+  reply.data.resize(slice ? slice->data.size() : 0);
+  co_return statusOf(slice);
+}
+
+Status Member::list(const PeerRequest& request, PeerReply& reply) {
+  const WorkerShare asker{static_cast<uint32_t>(request.words[1]),
+                          static_cast<uint32_t>(request.words[2])};
+  const auto page =
+      marks.list(static_cast<Mark>(request.words[0]), request.chain, request.object, asker);
+  if (!page) return page.error();
+  for (const auto& object : page->objects) appendObjectWords(reply.words, object);
+  if (page->last) appendObjectWords(reply.words, *page->last);
+  reply.flags = presenceFlags(page->last.has_value());
+  return Done{};
+}
+
+// ---- repair ----
+
+Task<Result<bool>> Member::restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block) {
+  for (size_t position = 0; position < epoch.path.size(); ++position) {
+    if (position == epoch.position) continue;
+    PeerRequest request{.op = PeerOp::kFetch, .object = object, .offsetBytes = block};
+    const auto reply = co_await callOnce(epoch, position, request);
+    if (reply.error == ESTALE) co_return Errno(ESTALE);
+    if (reply.error != 0) continue;
+    const auto restored = co_await store.restoreBlock(object, block, reply.data);
+    if (!restored || *restored) co_return restored;
+  }
+  co_return false;
+}
+
+Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRange range) {
+  const auto whole = co_await store.checksums(object, {0, 0});
+  if (!whole) co_return Errno(co_await giveUp(epoch, object, whole.error().code()));
+  if (whole->lost) co_return Errno(EIO);
+  uint64_t repaired = 0;
+  const uint64_t end = blocksOf(std::min(range.endBytes(), whole->sizeBytes));
+  for (uint64_t block = range.offsetBytes / kBlockBytes; block < end; ++block) {
+    PeerReply own;
+    if (co_await fetch(object, block, own)) continue;
+    const auto restored = co_await restoreFromPeers(epoch, object, block);
+    if (!restored && restored.error() == Errno(ESTALE)) co_return restored.error();
+    if (!restored) co_return Errno(co_await giveUp(epoch, object, restored.error().code()));
+    if (!*restored) {
+      ++board.statistics.unrepairedBlocks;
+      spdlog::error("{}: chain {}: object {}, block {}: no reachable copy matches its checksum",
+                    name, chainName(epoch.row.id), objectIdHex(object), block);
+      co_return Errno(EIO);
+    }
+    ++repaired;
+    ++board.statistics.repairedBlocks;
+    spdlog::warn("{}: chain {}: object {}, block {}: repaired from another copy", name,
+                 chainName(epoch.row.id), objectIdHex(object), block);
+  }
+  co_return repaired;
+}
+
+}  // namespace trainfs::oss

@@ -1,0 +1,128 @@
+// What every member of a chain does: apply a request to its own replica, forward it to its
+// successor, repair corrupt blocks, and resign when it cannot. One Member serves all chains of one
+// OST on one data worker, and belongs to that worker's reactor.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "oss/chain/marks.h"
+#include "oss/chain/peer_message.h"
+#include "oss/store/chain_board.h"
+#include "oss/store/object_store.h"
+#include "trainfs/base/space.h"
+
+namespace trainfs::oss {
+
+// Replicas are compared this many blocks at a time, about 8 MiB.
+inline constexpr uint64_t kWindowBlocks = kChunkBlocks / 4;
+
+struct ChainLimits {
+  std::chrono::milliseconds settleAfter{5000};  // without a change
+  std::chrono::milliseconds readyWait{1000};    // of a request for its chain; then EAGAIN
+  size_t openObjects = 16384;                   // per OST and worker; then new writes wait
+};
+
+// All references outlive the Member.
+struct MemberContext {
+  Reactor& reactor;
+  ObjectStore& store;
+  ObjectIndex& index;
+  ChainBoard& board;
+  const Lease& lease;  // from MDT0
+  PeerLinks& links;
+  std::function<Result<Space>()> space;  // of the OST's file system
+  std::string name;                      // of the OST
+  WorkerShare share;
+  ChainLimits limits;
+};
+
+// Counts as a running local change of the epoch, so that the next epoch waits for it. Check
+// `ended` after making one.
+class LocalChange {
+ public:
+  explicit LocalChange(ChainEpoch& epoch) : epoch_(epoch) { ++*epoch_.running; }
+  ~LocalChange() { --*epoch_.running; }
+  LocalChange(const LocalChange&) = delete;
+  LocalChange& operator=(const LocalChange&) = delete;
+
+ private:
+  ChainEpoch& epoch_;
+};
+
+// Sleeps for ever longer, from 1 to 50 ms.
+class Backoff {
+ public:
+  explicit Backoff(Reactor& reactor) : reactor_(reactor) {}
+  Task<> wait();
+  std::chrono::milliseconds waited() const { return waited_; }
+
+ private:
+  Reactor& reactor_;
+  std::chrono::milliseconds next_{1}, waited_{0};
+};
+
+Task<> sleepFor(Reactor& reactor, std::chrono::microseconds time);
+// Returns early when the epoch ends.
+Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseconds time);
+
+// The caller keeps each ChainEpoch alive for the duration of the call.
+class Member : public MemberContext {
+ public:
+  explicit Member(MemberContext context);
+
+  // Applies the request here and, in parallel, on the next `hops` members. The epoch is quiet.
+  Task<PeerReply> apply(ChainEpoch& epoch, PeerRequest request);
+  // Sends the request to the member at that position of the path until it is answered or the epoch
+  // ends, which gives ESTALE.
+  Task<PeerReply> call(ChainEpoch& epoch, size_t position, PeerRequest request);
+  // Rewrites the corrupt blocks in the range from other replicas. If the whole replica is unusable,
+  // the OST resigns (ESTALE) and is resynced. EIO: no member has the data. Returns the number of
+  // blocks that were rewritten.
+  Task<Result<uint64_t>> repair(ChainEpoch& epoch, ObjectId object, FileRange range);
+  // The replica cannot be used. Returns ESTALE if this OST leaves the chain to be resynced, and
+  // `error` if it is the only serving member.
+  Task<int> giveUp(ChainEpoch& epoch, ObjectId object, int error);
+  // Stops changes in the epoch because a peer has.
+  void end(ChainEpoch& epoch);
+
+  // Space above the reserve.
+  uint64_t roomBytes();
+  // Runs a task that idle() waits for.
+  void start(Task<> task) { spawn(counted(std::move(task))); }
+  bool idle() const { return tasks_ == 0; }
+
+  ChainMarks marks;
+  // Shared by the chains that this OST heads.
+  size_t openObjects = 0;
+  Permits settling, resyncing, copyBuffers;
+
+ private:
+  using Instant = std::chrono::steady_clock::time_point;
+
+  Task<> counted(Task<> task);
+  Task<> forward(ChainEpoch& epoch, PeerRequest request, PeerReply& reply, Event& done);
+  Task<PeerReply> applyHere(ChainEpoch& epoch, const PeerRequest& request);
+  Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
+  Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
+  Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
+  Task<Status> settle(ChainEpoch& epoch, ObjectId object);
+  Task<Status> inspect(const PeerRequest& request, PeerReply& reply);
+  Task<Status> digest(ObjectId object, PeerReply& reply);
+  Task<Status> fetch(ObjectId object, uint64_t block, PeerReply& reply);
+  Status list(const PeerRequest& request, PeerReply& reply);
+  Task<PeerReply> callOnce(ChainEpoch& epoch, size_t position, PeerRequest& request);
+  Task<Result<bool>> restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block);
+
+  uint32_t tasks_ = 0;
+  uint64_t roomBytes_ = 0, writtenSinceRoom_ = 0;
+  Instant roomCheckedAt_;
+};
+
+// The two words of an object in a kList reply.
+void appendObjectWords(std::vector<uint64_t>& words, const ObjectId& object);
+ObjectId objectOfWords(const uint64_t* words);
+
+}  // namespace trainfs::oss

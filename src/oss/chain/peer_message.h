@@ -1,0 +1,99 @@
+// Messages between the members of a chain, and the interface that carries them. The encoding is in
+// oss/peer/peer_frame.h; docs/formats/chains.md describes both.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "oss/loop/task.h"
+#include "trainfs/types.h"
+
+namespace trainfs::oss {
+
+enum class PeerOp : uint8_t {
+  // These change a replica or its marks, so they must never be executed late or twice.
+  kWrite = 1,       // `data` at offsetBytes; `words` are its checksums
+  kPunch = 2,       // offsetBytes, lengthBytes
+  kCut = 3,         // durably no longer than offsetBytes
+  kDestroy = 4,     // durably gone
+  kPutCorrupt = 5,  // the block at offsetBytes must fail verification against words[0]
+  kFinish = 6,      // ends a reconciliation: existence, size (offsetBytes) and mtime, then a sync
+  kSettle = 7,      // the object is no longer open
+  kDiscard = 8,     // the replica is wrong: the member resigns, to be resynced
+  // These may be repeated.
+  kSync = 9,
+  kDigest = 10,     // syncs; the reply's `value` is a checksum of the size and all checksums
+  kChecksums = 11,  // of lengthBytes blocks from block offsetBytes; `value`: the next used block
+  kFetch = 12,      // the verified data of block offsetBytes
+  kList = 13,       // marks of kind words[0] after `object`, for worker words[1] of words[2]
+  kProbe = 14,      // only roomBytes
+};
+constexpr bool mayRepeat(PeerOp op) {
+  return op >= PeerOp::kSync;
+}
+
+// PeerRequest::flags.
+inline constexpr uint8_t kPeerReconciles = 1;  // not a live change
+inline constexpr uint8_t kPeerResyncs = 2;     // counts for the rebuild rate
+inline constexpr uint8_t kPeerSettles = 4;     // kFinish: and then kSettle
+// Also in replies.
+inline constexpr uint8_t kPeerExists = 8;  // kList replies: there are more pages
+inline constexpr uint8_t kPeerLost = 16;   // it exists, but no member has its data
+
+struct PeerRequest {
+  PeerOp op = PeerOp::kProbe;
+  uint8_t flags = 0;
+  uint8_t hops = 0;  // how many further members of the path it is forwarded to
+  uint32_t ost = 0;  // of the receiver
+  ChainId chain;
+  uint32_t epoch = 0;
+  uint64_t verifier = 0;  // of the chain
+  ObjectId object;
+  uint64_t offsetBytes = 0, lengthBytes = 0;
+  Time mtime;
+  std::span<const uint64_t> words;
+  std::span<const std::byte> data;
+};
+
+struct PeerReply {
+  // EAGAIN: nothing was done; send it again. ESTALE: the epoch has ended. Others: see PeerLinks, or
+  // an I/O error of a member that stays in the chain.
+  int error = 0;
+  uint8_t flags = 0;
+  uint64_t sizeBytes = 0, value = 0;
+  // The least space above the reserve on the serving members that the request has reached.
+  uint64_t roomBytes = ~uint64_t{0};
+  std::chrono::microseconds pause{0};  // kPeerResyncs: before the next request
+  // kList: two for each object, and two for the end of the page if there are more pages.
+  std::vector<uint64_t> words;
+  std::vector<std::byte> data;
+
+  bool exists() const { return (flags & kPeerExists) != 0; }
+  bool lost() const { return (flags & kPeerLost) != 0; }
+};
+
+struct PeerAddress;
+
+// Belongs to one data worker.
+class PeerLinks {
+ public:
+  // Sends the request once, to the port that owns its object. The request's memory is not used
+  // after the return. Errors of the link:
+  //   EHOSTUNREACH  there is no connection; nothing was sent
+  //   ECONNRESET    the connection broke; the outcome is unknown
+  //   ETIMEDOUT     the peer has been silent for seconds; the outcome is unknown
+  //   ESTALE        `ended` is set; the outcome is unknown
+  virtual Task<PeerReply> call(const PeerAddress& to, const PeerRequest& request,
+                               const std::atomic<bool>& ended) = 0;
+  // Ends the calls whose `ended` has been set.
+  virtual void cancelEnded() = 0;
+
+ protected:
+  ~PeerLinks() = default;
+};
+
+}  // namespace trainfs::oss

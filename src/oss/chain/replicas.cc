@@ -1,0 +1,247 @@
+#include "oss/chain/replicas.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+// A resignation waits this long for the loans to expire.
+constexpr std::chrono::milliseconds kLoanTerm{1000};
+constexpr uint32_t kDestroyingMax = 16;
+
+}  // namespace
+
+void Replicas::refresh() {
+  member_.links.cancelEnded();
+  const uint64_t version = member_.board.version();
+  if (std::exchange(version_, version) == version) return;
+  for (auto& epoch : member_.board.epochs()) {
+    Chain& chain = chains_[epoch->row.id];
+    if (chain.epoch == epoch) continue;
+    chain = {epoch, epoch->isHead() ? std::make_shared<Head>(member_, epoch) : nullptr};
+    if (chain.head) chain.head->start();
+    if (epoch->isFormer || (epoch->serves() && epoch->row.allServe()))
+      member_.start(cleanUp(epoch, epoch->isFormer));
+  }
+}
+
+void Replicas::tick() {
+  refresh();
+  for (const auto& [id, chain] : chains_)
+    if (chain.head) chain.head->tick();
+}
+
+Replicas::Chain Replicas::find(ChainId chain) {
+  if (version_ != member_.board.version()) refresh();
+  const auto found = chains_.find(chain);
+  return found == chains_.end() ? Chain{} : found->second;
+}
+
+// The lease comes first: the rows of a registration are applied before its lease begins.
+Result<Replicas::Chain> Replicas::findServed(ChainId chain) {
+  if (!member_.lease.holds()) return Errno(EAGAIN);
+  auto found = find(chain);
+  if (!found.epoch || !found.epoch->serves() || found.epoch->retired) return Errno(ESTALE);
+  return found;
+}
+
+Result<std::shared_ptr<Head>> Replicas::findHead(ChainId chain) {
+  const auto found = findServed(chain);
+  if (!found) return found.error();
+  if (!found->head) return Errno(ESTALE);
+  return found->head;
+}
+
+// ---- reads ----
+
+Status Replicas::checkSettled(const ChainEpoch& epoch, const ObjectId& object) {
+  const auto open = member_.marks.has(Mark::kOpen, epoch.row.id, object);
+  if (!open) return open.error();
+  if (*open) return Errno(EREMOTE);
+  if (!member_.lease.holds() || epoch.retired) return Errno(EAGAIN);
+  return Done{};
+}
+
+Task<Result<ObjectStore::Slice>> Replicas::readRepairing(ChainEpoch& epoch, ObjectId object,
+                                                         FileRange range, std::span<std::byte> room,
+                                                         ObjectStore::Reading reading) {
+  auto slice = co_await member_.store.read(object, range, room, reading);
+  if (slice.errnoOrZero() != EIO) co_return slice;
+  if (auto repaired = co_await member_.repair(epoch, object, range); !repaired)
+    co_return repaired.error();
+  co_return co_await member_.store.read(object, range, room, reading);
+}
+
+// A member marks an object open before it changes it. So if the object is not open before and after
+// the read, the data is that of all serving members, and the read needs no other member.
+Task<Result<ObjectStore::Slice>> Replicas::read(ChainId chain, ObjectId object, FileRange range,
+                                                std::span<std::byte> room,
+                                                ObjectStore::Reading reading) {
+  const auto found = findServed(chain);
+  if (!found) co_return found.error();
+  ChainEpoch& epoch = *found->epoch;
+  Status settled = checkSettled(epoch, object);
+  if (settled) {
+    auto slice = co_await readRepairing(epoch, object, range, room, reading);
+    settled = checkSettled(epoch, object);
+    if (settled) co_return slice;
+  }
+  if (settled.error() != Errno(EREMOTE) || !found->head) co_return settled.error();
+  const auto order = co_await found->head->share(
+      object, {range.offsetBytes / kBlockBytes, blocksOf(range.endBytes())});
+  if (!order) co_return order.error();
+  auto slice = co_await readRepairing(epoch, object, range, room, reading);
+  if (!found->head->isCurrent()) co_return Errno(EAGAIN);
+  co_return slice;
+}
+
+Result<std::chrono::milliseconds> Replicas::extendLoans(ChainRef ref) {
+  const auto now = std::chrono::steady_clock::now();
+  const auto end = std::min(now + kLoanTerm, member_.lease.end());
+  const auto found = findServed(ref.chain);
+  if (!found) return found.error();
+  if (found->epoch->row.epoch != ref.epoch) return Errno(ESTALE);
+  member_.board.lendUntil(end);
+  if (found->epoch->retired) return Errno(ESTALE);
+  if (end <= now) return Errno(EAGAIN);
+  return std::chrono::floor<std::chrono::milliseconds>(end - now);
+}
+
+Task<Result<Loan>> Replicas::lend(ChainRef ref, ObjectId object) {
+  const auto found = findServed(ref.chain);
+  if (!found) co_return found.error();
+  if (auto settled = checkSettled(*found->epoch, object); !settled) co_return settled.error();
+  auto loan = co_await member_.store.lend(object);
+  if (auto settled = checkSettled(*found->epoch, object); !settled) co_return settled.error();
+  co_return loan;
+}
+
+// ---- the head ----
+
+Task<Result<ObjectStore::Figures>> Replicas::stat(ChainId chain, ObjectId object) {
+  const auto head = findHead(chain);
+  if (!head) co_return head.error();
+  const auto order = co_await (*head)->share(object, {});
+  if (!order) co_return order.error();
+  auto figures = co_await member_.store.stat(object);
+  if (figures.errnoOrZero() == EIO)
+    if (auto repaired = co_await repair(chain, object, {}); !repaired) co_return repaired.error();
+  if (!(*head)->isCurrent()) co_return Errno(EAGAIN);
+  co_return figures;
+}
+
+Task<Result<ObjectStore::Place>> Replicas::seek(ChainId chain, ObjectId object,
+                                                uint64_t offsetBytes, Sought sought) {
+  const auto head = findHead(chain);
+  if (!head) co_return head.error();
+  const auto order = co_await (*head)->share(object, {});
+  if (!order) co_return order.error();
+  auto place = co_await member_.store.seek(object, offsetBytes, sought);
+  if (place.errnoOrZero() == EIO)
+    if (auto repaired = co_await repair(chain, object, {}); !repaired) co_return repaired.error();
+  if (!(*head)->isCurrent()) co_return Errno(EAGAIN);
+  co_return place;
+}
+
+Task<Result<Replicas::Changed>> Replicas::change(ChainRef ref, PeerRequest request,
+                                                 Admission caller) {
+  const auto found = findServed(ref.chain);
+  if (!found) co_return found.error();
+  if (!found->head || found->epoch->row.epoch != ref.epoch) co_return Errno(ESTALE);
+  const auto exists = co_await found->head->change(request, caller);
+  if (!exists) co_return exists.error();
+  co_return Changed{*exists, found->epoch->row.verifier};
+}
+
+// ---- other members ----
+
+Task<PeerReply> Replicas::serve(PeerRequest request) {
+  if (!member_.lease.holds()) co_return PeerReply{.error = EAGAIN};
+  const ChainEpochPtr epoch = find(request.chain).epoch;
+  if (!epoch || epoch->row.epoch < request.epoch) co_return PeerReply{.error = EAGAIN};
+  if (epoch->row.epoch != request.epoch || epoch->row.verifier != request.verifier ||
+      epoch->ended || epoch->position + request.hops >= epoch->path.size())
+    co_return PeerReply{.error = ESTALE};
+  // The sender may have an older list of this server's ports.
+  const bool misdirected = request.op != PeerOp::kList &&
+                           workerOf(request.object, member_.share.count) != member_.share.number;
+  if (misdirected || !epoch->isQuiet()) co_return PeerReply{.error = EAGAIN};
+  if (request.op == PeerOp::kWrite &&
+      !verifyPieces(request.offsetBytes, request.data, request.words.data())) {
+    spdlog::warn("{}: chain {}: checksum mismatch in transit", member_.name,
+                 chainName(request.chain));
+    co_return PeerReply{.error = EAGAIN};
+  }
+  auto reply = co_await member_.apply(*epoch, request);
+  if (epoch->serves()) reply.roomBytes = std::min(reply.roomBytes, member_.roomBytes());
+  co_return reply;
+}
+
+// ---- the scrubber ----
+
+std::optional<ChainId> Replicas::chainOf(const ObjectId& object) {
+  refresh();
+  for (const auto& [id, chain] : chains_)
+    if (const auto has = member_.marks.has(Mark::kObject, id, object); has && *has) return id;
+  return std::nullopt;
+}
+
+Task<Result<uint64_t>> Replicas::repair(ChainId chain, ObjectId object, FileRange range) {
+  const auto found = findServed(chain);
+  if (!found) co_return found.error();
+  co_return co_await member_.repair(*found->epoch, object, range);
+}
+
+Task<Result<Head::Comparison>> Replicas::compare(ChainId chain, ObjectId object) {
+  const auto head = findHead(chain);
+  if (!head) co_return head.error();
+  co_return co_await (*head)->compare(object);
+}
+
+// ---- what is no longer needed ----
+
+// When all members serve, nothing is owed. A former member deletes its replicas too.
+Task<> Replicas::cleanUp(ChainEpochPtr epoch, bool isFormer) {
+  for (Backoff backoff(member_.reactor); !epoch->isQuiet() && !epoch->ended;)
+    co_await backoff.wait();
+  for (const Mark mark : {Mark::kOwed, Mark::kOpen, Mark::kObject}) {
+    for (std::optional<ObjectId> after = ObjectId{}; after && !epoch->ended;)
+      if (!co_await erasePage(*epoch, mark, after))
+        co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));
+    if (!isFormer) break;
+  }
+}
+
+Task<Status> Replicas::erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after) {
+  const LocalChange running(epoch);
+  const auto page =
+      member_.marks.list(mark, epoch.row.id, after.value_or(ObjectId{}), member_.share);
+  if (!page) co_return page.error();
+  Status status = Done{};
+  if (mark == Mark::kObject) {
+    Permits parallel(member_.reactor, kDestroyingMax);
+    for (const auto& object : page->objects) {
+      if (epoch.ended) break;
+      co_await parallel.acquire();
+      spawn(destroyReplica(object, status, parallel));
+    }
+    for (uint32_t i = 0; i < kDestroyingMax; ++i) co_await parallel.acquire();
+  }
+  if (epoch.ended) co_return Errno(ESTALE);
+  if (status) status = co_await member_.marks.erase(mark, epoch.row.id, page->objects);
+  if (status) after = page->last;
+  co_return status;
+}
+
+Task<> Replicas::destroyReplica(ObjectId object, Status& status, Permits& parallel) {
+  if (auto destroyed = co_await member_.store.destroy(object); !destroyed) status = destroyed;
+  parallel.release();
+}
+
+}  // namespace trainfs::oss

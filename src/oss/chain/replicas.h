@@ -1,0 +1,107 @@
+// The replicated objects of one OST on one data worker: the entry point for the requests of
+// clients, of the MDS and of other members. Belongs to the worker's reactor.
+//
+// Errors besides those of ObjectStore:
+//   ESTALE   this OST does not have the role in the chain that the request needs, in that epoch
+//   EAGAIN   not now: no lease, too few serving members, or the chain is not ready; nothing was
+//   done EREMOTE  the object is being written, so only the head can answer
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "oss/chain/head.h"
+#include "oss/chain/member.h"
+
+namespace trainfs::oss {
+
+struct ChainRef {
+  ChainId chain;
+  uint32_t epoch = 0;
+};
+
+class Replicas {
+ public:
+  explicit Replicas(MemberContext context) : member_(std::move(context)) {}
+  Replicas(const Replicas&) = delete;
+  Replicas& operator=(const Replicas&) = delete;
+
+  // Follows the board. Call it after each of the board's changes.
+  void refresh();
+  // About once a second.
+  void tick();
+  // It may be destroyed when this holds and no request is running. All tasks end soon after
+  // ChainBoard::resignAll() and refresh().
+  bool idle() const { return member_.idle(); }
+
+  // ---- any serving member, in any epoch ----
+
+  // As ObjectStore::read(). It repairs the corrupt blocks that it finds.
+  Task<Result<ObjectStore::Slice>> read(ChainId chain, ObjectId object, FileRange range,
+                                        std::span<std::byte> room, ObjectStore::Reading reading);
+
+  // ---- any serving member, in that epoch ----
+
+  // For how much longer the chain's replicas may be read without asking.
+  Result<std::chrono::milliseconds> extendLoans(ChainRef ref);
+  // Call extendLoans() afterwards.
+  Task<Result<Loan>> lend(ChainRef ref, ObjectId object);
+
+  // ---- the head, in any epoch ----
+
+  Task<Result<ObjectStore::Figures>> stat(ChainId chain, ObjectId object);
+  Task<Result<ObjectStore::Place>> seek(ChainId chain, ObjectId object, uint64_t offsetBytes,
+                                        Sought sought);
+
+  // ---- the head, in that epoch ----
+
+  struct Changed {
+    bool exists = false;
+    uint64_t verifier = 0;  // of the chain
+  };
+  // `request` has op (kWrite, kPunch, kSync, kCut or kDestroy), object, offsetBytes, lengthBytes,
+  // words and data. `caller` is checked right before the change.
+  Task<Result<Changed>> change(ChainRef ref, PeerRequest request, Admission caller);
+
+  // ---- for other members ----
+
+  // The request has passed checkPeerRequest().
+  Task<PeerReply> serve(PeerRequest request);
+
+  // ---- for the scrubber ----
+
+  // The chain that the object belongs to on this OST, if any.
+  std::optional<ChainId> chainOf(const ObjectId& object);
+  // See Member::repair(). ESTALE also if this OST does not serve the chain.
+  Task<Result<uint64_t>> repair(ChainId chain, ObjectId object, FileRange range);
+  // See Head::compare(). ESTALE if this OST is not the head.
+  Task<Result<Head::Comparison>> compare(ChainId chain, ObjectId object);
+
+ private:
+  struct Chain {
+    ChainEpochPtr epoch;
+    std::shared_ptr<Head> head;  // null unless this OST is the head
+  };
+
+  Chain find(ChainId chain);
+  Result<Chain> findServed(ChainId chain);
+  Result<std::shared_ptr<Head>> findHead(ChainId chain);
+  // EREMOTE if the object is open.
+  Status checkSettled(const ChainEpoch& epoch, const ObjectId& object);
+  Task<Result<ObjectStore::Slice>> readRepairing(ChainEpoch& epoch, ObjectId object,
+                                                 FileRange range, std::span<std::byte> room,
+                                                 ObjectStore::Reading reading);
+  Task<> cleanUp(ChainEpochPtr epoch, bool isFormer);
+  Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
+  Task<> destroyReplica(ObjectId object, Status& status, Permits& parallel);
+
+  Member member_;
+  uint64_t version_ = 0;  // of the board
+  std::map<ChainId, Chain> chains_;
+};
+
+}  // namespace trainfs::oss

@@ -1,0 +1,134 @@
+// What chains need of the store besides client requests: checksums to compare replicas, and ways to
+// make one replica equal to another.
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+
+#include "oss/store/object_store.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::oss {
+
+Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRange blocks) {
+  const Pin object(*this, stateOf(id));
+  if (isLost(*object)) co_return Checksums{.exists = true, .lost = true};
+  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead,
+                                                {blocks.first, blocks.end + kPieceBlocks});
+  if (object->missing()) co_return Checksums{};
+  if (object->failed) co_return Errno(EIO);
+  Checksums found{.exists = true};
+  for (uint64_t block = blocks.first; block < std::min(blocks.end, blocksOf(object->sizeBytes));) {
+    if (auto status = ensureChunks(*object, block, block + 1); !status) co_return status.error();
+    if (const auto sum = object->sums.get(block)) {
+      found.sums.push_back(*sum);
+      ++block;
+    } else if (auto status = co_await sumPiece(*object, block); !status) {
+      co_return status.error();
+    }
+  }
+  found.sizeBytes = object->sizeBytes;
+  found.nextBlock = nextUsedBlock(*object, blocks.end);
+  co_return found;
+}
+
+// Skips whole chunks that have neither data nor checksums. The file alone is not enough: a hole
+// that corruption has made must not pass for zeros.
+uint64_t ObjectStore::nextUsedBlock(const Object& object, uint64_t block) {
+  const uint64_t end = blocksOf(object.sizeBytes);
+  if (block >= end) return kNoBlock;
+  if (block == 0 || block % kChunkBlocks != 0) return block;
+  uint64_t chunk = chunkOfBlock(end - 1);
+  const off_t data = lseek(object.fd, static_cast<off_t>(block * kBlockBytes), SEEK_DATA);
+  const bool seekFailed = data < 0 && errno != ENXIO;
+  const auto stored = reader_.nextChunk(object.id, chunkOfBlock(block));
+  if (seekFailed || !stored) return block;
+  if (data >= 0) chunk = std::min(chunk, chunkOfBlock(static_cast<uint64_t>(data) / kBlockBytes));
+  return std::min(chunk, *stored) * kChunkBlocks;
+}
+
+Task<Status> ObjectStore::checkEdges(ObjectId id, FileRange range) {
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  if (object->missing() || !object->hasRecord) co_return Done{};
+  const uint64_t first = std::min(range.offsetBytes, object->sizeBytes) / kBlockBytes;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead,
+                                                {first, (range.endBytes() / kBlockBytes) + 1});
+  if (object->missing()) co_return Done{};
+  co_return co_await verifyEdges(*object, std::min(range.offsetBytes, object->sizeBytes),
+                                 range.endBytes());
+}
+
+Task<Status> ObjectStore::resize(ObjectId id, uint64_t sizeBytes, Admission admission) {
+  if (auto status = co_await waitForRoom(); !status) co_return status;
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  const bool isNew = object->missing();
+  if (isNew) {
+    if (auto status = mayChange(*object, admission); !status) co_return status;
+    if (auto status = co_await create(*object); !status) co_return status;
+  }
+  if (!isNew && object->sizeBytes == sizeBytes) co_return Done{};
+  co_return co_await truncateHeld(*object, sizeBytes, admission);
+}
+
+Task<Status> ObjectStore::setMtime(ObjectId id, Time mtime) {
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  const std::array<timespec, 2> times{{{0, UTIME_OMIT}, {mtime.seconds, mtime.nanoseconds}}};
+  if (!object->missing() && futimens(object->fd, times.data()) != 0) co_return Errno(errno);
+  co_return Done{};
+}
+
+// The index is not touched, so a crash leaves the block either repaired or detectably corrupt.
+Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
+                                             std::span<const std::byte> data) {
+  const Pin object(*this, stateOf(id));
+  if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  const uint64_t begin = block * kBlockBytes;
+  if (object->missing() || begin >= object->sizeBytes) co_return false;
+  if (auto status = ensureChunks(*object, block, block + 1); !status) co_return status.error();
+  if (data.size() != std::min(kBlockBytes, object->sizeBytes - begin) ||
+      object->sums.get(block) != blockSum(data.data(), data.size()))
+    co_return false;
+  struct stat before = {};
+  if (fstat(object->fd, &before) != 0) co_return Errno(errno);
+  if (auto status = co_await writeFully(object->fd, begin, data); !status) co_return status.error();
+  const std::array<timespec, 2> times{{{0, UTIME_OMIT}, before.st_mtim}};
+  futimens(object->fd, times.data());
+  if (object->dirty) {
+    if (auto status = co_await flushData(*object); !status) co_return status.error();
+    co_return true;
+  }
+  const int result = co_await reactor_.operate(
+      [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object->fd, IORING_FSYNC_DATASYNC); });
+  if (result < 0) co_return Errno(-result);
+  co_return true;
+}
+
+Task<Status> ObjectStore::cut(ObjectId id, uint64_t sizeBytes, Admission admission) {
+  auto figures = co_await stat(id);
+  if (!figures) co_return figures.error();
+  if (figures->lost) {
+    if (sizeBytes != 0) co_return Done{};  // what remains is still lost
+    if (!admission.holds()) co_return Errno(EAGAIN);
+    co_return co_await resetLost(id);
+  }
+  if (figures->sizeBytes > sizeBytes) {
+    auto existed = co_await truncate(id, sizeBytes, admission);
+    if (!existed) co_return existed.error();
+  }
+  // Also what is not longer: an earlier call may have cut it and come no further.
+  auto existed = co_await sync(id);
+  co_return existed ? Status(Done{}) : Status(existed.error());
+}
+
+}  // namespace trainfs::oss
