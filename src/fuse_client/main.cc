@@ -96,6 +96,7 @@ std::string waitForSession(MdsClient& mds, const MountOptions& options) {
 }
 
 std::unique_ptr<FuseMount> makeMount(const MountOptions& options) {
+  const std::string node = options.node.empty() ? hostName() : options.node;
   return std::make_unique<FuseMount>(
       MdsClientOptions{.servers = options.servers,
                        .fsname = options.fsname,
@@ -103,13 +104,17 @@ std::unique_ptr<FuseMount> makeMount(const MountOptions& options) {
                        .readOnly = options.readOnly,
                        .writesBack = options.writesBack,
                        .soft = options.soft,
-                       .softTimeout = options.softTimeout},
+                       .softTimeout = options.softTimeout,
+                       .node = node,
+                       .rack = options.rack},
       DataClientOptions{.workers = options.dataWorkers,
                         .lanesPerWorker = options.lanes,
                         .spinMicroseconds = options.spinMicroseconds,
                         .localReads = options.localReads,
                         .soft = options.soft,
-                        .softTimeout = options.softTimeout},
+                        .softTimeout = options.softTimeout,
+                        .node = node,
+                        .rack = options.rack},
       options);
 }
 

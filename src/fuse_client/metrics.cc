@@ -52,6 +52,18 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
   counter("trainfs_client_ost_resent_total", "Requests resent to OSTs.", statistics.dataRerouted);
   counter("trainfs_client_oss_connections_refused_total",
           "Connections that an OSS refused at its limit.", statistics.dataRefused);
+  for (size_t i = 0; i < kReadMoveNames.size(); ++i) {
+    auto labels = mount;
+    labels["reason"] = kReadMoveNames[i];
+    page.counter("trainfs_client_reads_moved_total",
+                 "Reads of replicated data that were sent to another copy.", labels,
+                 statistics.readsMoved[i]);
+  }
+  counter("trainfs_client_reads_referred_total",
+          "Reads that a replica referred to the head of its chain.", statistics.readsReferred);
+  counter("trainfs_client_changes_resent_total",
+          "Writes, punches and syncs resent to the new head of a chain.",
+          statistics.changesToNewHead);
   gauge("trainfs_client_oss_connections", "Connections to OSSs.", statistics.dataConnections);
   gauge("trainfs_client_may_cache",
         "1 while the client's MDS lease is valid and caching is enabled, otherwise 0.", mayCache);

@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <cstring>
 
+#include "protocol/chain_loan.h"
+
 namespace trainfs {
 
 namespace {
@@ -30,6 +32,15 @@ bool receiveReply(int socket, LoanReply& reply, Descriptor& file) {
     file = Descriptor(number);
   }
   return got == sizeof reply;
+}
+
+// Receives the checksums that follow a successful reply.
+bool receiveSums(int lender, const LoanReply& reply, Loan& loan) {
+  if (!loan.file || reply.sizeBytes > kLoanBytesMax) return false;
+  loan.sizeBytes = reply.sizeBytes;
+  loan.sums.resize((reply.sizeBytes + kBlockBytes - 1) / kBlockBytes);
+  auto bytes = static_cast<ssize_t>(loan.sums.size() * sizeof(uint64_t));
+  return bytes == 0 || recv(lender, loan.sums.data(), bytes, MSG_WAITALL) == bytes;
 }
 
 }  // namespace
@@ -66,14 +77,25 @@ std::optional<BulkStatus> borrow(int lender, const LoanRequest& request, Loan& l
   if (send(lender, &request, sizeof request, MSG_NOSIGNAL) != sizeof request ||
       !receiveReply(lender, reply, loan.file))
     return std::nullopt;
-  if (reply.status != BulkStatus::kOk) return reply.status;
-  if (!loan.file || reply.sizeBytes > kLoanBytesMax) return std::nullopt;
-  loan.sizeBytes = reply.sizeBytes;
-  loan.sums.resize((reply.sizeBytes + kBlockBytes - 1) / kBlockBytes);
-  if (loan.sums.empty()) return BulkStatus::kOk;
-  auto bytes = static_cast<ssize_t>(loan.sums.size() * sizeof(uint64_t));
-  if (recv(lender, loan.sums.data(), bytes, MSG_WAITALL) != bytes) return std::nullopt;
-  return BulkStatus::kOk;
+  if (reply.status == BulkStatus::kOk && !receiveSums(lender, reply, loan)) return std::nullopt;
+  return reply.status;
+}
+
+std::optional<LoanReply> borrowReplica(int lender, LoanRequest request, ChainLoan chain,
+                                       Loan& loan) {
+  request.chainVersion |= kLoanOfChain;
+  const struct {
+    LoanRequest request;
+    ChainLoan chain;
+  } message{request, chain};
+  static_assert(sizeof message == sizeof request + sizeof chain);
+  LoanReply reply;
+  if (send(lender, &message, sizeof message, MSG_NOSIGNAL) != sizeof message ||
+      !receiveReply(lender, reply, loan.file))
+    return std::nullopt;
+  const bool hasObject = reply.status == BulkStatus::kOk && chain.renewOnly == 0;
+  if (hasObject && !receiveSums(lender, reply, loan)) return std::nullopt;
+  return reply;
 }
 
 bool isOver(int lender) {

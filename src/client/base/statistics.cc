@@ -35,6 +35,10 @@ std::string Statistics::text() const {
   appendCounter(text, "ost.requests", dataFrames);
   appendCounter(text, "ost.resent", dataRerouted);
   appendCounter(text, "ost.connections_refused", dataRefused);
+  for (size_t i = 0; i < kReadMoveNames.size(); ++i)
+    appendCounter(text, "replica.reads_moved." + std::string(kReadMoveNames[i]), readsMoved[i]);
+  appendCounter(text, "replica.reads_referred", readsReferred);
+  appendCounter(text, "replica.changes_resent", changesToNewHead);
   appendTimer(text, "mds.questions", mdsQuestions);
   appendTimer(text, "mds.changes", mdsChanges);
   for (size_t i = 0; i < kMdsCallKinds; ++i)

@@ -87,6 +87,11 @@ enum class MdsCallKind : uint8_t {
 inline constexpr size_t kMdsCallKinds = static_cast<size_t>(MdsCallKind::kOther) + 1;
 extern const std::array<std::string_view, kMdsCallKinds> kMdsCallNames;
 
+// Why a read went to another copy; kReadMoveNames has the names.
+enum class ReadMove : uint8_t { kError, kChecksum, kRefused, kConnection, kSlow };
+inline constexpr std::array<std::string_view, 5> kReadMoveNames = {"error", "checksum", "refused",
+                                                                   "connection", "slow"};
+
 struct Statistics {
   std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
   std::array<Timer, kRequestKinds> requests;   // of the kernel, until they are answered
@@ -106,6 +111,9 @@ struct Statistics {
   std::atomic<uint64_t> dataRerouted{0};       // times that one of them was sent again
   std::atomic<uint64_t> dataConnections{0};    // sockets to OSSs, at present
   std::atomic<uint64_t> dataRefused{0};        // connections that an OSS refused at its limit
+  std::atomic<uint64_t> readsReferred{0};      // reads that a replica referred to the chain's head
+  std::atomic<uint64_t> changesToNewHead{0};   // writes, punches and syncs resent to a new head
+  std::array<std::atomic<uint64_t>, kReadMoveNames.size()> readsMoved{};  // by ReadMove
 
   Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }
   Timer& of(MdsCallKind kind) { return mds[static_cast<size_t>(kind)]; }

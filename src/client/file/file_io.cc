@@ -118,7 +118,9 @@ std::vector<ReadPiece> FileIo::planRead(const InodePtr& inode, const Layout& lay
     if (!there && alone)
       std::memset(piece.data(), 0, piece.size());  // never written by anybody
     else
-      pieces.push_back({extent, piece, there});
+      pieces.push_back(
+          {extent, piece, there,
+           static_cast<uint32_t>(layout.components[extent.object.component].chains.size())});
   }
   for (auto& hole : plan.holes) {
     std::memset(into.data() + (hole.offsetBytes - offset), 0, hole.lengthBytes);

@@ -26,6 +26,7 @@ ClusterMap MapReceiver::take(rpc::MapUpdate::Reader update, uint64_t version) {
   map.mdts = mdts_;
   map.featureLevel = changes.featureLevel;
   map.osts = std::move(changes.osts);
+  map.chains = std::move(changes.chains);
   for (bool active : {true, false}) {
     for (uint32_t index : active ? changes.up : changes.down) {
       auto& ost = map.osts.emplace_back();

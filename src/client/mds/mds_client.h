@@ -209,6 +209,7 @@ struct MdsClientOptions {
   bool soft = false;
   std::chrono::milliseconds softTimeout{60'000};
   Statistics* statistics = nullptr;  // outlives the client; null: nobody counts
+  std::string node = {}, rack = {};  // where the client is; the MDS places files by it
 };
 
 // Why there is no session yet.

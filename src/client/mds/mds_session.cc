@@ -200,6 +200,8 @@ kj::Promise<void> MdsSession::openSession(Connection& connection) {
     request.setResumption(++resumptions_);
     request.setReadOnly(options_.readOnly);
     request.setWritesBack(options_.writesBack);
+    request.setNode(options_.node);
+    request.setRack(options_.rack);
     request.setTakesMapUpdates(true);
     // Wildcard hosts must be replaced again if the leader is on another node.
     if (wildcardHost_.empty() || wildcardHost_ == connection.host)

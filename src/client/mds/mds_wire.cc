@@ -273,6 +273,7 @@ ClusterMap decodeMap(uint16_t mdt, rpc::ClusterMap::Reader reader) {
   map.featureLevel = reader.getFeatureLevel();
   map.osts = decodeOsts(reader.getOsts());
   map.mdts = decodeMdts(reader.getMdts());
+  map.chains = decodeChains(reader.getChains());
   return map;
 }
 

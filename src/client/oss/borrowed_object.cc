@@ -42,6 +42,7 @@ BorrowedObject::Outcome BorrowedObject::readBlocks(uint64_t offsetBytes,
 
 BorrowedObject::Outcome BorrowedObject::read(uint64_t offsetBytes,
                                              std::span<std::byte> into) const {
+  if (validity_ && validity_->hasExpired()) return Outcome::kExpired;
   uint64_t end = std::max(offsetBytes, loan_.sizeBytes);  // of what is there, or nothing is
   if (into.size() > end - offsetBytes) {
     struct stat attributes;
@@ -69,6 +70,8 @@ BorrowedObject::Outcome BorrowedObject::read(uint64_t offsetBytes,
     into = into.subspan(bytes);
     offsetBytes += bytes;
   }
+  // This is the check that counts: the thread may have been stopped since the first one.
+  if (validity_ && validity_->hasExpired()) return Outcome::kExpired;
   return isForfeit() ? Outcome::kChanged : Outcome::kRead;
 }
 

@@ -5,13 +5,14 @@
 #include <algorithm>
 #include <cstring>
 
+#include "protocol/chain_loan.h"
 #include "trainfs/protocol/loan.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::client {
 
-BorrowedObjects::BorrowedObjects(SessionOf sessionOf)
-    : sessionOf_(std::move(sessionOf)), thread_([this] { run(); }) {}
+BorrowedObjects::BorrowedObjects(SessionOf sessionOf, const ReplicaTable& replicas)
+    : sessionOf_(std::move(sessionOf)), replicas_(replicas), thread_([this] { run(); }) {}
 
 BorrowedObjects::~BorrowedObjects() {
   {
@@ -62,9 +63,12 @@ bool BorrowedObjects::isHere(ChainId chain) const {
 }
 
 // mutex_ held, if only shared.
-bool BorrowedObjects::lends(ChainId chain) const {
-  auto ost = osts_.find(chain.value);
-  return ost != osts_.end() && ost->second.isHere;
+std::optional<uint32_t> BorrowedObjects::localMember(ChainId chain) const {
+  ReplicaTable::Serving serving{.count = 1, .osts = {chain.value}};
+  if (isReplicated(chain)) serving = replicas_.serving(chain);
+  for (uint32_t index : std::span(serving.osts).first(serving.count))
+    if (auto ost = osts_.find(index); ost != osts_.end() && ost->second.isHere) return index;
+  return std::nullopt;
 }
 
 // ---- reading ----
@@ -101,10 +105,12 @@ std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& 
 
 void BorrowedObjects::want(const ObjectExtent& extent) {
   std::lock_guard lock(mutex_);
-  if (wanted_.size() >= kWantedMax) return;
+  auto member = localMember(extent.chain);
+  if (!member || wanted_.size() >= kWantedMax) return;
   Entry& entry = objects_[extent.object];
   if (entry.object || now() < entry.askAgain) return;  // another thread was faster
-  entry.ost = extent.chain.value;
+  entry.ost = *member;
+  entry.chain = extent.chain;
   entry.askAgain = in(kIdleMax);  // by then it is answered, or given up
   wanted_.push_back(extent.object);
   wake_.notify_one();
@@ -121,6 +127,8 @@ void BorrowedObjects::forgetChanged(const ObjectId& id, const BorrowedObject& ob
 // ---- lending on ----
 
 void BorrowedObjects::lend(const ObjectRef& object, FileAnswer answer) {
+  // The loan of a replica expires, but a file that the kernel has cannot be revoked.
+  if (isReplicated(object.chain)) return answer(nullptr);
   if (auto file = fileOf(object.object)) return answer(std::move(file));
   {
     std::lock_guard lock(mutex_);
@@ -157,10 +165,10 @@ void BorrowedObjects::borrowFile(const Asked& asked) {
 // ---- borrowing ----
 
 void BorrowedObjects::run() {
-  auto tidyAt = Clock::now(), lookAt = tidyAt;
+  auto tidyAt = Clock::now(), lookAt = tidyAt, renewAt = tidyAt;
   std::unique_lock lock(mutex_);
   while (!stopping_) {
-    wake_.wait_until(lock, tidyAt, [this] {
+    wake_.wait_until(lock, validities_.empty() ? tidyAt : std::min(tidyAt, renewAt), [this] {
       return stopping_ || lookAround_ || !wanted_.empty() || !asked_.empty();
     });
     if (stopping_) break;
@@ -176,6 +184,10 @@ void BorrowedObjects::run() {
     }
     lock.unlock();
     auto now = Clock::now();
+    if (now >= renewAt) {
+      renewLoans();
+      renewAt = now + kRenewEvery;
+    }
     if (look || now >= lookAt) {
       lookAround();
       lookAt = now + kLookAround;
@@ -205,6 +217,7 @@ void BorrowedObjects::lookAround() {
 
 void BorrowedObjects::borrow(const ObjectId& id) {
   uint32_t index;
+  ChainId chain;
   Ost ost;
   uint64_t returns;
   {
@@ -212,6 +225,7 @@ void BorrowedObjects::borrow(const ObjectId& id) {
     auto found = objects_.find(id);
     if (found == objects_.end()) return;  // given back meanwhile
     index = found->second.ost;
+    chain = found->second.chain;
     ost = osts_[index];
     returns = returns_;
   }
@@ -223,18 +237,85 @@ void BorrowedObjects::borrow(const ObjectId& id) {
   LoanRequest request{
       .session = session->id.value, .epoch = session->epoch, .chainVersion = ost.chainVersion};
   std::memcpy(request.object, encodeObjectId(id).data(), sizeof request.object);
-  Loan loan;
-  auto status = trainfs::borrow(**lender, request, loan);
-  if (!status) shutdown(**lender, SHUT_RDWR);  // for all that share it; tidyUp() sees it
+  std::shared_ptr<const BorrowedObject> object;
+  if (isReplicated(chain)) {
+    object = borrowReplica({index, chain.value}, worker, lender, request);
+  } else {
+    Loan loan;
+    auto status = trainfs::borrow(**lender, request, loan);
+    if (!status) shutdown(**lender, SHUT_RDWR);  // for all that share it; tidyUp() sees it
+    if (status == BulkStatus::kOk)
+      object = std::make_shared<const BorrowedObject>(std::move(loan), lender);
+  }
 
   std::lock_guard lock(mutex_);
   auto found = objects_.find(id);
   if (found == objects_.end() || returns_ != returns) return;
   found->second.askAgain = in(kAskAgain);
-  if (status != BulkStatus::kOk) return;
+  if (!object) return;
   found->second.used = now();
-  found->second.object = std::make_shared<const BorrowedObject>(std::move(loan), lender);
+  found->second.object = std::move(object);
   makeRoom();
+}
+
+// Returns null if the OSS does not lend it.
+std::shared_ptr<const BorrowedObject> BorrowedObjects::borrowReplica(
+    LoanKey key, uint32_t worker, const std::shared_ptr<const Descriptor>& lender,
+    LoanRequest request) {
+  request.chainVersion = replicas_.serving(ChainId{key.second}).epoch;
+  Loan loan;
+  const auto sentAt = BootClock::now();
+  auto reply = trainfs::borrowReplica(**lender, request, {.chain = key.second}, loan);
+  if (!reply) shutdown(**lender, SHUT_RDWR);
+  if (!reply || reply->status == BulkStatus::kStaleChain) endLoans(key);
+  if (!reply || reply->status != BulkStatus::kOk) return nullptr;
+
+  auto validity = validities_[key].lock();
+  if (validity && validity->epoch != request.chainVersion) {
+    endLoans(key);
+    validity = nullptr;
+  }
+  if (!validity) validities_[key] = validity = std::make_shared<LoanValidity>();
+  validity->epoch = request.chainVersion;
+  validity->mdt = SessionId{request.session}.mdt();
+  validity->worker = worker;
+  validity->until = sentAt + std::chrono::milliseconds(reply->validMilliseconds);
+  return std::make_shared<const BorrowedObject>(std::move(loan), lender, std::move(validity));
+}
+
+void BorrowedObjects::renewLoans() {
+  std::erase_if(validities_, [](const auto& entry) { return entry.second.expired(); });
+  for (const auto& [key, shared] : std::map(validities_))
+    if (auto validity = shared.lock(); validity && !renew(key, *validity)) endLoans(key);
+}
+
+bool BorrowedObjects::renew(LoanKey key, LoanValidity& validity) {
+  auto session = sessionOf_(validity.mdt);
+  auto lender = lenders_.find({key.first, validity.worker});
+  if (!session || lender == lenders_.end() ||
+      replicas_.serving(ChainId{key.second}).epoch != validity.epoch)
+    return false;
+  Loan none;
+  const auto sentAt = BootClock::now();
+  auto reply = trainfs::borrowReplica(
+      **lender->second,
+      {.session = session->id.value, .epoch = session->epoch, .chainVersion = validity.epoch},
+      {.chain = key.second, .renewOnly = 1}, none);
+  if (!reply) shutdown(**lender->second, SHUT_RDWR);
+  if (!reply || reply->status != BulkStatus::kOk) return false;
+  validity.until = sentAt + std::chrono::milliseconds(reply->validMilliseconds);
+  return true;
+}
+
+void BorrowedObjects::endLoans(LoanKey key) {
+  auto entry = validities_.extract(key);
+  auto validity = entry ? entry.mapped().lock() : nullptr;
+  if (!validity) return;
+  validity->until = BootClock::time_point{};
+  std::lock_guard lock(mutex_);
+  std::erase_if(objects_, [=](const auto& item) {
+    return item.second.object && LoanKey(item.second.ost, item.second.chain.value) == key;
+  });
 }
 
 std::shared_ptr<const Descriptor> BorrowedObjects::lenderOf(uint32_t ost, const std::string& uuid,

@@ -29,7 +29,7 @@ namespace trainfs::client {
 class BorrowedObjects {
  public:
   using SessionOf = std::function<std::optional<Session>(uint16_t mdt)>;
-  explicit BorrowedObjects(SessionOf sessionOf);
+  BorrowedObjects(SessionOf sessionOf, const ReplicaTable& replicas);
   ~BorrowedObjects();
 
   // ---- any thread ----
@@ -54,6 +54,7 @@ class BorrowedObjects {
   };
   struct Entry {
     uint32_t ost = 0;
+    ChainId chain;
     std::shared_ptr<const BorrowedObject> object;  // null: not lent, or not yet
     std::atomic<Clock::rep> used{0};
     Clock::rep askAgain = 0;  // if there is none
@@ -68,11 +69,13 @@ class BorrowedObjects {
   static constexpr std::chrono::seconds kAskAgain{1};    // for what has changed, or was refused
   static constexpr std::chrono::seconds kLookAround{5};  // for OSTs that have come to be here
   static constexpr std::chrono::seconds kAnswerMax{1};
+  static constexpr std::chrono::milliseconds kRenewEvery{250};  // loans of replicas
 
   static Clock::rep now() { return Clock::now().time_since_epoch().count(); }
   static Clock::rep in(Clock::duration time) { return now() + time.count(); }
 
-  bool lends(ChainId chain) const;
+  std::optional<uint32_t> localMember(ChainId chain) const;
+  bool lends(ChainId chain) const { return localMember(chain).has_value(); }
   std::shared_ptr<const BorrowedObject> use(const ObjectId& id);  // null: it is not borrowed
   std::shared_ptr<const BorrowedObject> find(const ObjectExtent& extent);
   void want(const ObjectExtent& extent);
@@ -87,6 +90,13 @@ class BorrowedObjects {
   void run();
   void borrow(const ObjectId& id);
   void borrowFile(const Asked& asked);
+  using LoanKey = std::pair<uint32_t, uint32_t>;  // OST, chain
+  std::shared_ptr<const BorrowedObject> borrowReplica(
+      LoanKey key, uint32_t worker, const std::shared_ptr<const Descriptor>& lender,
+      LoanRequest request);
+  void renewLoans();
+  bool renew(LoanKey key, LoanValidity& validity);
+  void endLoans(LoanKey key);
   void lookAround();
   // Null: nobody lends there.
   std::shared_ptr<const Descriptor> lenderOf(uint32_t ost, const std::string& uuid,
@@ -97,6 +107,7 @@ class BorrowedObjects {
   void makeRoom();
 
   const SessionOf sessionOf_;
+  const ReplicaTable& replicas_;
   mutable std::shared_mutex mutex_;  // guards what follows, down to the blank line
   std::unordered_map<ObjectId, Entry> objects_;
   std::map<uint32_t, Ost> osts_;  // by index
@@ -108,6 +119,8 @@ class BorrowedObjects {
   std::condition_variable_any wake_;
   // The thread's, by OST and worker; what came over them shares them.
   std::map<std::pair<uint32_t, uint32_t>, std::shared_ptr<const Descriptor>> lenders_;
+  // The thread's. An entry is renewed for as long as a borrowed replica shares it.
+  std::map<LoanKey, std::weak_ptr<LoanValidity>> validities_;
   std::thread thread_;
 };
 

@@ -22,7 +22,7 @@ class RoutedDataClient final : public DataClient {
       : router_(options), statistics_(options.statistics) {
     router_.start();
     if (options.localReads)
-      borrowed_.emplace([this](uint16_t mdt) { return router_.session(mdt); });
+      borrowed_.emplace([this](uint16_t mdt) { return router_.session(mdt); }, router_.replicas());
   }
   ~RoutedDataClient() override { router_.stop(); }
 
@@ -59,7 +59,9 @@ class RoutedDataClient final : public DataClient {
     plan.operation().done = std::move(done);
     for (const ReadPiece& piece : pieces) {
       plan.add(piece.extent,
-               {.flags = piece.mustExist ? kExtentMustExist : 0, .data = piece.data.data()},
+               {.flags = piece.mustExist ? kExtentMustExist : 0,
+                .data = piece.data.data(),
+                .stripes = piece.stripes},
                piece.data.size());
     }
     plan.submit();

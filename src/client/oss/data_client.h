@@ -8,6 +8,9 @@
 // then EIO. Never answered wrongly: a short or damaged reply is not a success. Reads verify sums; a
 // mismatch is read again once and then EIO with a log line naming object, offset and both sums.
 //
+// Replicated chains: reads go to the nearest healthy member, and move to another one if it fails
+// or is slow. They return EIO only if every serving member fails. All else goes to the head.
+//
 // Changes are answered with verifiers, one per piece or object (BulkExtent::verifier): a change
 // that got another one than the sync after it may be lost.
 //
@@ -22,6 +25,7 @@
 #include <functional>
 #include <memory>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "client/base/statistics.h"
@@ -43,6 +47,8 @@ struct DataClientOptions {
   Statistics* statistics = nullptr;  // outlives the client; null: nobody counts
   std::chrono::milliseconds idleTimeout{60'000};  // an unused connection closes after this time
   uint32_t connectionsMax = 0;                    // 0: derived from the descriptor limit
+  std::string node = {};  // where the client is, by the names in the cluster map
+  std::string rack = {};  // empty: the rack of an OST on the same node
 };
 
 // One extent and the memory it is read into or written from (data.size() == extent.lengthBytes).
@@ -51,6 +57,7 @@ struct ReadPiece {
   std::span<std::byte> data;
   bool mustExist =
       false;  // the MDT says that the object exists: its absence is EIO. Otherwise: zeros
+  uint32_t stripes = 1;  // of the object's component; a hint for the choice of a replica
 };
 struct WritePiece {
   ObjectExtent extent;
@@ -102,7 +109,8 @@ class DataClient {
   virtual ~DataClient() = default;
 
   // Called at the start and with every newer map of an MDT; and with every new session with one
-  // (after an eviction). A map may list only the OSTs that changed: the others stay as they are.
+  // (after an eviction). A map may list only the OSTs and chains that changed:
+  // the others stay as they are.
   virtual void setMap(ClusterMap map) = 0;
   virtual void setSession(SessionId session, uint32_t epoch) = 0;
   // It is about to end, with nothing under way: that servers close their connections is no news
@@ -119,13 +127,14 @@ class DataClient {
   virtual void onStaleSession(std::function<void()> callback) = 0;
 
   // By that MDT's map. An OST that was declared lost is not down: its requests fail with EIO.
+  // A replicated chain is down if no member can answer, and lost if all members are.
   virtual bool isDown(uint16_t mdt, ChainId chain) const { return false; }
 
   // How many OSTs are found to be on this machine, and are read without their OSS.
   virtual size_t localOsts() const = 0;
   virtual bool isLocal(ChainId chain) const = 0;
   // The file of an object on one of these, for others to read; null: it cannot be had. Answers at
-  // once, or within seconds, on a thread of its own.
+  // once, or within seconds, on a thread of its own. Always null for a replicated object.
   virtual void lend(const ObjectRef& object, std::function<void(ObjectFile)> answer) = 0;
 
   // The memory of the pieces must stay valid until the completion has run. Bytes beyond an object's

@@ -97,6 +97,7 @@ void RequestPool::give(Request* request) {
   request->operation = nullptr;
   request->payloadBytes = request->badSums = request->refusals = 0;
   request->sent = false;
+  request->replica = {};
   std::lock_guard lock(mutex_);
   if (free_.size() < kPooledRequests) {
     free_.push_back(request);
@@ -132,14 +133,16 @@ Request* FramePlanner::frameFor(ChainId chain, const Slice& slice) {
   Request* last = frames_.last();
   uint16_t mdt = slice.object.inode.birthMdt();
   bool same = last != nullptr && last->chain == chain && last->mdt == mdt;
-  uint32_t portCount = same ? last->portCount : portCount_(mdt, chain);
+  const bool replicated = isReplicated(chain);
+  uint32_t portCount = replicated ? 0 : same ? last->portCount : portCount_(mdt, chain);
   uint32_t port = portCount == 0 ? 0 : workerOf(slice.object, portCount);
   int searched = 0;
   for (Request* frame = last; frame != nullptr && searched < kOpenFramesSearched;
        frame = frame->previous, ++searched) {
     bool fits = frame->mdt == mdt && frame->chain == chain && frame->port == port &&
                 frame->portCount == portCount && frame->slices.size() < kBulkExtentsMax &&
-                (!hasPayload(op_) || frame->payloadBytes + slice.lengthBytes <= kFrameBytes);
+                (!hasPayload(op_) || frame->payloadBytes + slice.lengthBytes <= kFrameBytes) &&
+                (!replicated || frame->slices.front().object == slice.object);
     if (fits) return frame;
   }
   Request* frame = pool_.take();
@@ -147,6 +150,7 @@ Request* FramePlanner::frameFor(ChainId chain, const Slice& slice) {
   frame->op = op_;
   frame->mdt = mdt;
   frame->chain = chain;
+  frame->ost = chain.value;  // the router chooses the member of a replicated chain
   frame->port = port;
   frame->portCount = portCount;
   frames_.pushBack(frame);

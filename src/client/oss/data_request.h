@@ -16,7 +16,9 @@
 
 namespace trainfs::client {
 
+class ChainRoute;
 class OssChannel;
+class OstHealth;
 
 using Instant = std::chrono::steady_clock::time_point;
 
@@ -61,6 +63,25 @@ struct Slice {
   uint32_t flags = 0;         // kExtentMustExist, kExtentVerify
   std::byte* data = nullptr;  // a write never changes it
   uint32_t piece = 0;         // of the operation
+  uint32_t stripes = 1;       // see ReadPiece
+};
+
+// The routing state of a request of a replicated chain; see ReplicaTable.
+struct ReplicaState {
+  ChainRoute* route = nullptr;  // null: a single copy, or the chain's row is not known yet
+  Instant routedAt;
+  uint32_t epoch = 0;    // in which it was last sent to Request::ost; 0: not sent there
+  bool isProbe = false;  // a change that may be sent although its chain is paused
+
+  // Reads only.
+  OstHealth* health = nullptr;  // of Request::ost
+  bool hasMoved = false;
+  uint32_t timeouts = 0;      // moves because a member was slow
+  uint32_t membersEpoch = 0;  // of the row that the next three refer to
+  uint8_t position = 0;       // of Request::ost among the serving members
+  uint8_t tried = 0;          // one bit per position, in this round
+  uint8_t failed = 0;         // likewise: an I/O error or a checksum mismatch, in any round
+  bool stays = false;         // the next attempt goes to the same member
 };
 
 struct Request {
@@ -71,6 +92,7 @@ struct Request {
   BulkOp op = BulkOp::kRead;
   uint16_t mdt = 0;  // that has the file: it is sent in the session with that one
   ChainId chain;
+  uint32_t ost = 0;           // the member of the chain that it is routed to
   uint32_t port = 0;          // which data port of the OST all its objects belong to...
   uint32_t portCount = 0;     // ...when the OST has so many; 0: not known yet
   uint64_t id = 0;            // stays the same however often it is sent
@@ -82,7 +104,11 @@ struct Request {
   ServerTimes there;                    // as the answer tells
   std::vector<Slice> slices;
   std::vector<uint64_t> sums;  // of a write
+  ReplicaState replica;
 
+  bool isChange() const {
+    return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kSync;
+  }
   bool canBeLeftOut() const { return !sent && operation->isUnwanted(); }
 };
 
@@ -132,6 +158,7 @@ class RequestPool {
 
 // Cuts what an operation is about into frames: one chain, one data port, at most kBulkExtentsMax
 // extents and kFrameBytes of payload each. On the thread of the caller.
+// A frame of a replicated chain has only one object, so it fits one port of any member.
 class FramePlanner {
  public:
   // How many data ports the OST of a chain has, by the map of that MDT; 0 when it is not in there.

@@ -230,8 +230,10 @@ void DataWorker::leaveOutUnwanted() {
 }
 
 void DataWorker::expire(Instant startedBefore) {
-  const auto late = [startedBefore, lost = router_.lostOsts()](const Request& request) {
-    return request.started < startedBefore || lost.contains({request.mdt, request.chain.value});
+  const auto late = [this, startedBefore, lost = router_.lostOsts()](const Request& request) {
+    if (request.started < startedBefore) return true;
+    if (!isReplicated(request.chain)) return lost.contains({request.mdt, request.chain.value});
+    return !lost.empty() && router_.replicas().isLost(request.mdt, request.chain);
   };
   failParked(late, EIO);
   for (const ConnectionPtr& connection : connections_)

@@ -115,12 +115,20 @@ class OssChannel {
   Reservation reservation_ = Reservation::kNone;
   RequestList queue_;  // not sent
   RequestList sent_;   // sent or being sent, in order, not answered
+  uint32_t orphans_ =
+      0;  // sent, not answered and moved to another member; they count in the window
 
   // The worker's.
   std::optional<Session> stale_;  // the OSS refused it
   Backoff backoff_;
   Instant greetBy_;
   bool complained_ = false;  // one log line per outage
+  // For moving reads of replicas.
+  Instant progressAt_, failedAt_;
+  Instant orphanSentAt_;  // of the first orphan, if that is a read
+  uint64_t oldestRead_ = 0;
+  Instant oldestSince_;
+  bool overdue_ = false;  // the last watch found a slow read
 };
 
 }  // namespace trainfs::client

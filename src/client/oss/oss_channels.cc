@@ -36,6 +36,7 @@ void OssConnection::attach(OssChannel& channel) {
     channels_.push_back(&channel);
     load_.fetch_add(channel.queue_.size(), std::memory_order_relaxed);
     if (channel.queue_.empty()) return;
+    watched_.store(true, std::memory_order_release);
   }
   review();
 }
@@ -158,6 +159,7 @@ void OssConnection::greeted(OssChannel& channel) {
   }
   if (complained_ || channel.complained_) spdlog::info("{}: reconnected", nameOf(channel));
   complained_ = channel.complained_ = false;
+  channel.progressAt_ = std::chrono::steady_clock::now();
   bool moving;
   {
     std::lock_guard lock(mutex_);
@@ -182,6 +184,7 @@ void OssConnection::sessionRefused(OssChannel& channel) {
 // Stops waiting for the channel's replies. Its next hello makes the OSS finish or drop what it has.
 void OssConnection::abandon(OssChannel& channel, const std::string& reason) {
   channel.backoff_.failed();
+  channel.failedAt_ = std::chrono::steady_clock::now();
   if (!address_.shared) return breakOff(reason);
   bool quiet = channel.complained_ || channel.load() == 0 || router_.isSessionEnding();
   spdlog::log(quiet ? spdlog::level::debug : spdlog::level::warn, "{}: {}; retrying",
@@ -202,6 +205,8 @@ void OssConnection::closeChannel(OssChannel& channel) {
     if (request->op == BulkOp::kWrite || request->op == BulkOp::kPunch) router_.changeUnanswered();
   }
   channel.queue_.prepend(channel.sent_);
+  channel.orphans_ = 0;
+  channel.orphanSentAt_ = {};
   channel.state_ = OssChannel::State::kClosed;
   channel.reservation_ = OssChannel::Reservation::kNone;
 }

@@ -68,6 +68,7 @@ void OssConnection::timerExpired(Instant when) {
 
 void OssConnection::attend() {
   failRefused();
+  watchReplicas();  // first, because its timer is the earliest
   if (state_ == State::kResolving) useResolved();
   if (state_ == State::kReady) finishDeferred();
   if (state_ != State::kIdle && state_ != State::kClosing) checkSocket();
@@ -183,6 +184,8 @@ void OssConnection::breakOff(const std::string& reason) {
               name_, reason, expected ? "closing" : "reconnecting");
   complained_ = !expected;
   backoff_.failed();
+  const auto now = std::chrono::steady_clock::now();
+  for (OssChannel* channel : channels()) channel->failedAt_ = now;
   beginClosing();
 }
 
@@ -231,6 +234,8 @@ void OssConnection::tryClose() {
   buffers_.reset();
   state_ = State::kIdle;
   leaveOutUnwanted();
+  watchAt_ = {};
+  watchReplicas();
 }
 
 }  // namespace trainfs::client

@@ -35,8 +35,6 @@ class DataWorker;
 
 // For connecting, and again for the reply to a hello.
 inline constexpr std::chrono::seconds kGreetingTimeout{10};
-// The delay after kRetry doubles from the first to the second.
-inline constexpr std::chrono::milliseconds kRetryLeast{5}, kRetryMost{500};
 // A write whose sums the server finds wrong this often was changed in our memory: EIO.
 inline constexpr uint32_t kBadWritesMax = 4;
 // A read whose sums are wrong is read this often in all.
@@ -76,7 +74,7 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   // Does whatever is due. Harmless when nothing is.
   void attend();
   void timerExpired(Instant when);
-  // Fails the requests that have timed out or whose OST is lost. `late` takes no lock.
+  // Fails the requests that have timed out or whose OST is lost. `late` runs under the mutex.
   void expire(const std::function<bool(const Request&)>& late);
   // Fails what nobody waits for and no server can have.
   void leaveOutUnwanted();
@@ -108,6 +106,15 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
     ReplyBuffer received;
     ReplyHead reply;
     std::vector<iovec> parts;  // where the rest of the payload goes
+  };
+
+  // One run of watchReplicas().
+  struct Watch {
+    Instant now;
+    std::optional<Instant> receivedAt = {};  // fetched on first use
+    RequestList leaving = {};
+    bool overdue = false;  // the present channel has a slow read
+    bool stuck = false;    // a request that has to leave is partly sent or received
   };
 
   // The socket (oss_connection.cc)
@@ -145,8 +152,8 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   void schedule(OssChannel& channel);
   bool startNext();
   bool startFrame(OssChannel& channel);
-  BulkHeader headerFor(const OssChannel& channel, BulkOp op) const;
-  void buildControl(OssChannel& channel, BulkOp op, uint32_t lane);
+  BulkHeader headerFor(const OssChannel& channel, BulkOp op, const Request* request) const;
+  void buildControl(OssChannel& channel, BulkOp op, uint32_t lane, const Request* write = nullptr);
   void buildHead(const Request& request);
   ssize_t sendSome();
   void writable(int result);
@@ -168,6 +175,19 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   void finishRead();
   Outcome refused(Request& request);
   void settle(Request* request, const Outcome& outcome);
+  static int errnoOf(const BulkHeader& header);
+
+  // Replicated chains (oss_replicas.cc)
+  static bool stamp(Request& request);
+  void watchReplicas();
+  void watchChannel(OssChannel& channel, Watch& watch);
+  void watchRequest(Request& request, bool inFlight, Watch& watch);
+  bool isSlow(const Request& request, Watch& watch) const;
+  Instant receivedAt(Instant now) const;
+  void orphanAnswered(OssChannel& channel);
+  Outcome moveRead(Request& request, ReadMove reason, int error);
+  std::optional<Outcome> refusedByMember(Request& request);
+  void memberAnswered(const Request& request, int error);
 
   DataWorker& worker_;
   RequestRouter& router_;
@@ -176,6 +196,7 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   const uint32_t window_;
   std::atomic<uint32_t> load_{0};  // requests of its channels; changed with the mutex held
   std::atomic<bool> attentionWanted_{false}, reviewWanted_{false};
+  std::atomic<bool> watched_{false};  // watchReplicas() has work; changed with the mutex held
 
   std::mutex mutex_;  // down to the blank line
   std::vector<OssChannel*> channels_;
@@ -209,6 +230,7 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   bool complained_ = false;  // one log line per outage
   Backoff backoff_;
   Instant connectBy_, lastUsed_;
+  Instant watchAt_, watchUntil_;
   std::optional<Instant> wakeAt_;
   uint32_t lookUps_ = 0;        // of names
   Request* reading_ = nullptr;  // whose payload is due

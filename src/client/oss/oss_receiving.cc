@@ -101,6 +101,7 @@ std::pair<OssChannel*, Request*> OssConnection::findAddressee() {
     // Answered already and only waiting for its sender, who may let it be completed at any moment:
     // a second answer must not be received into it.
     if (request != nullptr && request != deferred_) return {channel, request};
+    if (request == nullptr && channel->orphans_ > 0) orphanAnswered(*channel);
   }
   return {};
 }
@@ -116,7 +117,7 @@ void OssConnection::handleReply() {
     spdlog::debug("{}: reply to request {}, which is not outstanding; ignored", name_,
                   header.requestId);
     skipBytes_ = header.payloadBytes;
-    return;
+    return pump();  // the window may have opened
   }
   if (header.op == BulkOp::kHello) return greeted(*channel);
   if (header.op == BulkOp::kReserve) return reserved(*channel);
@@ -124,7 +125,7 @@ void OssConnection::handleReply() {
     return breakOff("malformed reply: " + wrong);
   backoff_.reset();
   channel->backoff_.reset();
-  lastUsed_ = request->answeredAt = std::chrono::steady_clock::now();
+  lastUsed_ = channel->progressAt_ = request->answeredAt = std::chrono::steady_clock::now();
   request->there = decodeTimes(header.lane);
   if (header.status == BulkStatus::kStaleSession) {
     sessionRefused(*channel);  // the request stays and is resent under the next one
@@ -213,12 +214,19 @@ void OssConnection::finishRead() {
   Request* request = reading_;
   reading_ = nullptr;
   request->answeredAt = std::chrono::steady_clock::now();  // all of it
+  request->channel->progressAt_ = request->answeredAt;
+  const bool replicated = request->replica.route != nullptr;
   if (auto wrong = verifyRead(*request, buffers_->reply); !wrong.empty()) {
     bool again = ++request->badSums < kBadReadsMax;
     // Next time the server looks, too: then it says whether its disk or the way here damages data.
     // And it sends a copy, which no write can change on the way.
     for (Slice& slice : request->slices) slice.flags |= kExtentVerify;
     std::string name = nameOf(*request->channel);
+    if (replicated && !again) {
+      spdlog::warn("{}: read of {}; trying another copy", name, wrong);
+      return settle(request, moveRead(*request, ReadMove::kChecksum, EIO));
+    }
+    request->replica.stays = replicated;  // the member repairs the block when it verifies it
     if (again)
       spdlog::warn("{}: read of {}; corrupted in transit or on disk, retrying", name, wrong);
     else
@@ -228,22 +236,27 @@ void OssConnection::finishRead() {
   for (size_t i = 0; i < request->slices.size(); ++i) {
     bool missing = buffers_->reply.extents[i].flags & kExtentMissing;
     if (missing && (request->slices[i].flags & kExtentMustExist))
-      return settle(request, {.error = EIO});
+      return settle(request,
+                    replicated ? moveRead(*request, ReadMove::kError, EIO) : Outcome{.error = EIO});
   }
   zeroWhatIsMissing(*request, buffers_->reply);
   settle(request, {});
 }
 
+int OssConnection::errnoOf(const BulkHeader& header) {
+  return header.errorCode > 0 && header.errorCode < 4096 ? header.errorCode : EIO;
+}
+
 // What to do after any status but kOk and kStaleSession.
 OssConnection::Outcome OssConnection::refused(Request& request) {
   const BulkHeader& header = buffers_->reply.header;
+  if (request.replica.route != nullptr)
+    if (auto outcome = refusedByMember(request)) return *outcome;
   switch (header.status) {
     case BulkStatus::kStaleChain:
       return {.again = true, .delay = kMapPoll};
-    case BulkStatus::kRetry: {
-      auto delay = kRetryLeast * (1u << std::min(request.refusals++, 10u));
-      return {.again = true, .delay = std::min<std::chrono::milliseconds>(delay, kRetryMost)};
-    }
+    case BulkStatus::kRetry:
+      return {.again = true, .delay = retryDelay(request.refusals++)};
     case BulkStatus::kBusy: {
       std::lock_guard lock(mutex_);
       request.channel->writesToReserve_ = kWritesToReserve;
@@ -257,7 +270,7 @@ OssConnection::Outcome OssConnection::refused(Request& request) {
       return {.error = EIO, .again = again};
     }
     default:
-      return {.error = header.errorCode > 0 && header.errorCode < 4096 ? header.errorCode : EIO};
+      return {.error = errnoOf(header)};
   }
 }
 
@@ -288,6 +301,7 @@ void OssConnection::settle(Request* request, const Outcome& outcome) {
     request->sent = false;  // refused
     worker_.park(request, outcome.delay);
   } else {
+    if (request->replica.route != nullptr) memberAnswered(*request, outcome.error);
     worker_.count(*request, outcome.error);
     worker_.finish(request, outcome.error);
   }

@@ -14,7 +14,7 @@ namespace trainfs::client {
 
 OssConnection::Enqueued OssConnection::enqueue(OssChannel& channel, Request* request) {
   Enqueued enqueued;
-  bool first;
+  bool first, startsWatch = false;
   {
     std::lock_guard lock(mutex_);
     if (worker_.stopping()) return enqueued;
@@ -22,6 +22,10 @@ OssConnection::Enqueued OssConnection::enqueue(OssChannel& channel, Request* req
     load_.fetch_add(1, std::memory_order_relaxed);
     worker_.load().fetch_add(1, std::memory_order_relaxed);
     first = channel.queue_.empty();
+    if (request->replica.route != nullptr && !watched_.load(std::memory_order_relaxed)) {
+      watched_.store(true, std::memory_order_release);
+      startsWatch = true;
+    }
     request->channel = &channel;
     channel.queue_.pushBack(request);
     schedule(channel);
@@ -30,6 +34,7 @@ OssConnection::Enqueued OssConnection::enqueue(OssChannel& channel, Request* req
                 .unwanted = request->canBeLeftOut()};
   }
   if (first && !enqueued.sendable) review();  // with more in the queue it is being opened already
+  if (startsWatch) worker_.attend(*this);
   return enqueued;
 }
 
@@ -96,16 +101,25 @@ bool OssConnection::startFrame(OssChannel& channel) {
     return false;
   RequestList& queue = channel.queue_;
   // Asked here, where the session is fixed in which it would be sent.
-  while (!queue.empty() && router_.isRefused(*queue.first())) {
-    refused_.pushBack(queue.popFront());
+  while (!queue.empty()) {
+    Request& first = *queue.first();
+    if (router_.isRefused(first)) {
+      refused_.pushBack(queue.popFront());
+    } else if (channel.sent_.size() + channel.orphans_ >= window_) {
+      return false;
+    } else if (first.replica.route != nullptr && !stamp(first)) {
+      worker_.park(queue.popFront(), {});
+    } else {
+      break;
+    }
     unload(channel, 1);
   }
-  if (queue.empty() || channel.sent_.size() >= window_) return false;
+  if (queue.empty()) return false;
   if (queue.first()->op == BulkOp::kWrite) {
     if (channel.reservation_ == Reservation::kRequested) return false;
     if (channel.writesToReserve_ > 0 && channel.reservation_ == Reservation::kNone) {
       channel.reservation_ = Reservation::kRequested;
-      buildControl(channel, BulkOp::kReserve, queue.first()->payloadBytes);
+      buildControl(channel, BulkOp::kReserve, queue.first()->payloadBytes, queue.first());
       return true;
     }
     channel.reservation_ = Reservation::kNone;
@@ -118,18 +132,22 @@ bool OssConnection::startFrame(OssChannel& channel) {
   return true;
 }
 
-BulkHeader OssConnection::headerFor(const OssChannel& channel, BulkOp op) const {
+BulkHeader OssConnection::headerFor(const OssChannel& channel, BulkOp op,
+                                    const Request* request) const {
+  const bool replicated = request != nullptr && request->replica.route != nullptr;
   return {.version = address_.shared ? kBulkVersionShared : kBulkVersion,
           .op = op,
           .session = channel.session_.id.value,
           .epoch = channel.session_.epoch,
-          .chain = channel.key_.ost,
-          .chainVersion = channel.chainVersion_.load(std::memory_order_relaxed),
+          .chain = replicated ? request->chain.value : channel.key_.ost,
+          .chainVersion = replicated ? request->replica.epoch
+                                     : channel.chainVersion_.load(std::memory_order_relaxed),
           .ost = address_.shared ? channel.key_.ost : 0};
 }
 
-void OssConnection::buildControl(OssChannel& channel, BulkOp op, uint32_t lane) {
-  BulkHeader header = headerFor(channel, op);
+void OssConnection::buildControl(OssChannel& channel, BulkOp op, uint32_t lane,
+                                 const Request* write) {
+  BulkHeader header = headerFor(channel, op, write);
   header.requestId = channel.controlId_ = address_.shared ? ++lastControlId_ : 0;
   header.lane = lane;
   sealHead(header, {});
@@ -140,7 +158,7 @@ void OssConnection::buildControl(OssChannel& channel, BulkOp op, uint32_t lane) 
 // Anew for each sending, because the session and the chain's version may have changed since the
 // last.
 void OssConnection::buildHead(const Request& request) {
-  BulkHeader header = headerFor(*request.channel, request.op);
+  BulkHeader header = headerFor(*request.channel, request.op, &request);
   header.requestId = request.id;
   header.payloadBytes = request.op == BulkOp::kWrite ? request.payloadBytes : 0;
   header.extentCount = static_cast<uint16_t>(request.slices.size());

@@ -17,7 +17,8 @@ constexpr std::chrono::seconds kRefusalReportEvery{10};
 
 }  // namespace
 
-RequestRouter::RequestRouter(const DataClientOptions& options) : options_(options) {
+RequestRouter::RequestRouter(const DataClientOptions& options)
+    : options_(options), replicas_(options) {
   for (uint32_t i = 0; i < options_.workers; ++i)
     workers_.push_back(std::make_unique<DataWorker>(*this, options_));
 }
@@ -42,6 +43,7 @@ void RequestRouter::stop() {
 }
 
 void RequestRouter::setMap(ClusterMap map) {
+  replicas_.setMap(map);
   {
     std::unique_lock lock(endpointsMutex_);
     bool upgraded = !shareConnections_ && map.featureLevel >= kLevelSharedConnections;
@@ -63,6 +65,10 @@ void RequestRouter::setMap(ClusterMap map) {
     if (upgraded)
       for (auto& [key, endpoint] : endpoints_) retarget(endpoint);
   }
+  unpark();
+}
+
+void RequestRouter::unpark() {
   for (auto& worker : workers_) worker->unpark();
 }
 
@@ -177,12 +183,14 @@ uint32_t RequestRouter::portCount(uint16_t mdt, ChainId chain) const {
 }
 
 bool RequestRouter::isDown(uint16_t mdt, ChainId chain) const {
+  if (isReplicated(chain)) return replicas_.isDown(mdt, chain);
   std::shared_lock lock(endpointsMutex_);
   return down_.contains({mdt, chain.value});
 }
 
 bool RequestRouter::isLost(const Request& request) const {
   if (!anyLost()) return false;
+  if (isReplicated(request.chain)) return replicas_.isLost(request.mdt, request.chain);
   std::shared_lock lock(endpointsMutex_);
   return lost_.contains({request.mdt, request.chain.value});
 }
@@ -224,10 +232,19 @@ void RequestRouter::completeSoon(Operation* operation, int error) {
 
 void RequestRouter::route(Request* request) {
   for (;;) {
-    uint32_t ports = portCount(request->mdt, request->chain);
     DataWorker& worker = anyWorker(request->id);
+    const bool replicated = isReplicated(request->chain);
+    if (replicated)
+      if (auto delay = replicas_.choose(*request, std::chrono::steady_clock::now()))
+        return worker.park(request, *delay);
+    uint32_t ports = portCount(request->mdt, ChainId{request->ost});
     if (ports == 0 || worker.stopping() || isLost(*request)) return worker.park(request, kMapPoll);
-    if (ports != request->portCount) return split(request);
+    if (replicated) {
+      request->portCount = ports;
+      request->port = workerOf(request->slices.front().object, ports);
+    } else if (ports != request->portCount) {
+      return split(request);
+    }
     OssChannel* channel = choose(*request);
     if (channel != nullptr && channel->submit(request)) return;
     // There is a new map, or the client is stopping. The next round sees either.
@@ -237,10 +254,10 @@ void RequestRouter::route(Request* request) {
 // The least busy worker, so that all of them have something to do. When all are equally busy, OSTs
 // go to different workers, and requests of one OST stay together.
 uint32_t RequestRouter::leastBusyWorker(const Request& request) {
-  uint32_t best = request.chain.value % options_.workers;
+  uint32_t best = request.ost % options_.workers;
   uint32_t least = workers_[best]->load().load(std::memory_order_relaxed);
   for (uint32_t i = 1; i < options_.workers; ++i) {
-    uint32_t candidate = (request.chain.value + i) % options_.workers;
+    uint32_t candidate = (request.ost + i) % options_.workers;
     uint32_t load = workers_[candidate]->load().load(std::memory_order_relaxed);
     if (load < least) {
       best = candidate;
@@ -254,7 +271,7 @@ uint32_t RequestRouter::leastBusyWorker(const Request& request) {
 OssChannel* RequestRouter::choose(const Request& request) {
   uint32_t first = leastBusyWorker(request) * options_.lanesPerWorker;
   std::shared_lock lock(endpointsMutex_);
-  const Endpoint& endpoint = endpoints_.at({request.mdt, request.chain.value});
+  const Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   if (endpoint.ports.size() != request.portCount) return nullptr;
   OssChannel* best = nullptr;
   for (uint32_t lane = first; lane < first + options_.lanesPerWorker; ++lane) {
@@ -272,13 +289,13 @@ OssChannel* RequestRouter::choose(const Request& request) {
 
 OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) {
   std::unique_lock lock(endpointsMutex_);
-  Endpoint& endpoint = endpoints_.at({request.mdt, request.chain.value});
+  Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   size_t at = request.port * lanes() + lane;
   if (at >= endpoint.channels.size()) endpoint.channels.resize(at + 1);
   auto& channel = endpoint.channels[at];
   if (!channel)
     channel = std::make_unique<OssChannel>(*this, *workers_[lane / options_.lanesPerWorker],
-                                           OssChannel::Key{request.mdt, request.chain.value, lane},
+                                           OssChannel::Key{request.mdt, request.ost, lane},
                                            targetOf(endpoint, request.port));
   return channel.get();
 }

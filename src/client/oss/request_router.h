@@ -17,6 +17,7 @@
 #include "client/oss/address_resolver.h"
 #include "client/oss/data_request.h"
 #include "client/oss/oss_channel.h"
+#include "client/oss/replica_table.h"
 #include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::client {
@@ -47,6 +48,7 @@ class RequestRouter {
   // Data ports of the OST of a chain, as the MDT's map has it; 0: no such OST is known.
   uint32_t portCount(uint16_t mdt, ChainId chain) const;
   bool isDown(uint16_t mdt, ChainId chain) const;
+  ReplicaTable& replicas() { return replicas_; }
   RequestPool& pool() { return pool_; }
   // Sends each of an operation's new requests on its way, under numbers of their own.
   void submit(Operation* operation, RequestList requests);
@@ -59,11 +61,14 @@ class RequestRouter {
   // ---- for the workers and connections ----
   // To the best channel, or to a worker's parked ones when the OST is not known.
   void route(Request* request);
+  // Routes all parked requests now.
+  void unpark();
+  uint64_t newRequestId() { return nextRequestId_.fetch_add(1, std::memory_order_relaxed); }
   std::optional<Session> session(uint16_t mdt) const;  // none yet, before the first setSession
   bool isSessionEnding() const { return sessionEnds_.load(std::memory_order_acquire); }
   // It must not be sent: it concerns an inode whose objects are gone, or is misplaced.
   bool isRefused(const Request& request) const;
-  // Its OST was declared lost.
+  // Its OST, or every member of its replicated chain, was declared lost.
   bool isLost(const Request& request) const;
   std::set<std::pair<uint16_t, uint32_t>> lostOsts() const;  // MDT, OST
   bool anyLost() const { return anyLost_.load(std::memory_order_acquire); }
@@ -101,6 +106,7 @@ class RequestRouter {
 
   const DataClientOptions options_;
   RequestPool pool_;
+  ReplicaTable replicas_;
   std::vector<std::unique_ptr<DataWorker>> workers_;
   std::atomic<uint64_t> nextRequestId_{1};
   std::atomic<uint32_t> operations_{0};

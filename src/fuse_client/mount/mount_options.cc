@@ -81,6 +81,18 @@ std::string parseSeconds(std::string_view name, std::string_view text,
   return wrong;
 }
 
+// As for the OSS's options of these names. A comma or a quote would not survive optionList().
+std::string parsePlace(std::string_view name, std::string_view text, std::string& value) {
+  constexpr size_t kBytesMax = 255;
+  auto isPlain = [](unsigned char c) { return c > ' ' && c != 0x7f && c != ',' && c != '"'; };
+  if (text.size() > kBytesMax || !std::ranges::all_of(text, isPlain))
+    return fmt::format(
+        "option {} takes a name of at most {} bytes without whitespace, commas or quotes, not '{}'",
+        name, kBytesMax, text);
+  value = text;
+  return {};
+}
+
 // In the order of their enumerations.
 constexpr std::array kUringModes = {"off", "auto", "on"};
 constexpr std::array kIoBackends = {"auto", "epoll"};
@@ -156,6 +168,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
     return parseNumber(name, value, 0, 1 << 20, options.readaheadKib, ValueUnit::kKibibytes);
   if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
   if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
+  if (name == "node") return parsePlace(name, value, options.node);
+  if (name == "rack") return parsePlace(name, value, options.rack);
   if (name == "log_file") return options.logFile = value, "";
   if (name == "metrics_listen") {
     options.metricsListen = value;
@@ -189,6 +203,8 @@ void forEachFixed(Visit visit) {
   visit("local_reads or nolocal_reads", &MountOptions::localReads);
   visit("passthrough or nopassthrough", &MountOptions::passthrough);
   visit("writeback or nowriteback", &MountOptions::writesBack);
+  visit("node", &MountOptions::node);
+  visit("rack", &MountOptions::rack);
   visit("log_file", &MountOptions::logFile);
   visit("metrics_listen", &MountOptions::metricsListen);
 }
@@ -290,6 +306,8 @@ std::string optionList(const MountOptions& options) {
   if (options.uringQueueDepth != 0)
     all.emplace_back("io_uring_q_depth", number(options.uringQueueDepth));
   if (options.threads != 0) all.emplace_back("threads", number(options.threads));
+  if (!options.node.empty()) all.emplace_back("node", options.node);
+  if (!options.rack.empty()) all.emplace_back("rack", options.rack);
   if (!options.logFile.empty()) all.emplace_back("log_file", options.logFile);
   if (!options.metricsListen.empty()) all.emplace_back("metrics_listen", options.metricsListen);
   std::string list;

@@ -40,6 +40,8 @@ struct MountOptions {
   std::vector<std::string> lists;        // as after each -o
   std::string logFile, logLevel = "info";
   std::string metricsListen;  // HOST:PORT for Prometheus; empty: nowhere
+  std::string node;           // empty: the host name
+  std::string rack;           // empty: the rack of an OST on the same node
 
   bool readOnly = false;
   bool allowOther = true;

@@ -135,6 +135,18 @@ TEST_CASE("the list of the options makes the same options", "[client]") {
   }
 }
 
+TEST_CASE("node and rack are plain names that a remount cannot change", "[client]") {
+  MountOptions options, again;
+  CHECK(parseOptionList("node=gpu7,rack=r2", false, options).empty());
+  CHECK(parseOptionList(optionList(options), false, again).empty());
+  CHECK(again.node == "gpu7");
+  CHECK(again.rack == "r2");
+  again.rack = "r3";
+  CHECK(checkRemount(options, again).starts_with("option rack cannot be changed"));
+  CHECK(parseOptionList("node=a b", false, options).starts_with("option node takes"));
+  CHECK(!parseOptionList("rack=" + std::string(256, 'r'), false, options).empty());
+}
+
 TEST_CASE("remount changes log level and read-ahead, and names what it cannot change", "[client]") {
   auto remounted = [](const std::string& list) {
     MountOptions present, wanted;

@@ -81,7 +81,25 @@ void FakeOss::start(uint32_t portCount) {
   }
 }
 
+void FakeOss::thaw() {
+  std::lock_guard lock(mutex_);
+  thawed_ = true;
+  over_.notify_all();
+}
+
+void FakeOss::hang() {
+  std::unique_lock lock(mutex_);
+  over_.wait(lock, [this] { return thawed_; });
+}
+
+bool FakeOss::isStaleChain(const BulkHeader& request) const {
+  if (!isReplicated(ChainId{request.chain})) return request.chainVersion != chainVersion_;
+  require(request.version == kBulkVersionShared && request.ost == index_, "frame for another OST");
+  return request.op != BulkOp::kRead && request.chainVersion != chainEpoch_;
+}
+
 void FakeOss::stop() {
+  thaw();
   stopping_ = true;
   for (int listener : listeners_) shutdown(listener, SHUT_RDWR);
   for (auto& acceptor : acceptors_) acceptor.join();
@@ -174,6 +192,7 @@ bool FakeOss::receive(Connection& connection, Frame& frame, Fault& fault) {
     if (choose_) fault = choose_(frame.header);
   }
   if (fault == Fault::kCloseBefore) return false;
+  if (fault == Fault::kHangInHead) hang();
   if (fault == Fault::kEarly) {
     Frame early = replyTo(frame.header, BulkStatus::kRetry);
     if (!sendFrame(connection, early, Fault::kNone)) return false;
@@ -211,7 +230,12 @@ bool FakeOss::answer(Connection& connection, const Frame& request, Fault fault) 
   for (const BulkExtent& extent : request.extents)
     require(workerOf(decodeObjectId(extent.object), ports_.size()) == connection.port,
             "object on the wrong port");
-  if (fault == Fault::kEarly) return true;
+  if (fault == Fault::kEarly || fault == Fault::kSilent) return true;
+  if (fault == Fault::kAskHead || fault == Fault::kIoError) {
+    reply.header.status = fault == Fault::kAskHead ? BulkStatus::kAskHead : BulkStatus::kIoError;
+    reply.header.errorCode = fault == Fault::kIoError ? EIO : 0;
+    return sendFrame(connection, reply, Fault::kNone);
+  }
   bool refused = fault == Fault::kRetry || fault == Fault::kStaleChain || fault == Fault::kBadSum;
   if (refused) {
     reply.header.status = fault == Fault::kRetry        ? BulkStatus::kRetry
@@ -223,7 +247,7 @@ bool FakeOss::answer(Connection& connection, const Frame& request, Fault fault) 
     std::lock_guard lock(mutex_);
     if (session_ != std::pair(request.header.session, request.header.epoch)) {
       reply.header.status = BulkStatus::kStaleSession;
-    } else if (request.header.chainVersion != chainVersion_) {
+    } else if (isStaleChain(request.header)) {
       reply.header.status = BulkStatus::kStaleChain;
     } else {
       execute(request, reply);
@@ -309,6 +333,7 @@ void FakeOss::execute(const Frame& request, Frame& reply) {
       case BulkOp::kSync:
       case BulkOp::kHello:
       case BulkOp::kReserve:
+      case BulkOp::kPeerHello:
         break;
     }
   }
@@ -339,7 +364,10 @@ bool FakeOss::sendFrame(Connection& connection, Frame& frame, Fault fault) {
   if (fault == Fault::kGarbage)
     for (auto& byte : bytes) byte ^= std::byte{0x5a};
   if (fault != Fault::kCloseInHead) append(bytes, payload);
-  return sendAll(connection.fd, bytes.data(), bytes.size()) && !closes;
+  size_t early = fault == Fault::kHangInPayload ? bytes.size() - payload.size() / 2 : bytes.size();
+  if (!sendAll(connection.fd, bytes.data(), early)) return false;
+  if (fault == Fault::kHangInPayload) hang();
+  return sendAll(connection.fd, bytes.data() + early, bytes.size() - early) && !closes;
 }
 
 }  // namespace trainfs::client

@@ -37,6 +37,12 @@ enum class Fault {
   kTwice,   // answered twice
   kEarly,   // refused before the request's payload has been received
   kGarbage,
+  // For replicated chains; not among kFaults.
+  kAskHead,
+  kIoError,
+  kSilent,         // received, but neither done nor answered
+  kHangInHead,     // the server stops reading after the header, until thaw()
+  kHangInPayload,  // head and half the payload; the rest after thaw()
 };
 inline constexpr int kFaults = static_cast<int>(Fault::kGarbage) + 1;
 
@@ -53,6 +59,8 @@ class FakeOss {
   void chooseFaults(Choose choose);
   void setSession(uint64_t session, uint32_t epoch);  // any other is stale
   void setChainVersion(uint32_t version) { chainVersion_ = version; }
+  void setChainEpoch(uint32_t epoch) { chainEpoch_ = epoch; }  // of all replicated chains
+  void thaw();
   void setVerifier(uint64_t verifier) { verifier_ = verifier; }
 
   OstAddress address() const;
@@ -81,6 +89,8 @@ class FakeOss {
   void greet(Connection& connection, const Frame& hello, Frame& reply);
   void execute(const Frame& request, Frame& reply);
   bool sendFrame(Connection& connection, Frame& frame, Fault fault);
+  void hang();
+  bool isStaleChain(const BulkHeader& request) const;
   static Frame replyTo(const BulkHeader& request, BulkStatus status);
 
   const uint32_t index_;
@@ -89,7 +99,7 @@ class FakeOss {
   std::vector<std::thread> acceptors_;
   std::atomic<bool> stopping_{false};
   std::atomic<uint64_t> hellos_{0}, requests_{0};
-  std::atomic<uint32_t> chainVersion_{1};
+  std::atomic<uint32_t> chainVersion_{1}, chainEpoch_{1};
   std::atomic<uint64_t> verifier_{1};
 
   std::mutex mutex_;
@@ -97,6 +107,7 @@ class FakeOss {
   std::vector<std::unique_ptr<Connection>> connections_;
   std::map<std::pair<uint32_t, uint32_t>, Connection*> lanes_;  // (port, lane)
   Choose choose_;
+  bool thawed_ = false;
   std::pair<uint64_t, uint32_t> session_{1, 1};
   std::map<ObjectId, std::vector<std::byte>> objects_;
 };
