@@ -20,6 +20,9 @@ mds_core_lib = static_library('mds_core',
   'ops/op_level.cc',
   'session/delegation_index.cc', 'session/recall_ledger.cc',
   'log/generation.cc', 'log/identity_file.cc',
+  'ops/op_chains.cc',
+  'chains/member_choice.cc', 'chains/supervisor.cc', 'chains/supervisor_plans.cc', 'chains/table.cc',
+  'chains/transitions.cc',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, base, lmdb_file])
 mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: includes,
@@ -50,6 +53,8 @@ mds_server_lib = static_library('mds_server',
   'cluster/map_history.cc', 'cluster/map_publisher.cc', 'raft/self_check.cc', 'rpc/status_rpc.cc',
   'raft/identity_keeper.cc',
   'cluster/chain_heads.cc', 'fsck/replica_check.cc',
+  'replication/chain_follower.cc', 'replication/chain_service.cc', 'replication/ost_progress.cc',
+  'replication/ost_updates.cc', 'replication/replication_admin.cc', 'rpc/chain_rpc.cc',
   include_directories: includes, dependencies: [mds_core_dep, reserved_port, rpc])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, reserved_port, rpc])

@@ -1,6 +1,33 @@
 #include "mds/metrics.h"
 
 namespace trainfs::mds {
+namespace {
+
+void fillChainMetrics(MetricsPage& page, const std::string& mdt, const Statistics& statistics) {
+  const auto& chains = statistics.chains;
+  auto inState = [&](const char* state, const Gauge& count) {
+    page.gauge("trainfs_mds_chains", "Number of replication chains in each state.",
+               {{"mdt", mdt}, {"state", state}}, static_cast<double>(count.value()));
+  };
+  inState("redundant", chains.redundant);
+  inState("degraded", chains.degraded);
+  inState("rebuilding", chains.rebuilding);
+  inState("read-only", chains.readOnly);
+  inState("unavailable", chains.unavailable);
+  auto gauge = [&](const char* name, const char* help, const Gauge& value) {
+    page.gauge(name, help, {{"mdt", mdt}}, static_cast<double>(value.value()));
+  };
+  gauge("trainfs_mds_chain_moves", "Number of chain members that are being copied to a new disk.",
+        chains.moves);
+  gauge("trainfs_mds_rebuild_objects", "Estimated number of objects in the running resyncs.",
+        chains.objectsTotal);
+  gauge("trainfs_mds_rebuild_objects_done",
+        "Number of objects that the running resyncs have finished.", chains.objectsDone);
+  page.counter("trainfs_mds_chain_transitions_total", "Number of stored changes of chains.",
+               {{"mdt", mdt}}, statistics.chainTransitions.value());
+}
+
+}  // namespace
 
 void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& statistics,
                  const Space& space) {
@@ -55,6 +82,7 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
           statistics.stalledMilliseconds.value());
   gauge("trainfs_mds_osts", "Number of OSTs in the cluster map.", number(statistics.osts));
   gauge("trainfs_mds_osts_serving", "Number of OSTs that are up.", number(statistics.ostsServing));
+  fillChainMetrics(page, mdt, statistics);
   gauge("trainfs_mdt_capacity_bytes", "Size of the MDT's file system.",
         static_cast<double>(space.totalBytes));
   gauge("trainfs_mdt_available_bytes", "Free space available to the MDT.",

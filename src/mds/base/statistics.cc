@@ -24,4 +24,15 @@ const char* changeName(size_t kind) {
   return kinds[static_cast<kj::uint>(kind)].getProto().getName().cStr();
 }
 
+void Statistics::setChains(const ChainCounts& counts) {
+  chains.redundant.set(counts.redundant);
+  chains.degraded.set(counts.degraded);
+  chains.rebuilding.set(counts.rebuilding);
+  chains.readOnly.set(counts.readOnly);
+  chains.unavailable.set(counts.unavailable);
+  chains.moves.set(counts.moves);
+  chains.objectsDone.set(counts.objectsDone);
+  chains.objectsTotal.set(counts.objectsTotal);
+}
+
 }  // namespace trainfs::mds

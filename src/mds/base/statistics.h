@@ -40,6 +40,15 @@ struct StorageTimers {
   Timer store;  // until it is applied
 };
 
+// Of the chain table. Each chain is in one of the first five states.
+template <typename Number>
+struct ChainNumbers {
+  Number redundant{}, degraded{}, rebuilding{}, readOnly{}, unavailable{};
+  Number moves{};
+  Number objectsDone{}, objectsTotal{};  // of the resyncs that are running
+};
+using ChainCounts = ChainNumbers<uint64_t>;
+
 struct Statistics {
   static constexpr size_t kChangesMax = 32;  // kinds of rpc::Operation
 
@@ -60,6 +69,11 @@ struct Statistics {
   Counter contentions;  // times that a directory became contended
   Counter unloggedFailures;
   Gauge delegations, contendedDirectories, stalledMilliseconds;
+
+  // Only the leader of MDT0 counts these.
+  ChainNumbers<Gauge> chains;
+  Counter chainTransitions;
+  void setChains(const ChainCounts& counts);
 
   // For tfs.
   std::string text() const;

@@ -176,6 +176,18 @@ bool beginMove(ChainRow& row, uint32_t from, uint32_t to) {
   return nextEpoch(row);
 }
 
+bool reverseMove(ChainRow& row, uint32_t ost) {
+  auto* member = row.find(ost);
+  if (member == nullptr || member->state != kOffline || member->leaving) return false;
+  const auto stays = std::ranges::find_if(row.members, [](const ChainMember& other) {
+    return other.leaving && other.serves() && !other.mustResign;
+  });
+  if (stays == row.members.end()) return false;
+  stays->leaving = false;
+  member->leaving = true;
+  return nextEpoch(row);
+}
+
 bool finishMoves(ChainRow& row) {
   const auto stays = [](const ChainMember& member) { return member.serves() && !member.leaving; };
   if (std::cmp_less(std::ranges::count_if(row.members, stays), row.copies())) return false;

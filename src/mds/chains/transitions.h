@@ -56,6 +56,10 @@ bool askToResign(ChainRow& row, uint32_t ost);
 // serve. If `from` has never served, it leaves at once.
 bool beginMove(ChainRow& row, uint32_t from, uint32_t to);
 
+// For a move that cannot finish because `ost` is offline: a leaving member that serves stays after
+// all, and `ost` leaves instead.
+bool reverseMove(ChainRow& row, uint32_t ost);
+
 // Continues member moves. A leaving member that serves is first asked to resign; after that the
 // caller must not admit it again. Call this before admit().
 bool finishMoves(ChainRow& row);

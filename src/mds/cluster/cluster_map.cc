@@ -169,6 +169,39 @@ void OstTable::setFeatureLevel(FeatureLevel level) {
   newVersion();
 }
 
+void OstTable::setChains(std::vector<ChainRow> rows) {
+  for (auto& row : rows) row = publicRow(std::move(row));
+  std::erase_if(rows, [&](const ChainRow& row) {
+    const auto* known = chain(row.id);
+    return known != nullptr && *known == row;
+  });
+  if (rows.empty()) return;
+  for (const auto& row : rows) {
+    const auto awaited = chainChanged_.find(row.id.value);
+    if (awaited == chainChanged_.end()) continue;
+    awaited->second.notify();
+    chainChanged_.erase(awaited);
+  }
+  history_.setChains(std::move(rows));
+  newVersion();
+}
+
+kj::Promise<void> OstTable::chainChanged(ChainId id) {
+  return chain(id) != nullptr ? chainChanged_[id.value].wait() : changed();
+}
+
+void OstTable::wantChains(const std::string& pool, uint32_t copies) const {
+  if (copies < 2 || copies > kCopiesMax || wantedChains_.contains({pool, copies})) return;
+  const auto exists = [&](const std::string& name) {
+    return name.empty() || std::ranges::count(config().pools, name, &Pool::name) != 0;
+  };
+  if (!exists(pool)) return;
+  // This limits the set to the pools that exist.
+  std::erase_if(wantedChains_, [&](const ChainKind& kind) { return !exists(kind.first); });
+  wantedChains_.emplace(pool, copies);
+  wantedChainsChanged_.notify();
+}
+
 std::vector<striping::OstSpace> OstTable::space() const {
   std::vector<striping::OstSpace> space;
   space.reserve(osts_.size());

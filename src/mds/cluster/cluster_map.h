@@ -9,6 +9,9 @@
 
 #include <functional>
 #include <map>
+#include <set>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "mds/base/condition.h"
@@ -76,6 +79,21 @@ class OstTable {
   const ClusterMap& map() const { return history_.map(); }
   const MapHistory& history() const { return history_; }
 
+  // The public row of a replicated chain, valid until the rows change; null if it is unknown. An MDT
+  // other than 0 learns a row some time after MDT0 has stored it.
+  const ChainRow* chain(ChainId id) const { return history_.findChain(id); }
+  // Adds or replaces these rows in one new version of the map. Ignores what is not public.
+  void setChains(std::vector<ChainRow> rows);
+  // After that chain's row has changed. For an unknown chain: after any change of the map.
+  kj::Promise<void> chainChanged(ChainId id);
+  // Placement needs such chains; `pool` is empty for all OSTs. MDT0 creates them as far as the OSTs
+  // allow it, now or later. Cheap to repeat.
+  void wantChains(const std::string& pool, uint32_t copies) const;
+  using ChainKind = std::pair<std::string, uint32_t>;  // pool and copies
+  const std::set<ChainKind>& wantedChains() const { return wantedChains_; }
+  // After wantedChains() has grown.
+  kj::Promise<void> wantedChainsChanged() { return wantedChainsChanged_.wait(); }
+
   std::vector<striping::OstSpace> space() const;
   // Grows when placement must call space() again: at once if the map changes or an OST becomes full
   // or usable, and otherwise after a sixteenth of the OSTs have reported their space.
@@ -117,7 +135,11 @@ class OstTable {
   kj::TimePoint lastRegistration_ = kj::origin<kj::TimePoint>();
   std::function<void()> onChange_ = [] {};
   Condition changed_, placementChanged_;
-  std::map<uint32_t, Condition> ostChanged_;  // of known OSTs
+  std::map<uint32_t, Condition> ostChanged_;    // of known OSTs
+  std::map<uint32_t, Condition> chainChanged_;  // of known chains, while they are awaited
+  // Requests to MDT0, not part of what the table says.
+  mutable std::set<ChainKind> wantedChains_;
+  mutable Condition wantedChainsChanged_;
 };
 
 // Lustre's name, for messages: "trainfs-OST0003".

@@ -19,10 +19,16 @@ uint64_t hashOfAddress(const OstAddress& ost) {
   return XXH3_64bits(text.data(), text.size());
 }
 
+uint32_t numberOfChain(const ChainRow& row) {
+  return row.id.value;
+}
+
 }  // namespace
 
 MapHistory::MapHistory(ClusterMap initial)
-    : map_(std::move(initial)), ostVersions_(map_.osts.size()) {
+    : map_(std::move(initial)),
+      ostVersions_(map_.osts.size()),
+      chainVersions_(map_.chains.size(), 1) {
   map_.version = 1;
   for (auto& ost : map_.osts) hashSum_ += hashOfAddress(ost);
   recordDigest();
@@ -62,6 +68,34 @@ void MapHistory::setFeatureLevel(FeatureLevel level) {
   ++map_.version;
 }
 
+void MapHistory::setChains(std::vector<ChainRow> rows) {
+  chainsVersion_ = ++map_.version;
+  std::ranges::stable_sort(rows, {}, numberOfChain);
+  for (auto& row : rows) {
+    auto at = std::ranges::lower_bound(map_.chains, row.id.value, {}, numberOfChain);
+    const auto position = at - map_.chains.begin();
+    if (at == map_.chains.end() || at->id != row.id) {
+      at = map_.chains.emplace(at);
+      chainVersions_.emplace(chainVersions_.begin() + position);
+    }
+    *at = std::move(row);
+    chainVersions_[position] = map_.version;
+  }
+}
+
+const ChainRow* MapHistory::findChain(ChainId id) const {
+  const auto at = std::ranges::lower_bound(map_.chains, id.value, {}, numberOfChain);
+  return at != map_.chains.end() && at->id == id ? &*at : nullptr;
+}
+
+std::vector<ChainRow> MapHistory::chainsSince(uint64_t version) const {
+  std::vector<ChainRow> rows;
+  if (chainsVersion_ <= version) return rows;
+  for (size_t i = 0; i < map_.chains.size(); ++i)
+    if (chainVersions_[i] > version) rows.push_back(map_.chains[i]);
+  return rows;
+}
+
 void MapHistory::recordDigest() {
   digests_.push_front({digest(), map_.version});
   if (digests_.size() > kDigestsMax) digests_.pop_back();
@@ -87,6 +121,7 @@ MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
   }
   if (mdtsVersion_ > restOf) changes.mdts = map_.mdts;
   if (configVersion_ > restOf) changes.config = map_.config;
+  changes.chains = chainsSince(restOf);
   changes.featureLevel = map_.featureLevel;
   return changes;
 }

@@ -19,7 +19,7 @@ class MapHistory {
   // A client that reconnects after more changes of OST addresses than this gets a whole map.
   static constexpr size_t kDigestsMax = 1024;
 
-  // `initial` becomes version 1. Its OSTs must be in ascending order.
+  // `initial` becomes version 1. Its OSTs and chains must be in ascending order.
   explicit MapHistory(ClusterMap initial);
 
   // Each of these makes a new version.
@@ -27,8 +27,12 @@ class MapHistory {
   void setMdts(std::vector<MdtAddress> mdts);
   void setConfig(ClusterConfig config);
   void setFeatureLevel(FeatureLevel level);
+  void setChains(std::vector<ChainRow> rows);  // adds or replaces them
 
   const ClusterMap& map() const { return map_; }
+  const ChainRow* findChain(ChainId id) const;
+  // The rows that were added or replaced after that version.
+  std::vector<ChainRow> chainsSince(uint64_t version) const;
   // Covers the OSTs apart from `active`, which is what the store has of them. So every leader
   // computes the same digest. Never 0.
   uint64_t digest() const { return hashSum_ == 0 ? 1 : hashSum_; }
@@ -53,7 +57,8 @@ class MapHistory {
 
   ClusterMap map_;
   std::vector<OstVersions> ostVersions_;  // parallel to map_.osts
-  uint64_t mdtsVersion_ = 1, configVersion_ = 1;
+  std::vector<uint64_t> chainVersions_;   // parallel to map_.chains
+  uint64_t mdtsVersion_ = 1, configVersion_ = 1, chainsVersion_ = 1;
   uint64_t hashSum_ = 0;
   std::deque<Digest> digests_;  // the newest first
 };

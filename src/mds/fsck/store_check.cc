@@ -12,6 +12,7 @@
 #include "mds/namespace/quota.h"
 #include "mds/namespace/recount.h"
 #include "trainfs/protocol/acl_names.h"
+#include "trainfs/protocol/chain.h"
 
 namespace trainfs::mds {
 namespace {
@@ -77,6 +78,12 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
     case 'P':
       return requirePromise(key, value);
     case 'C':
+      if (key.starts_with(kChainsPrefix)) {
+        const auto row = decodeChainRow(value);
+        if (!row || row->id != chainOfKey(key))
+          problem("corrupt row of the chain table: chain", chainOfKey(key).value);
+      }
+      return;
     case 'K':
     case 'V':
       return;

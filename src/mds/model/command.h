@@ -258,6 +258,13 @@ struct RaiseLevelOp {  // a value below the stored one leaves that one as it is
   FeatureLevel floor = 0, level = 0;
 };
 
+// ---- the chain table (protocol/chain.h) ----
+
+inline constexpr size_t kChainRowsPerCommandMax = 1024;
+struct StoreChainsOp {            // MDT0 only, from kLevelReplication on
+  std::vector<std::string> rows;  // encoded, by ascending ID; each replaces the stored row
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -267,7 +274,7 @@ using Operation =
                  DeregisterChangelogOp, ClearChangelogOp, TrimChangelogOp, BeginTruncationOp,
                  EndTruncationOp, AccessedOp, SetQuotaOp, SetQuotaGraceOp, MendOp, PrepareOp,
                  SettleOp, DecideOp, ForgetDecisionOp, RegisterMdtOp, ConfigureOp, CountElsewhereOp,
-                 WriteOp, LapseOp, RaiseLevelOp>;
+                 WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp>;
 
 inline constexpr uint16_t kNoSlot = 0xffff;
 inline constexpr SessionId kMdsItself{0};  // as the session of a command

@@ -18,10 +18,14 @@ constexpr uint8_t kCommandVersionNewest = kCommandVersion + kFeatureLevelMax;
 // A command has the version of the lowest feature level that can apply it. A program below that
 // level stops at the command instead of misreading it.
 uint8_t commandVersionOf(const Operation& op) {
-  // The first byte of a configuration is its version; version 2 lists lost targets.
+  // The first byte of a configuration is its version; version 2 lists lost targets, and version 3
+  // has settings for replication.
   const auto* configure = std::get_if<ConfigureOp>(&op);
   if (configure != nullptr && configure->config.starts_with('\2'))
     return kCommandVersion + kLevelLostOsts;
+  if (std::holds_alternative<StoreChainsOp>(op) ||
+      (configure != nullptr && configure->config.starts_with('\3')))
+    return kCommandVersion + kLevelReplication;
   const auto* raise = std::get_if<RaiseLevelOp>(&op);
   if (raise == nullptr) return kCommandVersion;
   return static_cast<uint8_t>(kCommandVersion + std::max<FeatureLevel>(raise->floor, 1));
@@ -155,6 +159,8 @@ struct Fields {
       codec(op.inode, op.offsetBytes, op.data, op.killPrivileges, op.atEnd);
     else if constexpr (kIs<RaiseLevelOp, Op>)
       codec(op.floor, op.level);
+    else if constexpr (kIs<StoreChainsOp, Op>)
+      codec(op.rows);
     else
       static_assert(kIs<TrimChangelogOp, Op>, "an operation without its fields");
   }

@@ -247,6 +247,16 @@ std::string ostKey(uint32_t index) {
   return key;
 }
 
+std::string chainKey(ChainId chain) {
+  std::string key(kChainsPrefix);
+  appendBigEndian(key, chain.value);
+  return key;
+}
+ChainId chainOfKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == kChainsPrefix.size() + 4, "corrupt chain key", key.size());
+  return {static_cast<uint32_t>(readBigEndian(key.substr(kChainsPrefix.size())))};
+}
+
 std::string mdtKey(uint16_t index) {
   std::string key(kMdtsPrefix);
   appendBigEndian(key, index);

@@ -12,6 +12,7 @@
 //   'G' inode generation:32              layout record of objects to be destroyed
 //   'C' name                             configuration and counters
 //   'C' "ost/" index:32                  OST record
+//   'C' "chain/" id:32                   row of the chain table
 //   'K' index                            changelog record
 //   'T' inode                            truncation under way: its command
 //   'Q' kind id:32                       quota record
@@ -155,6 +156,9 @@ inline constexpr std::string_view kLastChangeKey = "ClastChange";
 inline constexpr std::string_view kClusterConfigKey = "Ccluster";
 inline constexpr std::string_view kOstsPrefix = "Cost/";
 std::string ostKey(uint32_t index);
+inline constexpr std::string_view kChainsPrefix = "Cchain/";
+std::string chainKey(ChainId chain);
+ChainId chainOfKey(std::string_view key);
 inline constexpr std::string_view kMdtsPrefix = "Cmdt/";
 std::string mdtKey(uint16_t index);
 inline constexpr std::string_view kNumbersPrefix = "Cnumbers/";

@@ -13,12 +13,19 @@
 namespace trainfs::mds {
 namespace {
 
-// Version 2 adds the lost targets. It is written only if there are any.
-constexpr uint8_t kConfigVersion = 2, kConfigVersionOldest = 1;
+// Version 2 adds the lost targets, version 3 the copies of pools and the OSTs in maintenance. A
+// record has the lowest version that can hold it.
+constexpr uint8_t kConfigVersion = 3;
 constexpr size_t kParameterNameBytesMax = 255;
 
 // To `setstripe -p`.
 constexpr const char* kNoPool[] = {"inherit", "ignore", "none"};
+
+uint8_t recordVersionOf(const ClusterConfig& config) {
+  const auto hasCopies = [](const Pool& pool) { return pool.copies != 0; };
+  if (!config.maintenance.empty() || std::ranges::any_of(config.pools, hasCopies)) return 3;
+  return config.lostTargets.empty() ? 1 : 2;
+}
 
 // What is in a sorted list under that name, or would come after it.
 auto placeOf(auto& list, const std::string& name) {
@@ -56,7 +63,8 @@ Refusal remove(Pool& pool, const std::vector<uint32_t>& osts) {
 
 std::string encodeClusterConfig(const ClusterConfig& config) {
   Writer writer;
-  writer.put(config.lostTargets.empty() ? kConfigVersionOldest : kConfigVersion);
+  const uint8_t version = recordVersionOf(config);
+  writer.put(version);
   writer.put(config.version).put(static_cast<uint32_t>(config.pools.size()));
   for (auto& pool : config.pools) {
     writer.putString(pool.name).put(static_cast<uint32_t>(pool.osts.size()));
@@ -64,9 +72,13 @@ std::string encodeClusterConfig(const ClusterConfig& config) {
   }
   writer.put(static_cast<uint32_t>(config.parameters.size()));
   for (auto& parameter : config.parameters) writer.putString(parameter.name).put(parameter.value);
-  if (config.lostTargets.empty()) return writer.take();
+  if (version < 2) return writer.take();
   writer.put(static_cast<uint32_t>(config.lostTargets.size()));
   for (auto& target : config.lostTargets) writer.put(target.index).putString(target.uuid);
+  if (version < 3) return writer.take();
+  for (auto& pool : config.pools) writer.put(pool.copies);
+  writer.put(static_cast<uint32_t>(config.maintenance.size()));
+  for (uint32_t ost : config.maintenance) writer.put(ost);
   return writer.take();
 }
 
@@ -99,9 +111,17 @@ ClusterConfig decodeClusterConfig(std::string_view bytes) {
       target.index = reader.get<uint32_t>();
       target.uuid = reader.getString(kOstTextBytesMax);
     }
-    if (config.lostTargets.empty()) reader.fail();
   }
-  KJ_REQUIRE(version > 0 && reader.finished(), "corrupt cluster configuration", bytes.size());
+  if (version >= 3) {
+    for (auto& pool : config.pools) {
+      pool.copies = reader.get<uint8_t>();
+      if (pool.copies > kCopiesMax) reader.fail();
+    }
+    for (auto osts = count(kSingleOstChains); osts > 0 && reader.ok(); --osts)
+      config.maintenance.push_back(reader.get<uint32_t>());
+  }
+  KJ_REQUIRE(version == recordVersionOf(config) && reader.finished(),
+             "corrupt cluster configuration", bytes.size());
   return config;
 }
 
@@ -135,6 +155,11 @@ Refusal changePool(ClusterConfig& config, const std::string& name, PoolChange ch
   std::ranges::sort(sorted);
   sorted.erase(std::unique(sorted.begin(), sorted.end()), sorted.end());
   return change == PoolChange::kAdd ? add(config, *place, sorted) : remove(*place, sorted);
+}
+
+bool isReplicationParameter(const std::string& name) {
+  return name != kEvictAfter.name && name != kQosThreshold.name &&
+         std::ranges::any_of(kParameterKinds, [&](auto& kind) { return kind.name == name; });
 }
 
 Refusal setParameter(ClusterConfig& config, const std::string& name,

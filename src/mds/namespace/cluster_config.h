@@ -29,6 +29,8 @@ struct Refusal {
 
 Refusal changePool(ClusterConfig& config, const std::string& name, PoolChange change,
                    const std::vector<uint32_t>& osts);
+// It may be set only from kLevelReplication on.
+bool isReplicationParameter(const std::string& name);
 // No value: the default again.
 Refusal setParameter(ClusterConfig& config, const std::string& name, std::optional<uint64_t> value);
 

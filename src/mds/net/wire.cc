@@ -312,6 +312,7 @@ void encode(const ClusterMap& in, rpc::ClusterMap::Builder out) {
   encodeOsts(in.osts, out.initOsts(in.osts.size()));
   encode(in.mdts, out.initMdts(in.mdts.size()));
   encodeConfig(in.config, out.initConfig());
+  if (!in.chains.empty()) encodeChains(in.chains, out.initChains(in.chains.size()));
 }
 
 void encode(const std::vector<MdtAddress>& in, capnp::List<rpc::Mdt>::Builder out) {

@@ -46,6 +46,7 @@ Result<Outcome> run(const ForgetDecisionOp& op, const Command& command, Txn& txn
 Result<Outcome> run(const RegisterMdtOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ConfigureOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const RaiseLevelOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const StoreChainsOp& op, const Command& command, Txn& txn);
 
 // Whichever it is.
 inline Result<Outcome> runAny(const Command& command, Txn& txn) {

@@ -5,13 +5,14 @@
 #include <algorithm>
 
 #include "mds/net/wire.h"
+#include "mds/replication/replication_admin.h"
 #include "protocol/config_wire.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
 namespace {
 
-PoolChange decode(rpc::PoolChange in) {
+PoolChange decodePoolChange(rpc::PoolChange in) {
   KJ_REQUIRE(in <= rpc::PoolChange::DESTROY, "unknown pool operation (newer protocol version)");
   return static_cast<PoolChange>(in);
 }
@@ -30,6 +31,9 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
   kj::Promise<void> follow(FollowContext context) override {
     return core_->guard(runFollow(context));
   }
+  kj::Promise<void> setPoolCopies(SetPoolCopiesContext context) override {
+    return core_->guard(runSetPoolCopies(context));
+  }
 
  private:
   static void answerWith(const Refusal& refusal, auto& context) {
@@ -41,7 +45,7 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     core_->requireServing();
     auto params = context.getParams();
     std::string name(text(params.getPool()));
-    auto change = decode(params.getChange());
+    auto change = decodePoolChange(params.getChange());
     std::vector<uint32_t> osts;
     for (uint32_t ost : params.getOsts()) osts.push_back(ost);
     auto isMissing = [&](uint32_t ost) { return core_->osts.find(ost) == nullptr; };
@@ -59,10 +63,25 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     std::string name(text(params.getName()));
     std::optional<uint64_t> value;
     if (!params.getIsDefault()) value = params.getValue();
+    if (value && isReplicationParameter(name)) {
+      auto tooLow = checkReplicationLevel(core_->osts, "parameter " + name);
+      if (tooLow.error != 0) co_return answerWith(tooLow, context);
+    }
     auto refusal = co_await core_->config.change(
         [&](ClusterConfig& config) { return mds::setParameter(config, name, value); });
     if (refusal.error == 0)
       spdlog::info("parameter {} set to {}", name, value ? std::to_string(*value) : "the default");
+    answerWith(refusal, context);
+  }
+
+  kj::Promise<void> runSetPoolCopies(SetPoolCopiesContext context) {
+    core_->requireServing();
+    std::string name(text(context.getParams().getPool()));
+    const uint8_t copies = context.getParams().getCopies();
+    auto refusal = co_await changePoolCopies(core_->osts, core_->config, name, copies);
+    if (refusal.error == 0)
+      spdlog::info("copies of pool {} set to {}", name,
+                   copies != 0 ? std::to_string(copies) : "the default");
     answerWith(refusal, context);
   }
 

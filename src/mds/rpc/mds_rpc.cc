@@ -13,6 +13,7 @@
 #include "mds/net/wire.h"
 #include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
+#include "mds/rpc/chain_rpc.h"
 #include "mds/rpc/check_rpc.h"
 #include "mds/rpc/config_rpc.h"
 #include "mds/rpc/ost_rpc.h"
@@ -152,6 +153,9 @@ class MdsRpc final : public rpc::Mds::Server {
     context.getResults().setAdmin(makeOstAdmin(endpoint_));
     return core->guard(kj::READY_NOW);
   }
+  kj::Promise<void> chainKeeper(ChainKeeperContext context) override {
+    return runForRoot(context, &MdsRpc::runChainKeeper);
+  }
   // Not guarded: it is answered when this replica does not lead any more.
   kj::Promise<void> handOver(HandOverContext context) override {
     if (!peer_.isRoot()) return refuse(context);
@@ -202,6 +206,7 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> runRegisterMdt(RegisterMdtContext context);
   kj::Promise<void> runPeer(PeerContext context);
   kj::Promise<void> runConfig(ConfigContext context);
+  kj::Promise<void> runChainKeeper(ChainKeeperContext context);
   kj::Promise<void> runStatistics(StatisticsContext context);
   kj::Promise<void> runUpgrade(UpgradeContext context);
   kj::Promise<void> runEvictSession(EvictSessionContext context);
@@ -593,6 +598,15 @@ kj::Promise<void> MdsRpc::runConfig(ConfigContext context) {
     context.getResults().setError(EINVAL);
   else
     context.getResults().setKeeper(makeConfigRpc(core));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> MdsRpc::runChainKeeper(ChainKeeperContext context) {
+  auto core = endpoint_->leading();
+  if (core->mdtIndex != 0)
+    context.getResults().setError(EINVAL);
+  else
+    context.getResults().setKeeper(makeChainKeeper(core));
   return kj::READY_NOW;
 }
 

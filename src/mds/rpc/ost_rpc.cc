@@ -1,6 +1,7 @@
 #include "mds/rpc/ost_rpc.h"
 
 #include "mds/net/wire.h"
+#include "mds/replication/replication_admin.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/cluster_map.h"
 
@@ -32,6 +33,13 @@ std::string refusalOf(int error, const Core& core, const OstRecord& record) {
   return "malformed registration";
 }
 
+constexpr uint32_t kChainWatchesMax = 4;  // pending on one lease
+
+bool isCurrent(const Core& core, uint32_t index, uint64_t registration) {
+  const Ost& ost = *core.osts.find(index);
+  return ost.active && ost.registration == registration;
+}
+
 // Held by an OSS for one OST; dropped with its connection.
 class OstLeaseRpc final : public rpc::OstLease::Server {
  public:
@@ -51,6 +59,7 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
     if (core_->mdtIndex == 0) {
       auto mdts = core_->mdts.addresses();
       encode(mdts, results.initMdts(mdts.size()));
+      core_->chainService.renewed(index_, context.getParams().getStats());
     }
     return core_->guard(kj::READY_NOW);
   }
@@ -72,11 +81,49 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
       valid.set(i, core_->service.valid({sessions[i].getSession()}, sessions[i].getEpoch()));
     return core_->guard(kj::READY_NOW);
   }
+  kj::Promise<void> watchChains(WatchChainsContext context) override {
+    requireChainAccess();
+    if (watches_ >= kChainWatchesMax)
+      return KJ_EXCEPTION(OVERLOADED, "too many pending watchChains calls", index_);
+    return core_->guard(runWatchChains(context));
+  }
+  kj::Promise<void> reportChains(ReportChainsContext context) override {
+    requireChainAccess();
+    auto reports = context.getParams().getReports();
+    KJ_REQUIRE(reports.size() <= rpc::CHAINS_PER_OST_MAX, "too many reports in one request",
+               reports.size());
+    core_->chainService.report(index_, reports);
+    return core_->guard(kj::READY_NOW);
+  }
+  kj::Promise<void> resignAll(ResignAllContext) override {
+    requireChainAccess();
+    return core_->guard(core_->chainService.resignAll(index_));
+  }
 
  private:
+  // A call of an earlier registration must not act on the members of a later one.
+  void requireChainAccess() const {
+    core_->requireServing();
+    KJ_REQUIRE(core_->mdtIndex == 0, "only MDT0000 has the chain table");
+    if (!isCurrent(*core_, index_, registration_))
+      kj::throwFatalException(
+          KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
+  }
+  kj::Promise<void> runWatchChains(WatchChainsContext context) {
+    ++watches_;
+    KJ_DEFER(--watches_);
+    auto& updates = core_->chainService.updates();
+    while (updates.version(index_) == context.getParams().getVersion()) {
+      co_await updates.changed(index_).exclusiveJoin(core_->osts.changed(index_));
+      requireChainAccess();
+    }
+    updates.encode(index_, context.getResults().initUpdate());
+  }
+
   std::shared_ptr<Core> core_;
   const uint32_t index_;
   const uint64_t registration_;
+  uint32_t watches_ = 0;
 };
 
 class OstAdminRpc final : public rpc::OstAdmin::Server {
@@ -91,8 +138,33 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
     core_->requireServing();
     return reply(context, core_->lostOsts.declareFound(context.getParams().getIndex()));
   }
+  kj::Promise<void> setMaintenance(SetMaintenanceContext context) override {
+    core_->requireServing();
+    if (core_->mdtIndex != 0) return reply(context, notMdt0());
+    auto params = context.getParams();
+    return reply(context,
+                 changeMaintenance(core_->osts, core_->config, params.getIndex(), params.getOn()));
+  }
+  kj::Promise<void> forceChain(ForceChainContext context) override {
+    core_->requireServing();
+    if (core_->mdtIndex != 0) return reply(context, notMdt0());
+    auto params = context.getParams();
+    return reply(context, core_->chainService.force({params.getChain()}, params.getIndex()));
+  }
+  kj::Promise<void> startScrub(StartScrubContext context) override {
+    core_->requireServing();
+    if (core_->mdtIndex != 0) return reply(context, notMdt0());
+    auto listed = context.getParams().getOsts();
+    KJ_REQUIRE(listed.size() <= kSingleOstChains, "too many OSTs in one request", listed.size());
+    std::vector<uint32_t> indexes;
+    for (uint32_t index : listed) indexes.push_back(index);
+    return reply(context, startScrubs(core_->osts, core_->timer(), std::move(indexes)));
+  }
 
  private:
+  static Refusal notMdt0() {
+    return {EINVAL, "this server does not serve MDT0000; give the mount source of the file system"};
+  }
   template <typename Context>
   kj::Promise<void> reply(Context context, kj::Promise<Refusal> outcome) {
     return core_->guard(outcome.then([context](Refusal refusal) mutable {
@@ -124,6 +196,31 @@ kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
                                           params.getControl());
 }
 
+// The OST is in the store. From here on its lease counts, and calls of its earlier registrations
+// are refused. So no member of it can be dropped behind the rows that the reply shows.
+kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record,
+                             rpc::Mds::RegisterOstParams::Reader params,
+                             rpc::Mds::RegisterOstResults::Builder results) {
+  auto in = params.getRequest();
+  auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
+                                            in.getServer());
+  auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration);
+  if (core->mdtIndex == 0) {
+    core->chainService.registered(in);
+    if (core->chainService.hasUnstored()) co_await core->chainService.flush();
+    if (!isCurrent(*core, record.index, registration)) {
+      results.setError(EBUSY);
+      results.setMessage("the lease ended before the MDS had stored the chains of this OST");
+      co_return false;
+    }
+    core->chainService.updates().encode(record.index, results.initChains());
+  }
+  results.setLease(kj::mv(lease));
+  results.setChainVersion(record.chainVersion);
+  results.setTermMilliseconds(core->options.ostTerm / kj::MILLISECONDS);
+  co_return true;
+}
+
 }  // namespace
 
 rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint> endpoint) {
@@ -148,7 +245,8 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
   }
   if (in.getUuid().size() > kTextBytesMax || in.getHost().size() > kTextBytesMax ||
       in.getNode().size() > kTextBytesMax || in.getRack().size() > kTextBytesMax ||
-      in.getPorts().size() > kOstPortsMax || !params.hasControl()) {
+      in.getPorts().size() > kOstPortsMax || in.getChains().size() > rpc::CHAINS_PER_OST_MAX ||
+      !params.hasControl()) {
     refuse(EINVAL,
            "malformed registration: the control interface is missing or a field has an invalid "
            "length");
@@ -190,6 +288,13 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
             ostName(core->fsname, record.index), there.host, there.ports[0]));
     co_return false;
   }
+  const ChainService::Arrival arrival(core->chainService, record.index);
+  auto preparing = core->chainService.prepare(op);
+  if (const Refusal busy = co_await preparing; busy.error != 0) {
+    results.setError(busy.error);
+    results.setMessage(busy.message.c_str());
+    co_return false;
+  }
   auto outcome = co_await core->commands.run(std::move(op));
   if (core->osts.config().isLost(record.index, record.uuid)) outcome.error = ENOTRECOVERABLE;
   if (outcome.error != 0) {
@@ -199,12 +304,7 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
   core->refusedTargets.accepted(record.uuid);
   core->lostOsts.registered(record.index);
   record.chainVersion = outcome.value;
-  auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
-                                            in.getServer());
-  results.setLease(kj::heap<OstLeaseRpc>(core, record.index, registration));
-  results.setChainVersion(record.chainVersion);
-  results.setTermMilliseconds(core->options.ostTerm / kj::MILLISECONDS);
-  co_return true;
+  co_return co_await grantLease(core, std::move(record), params, results);
 }
 
 }  // namespace trainfs::mds

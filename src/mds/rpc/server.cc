@@ -201,6 +201,7 @@ void Server::publish() {
   figures.lockWaits.set(waits);
   figures.osts.set(osts);
   figures.ostsServing.set(serving);
+  figures.setChains(endpoint_->core ? endpoint_->core->chainService.counts() : ChainCounts{});
 }
 
 kj::Promise<void> Server::publishForever() {

@@ -56,6 +56,7 @@ void encodeClusterStatus(Core& core, rpc::ClusterStatus::Builder out) {
   encodeTargetList(core, out);
   encodeSessionList(core, out);
   encodeRefusalList(core, out);
+  if (core.mdtIndex == 0) core.chainService.encodeStatus(out.initReplication());
 }
 
 }  // namespace trainfs::mds

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/namespace/quota.h"
+#include "mds/replication/chain_follower.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -32,6 +33,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       mdts(parts.network, store_, commands, options, parts.servers),
       config(store_, commands, osts, timer_),
       lostOsts({store_, osts, config, timer_, options}),
+      chainService({store_, commands, osts, timer_, options, statistics}),
       levels({parts.network, store_, commands, osts, sessions, mdts}),
       quotas({store_, commands, mdts, timer_},
              [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); }),
@@ -57,7 +59,9 @@ Core::Core(const Parts& parts, ServerOptions given)
     service.pushMap();
   });
   mdts.onChange([this] { osts.setMdts(mdts.addresses()); });
-  mdts.besides([this](rpc::Mds::Client mdt0) { return config.follow(kj::mv(mdt0)); });
+  mdts.besides([this](rpc::Mds::Client mdt0) {
+    return config.follow(mdt0).exclusiveJoin(followChains(osts, mdt0));
+  });
   leases.onSilence([this](std::shared_ptr<Session> session, const char* why) {
     service.evict(std::move(session), why);
   });
@@ -70,6 +74,7 @@ Core::Core(const Parts& parts, ServerOptions given)
   tasks_->add(ended.run());
   tasks_->add(changelog.run());
   tasks_->add(levels.run());
+  tasks_->add(chainService.run());
   tasks_->add(mdts.run());
   tasks_->add(participant.run());
   tasks_->add(quotas.run());

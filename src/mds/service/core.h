@@ -21,6 +21,7 @@
 #include "mds/multi_mdt/mdt_links.h"
 #include "mds/multi_mdt/participant.h"
 #include "mds/multi_mdt/quota_exchange.h"
+#include "mds/replication/chain_service.h"
 #include "mds/service/level_service.h"
 #include "mds/service/operations.h"
 #include "mds/session/ended_sessions.h"
@@ -93,6 +94,7 @@ class Core final : private kj::TaskSet::ErrorHandler {
   MdtTable mdts;
   ConfigService config;
   LostOsts lostOsts;
+  ChainService chainService;
   LevelService levels;
   QuotaExchange quotas;
   MdtLinks links;

@@ -67,7 +67,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           CountElsewhereOp{QuotaKind::kGroup, {{1, 2, 3}, {4, 5, 6}}},
           WriteOp{{1}, 2, std::string("d\0e", 3), true, true},
           LapseOp{{1}, true},
-          RaiseLevelOp{1, 1}};
+          RaiseLevelOp{1, 1},
+          StoreChainsOp{{"row", "another"}}};
 }
 
 }  // namespace trainfs::mds

@@ -1,0 +1,51 @@
+// The rows of the chain table as MDT0 has decided them, with an index by OST and a note of the rows
+// that are not stored yet. Pure.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "trainfs/protocol/chain.h"
+
+namespace trainfs::mds::chains {
+
+// All rows must fit into one cluster map.
+inline constexpr size_t kChainsMax = 131072;
+
+class ChainTable {
+ public:
+  // A row that is in the store already.
+  void load(ChainRow row);
+  // nextId() will not return this ID or a lower one.
+  void reserve(ChainId id);
+  ChainId nextId(uint32_t copies) const { return replicatedChain(copies, nextNumber_.at(copies)); }
+  bool isFull() const { return rows_.size() >= kChainsMax; }
+  ChainRow& add(ChainRow row);
+
+  // Null if there is no such chain. After changing the row, call changed().
+  ChainRow* find(ChainId id);
+  const ChainRow& at(ChainId id) const { return rows_.at(id.value); }
+  void changed(const ChainRow& row);
+
+  const std::map<uint32_t, ChainRow>& rows() const { return rows_; }  // by ID
+  // The IDs of the chains of which the OST is a member.
+  const std::set<uint32_t>& chainsOf(uint32_t ost) const;
+
+  bool hasChanges() const { return !changed_.empty(); }
+  // The rows that were added or changed since the last call, by ascending ID.
+  std::vector<ChainRow> takeChanges();
+
+ private:
+  void index(const ChainRow& row);
+
+  std::map<uint32_t, ChainRow> rows_;
+  std::map<uint32_t, std::set<uint32_t>> chainsOf_;
+  std::set<uint32_t> changed_;
+  std::array<uint32_t, kCopiesMax + 1> nextNumber_{};  // by copies
+};
+
+}  // namespace trainfs::mds::chains
