@@ -7,6 +7,7 @@
 #include "mds/model/records.h"
 #include "mds/namespace/cluster_config.h"
 #include "refusal.h"
+#include "trainfs/protocol/chain.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;
@@ -45,7 +46,16 @@ std::vector<std::string> fuzz::seeds() {
                            .pools = {{"flash", {0, 2}}, {"slow", {}}},
                            .parameters = {{"evict-after", 60}},
                            .lostTargets = {{2, "0f8fad5b"}}}),
-      encodeAcl({{0x01, 7, ~0u}, {0x02, 5, 7}, {0x04, 5, ~0u}, {0x10, 4, ~0u}, {0x20, 0, ~0u}})};
+      encodeAcl({{0x01, 7, ~0u}, {0x02, 5, 7}, {0x04, 5, ~0u}, {0x10, 4, ~0u}, {0x20, 0, ~0u}}),
+      encodeChainRow({.id = replicatedChain(2, 7),
+                      .epoch = 4,
+                      .verifier = 9,
+                      .pool = "flash",
+                      .members = {{.ost = 1, .state = MemberState::kServing, .complete = true},
+                                  {.ost = 2, .state = MemberState::kSyncing, .isNew = true}},
+                      .former = {3}}),
+      encodeClusterConfig(
+          {.version = 4, .pools = {{"flash", {0, 2}, 2}}, .parameters = {}, .maintenance = {2}})};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
   return seeds;
 }
@@ -111,7 +121,11 @@ void decodeAs(uint8_t kind, std::string_view bytes) {
     case 13:
       return roundTrip(bytes, decodeQuotaGrace, encodeQuotaGrace);
     case 14:
+    case 17:
       return roundTrip(bytes, decodeClusterConfig, encodeClusterConfig);
+    case 16:
+      if (const auto row = decodeChainRow(bytes)) require(encodeChainRow(*row) == bytes);
+      break;
     default:
       decodeAsAcl(bytes);
   }

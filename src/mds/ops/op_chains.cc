@@ -12,7 +12,6 @@ namespace trainfs::mds {
 
 Result<Outcome> run(const StoreChainsOp& op, const Command& /*command*/, Txn& txn) {
   if (mdtIndex(txn) != 0 || op.rows.size() > kChainRowsPerCommandMax) return Errno(EINVAL);
-  if (featureLevels(txn).level < kLevelReplication) return Errno(EOPNOTSUPP);
   std::vector<ChainId> ids;
   for (const auto& bytes : op.rows) {
     const auto row = decodeChainRow(bytes);

@@ -62,7 +62,7 @@ fi
 has_its_contents
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "2/2 2/2"
+until_true 60 levels_are "3/3 3/3"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

@@ -57,6 +57,18 @@ TEST_CASE("parameters are set within their bounds, and taken back", "[mds]") {
   CHECK(config.valueOf(kEvictAfter, 60) == 60);
 }
 
+TEST_CASE("the configuration has version 3 only while it needs it", "[mds]") {
+  ClusterConfig config{.version = 1, .pools = {{"flash", {1}}}, .parameters = {{"copies", 2}}};
+  CHECK(encodeClusterConfig(config)[0] == 1);
+  config.maintenance = {1, 4};
+  CHECK(encodeClusterConfig(config)[0] == 3);
+  CHECK(decodeClusterConfig(encodeClusterConfig(config)) == config);
+  config.maintenance.clear();
+  config.pools[0].copies = 2;
+  config.lostTargets = {{1, "uuid"}};
+  CHECK(decodeClusterConfig(encodeClusterConfig(config)) == config);
+}
+
 TEMPLATE_TEST_CASE("of two changes at the same moment none is lost", "[mds]", MemStore, LmdbStore) {
   Fixture<TestType> fs;
   CHECK(clusterConfig(*fs.view()) == ClusterConfig());

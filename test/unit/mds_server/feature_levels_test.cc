@@ -36,9 +36,10 @@ FeatureLevels storedLevels(Fixture& fixture) {
 
 }  // namespace
 
-TEST_CASE("only the command that raises the level has a version that level 0 cannot read") {
+TEST_CASE("only commands of higher levels have a version that level 0 cannot read") {
   CHECK(encodeCommand({.op = LapseOp{}})[0] == 9);
   CHECK(encodeCommand({.op = RaiseLevelOp{.floor = 1}})[0] == 10);
+  CHECK(encodeCommand({.op = StoreChainsOp{}})[0] == 12);
   CHECK_THROWS(decodeCommand(encodeCommand({.op = RaiseLevelOp{.floor = 256}})));
 }
 
