@@ -43,8 +43,11 @@ _tfs() {
       check) words=(osts mdts mgts all servers) ;;
       mds) [ "$COMP_CWORD" = 2 ] && words=(status add remove transfer) ;;
       clients) [ "$COMP_CWORD" = 2 ] && words=(list evict) ;;
-      ost) [ "$COMP_CWORD" = 2 ] && words=(lost found) ;;
-      pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove destroy) ;;
+      ost) [ "$COMP_CWORD" = 2 ] && words=(lost found maintenance)
+        [ "$COMP_CWORD" = 4 ] && [ "${COMP_WORDS[2]}" = maintenance ] && words=(on off) ;;
+      chain) [ "$COMP_CWORD" = 2 ] && words=(list force) ;;
+      scrub) [ "$COMP_CWORD" = 2 ] && words=(start status) ;;
+      pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove copies destroy) ;;
       get_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*//') ;;
       set_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*/=/') ;;
       df | health | fsck | upgrade | osts | mdts | features | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;

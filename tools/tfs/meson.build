@@ -20,6 +20,8 @@ tfs_lib = static_library('tfs',
   'admin/upgrade.cc', 'admin/upgrade_client.cc',
   'access/survey.cc', 'admin/clients.cc', 'status/diagnosis.cc', 'status/health.cc',
   'access/source_identity.cc',
+  'access/chains.cc', 'access/cluster_cache.cc', 'access/ost_admin_client.cc', 'admin/chain.cc', 'admin/scrub.cc',
+  'status/replication.cc',
   cpp_pch: 'cli/json_text.h', include_directories: tfs_includes,
   dependencies: [striping, base, rpc, reserved_port, dependencies['nlohmann_json']],
   override_options: 'unity=off')

@@ -2,9 +2,20 @@
 . "$ROOT/test/cluster/lib.sh"
 up_options=(--mdts 2)
 start_cluster 2 "$mnt" "$WORK/other"
-expect "evict-after=default
-qos-threshold-rr=default" "$tfs" get_param "$mnt"
-for wrong in "evict-after=0" "evict-after=x" "nothing=1" "evict-after"; do
+expect "chains-per-ost=8
+copies=3
+copies-in-two-racks=0
+copies-share-nodes=0
+evict-after=default
+qos-threshold-rr=default
+rebuild-after=10m
+rebuild-rate=200M
+scrub-interval=30d
+scrub-rate=50M" "$tfs" get_param "$mnt"
+"$tfs" set_param rebuild-after=90 rebuild-rate=1G "$mnt"
+expect "rebuild-after=1m30s
+rebuild-rate=1024M" "$tfs" get_param rebuild-after rebuild-rate "$mnt"
+for wrong in "evict-after=0" "evict-after=x" "nothing=1" "copies=2" "scrub-rate=1K" "evict-after"; do
   "$tfs" set_param "$wrong" "$mnt" 2>/dev/null && fail "$wrong was taken"
 done
 "$tfs" set_param -P evict-after=12 qos-threshold-rr=100 "$mnt"

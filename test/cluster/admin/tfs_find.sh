@@ -59,7 +59,8 @@ set_arguments() {
     health | clients | df | fsck | osts | mdts | features | stats | quota | changelog | changelog_register | get_param) arguments=("$mnt") ;;
     check) arguments=(all "$mnt") ;;
     upgrade) arguments=(--status "$mnt") ;;
-    mds) arguments=(status "$mnt") ;;
+    chain) arguments=(list "$mnt") ;;
+    mds | scrub) arguments=(status "$mnt") ;;
     pool) arguments=(list "$mnt") ;;
     fid2path) arguments=("$mnt" "$("$tfs" path2fid "$strange")") ;;
     getdirstripe) arguments=("$tree") ;;

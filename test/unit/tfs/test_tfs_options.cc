@@ -134,8 +134,12 @@ TEST_CASE("setstripe says what is wrong with a command line") {
           "invalid layout: component 1: end is not a multiple of the stripe size");
   REQUIRE(error("-d -c 1 f").find("option -d is mutually exclusive") == 0);
   REQUIRE(error("--copy=x -c 1 f").find("can't specify --copy") == 0);
-  REQUIRE(error("-N2 f").find("mirrors (-N) are not supported") == 0);
-  REQUIRE(error("--mirror-count f").find("mirrors (-N) are not supported") == 0);
+  for (const char* copies : {"--copies 0", "--copies 4", "--copies x", "-N4", "-N 0"})
+    REQUIRE(error(std::string(copies) + " f").find("invalid number of copies") == 0);
+  REQUIRE(error("-N2 -N2 f").find("too many mirrors") == 0);
+  REQUIRE(error("-N -c 1 -N -c 2 f").find("mirrors with different layouts") == 0);
+  REQUIRE(error("-N2 --copies 2 f").find("-N before the first -E cannot") == 0);
+  REQUIRE(error("-d -N2 f").find("option -d is mutually exclusive") == 0);
   REQUIRE(error("-L mdt f") ==
           "-L mdt requires -E with the size to store on the MDT: the limit is 64K");
   REQUIRE(error("-E 1M -L mdt -E -1 f") == "-E 1M is too large for -L mdt: the limit is 64K");
@@ -256,4 +260,24 @@ TEST_CASE("OSTs are named as in Lustre") {
   for (auto wrong : {"", "3", "OST", "OSTx", "OST[", "OST[]", "OST[1", "OST[3-1]", "OST[0-3/0]",
                      "OST[1,]", "OST0001x", "OST10000", "other-OST0001", "MDT0000"})
     REQUIRE(parse(wrong) == Osts{999});
+}
+
+TEST_CASE("copies are given for each component, or as the mirrors of lfs") {
+  auto copies = [](const std::string& line) {
+    auto request = setstripe(line);
+    REQUIRE(request.error == "");
+    REQUIRE(request.paths.size() == 1);
+    std::string all;
+    for (auto& component : request.layout.components) all += std::to_string(component.copies);
+    return all;
+  };
+  for (const char* line : {"--copies 3 f", "-N3 f", "-N 3 f", "f -c 2 -N3", "--mirror-count 3 f",
+                           "--mirror-count=3 f", "-N -N -N f", "-N2 -c 2 -N -c 2 f"})
+    CHECK(copies(line) == "3");
+  CHECK(copies("-N 3") == "1");  // a file named 3
+  CHECK(copies("-c 2 f") == "0");
+  CHECK(copies("-N2 -E 64K -L mdt -E 64M -E -1 -c 4 f") == "022");
+  CHECK(copies("--copies 2 -E 64K -L mdt -E -1 f") == "02");
+  CHECK(copies("-E 64M --copies 3 -E 1G -E -1 -N1 f") == "331");
+  CHECK(copies("-N -E 64M -E -1 -c 4 -N -E 64M -E -1 -c 4 f") == "22");
 }

@@ -6,6 +6,7 @@
 #include "tfs/access/mds_connection.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/connect.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -48,6 +49,43 @@ void decodeLists(rpc::ClusterStatus::Reader in, ClusterStatus& status) {
   }
 }
 
+ScrubReport decodeScrub(rpc::ScrubStatus::Reader in) {
+  ScrubReport scrub{.running = in.getRunning(),
+                    .startedSeconds = in.getStartedSeconds(),
+                    .finishedSeconds = in.getFinishedSeconds(),
+                    .objectsDone = in.getObjectsDone(),
+                    .objectsTotal = in.getObjectsTotal(),
+                    .bytesDone = in.getBytesDone(),
+                    .repaired = in.getRepaired(),
+                    .corrupt = in.getCorrupt()};
+  for (auto id : in.getCorruptObjects())
+    if (id.size() == kObjectIdBytes) scrub.corruptObjects.push_back(decodeObjectId(id.begin()));
+  return scrub;
+}
+
+void decodeReplication(rpc::ClusterStatus::Reader in, ClusterStatus& status) {
+  for (auto bytes : in.getMap().getChains()) {
+    auto row = decodeChainRow({bytes.asChars().begin(), bytes.size()});
+    KJ_REQUIRE(row.has_value(), "the chain table is malformed, or too new for this tfs");
+    status.chains.push_back(std::move(*row));
+  }
+  std::ranges::sort(status.chains, {}, [](const ChainRow& row) { return row.id.value; });
+  auto replication = in.getReplication();
+  status.rebuildHeldBack = replication.getHeldBack().cStr();
+  for (auto resync : replication.getResyncs())
+    status.resyncs.push_back({.objectsDone = resync.getObjectsDone(),
+                              .objectsTotal = resync.getObjectsTotal(),
+                              .objectsStuck = resync.getObjectsStuck(),
+                              .bytesSent = resync.getBytesSent(),
+                              .seconds = resync.getSeconds()});
+  for (auto ost : replication.getOsts()) {
+    auto known = std::ranges::find(status.osts, ost.getIndex(), &TargetStatus::index);
+    if (known == status.osts.end()) continue;
+    known->downSeconds = ost.getDownSeconds();
+    known->scrub = decodeScrub(ost.getScrub());
+  }
+}
+
 ClusterStatus ask(MdsConnection& connection, const MdsAddress& server) {
   auto answer = connection.call(connection.mds().statusRequest());
   auto status = answer.getStatus();
@@ -58,6 +96,7 @@ ClusterStatus ask(MdsConnection& connection, const MdsAddress& server) {
                        .config = decodeConfig(status.getMap().getConfig()),
                        .featureLevel = status.getMap().getFeatureLevel()};
   decodeLists(status, result);
+  decodeReplication(status, result);
   // What it listens on may be an address that nobody else can use; this one has been used.
   for (TargetStatus& mdt : result.mdts)
     if (mdt.index == connection.mdtIndex()) mdt.address = result.server;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tfs/access/mounts.h"
+#include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_config.h"
 #include "trainfs/protocol/connection_stats.h"
 #include "trainfs/protocol/feature_level.h"
@@ -17,6 +18,18 @@ namespace trainfs::tfs {
 
 inline constexpr std::chrono::seconds kPatience{5};  // for all of a file system's MDSs together
 inline constexpr size_t kProbesAtOnce = 256;
+
+// See ScrubStatus and ResyncProgress in oss.capnp.
+struct ScrubReport {
+  bool running = false;
+  int64_t startedSeconds = 0, finishedSeconds = 0;
+  uint64_t objectsDone = 0, objectsTotal = 0, bytesDone = 0, repaired = 0, corrupt = 0;
+  std::vector<ObjectId> corruptObjects;
+};
+struct ResyncStatus {
+  uint64_t objectsDone = 0, objectsTotal = 0, objectsStuck = 0, bytesSent = 0;
+  uint32_t seconds = 0;
+};
 
 struct TargetStatus {
   uint32_t index = 0;
@@ -27,6 +40,8 @@ struct TargetStatus {
   uint64_t files = 0, freeFiles = 0;
   ConnectionStats connections;  // of its server
   std::vector<MdsAddress> replicas;  // of MDTs
+  uint32_t downSeconds = 0;          // of OSTs
+  ScrubReport scrub;                 // likewise
 };
 
 // True if the server has refused a connection in the last minute.
@@ -64,6 +79,9 @@ struct ClusterStatus {
   FeatureLevel featureLevel = 0;
   std::vector<SessionStatus> sessions;
   std::vector<RefusedTarget> refused;
+  std::vector<ChainRow> chains;  // by ascending ID
+  std::vector<ResyncStatus> resyncs;
+  std::string rebuildHeldBack;  // why a rebuild that is due does not start
 };
 
 ClusterStatus askCluster(const Mount& mount);

@@ -43,6 +43,15 @@ ConfigAnswer changePool(const Mount& mount, const std::string& pool, PoolChange 
   });
 }
 
+ConfigAnswer setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies) {
+  return askKeeper(mount, [&](rpc::ConfigKeeper::Client keeper) {
+    auto request = keeper.setPoolCopiesRequest();
+    request.setPool(pool.c_str());
+    request.setCopies(copies);
+    return request;
+  });
+}
+
 ConfigAnswer setParameter(const Mount& mount, const std::string& name,
                           std::optional<uint64_t> value) {
   return askKeeper(mount, [&](rpc::ConfigKeeper::Client keeper) {

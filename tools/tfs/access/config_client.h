@@ -20,6 +20,9 @@ struct ConfigAnswer {
 ConfigAnswer changePool(const Mount& mount, const std::string& pool, PoolChange change,
                         const std::vector<uint32_t>& osts);
 
+// 0 copies: the default of the file system.
+ConfigAnswer setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies);
+
 // No value: the default again.
 ConfigAnswer setParameter(const Mount& mount, const std::string& name,
                           std::optional<uint64_t> value);

@@ -107,6 +107,7 @@ nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
   if (kind[0] == 'O') {
     shown["node"] = target.node;
     shown["rack"] = target.rack;
+    shown["maintenance"] = isInMaintenance(status, target.index);
   }
   return shown;
 }

@@ -2,6 +2,7 @@
 // that are mounted.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <nlohmann/json_fwd.hpp>
 #include <string>
@@ -39,6 +40,10 @@ std::string targetLabel(const std::string& fsname, const char* kind, uint32_t in
 // True if the OST has been declared lost, and has not been replaced.
 inline bool isLost(const ClusterStatus& status, const TargetStatus& ost) {
   return status.config.isLost(ost.index, ost.uuid);
+}
+
+inline bool isInMaintenance(const ClusterStatus& status, uint32_t ost) {
+  return std::ranges::binary_search(status.config.maintenance, ost);
 }
 
 // The data ports of the OSTs that are not lost. The node of a lost OST may never respond.

@@ -2,19 +2,15 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
 #include <cstdio>
 #include <string>
 #include <vector>
 
 #include "tfs/access/file_systems.h"
-#include "tfs/access/mds_connection.h"
+#include "tfs/access/ost_admin_client.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/ost_names.h"
 #include "tfs/cli/plain_text.h"
-#include "trainfs/base/values.h"
-#include "trainfs/types.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -24,43 +20,32 @@ constexpr const char* kName = "ost";
 constexpr option kLongOptions[] = {{"help", no_argument, nullptr, kLongHelp},
                                    {nullptr, 0, nullptr, 0}};
 
-// Sends the request that `makeRequest` builds to the leader of MDT0. Returns the exit status.
-template <typename MakeRequest>
-int callAdmin(const Mount& mount, uint32_t index, const MakeRequest& makeRequest) {
-  int error = 0;
-  std::string message;
-  auto call = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
-    try {
-      auto opened = connection.call(connection.mds().ostAdminRequest());
-      error = opened.getError();
-      message = "only root may change the state of an OST";
-      if (error != 0) return;
-      auto request = makeRequest(opened.getAdmin());
-      request.setIndex(index);
-      auto reply = connection.callWithPatience(request);
-      error = reply.getError();
-      message = reply.getMessage().cStr();
-    } catch (const kj::Exception& exception) {
-      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED || !connection.leads()) throw;
-      error = EOPNOTSUPP;
-      message = "the leading MDS is too old for this command; upgrade it";
-    }
-  };
-  if (auto errors = askServers(mount, call, AskAs::kRoot); !errors.empty())
-    return failure(kName, "cannot query the MDS: " + errors, ENOTCONN);
-  return error == 0 ? 0 : failure(kName, printable(message), error);
+int report(const ConfigAnswer& answer) {
+  return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
 }
 
 int declareLost(const Mount& mount, uint32_t index) {
-  const int error = callAdmin(mount, index, [](auto admin) { return admin.declareLostRequest(); });
-  if (error != 0) return error;
-  const auto text = fmt::format(
-      "{0} is declared lost. Reads and writes of its data fail with EIO.\n"
-      "  List its files:         tfs find {1} -type f -ost {2}\n"
-      "  Use a new disk:         mkfs.trainfs --ost --replace --index={2} ...\n"
-      "  If this was a mistake:  tfs ost found {2} {3}\n",
-      targetLabel(mount.fsname, "OST", index),
-      mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point), index, shellWord(mount.source));
+  if (const int error = report(declareOstLost(mount, index)); error != 0) return error;
+  const bool replicated = !askCluster(mount).chains.empty();
+  const auto path = mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point);
+  const auto source = shellWord(mount.source);
+  auto text = targetLabel(mount.fsname, "OST", index) + " is declared lost. ";
+  if (replicated)
+    text += fmt::format(
+        "Its copies are rebuilt on other OSTs.\n"
+        "Reads and writes of data that has no other copy fail with EIO.\n"
+        "  Wait for the rebuild:   tfs health --wait 1h {}\n"
+        "  List the lost files:    tfs find {} -type f -lost\n",
+        source, path);
+  else
+    text += fmt::format(
+        "Reads and writes of its data fail with EIO.\n"
+        "  List its files:         tfs find {} -type f -ost {}\n",
+        path, index);
+  text += fmt::format(
+      "  Use a new disk:         mkfs.trainfs --ost --replace --index={0} ...\n"
+      "  If this was a mistake:  tfs ost found {0} {1}\n",
+      index, source);
   std::fputs(text.c_str(), stdout);
   return 0;
 }
@@ -71,30 +56,28 @@ int declareFound(const Mount& mount, uint32_t index) {
   const bool wasLost =
       !before.error.empty() ||
       std::ranges::find(lostTargets, index, &LostTarget::index) != lostTargets.end();
-  const int error = callAdmin(mount, index, [](auto admin) { return admin.declareFoundRequest(); });
-  if (error != 0) return error;
+  if (const int error = report(declareOstFound(mount, index)); error != 0) return error;
   std::printf("%s %s\n", targetLabel(mount.fsname, "OST", index).c_str(),
               wasLost ? "may serve again. When it does, run: tfs fsck --repair"
                       : "was not declared lost, so nothing has changed.");
   return 0;
 }
 
-struct Subcommand {
-  const char* name;
-  int (*run)(const Mount& mount, uint32_t index);
-};
-constexpr std::array<Subcommand, 2> kSubcommands = {
-    {{"lost", declareLost}, {"found", declareFound}}};
+int setMaintenance(const Mount& mount, uint32_t index, bool on) {
+  if (const int error = report(setOstMaintenance(mount, index, on)); error != 0) return error;
+  std::printf("%s %s\n", targetLabel(mount.fsname, "OST", index).c_str(),
+              on ? "is in maintenance. While it is down, its copies are not rebuilt on other OSTs."
+                 : "is not in maintenance.");
+  return 0;
+}
 
-int runOnOst(const Subcommand& subcommand, const std::string& word, const Mount& mount) {
-  if (const auto index = parseUnsigned(word); index && *index < kSingleOstChains)
-    return subcommand.run(mount, static_cast<uint32_t>(*index));
-  std::vector<uint32_t> indexes;
-  if (!parseOstNames(word, mount.fsname, indexes).empty() || indexes.size() != 1)
-    return usageError(kName, fmt::format("'{}' is not one OST of {}; examples: 10, OST000a, "
-                                         "{}-OST000a",
-                                         printable(word), mount.fsname, mount.fsname));
-  return subcommand.run(mount, indexes.front());
+// `words` are the subcommand and its arguments.
+int runOnOst(const std::vector<std::string>& words, const Mount& mount) {
+  uint32_t index = 0;
+  if (auto wrong = parseOneOst(words[1], mount.fsname, index); !wrong.empty())
+    return usageError(kName, wrong);
+  if (words[0] == "maintenance") return setMaintenance(mount, index, words[2] == "on");
+  return words[0] == "lost" ? declareLost(mount, index) : declareFound(mount, index);
 }
 
 int run(int argc, char** argv) {
@@ -104,24 +87,29 @@ int run(int argc, char** argv) {
     return std::fputs(kOst.help, stdout), 0;
   }
   const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  const auto* subcommand = std::ranges::find_if(kSubcommands, [&](const Subcommand& each) {
-    return !words.empty() && words[0] == each.name;
-  });
-  if (subcommand == kSubcommands.end())
-    return usageError(kName, "expected a subcommand: lost or found ('tfs osts' lists the OSTs)");
+  const bool maintenance = !words.empty() && words[0] == "maintenance";
+  if (words.empty() || (!maintenance && words[0] != "lost" && words[0] != "found"))
+    return usageError(
+        kName, "expected a subcommand: lost, found or maintenance ('tfs osts' lists the OSTs)");
   if (words.size() < 2) return usageError(kName, "an OST must be specified");
-  if (words.size() > 3) return usageError(kName, "too many arguments; specify one OST");
-  return withOneSource(kName, {words.begin() + 2, words.end()},
-                       [&](const Mount& mount) { return runOnOst(*subcommand, words[1], mount); });
+  if (maintenance && (words.size() < 3 || (words[2] != "on" && words[2] != "off")))
+    return usageError(kName, "expected 'on' or 'off' after the OST");
+  const auto places = words.begin() + (maintenance ? 3 : 2);
+  if (words.end() - places > 1) return usageError(kName, "too many arguments; specify one OST");
+  return withOneSource(kName, {places, words.end()},
+                       [&](const Mount& mount) { return runOnOst(words, mount); });
 }
 
 constexpr const char* kHelp = R"(Usage: tfs ost lost OST [PATH|SOURCE]
        tfs ost found OST [PATH|SOURCE]
+       tfs ost maintenance OST on|off [PATH|SOURCE]
 Changes the state of an OST. Requires root.
 
-  lost        declare that the OST's data is gone for good: reads and writes of it fail with EIO
-              instead of waiting, and its disk is refused; an OST that is serving cannot be lost
+  lost        declare that the OST's data is gone for good: its copies are rebuilt on other OSTs at
+              once, reads and writes of data with no other copy fail with EIO instead of waiting,
+              and its disk is refused; an OST that is serving cannot be lost
   found       revert 'lost' after a mistake, unless a new disk has replaced the OST
+  maintenance while it is on, do not rebuild the OST's copies on other OSTs when it is down
 
 OST is an index (10) or a name (OST000a, trainfs-OST000a). PATH is any path on the file system.
 SOURCE is a mount source, HOST[,HOST...]:/FSNAME. Both are optional if exactly one trainfs file
@@ -132,10 +120,11 @@ system is mounted.
 Examples:
   tfs ost lost 3 /mnt/trainfs
   tfs ost found trainfs-OST0003 mds1:/trainfs
+  tfs ost maintenance 3 on
 )";
 
 }  // namespace
 
-const Command kOst = {kName, "declare an OST lost, or revert that", kHelp, run};
+const Command kOst = {kName, "declare an OST lost, or put it in maintenance", kHelp, run};
 
 }  // namespace trainfs::tfs

@@ -4,9 +4,11 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "tfs/access/chains.h"
 #include "tfs/access/config_client.h"
 #include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
+#include "tfs/cli/durations.h"
 #include "tfs/cli/json_text.h"
 #include "trainfs/base/values.h"
 
@@ -18,6 +20,23 @@ constexpr const char* kDefault = "default";
 constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
                                    {"help", no_argument, nullptr, kLongHelp},
                                    {nullptr, 0, nullptr, 0}};
+
+struct ParameterForm {
+  const ParameterKind& kind;
+  ValueUnit unit;
+  std::optional<uint64_t> fallback;  // none: the default depends on the server
+};
+constexpr ParameterForm kForms[] = {{kChainsPerOst, ValueUnit::kNone, kChainsPerOstDefault},
+                                    {kDefaultCopies, ValueUnit::kNone, 1},
+                                    {kCopiesInTwoRacks, ValueUnit::kNone, 0},
+                                    {kCopiesShareNodes, ValueUnit::kNone, 0},
+                                    {kEvictAfter, ValueUnit::kSeconds, std::nullopt},
+                                    {kQosThreshold, ValueUnit::kNone, std::nullopt},
+                                    {kRebuildAfter, ValueUnit::kSeconds, kRebuildAfterDefault},
+                                    {kRebuildRate, ValueUnit::kMebibytes, kRebuildRateDefault},
+                                    {kScrubInterval, ValueUnit::kSeconds, kScrubIntervalDefault},
+                                    {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault}};
+static_assert(std::size(kForms) == std::size(kParameterKinds));
 
 bool isPlace(const std::string& word) {
   return word.find('/') != word.npos;
@@ -38,6 +57,18 @@ nlohmann::json valueJson(const ClusterConfig& config, const ParameterKind& kind)
   return set == config.parameters.end() ? nlohmann::json() : nlohmann::json(set->value);
 }
 
+// In a form that set_param accepts. The older parameters are printed as plain numbers.
+std::string valueText(const ClusterConfig& config, const ParameterForm& form) {
+  if (!form.fallback) {
+    auto value = valueJson(config, form.kind);
+    return value.is_null() ? kDefault : value.dump();
+  }
+  uint64_t value = config.valueOf(form.kind, *form.fallback);
+  if (form.unit == ValueUnit::kNone || value == 0) return std::to_string(value);
+  if (form.unit == ValueUnit::kMebibytes) return std::to_string(value) + "M";
+  return value % 86400 == 0 ? std::to_string(value / 86400) + "d" : formatDuration(value);
+}
+
 int get(int argc, char** argv) {
   const char* command = kGetParam.name;
   bool json = false;
@@ -56,13 +87,17 @@ int get(int argc, char** argv) {
   int result = forEachSource(command, words, [&](const Mount& mount) {
     auto status = askCluster(mount);
     if (!status.error.empty()) return unreachable(command, mount, status);
-    for (auto& kind : kParameterKinds) {
+    for (auto& form : kForms) {
+      auto& kind = form.kind;
       if (!names.empty() && std::ranges::find(names, kind.name) == names.end()) continue;
-      auto value = valueJson(status.config, kind);
       if (json)
-        all.push_back({{"fsname", status.fsname}, {"name", kind.name}, {"value", value}});
+        all.push_back({{"fsname", status.fsname},
+                       {"name", kind.name},
+                       {"value", valueJson(status.config, kind)},
+                       {"default", form.fallback ? nlohmann::json(*form.fallback)
+                                                 : nlohmann::json()}});
       else
-        std::printf("%s=%s\n", kind.name, value.is_null() ? kDefault : value.dump().c_str());
+        std::printf("%s=%s\n", kind.name, valueText(status.config, form).c_str());
     }
     return 0;
   });
@@ -85,9 +120,24 @@ bool parseAssignment(const std::string& word, Assignment& assignment) {
   auto value = word.substr(equals + 1);
   if (lowerCase(value) == kDefault) return true;
   if (assignment.name == kQosThreshold.name && value.ends_with('%')) value.pop_back();
-  auto unit = assignment.name == kEvictAfter.name ? ValueUnit::kSeconds : ValueUnit::kNone;
+  auto unit = ValueUnit::kNone;
+  for (auto& form : kForms)
+    if (assignment.name == form.kind.name) unit = form.unit;
   assignment.value = parseQuantity(value, unit);
   return assignment.value.has_value();
+}
+
+// The MDS would accept too many copies, and give new files fewer.
+ConfigAnswer assign(const Mount& mount, const Assignment& assignment) {
+  uint64_t value = assignment.value.value_or(0);
+  if (assignment.name == kDefaultCopies.name && value > 1 && value <= kCopiesMax) {
+    auto status = askCluster(mount);
+    Layout layout;
+    layout.components.emplace_back().copies = static_cast<uint8_t>(value);
+    if (status.error.empty() && status.featureLevel >= kLevelReplication)
+      if (auto wrong = checkCopies(status, layout); !wrong.empty()) return {ERANGE, wrong};
+  }
+  return setParameter(mount, assignment.name, assignment.value);
 }
 
 int set(int argc, char** argv) {
@@ -102,13 +152,14 @@ int set(int argc, char** argv) {
   for (auto& word : takeNames(words))
     if (!parseAssignment(word, assignments.emplace_back()))
       return usageError(command, "'" + word +
-                                     "' is not NAME=NUMBER, NAME=default or a duration such as "
-                                     "evict-after=1m30s ('tfs get_param' lists the names; a path "
+                                     "' is not NAME=NUMBER, NAME=default, a duration such as "
+                                     "evict-after=1m30s or a rate in whole MiB/s such as "
+                                     "scrub-rate=50M ('tfs get_param' lists the names; a path "
                                      "must contain a slash)");
   if (assignments.empty()) return usageError(command, "NAME=VALUE must be specified");
   return forEachSource(command, words, [&](const Mount& mount) {
-    for (auto& [name, value] : assignments)
-      if (auto answer = setParameter(mount, name, value); answer.code != 0)
+    for (auto& assignment : assignments)
+      if (auto answer = assign(mount, assignment); answer.code != 0)
         return failure(command, answer.message, answer.code);
     return 0;
   });
@@ -118,11 +169,9 @@ int set(int argc, char** argv) {
 
 const Command kGetParam = {"get_param", "show cluster-wide parameters",
                            R"(Usage: tfs get_param [--json] [NAME]... [PATH|SOURCE]
-Prints the named cluster-wide parameters, or all of them, as NAME=VALUE or NAME=default.
-
-  evict-after            seconds without contact after which the MDS evicts a client
-  qos-threshold-rr       difference in OST free space, in percent, up to which new files are
-                         placed round-robin
+Prints the named cluster-wide parameters, or all of them, as NAME=VALUE. A parameter that has not
+been set shows its default value; evict-after and qos-threshold-rr show the word 'default'.
+'tfs set_param --help' describes the parameters.
 
       --json             print JSON
 
@@ -142,11 +191,23 @@ restores the default. Requires root.
                          at most N percent; above that, prefer OSTs with more free space
                          (default: 17; 100 means always round-robin)
 
+Replication (feature level 3):
+  copies=N               copies of new files whose layout and pool name none, 1 to 3 (default: 1;
+                         a new file system starts with 3, limited by its storage nodes)
+  copies-in-two-racks=1  put the third copy in the rack of the second (default: 0, a third rack)
+  copies-share-nodes=1   allow copies on different OSTs of the same node (default: 0)
+  chains-per-ost=N       chains that each OST heads, 1 to 64 (default: 8)
+  rebuild-after=TIME     rebuild the copies of an OST that is down for this long (default: 10m)
+  rebuild-rate=RATE      limit of the rebuild traffic, per OST and second (default: 200M)
+  scrub-interval=TIME    verify every object this often; 0 means only on request (default: 30d)
+  scrub-rate=RATE        limit of the scrubber's reads, per OST and second (default: 50M)
+
   -P                     accepted for compatibility; all changes are persistent
 
 Examples:
   tfs set_param evict-after=10m          during network maintenance
   tfs set_param evict-after=default
+  tfs set_param copies=2 rebuild-rate=1G
 )",
                            set};
 

@@ -9,6 +9,7 @@
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
 #include "tfs/cli/ost_names.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -40,22 +41,6 @@ struct PoolName {
   bool isOf(const Mount& mount) const { return fsname.empty() || fsname == mount.fsname; }
 };
 
-// A path, or what one mounts: has a slash, and not in brackets, as OST[0-a/2].
-bool isPlace(const std::string& word) {
-  auto slash = word.find('/');
-  auto bracket = word.rfind('[', slash);
-  return slash != word.npos && (bracket == word.npos || word.find(']', bracket) < slash);
-}
-
-std::vector<std::string> takePlaces(std::vector<std::string>& words) {
-  std::vector<std::string> places;
-  while (!words.empty() && isPlace(words.back())) {
-    places.insert(places.begin(), words.back());
-    words.pop_back();
-  }
-  return places;
-}
-
 // ---- list ----
 
 std::vector<std::string> namesOf(const Pool& pool, const std::string& fsname) {
@@ -72,6 +57,7 @@ void print(const std::string& fsname, const std::vector<Pool>& pools) {
 void print(const std::string& fsname, const Pool& pool) {
   std::printf("Pool: %s.%s\n", fsname.c_str(), pool.name.c_str());
   for (auto& name : namesOf(pool, fsname)) std::printf("%s_UUID\n", name.c_str());
+  if (pool.copies != 0) std::printf("Copies: %u\n", pool.copies);
 }
 
 // `wanted` may also be the file system's own name, as lfs has it.
@@ -92,6 +78,7 @@ int list(const std::vector<std::string>& places, const std::string& wanted, bool
       if (json)
         all.push_back({{"fsname", status.fsname},
                        {"pool", pool.name},
+                       {"copies", pool.copies == 0 ? nlohmann::json() : nlohmann::json(pool.copies)},
                        {"osts", namesOf(pool, status.fsname)}});
       else if (!whole)
         print(status.fsname, pool);
@@ -105,13 +92,8 @@ int list(const std::vector<std::string>& places, const std::string& wanted, bool
 
 // ---- changes ----
 
-int change(const Verb& verb, const std::vector<std::string>& places,
-           const std::vector<std::string>& words) {
-  if (words.empty()) return usageError(kName, "a pool name must be specified");
-  if (verb.takesOsts != (words.size() > 1))
-    return usageError(kName,
-                      verb.takesOsts ? "at least one OST must be specified" : "too many arguments");
-  PoolName name(words[0]);
+int withFileSystemOf(const PoolName& name, const std::vector<std::string>& places,
+                     const std::function<int(const Mount&)>& use) {
   std::vector<Mount> mounts;
   int code = forEachSource(kName, places, [&](const Mount& mount) {
     if (name.isOf(mount)) mounts.push_back(mount);
@@ -120,12 +102,37 @@ int change(const Verb& verb, const std::vector<std::string>& places,
   if (code != 0) return code;
   if (mounts.size() != 1)
     return usageError(kName, "specify one file system: a path on it, or HOST:/FSNAME");
-  std::vector<uint32_t> osts;
-  for (size_t i = 1; i < words.size(); ++i)
-    if (auto wrong = parseOstNames(words[i], mounts[0].fsname, osts); !wrong.empty())
-      return usageError(kName, wrong);
-  auto answer = changePool(mounts[0], name.pool, verb.change, osts);
-  return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+  return use(mounts[0]);
+}
+
+int change(const Verb& verb, const std::vector<std::string>& places,
+           const std::vector<std::string>& words) {
+  if (words.empty()) return usageError(kName, "a pool name must be specified");
+  if (verb.takesOsts != (words.size() > 1))
+    return usageError(kName,
+                      verb.takesOsts ? "at least one OST must be specified" : "too many arguments");
+  PoolName name(words[0]);
+  return withFileSystemOf(name, places, [&](const Mount& mount) {
+    std::vector<uint32_t> osts;
+    for (size_t i = 1; i < words.size(); ++i)
+      if (auto wrong = parseOstNames(words[i], mount.fsname, osts); !wrong.empty())
+        return usageError(kName, wrong);
+    auto answer = changePool(mount, name.pool, verb.change, osts);
+    return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+  });
+}
+
+int setCopies(const std::vector<std::string>& places, const std::vector<std::string>& words) {
+  if (words.size() != 2) return usageError(kName, "specify a pool and its number of copies");
+  uint64_t copies = parseUnsigned(words[1]).value_or(0);
+  if (words[1] != "default" && (copies == 0 || copies > kCopiesMax))
+    return usageError(kName, "invalid number of copies '" + words[1] +
+                                 "': it must be 1, 2, 3 or 'default'");
+  PoolName name(words[0]);
+  return withFileSystemOf(name, places, [&](const Mount& mount) {
+    auto answer = setPoolCopies(mount, name.pool, static_cast<uint8_t>(copies));
+    return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+  });
 }
 
 // Also as pool_new and so on.
@@ -146,15 +153,17 @@ int run(int argc, char** argv) {
     if (words.size() > 1) return usageError(kName, "too many arguments");
     return list(places, words.empty() ? "" : words[0], json);
   }
+  if (given == "copies") return setCopies(places, words);
   for (auto& verb : kVerbs)
     if (given == verb.name) return change(verb, places, words);
-  return usageError(kName, "expected a subcommand: list, new, add, remove or destroy");
+  return usageError(kName, "expected a subcommand: list, new, add, remove, copies or destroy");
 }
 
 constexpr const char* kHelp = R"(Usage: tfs pool list [--json] [[FSNAME.]POOL] [PATH|SOURCE]
        tfs pool new [FSNAME.]POOL [PATH|SOURCE]
        tfs pool add [FSNAME.]POOL OST... [PATH|SOURCE]
        tfs pool remove [FSNAME.]POOL OST... [PATH|SOURCE]
+       tfs pool copies [FSNAME.]POOL N|default [PATH|SOURCE]
        tfs pool destroy [FSNAME.]POOL [PATH|SOURCE]
 Shows and changes OST pools. A pool is a named set of OSTs; 'tfs setstripe -p' restricts new files
 to one. Changing a pool requires root and does not move existing data. Lustre's command names
@@ -165,6 +174,8 @@ to one. Changing a pool requires root and does not move existing data. Lustre's 
   add         add OSTs to a pool: OST0003, trainfs-OST0003, or a range such as OST[0-a/2] (every
               second OST from 0 to a); indexes are hexadecimal
   remove      remove OSTs from a pool; same syntax as add
+  copies      set the number of copies, 1 to 3, for new files in the pool whose layout names none;
+              'default' uses that of the file system
   destroy     delete an empty pool; layouts that name it may then use any OST
 
 PATH is any path on the file system. SOURCE is a mount source, HOST[,HOST...]:/FSNAME. Both are

@@ -32,6 +32,14 @@ int OptionReader::next() {
   return getopt_long(argc_, argv_, shortOptions_, longOptions_, nullptr);
 }
 
+std::string OptionReader::takeNumberAfter() {
+  if (optind + 1 >= argc_) return {};
+  std::string word = argv_[optind];
+  if (word.empty() || word.find_first_not_of("0123456789") != word.npos) return {};
+  optind++;
+  return word;
+}
+
 std::string OptionReader::complaint(int outcome) const {
   std::string word = argv_[optind - 1];
   if (outcome == ':') return "option '" + word + "' needs a value";

@@ -24,7 +24,7 @@ struct Command {
 extern const Command kSetstripe, kGetstripe, kFind, kPath2fid, kFid2path, kDf, kOsts, kMdts, kMds,
     kCheck, kFsck, kFeatures, kStats, kChangelog, kChangelogRegister, kChangelogDeregister,
     kChangelogClear, kQuota, kSetquota, kProject, kMkdir, kGetdirstripe, kMigrate, kPool, kGetParam,
-    kSetParam, kUpgrade, kHealth, kClients, kOst;
+    kSetParam, kUpgrade, kHealth, kClients, kOst, kChain, kScrub;
 
 // "tfs NAME: WHAT" and where help is, on stderr. Returns kExitUsage.
 int usageError(const char* command, const std::string& what);
@@ -42,6 +42,8 @@ class OptionReader {
   int next();
   std::string argument() const { return optarg == nullptr ? "" : optarg; }
   bool hasArgument() const { return optarg != nullptr; }
+  // Consumes the next word if it is a number and not the last word; for `-N 3`. Else empty.
+  std::string takeNumberAfter();
   std::string complaint(int outcome) const;
   std::string word() const { return argv_[optind - 1]; }  // what the option was read from
   // The first argument that is not an option, once next() has given -1.
@@ -67,6 +69,7 @@ enum LongOption : int {
   kLongHexIndex,
   kLongNoFollow,
   kLongRepair,
+  kLongCopies,
 };
 
 }  // namespace trainfs::tfs

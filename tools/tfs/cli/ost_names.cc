@@ -3,6 +3,8 @@
 #include <charconv>
 #include <string_view>
 
+#include "tfs/cli/plain_text.h"
+#include "trainfs/base/values.h"
 #include "trainfs/types.h"
 
 namespace trainfs::tfs {
@@ -55,6 +57,13 @@ bool takeIndexes(std::string_view text, std::vector<uint32_t>& osts) {
   return text.empty();
 }
 
+// A path, or what one mounts: has a slash, and not in brackets, as OST[0-a/2].
+bool isPlace(const std::string& word) {
+  auto slash = word.find('/');
+  auto bracket = word.rfind('[', slash);
+  return slash != word.npos && (bracket == word.npos || word.find(']', bracket) < slash);
+}
+
 }  // namespace
 
 std::string parseOstNames(const std::string& word, const std::string& fsname,
@@ -64,6 +73,35 @@ std::string parseOstNames(const std::string& word, const std::string& fsname,
   takeSuffix(text, "_UUID");
   if (takePrefix(text, "OST") && takeIndexes(text, osts)) return {};
   return "'" + word + "' is not an OST name; examples: OST0003, " + fsname + "-OST0003, OST[0-a/2]";
+}
+
+std::string parseOsts(const std::vector<std::string>& words, const std::string& fsname,
+                      std::vector<uint32_t>& osts) {
+  for (const std::string& word : words) {
+    if (auto index = parseUnsigned(word); index && *index < kSingleOstChains)
+      osts.push_back(static_cast<uint32_t>(*index));
+    else if (auto wrong = parseOstNames(word, fsname, osts); !wrong.empty())
+      return wrong;
+  }
+  return {};
+}
+
+std::string parseOneOst(const std::string& word, const std::string& fsname, uint32_t& ost) {
+  std::vector<uint32_t> osts;
+  if (!parseOsts({word}, fsname, osts).empty() || osts.size() != 1)
+    return "'" + printable(word) + "' is not one OST of " + fsname + "; examples: 10, OST000a, " +
+           fsname + "-OST000a";
+  ost = osts.front();
+  return {};
+}
+
+std::vector<std::string> takePlaces(std::vector<std::string>& words) {
+  std::vector<std::string> places;
+  while (!words.empty() && isPlace(words.back())) {
+    places.insert(places.begin(), words.back());
+    words.pop_back();
+  }
+  return places;
 }
 
 }  // namespace trainfs::tfs

@@ -13,4 +13,12 @@ namespace trainfs::tfs {
 std::string parseOstNames(const std::string& word, const std::string& fsname,
                           std::vector<uint32_t>& osts);
 
+// The same for words that may also be decimal indexes.
+std::string parseOsts(const std::vector<std::string>& words, const std::string& fsname,
+                      std::vector<uint32_t>& osts);
+std::string parseOneOst(const std::string& word, const std::string& fsname, uint32_t& ost);
+
+// Removes the paths and mount sources from the end of `words`, and returns them.
+std::vector<std::string> takePlaces(std::vector<std::string>& words);
+
 }  // namespace trainfs::tfs

@@ -1,5 +1,6 @@
 #include "tfs/cli/progress.h"
 
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <cinttypes>
@@ -31,6 +32,14 @@ void Progress::look(uint64_t more) {
   next_ = now + kAgainAfter;
   shown = true;
   std::fprintf(stderr, "%" PRIu64 " %s\r", seen_, things_);
+}
+
+void showProgress(const std::string& text) {
+  if (!isatty(STDERR_FILENO)) return;
+  winsize size{};
+  int columns = ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : 80;
+  shown = true;
+  std::fprintf(stderr, "\033[K%.*s\r", columns - 1, text.c_str());
 }
 
 void hideProgress() {

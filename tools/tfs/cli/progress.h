@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <string>
 
 namespace trainfs::tfs {
 
@@ -25,6 +26,9 @@ class Progress {
   uint64_t seen_ = 0;
   Clock::time_point next_;
 };
+
+// Shows any text on that line. It is cut to the width of a terminal.
+void showProgress(const std::string& text);
 
 // Before anything else is printed, which may be to the same terminal.
 void hideProgress();

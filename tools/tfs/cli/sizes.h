@@ -13,4 +13,7 @@ bool parseBytes(const std::string& text, uint64_t& bytes);
 // The same, where a number below 4096 is taken as KiB: nobody means bytes that small.
 bool parseStripeSize(const std::string& text, uint64_t& bytes);
 
+// "512 B", "1.5 GiB".
+std::string formatBytes(uint64_t bytes);
+
 }  // namespace trainfs::tfs

@@ -9,7 +9,7 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/cluster.h"
+#include "tfs/access/cluster_cache.h"
 #include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
@@ -62,11 +62,20 @@ class Find {
   // What is asked is kept for the other tests, until the next file.
   Candidate examine(const Visit& visit) {
     haveAttributes_ = haveLayout_ = false;
+    cluster_.reset();
     return {.name = visit.name,
             .type = visit.type,
             .attributes = [this, &visit] { return attributes(visit); },
             .layout = [this, &visit] { return layout(visit); },
-            .empty = [this, &visit] { return empty(visit); }};
+            .empty = [this, &visit] { return empty(visit); },
+            .cluster = [this, &visit] { return cluster(visit); }};
+  }
+
+  // After layout().
+  const ClusterStatus* cluster(const Visit& visit) {
+    if (!cluster_) cluster_ = clusters_.statusFor(visit.path, layout_);
+    unread_ |= *cluster_ == nullptr;
+    return *cluster_;
   }
 
   const struct stat* attributes(const Visit& visit) {
@@ -113,6 +122,8 @@ class Find {
   bool unread_ = false;
   struct stat attributes_{};
   Layout layout_;
+  ClusterCache clusters_{"find"};
+  std::optional<const ClusterStatus*> cluster_;
   bool haveAttributes_ = false, attributesKnown_ = false, haveLayout_ = false, layoutKnown_ = false;
 };
 
@@ -156,7 +167,10 @@ matches 1M) and ages are rounded down (36 hours match 1 day).
   -links [+-]N           number of hard links
   -perm MODE             exactly this octal mode; -MODE: all of these bits; /MODE: any of them
   -empty                 empty file or directory
-  -ost, -O LIST          has an object on one of these OSTs: indexes (0,2) or names from 'tfs osts'
+  -ost, -O LIST          has a copy on one of these OSTs: indexes (0,2) or names from 'tfs osts'
+  -copies, -N [+-]N      number of copies of the stripe with the fewest; also -mirror-count
+  -chain CHAIN           has a stripe on this chain (see 'tfs chain')
+  -lost                  has a stripe whose copies are all on OSTs that are declared lost
   -stripe-count, -c [+-]N    stripe count of the last component that has objects, or of a
                              directory's own default layout
   -stripe-size, -S [+-]N     the same for the stripe size, in bytes or with a suffix
@@ -170,6 +184,7 @@ matches 1M) and ages are rounded down (36 hours match 1 day).
 
 Examples:
   tfs find /mnt/trainfs -type f -size +1G -stripe-count 1        large files on one OST
+  tfs find /mnt/trainfs -type f -copies 1                        files that are not replicated
   tfs find /mnt/trainfs -ost 3 -print0 | xargs -0 cp -t /safe    copy files with data on OST 3
   tfs find /mnt/trainfs -type f --json | jq -s 'map(.size) | add'
   tfs find /mnt/trainfs/tmp -type f -mtime +30 ! -name '*.keep'

@@ -31,6 +31,7 @@ class Parser {
     size_t equals = word.find('=');
     std::string name = word.substr(begin, equals == word.npos ? word.npos : equals - begin);
     if (name == "empty") return add(emptiness());
+    if (name == "lost") return add(lostData());
     if (auto make = findTest(name)) {
       std::string value;
       if (!takeValue(word, equals, value)) return;
@@ -82,6 +83,7 @@ class Parser {
       return std::string(": ") + std::strerror(errno);
     if (name == "ost" || name == "obd" || name == "O")
       return ": expected a comma-separated list of OST indexes or names (see 'tfs osts')";
+    if (name == "chain") return ": expected a chain such as 3-17 (see 'tfs chain list --all')";
     return {};
   }
 

@@ -10,6 +10,8 @@
 #include <cstdlib>
 #include <map>
 
+#include "tfs/access/chains.h"
+#include "tfs/access/file_systems.h"
 #include "tfs/cli/sizes.h"
 #include "trainfs/base/values.h"
 
@@ -157,6 +159,19 @@ Test onLayout(std::function<bool(const Layout&)> test) {
   };
 }
 
+// Matches if `test` holds for any stripe.
+Test onStripes(std::function<std::optional<bool>(const Candidate&, ChainId)> test) {
+  return [test](const Candidate& file) -> std::optional<bool> {
+    if (file.type != DT_REG) return false;
+    const Layout* layout = file.layout();
+    if (layout == nullptr) return std::nullopt;
+    for (const Component& component : layout->components)
+      for (ChainId chain : component.chains)
+        if (auto matched = test(file, chain); !matched || *matched) return matched;
+    return false;
+  };
+}
+
 // The component that counts: as in lfs the last that has objects, else the first.
 const Component& chief(const Layout& layout) {
   for (auto component = layout.components.rbegin(); component != layout.components.rend();
@@ -180,12 +195,44 @@ bool makeOst(const std::string& value, const FindContext& context, Test& test) {
       return false;
     }
   }
-  test = onLayout([wanted](const Layout& layout) {
-    for (const Component& component : layout.components)
-      for (ChainId chain : component.chains)
-        if (std::find(wanted.begin(), wanted.end(), chain.value) != wanted.end()) return true;
-    return false;
+  test = onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
+    auto osts = ostsOf(isReplicated(chain) ? file.cluster() : nullptr, chain);
+    if (osts.empty()) return std::nullopt;
+    return std::ranges::find_first_of(osts, wanted) != osts.end();
   });
+  return true;
+}
+
+bool makeChain(const std::string& value, const FindContext&, Test& test) {
+  auto wanted = parseChainName(value);
+  test = onStripes([wanted](const Candidate&, ChainId chain) { return chain == wanted; });
+  return wanted.has_value();
+}
+
+// The fewest copies of any stripe; without stripes, the copies that the first would get. 0: unknown.
+uint32_t fewestCopies(const Candidate& file, const Layout& layout) {
+  uint32_t fewest = 0;
+  for (const Component& component : layout.components)
+    for (ChainId chain : component.chains)
+      if (fewest == 0 || copiesOf(chain) < fewest) fewest = copiesOf(chain);
+  if (fewest != 0) return fewest;
+  auto first = std::ranges::find_if_not(layout.components, &Component::isOnMdt);
+  if (first == layout.components.end()) return 0;
+  return copiesOfComponent(first->copies == 0 ? file.cluster() : nullptr, *first);
+}
+
+bool makeCopies(const std::string& value, const FindContext&, Test& test) {
+  auto [sign, text] = splitSign(value);
+  Number limit = 0;
+  if (!parseNumber(text, limit)) return false;
+  test = [=, sign = sign](const Candidate& file) -> std::optional<bool> {
+    if (file.type != DT_REG && file.type != DT_DIR) return false;
+    const Layout* layout = file.layout();
+    if (layout != nullptr && layout->components.empty()) return false;
+    uint32_t copies = layout == nullptr ? 0 : fewestCopies(file, *layout);
+    if (copies == 0) return std::nullopt;
+    return compare(copies, sign, limit, 1);
+  };
   return true;
 }
 
@@ -261,6 +308,10 @@ const std::map<std::string, MakeTest> kTests = {
     {"ost", makeOst},
     {"obd", makeOst},
     {"O", makeOst},
+    {"chain", makeChain},
+    {"copies", makeCopies},
+    {"mirror-count", makeCopies},
+    {"N", makeCopies},
     {"stripe-count", makeStripeCount},
     {"c", makeStripeCount},
     {"stripe-size", makeStripeSize},
@@ -291,6 +342,18 @@ Test emptiness() {
     if (attributes == nullptr) return std::nullopt;
     return attributes->st_size == 0;
   };
+}
+
+Test lostData() {
+  return onStripes([](const Candidate& file, ChainId chain) -> std::optional<bool> {
+    const ClusterStatus* status = file.cluster();
+    auto osts = ostsOf(status, chain);
+    if (status == nullptr || osts.empty()) return std::nullopt;
+    return std::ranges::all_of(osts, [&](uint32_t index) {
+      const TargetStatus* ost = findOst(*status, index);
+      return ost != nullptr && isLost(*status, *ost);
+    });
+  });
 }
 
 MakeTest findTest(const std::string& name) {

@@ -13,6 +13,8 @@
 
 namespace trainfs::tfs {
 
+struct ClusterStatus;
+
 // A file that is looked at. What costs a question is asked only if a test needs it; nothing: it
 // cannot be told (the walk has complained).
 struct Candidate {
@@ -21,6 +23,7 @@ struct Candidate {
   std::function<const struct stat*()> attributes;
   std::function<const Layout*()> layout;       // without components: none of its own
   std::function<std::optional<bool>()> empty;  // a directory
+  std::function<const ClusterStatus*()> cluster;  // with the chains of its layout
 };
 
 // Nothing: what the test needs cannot be told. Such a file matches neither a test nor its negation.
@@ -36,7 +39,9 @@ struct FindContext {
 using MakeTest = bool (*)(const std::string& value, const FindContext& context, Test& test);
 // Of an option, named without its dashes; null: there is no such test.
 MakeTest findTest(const std::string& name);
-Test emptiness();  // the one without a value
+// The tests without a value.
+Test emptiness();
+Test lostData();
 
 // "+3", "-3", "3": sign '+', '-' or '='; what follows.
 struct Signed {

@@ -2,11 +2,13 @@
 #include <dirent.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "tfs/access/cluster_cache.h"
 #include "tfs/access/mount_attributes.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/json_text.h"
@@ -96,7 +98,24 @@ class Getstripe {
     return layout;
   }
 
-  void print(const Striped& striped) {
+  // The MDS knows the members of chains, and how many copies a component gets by default.
+  void askForCopies(Striped& striped) {
+    const Selection& selection = request_.selection;
+    bool showsCopies = request_.json || (selection.fields & kFieldMirrorCount) != 0;
+    bool showsOsts = selection.ost || (selection.fields & (kFieldObjects | kFieldStripeOffset)) != 0;
+    bool forChains = false, forDefault = false;
+    for (const Component& each : striped.layout.components) {
+      forChains |= std::ranges::any_of(each.chains, isReplicated) && (showsOsts || request_.json);
+      forDefault |= showsCopies && !each.instantiated() && !each.isOnMdt() && each.copies == 0;
+    }
+    if (!forChains && (!forDefault || selection.ost || request_.mdtIndex)) return;
+    striped.cluster = clusters_.statusFor(striped.path, striped.layout);
+    // Without the members, -O would silently omit files.
+    if (striped.cluster == nullptr && selection.ost && result_ == 0) result_ = ENOTCONN;
+  }
+
+  void print(Striped striped) {
+    askForCopies(striped);
     if (!isSelected(striped, request_.selection)) return;
     hideProgress();
     if (request_.json) {
@@ -115,6 +134,7 @@ class Getstripe {
   const GetstripeRequest& request_;
   const std::string* named_ = nullptr;  // on the command line
   std::map<dev_t, Layout> defaults_;    // of file systems
+  ClusterCache clusters_{kName};
   bool printed_ = false;
   int result_ = 0;
 };
@@ -128,13 +148,13 @@ int run(int argc, char** argv) {
 
 constexpr const char* kHelp =
     R"(Usage: tfs getstripe [OPTION]... PATH...
-Shows how files are striped over OSTs. For a directory, shows the default layout for new files,
-then the layout of each entry.
+Shows how files are striped over OSTs, and the node, rack and state of each copy of a replicated
+stripe. For a directory, shows the default layout for new files, then the layout of each entry.
 
 Print a single field (for a composite layout, from the last component that has objects):
   -c, --stripe-count     -S, --stripe-size      -i, --stripe-index  first OST
   -p, --pool             -L, --layout           -g, --generation
-  -F, --fid              -m, --mdt-index        -N, --mirror-count
+  -F, --fid              -m, --mdt-index        -N, --copies, --mirror-count
       --component-count  -I, --component-id         --component-flags
       --component-start  -E, --component-end
 
@@ -144,7 +164,7 @@ Select components (attach the value to the option):
 
   -d, --directory        show only the directory, not its entries
   -r, --recursive        descend into subdirectories
-  -O, --ost OST          show only files with an object on this OST: 3 or trainfs-OST0003
+  -O, --ost OST          show only files with a copy on this OST: 3 or trainfs-OST0003
   -q, --quiet            show only the objects
   -v, --verbose          also show file identifiers (FIDs)
   -R, --raw              show a directory's layout as set, without filling in defaults

@@ -23,6 +23,7 @@ constexpr option kLongOptions[] = {
     {"mdt", no_argument, nullptr, 'm'},
     {"mdt-index", no_argument, nullptr, 'm'},
     {"mdt_index", no_argument, nullptr, 'm'},
+    {"copies", no_argument, nullptr, 'N'},
     {"mirror-count", no_argument, nullptr, 'N'},
     {"component-count", no_argument, nullptr, kLongComponentCount},
     {"comp-count", no_argument, nullptr, kLongComponentCount},

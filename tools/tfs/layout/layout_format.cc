@@ -6,6 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "striping/layout.h"
+#include "tfs/access/chains.h"
+#include "tfs/cli/json_text.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -23,8 +25,28 @@ int64_t shownCount(const Component& component) {
   return component.stripeCount == kStripeCountAll ? int64_t{-1} : int64_t{component.stripeCount};
 }
 
-int64_t shownOffset(const Component& component) {
-  if (component.instantiated()) return component.chains[0].value;
+// -1: the chain is unknown.
+int64_t headOf(const Striped& striped, ChainId chain) {
+  auto osts = ostsOf(striped.cluster, chain);
+  return osts.empty() ? int64_t{-1} : int64_t{osts.front()};
+}
+
+// Empty: the stripe is not replicated, or its chain is unknown.
+std::vector<Copy> replicasOf(const Striped& striped, ChainId chain) {
+  const ChainRow* row = striped.cluster == nullptr ? nullptr : findChain(*striped.cluster, chain);
+  return row == nullptr ? std::vector<Copy>() : copiesIn(*striped.cluster, *row);
+}
+
+// A name in a YAML flow mapping.
+std::string yamlName(const std::string& name) {
+  auto isPlain = [](unsigned char c) { return std::isalnum(c) || c == '-' || c == '.' || c == '_'; };
+  bool plain = !name.empty() && std::isalpha(static_cast<unsigned char>(name[0])) &&
+               std::all_of(name.begin(), name.end(), isPlain);
+  return plain ? name : jsonLine(name);
+}
+
+int64_t shownOffset(const Striped& striped, const Component& component) {
+  if (component.instantiated()) return headOf(striped, component.chains[0]);
   if (!component.ostList.empty()) return component.ostList[0];
   return component.stripeOffset == kAnyOst ? -1 : static_cast<int64_t>(component.stripeOffset);
 }
@@ -47,10 +69,13 @@ uint64_t objectNumber(const ObjectId& object) {
   return uint64_t{object.generation} << 32 | uint64_t{object.component} << 24 | object.stripe;
 }
 
-bool hasObjectOn(const Component& component, uint32_t ost) {
-  for (ChainId chain : component.chains)
-    if (chain.value == ost) return true;
-  return false;
+bool isOn(const Striped& striped, ChainId chain, uint32_t ost) {
+  return std::ranges::count(ostsOf(striped.cluster, chain), ost) != 0;
+}
+
+bool hasObjectOn(const Striped& striped, const Component& component, uint32_t ost) {
+  return std::ranges::any_of(component.chains,
+                             [&](ChainId chain) { return isOn(striped, chain, ost); });
 }
 
 class Formatter {
@@ -76,6 +101,10 @@ class Formatter {
   void stripeBlock(size_t index, bool composite);
   void objects(size_t index, bool composite);
   void plainRow(const ObjectId& object, ChainId chain);
+  std::vector<std::string> replicaFields(ChainId chain) const;
+  void replicas(const Component& component);
+  uint32_t copies(const Component& component) const;
+  uint32_t mirrorCount() const;
   void composite();
   void componentHead(size_t index);
   std::optional<size_t> lastInitialized() const;
@@ -143,8 +172,11 @@ void Formatter::stripeBlock(size_t index, bool composite) {
   if (component.isOnMdt() && !striped_.isDirectory)
     field(kFieldStripeOffset, "mdt_index", this->index(striped_.inode.birthMdt()));
   else
-    field(kFieldStripeOffset, "stripe_offset", unset ? "-1" : this->index(shownOffset(component)));
+    field(kFieldStripeOffset, "stripe_offset",
+          unset ? "-1" : this->index(shownOffset(striped_, component)));
   if (!component.pool.empty() && !unset) field(kFieldPool, "pool", component.pool);
+  if (!unset && !component.isOnMdt() && (component.copies != 0 || copies(component) > 1))
+    field(kFieldMirrorCount, "copies", std::to_string(copies(component)));
   if (!separator_.empty()) out_ += "\n";
   if (wants(kFieldObjects) && !unset) objects(index, composite);
   bool bare = (selection_.fields & (selection_.fields - 1)) == 0 && !wants(kFieldObjects);
@@ -152,11 +184,47 @@ void Formatter::stripeBlock(size_t index, bool composite) {
 }
 
 void Formatter::plainRow(const ObjectId& object, ChainId chain) {
-  std::string ost =
-      selection_.hexIndex ? fmt::format("{:#6x}", chain.value) : fmt::format("{:6}", chain.value);
+  int64_t head = headOf(striped_, chain);
   uint64_t number = objectNumber(object);
-  out_ += fmt::format("\t{}\t{:14}\t{:#13x}\t{:#14x}{}\n", ost, number, number, object.inode.value,
-                      selection_.ost == chain.value ? " *" : "");
+  out_ += fmt::format("\t{:>6}\t{:14}\t{:#13x}\t{:#14x}{}\n", index(head), number, number,
+                      object.inode.value, selection_.ost ? " *" : "");
+}
+
+uint32_t Formatter::copies(const Component& component) const {
+  return copiesOfComponent(selection_.raw ? nullptr : striped_.cluster, component);
+}
+
+// Data on the MDT has the replicas of the MDT, so the component after it counts. 0: unknown.
+uint32_t Formatter::mirrorCount() const {
+  const auto& components = striped_.layout.components;
+  size_t index = lastInitialized().value_or(0);
+  if (components[index].isOnMdt() && index + 1 < components.size()) index++;
+  return copies(components[index]);
+}
+
+// One text for each copy.
+std::vector<std::string> Formatter::replicaFields(ChainId chain) const {
+  std::vector<std::string> texts;
+  for (const Copy& copy : replicasOf(striped_, chain))
+    texts.push_back(fmt::format("ost: {}, node: {}, rack: {}, state: {}{}", index(copy.ost),
+                                yamlName(copy.node), yamlName(copy.rack), copy.state,
+                                copy.leaving ? ", leaving: true" : ""));
+  if (texts.empty()) texts.push_back("state: unknown");
+  return texts;
+}
+
+// A list of its own after the objects, so that those keep one line per stripe.
+void Formatter::replicas(const Component& component) {
+  if (std::ranges::none_of(component.chains, isReplicated)) return;
+  out_ += space_ + "lmm_replicas:\n";
+  for (uint32_t stripe = 0; stripe < component.chains.size(); stripe++) {
+    ChainId chain = component.chains[stripe];
+    if (!isReplicated(chain) || (selection_.ost && !isOn(striped_, chain, *selection_.ost)))
+      continue;
+    for (const std::string& fields : replicaFields(chain))
+      out_ += fmt::format("{}- {{ stripe: {}, chain: {}, {} }}\n", kIndent, stripe,
+                          chainName(chain), fields);
+  }
 }
 
 void Formatter::objects(size_t index, bool composite) {
@@ -173,9 +241,9 @@ void Formatter::objects(size_t index, bool composite) {
   out_ += table ? "\tobdidx\t\t objid\t\t objid\t\t group\n" : space_ + "lmm_objects:\n";
   for (uint32_t stripe = 0; stripe < component.chains.size(); stripe++) {
     ChainId chain = component.chains[stripe];
-    if (selection_.ost && *selection_.ost != chain.value) continue;
+    if (selection_.ost && !isOn(striped_, chain, *selection_.ost)) continue;
     ObjectId object = objectOf(striped_, index, stripe);
-    std::string ost = this->index(chain.value);
+    std::string ost = this->index(headOf(striped_, chain));
     if (selection_.yaml)
       out_ += fmt::format("{0}- l_ost_idx: {1}\n{0}  l_fid:     {2}\n", kIndent, ost,
                           objectFid(object));
@@ -184,7 +252,12 @@ void Formatter::objects(size_t index, bool composite) {
                           objectFid(object));
     else
       plainRow(object, chain);
+    if (!selection_.yaml || !isReplicated(chain)) continue;
+    out_ += fmt::format("{0}  l_chain:   {1}\n{0}  l_replicas:\n", kIndent, chainName(chain));
+    for (const std::string& fields : replicaFields(chain))
+      out_ += fmt::format("{}  - {{ {} }}\n", kIndent, fields);
   }
+  if (!selection_.yaml && !wantsOnly(kFieldObjects)) replicas(component);
 }
 
 void Formatter::componentHead(size_t index) {
@@ -221,7 +294,7 @@ bool Formatter::selected(size_t index) const {
   if (selection_.componentStart && !selection_.componentStart->admits(component.startBytes))
     return false;
   if (selection_.componentEnd && !selection_.componentEnd->admits(component.endBytes)) return false;
-  return !selection_.ost || hasObjectOn(component, *selection_.ost);
+  return !selection_.ost || hasObjectOn(striped_, component, *selection_.ost);
 }
 
 void Formatter::composite() {
@@ -230,7 +303,8 @@ void Formatter::composite() {
   path();
   if (selection_.verbose) out_ += "composite_header:\n";
   line(kFieldGeneration, indent, "lcm_layout_gen", std::to_string(striped_.layout.generation));
-  line(kFieldMirrorCount, indent, "lcm_mirror_count", "1");
+  line(kFieldMirrorCount, indent, "lcm_mirror_count",
+       std::to_string(wantsOnly(kFieldMirrorCount) ? mirrorCount() : std::max(mirrorCount(), 1U)));
   bool plain = !isComposite(striped_.layout);
   line(kFieldComponentCount, indent, "lcm_entry_count",
        plain ? "0" : std::to_string(striped_.layout.components.size()));
@@ -265,11 +339,24 @@ std::string Formatter::format() {
   } else {
     path();
     if (wantsOnly(kFieldMirrorCount))
-      out_ += "1\n";
+      out_ += std::to_string(mirrorCount()) + "\n";
     else
       stripeBlock(0, false);
   }
   return out_;
+}
+
+nlohmann::json objectJson(const Striped& striped, size_t index, uint32_t stripe) {
+  const Component& component = striped.layout.components[index];
+  ChainId chain = component.chains[stripe];
+  nlohmann::json shown = {{"ost", headOf(striped, chain)},
+                          {"fid", objectFid(objectOf(striped, index, stripe))},
+                          {"exists", stripe < component.exists.size() && component.exists[stripe]}};
+  if (!isReplicated(chain)) return shown;
+  shown["chain"] = chainName(chain);
+  shown["replicas"] = nlohmann::json::array();
+  for (const Copy& copy : replicasOf(striped, chain)) shown["replicas"].push_back(copyJson(copy));
+  return shown;
 }
 
 }  // namespace
@@ -293,7 +380,7 @@ bool isSelected(const Striped& striped, const Selection& selection) {
   if (!selection.ost) return true;
   const auto& components = striped.layout.components;
   return !striped.isDirectory && std::any_of(components.begin(), components.end(), [&](auto& each) {
-    return hasObjectOn(each, *selection.ost);
+    return hasObjectOn(striped, each, *selection.ost);
   });
 }
 
@@ -312,14 +399,14 @@ nlohmann::json stripedJson(const Striped& striped) {
         {"pattern", patternName(component.pattern)},
         {"stripe_size", component.stripeBytes},
         {"stripe_count", shownCount(component)},
-        {"stripe_offset", shownOffset(component)}};
+        {"stripe_offset", shownOffset(striped, component)}};
+    if (uint32_t copies = copiesOfComponent(striped.cluster, component);
+        copies != 0 && !component.isOnMdt())
+      shown["copies"] = copies;
     if (!component.pool.empty()) shown["pool"] = component.pool;
     if (!component.ostList.empty()) shown["osts"] = component.ostList;
     for (uint32_t stripe = 0; stripe < component.chains.size(); stripe++)
-      shown["objects"].push_back(
-          {{"ost", component.chains[stripe].value},
-           {"fid", objectFid(objectOf(striped, i, stripe))},
-           {"exists", stripe < component.exists.size() && component.exists[stripe]}});
+      shown["objects"].push_back(objectJson(striped, i, stripe));
     components.push_back(std::move(shown));
   }
   nlohmann::json shown = {{"path", striped.path},

@@ -10,6 +10,8 @@
 
 namespace trainfs::tfs {
 
+struct ClusterStatus;
+
 // Which fields are wanted. One alone is printed as its bare value.
 enum Field : uint32_t {
   kFieldStripeCount = 1 << 0,
@@ -60,6 +62,8 @@ struct Striped {
   bool isDirectory = false;
   bool inherited = false;  // directory: the layout is not its own
   Layout layout;
+  // For the members of chains and the default number of copies. Null: unknown, or not needed.
+  const ClusterStatus* cluster = nullptr;
 };
 
 // False: -O leaves it out.

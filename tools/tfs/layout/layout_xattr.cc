@@ -50,6 +50,9 @@ std::string layoutError(int code) {
       return "another client is writing the file";
     case EINVAL:
       return "the layout was rejected; check that its OSTs exist and are not lost (see 'tfs osts')";
+    case ERANGE:
+      return "the layout has more copies than there are storage nodes (see 'tfs osts -v' and the "
+             "parameter copies-share-nodes)";
     case EPROTO:
       return "the layout is corrupt, or its format is too new for this tfs";
     default:

@@ -9,7 +9,7 @@
 #include <filesystem>
 
 #include "striping/pools.h"
-#include "tfs/access/cluster.h"
+#include "tfs/access/chains.h"
 #include "tfs/access/mount_attributes.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/layout_xattr.h"
@@ -24,19 +24,24 @@ int complain(const std::string& path, int code) {
   return failure(kName, "setstripe error for '" + path + "': " + layoutError(code), code);
 }
 
-// The MDS says only that it refuses the layout. Empty: it is not for a pool.
-std::string wrongPool(const std::string& path, const Layout& layout) {
+// The MDS says only that it refuses the layout. Empty: it is not for its pool or its copies.
+std::string whyRefused(const std::string& path, const Layout& layout) {
   auto mounts = trainfsMounts();
   const Mount* mount = mountOf(mounts, path);
   if (mount == nullptr) return {};
   auto status = askCluster(withPresentServers(*mount));
-  return status.error.empty() ? striping::checkPools(layout, status.config.pools) : "";
+  if (!status.error.empty()) return {};
+  auto wrong = striping::checkPools(layout, status.config.pools);
+  return wrong.empty() ? checkCopies(status, layout) : wrong;
 }
 
+// writeLayout() reports EOPNOTSUPP, a feature level that is too low, as ENOTTY.
 int complainOfLayout(const std::string& path, int code, const Layout& layout) {
-  auto wrong = code == EINVAL ? wrongPool(path, layout) : "";
+  bool refused = code == EINVAL || code == ERANGE || code == ENOTTY;
+  auto wrong = refused ? whyRefused(path, layout) : "";
   if (wrong.empty()) return complain(path, code);
-  return failure(kName, "setstripe error for '" + path + "': " + wrong, code);
+  return failure(kName, "setstripe error for '" + path + "': " + wrong,
+                 code == ENOTTY ? EOPNOTSUPP : code);
 }
 
 int setOnDirectory(const std::string& path, const SetstripeRequest& request) {
@@ -122,10 +127,13 @@ for new files in it.
   -i, --stripe-index N   first OST; -1 lets the MDS choose (default, recommended)
   -o, --ost LIST         use exactly these OSTs, in this order: 0,2 or 4-7; can be repeated
   -p, --pool NAME        use only OSTs in this pool (see 'tfs pool')
+      --copies N         keep N copies of the data on different nodes, 1 to 3 (default: that of
+                         the pool, or else of the file system)
+  -N, --mirror-count N   the same, as in lfs; -N -N also means two copies
   -E, --component-end END
                          start a component that ends at offset END (256M, 1G, or -1 for the end
                          of the file). The options up to the next -E apply to it. Later
-                         components inherit -c, -S and -p from the previous one
+                         components inherit -c, -S, -p and --copies from the previous one
   -L, --layout WHERE     raid0: store data on OSTs; mdt: store it on the MDT (only after -E 64K)
   -d, --delete           remove a directory's default layout; the file system default then applies
       --copy=PATH        copy the layout of PATH
@@ -133,6 +141,7 @@ for new files in it.
 
 Examples:
   tfs setstripe -c 4 -S 1M /mnt/trainfs/checkpoints     stripe new files over 4 OSTs
+  tfs setstripe --copies 1 /mnt/trainfs/scratch         do not replicate new files
   tfs setstripe -c -1 /mnt/trainfs/corpus.bin           stripe one large file over all OSTs
   tfs setstripe -E 64M -c 1 -E -1 -c 8 /mnt/trainfs     small files on one OST, large ones on more
   tfs setstripe -E 64K -L mdt -E -1 /mnt/trainfs/labels  store small files on the MDT

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <optional>
+#include <utility>
 
 #include "striping/layout.h"
 #include "tfs/cli/command.h"
@@ -30,8 +31,9 @@ constexpr option kLongOptions[] = {
     {"delete", no_argument, nullptr, 'd'},
     {"copy", required_argument, nullptr, kLongCopy},
     {"mode", required_argument, nullptr, kLongMode},
-    {"help", no_argument, nullptr, kLongHelp},
+    {"copies", required_argument, nullptr, kLongCopies},
     {"mirror-count", optional_argument, nullptr, 'N'},
+    {"help", no_argument, nullptr, kLongHelp},
     {"overstripe-count", required_argument, nullptr, 'C'},
     {"extension-size", required_argument, nullptr, 'z'},
     {"ext-size", required_argument, nullptr, 'z'},
@@ -56,10 +58,11 @@ struct ComponentOptions {
   std::string endText;  // as typed
   std::string pool;
   bool onMdt = false;
+  uint8_t copies = 0;
 
   bool anything() const {
     return end || stripeBytes || stripeCount || stripeOffset || !osts.empty() || !pool.empty() ||
-           onMdt;
+           onMdt || copies != 0;
   }
 };
 
@@ -76,11 +79,17 @@ class Parser {
   std::string takePool(const std::string& value);
   std::string takeEnd(const std::string& value);
   std::string takeMode(const std::string& value);
+  std::string takeCopies(const std::string& value);
+  std::string takeMirror(const std::string& value);
   std::string finishComponent();
+  std::string finishMirror();
   std::string finish();
 
   SetstripeRequest request_;
   ComponentOptions current_;
+  // As in lfs, each -N starts a group of mirrors, and the options after it describe them.
+  uint8_t openMirrors_ = 0, finishedMirrors_ = 0;
+  Layout mirrorLayout_;  // of the finished ones
 };
 
 bool parseInteger(const std::string& text, long least, long most, long& value) {
@@ -181,6 +190,44 @@ std::string Parser::takeMode(const std::string& value) {
   return {};
 }
 
+std::string parseCopies(const std::string& value, uint8_t& copies) {
+  long count = 0;
+  if (!parseInteger(value, 1, kCopiesMax, count))
+    return "invalid number of copies '" + value + "': it must be from 1 to " +
+           std::to_string(kCopiesMax);
+  copies = static_cast<uint8_t>(count);
+  return {};
+}
+
+std::string Parser::takeCopies(const std::string& value) {
+  return parseCopies(value, current_.copies);
+}
+
+// A first -N that follows -E cannot start a mirror, so it means --copies.
+std::string Parser::takeMirror(const std::string& value) {
+  if (openMirrors_ == 0 && current_.end)
+    return value.empty() ? "-N without a number must come before -E" : takeCopies(value);
+  if (openMirrors_ != 0)
+    if (auto error = finishMirror(); !error.empty()) return error;
+  return parseCopies(value.empty() ? "1" : value, openMirrors_);
+}
+
+// Mirrors without options are like the ones before them.
+std::string Parser::finishMirror() {
+  if (current_.anything() || finishedMirrors_ == 0) {
+    if (auto error = finishComponent(); !error.empty()) return error;
+    if (current_.copies != 0) return "-N before the first -E cannot be combined with --copies";
+    if (finishedMirrors_ != 0 && request_.layout != mirrorLayout_)
+      return "mirrors with different layouts are not supported: all copies of a file have the "
+             "same stripes and the same pool; use --copies N";
+    mirrorLayout_ = std::exchange(request_.layout, {});
+    current_ = {};
+  }
+  finishedMirrors_ += openMirrors_;
+  if (finishedMirrors_ <= kCopiesMax) return {};
+  return "too many mirrors: a file has at most " + std::to_string(kCopiesMax) + " copies";
+}
+
 std::string Parser::take(int option, const std::string& value) {
   switch (option) {
     case 'c':
@@ -212,7 +259,9 @@ std::string Parser::take(int option, const std::string& value) {
       if (value == "raid0" || value == "mdt") return {};
       return "layout '" + value + "' is unknown; expected 'raid0' or 'mdt'";
     case 'N':
-      return "mirrors (-N) are not supported: file data has a single replica";
+      return takeMirror(value);
+    case kLongCopies:
+      return takeCopies(value);
     case 'C':
       return "overstriping (-C) is not supported: a file has one stripe per OST";
     case 'z':
@@ -227,7 +276,7 @@ std::string Parser::take(int option, const std::string& value) {
 }
 
 // Turns the options since the last -E into a component. As in lfs, the next one inherits stripe
-// size, stripe count and pool where they were given.
+// size, stripe count, pool and copies where they were given.
 std::string Parser::finishComponent() {
   Component component;
   auto& components = request_.layout.components;
@@ -240,6 +289,7 @@ std::string Parser::finishComponent() {
   component.stripeCount = current_.stripeCount.value_or(1);
   component.stripeOffset = current_.stripeOffset.value_or(kAnyOst);
   component.pool = current_.pool;
+  component.copies = current_.onMdt ? 0 : current_.copies;
   if (current_.onMdt) {
     if (!current_.end)
       return "-L mdt requires -E with the size to store on the MDT: the limit is 64K";
@@ -271,19 +321,26 @@ std::string Parser::finishComponent() {
   next.stripeBytes = current_.stripeBytes;
   next.stripeCount = current_.stripeCount;
   next.pool = current_.pool;
+  next.copies = current_.copies;
   current_ = next;
   return {};
 }
 
 std::string Parser::finish() {
   auto& components = request_.layout.components;
-  bool asked = current_.anything() || !components.empty();
+  bool asked = current_.anything() || !components.empty() || openMirrors_ != 0;
   if (request_.remove && (asked || !request_.copyFrom.empty()))
-    return "option -d is mutually exclusive with -c, -S, -i, -o, -p, -E and --copy";
+    return "option -d is mutually exclusive with -c, -S, -i, -o, -p, -E, -N, --copies and --copy";
   if (!request_.copyFrom.empty() && asked)
-    return "can't specify --copy with -c, -S, -i, -o, -p or -E";
-  if (current_.end || (components.empty() && asked))
+    return "can't specify --copy with -c, -S, -i, -o, -p, -E, -N or --copies";
+  if (openMirrors_ != 0) {
+    if (auto error = finishMirror(); !error.empty()) return error;
+    request_.layout = mirrorLayout_;
+    for (Component& component : components)
+      if (!component.isOnMdt()) component.copies = finishedMirrors_;
+  } else if (current_.end || (components.empty() && asked)) {
     if (auto error = finishComponent(); !error.empty()) return error;
+  }
   if (auto error = striping::checkLayout(request_.layout); !error.empty())
     return "invalid layout: " + error;
   if (request_.paths.empty()) return "FILE must be specified";
@@ -297,6 +354,8 @@ SetstripeRequest Parser::parse(int argc, char** argv) {
     if (option == kLongUnsupported)
       request_.error =
           "option '" + reader.word() + "' is not supported: a layout is set as a whole";
+    else if (option == 'N' && !reader.hasArgument())
+      request_.error = takeMirror(reader.takeNumberAfter());
     else
       request_.error = wrong ? reader.complaint(option) : take(option, reader.argument());
     if (request_.help) return request_;

@@ -7,6 +7,7 @@
 
 #include "tfs/access/file_systems.h"
 #include "tfs/cli/plain_text.h"
+#include "tfs/status/replication.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {
@@ -135,6 +136,16 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
   const auto& node = ost.node.empty() ? ost.address : ost.node;
   const auto findFiles = fmt::format("tfs find {} -type f -ost {}", path_, ost.index);
   const auto replace = fmt::format("mkfs.trainfs --ost --replace --index={}", ost.index);
+  const bool replicated = !status_.chains.empty();
+  if (isLost(status_, ost) && replicated) {
+    findings.push_back(
+        {kNotice, "ost_lost", name, "it has been declared lost",
+         "reads and writes of data that has no other copy fail with EIO",
+         fmt::format(
+             "remove or restore such files: tfs find {} -type f -lost; to use a new disk: {}",
+             path_, replace)});
+    return;
+  }
   if (isLost(status_, ost)) {
     findings.push_back({kNotice, "ost_lost", name, "it has been declared lost",
                         "reads and writes of its files fail with EIO; new files go to other OSTs",
@@ -148,7 +159,8 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
         {kDegraded, "ost_down", name,
          responds ? "its data ports accept connections, but it is not registered with the MDS"
                   : "it is not in contact with the MDS; " + whyUnreachable,
-         "reads and writes of its files wait; new files go to other OSTs",
+         replicated ? "reads and writes of its files with one copy wait; new files go to other OSTs"
+                    : "reads and writes of its files wait; new files go to other OSTs",
          fmt::format("on {}{}; if its disk is gone for good: tfs ost lost {} {}, or format a new "
                      "disk with {}",
                      node,
@@ -225,6 +237,8 @@ std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& sur
     workingOsts += ost.active && reachable ? 1 : 0;
   }
   if (status.error.empty()) diagnosis.checkFileSystem(workingOsts);
+  for (auto& finding : diagnoseReplication(mount, status))
+    diagnosis.findings.push_back(std::move(finding));
   std::vector<HealthFinding> sorted;
   for (const auto severity : {kUnavailable, kDegraded, kNotice})
     for (const auto& finding : diagnosis.findings)

@@ -1,20 +1,33 @@
 // tfs health: says whether all is well, and otherwise what to do.
+#include <spdlog/fmt/fmt.h>
+
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <thread>
 
 #include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
+#include "tfs/cli/durations.h"
 #include "tfs/cli/json_text.h"
 #include "tfs/cli/plain_text.h"
+#include "tfs/cli/progress.h"
 #include "tfs/status/diagnosis.h"
+#include "tfs/status/replication.h"
 
 namespace trainfs::tfs {
 namespace {
 
+using Clock = std::chrono::steady_clock;
+
 constexpr const char* kName = "health";
+constexpr Clock::duration kPollIntervalMin = std::chrono::milliseconds(250);
+constexpr Clock::duration kPollIntervalMax = std::chrono::seconds(5);
+constexpr uint64_t kWaitSecondsMax = 365 * 86400;
 
 constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
+                                   {"wait", required_argument, nullptr, 'w'},
                                    {"help", no_argument, nullptr, kLongHelp},
                                    {nullptr, 0, nullptr, 0}};
 
@@ -29,6 +42,38 @@ struct Report {
   int state() const { return findings.empty() ? 0 : static_cast<int>(findings[0].severity); }
 };
 
+Report examine(const Mount& mount) {
+  Report report{.survey = surveyCluster(mount)};
+  report.findings = diagnose(mount, report.survey, probeOsts(portsInUse(report.survey.status)));
+  return report;
+}
+
+std::string progressLine(const Report& report, const ReplicationSummary& summary) {
+  if (summary.progress.objectsTotal != 0)
+    return fmt::format("{} chains: {}", summary.pending(), summary.progress.describe());
+  if (report.findings.empty()) return "waiting";
+  const auto& worst = report.findings.front();
+  return printable(fmt::format("waiting: {}: {}", worst.target, worst.cause));
+}
+
+// Every attempt looks for the leader again, so an MDS failover only delays the result.
+Report waitUntilHealthy(const Mount& mount, Clock::time_point deadline) {
+  const auto start = Clock::now();
+  for (;;) {
+    auto report = examine(mount);
+    const auto summary = summarizeReplication(report.survey.status);
+    const auto now = Clock::now();
+    if (now >= deadline || (report.state() == 0 && summary.pending() == 0)) {
+      hideProgress();
+      return report;
+    }
+    showProgress(progressLine(report, summary));
+    // A long rebuild is polled less often: each attempt fetches the whole chain table.
+    const auto interval = std::clamp((now - start) / 20, kPollIntervalMin, kPollIntervalMax);
+    std::this_thread::sleep_until(std::min(deadline, now + interval));
+  }
+}
+
 nlohmann::json reportJson(const Mount& mount, const Report& report) {
   auto findings = nlohmann::json::array();
   for (const auto& finding : report.findings)
@@ -38,9 +83,11 @@ nlohmann::json reportJson(const Mount& mount, const Report& report) {
                         {"cause", finding.cause},
                         {"effect", finding.effect},
                         {"remedy", finding.remedy}});
+  const auto& status = report.survey.status;
   return {{"fsname", mount.fsname},
           {"source", mount.source},
           {"state", kStateNames[report.state()]},
+          {"replication", status.error.empty() ? replicationJson(status) : nlohmann::json()},
           {"findings", findings}};
 }
 
@@ -57,6 +104,9 @@ void printReport(const Mount& mount, const Report& report) {
     std::printf(", OSTs up: %td of %zu, clients: %zu",
                 std::ranges::count_if(status.osts, &TargetStatus::active), status.osts.size(),
                 status.sessions.size());
+  if (!status.chains.empty())
+    std::printf(", healthy chains: %zu of %zu",
+                summarizeReplication(status).of(ChainHealth::kHealthy).count, status.chains.size());
   std::puts(")");
   for (const auto& finding : report.findings)
     std::printf("\n%s: %s\n  cause:  %s\n  effect: %s\n  remedy: %s\n",
@@ -67,20 +117,25 @@ void printReport(const Mount& mount, const Report& report) {
 
 int run(int argc, char** argv) {
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
+  uint64_t waitSeconds = 0;
+  OptionReader reader(argc, argv, ":hw:", kLongOptions);
   for (int option; (option = reader.next()) != -1;) {
     if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kHealth.help, stdout), 0;
-    json = true;
+    if (option == 'h' || option == kLongHelp) return std::fputs(kHealth.help, stdout), 0;
+    json |= option == kLongJson;
+    if (option == 'w' &&
+        (!parseDuration(reader.argument(), waitSeconds) || waitSeconds > kWaitSecondsMax))
+      return usageError(kName, "invalid time '" + printable(reader.argument()) +
+                                   "' for --wait; examples: 300, 10m, 2h (at most 365d)");
   }
+  const auto deadline = Clock::now() + std::chrono::seconds(waitSeconds);
   const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
   auto all = nlohmann::json::array();
   int worst = 0;
   const int error = forEachSource(kName, words, [&](const Mount& mount) {
     if (mount.fsname.empty())
       return usageError(kName, "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
-    Report report{.survey = surveyCluster(mount)};
-    report.findings = diagnose(mount, report.survey, probeOsts(portsInUse(report.survey.status)));
+    const auto report = waitUntilHealthy(mount, deadline);
     worst = std::max(worst, report.state());
     if (json)
       all.push_back(reportJson(mount, report));
@@ -92,17 +147,21 @@ int run(int argc, char** argv) {
   return error != 0 ? error : worst;
 }
 
-constexpr const char* kHelp = R"(Usage: tfs health [--json] [PATH|SOURCE]
-Checks quorum, leaders, replica lag, OSTs, refused targets, connection limits, space and versions.
-Each finding names the target, the cause, the effect and a remedy. PATH is any path on the file
-system (default: all that are mounted). With a SOURCE, HOST[,HOST...]:/FSNAME, no mount is needed.
+constexpr const char* kHelp = R"(Usage: tfs health [--wait SECONDS] [--json] [PATH|SOURCE]
+Checks quorum, leaders, replica lag, OSTs, the copies of file data, scrub results, refused targets,
+connection limits, space and versions. Each finding names the target, the cause, the effect and a
+remedy. PATH is any path on the file system (default: all that are mounted). With a SOURCE,
+HOST[,HOST...]:/FSNAME, no mount is needed.
 
 The exit status is 0 if the file system is healthy, 1 if it is degraded and 2 if it is unavailable.
 
+  -w, --wait SECONDS     first wait until the file system is healthy and all data has all its
+                         copies, but at most this long: 300, 10m, 2h
       --json             print JSON
 
 Examples:
   tfs health
+  tfs health --wait 10m && echo 'the next node can be rebooted'
   tfs health --json mds1,mds2,mds3:/trainfs
 )";
 
