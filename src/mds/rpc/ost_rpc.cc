@@ -136,6 +136,9 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
   }
   kj::Promise<void> declareFound(DeclareFoundContext context) override {
     core_->requireServing();
+    // The OSS retries only every 30 s, and `tfs health` would show its last refusal until then.
+    if (const auto* ost = core_->osts.find(context.getParams().getIndex()); ost && ost->lost)
+      core_->refusedTargets.accepted(ost->record.uuid);
     return reply(context, core_->lostOsts.declareFound(context.getParams().getIndex()));
   }
   kj::Promise<void> setMaintenance(SetMaintenanceContext context) override {
