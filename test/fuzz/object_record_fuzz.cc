@@ -1,7 +1,10 @@
 // Records of the OST's index, and the names of its files: refused, or exactly these bytes.
 #include "oss/store/object_record.h"
+#include "oss/control/scrub_record.h"
 #include "oss/store/affiliation.h"
 #include "target.h"
+#include "trainfs/base/codec.h"
+#include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
 
 using namespace trainfs;
@@ -13,6 +16,7 @@ std::vector<std::string> fuzz::seeds() {
   StoredRecord dirty{.record = {.dirty = true, .version = 1}, .firstSums = {}};
   StoredRecord partly{.record = {.dirty = true, .sizeBytes = 1 << 20, .changed = {3, 9}},
                       .firstSums = {}};
+  auto scrub = encodeScrubRecord({.status = {.running = true, .corruptObjects = {{InodeId{5}}}}});
   return {encodeRecord(clean),
           encodeRecord(dirty),
           encodeRecord(partly),
@@ -20,6 +24,8 @@ std::vector<std::string> fuzz::seeds() {
           encodeRun({.boot = 5, .verifier = 6, .serving = true}),
           encodeStart({.accepted = 7, .current = 8}),
           encodeIdentity({.uuid = "0f8fad5b", .generations = {{0, 1}, {3, 2}}}),
+          scrub,
+          scrub.substr(0, scrub.size() - sizeof(uint64_t)),
           objectIdHex({InodeId{5}, 1, 2, 3})};
 }
 
@@ -30,6 +36,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (auto run = decodeRun(bytes)) require(encodeRun(*run) == bytes);
   if (auto start = decodeStart(bytes)) require(encodeStart(*start) == bytes);
   if (auto identity = decodeIdentity(bytes)) require(encodeIdentity(*identity) == bytes);
+  // Also with a valid checksum, which the fuzzer would not find.
+  auto sealed = std::string(bytes) + Writer().put(blockSum(data, size)).take();
+  for (std::string_view input : {std::string_view(bytes), std::string_view(sealed)})
+    if (auto scrub = decodeScrubRecord(input)) require(encodeScrubRecord(*scrub) == input);
   if (auto id = parseObjectIdHex(bytes)) require(objectIdHex(*id) == bytes);
   return 0;
 }

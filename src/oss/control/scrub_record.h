@@ -13,6 +13,8 @@
 
 namespace trainfs::oss {
 
+inline constexpr const char* kScrubFile = "index/scrub";
+
 // Describes the pass that is running, or else the last one. Times are Unix times; 0 means never.
 struct ScrubStatus {
   static constexpr size_t kCorruptObjectsMax = 16;
@@ -31,11 +33,13 @@ struct ScrubStatus {
 };
 
 struct ScrubRecord {
+  static constexpr uint64_t kObjectDone = ~uint64_t{0};
+
   ScrubStatus status;
   int64_t createdSeconds = 0;  // when the schedule began
-  // A running pass continues at this block of this object, or at the next object.
-  ObjectId nextObject;
-  uint64_t nextBlock = 0;
+  // A running pass continues at this block of this object.
+  ObjectId object;
+  uint64_t nextBlock = 0;  // kObjectDone: at the next object
 
   bool operator==(const ScrubRecord&) const = default;
 };
@@ -44,8 +48,13 @@ std::string encodeScrubRecord(const ScrubRecord& record);
 // Returns nothing if the bytes are corrupt or of another version.
 std::optional<ScrubRecord> decodeScrubRecord(std::string_view bytes);
 
-// When the next pass is due. `spread` is a number that differs between targets. The interval is
-// not 0.
-int64_t scrubDueSeconds(const ScrubRecord& record, uint64_t intervalSeconds, uint64_t spread);
+// A missing or corrupt file gives an empty record.
+ScrubRecord loadScrubRecord(const std::string& path);
+// Replaces the file atomically.
+Status saveScrubRecord(const std::string& path, const ScrubRecord& record);
+
+// `spread` differs between targets, and places the first pass within the interval.
+bool isScrubDue(const ScrubRecord& record, uint64_t intervalSeconds, uint64_t spread,
+                int64_t nowSeconds);
 
 }  // namespace trainfs::oss

@@ -123,6 +123,10 @@ class ObjectStore {
   // Durably rewrites a corrupt block. False: `data` does not match the block's checksum.
   Task<Result<bool>> restoreBlock(ObjectId id, uint64_t block, std::span<const std::byte> data);
 
+  // For the scrubber: compares the blocks on the disk, not those in the page cache, with their
+  // checksums. `blocks` is not empty. `room` holds them, and is aligned to 4 KiB.
+  Task<Status> verifyOnDisk(ObjectId id, BlockRange blocks, std::span<std::byte> room);
+
   // Cleans what an earlier server left dirty, unless it is known here and so the business of
   // tick().
   Task<Status> cleanLeftover(ObjectId id);

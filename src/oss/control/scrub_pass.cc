@@ -1,0 +1,255 @@
+#include "oss/control/scrub_pass.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <condition_variable>
+#include <cstring>
+#include <mutex>
+#include <stdexcept>
+#include <utility>
+
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+// Shared with the worker, because the pass may stop before the step ends.
+struct ScrubReply {
+  std::mutex mutex;
+  std::condition_variable_any arrived;
+  std::optional<ScrubStep> step;
+};
+
+Task<> deliverScrubStep(Task<ScrubStep> task, std::shared_ptr<ScrubReply> reply) {
+  const ScrubStep step = co_await std::move(task);
+  const std::lock_guard lock(reply->mutex);
+  reply->step = step;
+  reply->arrived.notify_one();
+}
+
+}  // namespace
+
+ScrubPass::ScrubPass(Ost& ost, Workers workers, ScrubRecord record, Owner owner,
+                     std::stop_token stop)
+    : ost_(ost),
+      workers_(workers),
+      record_(std::move(record)),
+      owner_(std::move(owner)),
+      stop_(std::move(stop)) {}
+
+void ScrubPass::run() {
+  if (record_.status.objectsTotal == 0) {
+    uint64_t total = 0;
+    forEachObject({}, [&](const ObjectId&) { ++total; });
+    record_.status.objectsTotal = total;
+  }
+  const auto position = encodeObjectId(record_.object);
+  forEachObject({position.begin(), position.end()},
+                [&](const ObjectId& object) { scrubObject(object); });
+  if (uncompared_ > 0)
+    spdlog::warn(
+        "{}: scrub: {} objects match their checksums, but could not be compared with "
+        "their other copies; run `tfs scrub start` when `tfs health` reports no problem",
+        ost_.name, uncompared_);
+}
+
+void ScrubPass::forEachObject(std::string from, const std::function<void(const ObjectId&)>& visit) {
+  ObjectIndex::Reader reader(*ost_.index);
+  while (true) {
+    const auto keys = reader.keys({}, from, kPageKeys);
+    if (!keys)
+      throw std::runtime_error(std::string("cannot read the index: ") +
+                               std::strerror(keys.error().code()));
+    for (const auto& key : *keys) {
+      if (key.starts_with("\xff\xff")) return;  // the marks of chains follow all objects
+      if (key.size() == kObjectIdBytes)
+        visit(decodeObjectId(reinterpret_cast<const uint8_t*>(key.data())));
+    }
+    if (keys->size() < kPageKeys) return;
+    from = keys->back() + '\0';
+    pace(kStepBytesLeast);
+  }
+}
+
+void ScrubPass::scrubObject(const ObjectId& object) {
+  if (object != record_.object) {
+    record_.object = object;
+    record_.nextBlock = 0;
+  }
+  if (record_.nextBlock == ScrubRecord::kObjectDone) return;
+  Finding finding = verifyData(object);
+  if (finding == Finding::kFine || finding == Finding::kRepaired)
+    finding = std::max(finding, compareCopies(object));
+
+  ScrubStatus& status = record_.status;
+  if (finding == Finding::kRepaired) ++status.repaired;
+  if (finding == Finding::kCorrupt) {
+    ++status.corrupt;
+    if (status.corruptObjects.size() < ScrubStatus::kCorruptObjectsMax)
+      status.corruptObjects.push_back(object);
+  }
+  status.objectsTotal = std::max(status.objectsTotal, ++status.objectsDone);
+  record_.nextBlock = ScrubRecord::kObjectDone;
+  owner_.progress(record_);
+}
+
+ScrubPass::Finding ScrubPass::verifyData(const ObjectId& object) {
+  bool repaired = false;
+  uint32_t corruptPieces = 0;
+  int error = 0;
+  // The end never moves up, or a fast writer could hold the pass for ever.
+  uint64_t end = ObjectStore::kNoBlock;
+  for (uint64_t block = record_.nextBlock; block < end && corruptPieces < kCorruptPiecesMax;) {
+    const ScrubStep step = verifyPiece(object, block);
+    if (step.absent) {
+      pace(kStepBytesLeast);
+      return Finding::kAbsent;
+    }
+    if (step.resigned && step.error == ESTALE) return Finding::kRepaired;  // by the resync
+    repaired = repaired || step.foundCorrupt;
+    if (step.error != 0) {
+      error = step.error;
+      ++corruptPieces;
+    }
+    block = step.nextBlock;
+    end = std::min(end, step.endBlock);
+    // A pass that resumes must find the corruption again, because it is not counted yet.
+    if (error == 0) record_.nextBlock = block;
+    record_.status.bytesDone += step.bytes;
+    pace(std::max(step.bytes, kStepBytesLeast));
+  }
+  if (error == 0) return repaired ? Finding::kRepaired : Finding::kFine;
+  if (error == EIO)
+    spdlog::error(
+        "{}: scrub: object {} is corrupt, and no good copy is available; restore its "
+        "file from a backup",
+        ost_.name, objectIdHex(object));
+  else
+    spdlog::error(
+        "{}: scrub: cannot verify or repair object {}: {}; check `tfs health`, then run "
+        "`tfs scrub start`",
+        ost_.name, objectIdHex(object), std::strerror(error));
+  return Finding::kCorrupt;
+}
+
+// Retries until the piece is verified, is beyond repair, or the time is up. So after a resignation,
+// the pass waits for the resync and verifies its result.
+ScrubStep ScrubPass::verifyPiece(const ObjectId& object, uint64_t block) {
+  bool foundCorrupt = false, resigned = false;
+  for (auto deadline = Clock::now() + kRetryTimeout;;) {
+    ScrubStep step =
+        call(object, [object, block, buffer = buffer_](DataWorker& worker, uint32_t ost) {
+          return scrubPiece(worker, ost, object, block, buffer);
+        });
+    if (step.resigned && resigned) step.error = EIO;  // the resync has not helped
+    if (step.chain && (step.error == 0 || step.resigned)) stalled_.erase(*step.chain);
+    step.foundCorrupt = foundCorrupt = foundCorrupt || step.foundCorrupt;
+    step.resigned = resigned = resigned || step.resigned;
+    if (step.error == 0 || step.error == EIO || !awaitRetry(step.chain, deadline)) return step;
+  }
+}
+
+ScrubPass::Finding ScrubPass::compareCopies(const ObjectId& object) {
+  for (auto deadline = Clock::now() + kRetryTimeout;;) {
+    const ScrubStep step = call(object, [object](DataWorker& worker, uint32_t ost) {
+      return scrubCopies(worker, ost, object);
+    });
+    if (!step.chain) return Finding::kFine;
+    if (step.error == 0) stalled_.erase(*step.chain);
+    if (step.foundCorrupt && step.error != 0) {
+      spdlog::error(
+          "{}: scrub: the copies of object {} differ, and none has a majority; restore "
+          "its file from a backup",
+          ost_.name, objectIdHex(object));
+      return Finding::kCorrupt;
+    }
+    if (step.foundCorrupt) {
+      // The outvoted member is absent from comparisons until its resync ends.
+      if (step.epoch)
+        awaitChain(*step.chain, step.epoch->serving, step.epoch->row.epoch + 1, deadline);
+      return Finding::kRepaired;
+    }
+    if (step.error == 0 || !step.epoch || !step.epoch->isHead()) return Finding::kFine;
+    // After EIO, the scrubber of the member that failed repairs or reports its replica.
+    if (step.error == EIO || !awaitRetry(step.chain, deadline)) {
+      ++uncompared_;
+      return Finding::kFine;
+    }
+  }
+}
+
+// ---- waiting ----
+
+ScrubStep ScrubPass::call(const ObjectId& object, Step step) {
+  awaitLease();
+  const auto reply = std::make_shared<ScrubReply>();
+  workers_[workerOf(object, workers_.size())]->post(
+      [reply, step = std::move(step), index = ost_.target.index](DataWorker& worker) {
+        worker.start(deliverScrubStep(step(worker, *worker.findOst(index)), reply));
+      });
+  std::unique_lock lock(reply->mutex);
+  reply->arrived.wait(lock, stop_, [&] { return reply->step.has_value(); });
+  if (stop_.stop_requested()) throw Stopped{};
+  return *reply->step;
+}
+
+// Waits until this OST serves the chain. Returns false if an earlier wait has timed out, so that a
+// chain that stays down delays the pass only once.
+bool ScrubPass::awaitChain(ChainId chain, uint32_t servingLeast, uint32_t epochLeast,
+                           Clock::time_point& deadline) {
+  if (stalled_.contains(chain)) return false;
+  while (true) {
+    pause(kPoll);
+    if (awaitLease()) deadline = Clock::now() + kRetryTimeout;
+    if (Clock::now() >= deadline) {
+      stalled_.insert(chain);
+      return true;
+    }
+    const ChainEpochPtr epoch = chainEpochOf(ost_, chain);
+    if (epoch && epoch->serves() && !epoch->ended && epoch->serving >= servingLeast &&
+        epoch->row.epoch >= epochLeast)
+      return true;
+  }
+}
+
+// Returns whether to try again.
+bool ScrubPass::awaitRetry(std::optional<ChainId> chain, Clock::time_point& deadline) {
+  if (awaitLease()) {
+    deadline = Clock::now() + kRetryTimeout;
+    return true;
+  }
+  if (chain) return awaitChain(*chain, 1, 0, deadline);
+  pause(std::chrono::seconds(1));
+  return Clock::now() < deadline;
+}
+
+// Without MDT0's lease, the OST neither knows its chains nor can repair. Returns whether it waited.
+bool ScrubPass::awaitLease() {
+  bool waited = false;
+  for (; !ost_.leases[0].holds(); waited = true) pause(kPoll);
+  return waited;
+}
+
+void ScrubPass::pace(uint64_t bytes) {
+  const uint64_t rate = owner_.bytesPerSecond();
+  const auto now = Clock::now();
+  const std::chrono::nanoseconds cost(rate == 0 ? 0 : bytes * std::nano::den / rate);
+  paidUntil_ = std::max(paidUntil_ + cost, now);
+  pause(paidUntil_ - now);
+}
+
+void ScrubPass::pause(Clock::duration length) {
+  owner_.progress(record_);
+  if (length > Clock::duration::zero()) {
+    std::mutex mutex;
+    std::condition_variable_any never;
+    std::unique_lock lock(mutex);
+    never.wait_for(lock, stop_, length, [] { return false; });
+  }
+  if (stop_.stop_requested()) throw Stopped{};
+}
+
+}  // namespace trainfs::oss
