@@ -8,14 +8,23 @@ oss_core_lib = static_library('oss_core',
   'store/range_lock.cc', 'store/verifier_note.cc',
   'control/leftovers.cc', # not in one unity group with data/request.cc: each defines an Outcome
   'data/channel.cc', 'data/connection_table.cc', 'data/listener.cc',
-  'store/affiliation.cc', 'store/object_store_lost.cc',
+  'store/affiliation.cc', 'store/object_store_lost.cc', 'store/chain_board.cc', 'store/object_store_replica.cc',
+  'store/object_store_scrub.cc', 'control/scrub_pass.cc', 'control/scrub_record.cc', 'control/scrub_steps.cc',
+  'control/scrubber.cc',
   include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
-oss_core = declare_dependency(link_with: oss_core_lib, include_directories: includes,
+oss_chain_lib = static_library('oss_chain',
+  'chain/head.cc', 'chain/head_reconcile.cc', 'chain/head_resync.cc', 'chain/head_settle.cc', 'chain/marks.cc',
+  'chain/member.cc', 'chain/replicas.cc',
+  include_directories: includes, dependencies: base)
+oss_peer_lib = static_library('oss_peer',
+  'peer/peer_client.cc', 'peer/peer_frame.cc', 'peer/peer_link.cc', 'peer/peer_reader.cc', 'peer/peer_server.cc',
+  include_directories: includes, dependencies: base)
+oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_lib], include_directories: includes,
   dependencies: [base, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
-  'control/session_checks.cc', include_directories: includes,
+  'control/session_checks.cc', 'control/chain_agent.cc', include_directories: includes,
   dependencies: [oss_core, rpc])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc])
 

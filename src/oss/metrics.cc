@@ -33,6 +33,33 @@ void fillOst(MetricsPage& page, const Ost& ost) {
              static_cast<double>(space->freeFiles));
 }
 
+void fillChains(MetricsPage& page, const Ost& ost) {
+  MetricsPage::Labels labels{{"ost", ost.name}};
+  auto& counts = ost.chains.statistics;
+  auto counter = [&](const char* name, const char* help, uint64_t value) {
+    page.counter(name, help, labels, static_cast<double>(value));
+  };
+  counter("trainfs_ost_resync_sent_bytes_total", "Data sent to catch up or rebuild other OSTs.",
+          counts.resyncSentBytes);
+  counter("trainfs_ost_resync_received_bytes_total",
+          "Data received to catch up or rebuild this OST.", counts.resyncReceivedBytes);
+  counter("trainfs_ost_resync_objects_total", "Objects that this OST has resynced on other OSTs.",
+          counts.resyncObjects);
+  counter("trainfs_ost_repaired_blocks_total", "Corrupt blocks rewritten from another copy.",
+          counts.repairedBlocks);
+  counter("trainfs_ost_repair_failures_total",
+          "Attempts to repair a corrupt block that found no good copy.", counts.unrepairedBlocks);
+  counter("trainfs_ost_replica_mismatches_total",
+          "Objects whose serving copies unexpectedly had different checksums.", counts.mismatches);
+  counter("trainfs_ost_resignations_total",
+          "Number of times the OST has left a chain because of a local error.",
+          counts.resignations);
+  page.gauge("trainfs_ost_open_objects",
+             "Number of recently changed objects, in the chains that the OST heads, whose copies "
+             "have not been compared yet.",
+             labels, static_cast<double>(counts.openObjects));
+}
+
 void fillOperations(MetricsPage& page, MetricsPage::Labels labels,
                     const WorkerStatistics::Operations& operations) {
   page.counter("trainfs_oss_read_bytes_total", "Data sent to clients.", labels,
@@ -80,6 +107,7 @@ void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts,
              "1 if all data workers use io_uring, 0 if any uses epoll and threads.", {},
              whyEpollBackend().empty() ? 1 : 0);
   for (auto& ost : osts) fillOst(page, *ost);
+  for (auto& ost : osts) fillChains(page, *ost);
   for (size_t i = 0; i < workers.size(); ++i) {
     auto& figures = workers[i]->statistics();
     auto number = std::to_string(i);

@@ -24,6 +24,7 @@ fuzz_targets = {
   'mds_record': mds_core_dep,
   'mds_wire': [mds_server_dep, client_core_dep],
   'object_record': oss_core,
+  'peer_frame': oss_core,
 }
 foreach name, needs : fuzz_targets
   program = executable(name + '_fuzz', name + '_fuzz.cc', 'corpus.cc',

@@ -69,7 +69,7 @@ class Replicas {
 
   // ---- for other members ----
 
-  // The request has passed checkPeerRequest().
+  // The request has passed checkPeerFrame().
   Task<PeerReply> serve(PeerRequest request);
 
   // ---- for the scrubber ----

@@ -86,6 +86,12 @@ void recordAcceptance(Ost& ost, uint16_t mdt, const FileSystemId& identity) {
     if (!wrong.empty()) spdlog::error("{}: cannot record the registration: {}", ost.name, wrong);
 }
 
+std::string hostOf(const std::string& node) {
+  HostPort place;
+  parseHostPort(node, kDefaultMdsPort, place);
+  return place.host;
+}
+
 std::string portList(const std::vector<uint16_t>& ports) {
   std::string list;
   for (uint16_t port : ports) list += (list.empty() ? "" : ",") + std::to_string(port);
@@ -109,13 +115,23 @@ Control::~Control() = default;
 kj::Promise<bool> Control::run(std::span<const std::unique_ptr<WorkerThread>> workers,
                                kj::Promise<void> stop) {
   workers_ = workers;
+  for (auto& ost : osts_) agents_.push_back(std::make_unique<ChainAgent>(timer_, *ost, workers));
   auto fatal = kj::newPromiseAndFulfiller<void>();
   fatal_ = kj::mv(fatal.fulfiller);
   tasks_.add(answerChecks());
   addLink(0, {});
-  co_return co_await stop.then([] { return true; }).exclusiveJoin(fatal.promise.then([] {
-    return false;
-  }));
+  auto stopped = stop.then([this] { return resignAll(); }).then([] { return true; });
+  co_return co_await stopped.exclusiveJoin(fatal.promise.then([] { return false; }));
+}
+
+kj::Promise<void> Control::resignAll() {
+  auto resigned = kj::heapArrayBuilder<kj::Promise<void>>(agents_.size());
+  for (auto& own : links_.at(0).osts) {
+    kj::Maybe<rpc::OstLease::Client> lease;
+    if (own.client) lease = *own.client;
+    resigned.add(agents_[own.number]->resignAll(kj::mv(lease)));
+  }
+  return kj::joinPromises(resigned.finish());
 }
 
 void Control::taskFailed(kj::Exception&& exception) {
@@ -282,11 +298,12 @@ kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Md
     int refused = 0;
     try {
       refused = co_await registerOst(own, mds, host);
-      while (refused == 0) {
-        link.served = true;
-        co_await renew(link, own);
-        reported = false;
-        co_await timer_.afterDelay(kRenewEvery);
+      if (refused == 0) {
+        auto registered = keepRenewing(link, own, reported);
+        if (own.mdt == 0)
+          registered =
+              registered.exclusiveJoin(agents_[own.number]->follow(*own.client, hostOf(link.node)));
+        co_await registered;
       }
     } catch (const kj::Exception& exception) {
       // A renewal says DISCONNECTED if only this lease has ended, too. Registering tells which.
@@ -303,6 +320,15 @@ kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Md
     co_await timer_.afterDelay(lasting ? kRefusedMax : kBackoffMost);
     auto isRegistered = [](const Registration& each) { return each.client.has_value(); };
     if (lasting && std::ranges::none_of(link.osts, isRegistered)) co_return;
+  }
+}
+
+kj::Promise<void> Control::keepRenewing(Link& link, Registration& own, bool& reported) {
+  for (;;) {
+    link.served = true;
+    co_await renew(link, own);
+    reported = false;
+    co_await timer_.afterDelay(kRenewEvery);
   }
 }
 
@@ -345,6 +371,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
     co_return response.getError();
   }
   recordAcceptance(ost, own.mdt, offered);
+  if (own.mdt == 0) agents_[own.number]->apply(response.getChains(), hostOf(links_.at(0).node));
   own.client = response.getLease();
   own.termMilliseconds = response.getTermMilliseconds();
   own.refusal.clear();
@@ -370,7 +397,7 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   registration.setHost(host.c_str());
   auto ports = registration.initPorts(config_.ports.size());
   for (size_t i = 0; i < config_.ports.size(); ++i) ports.set(i, config_.ports[i]);
-  KJ_REQUIRE(fillStats(own.number, registration.initStats()), "statvfs failed");
+  KJ_REQUIRE(fillStats(own, registration.initStats()), "statvfs failed");
   registration.setStart(ost.index->start(own.mdt).current);
   registration.setAcceptedStart(ost.index->start(own.mdt).accepted);
   registration.setOlderCopy(config_.acceptOlderCopy);
@@ -378,13 +405,16 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   registration.setRack(config_.rack.c_str());
   registration.setServer(serverId_);
   registration.setReplaces(replacesOnWire(ost.affiliation.replaces()));
-  request.setControl(makeOssControl(own.number, ost, own.mdt, sessions_, workers_));
+  auto& agent = *agents_[own.number];
+  if (own.mdt == 0) agent.describe(registration);
+  request.setControl(
+      makeOssControl(own.number, ost, own.mdt, sessions_, workers_, agent.scrubber()));
   co_return co_await timer_.timeoutAfter(kCallMax, request.send());
 }
 
 kj::Promise<void> Control::renew(Link& link, Registration& own) {
   auto request = own.client->renewRequest();
-  KJ_REQUIRE(fillStats(own.number, request.initStats()), "statvfs failed");
+  KJ_REQUIRE(fillStats(own, request.initStats()), "statvfs failed");
   auto sent = std::chrono::steady_clock::now();
   auto response = co_await timer_.timeoutAfter(patienceWith(link), request.send());
   leaseOf(own).extendTo(endOfLease(own, sent));
@@ -421,8 +451,8 @@ SteadyTime Control::endOfLease(const Registration& own, SteadyTime sent) {
   return sent + term * 3 / 4;
 }
 
-bool Control::fillStats(uint32_t number, rpc::OstStats::Builder stats) {
-  auto& ost = *osts_[number];
+bool Control::fillStats(const Registration& own, rpc::OstStats::Builder stats) {
+  auto& ost = *osts_[own.number];
   auto space = spaceOf(ost.directory);
   if (!space) {
     spdlog::error("{}: statvfs of {}: {}", ost.name, ost.directory,
@@ -431,6 +461,7 @@ bool Control::fillStats(uint32_t number, rpc::OstStats::Builder stats) {
   }
   encodeSpace(*space, stats);
   encodeConnections(connectionStats(workers_), stats.initConnections());
+  if (own.mdt == 0) agents_[own.number]->fillStats(stats);
   return true;
 }
 
@@ -471,6 +502,7 @@ kj::Promise<void> Control::answerChecks() {
 void Control::endChecks() {
   tasks_.clear();
   links_.clear();
+  agents_.clear();
   std::vector<Check> checks;
   {
     std::lock_guard lock(mutex_);

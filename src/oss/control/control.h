@@ -19,6 +19,7 @@
 
 #include "mds.capnp.h"
 #include "oss.capnp.h"
+#include "oss/control/chain_agent.h"
 #include "oss/control/session_checks.h"
 #include "oss/data/data_worker.h"
 #include "protocol/identity.h"
@@ -116,12 +117,14 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   using Registered = capnp::Response<rpc::Mds::RegisterOstResults>;
   kj::Promise<Registered> offerStart(const Registration& own, rpc::Mds::Client mds,
                                      std::string host);
+  kj::Promise<void> keepRenewing(Link& link, Registration& own, bool& reported);
+  kj::Promise<void> resignAll();
   kj::Promise<void> renew(Link& link, Registration& own);
   void learnMdts(uint32_t number, capnp::List<rpc::Mdt>::Reader mdts);
   void learnOfMdt0(uint32_t number, std::vector<std::string> servers);
   static std::chrono::steady_clock::time_point endOfLease(
       const Registration& own, std::chrono::steady_clock::time_point sent);
-  bool fillStats(uint32_t number, rpc::OstStats::Builder stats);
+  bool fillStats(const Registration& own, rpc::OstStats::Builder stats);
   kj::Promise<void> answerChecks();
   void taskFailed(kj::Exception&& exception) override;
 
@@ -132,6 +135,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   SessionTable& sessions_;
   std::span<const std::unique_ptr<WorkerThread>> workers_;
   const uint64_t serverId_;         // OstRegistration.server
+  std::vector<std::unique_ptr<ChainAgent>> agents_;  // by number
   std::map<uint16_t, Link> links_;  // by MDT
   kj::Own<kj::PromiseFulfiller<void>> fatal_;
 

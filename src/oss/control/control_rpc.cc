@@ -84,8 +84,17 @@ Task<bool> fenceOn(DataWorker& worker, std::shared_ptr<const FencedEpochs> sessi
   co_return true;
 }
 
-Task<int> destroyOn(DataWorker& worker, uint32_t ost, std::vector<ObjectId> objects) {
-  co_return (co_await worker.destroy(ost, std::move(objects))).errnoOrZero();
+using Chain = std::optional<ChainRef>;
+
+template <typename Params>
+Chain chainIn(Params params) {
+  if (!isReplicated({params.getChain()})) return std::nullopt;
+  return ChainRef{{params.getChain()}, params.getEpoch()};
+}
+
+Task<int> destroyOn(DataWorker& worker, uint32_t ost, std::vector<ObjectId> objects, Chain chain,
+                    Admission admission) {
+  co_return (co_await worker.destroy(ost, std::move(objects), chain, admission)).errnoOrZero();
 }
 
 Task<int> recreateOn(DataWorker& worker, uint32_t ost, Cuts objects) {
@@ -96,10 +105,14 @@ Task<int> recreateOn(DataWorker& worker, uint32_t ost, Cuts objects) {
 using Found = std::vector<std::pair<size_t, Result<Figures>>>;
 using Wanted = std::vector<std::pair<size_t, ObjectId>>;
 
-Task<Found> statOn(DataWorker& worker, uint32_t ost, Wanted wanted) {
+Task<Found> statOn(DataWorker& worker, uint32_t ost, Wanted wanted, Chain chain) {
   Found found;
-  for (auto& [place, object] : wanted)
-    found.emplace_back(place, co_await worker.store(ost).stat(object));
+  for (auto& [place, object] : wanted) {
+    auto stat =
+        chain ? worker.replicas(ost).stat(chain->chain, object) : worker.store(ost).stat(object);
+    found.emplace_back(place, co_await stat);
+    if (found.back().second.errnoOrZero() == EAGAIN) break;  // the whole call fails
+  }
   co_return found;
 }
 
@@ -110,6 +123,7 @@ bool mayPass(Errno error) {
     case ENFILE:
     case ENOMEM:
     case EAGAIN:
+    case ESTALE:
       return true;
     default:
       return false;
@@ -119,12 +133,13 @@ bool mayPass(Errno error) {
 class OssControlServer final : public rpc::OssControl::Server {
  public:
   OssControlServer(uint32_t number, const Ost& ost, uint16_t mdt, SessionTable& sessions,
-                   Workers workers)
+                   Workers workers, Scrubber& scrubber)
       : ost_(number),
         lease_(ost.leases[mdt]),
         directory_(ost.directory),
         sessions_(sessions),
-        workers_(workers) {}
+        workers_(workers),
+        scrubber_(scrubber) {}
 
  protected:
   kj::Promise<void> destroy(DestroyContext context) override {
@@ -132,9 +147,11 @@ class OssControlServer final : public rpc::OssControl::Server {
     for (auto& object : decodeObjects(context.getParams().getObjects()))
       byWorker[workerOf(object, workers_.size())].push_back(object);
     auto calls = kj::heapArrayBuilder<kj::Promise<int>>(workers_.size());
+    auto chain = chainIn(context.getParams());
+    auto admission = lease_.admission();
     for (size_t i = 0; i < workers_.size(); ++i)
-      calls.add(runOn<int>(*workers_[i], [ost = ost_, mine = byWorker[i]](DataWorker& worker) {
-        return destroyOn(worker, ost, mine);
+      calls.add(runOn<int>(*workers_[i], [=, ost = ost_, mine = byWorker[i]](DataWorker& worker) {
+        return destroyOn(worker, ost, mine, chain, admission);
       }));
     for (int error : co_await kj::joinPromises(calls.finish()))
       KJ_REQUIRE(error == 0, "some objects could not be destroyed", strerror(error));
@@ -161,9 +178,10 @@ class OssControlServer final : public rpc::OssControl::Server {
     for (size_t i = 0; i < objects.size(); ++i)
       byWorker[workerOf(objects[i], workers_.size())].emplace_back(i, objects[i]);
     auto calls = kj::heapArrayBuilder<kj::Promise<Found>>(workers_.size());
+    auto chain = chainIn(context.getParams());
     for (size_t i = 0; i < workers_.size(); ++i)
-      calls.add(runOn<Found>(*workers_[i], [ost = ost_, mine = byWorker[i]](DataWorker& worker) {
-        return statOn(worker, ost, mine);
+      calls.add(runOn<Found>(*workers_[i], [=, ost = ost_, mine = byWorker[i]](DataWorker& worker) {
+        return statOn(worker, ost, mine, chain);
       }));
     auto parts = co_await kj::joinPromises(calls.finish());
     auto results = context.getResults().initResults(objects.size());
@@ -207,6 +225,7 @@ class OssControlServer final : public rpc::OssControl::Server {
     auto admission = lease_.admission();  // what comes later is not the caller's
     KJ_REQUIRE(admission.holds(), "the lease of this OST has expired");
     auto list = context.getParams().getCuts();
+    auto chain = chainIn(context.getParams());
     std::vector<Cuts> byWorker(workers_.size());
     std::vector<std::vector<uint32_t>> places(workers_.size());  // in that list
     for (uint32_t i = 0; i < list.size(); ++i) {
@@ -218,8 +237,8 @@ class OssControlServer final : public rpc::OssControl::Server {
     auto calls = kj::heapArrayBuilder<kj::Promise<Statuses>>(workers_.size());
     for (size_t i = 0; i < workers_.size(); ++i)
       calls.add(runOn<Statuses>(*workers_[i],
-                                [ost = ost_, admission, mine = byWorker[i]](DataWorker& worker) {
-                                  return worker.truncate(ost, mine, admission);
+                                [=, ost = ost_, mine = byWorker[i]](DataWorker& worker) {
+                                  return worker.truncate(ost, mine, admission, chain);
                                 }));
     auto parts = co_await kj::joinPromises(calls.finish());
     auto errors = context.getResults().initErrors(list.size());
@@ -232,6 +251,11 @@ class OssControlServer final : public rpc::OssControl::Server {
         errors.set(places[worker][i], status.errnoOrZero());
       }
     }
+  }
+
+  kj::Promise<void> startScrub(StartScrubContext) override {
+    scrubber_.start();
+    return kj::READY_NOW;
   }
 
   kj::Promise<void> statistics(StatisticsContext context) override {
@@ -283,6 +307,7 @@ class OssControlServer final : public rpc::OssControl::Server {
   const std::string directory_;
   SessionTable& sessions_;
   const Workers workers_;
+  Scrubber& scrubber_;
   bool listing_ = false;
   std::jthread lister_;
 };
@@ -290,8 +315,9 @@ class OssControlServer final : public rpc::OssControl::Server {
 }  // namespace
 
 rpc::OssControl::Client makeOssControl(uint32_t number, const Ost& ost, uint16_t mdt,
-                                       SessionTable& sessions, Workers workers) {
-  return kj::heap<OssControlServer>(number, ost, mdt, sessions, workers);
+                                       SessionTable& sessions, Workers workers,
+                                       Scrubber& scrubber) {
+  return kj::heap<OssControlServer>(number, ost, mdt, sessions, workers, scrubber);
 }
 
 }  // namespace trainfs::oss

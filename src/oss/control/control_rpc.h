@@ -5,6 +5,7 @@
 #include <span>
 
 #include "oss.capnp.h"
+#include "oss/control/scrubber.h"
 #include "oss/data/data_worker.h"
 
 namespace trainfs::oss {
@@ -13,6 +14,7 @@ namespace trainfs::oss {
 // passed by reference and the workers outlive that loop's turns.
 rpc::OssControl::Client makeOssControl(uint32_t number, const Ost& ost, uint16_t mdt,
                                        SessionTable& sessions,
-                                       std::span<const std::unique_ptr<WorkerThread>> workers);
+                                       std::span<const std::unique_ptr<WorkerThread>> workers,
+                                       Scrubber& scrubber);
 
 }  // namespace trainfs::oss

@@ -94,7 +94,8 @@ Task<BulkStatus> Channel::admit(Request& request) {
   if (!open_ || closed_ || header.session != session_.value || header.epoch != epoch_)
     co_return BulkStatus::kStaleSession;
   auto ost = worker_.findOst(ostOf(header));
-  if (!ost || header.chain != ostOf(header)) co_return BulkStatus::kStaleChain;
+  if (!ost || (header.chain != ostOf(header) && !isForReplica(header)))
+    co_return BulkStatus::kStaleChain;
   request.ost = *ost;
   if (!isVerified(*ost)) {
     if (shared_) {
@@ -113,13 +114,18 @@ Task<BulkStatus> Channel::admit(Request& request) {
 BulkStatus Channel::stillAdmitted(const Request& request) const {
   if (closed_) return BulkStatus::kStaleSession;
   if (!request.admission.holds()) return BulkStatus::kRetry;
-  if (request.header.chainVersion != worker_.ost(request.ost).chainVersion)
+  if (!isForReplica(request.header) &&
+      request.header.chainVersion != worker_.ost(request.ost).chainVersion)
     return BulkStatus::kStaleChain;
   return BulkStatus::kOk;
 }
 
 Task<> Channel::awaitShare(size_t bytes) {
   while (!closed_ && charged_ > 0 && charged_ + bytes > kBufferShare) co_await uncharged_;
+}
+
+uint32_t Channel::shareOf(const Request& write) const {
+  return isForReplica(write.header) ? worker_.buffers().replicatedShare() : write.ost;
 }
 
 // The payload is next in the stream, so the whole connection waits here. On a shared one that must
@@ -132,9 +138,9 @@ Task<BufferPool::Buffer> Channel::bufferFor(const Request& write, BufferPool::Wa
     co_return co_await waiter.take(bytes, write.ost);
   }
   if (auto reserved = std::move(reserved_); reserved.memory().size() >= bytes) co_return reserved;
-  auto buffer = worker_.buffers().tryTake(bytes, write.ost);
+  auto buffer = worker_.buffers().tryTake(bytes, shareOf(write));
   if (!buffer && !congested_)
-    buffer = co_await waiter.take(bytes, write.ost, BufferPool::Patience::kBrief);
+    buffer = co_await waiter.take(bytes, shareOf(write), BufferPool::Patience::kBrief);
   congested_ |= !buffer;
   co_return buffer;
 }
@@ -170,9 +176,9 @@ Task<> Channel::dispatch(std::shared_ptr<Channel> self) {
 Task<> Channel::reserve(std::unique_ptr<Request> request) {
   size_t bytes = request->header.lane;
   reserved_ = {};
-  auto buffer = worker_.buffers().tryTake(bytes, request->ost);
+  auto buffer = worker_.buffers().tryTake(bytes, shareOf(*request));
   bool waits = !buffer;
-  if (waits && !closed_) buffer = co_await waiter_.take(bytes, request->ost);
+  if (waits && !closed_) buffer = co_await waiter_.take(bytes, shareOf(*request));
   if (!closed_) reserved_ = std::move(buffer);
   reservedAt_ = Instant::clock::now();
   congested_ = false;
@@ -197,8 +203,9 @@ Task<> Channel::serve(std::shared_ptr<Channel> self, std::unique_ptr<Request> re
   } else {
     ++executing_;
     ++worker_.executing();
-    reply = co_await perform(worker_.reactor(), worker_.store(request->ost),
-                             worker_.ost(request->ost).name, *request);
+    reply =
+        co_await perform(worker_.reactor(), worker_.store(request->ost),
+                         worker_.replicas(request->ost), worker_.ost(request->ost).name, *request);
     --worker_.executing();
     if (--executing_ == 0 && closed_) worker_.connections().changed(session_);
   }

@@ -64,6 +64,7 @@ class Channel : public std::enable_shared_from_this<Channel> {
   bool isVerified(uint32_t ost) const;
   Task<> verifyInBackground(std::shared_ptr<Channel> self, uint32_t ost);
   BulkStatus stillAdmitted(const Request& request) const;
+  uint32_t shareOf(const Request& write) const;
   Task<> awaitShare(size_t bytes);
   Task<> dispatch(std::shared_ptr<Channel> self);
   Task<> reserve(std::unique_ptr<Request> request);

@@ -1,5 +1,6 @@
 #include "oss/data/connection.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -165,8 +166,17 @@ std::shared_ptr<Channel> Connection::channelFor(const BulkHeader& header) const 
   return nullptr;
 }
 
+// The other OSS sends nothing more until it has the reply, so the reader has no bytes of it.
+void Connection::handOverToPeers() {
+  if (version_ != 0) return close("peer hello on a client's connection");
+  closing_ = true;
+  worker_.connections().setIdle(place_, false);
+  worker_.peers().accept(Descriptor(fcntl(socket_, F_DUPFD_CLOEXEC, 0)), peer_);
+}
+
 // Decides on a request before its payload is received, so a refused one takes no buffer.
 Task<> Connection::handleHead() {
+  if (reader_.header().op == BulkOp::kPeerHello) co_return handOverToPeers();
   if (auto wrong = checkFrame(); !wrong.empty()) co_return close(wrong);
   while (isFull() && !closing_) co_await requestOver_;
   if (closing_) co_return;
@@ -233,7 +243,7 @@ void Connection::log(const BulkHeader& request, const BulkHeader& answer,
                      std::chrono::nanoseconds took) const {
   static constexpr const char* kStatusNames[] = {
       "done",  "error",    "stale session", "stale chain", "checksum mismatch in transit",
-      "retry", "no buffer"};
+      "retry", "no buffer", "referred to the head"};
   auto level = answer.status != BulkStatus::kOk ? spdlog::level::debug : spdlog::level::trace;
   if (!spdlog::should_log(level)) return;
   auto* name = "request";
@@ -242,7 +252,7 @@ void Connection::log(const BulkHeader& request, const BulkHeader& answer,
   auto status = static_cast<size_t>(answer.status);
   bool error = answer.status == BulkStatus::kIoError;
   spdlog::log(level, "{} of {} extents on OST {} for {}: {} after {} us", name, request.extentCount,
-              request.chain, peer_, error ? std::strerror(answer.errorCode) : kStatusNames[status],
+              ostOf(request), peer_, error ? std::strerror(answer.errorCode) : kStatusNames[status],
               took.count() / 1000);
 }
 

@@ -62,6 +62,7 @@ class Connection {
   bool isFull() const;
   std::string checkFrame();
   std::shared_ptr<Channel> channelFor(const BulkHeader& header) const;
+  void handOverToPeers();
   Task<> handleHead();
   Task<> handleFrame();
   Task<> handleHello(BulkHeader header);

@@ -13,6 +13,8 @@ namespace trainfs::oss {
 
 namespace {
 
+constexpr uint32_t kPeerConnectionsLeast = 128;
+
 // For SocketWriter.
 void blockSigpipe() {
   sigset_t pipe;
@@ -31,6 +33,7 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
       sessions_(sessions),
       verifier_(verifier),
       buffers_(reactor_, osts.size()),
+      peerServer_(reactor_, std::max(kPeerConnectionsLeast, config.connectionsMax / 4)),
       connections_(reactor_),
       acceptor_(*this, listener, config.connectionsMax, config.count),
       statistics_(osts.size()),
@@ -40,7 +43,41 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
     stores_.push_back(std::make_unique<ObjectStore>(reactor_, *ost->index, ost->directory,
                                                     ost->name, config_.limits));
     lenders_.emplace_back(*this, lenders_.size());
+    replicas_.push_back(std::make_unique<Replicas>(
+        MemberContext{.reactor = reactor_,
+                      .store = *stores_.back(),
+                      .index = *ost->index,
+                      .board = ost->chains,
+                      .lease = ost->leases[0],
+                      .links = peerClient_,
+                      .space = [&directory = ost->directory] { return spaceOf(directory); },
+                      .name = ost->name,
+                      .share = {config.number, config.count},
+                      .limits = config.chainLimits}));
+    peerServer_.addOst(ost->target.index, *replicas_.back());
   }
+}
+
+void DataWorker::followChains() {
+  for (auto& ost : osts_) {
+    ost->chainChanged.add(this, [this] {
+      if (refreshPosted_.exchange(true)) return;
+      reactor_.post([this] {
+        refreshPosted_ = false;
+        for (auto& replicas : replicas_) replicas->refresh();
+      });
+    });
+  }
+}
+
+// Requests that wait for other members end at once.
+void DataWorker::stopChains() {
+  for (auto& ost : osts_) {
+    ost->chainChanged.remove(this);
+    ost->chains.resignAll();
+  }
+  peerClient_.stop();
+  peerServer_.stop();
 }
 
 std::optional<uint32_t> DataWorker::findOst(uint32_t chain) const {
@@ -58,6 +95,7 @@ void DataWorker::run() {
   if (auto missing = reactor_.ring().missingFlags(); config_.number == 0 && !missing.empty())
     spdlog::info("this kernel's io_uring lacks {}; Linux 6.1 or later is faster", missing);
   start(acceptor_.run());
+  followChains();
   for (auto& lender : lenders_) lender.tick();
   auto nextTick = Clock::now() + kTick;
   while (!stopping_) {
@@ -81,6 +119,9 @@ void DataWorker::tick(std::chrono::steady_clock::time_point now) {
   }
   for (auto& store : stores_) store->tick();
   for (auto& lender : lenders_) lender.tick();
+  for (auto& replicas : replicas_) replicas->tick();
+  peerClient_.tick();
+  peerServer_.tick();
   publish();
 }
 
@@ -117,41 +158,13 @@ Task<> DataWorker::fence(std::shared_ptr<const FencedEpochs> fenced) {
       co_await connections_.awaitFenced(SessionId{session}, epoch);
 }
 
-Task<> DataWorker::destroyOne(ObjectStore& store, ObjectId object, Permits& permits,
-                              Status& status) {
-  auto destroyed = co_await store.destroy(object);
-  if (!destroyed) status = destroyed;
-  permits.release();
-}
-
-Task<Status> DataWorker::destroy(uint32_t ost, std::vector<ObjectId> objects) {
-  Status status = Done{};
-  Permits permits(reactor_, kChangingMax);
-  for (auto& object : objects) {
-    co_await permits.acquire();
-    spawn(destroyOne(*stores_[ost], object, permits, status));
-  }
-  for (uint32_t i = 0; i < kChangingMax; ++i) co_await permits.acquire();
-  co_return status;
-}
-
 namespace {
 
-Task<Status> cutDurably(ObjectStore& store, DataWorker::Cut cut, Admission admission) {
-  auto figures = co_await store.stat(cut.object);
-  if (!figures) co_return figures.error();
-  if (figures->lost) {
-    if (cut.sizeBytes != 0) co_return Done{};  // what remains is still lost
-    if (!admission.holds()) co_return Errno(EAGAIN);
-    co_return co_await store.resetLost(cut.object);
-  }
-  if (figures->sizeBytes > cut.sizeBytes) {
-    auto existed = co_await store.truncate(cut.object, cut.sizeBytes, admission);
-    if (!existed) co_return existed.error();
-  }
-  // Also what is not longer: an earlier call may have cut it and come no further.
-  auto existed = co_await store.sync(cut.object);
-  co_return existed ? Status(Done{}) : Status(existed.error());
+// Stores the task's outcome in `status`, unless that has an error already.
+Task<> runChange(Task<Status> change, Permits& permits, Status& status) {
+  Status outcome = co_await change;
+  if (status) status = outcome;
+  permits.release();
 }
 
 Task<> recreateOne(ObjectStore& store, DataWorker::Cut former, Permits& permits, Status& first) {
@@ -174,19 +187,39 @@ Task<Status> DataWorker::recreate(uint32_t ost, std::vector<Cut> objects) {
   co_return status;
 }
 
-Task<> DataWorker::cutOne(ObjectStore& store, Cut cut, Admission admission, Permits& permits,
-                          Status& status) {
-  status = co_await cutDurably(store, cut, admission);
-  permits.release();
+Task<Status> DataWorker::changeReplicas(uint32_t ost, ChainRef chain, PeerRequest request,
+                                        Admission admission) {
+  auto changed = co_await replicas_[ost]->change(chain, request, admission);
+  co_return changed ? Status(Done{}) : Status(changed.error());
+}
+
+Task<Status> DataWorker::destroy(uint32_t ost, std::vector<ObjectId> objects,
+                                 std::optional<ChainRef> chain, Admission admission) {
+  Status status = Done{};
+  Permits permits(reactor_, kChangingMax);
+  for (auto& object : objects) {
+    if (chain && !status) break;  // the others would wait for the chain too
+    co_await permits.acquire();
+    PeerRequest request{.op = PeerOp::kDestroy, .object = object};
+    spawn(runChange(
+        chain ? changeReplicas(ost, *chain, request, admission) : stores_[ost]->destroy(object),
+        permits, status));
+  }
+  for (uint32_t i = 0; i < kChangingMax; ++i) co_await permits.acquire();
+  co_return status;
 }
 
 Task<std::vector<Status>> DataWorker::truncate(uint32_t ost, std::vector<Cut> cuts,
-                                               Admission admission) {
+                                               Admission admission, std::optional<ChainRef> chain) {
   std::vector<Status> outcomes(cuts.size(), Done{});
   Permits permits(reactor_, kChangingMax);
   for (size_t i = 0; i < cuts.size(); ++i) {
     co_await permits.acquire();
-    spawn(cutOne(*stores_[ost], cuts[i], admission, permits, outcomes[i]));
+    auto [object, sizeBytes] = cuts[i];
+    PeerRequest request{.op = PeerOp::kCut, .object = object, .offsetBytes = sizeBytes};
+    spawn(runChange(chain ? changeReplicas(ost, *chain, request, admission)
+                          : stores_[ost]->cut(object, sizeBytes, admission),
+                    permits, outcomes[i]));
   }
   for (uint32_t i = 0; i < kChangingMax; ++i) co_await permits.acquire();
   co_return outcomes;
@@ -205,6 +238,7 @@ Task<> DataWorker::cleanStores() {
 void DataWorker::shutDown() {
   using Clock = std::chrono::steady_clock;
   acceptor_.stop();
+  stopChains();
   for (auto& lender : lenders_) lender.stop();
   connections_.forEach([](Connection& connection) { connection.finish(); });
   auto deadline = Clock::now() + kFinishMax;
@@ -213,7 +247,10 @@ void DataWorker::shutDown() {
       connections_.forEach([](Connection& each) { each.close("this server is stopping"); });
     return connections_.size() == 0;
   });
-  reactor_.runUntil([&] { return tasks_ == 0; });
+  reactor_.runUntil([&] {
+    return tasks_ == 0 && peerServer_.idle() && peerClient_.idle() &&
+           std::ranges::all_of(replicas_, [](auto& replicas) { return replicas->idle(); });
+  });
   spawn(cleanStores());
   reactor_.runUntil([&] { return cleaned_; });
 }

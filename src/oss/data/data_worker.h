@@ -4,6 +4,7 @@
 // DataWorker lives on the worker's thread; WorkerThread is the handle that others hold.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <list>
@@ -20,6 +21,8 @@
 #include "oss/data/lender.h"
 #include "oss/data/listener.h"
 #include "oss/data/statistics.h"
+#include "oss/peer/peer_client.h"
+#include "oss/peer/peer_server.h"
 #include "oss/store/ost.h"
 #include "trainfs/protocol/connection_stats.h"
 
@@ -32,6 +35,7 @@ struct WorkerConfig {
   std::chrono::seconds idleTimeout{300};
   uint32_t spinMicroseconds = kSpinMicroseconds;
   ObjectStoreLimits limits;
+  ChainLimits chainLimits;
 };
 
 class DataWorker {
@@ -54,6 +58,8 @@ class DataWorker {
   SessionVerifier& verifier() { return verifier_; }
   WorkerStatistics& statistics() { return statistics_; }
   ObjectStore& store(uint32_t ost) { return *stores_[ost]; }
+  Replicas& replicas(uint32_t ost) { return *replicas_[ost]; }
+  PeerServer& peers() { return peerServer_; }
   Ost& ost(uint32_t number) { return *osts_[number]; }
   uint32_t ostCount() const { return osts_.size(); }
   std::optional<uint32_t> findOst(uint32_t chain) const;
@@ -73,7 +79,9 @@ class DataWorker {
   // execute nothing.
   Task<> fence(std::shared_ptr<const FencedEpochs> fenced);
   // All of them are this worker's. The first error, if there is one; then some may be left.
-  Task<Status> destroy(uint32_t ost, std::vector<ObjectId> objects);
+  // With a chain, this OST must be its head, and `admission` is checked before each change.
+  Task<Status> destroy(uint32_t ost, std::vector<ObjectId> objects,
+                       std::optional<ChainRef> chain = {}, Admission admission = {});
   struct Cut {
     ObjectId object;
     uint64_t sizeBytes;
@@ -82,7 +90,8 @@ class DataWorker {
   Task<Status> recreate(uint32_t ost, std::vector<Cut> objects);
   // Durably; what is missing or shorter stays so. All of them are this worker's. An outcome each:
   // see ObjectStore.
-  Task<std::vector<Status>> truncate(uint32_t ost, std::vector<Cut> cuts, Admission admission);
+  Task<std::vector<Status>> truncate(uint32_t ost, std::vector<Cut> cuts, Admission admission,
+                                     std::optional<ChainRef> chain = {});
 
  private:
   static constexpr std::chrono::seconds kTick{1};
@@ -90,9 +99,10 @@ class DataWorker {
   static constexpr std::chrono::seconds kFinishMax{5};  // for clients to take their last replies
 
   Task<> counted(Task<> task);
-  static Task<> destroyOne(ObjectStore& store, ObjectId object, Permits& permits, Status& status);
-  static Task<> cutOne(ObjectStore& store, Cut cut, Admission admission, Permits& permits,
-                       Status& status);
+  Task<Status> changeReplicas(uint32_t ost, ChainRef chain, PeerRequest request,
+                              Admission admission);
+  void followChains();
+  void stopChains();
   void tick(std::chrono::steady_clock::time_point now);
   void publish();
   void shutDown();
@@ -105,6 +115,10 @@ class DataWorker {
   Reactor reactor_{Reactor::kRingEntries, config_.spinMicroseconds};
   BufferPool buffers_;
   std::vector<std::unique_ptr<ObjectStore>> stores_;  // one per OST
+  PeerClient peerClient_{reactor_};
+  std::vector<std::unique_ptr<Replicas>> replicas_;  // one per OST
+  PeerServer peerServer_;
+  std::atomic<bool> refreshPosted_{false};
   ConnectionTable connections_;
   Acceptor acceptor_;
   std::list<Lender> lenders_;  // one per OST

@@ -43,27 +43,55 @@ Task<> Lender::accept() {
 Task<> Lender::serve(Descriptor socket) {
   borrowers_.insert(*socket);
   LoanRequest request;
-  for (;;) {
-    int got = co_await worker_.reactor().operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_recv(sqe, *socket, &request, sizeof request, MSG_WAITALL);
-    });
-    if (got == -EINTR || got == -EAGAIN) continue;
-    if (got != sizeof request || stopping_ || !co_await answer(*socket, request)) break;
+  while (co_await receive(*socket, &request, sizeof request)) {
+    std::optional<ChainLoan> chain;
+    if ((request.chainVersion & kLoanOfChain) != 0 &&
+        !co_await receive(*socket, &chain.emplace(), sizeof *chain))
+      break;
+    if (stopping_ || !co_await answer(*socket, request, chain)) break;
   }
   borrowers_.erase(*socket);
 }
 
-// False: the connection is of no use any more.
-Task<bool> Lender::answer(int socket, const LoanRequest& request) {
-  ObjectId object = decodeObjectId(request.object);
-  if (!worker_.owns(object)) co_return false;
-  LoanReply reply{.status = co_await admit(request)};
-  Result<Loan> loan = Errno(EAGAIN);
-  if (reply.status == BulkStatus::kOk) loan = co_await worker_.store(ost_).lend(object);
-  if (!loan) {
-    if (reply.status == BulkStatus::kOk) reply.status = BulkStatus::kIoError;
-    co_return co_await send(socket, &reply, sizeof reply);
+Task<bool> Lender::receive(int socket, void* data, size_t bytes) {
+  for (;;) {
+    int got = co_await worker_.reactor().operate(
+        [&](io_uring_sqe* sqe) { io_uring_prep_recv(sqe, socket, data, bytes, MSG_WAITALL); });
+    if (got != -EINTR && got != -EAGAIN) co_return got == static_cast<int>(bytes);
   }
+}
+
+// Sets the reply's status. An error also for a renewal, which lends nothing.
+Task<Result<Loan>> Lender::lend(const LoanRequest& request, std::optional<ChainLoan> chain,
+                                LoanReply& reply) {
+  ObjectId object = decodeObjectId(request.object);
+  Result<Loan> loan = Errno(EAGAIN);
+  reply.status = co_await admit(request);
+  if (reply.status != BulkStatus::kOk) co_return loan;
+  if (!chain) {
+    loan = co_await worker_.store(ost_).lend(object);
+    if (!loan) reply.status = BulkStatus::kIoError;
+    co_return loan;
+  }
+  Replicas& replicas = worker_.replicas(ost_);
+  const ChainRef ref{{chain->chain}, request.chainVersion & ~kLoanOfChain};
+  if (chain->renewOnly == 0) loan = co_await replicas.lend(ref, object);
+  auto valid = loan || chain->renewOnly != 0 ? replicas.extendLoans(ref) : loan.error();
+  if (!valid) {
+    reply.status = statusOfError(valid.error().code(), true);
+    co_return valid.error();
+  }
+  reply.validMilliseconds = valid->count();
+  co_return loan;
+}
+
+// False: the connection is of no use any more.
+Task<bool> Lender::answer(int socket, const LoanRequest& request, std::optional<ChainLoan> chain) {
+  bool renews = chain && chain->renewOnly != 0;
+  if (!renews && !worker_.owns(decodeObjectId(request.object))) co_return false;
+  LoanReply reply;
+  Result<Loan> loan = co_await lend(request, chain, reply);
+  if (!loan) co_return co_await send(socket, &reply, sizeof reply);
   reply.sizeBytes = loan->sizeBytes;
   iovec place{&reply, sizeof reply};
   alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int))] = {};
@@ -94,7 +122,8 @@ Task<BulkStatus> Lender::admit(const LoanRequest& request) {
   auto status = co_await worker_.verify(ost_, session, request.epoch);
   if (status != BulkStatus::kOk) co_return status;
   if (!ost.leases[session.mdt()].holdsIn(registration)) co_return BulkStatus::kRetry;
-  if (request.chainVersion != ost.chainVersion) co_return BulkStatus::kStaleChain;
+  if ((request.chainVersion & kLoanOfChain) == 0 && request.chainVersion != ost.chainVersion)
+    co_return BulkStatus::kStaleChain;
   co_return BulkStatus::kOk;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 
 #include "oss/store/object_store.h"
@@ -29,7 +30,10 @@ class Lender {
 
   Task<> accept();
   Task<> serve(Descriptor socket);
-  Task<bool> answer(int socket, const LoanRequest& request);
+  Task<bool> receive(int socket, void* data, size_t bytes);
+  Task<Result<Loan>> lend(const LoanRequest& request, std::optional<ChainLoan> chain,
+                          LoanReply& reply);
+  Task<bool> answer(int socket, const LoanRequest& request, std::optional<ChainLoan> chain);
   Task<BulkStatus> admit(const LoanRequest& request);
   Task<bool> send(int socket, const void* data, size_t bytes);
 

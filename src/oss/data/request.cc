@@ -54,10 +54,12 @@ std::vector<std::byte> encodeHead(BulkHeader header, const std::vector<Outcome>&
 // Runs one extent of a request. `memory`: the extent's part of the request's buffer.
 class ExtentRun {
  public:
-  ExtentRun(ObjectStore& store, const std::string& ostName, const Request& request,
-            const BulkExtent& extent, std::span<std::byte> memory, const uint64_t* sums,
-            Outcome& outcome)
+  ExtentRun(ObjectStore& store, Replicas& replicas, const std::string& ostName,
+            const Request& request, const BulkExtent& extent, std::span<std::byte> memory,
+            const uint64_t* sums, Outcome& outcome)
       : store_(store),
+        replicas_(isForReplica(request.header) ? &replicas : nullptr),
+        chain_{{request.header.chain}, request.header.chainVersion},
         ostName_(ostName),
         op_(request.header.op),
         admission_(request.admission),
@@ -75,10 +77,10 @@ class ExtentRun {
       case BulkOp::kRead:
         return read();
       case BulkOp::kWrite:
-        return write();
+        return replicas_ ? changeReplicas() : write();
       case BulkOp::kPunch:
       case BulkOp::kSync:
-        return change();
+        return replicas_ ? changeReplicas() : change();
       case BulkOp::kStat:
         return stat();
       case BulkOp::kSeekData:
@@ -86,6 +88,7 @@ class ExtentRun {
         return seek();
       case BulkOp::kHello:
       case BulkOp::kReserve:
+      case BulkOp::kPeerHello:
         break;  // never comes here
     }
     std::abort();
@@ -104,7 +107,9 @@ class ExtentRun {
   Task<> read() {
     using enum ObjectStore::Reading;
     auto reading = extent_.flags & kExtentVerify ? kVerified : kInPlace;
-    auto slice = co_await store_.read(object_, range(), memory_, reading);
+    auto task = replicas_ ? replicas_->read(chain_.chain, object_, range(), memory_, reading)
+                          : store_.read(object_, range(), memory_, reading);
+    auto slice = co_await task;
     outcome_.extent.lengthBytes = 0;
     outcome_.error = slice.errnoOrZero();
     if (!slice) co_return;
@@ -127,8 +132,26 @@ class ExtentRun {
     outcome_.extent.verifier = store_.verifier();
   }
 
+  Task<> changeReplicas() {
+    PeerRequest request{.op = op_ == BulkOp::kPunch ? PeerOp::kPunch : PeerOp::kSync,
+                        .object = object_,
+                        .offsetBytes = extent_.offsetBytes,
+                        .lengthBytes = extent_.lengthBytes};
+    if (op_ == BulkOp::kWrite) {
+      request.op = PeerOp::kWrite;
+      request.words = {sums_, blockPieces(extent_.offsetBytes, extent_.lengthBytes)};
+      request.data = memory_;
+    }
+    auto changed = co_await replicas_->change(chain_, request, admission_);
+    outcome_.error = changed.errnoOrZero();
+    if (!changed) co_return;
+    if (!changed->exists) co_return missing();
+    outcome_.extent.verifier = changed->verifier;
+  }
+
   Task<> stat() {
-    auto figures = co_await store_.stat(object_);
+    auto task = replicas_ ? replicas_->stat(chain_.chain, object_) : store_.stat(object_);
+    auto figures = co_await task;
     outcome_.error = figures.errnoOrZero();
     if (!figures) co_return;
     if (!figures->exists) co_return missing();
@@ -139,7 +162,9 @@ class ExtentRun {
 
   Task<> seek() {
     auto sought = op_ == BulkOp::kSeekData ? Sought::kData : Sought::kHole;
-    auto found = co_await store_.seek(object_, extent_.offsetBytes, sought);
+    auto task = replicas_ ? replicas_->seek(chain_.chain, object_, extent_.offsetBytes, sought)
+                          : store_.seek(object_, extent_.offsetBytes, sought);
+    auto found = co_await task;
     outcome_.error = found.errnoOrZero();
     if (!found) co_return;
     if (!found->exists) co_return missing();
@@ -147,6 +172,8 @@ class ExtentRun {
   }
 
   ObjectStore& store_;
+  Replicas* const replicas_;  // null: the object has one copy
+  const ChainRef chain_;
   const std::string& ostName_;
   const BulkOp op_;
   const Admission admission_;
@@ -194,6 +221,13 @@ size_t Request::bufferBytes(const BulkHeader& header, std::span<const BulkExtent
   return bytes;
 }
 
+BulkStatus statusOfError(int error, bool replicated) {
+  if (error == EAGAIN) return BulkStatus::kRetry;
+  if (replicated && error == ESTALE) return BulkStatus::kStaleChain;
+  if (replicated && error == EREMOTE) return BulkStatus::kAskHead;
+  return BulkStatus::kIoError;
+}
+
 Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode) {
   BulkHeader header = replyHeader(request);
   header.status = status;
@@ -201,8 +235,8 @@ Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode) {
   return {.head = encodeHead(header, {})};
 }
 
-Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ostName,
-                    Request& request) {
+Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas,
+                    const std::string& ostName, Request& request) {
   const BulkOp op = request.header.op;
   // What the network did to it must not become durable.
   if (op == BulkOp::kWrite && !payloadIsWhole(request))
@@ -219,7 +253,8 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ost
                    : op == BulkOp::kRead
                        ? ObjectStore::roomFor({extent.offsetBytes, extent.lengthBytes})
                        : 0;
-    runs.emplace_back(store, ostName, request, extent, memory.first(bytes), sums, outcomes[i]);
+    runs.emplace_back(store, replicas, ostName, request, extent, memory.first(bytes), sums,
+                      outcomes[i]);
     memory = memory.subspan(bytes);
     if (op == BulkOp::kWrite) sums += blockPieces(extent.offsetBytes, extent.lengthBytes);
   }
@@ -231,9 +266,9 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ost
   request.header.lane = encodeTimes({.disk = request.stored, .rest = begun - request.received});
 
   for (auto& outcome : outcomes) {
-    if (outcome.error == EAGAIN) co_return refuse(request.header, BulkStatus::kRetry);
-    if (outcome.error != 0)
-      co_return refuse(request.header, BulkStatus::kIoError, static_cast<uint16_t>(outcome.error));
+    if (outcome.error == 0) continue;
+    BulkStatus status = statusOfError(outcome.error, isForReplica(request.header));
+    co_return refuse(request.header, status, status == BulkStatus::kIoError ? outcome.error : 0);
   }
   Reply reply{.head = encodeHead(replyHeader(request.header), outcomes)};
   if (op != BulkOp::kRead) co_return reply;

@@ -6,6 +6,7 @@
 #include <variant>
 #include <vector>
 
+#include "oss/chain/replicas.h"
 #include "oss/loop/buffer_pool.h"
 #include "oss/store/object_store.h"
 #include "trainfs/protocol/bulk.h"
@@ -18,6 +19,13 @@ class Channel;
 inline uint32_t ostOf(const BulkHeader& header) {
   return header.version == kBulkVersionShared ? header.ost : header.chain;
 }
+
+inline bool isForReplica(const BulkHeader& header) {
+  return header.version == kBulkVersionShared && isReplicated({header.chain});
+}
+
+// The status for an error of ObjectStore or Replicas that is not the application's; else kIoError.
+BulkStatus statusOfError(int error, bool replicated);
 
 struct Request {
   BulkHeader header;
@@ -47,7 +55,7 @@ Reply refuse(const BulkHeader& request, BulkStatus status, uint16_t errorCode = 
 
 // Runs an admitted request (not a hello or reservation) against the objects of its OST. Its buffer
 // goes back to the pool as soon as nobody needs it.
-Task<Reply> perform(Reactor& reactor, ObjectStore& store, const std::string& ostName,
-                    Request& request);
+Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas,
+                    const std::string& ostName, Request& request);
 
 }  // namespace trainfs::oss

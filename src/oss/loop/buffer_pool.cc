@@ -11,7 +11,7 @@
 namespace trainfs::oss {
 
 BufferPool::BufferPool(Reactor& reactor, uint32_t osts) : reactor_(reactor) {
-  for (Shelf& shelf : shelves_) shelf.shares.resize(osts);
+  for (Shelf& shelf : shelves_) shelf.shares.resize(osts + 1);
   for (auto& size : kClasses) mappedBytes_ += size.bytes * size.count;
   void* mapping = mmap(nullptr, mappedBytes_, PROT_READ | PROT_WRITE,
                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -29,7 +29,8 @@ BufferPool::~BufferPool() {
 }
 
 bool BufferPool::Shelf::allows(const Share& share) const {
-  return !free.empty() && (shares.size() == 1 || share.held < 2 * free.size());
+  bool isOnlyOst = shares.size() == 2 && &share == &shares[0];
+  return !free.empty() && (isOnlyOst || share.held < 2 * free.size());
 }
 
 uint32_t BufferPool::classFor(size_t bytes) {
@@ -67,8 +68,10 @@ void BufferPool::giveBack(const Buffer& buffer) {
   while (shelf.waiters > 0) {
     Share* next = nullptr;
     for (Share& share : shelf.shares)
-      if (!share.line.empty() && (next == nullptr || rank(share) < rank(*next))) next = &share;
-    if (!shelf.allows(*next)) return;
+      if (!share.line.empty() && shelf.allows(share) &&
+          (next == nullptr || rank(share) < rank(*next)))
+        next = &share;
+    if (next == nullptr) return;
     Waiter& waiter = *next->line.front();
     waiter.granted_ = handOut(waiter.sizeClass_, waiter.ost_);
     waiter.cancel();

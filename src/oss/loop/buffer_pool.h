@@ -78,6 +78,10 @@ class BufferPool {
     Place inLine_, amongBrief_;
   };
 
+  // In place of an OST, for the writes of all replicated chains. They may wait for another server
+  // for seconds, and must leave buffers for reads.
+  uint32_t replicatedShare() const { return shelves_[0].shares.size() - 1; }
+
   // Without waiting; no buffer if it is not this OST's turn. bytes <= kBufferBytesMax.
   Buffer tryTake(size_t bytes, uint32_t ost);
 
@@ -101,7 +105,7 @@ class BufferPool {
   };
   struct Shelf {
     std::vector<std::byte*> free;
-    std::vector<Share> shares;  // by OST
+    std::vector<Share> shares;  // by OST, and then replicatedShare()
     size_t waiters = 0;
     bool allows(const Share& share) const;
   };

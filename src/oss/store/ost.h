@@ -10,6 +10,7 @@
 #include "oss/store/affiliation.h"
 #include "oss/store/chain_board.h"
 #include "oss/store/lease.h"
+#include "oss/store/listeners.h"
 #include "oss/store/object_index.h"
 #include "trainfs/process/mgs_nodes.h"
 #include "trainfs/process/target.h"
@@ -17,6 +18,11 @@
 namespace trainfs::oss {
 
 struct Ost {
+  Ost() {
+    chains.onChange = [this] { chainChanged.notify(); };
+    chains.onReport = [this] { chainReported.notify(); };
+  }
+
   Target target;
   std::string name;       // "trainfs-OST0003"
   std::string directory;  // of the target
@@ -28,6 +34,7 @@ struct Ost {
   std::atomic<uint32_t> chainVersion{0};
   std::array<Lease, kMdtsMax> leases;  // by the index of the MDT
   ChainBoard chains;
+  Listeners chainChanged, chainReported;
 
   // Some object may be dirty that no worker's cleaner knows of, or can make clean.
   std::atomic<bool> unclean{false};

@@ -125,8 +125,9 @@ class ControlFixture {
   kj::AsyncIoContext io_ = kj::setupAsyncIo();
   WorkerFixture workers_{kWorkers};
   std::vector<std::unique_ptr<BulkClient>> clients_;
+  Scrubber scrubber_{workers_.ost(), workers_.workers()};
   rpc::OssControl::Client control_ =
-      makeOssControl(0, workers_.ost(), 0, workers_.sessions(), workers_.workers());
+      makeOssControl(0, workers_.ost(), 0, workers_.sessions(), workers_.workers(), scrubber_);
 };
 
 constexpr uint64_t kNone = ~uint64_t{0};

@@ -1,0 +1,38 @@
+#include "oss/peer/peer_reader.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <cstring>
+
+namespace trainfs::oss {
+
+Task<bool> PeerReader::receive(std::span<std::byte> memory) {
+  while (!memory.empty()) {
+    const int result = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+      io_uring_prep_recv(sqe, socket_, memory.data(), memory.size(), MSG_WAITALL);
+    });
+    if (result == -EAGAIN)
+      co_await reactor_.operate(
+          [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, socket_, POLLIN); });
+    if (result == -EINTR || result == -EAGAIN) continue;
+    if (result < 0) error_ = std::strerror(-result);
+    if (result <= 0) co_return false;
+    memory = memory.subspan(result);
+    receivedBytes_ += result;
+  }
+  co_return true;
+}
+
+Task<bool> PeerReader::receiveHead(PeerHeader& header, std::vector<uint64_t>& words, bool isReply) {
+  if (!co_await receive(std::as_writable_bytes(std::span(&header, 1)))) co_return false;
+  error_ = checkPeerHeader(header, isReply);
+  if (!error_.empty()) co_return false;
+  words.resize(header.wordCount);
+  if (!co_await receive(std::as_writable_bytes(std::span(words)))) co_return false;
+  error_ = checkPeerFrame(header, words);
+  co_return error_.empty();
+}
+
+}  // namespace trainfs::oss
