@@ -139,6 +139,7 @@ TEST_CASE("find matches any member, and a file is lost only if all members are")
   CHECK(holds("chain", "3-17"));
   for (uint32_t ost = 0; ost < 3; ++ost) {
     CHECK(!lostData()(file).value());
+    CHECK(holds("only-on", "2") == (ost == 2));
     lose(status, ost);
   }
   CHECK(lostData()(file).value());

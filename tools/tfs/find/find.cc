@@ -168,6 +168,7 @@ matches 1M) and ages are rounded down (36 hours match 1 day).
   -perm MODE             exactly this octal mode; -MODE: all of these bits; /MODE: any of them
   -empty                 empty file or directory
   -ost, -O LIST          has a copy on one of these OSTs: indexes (0,2) or names from 'tfs osts'
+  -only-on LIST          has a stripe on these OSTs that has no copy on any other, except lost ones
   -copies, -N [+-]N      number of copies of the stripe with the fewest; also -mirror-count
   -chain CHAIN           has a stripe on this chain (see 'tfs chain')
   -lost                  has a stripe whose copies are all on OSTs that are declared lost

@@ -81,7 +81,7 @@ class Parser {
   static std::string hint(const std::string& name) {
     if (name == "newer" || name == "anewer" || name == "cnewer")
       return std::string(": ") + std::strerror(errno);
-    if (name == "ost" || name == "obd" || name == "O")
+    if (name == "ost" || name == "obd" || name == "O" || name == "only-on")
       return ": expected a comma-separated list of OST indexes or names (see 'tfs osts')";
     if (name == "chain") return ": expected a chain such as 3-17 (see 'tfs chain list --all')";
     return {};

@@ -180,8 +180,8 @@ const Component& chief(const Layout& layout) {
   return layout.components.front();
 }
 
-bool makeOst(const std::string& value, const FindContext& context, Test& test) {
-  std::vector<uint32_t> wanted;
+bool parseOstList(const std::string& value, const FindContext& context,
+                  std::vector<uint32_t>& wanted) {
   for (size_t begin = 0; begin <= value.size();) {
     size_t comma = std::min(value.find(',', begin), value.size());
     std::string item = value.substr(begin, comma - begin);
@@ -195,6 +195,31 @@ bool makeOst(const std::string& value, const FindContext& context, Test& test) {
       return false;
     }
   }
+  return true;
+}
+
+bool isLostOst(const ClusterStatus& status, uint32_t index) {
+  const TargetStatus* ost = findOst(status, index);
+  return ost != nullptr && isLost(status, *ost);
+}
+
+bool makeOnlyOn(const std::string& value, const FindContext& context, Test& test) {
+  std::vector<uint32_t> wanted;
+  if (!parseOstList(value, context, wanted)) return false;
+  test = onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
+    const ClusterStatus* status = isReplicated(chain) ? file.cluster() : nullptr;
+    auto osts = ostsOf(status, chain);
+    if (osts.empty()) return std::nullopt;
+    auto isWanted = [&](uint32_t ost) { return std::ranges::count(wanted, ost) != 0; };
+    return std::erase_if(osts, isWanted) != 0 &&
+           std::ranges::all_of(osts, [&](uint32_t ost) { return isLostOst(*status, ost); });
+  });
+  return true;
+}
+
+bool makeOst(const std::string& value, const FindContext& context, Test& test) {
+  std::vector<uint32_t> wanted;
+  if (!parseOstList(value, context, wanted)) return false;
   test = onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
     auto osts = ostsOf(isReplicated(chain) ? file.cluster() : nullptr, chain);
     if (osts.empty()) return std::nullopt;
@@ -308,6 +333,7 @@ const std::map<std::string, MakeTest> kTests = {
     {"ost", makeOst},
     {"obd", makeOst},
     {"O", makeOst},
+    {"only-on", makeOnlyOn},
     {"chain", makeChain},
     {"copies", makeCopies},
     {"mirror-count", makeCopies},
@@ -349,10 +375,7 @@ Test lostData() {
     const ClusterStatus* status = file.cluster();
     auto osts = ostsOf(status, chain);
     if (status == nullptr || osts.empty()) return std::nullopt;
-    return std::ranges::all_of(osts, [&](uint32_t index) {
-      const TargetStatus* ost = findOst(*status, index);
-      return ost != nullptr && isLost(*status, *ost);
-    });
+    return std::ranges::all_of(osts, [&](uint32_t ost) { return isLostOst(*status, ost); });
   });
 }
 
