@@ -128,7 +128,13 @@ Task<Result<uint64_t>> Head::reconcileWindow(Copy& copy, uint64_t first, bool& t
     copy.flags |= kPeerLost;
     co_return ObjectStore::kNoBlock;
   }
-  if (!own.exists()) co_return ObjectStore::kNoBlock;
+  if (!own.exists()) {
+    // Not left to finish(): a write may create the object before that, on top of their stale data.
+    const PeerRequest destroy{.op = PeerOp::kDestroy};
+    if (theirs.error != 0 || theirs.exists())
+      if (const int error = (co_await send(copy, destroy)).error) co_return Errno(error);
+    co_return ObjectStore::kNoBlock;
+  }
   if (theirs.lost() && copy.position < epoch_->serving) {
     const PeerRequest discard{.op = PeerOp::kDiscard};
     co_await send(copy, discard);
