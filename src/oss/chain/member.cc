@@ -350,15 +350,22 @@ Status Member::list(const PeerRequest& request, PeerReply& reply) {
 
 // ---- repair ----
 
+// Asks each member once, and then waits for those that did not answer: a valid copy that is
+// unreachable for a moment must not cause EIO.
 Task<Result<bool>> Member::restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block) {
-  for (size_t position = 0; position < epoch.path.size(); ++position) {
-    if (position == epoch.position) continue;
-    PeerRequest request{.op = PeerOp::kFetch, .object = object, .offsetBytes = block};
-    const auto reply = co_await callOnce(epoch, position, request);
-    if (reply.error == ESTALE) co_return Errno(ESTALE);
-    if (reply.error != 0) continue;
-    const auto restored = co_await store.restoreBlock(object, block, reply.data);
-    if (!restored || *restored) co_return restored;
+  std::vector<bool> answered(epoch.path.size());
+  for (const bool waits : {false, true}) {
+    for (size_t position = 0; position < epoch.path.size(); ++position) {
+      if (position == epoch.position || answered[position]) continue;
+      PeerRequest request{.op = PeerOp::kFetch, .object = object, .offsetBytes = block};
+      auto fetching = waits ? call(epoch, position, request) : callOnce(epoch, position, request);
+      const auto reply = co_await fetching;
+      if (reply.error == ESTALE) co_return Errno(ESTALE);
+      answered[position] = reply.error == 0 || reply.error == EIO;
+      if (reply.error != 0) continue;
+      const auto restored = co_await store.restoreBlock(object, block, reply.data);
+      if (!restored || *restored) co_return restored;
+    }
   }
   co_return false;
 }
