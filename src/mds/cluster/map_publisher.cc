@@ -21,6 +21,7 @@ constexpr kj::Duration kRoundPauseMax = 2 * kj::SECONDS;
 // A round lets the event loop poll its connections after this many updates.
 constexpr size_t kUpdatesPerTurn = 256;
 constexpr size_t kEncodedChangesMax = 64;
+constexpr size_t kSharedChangesBytesMin = 16 * 1024;
 
 }  // namespace
 
@@ -121,7 +122,9 @@ void MapPublisher::fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Build
   out.setWhole(version == 0);
   const auto& encoded = found->second;
   // When all clients mount at once, a copy of the whole map for each would take hundreds of MiB.
-  if (version == 0 && pin != nullptr && *pin == nullptr) {
+  // The same holds for the chains when they all resume.
+  const bool isLarge = version == 0 || encoded->bytes.size() >= kSharedChangesBytesMin;
+  if (isLarge && pin != nullptr && *pin == nullptr) {
     *pin = encoded;
     auto orphanage = capnp::Orphanage::getForMessageContaining(out);
     out.adoptChanges(orphanage.referenceExternalData(encoded->bytes));
