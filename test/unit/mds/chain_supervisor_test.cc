@@ -287,8 +287,9 @@ TEST_CASE("a move whose target dies is reversed when the old member is back", "[
   cluster.pass(600s);
   REQUIRE(cluster.states() == "SSOY");
   cluster.crash(cluster.row().members[3].ost);
+  cluster.pass(kLeaseTerm);
   cluster.start(old);
-  cluster.heal(15);
+  cluster.heal(1);
   CHECK(cluster.states() == "SSSO");
   cluster.pass(600s);
   CHECK(cluster.states() == "SSS");
