@@ -222,6 +222,12 @@ Task<Status> Head::finish(Copy& copy, bool& targetIsBroken) {
   const bool lost = !own || own->lost || (wasUnreadable && own->exists && own->sizeBytes > 0);
   // The state has changed since the blocks were compared, other than by a live change.
   if (lost && !wasUnreadable) co_return Errno(EAGAIN);
+  // It may have been destroyed and written again since, and the member's new data must stay.
+  if (lost && own && !own->lost) {
+    const PeerRequest digest{
+        .op = PeerOp::kDigest, .flags = kPeerReconciles, .object = copy.object};
+    if ((co_await ask(0, digest)).error != EIO) co_return Errno(EAGAIN);
+  }
   PeerRequest request{.op = PeerOp::kFinish, .flags = kPeerExists | kPeerLost};
   if (lost) {
     if (auto active = co_await activate(); !active) co_return active;
