@@ -383,6 +383,7 @@ Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRa
     if (!restored && restored.error() == Errno(ESTALE)) co_return restored.error();
     if (!restored) co_return Errno(co_await giveUp(epoch, object, restored.error().code()));
     if (!*restored) {
+      if (co_await fetch(object, block, own)) continue;  // a change has replaced the block
       ++board.statistics.unrepairedBlocks;
       spdlog::error("{}: chain {}: object {}, block {}: no reachable copy matches its checksum",
                     name, chainName(epoch.row.id), objectIdHex(object), block);
