@@ -232,6 +232,7 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     case PeerOp::kCut:
       co_return co_await store.cut(object, request.offsetBytes, admission);
     case PeerOp::kDestroy:
+      if ((request.flags & kPeerReconciles) != 0) co_return co_await store.discard(object);
       co_return co_await store.destroy(object);
     default:
       co_return co_await putCorrupt(request, admission);
@@ -262,7 +263,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
     if (status) status = co_await store.setMtime(object, request.mtime);
     if (status) status = statusOf(co_await store.sync(object));
   } else if (differs || !lost) {
-    status = co_await store.destroy(object);
+    status = co_await store.discard(object);
     if (status && lost) status = co_await store.markLost(object);
   }
   if (status && settles) status = co_await settle(epoch, object);

@@ -119,6 +119,8 @@ class ObjectStore {
   Task<Status> checkEdges(ObjectId id, FileRange range);
   // Makes the object if need be.
   Task<Status> resize(ObjectId id, uint64_t sizeBytes, Admission admission);
+  // As destroy(), for a caller that does not repeat it: a crash leaves the object readable or gone.
+  Task<Status> discard(ObjectId id);
   Task<Status> setMtime(ObjectId id, Time mtime);
   // Durably rewrites a corrupt block. False: `data` does not match the block's checksum.
   Task<Result<bool>> restoreBlock(ObjectId id, uint64_t block, std::span<const std::byte> data);

@@ -79,6 +79,22 @@ Task<Status> ObjectStore::resize(ObjectId id, uint64_t sizeBytes, Admission admi
   co_return co_await truncateHeld(*object, sizeBytes, admission);
 }
 
+// A file without a record is dirty, whereas a record without a file is lost data.
+Task<Status> ObjectStore::discard(ObjectId id) {
+  const Pin object(*this, stateOf(id));
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  co_await object->loading.acquire();
+  co_await object->flushing.acquire();
+  Status status = Done{};
+  if (!index_.givenUp() && reader_.find(id).errnoOrZero() != ENOENT)
+    status = co_await commit(
+        {.kind = IndexChange::Kind::kRemove, .object = id, .dropEnd = ~uint64_t{0}});
+  if (status) status = co_await destroyHeld(*object);
+  object->flushing.release();
+  object->loading.release();
+  co_return status;
+}
+
 Task<Status> ObjectStore::setMtime(ObjectId id, Time mtime) {
   const Pin object(*this, stateOf(id));
   if (auto status = co_await ensureLoaded(*object); !status) co_return status;
