@@ -6,9 +6,10 @@ catch2 = declare_dependency(dependencies: dependencies['catch2-with-main'],
   compile_args: get_option('fuzzers') ? ['-fno-sanitize=fuzzer-no-link'] : [])
 subdir('unit')
 subdir('sim')
+subdir('chain_sim')
 subdir('bench')
 stepped_clock = shared_library('stepped_clock', 'lib/preload/stepped_clock.cc')
-alias_target('plain_tests', micro, sim, test_tfs, stepped_clock, trainfs_load) # what tools/test runs as it is, not under sanitizers
+alias_target('plain_tests', micro, sim, chain_sim, test_tfs, stepped_clock, trainfs_load) # what tools/test runs as it is, not under sanitizers
 if get_option('fuzzers')
   subdir('fuzz')
 endif

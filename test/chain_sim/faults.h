@@ -1,0 +1,56 @@
+// What goes wrong in a schedule. Each schedule uses a random part of the kinds, so that the rare
+// combinations of a few come up often.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "chain_sim/cluster.h"
+
+namespace trainfs::chain_sim {
+
+class Faults {
+ public:
+  explicit Faults(Cluster& cluster);
+
+  void start(Node& node);
+  Node& victim();
+  // Each fault ends by itself after a random time.
+  void inject(Node& node);
+  void rot(Node& node);
+  void endAll();
+
+ private:
+  enum class Kind : uint8_t {
+    kKill,
+    kPowerCut,
+    kPowerCutAll,
+    kPause,
+    kStop,
+    kPartition,
+    kCutFromMdt,
+    kIsolate,
+    kDisconnect,
+    kFailover,
+    kFullDisk,
+    kWipe,
+  };
+
+  Duration outage();
+  void end(Node& node, bool closesConnections);
+  void kill(Node& node);
+  void cutPower(Node& node);
+  void pause(Node& node);
+  void stop(Node& node);
+  void partition(Node& node, uint32_t from, bool fromMdt);
+  void failOver();
+  void fill(Node& node);
+  void wipe(Node& node);
+
+  Cluster& cluster_;
+  World& world_;
+  std::vector<Kind> kinds_;
+  bool hasWiped_ = false;
+};
+
+}  // namespace trainfs::chain_sim

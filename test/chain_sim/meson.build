@@ -1,0 +1,24 @@
+# tools/sim chains. The product's sources are compiled again here, because seams.cc replaces parts of their libraries.
+chain_sim_product = []
+foreach source : [
+    'oss/chain/head.cc', 'oss/chain/head_reconcile.cc', 'oss/chain/head_resync.cc', 'oss/chain/head_settle.cc',
+    'oss/chain/marks.cc', 'oss/chain/member.cc', 'oss/chain/replicas.cc', 'oss/loop/reactor.cc',
+    'oss/store/block_sums.cc', 'oss/store/chain_board.cc', 'oss/store/object_list.cc', 'oss/store/object_record.cc',
+    'oss/store/object_store.cc', 'oss/store/object_store_lost.cc', 'oss/store/object_store_replica.cc',
+    'oss/store/object_store_state.cc', 'oss/store/object_store_sums.cc', 'oss/store/object_store_sync.cc',
+    'oss/store/range_lock.cc', 'mds/chains/member_choice.cc', 'mds/chains/supervisor.cc',
+    'mds/chains/supervisor_plans.cc', 'mds/chains/table.cc', 'mds/chains/transitions.cc',
+    'protocol/bulk.cc', 'protocol/chain.cc', 'protocol/object_id.cc']
+  chain_sim_product += files('../../src' / source)
+endforeach
+chain_sim_wrapped = []
+foreach symbol : ['_ZNSt6chrono3_V212steady_clock3nowEv', 'access', 'close', 'fstat64', 'ftruncate64', 'futimens', 'lseek64',
+    'mkdir', 'open64']
+  chain_sim_wrapped += '-Wl,--wrap=' + symbol
+endforeach
+chain_sim = executable('chain_sim', chain_sim_product, 'clients.cc', 'clients_read.cc', 'disk.cc', 'faults.cc', 'history.cc',
+  'main.cc', 'mdt.cc', 'network.cc', 'schedule.cc', 'seams.cc', 'server.cc', 'world.cc',
+  include_directories: [includes, include_directories('..')], cpp_args: xxhash_dispatch, link_args: chain_sim_wrapped,
+  dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['liburing']],
+  override_options: ['optimization=1', 'unity_size=27'])
+test('chain_sim', chain_sim, args: ['--seeds', '300'], suite: 'simulation', timeout: 300)

@@ -1,0 +1,285 @@
+#include "chain_sim/schedule.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "chain_sim/server.h"
+
+namespace trainfs::chain_sim {
+
+namespace {
+
+// Longer than MDT0's back-off for a member that keeps resigning.
+constexpr Duration kHealingMax = 300s;
+
+// A corrupt cell differs only until it is read.
+bool areEqual(const FilePtr& one, const FilePtr& other) {
+  if (!one || !other) return !one && !other;
+  for (uint32_t cell = 0; cell < kCells; ++cell)
+    if (one->values[cell] != other->values[cell] && !one->isCorrupt(cell) &&
+        !other->isCorrupt(cell))
+      return false;
+  return one->cells == other->cells;
+}
+
+History::Values valuesOf(const FilePtr& file) {
+  History::Values values;
+  const uint32_t cells = file ? file->cells : 0;
+  for (uint32_t cell = 0; cell < cells; ++cell) {
+    if (!file->isCorrupt(cell)) values.cell(cell) = file->values[cell];
+    values.reaches(cell) = 1;
+  }
+  values.endAt(cells);
+  values.exists() = file ? 1 : 0;
+  return values;
+}
+
+std::string describeFile(const FilePtr& file) {
+  return file ? file->describe() : "missing";
+}
+
+}  // namespace
+
+Schedule::Schedule(World& world) : world_(world) {
+  cluster_.mdt = &mdt_;
+  cluster_.network = &network_;
+  mdt_.onRow = [this](const ChainRow& before, const ChainRow& after, bool forced) {
+    rowChanged(before, after, forced);
+  };
+}
+
+void Schedule::configure() {
+  using std::chrono::milliseconds;
+  const uint32_t copies = world_.between(2, 3),
+                 osts = copies + world_.oneOf<uint32_t>({0, 1, 1, 2});
+  cluster_.term = world_.oneOf<Duration>({2s, 2s, 5s});
+  cluster_.workersMax = world_.between(1, 2);
+  cluster_.chainLimits.settleAfter = world_.oneOf<milliseconds>({0ms, 500ms, 3s});
+  cluster_.chainLimits.openObjects = world_.oneOf<size_t>({2, 16384, 16384, 16384});
+  cluster_.storeLimits.idle = world_.oneOf<milliseconds>({0ms, 5s, 5s});
+  cluster_.storeLimits.objects = world_.oneOf<size_t>({0, 32768});
+  world_.stallsPerMille = world_.oneOf<uint32_t>({0, 5, 20, 60});
+  network_.resetsPerMille = world_.oneOf<uint32_t>({0, 0, 10, 50});
+  mdt_.slowPercent = world_.oneOf<uint32_t>({0, 0, 15, 50});
+  clients_.abandonPercent = world_.oneOf<uint32_t>({0, 15, 60});
+  probesMax_ = world_.oneOf<uint32_t>({1, 4, 8});
+  extraBursts_ = world_.between(0, 12);
+  ambushes_ = world_.between(0, 6);
+  // A slow resync leaves time for changes and faults between its steps.
+  cluster_.rebuildBytesPerSecond = world_.oneOf({200 * kMiB, 256 * kKiB, 32 * kKiB});
+  // With little space, the head asks the other members for theirs before each write.
+  const uint64_t roomyBytes = world_.chance(25) ? 2500 * kMiB : Disk::kRoomyBytesMax;
+  for (uint32_t ost = 0; ost < osts; ++ost) {
+    Node& node = cluster_.nodes.emplace_back(world_, ost);
+    node.disk.roomyBytes = roomyBytes;
+    faults_.start(node);
+  }
+  createChains(copies);
+}
+
+// A second chain runs in the opposite direction.
+void Schedule::createChains(uint32_t copies) {
+  const uint32_t objects = world_.between(1, 3), chains = objects > 1 && world_.chance(25) ? 2 : 1;
+  const uint64_t verifier = world_.random() | 1;
+  std::vector<mds::chains::Presence> members;
+  for (uint32_t ost = 0; ost < copies; ++ost)
+    members.push_back(cluster_.nodes[ost].server->presence());
+  std::vector<ChainRow> rows;
+  for (uint32_t number = 0; number < chains; ++number) {
+    rows.push_back(mds::chains::create(replicatedChain(copies, number), "", members, verifier));
+    if (world_.tracing) world_.trace("%s", describe(rows.back()).c_str());
+    std::ranges::reverse(members);
+  }
+  for (uint32_t number = 1; number <= objects; ++number)
+    cluster_.objects.push_back(
+        {.number = number, .id = {.inode = {number}}, .chain = rows[(number - 1) % chains].id});
+  mdt_.start(std::move(rows), world_.oneOf<uint64_t>({1, 6, 600}));
+}
+
+void Schedule::tick() {
+  mdt_.tick();
+  network_.tick();
+  checkReplicas();
+  if (world_.faulty && world_.between(0, 15) < probesMax_) clients_.probe();
+  world_.after(250ms, [this] { tick(); });
+}
+
+// Requests and a fault within a few milliseconds, so that the fault finds work in flight.
+void Schedule::burst(uint32_t faultPercent) {
+  const auto soon = [this](Duration most, Action action) {
+    world_.after(world_.upTo(most), [this, action = std::move(action)] {
+      if (world_.faulty) action();
+    });
+  };
+  for (uint32_t i = world_.between(0, 3); i > 0; --i) soon(2ms, [this] { clients_.startChange(); });
+  for (uint32_t i = world_.between(0, probesMax_); i > 0; --i)
+    soon(5ms, [this] { clients_.probe(); });
+  for (uint32_t percent = faultPercent; world_.chance(percent); percent = 20)
+    soon(world_.oneOf<Duration>({2ms, 5ms}), [this] { faults_.inject(faults_.victim()); });
+}
+
+void Schedule::rowChanged(const ChainRow& before, const ChainRow& after, bool forced) {
+  const bool newVerifier = after.verifier != before.verifier;
+  if (world_.tracing)
+    world_.trace("MDT0: %s%s%s", describe(after).c_str(), newVerifier ? " new verifier" : "",
+                 forced ? ", forced" : "");
+  if (forced && world_.counts[static_cast<size_t>(Count::kWipes)] == 0)
+    world_.fail("invariant 2: the chain has no complete member, although no disk was lost");
+  for (Object& object : cluster_.objects) {
+    if (object.chain != after.id || !(newVerifier || forced)) continue;
+    object.history.changeVerifier(forced);
+    // A forced member may have crashed halfway through a destroy. The operator removes that file.
+    const Disk& disk = cluster_.nodes[after.head()->ost].disk;
+    if (forced && disk.records.contains(object.id) && !disk.find(object.id))
+      clients_.startChange(object, oss::PeerOp::kDestroy);
+  }
+  world_.count(Count::kEpochs, after.epoch - before.epoch);
+  world_.count(Count::kVerifiers, newVerifier);
+  world_.count(Count::kActivations, after.activated && !before.activated);
+  world_.count(Count::kResyncs, before.head() != nullptr && after.serving() > before.serving());
+  world_.count(Count::kMoves, after.former.size() > before.former.size());
+  rowsChanged_ = true;
+  clients_.rowChanged(before);
+  const bool resyncs = after.path().size() > after.serving();
+  if (world_.faulty && extraBursts_ > 0 && world_.chance(resyncs ? 80 : 30)) {
+    --extraBursts_;
+    world_.after(world_.upTo(world_.oneOf<Duration>({0ms, 5ms, 300ms})), [this] { burst(30); });
+  }
+}
+
+// Background work has no fixed time, so some faults and requests follow its steps instead.
+void Schedule::diskChanged(Node& node) {
+  if (!world_.faulty || ambushes_ == 0 || !world_.chance(3)) return;
+  --ambushes_;
+  if (world_.chance(40)) return clients_.startChange();
+  faults_.inject(world_.chance(60) ? node : faults_.victim());
+}
+
+void Schedule::advance(Duration time) {
+  const Duration end = world_.now() + time;
+  while (world_.failure.empty() && world_.step(end)) {
+    bool changed = std::exchange(rowsChanged_, false);
+    if (changed) checkReplicas();
+    for (Node& node : cluster_.nodes) {
+      if (!std::exchange(node.disk.changed, false)) continue;
+      changed = true;
+      diskChanged(node);
+    }
+    if (changed) checkEqual();
+  }
+}
+
+void Schedule::run() {
+  configure();
+  tick();
+  advance(5ms);
+  burst(0);
+  const auto rotPercent = world_.oneOf<uint32_t>({0, 0, 60});
+  const auto faultPercent = world_.oneOf<uint32_t>({35, 75});
+  for (uint32_t rounds = world_.between(2, 10); rounds > 0; --rounds) {
+    advance(world_.upTo(world_.oneOf<Duration>({10ms, 1s, cluster_.term, 2 * cluster_.term})));
+    if (world_.chance(rotPercent)) faults_.rot(faults_.victim());
+    burst(faultPercent);
+  }
+  advance(world_.upTo(world_.oneOf<Duration>({10ms, 3 * cluster_.term, 4 * cluster_.term})));
+  faults_.endAll();
+  heal();
+  for (Object& object : cluster_.objects)
+    for (const auto& member : mdt_.row(object.chain).members)
+      if (world_.failure.empty()) clients_.verify(object, cluster_.nodes[member.ost]);
+  heal();
+  if (world_.tracing) traceState();
+}
+
+// ---- invariants 1 to 4, on the disks ----
+
+// Finds a wrong replica without the further faults that would make it the head.
+void Schedule::checkReplicas() {
+  for (const Object& object : cluster_.objects) {
+    for (const auto& member : mdt_.row(object.chain).members) {
+      const Node& node = cluster_.nodes[member.ost];
+      if (!member.complete || node.wiped) continue;
+      const bool serves = (member.serves() || member.state == MemberState::kLast) &&
+                          member.ostVerifier == node.disk.verifier;
+      const auto wrong = object.history.check(valuesOf(node.disk.find(object.id)), serves);
+      if (!wrong.empty())
+        world_.fail(wrong + text(" (object %u, stored on OST %u)", object.number, node.ost));
+    }
+  }
+}
+
+void Schedule::checkEqual() {
+  for (const Object& object : cluster_.objects) {
+    const Node* first = nullptr;
+    for (const auto& member : mdt_.row(object.chain).members) {
+      const Node& node = cluster_.nodes[member.ost];
+      if (!member.serves() || node.wiped ||
+          node.disk.has(oss::Mark::kOpen, object.chain, object.id))
+        continue;
+      if (first == nullptr) first = &node;
+      const auto one = first->disk.find(object.id), other = node.disk.find(object.id);
+      if (!areEqual(one, other))
+        world_.fail(text("invariant 4: object %u is not open, but is %s on OST %u and %s on OST %u",
+                         object.number, describeFile(one).c_str(), first->ost,
+                         describeFile(other).c_str(), node.ost));
+    }
+  }
+}
+
+// ---- invariant 5 ----
+
+void Schedule::heal() {
+  const Duration end = world_.now() + kHealingMax;
+  for (Duration pause = 20ms; world_.failure.empty(); pause = std::min<Duration>(2 * pause, 1s)) {
+    advance(pause);
+    const auto reason = whyNotWhole();
+    if (reason.empty()) return;
+    if (world_.now() > end) world_.fail("invariant 5: long after the last fault, " + reason);
+  }
+}
+
+std::string Schedule::whyNotWhole() const {
+  if (!clients_.idle()) return "a request has not succeeded";
+  for (const ChainRow& row : mdt_.rows()) {
+    if (!row.allServe() || row.members.size() != row.copies())
+      return text("chain %u is degraded", numberOf(row.id));
+    for (const auto& member : row.members) {
+      const Node& node = cluster_.nodes[member.ost];
+      const auto epoch = node.server ? node.server->epochOf(row.id) : nullptr;
+      if (!epoch || epoch->row != row || epoch->ended || member.mustResign)
+        return text("OST %u does not serve chain %u", member.ost, numberOf(row.id));
+    }
+  }
+  for (const Object& object : cluster_.objects)
+    for (const Node& node : cluster_.nodes)
+      if (const auto reason = whyNotSettled(object, node); !reason.empty())
+        return text("object %u %s on OST %u", object.number, reason.c_str(), node.ost);
+  return "";
+}
+
+std::string Schedule::whyNotSettled(const Object& object, const Node& node) const {
+  const auto has = [&](oss::Mark mark) { return node.disk.has(mark, object.chain, object.id); };
+  const bool exists = node.disk.find(object.id) != nullptr;
+  if (has(oss::Mark::kOpen)) return "is open";
+  if (has(oss::Mark::kOwed)) return "is owed";
+  if (exists && mdt_.row(object.chain).find(node.ost) == nullptr) return "is stray";
+  if (has(oss::Mark::kObject) != exists) return exists ? "is not listed" : "is listed but missing";
+  if (node.disk.records.contains(object.id) != exists) return "does not match its record";
+  if (!node.disk.isDurable(object.id)) return "is not durable";
+  return "";
+}
+
+void Schedule::traceState() {
+  for (const ChainRow& row : mdt_.rows()) world_.lines.push_back("at the end: " + describe(row));
+  for (const Object& object : cluster_.objects) {
+    std::string line = text("at the end: object %u:", object.number);
+    for (const Node& node : cluster_.nodes) {
+      const auto has = [&](oss::Mark mark) { return node.disk.has(mark, object.chain, object.id); };
+      line += text(" OST %u %s%s%s;", node.ost, describeFile(node.disk.find(object.id)).c_str(),
+                   has(oss::Mark::kOpen) ? " open" : "", has(oss::Mark::kOwed) ? " owed" : "");
+    }
+    world_.lines.push_back(line);
+  }
+}
+
+}  // namespace trainfs::chain_sim

@@ -1,0 +1,19 @@
+# Chains of replicas on simulated disks, links and clocks: the short form of `tools/sim chains`.
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+seeded
+sim=$build/test/chain_sim/chain_sim
+"$sim" --seed "$seed" --seeds "$(by_form 300 5000)"
+
+# The simulator notices each rule that is weakened.
+for rule in activation verifier lease open-marks owed-marks flush $(by_form "" old-report); do
+  ! "$sim" --weaken "$rule" --seeds 3000 >"$WORK/$rule" || fail "the weakened rule '$rule' was not noticed"
+  grep '^seed [0-9]*: invariant' "$WORK/$rule" || fail "'$rule' broke no invariant: $(tail -n 3 "$WORK/$rule")"
+done
+
+# A seed replays its schedule, by itself as among others, and wherever things lie in memory.
+"$sim" --seed "$seed" --seeds 6 --trace >"$WORK/all"
+MALLOC_PERTURB_=165 "$sim" --seed $((seed + 5)) --trace >"$WORK/last"
+grep -E '^ *[0-9]+\.[0-9]{6} ' "$WORK/last" >"$WORK/again"
+grep -E '^ *[0-9]+\.[0-9]{6} ' "$WORK/all" | tail -n "$(wc -l <"$WORK/again")" >"$WORK/first"
+diff "$WORK/first" "$WORK/again" || fail "seeds do not replay"
