@@ -28,6 +28,13 @@ Status statusOf(const Result<T>& result) {
   return result ? Status(Done{}) : Status(result.error());
 }
 
+// For changes that drop checksums before they drop the data. If such a change stopped halfway, the
+// store would make new checksums, also of corrupt blocks. The next epoch waits for it anyway.
+Admission untilFinished() {
+  static const std::atomic<bool> kEnded{false};
+  return Admission(kEnded);
+}
+
 uint8_t presenceFlags(bool exists, bool lost = false) {
   return (exists ? kPeerExists : 0) | (lost ? kPeerLost : 0);
 }
@@ -225,12 +232,12 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
                                      request.words.data(), admission);
     case PeerOp::kPunch: {
       const auto existed =
-          co_await store.punch(object, {request.offsetBytes, request.lengthBytes}, admission);
+          co_await store.punch(object, {request.offsetBytes, request.lengthBytes}, untilFinished());
       reply.flags = presenceFlags(existed && *existed);
       co_return statusOf(existed);
     }
     case PeerOp::kCut:
-      co_return co_await store.cut(object, request.offsetBytes, admission);
+      co_return co_await store.cut(object, request.offsetBytes, untilFinished());
     case PeerOp::kDestroy:
       if ((request.flags & kPeerReconciles) != 0) co_return co_await store.discard(object);
       co_return co_await store.destroy(object);
@@ -259,7 +266,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
   if (epoch.ended) co_return Errno(ESTALE);
   Status status = Done{};
   if (exists && !lost) {
-    status = co_await store.resize(object, request.offsetBytes, Admission(epoch.ended));
+    status = co_await store.resize(object, request.offsetBytes, untilFinished());
     if (status) status = co_await store.setMtime(object, request.mtime);
     if (status) status = statusOf(co_await store.sync(object));
   } else if (differs || !lost) {
