@@ -58,6 +58,16 @@ replace_ost1() {
 }
 mdt1_has_replacement() { grep -q "OST0001 is up" <(sed -n '/is taking over/,$p' "$cluster/log/mdt1.log"); }
 
+# Leaves a chain table, the marks of replicas, and replication settings in the cluster configuration.
+replicate() {
+  "$tfs" set_param copies=1 copies-share-nodes=1 "$mnt"
+  "$tfs" ost maintenance 0 on "$mnt"
+  for directory in first second; do
+    "$tfs" setstripe --copies 2 -c 2 -S 64K "$mnt/tree/$directory/replicated"
+    text 300000 >"$mnt/tree/$directory/replicated"
+  done
+}
+
 trap 'minicluster down' EXIT
 minicluster up --mdts 2 --osts 2 --mount "$mnt" ${upgraded:+--feature-level 0} >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
@@ -67,6 +77,7 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 "$tfs" setquota -u 1234 -I 777 "$mnt"
 [ -n "$upgraded" ] || replace_ost1
 (cd "$mnt/tree" && fill_tree)
+[ -n "$upgraded" ] || replicate
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 if [ "$ending" = crashed ]; then
