@@ -187,7 +187,7 @@ std::vector<Supervisor::DueMove> Supervisor::findDueMoves(Instant now) {
     for (const auto& member : row.members) {
       if (member.leaving) continue;
       OstState& state = stateOf(member.ost);
-      if (member.isNew) ++state.site.incoming;
+      if (member.isNew && !member.serves()) ++state.site.incoming;
       if (!isDue(row, member, now)) continue;
       if (state.lost || !inMaintenance(member.ost))
         due.push_back({row.serving(), notes_[id].searchedAt, id, member.ost});

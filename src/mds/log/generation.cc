@@ -3,6 +3,7 @@
 #include <kj/debug.h>
 
 #include <algorithm>
+#include <vector>
 
 #include "mds/log/batch.h"
 #include "mds/log/journal.h"
@@ -10,6 +11,7 @@
 #include "mds/model/records.h"
 #include "mds/namespace/namespace.h"
 #include "mds/ops/state_machine.h"
+#include "trainfs/protocol/chain.h"
 
 namespace trainfs::mds {
 namespace {
@@ -17,6 +19,8 @@ namespace {
 constexpr int64_t kFirstSecond = 1'767'225'600;  // 2026-01-01
 // Leaves out a million session IDs even if the clock is wrong.
 constexpr uint64_t kGenerationStepMin = 16;
+// More epochs than a chain has in the lost end of a log.
+constexpr uint64_t kEpochStepMin = 1 << 20;
 
 LogEntry readEntry(const Journal& journal, uint64_t index) {
   auto entry = journal.log().read(index);
@@ -56,6 +60,22 @@ void applyWholeLog(Journal& journal) {
   checkpointAll(journal);
 }
 
+// A member may have missed changes since, and the others may no longer know which. So each member
+// counts as new: its next resync compares all objects. A corrupt row stays as it is.
+void invalidateChains(Txn& txn, uint64_t generation) {
+  std::vector<ChainRow> rows;
+  txn.scan(kChainsPrefix, kChainsPrefix, [&](std::string_view, std::string_view value) {
+    if (auto row = decodeChainRow(value)) rows.push_back(std::move(*row));
+    return true;
+  });
+  for (auto& row : rows) {
+    row.epoch = static_cast<uint32_t>(std::max(row.epoch + kEpochStepMin, generation));
+    row.activated = false;
+    for (auto& member : row.members) member.isNew = true;
+    txn.put(chainKey(row.id), encodeChainRow(row));
+  }
+}
+
 // Removes every reliance on what the lost end of the log may have changed. Returns the number of
 // sessions. Inode numbers need nothing: each leader starts from the clock.
 size_t invalidatePeers(Txn& txn, uint64_t generation) {
@@ -69,6 +89,7 @@ size_t invalidatePeers(Txn& txn, uint64_t generation) {
     ost.start = kUnknownOstStart;
     txn.put(ostKey(ost.index), encodeOst(ost));
   }
+  invalidateChains(txn, generation);
   return stale.size();
 }
 

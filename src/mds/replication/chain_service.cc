@@ -299,7 +299,7 @@ ChainCounts ChainService::counts() const {
       ++(syncs ? counts.rebuilding : counts.degraded);
     // The old member of a move may be gone already, if it held nothing.
     for (const auto& member : row.members)
-      if (member.isNew && !member.leaving &&
+      if (member.isNew && !member.serves() && !member.leaving &&
           (member.getsChanges() || row.members.size() > row.copies()))
         ++counts.moves;
   }

@@ -32,24 +32,12 @@ ost0_is_current() {
   for name in ost1 ost2; do minicluster start $name; done
   await_healthy
 }
-# run_ost0_by [WORD...]: minicluster puts the words before the command of ost0.
-run_ost0_by() {
-  python3 -c '
-import json, pathlib, sys
-path = pathlib.Path(sys.argv[1])
-plan = json.loads(path.read_text())
-plan["nodes"]["ost0"]["run_by"] = sys.argv[2:]
-path.write_text(json.dumps(plan))' "$cluster/minicluster.json" "$@"
-}
 
 echo "-- rolled back"
 minicluster stop ost0
 rm -r "$cluster/ost0"
 mv "$WORK/backup" "$cluster/ost0"
-# shellcheck disable=SC2016 # for the inner shell
-run_ost0_by sh -c 'exec "$0" --accept-older-copy "$@"'
-minicluster start ost0
-run_ost0_by
+start_with ost0 --accept-older-copy
 all_reads_back
 ost0_is_current
 

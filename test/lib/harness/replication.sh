@@ -8,6 +8,22 @@ start_racks() {
   await_healthy
 }
 
+# start_with NODE OPTION: starts a server with one more option, this time only.
+start_with() {
+  # shellcheck disable=SC2016 # for the inner shell
+  set_run_by "$1" sh -c 'exec "$0" '"$2"' "$@"'
+  minicluster start "$1"
+  set_run_by "$1"
+}
+set_run_by() { # NODE [WORD...]: minicluster puts the words before the node's command.
+  python3 -c '
+import json, pathlib, sys
+path = pathlib.Path(sys.argv[1])
+plan = json.loads(path.read_text())
+plan["nodes"][sys.argv[2]]["run_by"] = sys.argv[3:]
+path.write_text(json.dumps(plan))' "$cluster/minicluster.json" "$@"
+}
+
 await_healthy() { "$tfs" health --wait 120 "$mnt" >"$WORK/health" 2>&1 || fail "not healthy: $(cat "$WORK/health")"; }
 is_degraded() { ! "$tfs" health "$mnt" >/dev/null; }
 await_degraded() { until_true 60 is_degraded; }
