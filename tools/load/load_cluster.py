@@ -169,6 +169,7 @@ class Cluster:
             self.replicas.append(self.start(f"mds{index}", [self.program("mds"), f"--listen={self.host}:0", target]))
         self.wait_until(lambda: all(self.addresses()), "the metadata servers to start")
         first, *others = self.addresses()
+        self.run("tfs", "set_param", "copies=1", f"{first}:/{FSNAME}")  # The simulated OSSs have no chains.
         for address in others:
             self.run("tfs", "mds", "add", address, f"{first}:/{FSNAME}")
 
