@@ -94,7 +94,7 @@ std::vector<ChainRow> decodeChains(capnp::List<capnp::Data>::Reader in) {
   std::vector<ChainRow> rows;
   for (auto bytes : in) {
     auto row = decodeChainRow({bytes.asChars().begin(), bytes.size()});
-    if (!row) KJ_FAIL_REQUIRE("the MDS sent a malformed chain");
+    KJ_REQUIRE(row.has_value(), "the MDS sent a malformed chain");
     rows.push_back(std::move(*row));
   }
   return rows;
