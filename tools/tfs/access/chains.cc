@@ -130,7 +130,7 @@ std::string checkCopies(const ClusterStatus& status, const Layout& layout) {
     const uint32_t wanted = striping::requestedCopies(component, status.config.pools);
     const uint32_t domains = failureDomains(status, component.pool);
     if (wanted < 2 || wanted <= domains) continue;
-    const std::string things = shareNodes ? " OST" : " storage node";
+    const char* const things = shareNodes ? " OST" : " storage node";
     return std::to_string(wanted) + " copies need " + std::to_string(wanted) + things + "s, but " +
            (component.pool.empty() ? "the file system" : "pool " + component.pool) + " has " +
            std::to_string(domains) + things + (domains == 1 ? "" : "s") +
