@@ -10,7 +10,9 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <iterator>
+#include <string_view>
 #include <utility>
 
 namespace trainfs::client {
@@ -37,7 +39,10 @@ void Invalidator::setSession(fuse_session* session) {
   leases_.stop();
 }
 
+// The variable lets benchmarks and tests see the client as it is before Linux 6.16.
 bool Invalidator::probeEpochs() {
+  const char* hidden = std::getenv("TRAINFS_HIDE_EPOCHS");
+  if (hidden != nullptr && std::string_view(hidden) == "1") return false;
   return hasEpochs_ = fuse_lowlevel_notify_increment_epoch(session_) == 0;
 }
 
