@@ -8,6 +8,11 @@ client_data_lib = static_library('client_data',
   dependencies: [base, dependency('threads')])
 client_data_dep = declare_dependency(link_with: client_data_lib, dependencies: base)
 
+client_memory_cache_lib = static_library('client_memory_cache',
+  'memory_cache/memory_cache.cc', 'memory_cache/segment.cc', 'memory_cache/usable_memory.cc',
+  dependencies: base)
+client_memory_cache_dep = declare_dependency(link_with: client_memory_cache_lib, dependencies: base)
+
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
   'client.cc',
@@ -27,5 +32,5 @@ client_core_lib = static_library('client_core',
   'mds/map_receiver.cc', 'mds/mds_servers.cc',
   'base/abandoned_changes.cc', 'base/alarms.cc', 'cache/pending_writes.cc', 'file/file_sharing.cc',
   'file/mapped_writes.cc',
-  dependencies: [client_data_dep, striping, rpc])
-client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, striping, rpc])
+  dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])
+client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])

@@ -40,6 +40,17 @@ void fillMetrics(MetricsPage& page, const std::string& mountPoint, const Statist
   counter("trainfs_client_found_ahead_bytes_total",
           "Prefetched bytes that the kernel later requested (read-ahead hits).",
           statistics.bytesFoundAhead);
+  counter("trainfs_client_fetched_bytes_total", "Bytes that the client has read from OSSs.",
+          statistics.osts[static_cast<size_t>(BulkOp::kRead)].bytes);
+  counter("trainfs_client_memory_cache_hit_bytes_total", "Bytes read from the memory cache.",
+          statistics.memoryCacheHitBytes);
+  counter("trainfs_client_memory_cache_reclaimed_bytes_total",
+          "Bytes that the memory cache has lost to the kernel under memory pressure.",
+          statistics.memoryCacheReclaimedBytes);
+  gauge("trainfs_client_memory_cache_bytes", "Size of the memory cache.",
+        statistics.memoryCacheBytes);
+  gauge("trainfs_client_memory_cache_limit_bytes", "Limit of the memory cache.",
+        statistics.memoryCacheLimitBytes);
   counter("trainfs_client_mds_connections_total", "MDS sessions opened or resumed.",
           statistics.mdsConnections);
   counter("trainfs_client_recalls_total", "Recalls of cached state received from the MDS.",

@@ -26,6 +26,11 @@ std::string Statistics::text() const {
   appendCounter(text, "bytes.read_locally", bytesReadLocally);
   appendCounter(text, "bytes.read_ahead", bytesReadAhead);
   appendCounter(text, "bytes.found_ahead", bytesFoundAhead);
+  appendCounter(text, "bytes.fetched", osts[static_cast<size_t>(BulkOp::kRead)].bytes);
+  appendCounter(text, "memory_cache.bytes", memoryCacheBytes);
+  appendCounter(text, "memory_cache.limit_bytes", memoryCacheLimitBytes);
+  appendCounter(text, "memory_cache.hit_bytes", memoryCacheHitBytes);
+  appendCounter(text, "memory_cache.reclaimed_bytes", memoryCacheReclaimedBytes);
   appendCounter(text, "mds.resent", mdsResent);
   appendCounter(text, "mds.connections", mdsConnections);
   appendCounter(text, "mds.recalls", recalls);

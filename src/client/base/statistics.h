@@ -114,6 +114,8 @@ struct Statistics {
   std::atomic<uint64_t> readsReferred{0};      // reads that a replica referred to the chain's head
   std::atomic<uint64_t> changesToNewHead{0};   // writes, punches and syncs resent to a new head
   std::array<std::atomic<uint64_t>, kReadMoveNames.size()> readsMoved{};  // by ReadMove
+  std::atomic<uint64_t> memoryCacheBytes{0}, memoryCacheLimitBytes{0};  // at present
+  std::atomic<uint64_t> memoryCacheHitBytes{0}, memoryCacheReclaimedBytes{0};
 
   Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }
   Timer& of(MdsCallKind kind) { return mds[static_cast<size_t>(kind)]; }

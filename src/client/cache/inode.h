@@ -62,6 +62,8 @@ struct LastRead {
   bool untold = false;    // to the MDS
 };
 
+struct RetainedData;
+
 struct Inode {
   explicit Inode(InodeId inode) : id(inode) {}
   const InodeId id;
@@ -114,6 +116,7 @@ struct Inode {
   uint32_t readBytes = 0;   // of a small file, see OpenAhead
   bool wantsPages = false;  // it, or the files in it: see Streaming
   std::atomic<uint64_t> streamedBytes{0};
+  std::shared_ptr<RetainedData> retained;  // in the memory cache; under the mutex of ReadAhead
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
   std::atomic<uint64_t> shownSizeBytes{UINT64_MAX};  // that the upper cache was last given
   Unreported unreported;

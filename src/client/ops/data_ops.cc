@@ -130,7 +130,7 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
     };
     const auto reader = readerOf(request);
     client.readAhead().read(inode, request.offsetBytes, request.buffer, reader, std::move(finish),
-                            request.transfer);
+                            request.transfer, request.retain);
     if (reader == ReadAhead::Reader::kCached)
       client.openAhead().read(*inode, request.buffer.size());
   };

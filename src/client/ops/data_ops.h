@@ -20,6 +20,7 @@ struct ReadRequest {
   int flags = 0;                // the descriptor's present flags: O_DIRECT, O_NOATIME
   bool fillsPageCache = false;  // the upper cache stores what is read
   TransferPtr transfer;
+  bool retain = false;  // the memory cache stores what is fetched
 };
 // The answer lists the memory that holds the data, which may be prefetched memory instead of the
 // buffer, and is valid until the answer returns. Fewer bytes than requested mean end of file.

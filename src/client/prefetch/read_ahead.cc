@@ -1,81 +1,249 @@
 #include "client/prefetch/read_ahead.h"
 
-#include <algorithm>
+#include <unistd.h>
 
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "client/base/file_ranges.h"
+#include "client/memory_cache/memory_cache.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
 
+struct FileVersion {
+  Instant changedAt = 0;
+  uint64_t changes = 0, settings = 0, sizeBytes = 0;
+  bool operator==(const FileVersion&) const = default;
+};
+
+// The Inode owns this, because versions of different Inode objects cannot be compared.
+struct RetainedData {
+  RetainedData(const FileVersion& ofVersion, std::shared_ptr<MemoryCache> cache)
+      : version(ofVersion), cached(std::move(cache), ofVersion.sizeBytes) {}
+  const FileVersion version;
+  MemoryCache::File cached;
+};
+
+// What changes is under mutex_.
+struct ReadAhead::Piece {
+  MemoryCache::Block block;                // its `memory` is null if the pool has provided it
+  std::shared_ptr<RetainedData> retained;  // where it goes when it has arrived, or null
+  std::byte* memory = nullptr;             // of the transfer
+  TransferPtr transfer;
+  uint64_t round = 0;
+  bool ahead = false;
+  uint64_t wantedBytes = 0;  // it goes when so many more were read
+  bool arrived = false, good = false;
+  std::vector<std::shared_ptr<void>> awaitedBy;
+
+  FileRange range() const { return block.range; }
+  // Until the cache has it, other readers find it only as a piece.
+  bool isSpent() const { return wantedBytes == 0 && (arrived || !retained); }
+};
+
+struct ReadAhead::File {
+  InodePtr inode;
+  FileVersion version;
+  bool retains = false;
+  ReadPattern pattern = {};
+  std::map<uint64_t, PiecePtr> pieces = {};  // by their ends; they do not overlap
+
+  // The cache stores whole pages, which bounds its number of entries.
+  FileRange toFetch(FileRange range) const {
+    const uint64_t unit = retains ? Segment::kPageBytes : 1;
+    const uint64_t end = std::min((range.endBytes() + unit - 1) / unit * unit, version.sizeBytes);
+    const uint64_t begin = std::min(range.offsetBytes / unit * unit, end);
+    return {begin, end - begin};
+  }
+};
+
+// Where the data of one read is.
+struct ReadAhead::Sources {
+  FileRange range;
+  Pieces pieces = {};
+  std::vector<MemoryCache::Block> blocks = {};
+};
+
 namespace {
 
 FileRange within(FileRange range, FileRange bounds) {
-  uint64_t begin = std::max(range.offsetBytes, bounds.offsetBytes);
-  uint64_t end = std::min(range.endBytes(), bounds.endBytes());
+  const uint64_t begin = std::max(range.offsetBytes, bounds.offsetBytes);
+  const uint64_t end = std::min(range.endBytes(), bounds.endBytes());
   return {begin, std::max(begin, end) - begin};
+}
+
+bool isWholeFile(Inode& inode, FileRange range) {
+  if (range.offsetBytes != 0) return false;
+  const std::lock_guard lock(inode.mutex);
+  return range.lengthBytes >= inode.attributes.sizeBytes;
 }
 
 }  // namespace
 
-std::optional<ReadAhead::Version> ReadAhead::versionOf(Inode& inode) const {
-  std::lock_guard lock(inode.mutex);
+ReadAhead::ReadAhead(FileIo& files, Coherence& coherence, Statistics& statistics)
+    : files_(files),
+      coherence_(coherence),
+      statistics_(statistics),
+      cache_(std::make_shared<MemoryCache>()) {}
+
+ReadAhead::~ReadAhead() = default;
+
+void ReadAhead::setMemoryCache(uint64_t limitBytes) {
+  cache_->setLimit(limitBytes);
+  reportMemoryCache();
+}
+
+bool ReadAhead::hasMemoryCache() const {
+  return cache_->isOn();
+}
+
+void ReadAhead::reportMemoryCache() {
+  statistics_.memoryCacheBytes = cache_->usedBytes();
+  statistics_.memoryCacheLimitBytes = cache_->limitBytes();
+  statistics_.memoryCacheReclaimedBytes = cache_->reclaimedBytes();
+}
+
+std::optional<FileVersion> ReadAhead::versionOf(Inode& inode) const {
+  const std::lock_guard lock(inode.mutex);
   if (!inode.known || !inode.kept || inode.overtaken() || inode.cutUnknown ||
       !coherence_.mayCache())
     return std::nullopt;
-  return Version{inode.changedAt, inode.unreported.changes + inode.failedChanges,
-                 inode.present().sizeBytes};
+  return FileVersion{inode.changedAt, inode.unreported.changes + inode.failedChanges,
+                     inode.attributes.settings, inode.present().sizeBytes};
 }
 
 ReadAhead::File* ReadAhead::fileOf(const InodePtr& inode) {
   // First: what was in the way has changed the version by the time that it is not.
   if (!inode->access->admitsShared()) return nullptr;
-  auto version = versionOf(*inode);
+  const auto version = versionOf(*inode);
   if (!version || (known_.size() >= kFilesMax && !known_.contains(inode->id))) return nullptr;
-  File& file = known_[inode->id];
-  if (!file.inode || file.version != *version) file = {inode, *version};
-  return &file;
+  if (inode->retained && inode->retained->version != *version) inode->retained.reset();
+  auto& file = known_[inode->id];
+  if (!file || file->version != *version) file = std::make_unique<File>(File{inode, *version});
+  return file.get();
 }
 
 // So far that each OST of the component has something to do.
-ReadPattern::Reach ReadAhead::reachOf(Inode& inode, uint64_t offset, Reader reader) const {
-  uint64_t window = windowBytes_, width = 0;
-  std::lock_guard lock(inode.mutex);
-  if (auto index = inode.layout ? striping::componentAt(*inode.layout, offset) : std::nullopt) {
-    auto& component = inode.layout->components[*index];
+ReadPattern::Reach ReadAhead::reachOf(Inode& inode, FileRange range, Reader reader) const {
+  const uint64_t window = windowBytes_;
+  uint64_t width = 0;
+  const std::lock_guard lock(inode.mutex);
+  if (auto index =
+          inode.layout ? striping::componentAt(*inode.layout, range.offsetBytes) : std::nullopt) {
+    const auto& component = inode.layout->components[*index];
     if (component.chains.size() > 1) width = component.chains.size() * component.stripeBytes;
   }
-  bool kernelDoes = reader == Reader::kCached && width <= window;
-  return {.sequentialBytes = kernelDoes ? 0 : std::clamp(width, window, (kWindows - 1) * window),
-          .stridedBytes = kWindows / 4 * window};
+  // The kernel requests single pages after MADV_RANDOM, and when its read-ahead keeps missing.
+  const bool random =
+      reader == Reader::kCached && range.lengthBytes <= static_cast<uint64_t>(getpagesize());
+  return {.sequentialBytes = random ? 0 : std::clamp(width, window, (kWindows - 1) * window),
+          .stridedBytes = kWindows / 4 * window,
+          .readerCaches = reader == Reader::kCached};
 }
 
 // ---- giving ----
 
 void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
-                     Reader reader, Answer<Parts> answer, const TransferPtr& transfer) {
-  std::vector<Expected> next;
+                     Reader reader, Answer<Parts> answer, const TransferPtr& transfer,
+                     bool retain) {
+  const FileRange range{offset, into.size()};
+  Pieces fresh;
   std::shared_ptr<void> waiter;  // answers when the last piece lets go of it
-  if (reader != Reader::kDirect && isOn()) {
-    auto reach = reachOf(*inode, offset, reader);
-    std::lock_guard lock(mutex_);
-    // Most files are read once, whole.
-    if (File* file = offset != 0 || known_.contains(inode->id) ? fileOf(inode) : nullptr) {
-      auto range = within({offset, into.size()}, {0, file->version.sizeBytes});
-      next = file->pattern.note(range, reach);
-      auto pieces = take(*file, range);
-      if (!pieces.empty()) {
-        waiter.reset(this, [=, this](void*) {
-          if (std::ranges::all_of(pieces, &Piece::good)) return give(pieces, range, answer);
-          readNow(inode, offset, into, answer, transfer);
-        });
-      }
-      for (auto& piece : pieces)
+  if (reader != Reader::kDirect && (isOn() || cache_->isOn())) {
+    const auto reach = reachOf(*inode, range, reader);
+    const bool whole = isWholeFile(*inode, range);  // most files are read once, like that
+    const std::lock_guard lock(mutex_);
+    File* file = !whole || known_.contains(inode->id) ? fileOf(inode) : nullptr;
+    if (file != nullptr) file->retains = (file->retains || retain) && cache_->isOn();
+    if (auto sources = file != nullptr ? plan(*file, range, reach, fresh) : std::nullopt) {
+      waiter.reset(this, [=, this, sources = *sources](void*) {
+        if (!give(sources, answer)) readNow(inode, offset, into, answer, transfer);
+      });
+      for (const auto& piece : sources->pieces)
         if (!piece->arrived) piece->awaitedBy.push_back(waiter);
     }
   }
   if (!waiter) readNow(inode, offset, into, std::move(answer), transfer);
   waiter.reset();
-  if (inode->readsAtHand >= kReadsAtHand) return;
-  for (auto& expected : next) fetch(inode, expected);
+  for (const auto& piece : fresh) ask(inode, piece);
+  if (cache_->usedBytes() != 0) cache_->trim();
+}
+
+// Prefetching is decided under the same lock as the read. Otherwise the next read could come in
+// between, and its range would be fetched twice.
+std::optional<ReadAhead::Sources> ReadAhead::plan(File& file, FileRange range,
+                                                  ReadPattern::Reach reach, Pieces& fresh) {
+  const uint64_t sizeBytes = file.version.sizeBytes;
+  Sources sources{within(range, {0, sizeBytes})};
+  if (sources.range.lengthBytes == 0) return std::nullopt;
+  const auto gaps = take(file, sources);
+  const bool complete = std::ranges::all_of(
+      gaps, [&](FileRange gap) { return completeSources(file, gap, sources, fresh); });
+  reach.again = file.retains && !gaps.empty();
+  auto next = file.pattern.note(sources.range, reach);
+  // A program that begins a short file with a large read wants all of it.
+  if (reach.readerCaches && range.offsetBytes == 0 && range.lengthBytes >= kKernelWindowBytes &&
+      sizeBytes <= reach.sequentialBytes && sizeBytes <= windowBytes_)
+    next = {{{range.endBytes(), sizeBytes}}};
+  if (file.inode->readsAtHand < kReadsAtHand)
+    for (const auto& expected : next) prefetch(file, expected, fresh);
+  return complete ? std::optional(std::move(sources)) : std::nullopt;
+}
+
+std::vector<FileRange> ReadAhead::take(File& file, Sources& sources) {
+  const FileRange range = file.toFetch(sources.range);
+  std::vector<FileRange> gaps{range};
+  auto at = file.pieces.upper_bound(range.offsetBytes);
+  while (at != file.pieces.end() && at->second->range().offsetBytes < range.endBytes()) {
+    Piece& piece = *sources.pieces.emplace_back(at->second);
+    subtract(gaps, piece.range());
+    piece.wantedBytes -= std::min(within(range, piece.range()).lengthBytes, piece.wantedBytes);
+    at = piece.isSpent() ? file.pieces.erase(at) : std::next(at);
+  }
+  if (file.inode->retained) cache_->find(file.inode->retained->cached, gaps, &sources.blocks);
+  return gaps;
+}
+
+// A read that finds nothing and retains nothing needs no piece: it has its own buffer.
+bool ReadAhead::completeSources(File& file, FileRange gap, Sources& sources, Pieces& fresh) {
+  while (gap.lengthBytes != 0) {
+    const bool partial = !sources.pieces.empty() || !sources.blocks.empty();
+    auto piece = newPiece(file, gap, partial && *pieces_ < piecesMax() + kGapPiecesMax, false);
+    if (!piece) return false;
+    gap = {piece->range().endBytes(), gap.endBytes() - piece->range().endBytes()};
+    sources.pieces.push_back(piece);
+    fresh.push_back(std::move(piece));
+  }
+  return true;
+}
+
+// False: a piece has failed, or the kernel has reclaimed cached data.
+bool ReadAhead::give(const Sources& sources, const Answer<Parts>& answer) {
+  if (!std::ranges::all_of(sources.pieces, &Piece::good) ||
+      !std::ranges::all_of(sources.blocks, [&](auto& block) { return cache_->secure(block); }))
+    return false;
+  std::vector<std::pair<uint64_t, iovec>> found;
+  auto add = [&](FileRange range, std::byte* memory) {
+    const auto part = within(sources.range, range);
+    if (part.lengthBytes != 0)
+      found.emplace_back(part.offsetBytes,
+                         iovec{memory + (part.offsetBytes - range.offsetBytes), part.lengthBytes});
+    return part.lengthBytes;
+  };
+  for (const auto& piece : sources.pieces) {
+    const uint64_t bytes = add(piece->range(), piece->memory);
+    if (piece->ahead) statistics_.bytesFoundAhead += bytes;
+  }
+  for (const auto& block : sources.blocks)
+    statistics_.memoryCacheHitBytes += add(block.range, block.memory.get());
+  std::ranges::sort(found, {}, [](const auto& part) { return part.first; });
+  std::vector<iovec> parts;
+  parts.reserve(found.size());
+  for (const auto& [offset, part] : found) parts.push_back(part);
+  answer(Parts(parts));
+  return true;
 }
 
 void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
@@ -88,95 +256,92 @@ void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::b
   files_.read(inode, offset, into, std::move(done), transfer);
 }
 
-std::vector<ReadAhead::PiecePtr> ReadAhead::take(File& file, FileRange range) {
-  std::vector<PiecePtr> pieces;
-  uint64_t covered = 0;
-  auto at = file.pieces.upper_bound(range.offsetBytes);
-  while (at != file.pieces.end() && at->second->range.offsetBytes < range.endBytes()) {
-    Piece& piece = *pieces.emplace_back(at->second);
-    uint64_t bytes = within(range, piece.range).lengthBytes;
-    covered += bytes;
-    piece.wantedBytes -= std::min(bytes, piece.wantedBytes);
-    at = piece.wantedBytes == 0 ? file.pieces.erase(at) : std::next(at);
-  }
-  if (covered == 0 || covered < range.lengthBytes) pieces.clear();
-  return pieces;
-}
-
-void ReadAhead::give(const std::vector<PiecePtr>& pieces, FileRange range,
-                     const Answer<Parts>& answer) {
-  std::vector<iovec> parts;
-  for (auto& piece : pieces) {
-    auto part = within(range, piece->range);
-    parts.push_back(
-        {piece->memory + (part.offsetBytes - piece->range.offsetBytes), part.lengthBytes});
-  }
-  statistics_.bytesFoundAhead += range.lengthBytes;
-  answer(Parts(parts));
-}
-
 // ---- fetching ----
 
 void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
-  std::vector<PiecePtr> fresh;
+  Pieces fresh;
   {
-    std::lock_guard lock(mutex_);
-    File* file = fileOf(inode);
-    if (file == nullptr) return;
-    auto range = within(expected.range, {0, file->version.sizeBytes});
-    for (uint64_t at = range.offsetBytes; at < range.endBytes() && *pieces_ < piecesMax();) {
-      uint64_t end = std::min(at + kPieceBytes, range.endBytes());
-      if (auto next = file->pieces.upper_bound(at); next != file->pieces.end()) {
-        end = std::min(end, next->second->range.offsetBytes);
-        if (end <= at) {
-          at = next->first;
-          continue;
-        }
-      }
-      bool inner = at != range.offsetBytes && end != range.endBytes();
-      auto& piece = fresh.emplace_back(newPiece({at, end - at}, inner ? 0 : expected.spareBytes));
-      file->pieces[end] = piece;
-      underWay_[piece] = inode;
-      at = end;
-    }
+    const std::lock_guard lock(mutex_);
+    if (File* file = fileOf(inode)) prefetch(*file, expected, fresh);
   }
-  for (auto& piece : fresh) ask(inode, piece);
+  for (const auto& piece : fresh) ask(inode, piece);
 }
 
-ReadAhead::PiecePtr ReadAhead::newPiece(FileRange range, uint64_t spareBytes) {
-  ++*pieces_;
-  statistics_.bytesReadAhead += range.lengthBytes;
-  Places::Place place(nullptr, [count = pieces_](void*) { --*count; });
-  auto transfer = std::make_shared<Transfer>(buffers_->takeShifted(), std::move(place));
-  return std::make_shared<Piece>(
-      Piece{.range = range,
-            .wantedBytes = range.lengthBytes - std::min(spareBytes, range.lengthBytes),
-            .memory = transfer->memory(),
-            .transfer = transfer,
-            .round = rounds_});
+void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
+  const FileRange range = file.toFetch(expected.range);
+  if (range.lengthBytes == 0) return;
+  std::vector<FileRange> gaps{range};
+  for (auto at = file.pieces.upper_bound(range.offsetBytes);
+       at != file.pieces.end() && at->second->range().offsetBytes < range.endBytes(); ++at)
+    subtract(gaps, at->second->range());
+  if (file.inode->retained) cache_->find(file.inode->retained->cached, gaps);
+  for (const FileRange gap : gaps) {
+    for (uint64_t at = gap.offsetBytes; at < gap.endBytes() && *pieces_ < piecesMax();) {
+      Piece& piece = *fresh.emplace_back(newPiece(file, {at, gap.endBytes() - at}, true, true));
+      const uint64_t bytes = piece.range().lengthBytes;
+      const bool inner = at != range.offsetBytes && at + bytes != range.endBytes();
+      piece.wantedBytes = bytes - (inner ? 0 : std::min(expected.spareBytes, bytes));
+      statistics_.bytesReadAhead += bytes;
+      at += bytes;
+    }
+  }
+}
+
+// For a first part of the range. Null: there is no memory.
+ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUsePool, bool ahead) {
+  range.lengthBytes = std::min(range.lengthBytes, kPieceBytes);
+  auto& retained = file.inode->retained;
+  if (file.retains && !retained) retained = std::make_shared<RetainedData>(file.version, cache_);
+  const auto block = file.retains ? cache_->reserve(retained->cached, range) : std::nullopt;
+  if (!block && !mayUsePool) return nullptr;
+  Places::Place place;
+  if (ahead || !block) {
+    ++*pieces_;
+    place = Places::Place(nullptr, [count = pieces_](void*) { --*count; });
+  }
+  auto piece = std::make_shared<Piece>();
+  piece->block = block.value_or(MemoryCache::Block{.range = range});
+  if (block) piece->retained = retained;
+  piece->transfer =
+      std::make_shared<Transfer>(block ? block->memory : buffers_->takeShifted(), std::move(place));
+  piece->memory = piece->transfer->memory();
+  piece->round = rounds_;
+  piece->ahead = ahead;
+  if (ahead || block) file.pieces[piece->range().endBytes()] = piece;
+  underWay_[piece] = file.inode;
+  return piece;
 }
 
 void ReadAhead::ask(const InodePtr& inode, const PiecePtr& piece) {
-  auto done = [this, piece](Result<size_t> bytes) {
-    arrived(piece, bytes && *bytes == piece->range.lengthBytes);
+  const FileRange range = piece->range();
+  auto done = [this, piece, range](Result<size_t> bytes) {
+    arrived(piece, bytes && *bytes == range.lengthBytes);
   };
-  files_.read(inode, piece->range.offsetBytes, {piece->memory, piece->range.lengthBytes}, done,
-              piece->transfer);
+  files_.read(inode, range.offsetBytes, {piece->memory, range.lengthBytes}, done, piece->transfer);
 }
 
 void ReadAhead::arrived(const PiecePtr& piece, bool good) {
   std::vector<std::shared_ptr<void>> waiters;  // go on without the lock
-  std::lock_guard lock(mutex_);
-  if (underWay_.erase(piece) == 0) return;
+  const std::lock_guard lock(mutex_);
+  const auto request = underWay_.extract(piece);
+  if (!request) return;
   piece->arrived = true;
   piece->good = good;
   waiters.swap(piece->awaitedBy);
+  if (!piece->retained) return;
+  if (good) cache_->insert(piece->retained->cached, piece->block);
+  reportMemoryCache();
+  const auto file = known_.find(request.mapped()->id);
+  if (file == known_.end() || (good && !piece->isSpent())) return;
+  auto& pieces = file->second->pieces;
+  if (auto at = pieces.find(piece->range().endBytes()); at != pieces.end() && at->second == piece)
+    pieces.erase(at);
 }
 
 // ---- letting go ----
 
 void ReadAhead::drop(InodeId inode) {
-  std::lock_guard lock(mutex_);
+  const std::lock_guard lock(mutex_);
   known_.erase(inode);
 }
 
@@ -184,20 +349,22 @@ void ReadAhead::drop(InodeId inode) {
 void ReadAhead::dropOld() {
   std::vector<std::pair<PiecePtr, InodePtr>> late;
   {
-    std::lock_guard lock(mutex_);
+    const std::lock_guard lock(mutex_);
     auto isOld = [now = rounds_++](const PiecePtr& piece) { return piece->round < now; };
-    for (auto& [piece, inode] : underWay_)
+    for (const auto& [piece, inode] : underWay_)
       if (isOld(piece)) late.emplace_back(piece, inode);
-    for (auto& [id, file] : known_) {
-      file.pattern = {};
-      std::erase_if(file.pieces, [&](auto& entry) { return isOld(entry.second); });
+    for (const auto& [id, file] : known_) {
+      file->pattern = {};
+      std::erase_if(file->pieces, [&](auto& entry) { return isOld(entry.second); });
     }
-    std::erase_if(known_, [](auto& entry) { return entry.second.pieces.empty(); });
+    std::erase_if(known_, [](auto& entry) { return entry.second->pieces.empty(); });
   }
-  for (auto& [piece, inode] : late) {
+  for (const auto& [piece, inode] : late) {
     arrived(piece, false);
     files_.withdraw(inode, *piece->transfer, FileIo::Direction::kRead);
   }
+  cache_->tick();
+  reportMemoryCache();
 }
 
 }  // namespace trainfs::client

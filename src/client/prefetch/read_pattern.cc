@@ -12,6 +12,8 @@ constexpr int64_t kBlurBytes = 4096;
 constexpr int64_t kRecordsAheadMax = 16;
 // Of a run so small a part is read ahead, and is lost when it ends; in steps of whole requests.
 constexpr int64_t kRunShare = 4, kStepBytes = kMiB;
+// Less at the start of a file is a look at its header.
+constexpr int64_t kStartBytes = 512 * kKiB;
 // Beyond, sums of distances could overflow.
 constexpr uint64_t kPatternBytesMax = uint64_t{1} << 56;
 
@@ -36,12 +38,24 @@ std::vector<Expected> ReadPattern::note(FileRange range, Reach reach) {
     *std::ranges::min_element(runs_, {}, &Run::usedAt) = read;
     return records;
   }
-  int64_t ahead = std::min<int64_t>(run->bytes() / kRunShare, reach.sequentialBytes);
-  int64_t from = std::max(run->end, run->aheadTo);
-  int64_t to = (run->end + ahead) / kStepBytes * kStepBytes;
-  if (ahead <= kStepBytes || to <= from) return {};
+  const int64_t from = reach.again ? run->end : std::max(run->end, run->aheadTo);
+  const int64_t to = aheadEnd(*run, reach);
+  if (to <= from) return {};
   run->aheadTo = to;
   return {{rangeOf(from, to)}};
+}
+
+// A run from the start of a file usually goes on to its end, so its read-ahead grows faster.
+int64_t ReadPattern::aheadEnd(const Run& run, const Reach& reach) const {
+  const bool fromStart = run.begin < kStepBytes && run.bytes() >= kStartBytes;
+  const int64_t wanted = fromStart ? 2 * run.bytes() : run.bytes() / kRunShare;
+  if (!fromStart && wanted <= kStepBytes) return 0;
+  const int64_t ahead = std::min<int64_t>(wanted, reach.sequentialBytes);
+  int64_t end = (run.end + ahead) / kStepBytes * kStepBytes;
+  for (const auto& other : runs_)
+    if (reach.readerCaches && other.usedAt != 0 && other.begin > run.end)
+      end = std::min(end, other.begin);
+  return end;
 }
 
 // Requests overtake each other: one that comes late joins the runs on both its sides.

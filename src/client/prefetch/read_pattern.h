@@ -20,6 +20,8 @@ class ReadPattern {
   struct Reach {
     uint64_t sequentialBytes = 0;  // beyond the end of a run
     uint64_t stridedBytes = 0;     // of records, all together
+    bool readerCaches = false;     // it will not request again what it has read
+    bool again = false;            // what was returned for this run before may be missing
   };
   // Returns what is worth reading now, and was not before: the more, the longer the pattern has
   // held. It may be beyond the file's end.
@@ -35,6 +37,7 @@ class ReadPattern {
     int64_t bytes() const { return end - begin; }
   };
   Run* extend(const Run& read);
+  int64_t aheadEnd(const Run& run, const Reach& reach) const;
   const Run* recordAt(int64_t begin, int64_t bytes) const;
   std::vector<Expected> recordsAfter(Run& run, int64_t bytesMax) const;
 

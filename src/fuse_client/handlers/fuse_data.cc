@@ -108,7 +108,8 @@ void read(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info*
                       .buffer = buffer,
                       .flags = file->flags,
                       .fillsPageCache = fills,
-                      .transfer = std::move(transfer)},
+                      .transfer = std::move(transfer),
+                      .retain = handle.retained},
              .pages = handle.pages,
              .fill = std::exchange(fill, nullptr)});
 }

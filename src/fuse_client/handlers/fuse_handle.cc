@@ -20,7 +20,7 @@ void chooseCacheMode(FuseMount& mount, KernelHandle& handle, int flags, bool alo
     handle.cached = (flags & O_DIRECT) == 0;
   } else {
     // O_DIRECT goes past the cache by itself, and with all requests of a read at once.
-    handle.streamed = (flags & O_DIRECT) == 0 && mount.streaming().suits(*file.inode);
+    if ((flags & O_DIRECT) == 0) mount.streaming().choose(handle);
     handle.cached = !handle.streamed;
   }
 }

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "client/memory_cache/usable_memory.h"
+
 namespace trainfs::client {
 
 namespace {
@@ -52,7 +54,9 @@ FuseMount::~FuseMount() {
 void FuseMount::follow(const MountOptions& options) {
   client_.accessTimes().setPolicy(accessTimePolicyOf(options));
   client_.readAhead().setWindow(options.readaheadKib * kKiB);
-  streaming_.setWhich(options.streamed);
+  const auto [size, isPercent] = options.memoryCache;
+  client_.readAhead().setMemoryCache(isPercent ? usableMemoryBytes() / 100 * size : size);
+  streaming_.configure(options.streamed, client_.readAhead().hasMemoryCache());
 }
 
 }  // namespace trainfs::client

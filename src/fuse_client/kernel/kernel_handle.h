@@ -15,6 +15,7 @@ struct KernelHandle {
   std::shared_ptr<PageUse> pages;
   bool cached = false;    // it uses the page cache, even once another client writes the file
   bool streamed = false;  // reads could fill it, but bypass it (streaming.h)
+  bool retained = false;  // what it reads goes into the memory cache
   std::atomic<uint32_t> smallReads{0};  // consecutive ones, while streamed
 
   bool dirtiesPages() const { return file.writing && file.mappable; }

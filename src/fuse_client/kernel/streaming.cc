@@ -6,22 +6,25 @@
 
 namespace trainfs::client {
 
-bool Streaming::suits(Inode& file) {
-  Streamed which = which_;
+// A local file is in its OST's page cache. Without a memory cache, a remote file that has a second
+// reader goes into the page cache (as in 2Q: Johnson and Shasha, VLDB 1994).
+void Streaming::choose(KernelHandle& handle) {
+  Inode& file = *handle.file.inode;
+  const Streamed which = which_;
+  const bool retains = which == Streamed::kAuto && hasMemoryCache_;
   std::unique_lock lock(file.mutex);
   if (which == Streamed::kNone || file.wantsPages || !file.layout ||
-      file.present().sizeBytes < kFileBytesLeast)
-    return false;
-  bool firstReader = file.handles == 1 && file.streamedBytes < kPassBytesLeast;
-  auto layout = file.layout;
-  InodeId parent = file.parent;
+      file.present().sizeBytes < (retains ? kRetainedFileBytesLeast : kFileBytesLeast))
+    return;
+  const bool firstReader = file.handles == 1 && file.streamedBytes < kPassBytesLeast;
+  const auto layout = file.layout;
+  const InodeId parent = file.parent;
   lock.unlock();
-  if (auto directory = inodes_.find(parent)) {
-    std::lock_guard lock(directory->mutex);
-    if (directory->wantsPages) return false;
-  }
-  return which == Streamed::kAll || (which == Streamed::kAuto && firstReader) ||
-         isHere(file.id, *layout);
+  if (auto directory = inodes_.find(parent); directory && wantsPages(*directory)) return;
+  const bool local = isHere(file.id, *layout);
+  handle.retained = retains && !local;
+  handle.streamed =
+      retains || local || which == Streamed::kAll || (which == Streamed::kAuto && firstReader);
 }
 
 bool Streaming::isHere(InodeId file, const Layout& layout) const {

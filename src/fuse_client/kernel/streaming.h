@@ -1,8 +1,7 @@
-// Which readers go past the kernel's page cache. To fill it costs several times what the read does,
-// and of a file on this machine it would be a second copy. But only it makes small reads cheap, and
-// mappings need it. The choice is made at open, before anybody has read: so large files are
-// streamed until they are seen to be read otherwise, or a second reader would fetch them over the
-// network again (what 2Q does: Johnson and Shasha, VLDB 1994). Any thread.
+// Which readers bypass the kernel's page cache, and which of them use the client's memory cache.
+// Filling the page cache costs several times as much as the read, but only it makes small reads
+// cheap, and mappings need it. The choice is made at open, before any read. So large files are
+// streamed until they are seen to be read in other ways. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -18,9 +17,12 @@ class Streaming {
  public:
   Streaming(Inodes& inodes, DataClient& data) : inodes_(inodes), data_(data) {}
 
-  void setWhich(Streamed which) { which_ = which; }
-  // For who opens it now, to read; his handle is counted already.
-  bool suits(Inode& file);
+  void configure(Streamed which, bool hasMemoryCache) {
+    which_ = which;
+    hasMemoryCache_ = hasMemoryCache;
+  }
+  // Sets `streamed` and `retained` of a read-only handle that is counted already.
+  void choose(KernelHandle& handle);
 
   // Of a handle that is streamed.
   void noteRead(KernelHandle& handle, size_t bytes);
@@ -33,7 +35,7 @@ class Streaming {
   }
 
  private:
-  static constexpr uint64_t kFileBytesLeast = 64 * kMiB;
+  static constexpr uint64_t kFileBytesLeast = 64 * kMiB, kRetainedFileBytesLeast = 16 * kMiB;
   static constexpr uint64_t kPassBytesLeast = 32 * kMiB;  // less is a look at a header, an index
   // Shorter reads are faster through the page cache, even if it has to be filled.
   static constexpr size_t kReadBytesLeast = 64 * kKiB;
@@ -45,6 +47,7 @@ class Streaming {
   Inodes& inodes_;
   DataClient& data_;
   std::atomic<Streamed> which_{Streamed::kNone};
+  std::atomic<bool> hasMemoryCache_{false};
 };
 
 }  // namespace trainfs::client

@@ -93,6 +93,17 @@ std::string parsePlace(std::string_view name, std::string_view text, std::string
   return {};
 }
 
+std::string parseMemoryCache(std::string_view text, MemoryCacheSize& size) {
+  const bool isPercent = text.ends_with('%');
+  const auto value = isPercent ? parseUnsigned(text.substr(0, text.size() - 1)) : parseSize(text);
+  if (!value || (isPercent ? *value > 100 : *value != 0 && *value < (uint64_t{64} << 20)))
+    return fmt::format(
+        "option memory_cache takes a size of at least 64M, a percentage up to 100%, or 0, not '{}'",
+        text);
+  size = {*value, isPercent};
+  return {};
+}
+
 // In the order of their enumerations.
 constexpr std::array kUringModes = {"off", "auto", "on"};
 constexpr std::array kIoBackends = {"auto", "epoll"};
@@ -166,6 +177,7 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
                        ValueUnit::kMicroseconds);
   if (name == "readahead_kb")
     return parseNumber(name, value, 0, 1 << 20, options.readaheadKib, ValueUnit::kKibibytes);
+  if (name == "memory_cache") return parseMemoryCache(value, options.memoryCache);
   if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
   if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
   if (name == "node") return parsePlace(name, value, options.node);
@@ -302,6 +314,8 @@ std::string optionList(const MountOptions& options) {
       {options.writesBack ? "writeback" : "nowriteback", ""},
       {"stream", kStreamed[static_cast<int>(options.streamed)]},
       {"readahead_kb", number(options.readaheadKib)},
+      {"memory_cache",
+       number(options.memoryCache.value) + (options.memoryCache.isPercent ? "%" : "")},
       {"log_level", options.logLevel}};
   if (options.uringQueueDepth != 0)
     all.emplace_back("io_uring_q_depth", number(options.uringQueueDepth));

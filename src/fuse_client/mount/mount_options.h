@@ -27,6 +27,11 @@ enum class LookupCache {
   kNone,
 };
 
+struct MemoryCacheSize {
+  uint64_t value = 50;
+  bool isPercent = true;  // of the memory that the client may use; otherwise bytes
+};
+
 struct MountOptions {
   std::string source;  // as given: HOST[:PORT][,HOST...]:/fsname[/DIRECTORY]
   std::vector<HostPort> servers;
@@ -62,6 +67,7 @@ struct MountOptions {
   uint32_t spinMicroseconds = kSpinMicroseconds;
   IoBackend ioBackend = IoBackend::kAuto;
   uint32_t readaheadKib = 4096;
+  MemoryCacheSize memoryCache;
   std::vector<std::string> kernelOptions;  // for the kernel, by way of libfuse
 };
 
