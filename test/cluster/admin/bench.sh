@@ -1,7 +1,7 @@
 # tools/bench measures trainfs beside others, goes on with earlier results, and leaves nothing behind.
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
-measure() { "$ROOT/tools/bench" --turns 1 --scale 0.01 --dir "$WORK/bench" --results "$WORK/results" "$@"; }
+measure() { "$ROOT/tools/bench" --rows basic --turns 1 --scale 0.01 --dir "$WORK/bench" --results "$WORK/results" "$@"; }
 
 measure --only trainfs,trainfs-passthrough,bare >"$WORK/out" || fail "it failed: $(tail -n 20 "$WORK/results.log")"
 for row in seq_read_1_cold_client create_empty_x4 cpu_per_gb_read mmap_read_cold_client one_file_write_4_fsync; do

@@ -1,0 +1,176 @@
+"""Benchmarks trainfs and other file systems on this machine, and compares them by ratio.
+
+  bench                               measure all rows on all systems that are installed
+  bench --floors                      three runs of the clients on the network, GlusterFS, MooseFS and JuiceFS
+  bench --quick --rows ROW,...        one run of trainfs-network that is not saved, for tuning
+  bench --replication                 compare replicated systems instead
+  bench --show FILE                   print saved results
+  bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
+  bench ... --page docs/performance.md
+                                      also replace the generated tables of that page
+
+The systems run in alternation. A run starts a system empty, measures the rows, and removes the system. Each result is
+the median of the runs. The output ends with the floor of each row and whether it is met. docs/performance.md defines
+the rows and the output. Run it as root on an idle machine. One run of one system takes a few minutes.
+
+The `basic` rows use fio and plain system calls. The `training` rows use numpy, Pillow, WebDataset, safetensors and
+PyTorch. Their first use installs 1.5 GB of packages from PyPI into /var/cache/trainfs-test-python.
+
+trainfs      1 MDS and 4 OSTs (tools/minicluster) with default options: the client reads the local OSTs directly
+trainfs-network
+             the same with -o nolocal_reads: the client reads all data from the OSSs over loopback TCP
+trainfs-no-epochs
+             trainfs-network with TRAINFS_HIDE_EPOCHS=1: the client caches names as it does before Linux 6.16
+trainfs-async, trainfs-async-no-epochs
+             those two with -o async_dirops,writeback; only the rows that create or remove many files are measured
+trainfs-passthrough
+             trainfs with -o ro,passthrough; only the cold sequential reads are measured
+glusterfs, moosefs, cephfs, juicefs
+             measured if installed, with their services stopped. Debian packages: glusterfs-server; moosefs-master,
+             -chunkserver, -client; ceph-mon, -mgr, -osd, -mds, ceph-fuse. juicefs is not in Debian, and needs
+             redis-server and minio
+local        the underlying file system, without a server or a client; its caches are never cold
+bare         a minimal FUSE file system (test/bench/bare.cc) that shows the cost of FUSE, of a flush for each create
+             and unlink, and of a round trip to a server; only the basic rows are measured
+
+With --replication, all data travels over loopback TCP, and only the sequential and the small-file rows run. Each run
+first checks that the system stores as many copies as its name says. The defaults are --turns 3 --scale 0.5
+--results bench-replication.json.
+
+trainfs-3-copies, trainfs-1-copy
+             1 MDS and 3 OSTs in 3 racks, with -o nolocal_reads
+glusterfs-3-copies, moosefs-3-copies
+             3 bricks with `replica 3`; 3 chunkservers with goal 3
+
+Microbenchmarks: ninja -C build test/bench/micro && build/test/bench/micro
+
+Each run is saved to the results file when it ends. If the file exists, new runs are added, and the medians cover all.
+"""
+
+import argparse
+import os
+import signal
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+import lineup
+import report
+import rows
+from commands import BenchError
+from saved import Results, machine
+from workloads import Plan, Run, training_python
+
+
+def chosen_systems(args: argparse.Namespace) -> dict[str, lineup.Factory]:
+    available = lineup.replicated() if args.replication else lineup.unreplicated(args.variant)
+    preset = [*lineup.FOR_FLOORS] if args.floors else [lineup.NETWORK] if args.quick and not args.replication else []
+    if preset:
+        preset += [f"trainfs-{variant.partition('=')[0]}" for variant in args.variant]
+    return lineup.choose(available, args.only.split(",") if args.only else [], preset)
+
+
+def chosen_rows(args: argparse.Namespace, systems: dict[str, lineup.Factory]) -> tuple[list[str], str]:
+    """Returns the selected rows that one of the systems can run, and the Python for the training rows."""
+    possible = {row for name, make in systems.items() for row in make(name, Path(args.dir)).rows}
+    selected = [row for row in rows.select(args.rows or "*") if row in possible]
+    if not selected:
+        raise BenchError("nothing to measure: none of the selected systems runs one of the selected rows")
+    if not set(selected) & set(rows.TRAINING):
+        return selected, ""
+    lineup.notice("preparing the libraries of the training rows; the first time, this takes a few minutes")
+    try:
+        return selected, training_python()
+    except BenchError as error:
+        if args.rows or args.floors:
+            raise
+        lineup.notice(f"measuring only the basic rows: {error}")
+        return [row for row in selected if row in rows.BASIC], ""
+
+
+def measure_all(args: argparse.Namespace) -> Results:
+    if os.geteuid() != 0:
+        raise BenchError("must run as root to start servers and mount file systems")
+    directory = Path(args.dir).resolve()
+    directory.mkdir(parents=True, exist_ok=True)
+    systems = chosen_systems(args)
+    results = Results.begin(None if args.quick else args.results, machine(args.dir), args.scale)
+    selected, python = chosen_rows(args, systems)
+    log_path = directory / f"quick-{os.getpid()}.log" if args.quick else Path(args.results + ".log")
+    with open(log_path, "a") as log, tempfile.TemporaryDirectory(prefix="data.", dir=directory) as data:
+        plan = Plan(selected, args.scale, python, Path(args.data or data).resolve(), log)
+        for turn in range(1, args.turns + 1):
+            for name, make in systems.items():
+                with tempfile.TemporaryDirectory(prefix=f"{name}.", dir=directory, ignore_cleanup_errors=True) as place:
+                    run = Run(make(name, Path(place, "fs")), plan)
+                    if not run.wanted:
+                        continue
+                    print(f"{time.strftime('%T')} run {turn} of {args.turns}: {name}", file=sys.stderr, flush=True)
+                    try:
+                        results.add(name, run.measure())
+                    except BenchError as error:
+                        raise BenchError(f"{name}: {error}; see the end of {log_path}") from None
+    if args.quick:
+        log_path.unlink()
+    return results
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("--turns", type=int, default=5, metavar="N", help="number of runs of each system (default: 5)")
+    add("--scale", type=float, default=1.0, metavar="F", help="multiply all sizes and counts by F (default: 1)")
+    add("--only", default="", metavar="NAME,...", help="measure only these systems (default: all that are installed)")
+    add("--rows", metavar="ROW,...", help="measure only these rows: names, shell patterns, `basic` or `training`")
+    add(
+        "--variant",
+        action="append",
+        default=[],
+        metavar="NAME=OPTIONS",
+        help="also measure trainfs with these mount options, as trainfs-NAME; may be repeated",
+    )
+    add("--floors", action="store_true", help="measure the systems that the floors refer to, with --turns 3")
+    add("--quick", action="store_true", help="use no results file; the defaults are --turns 1 --only trainfs-network")
+    add("--dir", default="/var/tmp/trainfs-bench", help="directory for the data of the systems (default: %(default)s)")
+    add("--data", metavar="DIR", help="keep the generated data sets (4 GB at scale 1) in DIR, and reuse them")
+    add("--results", default="bench.json", metavar="FILE", help="file to save the results in (default: %(default)s)")
+    add("--show", metavar="FILE", help="print the results saved in FILE instead of measuring")
+    add("--docs", metavar="DIR", help="write DIR/speed.md and DIR/speed.svg")
+    add("--page", metavar="FILE", help="replace the generated tables in this Markdown file, and keep its other text")
+    add("--replication", action="store_true", help="compare systems that store three copies")
+    modes = parser.parse_args()
+    if modes.replication:
+        parser.set_defaults(turns=3, scale=0.5, results="bench-replication.json")
+    if modes.floors or modes.quick:
+        parser.set_defaults(turns=1 if modes.quick else 3)
+    args = parser.parse_args()
+    if args.replication and (args.variant or args.floors or args.page or args.docs):
+        parser.error("--replication cannot be combined with --variant, --floors, --page or --docs")
+    if args.turns < 1 or not 0 < args.scale <= 1000:
+        parser.error("--turns must be at least 1, and --scale greater than 0 and at most 1000")
+    return args
+
+
+def main() -> None:
+    args = parse_arguments()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The exception unmounts the system on its way out.
+    try:
+        if args.page:
+            report.read_page(args.page)  # Reject a wrong file before the long measurement.
+        results = Results.read(args.show) if args.show else measure_all(args)
+        print(report.terminal(results))
+        if args.docs:
+            report.write(results, args.docs)
+        if args.page:
+            report.update_page(results, args.page)
+    except (BenchError, OSError, ValueError) as error:
+        sys.exit(f"bench: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)
+
+
+if __name__ == "__main__":
+    main()

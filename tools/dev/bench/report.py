@@ -1,0 +1,190 @@
+"""Assembles the tables for the terminal, for docs/performance.md, and for a separate report with a chart."""
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import floors
+import rows
+import tables
+from lineup import BASELINES, NETWORK, NO_EPOCHS, OVER_NETWORK, is_ours
+from saved import Results
+from tables import BEST, comparison, merit, paragraphs, peers
+
+NOT_MEASURED = "Not measured."
+
+
+def terminal(results: Results) -> str:
+    """The verdicts come last, where they stay on the screen."""
+    return paragraphs(
+        tables.values(results),
+        tables.ratios(results),
+        tables.epochs(results, results.systems()),
+        *(tables.counts(results, system) for system in results.systems()),
+        floors.targets(results),
+        floors.default_floors(results),
+        floors.async_floors(results),
+        floors.fetch_limits(results),
+    )
+
+
+def introduced(introduction: str, *texts: str) -> str:
+    """Returns nothing if there is nothing to introduce."""
+    return paragraphs(introduction, *texts) if any(texts) else ""
+
+
+def training_section(results: Results) -> str:
+    systems = [NETWORK, NO_EPOCHS, *peers(results)]
+    return introduced(
+        "## Training workloads\n\n"
+        "The client reads over the network. Each result covers two epochs, and the first starts with a cold client.",
+        comparison(results, rows.TRAINING, systems, [(NETWORK, BEST)]),
+        tables.epochs(results, systems),
+    )
+
+
+def floors_section(results: Results) -> str:
+    return introduced(
+        "## Floors\n\nA floor is the lowest ratio to the best peer that the project accepts.",
+        floors.default_floors(results),
+        introduced("With `-o async_dirops,writeback`:", floors.async_floors(results)),
+    )
+
+
+def counts_section(results: Results) -> str:
+    return introduced(
+        "## Round trips and bytes fetched\n\n"
+        "These counts describe the client's behavior rather than the machine's speed. "
+        "Two values are the first and the second epoch.",
+        tables.counts(results, NETWORK),
+        floors.fetch_limits(results),
+    )
+
+
+def network_table(results: Results) -> str:
+    return comparison(results, rows.BASIC, [NETWORK, *peers(results)], [(NETWORK, BEST)]) or NOT_MEASURED
+
+
+def local_table(results: Results) -> str:
+    ours = [system for system in results.systems() if is_ours(system) and system not in OVER_NETWORK]
+    return comparison(results, rows.BASIC, ours, [(system, BEST) for system in ours]) or NOT_MEASURED
+
+
+def baseline_table(results: Results) -> str:
+    return comparison(results, rows.BASIC, BASELINES, [("trainfs", each) for each in BASELINES]) or NOT_MEASURED
+
+
+def setup_list(results: Results) -> str:
+    """Returns when, on what and how often the systems were measured."""
+    document = results.document
+    labels = {
+        "processor": "CPUs",
+        "memory": "Memory",
+        "data on": "Underlying file system",
+        "system": "Operating system",
+        "trainfs": "trainfs commit",
+        "others": "Peers",
+        "TRAINFS_MOUNT_OPTIONS": "Additional mount options",
+    }
+    turns = [turn["system"] for turn in document["turns"]]
+    items = {
+        "Date": document["date"],
+        **{labels.get(name, name): value for name, value in document["machine"].items()},
+        "Scale": f"{document['scale']:g}",
+        "Runs": ", ".join(f"{system} {turns.count(system)}" for system in results.systems()),
+    }
+    return "\n".join(f"* {name}: {value}" for name, value in items.items() if value)
+
+
+# The generated parts of a page. Each stands between the lines <!-- begin bench:NAME --> and <!-- end bench:NAME -->.
+Generator = Callable[[Results], str]
+REQUIRED_BLOCKS: dict[str, Generator] = {
+    "network": network_table,
+    "local": local_table,
+    "baselines": baseline_table,
+    "setup": setup_list,
+}
+# These have their own headings, and stay empty if their rows were not measured. A page need not have them.
+OPTIONAL_BLOCKS: dict[str, Generator] = {
+    "training": training_section,
+    "floors": floors_section,
+    "counts": counts_section,
+}
+
+
+def block_pattern(name: str) -> re.Pattern[str]:
+    return re.compile(f"(?<=<!-- begin bench:{name} -->\n).*?(?=<!-- end bench:{name} -->)", re.DOTALL)
+
+
+def blocks_of(text: str) -> dict[str, Generator]:
+    return REQUIRED_BLOCKS | {name: each for name, each in OPTIONAL_BLOCKS.items() if f" bench:{name} -->" in text}
+
+
+def read_page(path: str) -> str:
+    """Returns the text of the page. Raises ValueError unless each pair of markers occurs once, and is not nested."""
+    text = Path(path).read_text(encoding="utf-8")
+    for name in blocks_of(text):
+        blocks = block_pattern(name).findall(text)
+        if len(blocks) != 1 or re.search("<!-- (begin|end) bench:", blocks[0]):
+            raise ValueError(
+                f"{path} needs one line <!-- begin bench:{name} --> followed by <!-- end bench:{name} -->, "
+                "with no other marker between them"
+            )
+    return text
+
+
+def update_page(results: Results, path: str) -> None:
+    """Replaces the text between the markers, and nothing else."""
+    text = read_page(path)
+    for name, generate in blocks_of(text).items():
+        before, after = block_pattern(name).split(text)
+        block = generate(results)
+        text = f"{before}\n{block}\n\n{after}" if block else before + after
+    Path(path).write_text(text, encoding="utf-8")
+
+
+def chart(results: Results) -> str:
+    """Returns an SVG image of each system's share of the best result in each row, without the baselines."""
+    import pygal
+
+    names = list(results.units())[::-1]  # The chart is drawn from the bottom.
+    systems = [system for system in results.systems() if system not in BASELINES]
+    best = {row: max(filter(None, (merit(results, system, row) for system in systems)), default=1) for row in names}
+    bars = pygal.HorizontalBar(
+        js=[],
+        title="Performance relative to the best system",
+        x_labels=names,
+        range=(0, 1),
+        legend_at_bottom=True,
+        height=160 + len(names) * (10 + 8 * len(systems)),
+    )
+    for system in systems:
+        bars.add(system, [(merit(results, system, row) or 0) / best[row] for row in names])
+    return str(bars.render(is_unicode=True))
+
+
+def write(results: Results, directory: str) -> None:
+    text = paragraphs(
+        "# Benchmark results",
+        "`tools/bench` measured these results with the client and all servers on one machine. "
+        "Each result is the median of the runs.\n"
+        "A ratio above 1 means that trainfs is better. "
+        "The best peer is the best other distributed file system in that row.\n"
+        "`docs/performance.md` in the trainfs source defines the rows and the systems.",
+        *(generate(results) for generate in OPTIONAL_BLOCKS.values()),
+        "## Client that reads over the network",
+        "The client reads all data from the servers over loopback TCP (`-o nolocal_reads`).",
+        network_table(results),
+        "## Client that reads local OSTs directly",
+        local_table(results),
+        "## Baselines",
+        "`local` is the underlying file system. `bare` is a minimal FUSE file system (`test/bench/bare.cc`).",
+        baseline_table(results),
+        "## Chart",
+        "![Performance relative to the best system, by row](speed.svg)",
+        "## Setup",
+        setup_list(results),
+        introduced("## Targets", floors.targets(results)),
+    )
+    Path(directory, "speed.svg").write_text(chart(results), encoding="utf-8")
+    Path(directory, "speed.md").write_text(text + "\n", encoding="utf-8")

@@ -1,0 +1,50 @@
+"""The names of the rows, in the order in which they are measured. docs/performance.md defines them."""
+
+from fnmatch import fnmatchcase
+
+SEQUENTIAL = ("seq_write_fsync", "seq_read_1_cold_client", "seq_read_1_warm_client", "seq_read_4_cold_client")
+SMALL_FILES = ("small_create_write_100k", "small_epoch1_cold_client", "small_epoch2_warm_client")
+# Measured by test/bench/fsbench.
+FSBENCH = (
+    *SEQUENTIAL,
+    "rand_read_128k_x4",
+    "rand_read_4k_qd1",
+    "rand_read_4k_qd1_p99",
+    *SMALL_FILES,
+    "create_empty_x4",
+    "readdir_10k_cold_client",
+    "ls_l_10k_cold_client",
+    "stat_1_cold_client",
+    "unlink_x4",
+)
+# Measured by workloads.py.
+ACCESS_PATTERNS = ("plain_read_cold_client", "cpu_per_gb_read", "mmap_read_cold_client", "strided_64k_cold_client")
+SHARED_FILE = "one_file_write_4_fsync"
+# Measured by test/bench/training.
+TRAINING = (
+    "numpy_load_60mb",
+    "numpy_load_140mb",
+    "jpeg_image_folder",
+    "webdataset_shards",
+    "mapped_tokens",
+    "indexed_jsonl",
+    "safetensors_load_x4",
+    "torch_save_x4_fsync",
+    "untar_small_files",
+)
+BASIC = (*FSBENCH, *ACCESS_PATTERNS, SHARED_FILE)
+ALL = (*BASIC, *TRAINING)
+GROUPS = {"basic": BASIC, "training": TRAINING}
+# The rows that create or remove many files.
+DIRECTORY_OPERATIONS = ("small_create_write_100k", "create_empty_x4", "unlink_x4", "untar_small_files")
+
+
+def select(patterns: str) -> list[str]:
+    """Returns the rows that a comma-separated list of names, shell patterns and groups selects."""
+    selected: set[str] = set()
+    for pattern in patterns.split(","):
+        matches = GROUPS.get(pattern) or [row for row in ALL if fnmatchcase(row, pattern)]
+        if not matches:
+            raise ValueError(f"unknown row {pattern}; choose from: {', '.join([*GROUPS, *ALL])}")
+        selected.update(matches)
+    return [row for row in ALL if row in selected]

@@ -1,0 +1,190 @@
+"""The file systems that can be measured: how each one is started, remounted and removed."""
+
+import contextlib
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import uuid
+from pathlib import Path
+from typing import TextIO
+
+from commands import BENCH, MINICLUSTER, BenchError, program, run
+from rows import ALL, BASIC, DIRECTORY_OPERATIONS, SEQUENTIAL, SMALL_FILES
+
+MARK = "TRAINFS_BENCH"  # This environment variable identifies the processes whose CPU time counts.
+DEPS = os.environ.get("TRAINFS_DEPS", "/opt/trainfs-deps")
+READAHEAD_KB = 4096  # the same as trainfs
+
+
+class System:
+    """A peer, run by its script in test/bench/peers. All its files are in `directory`."""
+
+    rows: tuple[str, ...] = ALL  # those that it can run
+
+    def __init__(self, name: str, directory: Path) -> None:
+        self.name, self.directory = name, directory
+        self.mount = str(directory / "mount")
+        self.state = str(directory / "state")
+        self.environment = {"PEER_STATE": self.state, MARK: name}
+
+    def command(self, verb: str) -> list[str]:
+        return [str(BENCH / "peers" / self.name), verb, self.mount]
+
+    def up(self, log: TextIO) -> None:
+        os.makedirs(self.mount)
+        run(self.command("up"), log, **self.environment)
+
+    def down(self, log: TextIO) -> None:
+        with contextlib.suppress(BenchError):
+            run(self.command("down"), log, **self.environment)
+        if os.path.ismount(self.mount):
+            raise BenchError(f"{self.name} is still mounted at {self.mount}")
+        shutil.rmtree(self.directory, ignore_errors=True)
+
+    def remount_command(self) -> str | None:
+        """Returns a shell command, or None if the system has no client whose caches could be emptied."""
+        variables = [f"{name}={value}" for name, value in self.environment.items()]
+        return shlex.join(["env", *variables, *self.command("remount")])
+
+    def probe_command(self) -> str | None:
+        """Returns a shell command that runs probe.py, or None if the system's requests are not counted."""
+        return None
+
+    def remount(self, log: TextIO) -> None:
+        if command := self.remount_command():
+            run(["sh", "-c", command], log)
+
+    def cpu_seconds(self) -> float:
+        """Returns the user and system time of the system's running processes."""
+        mark, ticks = f"{MARK}={self.name}".encode(), 0
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError):
+                if mark in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
+                    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+                    ticks += int(fields[11]) + int(fields[12])
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+
+class Trainfs(System):
+    def __init__(self, name: str, directory: Path, options: str = "") -> None:
+        super().__init__(name, directory)
+        self.options = ["-o", options] if options else []
+
+    def command(self, verb: str) -> list[str]:
+        arguments = {"up": ["--mount", self.mount, *self.options], "remount": [self.mount], "down": []}
+        return [MINICLUSTER, verb, self.state, *arguments[verb]]
+
+
+class CountedTrainfs(Trainfs):
+    """Its client's requests, fetched bytes and memory are reported too."""
+
+    def __init__(self, name: str, directory: Path, options: str, hide_epochs: bool = False) -> None:
+        super().__init__(name, directory, options)
+        if hide_epochs:
+            self.environment["TRAINFS_HIDE_EPOCHS"] = "1"
+
+    def probe_command(self) -> str:
+        probe = str(Path(__file__).with_name("probe.py"))
+        return shlex.join([sys.executable, probe, program("tfs"), self.state, self.mount])
+
+
+class AsyncTrainfs(CountedTrainfs):
+    rows = DIRECTORY_OPERATIONS
+
+
+class Passthrough(Trainfs):
+    """The mount is read-only, so a second mount writes the data."""
+
+    rows = ("seq_read_1_cold_client", "seq_read_4_cold_client")
+
+    def __init__(self, name: str, directory: Path) -> None:
+        super().__init__(name, directory, "ro,passthrough,local_reads")
+
+    def mount_writer(self, log: TextIO) -> str:
+        writer = Trainfs(self.name, self.directory)
+        writer.mount += "-writing"
+        writer.up(log)
+        return writer.mount
+
+
+class Local(System):
+    def up(self, log: TextIO) -> None:
+        os.makedirs(self.mount)
+
+    def down(self, log: TextIO) -> None:
+        shutil.rmtree(self.directory, ignore_errors=True)
+
+    def remount_command(self) -> None:
+        return None
+
+
+class Bare(System):
+    """Its process mounts again by itself, and keeps the directory entries."""
+
+    rows = BASIC
+
+    def command(self, verb: str) -> list[str]:
+        mount, pid = shlex.quote(self.mount), shlex.quote(str(self.directory / "pid"))
+        start = shlex.join([str(self.directory / "bare"), str(self.directory / "data"), self.mount])
+        settle = (
+            f"for i in $(seq 1000); do mountpoint -q {mount} && break; sleep 0.01; done; "
+            f"echo {READAHEAD_KB} > /sys/class/bdi/$(mountpoint -d {mount})/read_ahead_kb"
+        )
+        scripts = {
+            "up": f"{start} & echo $! > {pid}; {settle}",
+            "remount": f"umount {mount} || exit; {settle}",
+            "down": f"kill -KILL $(cat {pid}); umount {mount}",
+        }
+        return ["sh", "-c", scripts[verb]]
+
+    def up(self, log: TextIO) -> None:
+        os.makedirs(self.directory / "data")
+        build = ["clang++-19", "-std=c++20", "-O2", str(BENCH / "bare.cc"), "-o", str(self.directory / "bare")]
+        script = f"{shlex.join(build)} $(pkg-config --cflags --libs --static fuse3)"
+        run(["sh", "-c", script], log, PKG_CONFIG_PATH=f"{DEPS}/lib/pkgconfig")
+        super().up(log)
+
+
+class Replicated(System):
+    """A peer that stores `copies` copies of all data."""
+
+    rows = (*SEQUENTIAL, *SMALL_FILES)
+
+    def __init__(self, name: str, directory: Path, copies: int = 3) -> None:
+        super().__init__(name, directory)
+        self.copies = copies
+        self.environment["PEER_COPIES"] = str(copies)
+
+    def command(self, verb: str) -> list[str]:
+        return [str(BENCH / "peers" / self.name.partition("-")[0]), verb, self.mount]
+
+    def up(self, log: TextIO) -> None:
+        super().up(log)
+        self.request_copies(log)
+        if (stored := self.stored_copies()) != self.copies:
+            raise BenchError(f"it stores {stored} copies of a file instead of {self.copies}")
+
+    def request_copies(self, log: TextIO) -> None:
+        """The script of a peer has done this already."""
+
+    def stored_copies(self) -> int:
+        """Writes a unique text, and counts the servers' files that contain it. Hard links count once."""
+        text = uuid.uuid4().hex
+        with open(os.path.join(self.mount, "probe"), "wb", buffering=0) as file:
+            file.write(text.encode().ljust(1 << 20))
+            os.fsync(file.fileno())
+        found = subprocess.run(["grep", "-rlF", text, self.state], capture_output=True, text=True, check=False)
+        return len({os.stat(path).st_ino for path in found.stdout.splitlines()})
+
+
+class ReplicatedTrainfs(Replicated):
+    def command(self, verb: str) -> list[str]:
+        up = ["--osts", "3", "--racks", "3", "--mount", self.mount, "-o", "nolocal_reads"]
+        arguments = {"up": up, "remount": [self.mount], "down": []}
+        return [MINICLUSTER, verb, self.state, *arguments[verb]]
+
+    def request_copies(self, log: TextIO) -> None:
+        run([program("tfs"), "setstripe", "--copies", str(self.copies), self.mount], log)
+        run([program("tfs"), "health", "--wait", "60", self.mount], log)

@@ -1,0 +1,161 @@
+"""Runs the selected rows on one mounted system."""
+
+import json
+import os
+import runpy
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TextIO
+
+import rows
+from commands import BENCH, ROOT, BenchError, run
+from saved import Row
+from systems import Passthrough, System
+
+MIB = 1 << 20
+GIB = 1 << 30
+fio = runpy.run_path(str(BENCH / "fsbench"))["fio"]
+
+
+def training_python() -> str:
+    """Returns the Python that test/clients use. The first call on a machine installs its packages."""
+    script = """
+        skip() { echo "$*" >&2; exit 1; }
+        fail() { skip "$@"; }
+        . "$ROOT/test/lib/harness/python_packages.sh"
+        need_python_packages >&2
+        echo "$python"
+    """
+    environment = {**os.environ, "ROOT": str(ROOT)}
+    done = subprocess.run(["bash", "-ec", script], env=environment, capture_output=True, text=True, check=False)
+    if done.returncode:
+        reason = done.stderr.strip().rpartition("\n")[2]
+        raise BenchError(f"cannot install the libraries of the training rows: {reason}")
+    return done.stdout.strip()
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What is the same for every system."""
+
+    rows: list[str]
+    scale: float
+    python: str  # for the training rows
+    data: Path  # their generated data sets
+    log: TextIO
+
+
+class Run:
+    """One run of one system."""
+
+    def __init__(self, system: System, plan: Plan) -> None:
+        self.system, self.plan = system, plan
+        self.wanted = [row for row in plan.rows if row in system.rows]
+
+    def measure(self) -> dict[str, Row]:
+        try:
+            self.system.up(self.plan.log)
+            if isinstance(self.system, Passthrough):
+                results = self.passthrough(self.system)
+            else:
+                results = self.fsbench() | self.access_patterns() | self.shared_file() | self.training()
+        finally:
+            self.system.down(self.plan.log)
+        return {row: results[row] for row in self.wanted if row in results}
+
+    def fsbench(self) -> dict[str, Row]:
+        return self.external("fsbench", rows.FSBENCH, [sys.executable, str(BENCH / "fsbench")])
+
+    def training(self) -> dict[str, Row]:
+        command = [self.plan.python, str(BENCH / "training/main.py"), "--data", str(self.plan.data)]
+        return self.external("training", rows.TRAINING, command)
+
+    def external(self, folder: str, its_rows: tuple[str, ...], command: list[str]) -> dict[str, Row]:
+        """Runs one of the two workload programs. They have the same options."""
+        selected = ",".join(row for row in its_rows if row in self.wanted)
+        if not selected:
+            return {}
+        work = os.path.join(self.system.mount, folder)
+        os.mkdir(work)
+        hooks = {"--remount": self.system.remount_command(), "--probe": self.system.probe_command()}
+        options = ["--scale", str(self.plan.scale), "--rows", selected]
+        options += [f"{option}={hook}" for option, hook in hooks.items() if hook]
+        with tempfile.NamedTemporaryFile() as file:
+            run([*command, work, *options, "--json", file.name], self.plan.log)
+            return dict(json.load(file)["rows"])
+
+    def passthrough(self, system: Passthrough) -> dict[str, Row]:
+        size = write_large(system.mount_writer(self.plan.log), 2 * self.plan.scale)
+        results = {}
+        for readers in (1, 4):
+            if (row := f"seq_read_{readers}_cold_client") in self.wanted:
+                part = size // readers
+                results[row] = self.cold_read(bs="1M", numjobs=readers, size=part, offset_increment=part)
+        return results
+
+    def access_patterns(self) -> dict[str, Row]:
+        """Each read starts with a cold client, and gives no advice to the kernel."""
+        if not set(rows.ACCESS_PATTERNS) & set(self.wanted):
+            return {}
+        size = write_large(self.system.mount, self.plan.scale)
+        results = {}
+        if {"plain_read_cold_client", "cpu_per_gb_read"} & set(self.wanted):
+            results["plain_read_cold_client"] = self.cold_read(bs="1M", fadvise_hint=0)
+            if self.system.remount_command():
+                results["cpu_per_gb_read"] = {"value": round(self.cpu_seconds / (size / 1e9), 3), "unit": "CPU s/GB"}
+        if "mmap_read_cold_client" in self.wanted:
+            results["mmap_read_cold_client"] = self.cold_read(bs="1M", ioengine="mmap", fadvise_hint=0)
+        if "strided_64k_cold_client" in self.wanted:
+            results["strided_64k_cold_client"] = self.cold_read(
+                "read:448k", bs="64k", io_size=size // 8, fadvise_hint=0
+            )
+        return results
+
+    def shared_file(self) -> dict[str, Row]:
+        """Four writers each write a quarter of one file."""
+        if rows.SHARED_FILE not in self.wanted:
+            return {}
+        part = max(1, int(GIB * self.plan.scale) // 8 // MIB) * MIB
+        options = {"rw": "write", "bs": "1M", "numjobs": 4, "size": part, "offset_increment": part, "end_fsync": 1}
+        return {rows.SHARED_FILE: self.bandwidth("checkpoint", "write", options)}
+
+    def cold_read(self, rw: str = "read", **options: str | int) -> Row:
+        self.system.remount(self.plan.log)
+        return self.bandwidth("large", "read", {"rw": rw, **options})
+
+    def bandwidth(self, file: str, direction: str, options: dict[str, Any]) -> Row:
+        """Runs fio, and sets `cpu_seconds` to what the system has used meanwhile."""
+        self.probe()
+        before = self.system.cpu_seconds()
+        try:
+            job = fio(self.system.mount, direction, filename=os.path.join(self.system.mount, file), **options)[
+                direction
+            ]
+        except RuntimeError as error:
+            raise BenchError(error) from None
+        self.cpu_seconds = self.system.cpu_seconds() - before
+        row: Row = {"value": round(job["bw_bytes"] / 1e6, 2), "unit": "MB/s"}
+        if counts := self.probe():
+            used_bytes = job["io_bytes"] if direction == "read" else 0
+            row.update({"counts": [counts], "item": "call", "items": job["total_ios"], "used_bytes": used_bytes})
+        return row
+
+    def probe(self) -> dict[str, int]:
+        if not (command := self.system.probe_command()):
+            return {}
+        done = subprocess.run(command, shell=True, stdout=subprocess.PIPE, stderr=self.plan.log, check=False)
+        if done.returncode:
+            raise BenchError("cannot read the client's statistics")
+        return dict(json.loads(done.stdout))
+
+
+def write_large(directory: str, gibibytes: float) -> int:
+    """Writes the file `large`, and returns its size."""
+    chunk = os.urandom(MIB)
+    with open(os.path.join(directory, "large"), "wb", buffering=0) as file:
+        size = sum(file.write(chunk) for _ in range(max(4, int(GIB * gibibytes) // MIB)))
+        os.fsync(file.fileno())
+    return size
