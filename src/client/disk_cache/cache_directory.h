@@ -1,0 +1,75 @@
+// The directory of a disk cache: its lock, its state file, and the removal of discarded content.
+// Every call blocks on the disk. One thread at a time may use it, apart from entries().
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "client/disk_cache/cache_format.h"
+#include "trainfs/base/descriptor.h"
+#include "trainfs/result.h"
+
+namespace trainfs::client::disk {
+
+struct CacheOptions {
+  std::string directory;
+  uint64_t capacityBytes = 0;  // 0: four fifths of the disk
+  uint64_t fileSystem = 0;     // fileSystemHash()
+  // The client of an earlier mount holds the lock for a moment after umount(8) has returned.
+  std::chrono::milliseconds lockTimeout{4000};
+};
+
+struct OpenFailure {
+  std::string reason;
+  bool isDiskFault = false;  // otherwise the options are wrong
+};
+
+// The names in a directory, without "." and "..".
+class Listing {
+ public:
+  Listing(int parent, const char* name);
+  ~Listing();
+  Listing(const Listing&) = delete;
+  Listing& operator=(const Listing&) = delete;
+
+  int descriptor() const { return descriptor_; }  // negative if it could not be opened
+  const char* next();                             // null at the end
+
+ private:
+  int descriptor_;
+  void* stream_ = nullptr;
+};
+
+class CacheDirectory {
+ public:
+  // Locks the directory. Discards its content unless that is of this format and file system.
+  static std::variant<CacheDirectory, OpenFailure> open(const CacheOptions& options);
+
+  int entries() const { return *entries_; }
+  uint64_t capacityBytes() const { return capacityBytes_; }
+  // The state that open() has found or made.
+  SavedState takeState() { return std::move(state_); }
+
+  Status save(const SavedState& state);
+  // How much the cache may hold without filling the disk. ESTALE: the directory was removed.
+  Result<uint64_t> limitBytes(uint64_t usedBytes) const;
+  // Returns true if more is left at the deadline.
+  bool removeDiscarded(std::chrono::steady_clock::time_point deadline);
+
+ private:
+  CacheDirectory() = default;
+  Status prepare(const CacheOptions& options);
+  std::optional<SavedState> readState() const;
+  Status discardEntries(const std::string& directory, const char* reason);
+
+  Descriptor root_, entries_;
+  uint64_t capacityBytes_ = 0;
+  SavedState state_;
+  bool hasDiscarded_ = true;
+};
+
+}  // namespace trainfs::client::disk

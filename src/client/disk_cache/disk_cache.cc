@@ -1,0 +1,212 @@
+#include "client/disk_cache/disk_cache.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "striping/layout.h"
+
+namespace trainfs::client {
+
+namespace {
+
+constexpr disk::DiskQueue::Limits kReaderLimits{16, 4096, std::chrono::seconds(2)};
+// The kernel throttles buffered writes, and no reader waits for them.
+constexpr disk::DiskQueue::Limits kWriterLimits{4, 8192, std::chrono::seconds(30)};
+constexpr disk::DiskQueue::Limits kUpkeepLimits{1, 4, std::chrono::seconds(60)};
+
+constexpr uint64_t kChargedBytesMax = 32 * kMiB;
+constexpr uint64_t kPooledBytes = kMiB + (2 * disk::kCacheBlockBytes);
+constexpr uint64_t kHeapBytesMax = 256 * kKiB;
+
+bool isPooledSize(uint64_t bytes) {
+  return bytes > kHeapBytesMax && bytes <= kPooledBytes;
+}
+
+}  // namespace
+
+struct DiskCache::Read {
+  InodePtr inode;
+  uint64_t offset;
+  std::span<std::byte> into;
+  Answer<size_t> answer;
+  TransferPtr transfer;
+  size_t bytes = 0;  // up to the end of the file
+
+  void deliver(const Blocks& blocks) const {
+    std::memcpy(into.data(), blocks.at(offset), bytes);
+    answer(bytes);
+  }
+};
+
+DiskCache::DiskCache(FileIo& files, Coherence& coherence, Alarms& alarms,
+                     disk::CacheOptions options)
+    : files_(files),
+      coherence_(coherence),
+      alarms_(alarms),
+      options_(std::move(options)),
+      buffers_(std::make_shared<BufferPool>(kPooledBytes)),
+      readers_(alarms, kReaderLimits),
+      writers_(alarms, kWriterLimits),
+      upkeep_(alarms, kUpkeepLimits) {}
+
+FileRange DiskCache::Blocks::cacheable(FileRange part) const {
+  const uint64_t begin = std::max(part.offsetBytes, snapshot.firstByte);
+  return {begin, std::max(begin, part.endBytes()) - begin};
+}
+
+void DiskCache::Blocks::load(BufferPool& pool, disk::EntryStore::Purpose purpose) {
+  buffer = takeBuffer(pool, range.lengthBytes);
+  const FileRange part = cacheable(range);
+  loaded = store->load(snapshot.file, part, at(part.offsetBytes), purpose);
+  if (part == range) return;
+  const uint64_t end = std::max(part.offsetBytes, loaded.missing.endBytes());
+  loaded.missing = {range.offsetBytes, end - range.offsetBytes};
+}
+
+BufferPool::Buffer DiskCache::takeBuffer(BufferPool& pool, uint64_t bytes) {
+  if (isPooledSize(bytes)) return pool.take();
+  return {new std::byte[bytes], std::default_delete<std::byte[]>()};
+}
+
+DiskCache::Charge DiskCache::charge(uint64_t bytes) {
+  bytes = isPooledSize(bytes) ? kMiB : roundUpToAllocation(bytes);
+  const bool fits = chargedBytes_->fetch_add(bytes) + bytes <= kChargedBytesMax;
+  Charge taken(chargedBytes_.get(), [total = chargedBytes_, bytes](void*) { *total -= bytes; });
+  return fits ? taken : nullptr;
+}
+
+// A file that this client has open for writing is excluded as well: its stamp changes only when the
+// writes are reported.
+std::optional<DiskCache::Snapshot> DiskCache::snapshotOf(Inode& inode) const {
+  // First: an exclusive operation has changed the inode by the time that it ends.
+  if (!inode.access->admitsShared()) return std::nullopt;
+  const std::lock_guard lock(inode.mutex);
+  const bool delegated = inode.known && inode.kept && inode.isLent() && coherence_.mayCache();
+  const bool written =
+      inode.writers != 0 || inode.toldWriting || inode.unreported.any() || inode.cutUnknown;
+  if (!delegated || written || !inode.layout) return std::nullopt;
+  const uint64_t onMdt = striping::bytesOnMdt(*inode.layout, {0, inode.attributes.sizeBytes});
+  return Snapshot{
+      disk::makeFileVersion(options_.fileSystem, inode.attributes, inode.layout->generation),
+      inode.changedAt, disk::blocksIn(onMdt) * disk::kCacheBlockBytes};
+}
+
+void DiskCache::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
+                     Answer<size_t> answer, TransferPtr transfer) {
+  const auto read = std::make_shared<Read>(
+      Read{std::move(inode), offset, into, std::move(answer), std::move(transfer)});
+  std::unique_lock lock(read->inode->mutex);
+  const bool needsAttributes = !read->inode->known && read->inode->writers == 0;
+  lock.unlock();
+  if (!needsAttributes) return lookUp(read);
+  files_.attributes(read->inode, [this, read](Result<Inodes::Taken> taken) {
+    if (!taken) return read->answer(taken.error());
+    lookUp(read);
+  });
+}
+
+void DiskCache::bypass(const ReadPtr& read) {
+  files_.read(read->inode, read->offset, read->into, std::move(read->answer), read->transfer);
+}
+
+void DiskCache::lookUp(const ReadPtr& read) {
+  auto store = usableStore();
+  const auto snapshot = store ? snapshotOf(*read->inode) : std::nullopt;
+  if (!snapshot) return bypass(read);
+  const uint64_t size = snapshot->file.sizeBytes;
+  const uint64_t end = std::min(read->offset + read->into.size(), size);
+  if (end <= std::max(read->offset, snapshot->firstByte)) return bypass(read);
+  read->bytes = end - read->offset;
+  const uint64_t first = read->offset / disk::kCacheBlockBytes * disk::kCacheBlockBytes;
+  const FileRange range{first,
+                        std::min(disk::blocksIn(end) * disk::kCacheBlockBytes, size) - first};
+  const auto blocks = std::make_shared<Blocks>(Blocks{std::move(store), *snapshot, range});
+  readers_.submit(
+      [blocks, pool = buffers_] { blocks->load(*pool, disk::EntryStore::Purpose::kRead); },
+      [this, read, blocks](End how) {
+        if (hasFinished(how)) return lookedUp(read, blocks);
+        counters_->missBytes += read->bytes;
+        bypass(read);
+      });
+}
+
+// The caller's memory is first touched here, because its transfer can be withdrawn until it begins.
+void DiskCache::lookedUp(const ReadPtr& read, const BlocksPtr& blocks) {
+  if (snapshotOf(*read->inode) != blocks->snapshot) return bypass(read);
+  const FileRange missing = blocks->loaded.missing;
+  if (missing.lengthBytes == 0) {
+    if (read->transfer && !read->transfer->begin()) return read->answer(Errno(EINTR));
+    counters_->hitBytes += read->bytes;
+    read->inode->readsAtHand = 0;  // a disk has a latency that read-ahead can hide
+    return read->deliver(*blocks);
+  }
+  auto& store = *blocks->store;
+  const bool stores = blocks->loaded.repairs ||
+                      store.shards().mayAdmit(missing.lengthBytes, store.reuse().evictBefore());
+  const bool aligned = blocks->range == FileRange{read->offset, read->bytes};
+  if (missing != blocks->range || (stores && !aligned)) {
+    blocks->charge = charge(blocks->range.lengthBytes);
+    if (blocks->charge) return fetchMissing(read, blocks, stores);
+  }
+  counters_->missBytes += read->bytes;
+  blocks->buffer.reset();
+  if (stores && aligned) return fetchInPlace(read, blocks);
+  bypass(read);
+}
+
+// The usual miss. It holds none of the cache's memory while it waits for the OSTs.
+void DiskCache::fetchInPlace(const ReadPtr& read, const BlocksPtr& blocks) {
+  auto fetched = [this, read, blocks](Result<size_t> bytes) {
+    if (bytes && *bytes == read->bytes && snapshotOf(*read->inode) == blocks->snapshot) {
+      blocks->charge = charge(*bytes);
+      if (blocks->charge) {
+        blocks->buffer = takeBuffer(*buffers_, *bytes);
+        std::memcpy(blocks->buffer.get(), read->into.data(), *bytes);
+        storeLater(blocks);
+      } else {
+        counters_->skippedBytes += *bytes;
+      }
+    }
+    read->answer(bytes);
+  };
+  files_.read(read->inode, read->offset, read->into, std::move(fetched), read->transfer);
+}
+
+// Completes the blocks in the cache's own buffer. They must not mix two versions of the file.
+void DiskCache::fetchMissing(const ReadPtr& read, const BlocksPtr& blocks, bool stores) {
+  const FileRange missing = blocks->loaded.missing;
+  auto fetched = [this, read, blocks, missing, stores](Result<size_t> bytes) {
+    if (!bytes) return read->answer(bytes);
+    if (*bytes != missing.lengthBytes || snapshotOf(*read->inode) != blocks->snapshot) {
+      if (read->transfer) read->transfer->rewind();
+      return bypass(read);
+    }
+    const uint64_t end = read->offset + read->bytes;
+    const uint64_t missed =
+        std::min(end, missing.endBytes()) - std::max(read->offset, missing.offsetBytes);
+    counters_->hitBytes += read->bytes - missed;
+    counters_->missBytes += missed;
+    if (stores) storeLater(blocks);
+    read->deliver(*blocks);
+  };
+  files_.read(read->inode, missing.offsetBytes,
+              {blocks->at(missing.offsetBytes), missing.lengthBytes}, std::move(fetched),
+              read->transfer);
+}
+
+void DiskCache::storeLater(const BlocksPtr& blocks) {
+  const FileRange range = blocks->cacheable(blocks->loaded.missing);
+  if (range.lengthBytes == 0) return;
+  auto work = [blocks, range] {
+    auto& store = *blocks->store;
+    const uint64_t before = blocks->loaded.repairs ? disk::kAnyEntry : store.reuse().evictBefore();
+    (void)store.store(blocks->snapshot.file, range, blocks->at(range.offsetBytes), before,
+                      disk::EntryStore::Purpose::kRead);
+  };
+  writers_.submit(std::move(work), [this, range](End how) {
+    if (!hasFinished(how)) counters_->skippedBytes += range.lengthBytes;
+  });
+}
+
+}  // namespace trainfs::client
