@@ -278,7 +278,7 @@ std::string KernelMount::describe() const {
           "\n";
   text += "directory entries in the kernel: " +
           (features.whyNoNames.empty()        ? "all"
-           : features.whyNoNameLeases.empty() ? "subdirectories"
+           : features.whyNoNameLeases.empty() ? "leased"
                                               : "none: " + features.whyNoNameLeases) +
           "\n";
   text += "io_uring: " +

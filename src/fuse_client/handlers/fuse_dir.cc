@@ -7,6 +7,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/handlers/listing_lease.h"
 
 namespace trainfs::client {
 
@@ -34,6 +35,7 @@ void opendir(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
 void releasedir(fuse_req_t req, fuse_ino_t, fuse_file_info* file) {
   auto request = Request::begin(req, false);
   std::unique_ptr<const ReaderPtr> reader(&readerOf(file));
+  request->mount().invalidator().leases().listingClosed(reader->get());
   (*reader)->close();
   request->error(0);
 }
@@ -41,11 +43,12 @@ void releasedir(fuse_req_t req, fuse_ino_t, fuse_file_info* file) {
 // One reply to READDIR or READDIRPLUS being put together.
 class DirReply final : public ops::DirectorySink {
  public:
-  DirReply(RequestPtr request, size_t bytesMax, bool plus)
+  DirReply(RequestPtr request, const void* handle, size_t bytesMax, bool plus)
       : request_(std::move(request)),
         mount_(request_->mount()),
         plus_(plus),
         answering_(mount_.client().coherence()),
+        lease_(mount_.client(), mount_.invalidator().leases(), handle, request_->caller()),
         buffer_(mount_.buffers().take()),
         bytes_(reinterpret_cast<char*>(buffer_.get()),
                std::min(bytesMax, mount_.buffers().bufferBytes())) {}
@@ -55,6 +58,8 @@ class DirReply final : public ops::DirectorySink {
     // later one. So a new epoch alone would not invalidate them.
     entry.name.keep &= mount_.invalidator().forgetsSingleNames();
     auto param = entryOf(mount_, *entry.inode, entry.taken, entry.name, answering_);
+    if (const auto leased = lease_.add({entry.name.directory, entry.name.name}, entry.inode->id))
+      param.entry_timeout = std::chrono::duration<double>(*leased).count();
     size_t size =
         fuse_add_direntry_plus(request_->raw(), bytes_.data() + used_, room(),
                                entry.name.name.c_str(), &param, static_cast<off_t>(cookie));
@@ -86,7 +91,7 @@ class DirReply final : public ops::DirectorySink {
   }
 
   void send() {
-    if (request_->bytes(std::as_bytes(bytes_.first(used_)))) return;
+    if (request_->bytes(std::as_bytes(bytes_.first(used_)))) return lease_.delivered();
     for (auto id : lookedUp_) mount_.client().inodes().forget(id, 1);
   }
 
@@ -97,6 +102,7 @@ class DirReply final : public ops::DirectorySink {
   FuseMount& mount_;
   const bool plus_;
   const Coherence::Answering answering_;
+  ListingLease lease_;
   const BufferPool::Buffer buffer_;
   const std::span<char> bytes_;
   size_t used_ = 0;
@@ -105,15 +111,21 @@ class DirReply final : public ops::DirectorySink {
 
 void readEntries(fuse_req_t req, size_t size, off_t offset, fuse_file_info* file, bool plus) {
   auto request = Request::begin(req);
-  readerOf(file)->read(request,
-                       {static_cast<uint64_t>(offset), plus ? Listed::kNodes : Listed::kNames},
-                       [request, size, plus](Result<ops::DirectoryReader::Batch> batch) {
-                         if (!batch) return request->error(batch.error().code());
-                         DirReply reply(request, size, plus);
-                         auto copied = batch->copyTo(reply);
-                         if (!copied) return request->error(copied.error().code());
-                         reply.send();
-                       });
+  auto read = [request, reader = readerOf(file), size, offset, plus] {
+    auto answer = [request, handle = reader.get(), size,
+                   plus](Result<ops::DirectoryReader::Batch> batch) {
+      if (!batch) return request->error(batch.error().code());
+      DirReply reply(request, handle, size, plus);
+      auto copied = batch->copyTo(reply);
+      if (!copied) return request->error(copied.error().code());
+      reply.send();
+    };
+    reader->read(request, {static_cast<uint64_t>(offset), plus ? Listed::kNodes : Listed::kNames},
+                 std::move(answer));
+  };
+  if (!plus || !fuse_req_is_uring(req)) return read();
+  // A ring's own thread submits its replies later, but a lease must know when the kernel has it.
+  request->mount().invalidator().leases().post(std::move(read));
 }
 
 void readdir(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_file_info* file) {

@@ -19,6 +19,9 @@ namespace {
 
 constexpr uint32_t kGroupsMax = 65536;         // NGROUPS_MAX
 constexpr uint32_t kPreferredBytes = 1 << 20;  // st_blksize
+// Of large files: Python reads so much after each seek. A new file is empty, so a program that
+// writes it still gets a large buffer.
+constexpr uint32_t kPreferredReadBytes = 64 << 10, kLargeFileBytes = 4 << 20;
 // Of directories: readdir(3) asks for so much, and the kernel allocates it, for each request.
 constexpr uint32_t kPreferredListBytes = 128 << 10;
 
@@ -29,13 +32,14 @@ thread_local RequestPtr begun;
 // writes and releases can be asynchronous, and a security module can send GETXATTR from within a
 // lookup.
 bool followsEarlierReplies(RequestKind kind) {
-  return kind <= RequestKind::kOpen || kind == RequestKind::kOpendir;
+  using enum RequestKind;
+  return kind <= kOpen || kind == kOpendir || kind == kReaddir || kind == kReaddirplus;
 }
 
-bool mayChangeDirectory(RequestKind kind) {
+bool mayChangeLeasedEntry(RequestKind kind) {
   using enum RequestKind;
-  return kind == kRmdir || kind == kRename || kind == kSetattr || kind == kSetxattr ||
-         kind == kRemovexattr;
+  return kind == kUnlink || kind == kRmdir || kind == kRename || kind == kLink ||
+         kind == kSetattr || kind == kSetxattr || kind == kRemovexattr;
 }
 
 }  // namespace
@@ -50,6 +54,8 @@ struct stat toStat(const Attributes& attributes) {
   result.st_rdev = attributes.device;
   result.st_size = static_cast<off_t>(attributes.sizeBytes);
   result.st_blksize = S_ISDIR(attributes.mode) ? kPreferredListBytes : kPreferredBytes;
+  if (S_ISREG(attributes.mode) && attributes.sizeBytes > kLargeFileBytes)
+    result.st_blksize = kPreferredReadBytes;
   result.st_blocks = static_cast<blkcnt_t>((attributes.usedBytes + 511) / 512);
   result.st_atim = {attributes.atime.seconds, attributes.atime.nanoseconds};
   result.st_mtim = {attributes.mtime.seconds, attributes.mtime.nanoseconds};
@@ -158,7 +164,7 @@ void Request::giveUp() {
   CallContext::giveUp();
   // Lookups now wait for the outcome of the mutation, but leased entries would pass them by.
   // InterruptWatch calls this again.
-  if (mayChangeDirectory(kind_) && client().abandonedChanges().anyMetadata() &&
+  if (mayChangeLeasedEntry(kind_) && client().abandonedChanges().anyMetadata() &&
       mount_.invalidator().leases().isAnyValid())
     return;
   if (ringMemory_.expired() && !ignoresKill_) error(EINTR);
@@ -262,23 +268,30 @@ Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
 void Request::entry(const Result<ops::Entry>& found) {
   if (!found) return error(found.error().code());
   if (!found->inode) return noEntry(found->name);
-  const bool mayLease = leaseDuration(*found).count() != 0;
+  // An epoch opens each file once. A lease would not help it, and would delay recalls.
+  const bool pays = kind_ == RequestKind::kLookup &&
+                    (S_ISDIR(found->taken.attributes.mode) ||
+                     mount_.invalidator().leases().isRepeated(found->inode->id));
+  const bool mayLease = pays && leaseDuration(*found).count() != 0;
   if (!mayLease || !overUring_) return replyWithEntry(*found, mayLease);
   // A ring's own thread submits its replies later, but a lease must know when the kernel has it.
   mount_.invalidator().leases().post(
       [self = shared_from_this(), entry = *found] { self->replyWithEntry(entry, true); });
 }
 
-// Only for a subdirectory that the kernel has looked up before, and whose entry has been in the
-// table since before this request.
+// Only for an inode that the kernel has looked up before, and whose entry has been in the table
+// since before this request.
 NameLeases::Clock::duration Request::leaseDuration(const ops::Entry& found) const {
-  if (kind_ != RequestKind::kLookup || !S_ISDIR(found.taken.attributes.mode) ||
-      !mount_.invalidator().leases().isOn() || client().abandonedChanges().anyMetadata() ||
+  if (!mount_.invalidator().leases().isOn() || client().abandonedChanges().anyMetadata() ||
       !client().inodes().isLookedUp(found.inode->id))
     return {};
   const auto cached = client().inodes().entries().find({found.name.directory, found.name.name});
   if (!cached || cached->target.inode != found.inode->id) return {};
-  const auto duration = NameLeases::durationAfter(begunAt_ - cached->quietSince);
+  const bool isDirectory = S_ISDIR(found.taken.attributes.mode);
+  if (!isDirectory && cached->target.foreign) return {};
+  const auto duration = NameLeases::durationAfter(
+      begunAt_ - cached->quietSince,
+      isDirectory ? NameLeases::kDurationMax : NameLeases::kShortDurationMax);
   return client().coherence().mayCacheFor(duration) ? duration : NameLeases::Clock::duration();
 }
 

@@ -34,7 +34,7 @@ void describeEntryCaches(std::string& text, FuseMount& mount) {
        "the client answers lookups itself; it has " +
            std::to_string(mount.client().inodes().entries().size()) + " entries");
   if (kernel.whyNoNameLeases.empty())
-    line(text, "entry_leases", "yes", "the kernel caches subdirectories for up to a second");
+    line(text, "entry_leases", "yes", "the kernel caches entries for up to a second");
   else
     line(text, "entry_leases", "no", kernel.whyNoNameLeases);
   if (kernel.whyNoNames.empty())

@@ -24,7 +24,7 @@ struct KernelFeatures {
   uint32_t readaheadBytes = 0;  // what the mount was given; 0: the kernel's own choice
   std::string whyNoReadahead;   // empty: it was
   std::string whyNoNames;       // empty: it keeps names until they are recalled
-  std::string whyNoNameLeases;  // empty: it caches subdirectories under NameLeases
+  std::string whyNoNameLeases;  // empty: it caches entries under NameLeases
   std::vector<std::string> inUse, missing;
 };
 

@@ -4,14 +4,14 @@
 
 #include <algorithm>
 #include <ctime>
-#include <iterator>
 #include <utility>
 
 namespace trainfs::client {
 
 struct NameLeases::Lease {
-  std::string name;
-  InodeId inode;
+  InodeId inode = kNoInode;      // of a lookup
+  const void* handle = nullptr;  // of a listing
+  std::vector<NameKey> listed = {};
   int caller = 0;
   Clock::duration duration{};
   std::optional<Clock::time_point> deliveredAt = {};
@@ -54,6 +54,15 @@ NameLeases::Clock::time_point jiffiesNow() {
 
 }  // namespace
 
+bool NameLeases::Held::covers(NameKey key) const {
+  if (name) return *name == key;
+  return !lease->deliveredAt || std::ranges::find(lease->listed, key) != lease->listed.end();
+}
+
+size_t NameLeases::Held::weight() const {
+  return 1 + (name ? 0 : lease->listed.size() / kListedPerLease);
+}
+
 NameLeases::NameLeases(Probes probes) : probes_(std::move(probes)), jiffy_(lengthOfJiffy()) {}
 
 NameLeases::~NameLeases() {
@@ -85,28 +94,65 @@ void NameLeases::stop() {
   for (auto& waiter : waiters) waiter.done();
 }
 
-NameLeases::Clock::duration NameLeases::durationAfter(Clock::duration quiet) {
+NameLeases::Clock::duration NameLeases::durationAfter(Clock::duration quiet, Clock::duration most) {
   constexpr int kShare = 4;
-  const auto duration = std::min<Clock::duration>(quiet / kShare, kDurationMax);
+  const auto duration = std::min(quiet / kShare, most);
   return duration < kDurationMin ? Clock::duration::zero() : duration;
+}
+
+size_t NameLeases::slotOf(InodeId inode) {
+  constexpr int kWeakBits = 32;  // the low bits of a multiplicative hash
+  return (std::hash<InodeId>{}(inode) >> kWeakBits) % kSlots;
+}
+
+bool NameLeases::isRepeated(InodeId inode) {
+  constexpr int kTimeBits = 32;
+  const auto now =
+      static_cast<uint32_t>(jiffiesNow().time_since_epoch() / std::chrono::milliseconds(1));
+  const uint64_t tag = static_cast<uint32_t>(inode.value);
+  const uint64_t last =
+      lookedUp_[slotOf(inode)].exchange(tag << kTimeBits | now, std::memory_order_relaxed);
+  // Twice the duration, so that the lookup at the end of a lease renews it.
+  const std::chrono::milliseconds age(now - static_cast<uint32_t>(last));
+  return last >> kTimeBits == tag && age <= 2 * kShortDurationMax;
+}
+
+NameLeases::Clock::duration NameLeases::sinceRecall(InodeId directory) const {
+  std::lock_guard lock(mutex_);
+  return Clock::now() - recalledAt_[slotOf(directory)];
 }
 
 NameLeases::LeasePtr NameLeases::grant(EntryName entry, InodeId inode, int caller,
                                        Clock::duration duration) {
+  auto lease =
+      std::make_shared<Lease>(Lease{.inode = inode, .caller = caller, .duration = duration});
+  return add(entry.directory, {std::move(lease), keyOf(entry.name)});
+}
+
+NameLeases::LeasePtr NameLeases::grantListing(InodeId directory, const void* handle, int caller,
+                                              Clock::duration duration) {
+  auto lease =
+      std::make_shared<Lease>(Lease{.handle = handle, .caller = caller, .duration = duration});
+  return add(directory, {std::move(lease), std::nullopt});
+}
+
+NameLeases::LeasePtr NameLeases::add(InodeId directory, Held held) {
+  auto lease = held.lease;
   // The kernel reports 0 for a thread outside the client's PID namespace.
-  if (caller == 0) return nullptr;
-  auto lease = std::make_shared<Lease>(Lease{
-      .name = std::string(entry.name), .inode = inode, .caller = caller, .duration = duration});
+  if (lease->caller == 0) return nullptr;
   std::lock_guard lock(mutex_);
-  if (!on_ || count_ >= kLeasesMax || !unconfirmed_.emplace(caller, lease).second) return nullptr;
+  if (!on_ || count_ >= kLeasesMax || !unconfirmed_.emplace(lease->caller, lease).second)
+    return nullptr;
   anyUnconfirmed_ = true;
-  leases_[entry.directory].push_back(lease);
+  leases_[directory].push_back(std::move(held));
   if (count_++ == 0) changed_.notify_all();
   return lease;
 }
 
-void NameLeases::delivered(const LeasePtr& lease) {
+void NameLeases::delivered(const LeasePtr& lease, std::vector<NameKey> listed) {
   std::lock_guard lock(mutex_);
+  count_ += listed.size() / kListedPerLease;
+  lease->listed = std::move(listed);
   lease->deliveredAt = Clock::now();
 }
 
@@ -123,6 +169,15 @@ void NameLeases::callerReturned(int caller) {
     startExpiry(*found->second);
 }
 
+void NameLeases::listingClosed(const void* handle) {
+  if (!anyUnconfirmed_) return;
+  std::lock_guard lock(mutex_);
+  std::vector<LeasePtr> applied;
+  for (const auto& [caller, lease] : unconfirmed_)
+    if (lease->handle == handle) applied.push_back(lease);
+  for (const auto& lease : applied) startExpiry(*lease);
+}
+
 void NameLeases::startExpiry(Lease& lease) {
   auto found = unconfirmed_.find(lease.caller);
   if (found == unconfirmed_.end() || found->second.get() != &lease) return;
@@ -135,15 +190,16 @@ void NameLeases::moved(EntryName from, EntryName to) {
   std::lock_guard lock(mutex_);
   auto source = leases_.find(from.directory);
   if (source == leases_.end()) return;
+  const NameKey old = keyOf(from.name);
+  const auto now = jiffiesNow();
   std::vector<LeasePtr> moving;
-  std::erase_if(source->second, [&](const LeasePtr& lease) {
-    if (lease->name == from.name) moving.push_back(lease);
-    return lease->name == from.name;
+  // A listing stays, for its other names.
+  count_ -= std::erase_if(source->second, [&](const Held& held) {
+    if (held.lease->expiresAt > now && held.covers(old)) moving.push_back(held.lease);
+    return held.name == old;
   });
-  for (auto& lease : moving) {
-    lease->name = to.name;
-    leases_[to.directory].push_back(std::move(lease));
-  }
+  count_ += moving.size();
+  for (auto& lease : moving) leases_[to.directory].push_back({std::move(lease), keyOf(to.name)});
 }
 
 // ---- waiting ----
@@ -151,12 +207,15 @@ void NameLeases::moved(EntryName from, EntryName to) {
 void NameLeases::afterExpiry(const std::vector<StaleName>& names, std::function<void()> done) {
   Waiter waiter{{}, std::move(done)};
   std::unique_lock lock(mutex_);
+  const auto now = jiffiesNow();
   for (const auto& stale : names) {
+    recalledAt_[slotOf(stale.directory)] = now;
     auto found = leases_.find(stale.directory);
     if (found == leases_.end()) continue;
-    std::ranges::copy_if(
-        found->second, std::back_inserter(waiter.leases),
-        [&](const LeasePtr& lease) { return stale.name.empty() || lease->name == stale.name; });
+    const NameKey key = keyOf(stale.name);
+    for (const auto& held : found->second)
+      if (held.lease->expiresAt > now && (stale.name.empty() || held.covers(key)))
+        waiter.leases.push_back(held.lease);
   }
   wait(lock, std::move(waiter));
 }
@@ -165,7 +224,7 @@ void NameLeases::afterAllExpired(std::function<void()> done) {
   Waiter waiter{{}, std::move(done)};
   std::unique_lock lock(mutex_);
   for (const auto& [directory, leases] : leases_)
-    std::ranges::copy(leases, std::back_inserter(waiter.leases));
+    for (const auto& held : leases) waiter.leases.push_back(held.lease);
   wait(lock, std::move(waiter));
 }
 
@@ -182,7 +241,7 @@ void NameLeases::wait(std::unique_lock<std::mutex>& lock, Waiter waiter) {
 
 bool NameLeases::isAnyValid() const {
   const auto now = jiffiesNow();
-  auto isValid = [now](const LeasePtr& lease) { return lease->expiresAt > now; };
+  auto isValid = [now](const Held& held) { return held.lease->expiresAt > now; };
   std::lock_guard lock(mutex_);
   return std::ranges::any_of(leases_, [&](const auto& directory) {
     return std::ranges::any_of(directory.second, isValid);
@@ -239,11 +298,12 @@ void NameLeases::probeCallers(std::unique_lock<std::mutex>& lock) {
 
 // The reply has woken the caller, and it does not sleep interruptibly before it has applied it. If
 // the kernel still has the inode from an earlier lookup, the caller does not block at all, and it
-// needs next to no CPU time. Otherwise it allocates the inode, which can take long.
+// needs next to no CPU time. Otherwise it allocates the inode, which can take long. So can any
+// listing.
 bool NameLeases::hasApplied(Lease& lease) const {
   using enum ThreadProgress::State;
   const auto waited = Clock::now() - *lease.deliveredAt;
-  const uint64_t lookups = probes_.lookups(lease.inode);
+  const uint64_t lookups = lease.handle != nullptr ? 1 : probes_.lookups(lease.inode);
   const auto progress = probes_.progress(lease.caller);
   if (lookups == 0 || progress.state == kGone || progress.state == kAsleep) return true;
   if (progress.state == kUnknown) return false;
@@ -266,9 +326,11 @@ std::vector<std::function<void()>> NameLeases::takeReady() {
 
 void NameLeases::dropExpired() {
   const auto now = jiffiesNow();
-  for (auto& [directory, leases] : leases_)
-    count_ -=
-        std::erase_if(leases, [now](const LeasePtr& lease) { return lease->expiresAt <= now; });
+  count_ = 0;
+  for (auto& [directory, leases] : leases_) {
+    std::erase_if(leases, [now](const Held& held) { return held.lease->expiresAt <= now; });
+    for (const auto& held : leases) count_ += held.weight();
+  }
   std::erase_if(leases_, [](const auto& directory) { return directory.second.empty(); });
 }
 

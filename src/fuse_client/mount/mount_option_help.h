@@ -11,7 +11,7 @@ inline constexpr const char* kMountOptionHelp =
     "  connect_timeout=SECONDS  how long to wait for an MDS when mounting (default: 10)\n"
     "  flock, localflock, noflock  file locks are cluster-wide (default), local, or disabled\n"
     "  lookupcache=lease|all|none  which directory entries the kernel caches (default:\n"
-    "                         lease, which means subdirectories, for up to a second); all\n"
+    "                         lease, which means those in use, for up to a second); all\n"
     "                         is faster, but can detach mounts on top of this one\n"
     "  entry_cache=N          directory entries that the client caches (default: 2097152)\n"
     "  [no]allow_other        let other users access the mount (default: on)\n"

@@ -1,4 +1,4 @@
-# Entries, attributes, ACLs and symlinks that the client caches itself, and subdirectories that the kernel caches under a
+# Entries, attributes, ACLs and symlinks that the client caches itself, and entries that the kernel caches under a
 # lease, show every change by either mount at once.
 . "$ROOT/test/cluster/lib.sh"
 command -v setfacl >/dev/null || skip "setfacl is not installed"

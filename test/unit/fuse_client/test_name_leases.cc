@@ -107,6 +107,43 @@ TEST_CASE("a recall waits only for the leases of its names, also after a rename"
   CHECK(leased.done);
 }
 
+TEST_CASE("a listing's lease covers its names, also after a rename", "[client]") {
+  Leased leased;
+  leased.leases.cancel(leased.lease);
+  const int handle = 0;
+  auto listing = leased.leases.grantListing(kParent, &handle, kCaller, NameLeases::kDurationMin);
+  REQUIRE(listing != nullptr);
+  std::atomic<int> ended = 0;
+  auto recall = [&](InodeId directory, const std::string& name) {
+    leased.leases.afterExpiry({{directory, name}}, [&] { ++ended; });
+  };
+  recall(kParent, "not known yet");
+  leased.leases.delivered(listing, {NameLeases::keyOf("one"), NameLeases::keyOf("two")});
+  leased.leases.moved({kParent, "one"}, {kOtherParent, "moved"});
+  recall(kOtherParent, "moved");
+  recall(kParent, "two");
+  recall(kParent, {});
+  CHECK(ended == 0);
+  recall(kParent, "new");
+  CHECK(ended == 1);
+  CHECK(leased.leases.sinceRecall(kParent) < leased.leases.sinceRecall(kChild));
+  SECTION("the caller sends another request") {
+    leased.leases.callerReturned(kCaller);
+  }
+  SECTION("the directory is closed") {
+    leased.leases.listingClosed(&handle);
+  }
+  CHECK(eventually([&] { return ended == 5; }, 60s));
+  leased.leases.stop();
+}
+
+TEST_CASE("only a lookup that follows another one of the inode counts as repeated", "[client]") {
+  Leased leased;
+  CHECK_FALSE(leased.leases.isRepeated(kChild));
+  CHECK(eventually([&] { return leased.leases.isRepeated(kChild); }, 60s));
+  CHECK_FALSE(leased.leases.isRepeated(kParent));
+}
+
 TEST_CASE("leases are short in directories that change, and need a known caller", "[client]") {
   CHECK(NameLeases::durationAfter(-1s) == 0s);
   CHECK(NameLeases::durationAfter(20ms) == 0s);
