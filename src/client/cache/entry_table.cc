@@ -59,6 +59,36 @@ void EntryTable::putEmpty(InodeId directory, Instant askedAt) {
   report(dropped);
 }
 
+void EntryTable::putComplete(InodeId id, const std::vector<std::string_view>& names,
+                             Instant askedAt) {
+  std::lock_guard lock(mutex_);
+  auto* directory = directoryOf(id);
+  if (directory == nullptr || std::max(lastRecallAt_, changedAt_[slotOf({id, {}})]) > askedAt)
+    return;
+  directory->complete |= std::ranges::all_of(names, [&](std::string_view name) {
+    const auto found = directory->entries.find(name);
+    return found != directory->entries.end() && found->second.inode != kNoInode;
+  });
+}
+
+size_t EntryTable::countOf(InodeId id) {
+  std::lock_guard lock(mutex_);
+  const auto* directory = directoryOf(id);
+  return directory == nullptr ? 0 : directory->entries.size() - directory->negative;
+}
+
+std::vector<InodeId> EntryTable::inodesOf(InodeId id, size_t most) {
+  std::vector<InodeId> inodes;
+  std::lock_guard lock(mutex_);
+  const auto* directory = directoryOf(id);
+  if (directory == nullptr) return inodes;
+  for (const auto& [name, target] : directory->entries) {
+    if (inodes.size() == most) break;
+    if (target.inode != kNoInode) inodes.push_back(target.inode);
+  }
+  return inodes;
+}
+
 void EntryTable::recall(EntryName entry, Instant now) {
   Dropped dropped;
   Directories gone;  // freed without the lock

@@ -66,6 +66,11 @@ class EntryTable {
   // This client has created the directory and may cache that it is empty. Names that the table
   // lacks there do not exist, for as long as it learns of every new one.
   void putEmpty(InodeId directory, Instant askedAt);
+  // The same for a directory that a listing has shown to have only `names`, if the table has them.
+  void putComplete(InodeId directory, const std::vector<std::string_view>& names, Instant askedAt);
+  // The positive entries that the table has of a directory.
+  size_t countOf(InodeId directory);
+  std::vector<InodeId> inodesOf(InodeId directory, size_t most);
 
   // An empty name means all entries of the directory.
   void recall(EntryName entry, Instant now);

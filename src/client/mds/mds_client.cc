@@ -333,6 +333,7 @@ class KjMdsClient final : public MdsClient {
         [=](auto& response) {
           auto page = decodePage(response, entriesMax);
           page.directory = inode;
+          page.whole = cookie == 0 && page.end && page.next == 0;
           return page;
         },
         std::move(whole));

@@ -86,6 +86,7 @@ struct DirPage {
   bool keepNames = false;  // until they are recalled
   uint64_t next = 0;       // beside `end`: another MDT has what follows this cookie
   InodeId directory = {};
+  bool whole = false;  // this one reply has all entries of the directory
 
   bool isEmpty() const { return entries.empty() && names.empty(); }
 };

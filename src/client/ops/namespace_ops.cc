@@ -82,6 +82,7 @@ void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instan
   const EntryName entry{lookup->directory, lookup->name};
   if (!node) {
     if (reply->keepName) client.inodes().entries().put(entry, {}, askedAt);
+    if (reply->keepName) client.namesAhead().lookedUpAbsent(lookup->directory);
     return lookup->answer(Entry{.name = std::move(name)});
   }
   auto inode = client.inodes().obtain(node->attributes.inode);

@@ -39,6 +39,35 @@ void NamesAhead::lookedUp(InodeId id) {
                });
 }
 
+void NamesAhead::lookedUpAbsent(InodeId id) {
+  constexpr uint32_t kBackOff = 8;
+  if (!coherence_.mayCache() || inodes_.entries().countOf(id) > kPageEntriesFirst ||
+      !inodes_.entries().hasRoomFor(kPageEntriesFirst))
+    return;
+  {
+    std::lock_guard lock(mutex_);
+    if (directories_.size() >= kDirectoriesMax) directories_.clear();
+    auto& directory = directories_[id];
+    directory.idleTicks = 0;
+    if (++directory.absent < directory.absentWanted) return;
+    // Further misses mean that the directory is large, or that other clients are modifying it.
+    directory.absent = 0;
+    directory.absentWanted = std::min(directory.absentWanted * kBackOff, kLookupsMost);
+  }
+  mds_.readdir(id, 0, kPageEntriesFirst, Listed::kNodes,
+               [this, id, askedAt = inodes_.now()](const Result<DirPage>& page) {
+                 fetchedWhole(id, askedAt, page);
+               });
+}
+
+void NamesAhead::fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page) {
+  if (!page || !page->keepNames || !page->whole) return;
+  inodes_.takeAhead(id, *page, askedAt);
+  std::vector<std::string_view> names;
+  for (const auto& entry : page->entries) names.emplace_back(entry.name);
+  inodes_.entries().putComplete(id, names, askedAt);
+}
+
 InodeId NamesAhead::parentOf(InodeId id) {
   auto inode = inodes_.find(id);
   if (!inode) return kNoInode;

@@ -25,6 +25,9 @@ class NamesAhead {
 
   // The table lacked an entry that exists and may be cached.
   void lookedUp(InodeId directory);
+  // The same for a name that does not exist. After a few of these it lists a small directory, so
+  // that creating further files there needs no lookup at the MDS.
+  void lookedUpAbsent(InodeId directory);
   // A process has opened a file of that directory whose data is on the MDT.
   void openedOnMdt(InodeId directory);
   // Call every few seconds.
@@ -44,6 +47,7 @@ class NamesAhead {
     bool fetching = false, withData = false, childrenWithData = false;
     uint32_t idleTicks = 0;
     uint32_t lookups = 0, lookupsWanted = kLookupsLeast;
+    uint32_t absent = 0, absentWanted = kLookupsLeast;
     uint32_t pageEntries = kPageEntriesFirst;
     uint32_t prefetchedChildren = 0;
     uint64_t next = 0;  // cookie of the last name fetched
@@ -51,6 +55,7 @@ class NamesAhead {
   InodeId parentOf(InodeId id);
   bool isDue(Directory& directory, InodeId parent);  // needs mutex_
   void fetched(InodeId id, Instant askedAt, Result<DirPage> page);
+  void fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page);
   std::shared_ptr<const std::string> counted(std::string data);
 
   MdsClient& mds_;

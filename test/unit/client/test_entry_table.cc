@@ -47,6 +47,22 @@ TEST_CASE("a released directory is evicted unless it is used again", "[client]")
   CHECK(table.entries.size() == 2);
 }
 
+TEST_CASE("a listing completes a directory only if the table has all its names", "[client]") {
+  Table table;
+  table.entries.put({kImages, "a"}, {kSample}, 1);
+  table.entries.putComplete(kImages, {"a", "b"}, 1);
+  CHECK_FALSE(table.find(kImages, "new"));
+  table.entries.recall({kImages, "b"}, 2);
+  table.entries.putComplete(kImages, {"a"}, 1);
+  CHECK_FALSE(table.find(kImages, "new"));
+  table.entries.beginChange({kImages, "own"});
+  table.entries.endChange({kImages, "own"}, std::nullopt, 2, 3);
+  table.entries.putComplete(kImages, {"a"}, 2);
+  CHECK_FALSE(table.find(kImages, "own"));
+  table.entries.putComplete(kImages, {"a"}, 3);
+  CHECK(table.find(kImages, "new") == kNoInode);
+}
+
 TEST_CASE("the entry table refuses replies that were overtaken", "[client]") {
   Table table;
   auto& entries = table.entries;
