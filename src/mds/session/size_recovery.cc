@@ -72,6 +72,8 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
       spdlog::error(
           "inode {:#x}: cannot stat one of its objects; computing its size from the other objects",
           inode.value);
+    // The objects' times need not show that the data has changed, and disk caches must see it.
+    co_await commands_.run(SetAttrOp{.inode = inode});
     ReportOp report{.inode = inode,
                     .sizeBytes = truth.sizeBytes,
                     .usedBytes = truth.usedBytes,
