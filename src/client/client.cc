@@ -8,6 +8,8 @@
 #include <future>
 #include <iterator>
 
+#include "client/disk_cache/disk_cache.h"
+
 namespace trainfs::client {
 
 namespace {
@@ -61,9 +63,22 @@ void Client::stop() {
   changed_.notify_all();
   reporter_.join();
   alarms_.stop();
+  if (diskCache_) diskCache_->stop();
   // What one of them still answers may ask the other, so both objects stay until both have stopped.
   mds_->stop();
   data_.reset();
+}
+
+std::string Client::openDiskCache(const std::string& directory, uint64_t capacityBytes,
+                                  const std::string& fsname) {
+  const auto answer = std::make_shared<std::promise<std::string>>();
+  auto uuid = answer->get_future();
+  mds_->uuid([answer](Result<std::string> known) { answer->set_value(known ? *known : ""); });
+  diskCache_ = std::make_unique<DiskCache>(
+      files_, coherence_, alarms_,
+      disk::CacheOptions{directory, capacityBytes, disk::fileSystemHash(fsname, uuid.get())});
+  readAhead_.setDiskCache(diskCache_.get());
+  return diskCache_->start();
 }
 
 std::string Client::chooseRoot(const std::vector<std::string>& path,

@@ -32,6 +32,8 @@
 
 namespace trainfs::client {
 
+class DiskCache;
+
 class Client final : private MdsEvents {
  public:
   Client(const MdsClientOptions& mds, const DataClientOptions& data);
@@ -56,6 +58,11 @@ class Client final : private MdsEvents {
   // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
+  // Call after the session has opened and before any read. 0 bytes: most of the disk. Returns what
+  // is wrong, or an empty string.
+  std::string openDiskCache(const std::string& directory, uint64_t capacityBytes,
+                            const std::string& fsname);
+  DiskCache* diskCache() { return diskCache_.get(); }  // may be null
   MappedWrites& mappedWrites() { return mappedWrites_; }
   AbandonedChanges& abandonedChanges() { return abandonedChanges_; }
   Alarms& alarms() { return alarms_; }
@@ -138,9 +145,10 @@ class Client final : private MdsEvents {
   FileIo files_;
   MappedWrites mappedWrites_{files_, alarms_};
   FileLocks locks_;
+  std::unique_ptr<DiskCache> diskCache_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_, coherence_, statistics_};
-  OpenAhead openAhead_{*mds_, inodes_, readAhead_};
+  OpenAhead openAhead_{*mds_, inodes_, readAhead_, files_, statistics_};
 
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -13,6 +13,13 @@ client_memory_cache_lib = static_library('client_memory_cache',
   dependencies: base)
 client_memory_cache_dep = declare_dependency(link_with: client_memory_cache_lib, dependencies: base)
 
+# The cache on a local disk. It and the client library call each other.
+client_disk_cache_lib = static_library('client_disk_cache',
+  'disk_cache/cache_commands.cc', 'disk_cache/cache_directory.cc', 'disk_cache/cache_format.cc',
+  'disk_cache/cache_health.cc', 'disk_cache/disk_cache.cc', 'disk_cache/disk_queue.cc', 'disk_cache/entry_store.cc',
+  'disk_cache/shards.cc', 'disk_cache/reuse_tracker.cc',
+  dependencies: [client_data_dep, striping, rpc])
+
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
   'client.cc',
@@ -31,6 +38,8 @@ client_core_lib = static_library('client_core',
   'cache/compact_inode.cc', 'cache/entry_table.cc', 'cache/shared_values.cc', 'ops/entry_change.cc',
   'mds/map_receiver.cc', 'mds/mds_servers.cc',
   'base/abandoned_changes.cc', 'base/alarms.cc', 'cache/pending_writes.cc', 'file/file_sharing.cc',
-  'file/mapped_writes.cc',
+  'file/mapped_writes.cc', 'file/prefetched_files.cc', 'file/read_batch.cc', 'prefetch/epoch_ahead.cc',
+  'prefetch/epoch_tracker.cc',
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])
-client_core_dep = declare_dependency(link_with: client_core_lib, dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])
+client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],
+  dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])

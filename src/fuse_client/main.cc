@@ -10,6 +10,8 @@
 #include <cstring>
 
 #include "base/descriptor_limit.h"
+#include "client/disk_cache/disk_cache.h"
+#include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/kernel_mount.h"
 #include "fuse_client/metrics.h"
@@ -144,6 +146,13 @@ int serve(const MountOptions& options, Daemon& daemon) {
     client.mds().end(kEndPatience);  // or the others could not cache until the MDS misses this one
     fail("cannot mount a directory of " + options.fsname + ": " + reason);
   }
+  if (!options.cacheDirectory.empty()) {
+    auto reason = client.openDiskCache(options.cacheDirectory, options.cacheBytes, options.fsname);
+    if (!reason.empty()) {
+      client.mds().end(kEndPatience);
+      fail("option cache_dir: " + reason);
+    }
+  }
   MountControl control(options);
   control.onChange([&fuse](const MountOptions& now) { fuse->follow(now); });
   fuse->setControl(&control);
@@ -154,6 +163,7 @@ int serve(const MountOptions& options, Daemon& daemon) {
     metrics = serveMetrics(options.metricsListen, [&](MetricsPage& page) {
       fillMetrics(page, options.mountPoint, client.statistics(), client.inodes().figures(),
                   client.coherence().mayCache());
+      fillDiskCacheMetrics(page, options.mountPoint, client);
     });
     mount = std::make_unique<KernelMount>(*fuse, options, [ended] {
       uint64_t one = 1;
@@ -182,6 +192,7 @@ int serve(const MountOptions& options, Daemon& daemon) {
   }
   mount->stop();
   metrics.reset();
+  if (auto* cache = client.diskCache()) cache->stop();  // the next mount may be waiting for it
   bool finished = client.finish(kFinishPatience);
   spdlog::info("{} unmounted", options.mountPoint);
   std::fflush(nullptr);
@@ -211,6 +222,9 @@ int main(int argc, char** argv) {
     if (getcwd(here, sizeof here) != nullptr)
       options.logFile = std::string(here) + "/" + options.logFile;
   }
+  if ((options.cacheDirectory + "/").starts_with(options.mountPoint + "/") &&
+      !options.cacheDirectory.empty())
+    return refuse("option cache_dir: " + options.cacheDirectory + " is inside the mount itself");
   if (options.checkOnly) return 0;
   if (geteuid() != 0)
     return refuse(

@@ -22,5 +22,6 @@ trainfs_client = executable('trainfs-client',
   'kernel/fuse_passthrough.cc', 'kernel/invalidator.cc', 'kernel/name_invalidator.cc', 'kernel/receive_loop.cc',
   'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'handlers/fuse_data.cc',
   'handlers/listing_lease.cc',
+  'handlers/fuse_cache.cc',
   dependencies: [pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

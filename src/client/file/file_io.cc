@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "client/base/realtime.h"
+#include "client/file/read_batch.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
@@ -23,6 +24,15 @@ bool begin(const TransferPtr& transfer) {
 
 Unwanted unwantedOf(const TransferPtr& transfer) {
   return transfer == nullptr ? nullptr : transfer->unwanted();
+}
+
+// Every modification must change the mtime, because disk caches rely on that. noteWritten() would
+// ignore the time of a clock that is behind.
+Time modificationTime(const Attributes& recorded) {
+  const Time now = realtime();
+  if (now > recorded.mtime || recorded.mtime > recorded.ctime) return now;
+  if (recorded.mtime.nanoseconds == 999'999'999) return {recorded.mtime.seconds + 1, 0};
+  return {recorded.mtime.seconds, recorded.mtime.nanoseconds + 1};
 }
 
 // The file may have got another layout since a write was planned.
@@ -78,6 +88,7 @@ void FileIo::readNow(const ReadPtr& read) {
   if (!read->layout) return read->answer(Errno(EIO));
   if (read->offset >= size) return read->answer(size_t{0});
   read->into = read->into.first(std::min<uint64_t>(read->into.size(), size - read->offset));
+  if (!prefetched_.isEmpty() && readPrefetched(read)) return;
   writeBack_.flush(read->inode, [this, read] {
     size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
     if (onMdt == 0) return readParts(read, 0, {});
@@ -86,6 +97,15 @@ void FileIo::readNow(const ReadPtr& read) {
       readParts(read, onMdt, *there);
     });
   });
+}
+
+bool FileIo::readPrefetched(const ReadPtr& read) {
+  const auto found = prefetched_.read(*read->inode, read->offset, read->into,
+                                      {.transfer = read->transfer.get(),
+                                       .claim = [&read] { return begin(read->transfer); },
+                                       .retry = [this, read] { readNow(read); }});
+  if (found == PrefetchedFiles::Found::kYes) read->answer(read->into.size());
+  return found != PrefetchedFiles::Found::kNo;
 }
 
 void FileIo::readParts(const ReadPtr& read, size_t onMdt, std::string_view there) {
@@ -101,7 +121,7 @@ void FileIo::readParts(const ReadPtr& read, size_t onMdt, std::string_view there
     if (!status) return read->answer(status.error());
     read->answer(read->into.size());
   };
-  data_.read(std::move(pieces), std::move(done), unwantedOf(read->transfer));
+  ReadBatch::read(data_, std::move(pieces), std::move(done), unwantedOf(read->transfer));
 }
 
 std::vector<ReadPiece> FileIo::planRead(const InodePtr& inode, const Layout& layout,
@@ -296,6 +316,7 @@ void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answ
       inode->strayBytes |= sent.end > inode->present().sizeBytes;
       inode->noteFailedChange();
       lock.unlock();
+      noteModified(inode);  // a part of it may have been written
       return answer(verifiers.error());
     }
     bool privileged = wrote(inode, sent, *verifiers);
@@ -353,7 +374,7 @@ bool FileIo::noteWrite(Inode& inode, const SentWrite& write) {
   bool first = !inode.unreported.any();
   inode.allocatedHere += inode.allocatedBy({write.offset, write.end - write.offset});
   if (write.offset > inode.present().sizeBytes) inode.grownInOrder = false;
-  inode.unreported.add(write.settings, write.end, realtime());
+  inode.unreported.add(write.settings, write.end, modificationTime(inode.attributes));
   return first;
 }
 
@@ -440,8 +461,8 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
       for (size_t i = 0; verifiers && i < objects.size(); ++i)
         inode->noteUnsynced(objects[i], (*verifiers)[i]);
     }
-    if (!verifiers) return answer(verifiers.error());
     noteModified(inode);
+    if (!verifiers) return answer(verifiers.error());
     tellPages(inode, answer);
   };
   if (extents.empty()) return punched(Verifiers{});
@@ -465,7 +486,7 @@ void FileIo::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer) {
 void FileIo::noteModified(const InodePtr& inode) {
   {
     std::lock_guard lock(inode->mutex);
-    inode->unreported.add(inode->attributes.settings, 0, realtime());
+    inode->unreported.add(inode->attributes.settings, 0, modificationTime(inode->attributes));
   }
   inodes_.noteUnreported(inode);
 }

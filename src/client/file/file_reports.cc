@@ -69,6 +69,8 @@ void FileIo::sendReport(const InodePtr& inode, bool stillWriting, Measured measu
       if (unknown) inode->losses.add();
       inode->unreported.noteReported(upTo);
       if (outcome && outcome->node) {
+        // takeChange() has ignored this reply, which may come from a leader whose clock is behind.
+        if (outcome->node->attributes.ctime < inode->attributes.ctime) inode->known = false;
         // It does not count where others have set the size meanwhile.
         if (outcome->node->attributes.usedBytes == measured.usedBytes)
           inode->measured = std::max(inode->measured, measured.changes);
@@ -300,6 +302,11 @@ void FileIo::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer
       if (writing && node->shared) inodes_.tellGrowth(*inode);
       std::unique_lock lock(inode->mutex);
       inode->marked |= writing;
+      // If a recall has overtaken the reply, writes must still be timed after the recorded mtime.
+      if (writing && !inode->known && node->attributes.ctime >= inode->attributes.ctime) {
+        inode->attributes.mtime = node->attributes.mtime;
+        inode->attributes.ctime = node->attributes.ctime;
+      }
       if (writing) noteRoom(*inode, node->room);
       if (!inode->unreported.any())
         inode->grownInOrder = inode->attributes.usedBytes >= inode->attributes.sizeBytes;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/base/file_ranges.h"
+#include "client/disk_cache/disk_cache.h"
 #include "client/memory_cache/memory_cache.h"
 #include "striping/layout.h"
 
@@ -246,6 +247,12 @@ bool ReadAhead::give(const Sources& sources, const Answer<Parts>& answer) {
   return true;
 }
 
+void ReadAhead::readBelow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
+                          Answer<size_t> answer, const TransferPtr& transfer) {
+  if (diskCache_ == nullptr) return files_.read(inode, offset, into, std::move(answer), transfer);
+  diskCache_->read(inode, offset, into, std::move(answer), transfer);
+}
+
 void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                         Answer<Parts> answer, const TransferPtr& transfer) {
   auto done = [into, answer = std::move(answer)](Result<size_t> bytes) {
@@ -253,7 +260,7 @@ void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::b
     iovec all{into.data(), *bytes};
     answer(Parts(&all, 1));
   };
-  files_.read(inode, offset, into, std::move(done), transfer);
+  readBelow(inode, offset, into, std::move(done), transfer);
 }
 
 // ---- fetching ----
@@ -317,7 +324,7 @@ void ReadAhead::ask(const InodePtr& inode, const PiecePtr& piece) {
   auto done = [this, piece, range](Result<size_t> bytes) {
     arrived(piece, bytes && *bytes == range.lengthBytes);
   };
-  files_.read(inode, range.offsetBytes, {piece->memory, range.lengthBytes}, done, piece->transfer);
+  readBelow(inode, range.offsetBytes, {piece->memory, range.lengthBytes}, done, piece->transfer);
 }
 
 void ReadAhead::arrived(const PiecePtr& piece, bool good) {

@@ -22,6 +22,7 @@
 
 namespace trainfs::client {
 
+class DiskCache;
 class MemoryCache;
 struct FileVersion;
 
@@ -38,11 +39,13 @@ class ReadAhead {
   bool isOn() const { return piecesMax() != 0; }
   void setMemoryCache(uint64_t limitBytes);
   bool hasMemoryCache() const;
+  void setDiskCache(DiskCache* cache) { diskCache_ = cache; }  // before any read
+  bool hasDiskCache() const { return diskCache_ != nullptr; }
 
   enum class Reader : uint8_t {
     kCached,    // it fills the kernel's page cache
     kUncached,  // a handle that may write, or is streamed
-    kDirect,    // O_DIRECT: always reads from the OSTs
+    kDirect,    // O_DIRECT: never served from memory
   };
   using Parts = std::span<const iovec>;  // valid until the answer returns
   // As FileIo::read, but the data may be elsewhere than in `into`. `retain`: put what has to be
@@ -85,11 +88,14 @@ class ReadAhead {
   bool give(const Sources& sources, const Answer<Parts>& answer);
   void readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                Answer<Parts> answer, const TransferPtr& transfer);
+  void readBelow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
+                 Answer<size_t> answer, const TransferPtr& transfer);
   void ask(const InodePtr& inode, const PiecePtr& piece);
   void arrived(const PiecePtr& piece, bool good);
   void reportMemoryCache();
 
   FileIo& files_;
+  DiskCache* diskCache_ = nullptr;
   Coherence& coherence_;
   Statistics& statistics_;
   std::atomic<uint64_t> windowBytes_{0};

@@ -6,9 +6,11 @@
 #include <cstring>
 
 #include "client/ops/attribute_ops.h"
+#include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "protocol/cache_control.h"
 #include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
@@ -97,8 +99,8 @@ void wantMdt(fuse_req_t req, fuse_ino_t directory, const void* in) {
   fuse_reply_ioctl(req, 0, nullptr, 0);
 }
 
-void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info*, unsigned,
-           const void* in, size_t inBytes, size_t outBytes) {
+void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* file,
+           unsigned kind, const void* in, size_t inBytes, size_t outBytes) {
   uint32_t flags;
   // The kernel sends an int for both, whatever size their numbers name.
   if (command == FS_IOC_GETFLAGS && outBytes == sizeof flags) return getFlags(req, node);
@@ -113,6 +115,8 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
     return setExtended(req, node, extended);
   }
   if (command == kWantMdt && inBytes == sizeof(uint32_t)) return wantMdt(req, node, in);
+  if (command == kCacheControl && inBytes == sizeof(CacheCall) && outBytes == inBytes)
+    return controlCache(req, node, (kind & FUSE_IOCTL_DIR) != 0 ? nullptr : file, in);
   controlMount(req, node, command, in, inBytes, outBytes);
 }
 

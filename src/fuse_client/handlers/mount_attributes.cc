@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "striping/layout_text.h"
 #include "trainfs/base/io_backend.h"
@@ -205,7 +206,10 @@ void mountAttribute(const RequestPtr& request, std::string_view name, size_t siz
   constexpr std::string_view kNames = "names.";
   name.remove_prefix(kMountAttributes.size());
   if (name == "features") return tell(request, features(request->mount()), size);
-  if (name == "stats") return tell(request, request->client().statistics().text(), size);
+  auto& client = request->client();
+  if (name == "stats")
+    return tell(request, client.statistics().text() + diskCacheStatistics(client), size);
+  if (name == "cache") return tell(request, diskCacheStatus(client), size);
   if (name == "servers") return servers(request, size);
   if (name == "uuid") return uuid(request, size);
   if (name == "layout") return defaultLayout(request, size);

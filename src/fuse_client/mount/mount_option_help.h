@@ -22,6 +22,8 @@ inline constexpr const char* kMountOptionHelp =
     "  readahead_kb=N         read-ahead per stripe, in KiB (default: 4096; 0 disables it)\n"
     "  memory_cache=SIZE|N%   memory for caching large files; the kernel reclaims it when\n"
     "                         it is needed (default: 50%; 0 disables it)\n"
+    "  cache_dir=DIRECTORY    cache file data on a local disk, across remounts (default: off)\n"
+    "  cache_size=SIZE        size of that cache, such as 500G (default: 80% of its disk)\n"
     "  node=NAME              this machine's name in the cluster map (default: host name)\n"
     "  rack=NAME              its rack (default: that of an OST on the same node); reads\n"
     "                         go to the nearest copy\n"

@@ -104,6 +104,28 @@ std::string parseMemoryCache(std::string_view text, MemoryCacheSize& size) {
   return {};
 }
 
+std::string parseCacheDirectory(std::string_view text, std::string& value) {
+  constexpr size_t kBytesMax = 1024;
+  auto isPlain = [](unsigned char c) { return c >= ' ' && c != 0x7f && c != ',' && c != '"'; };
+  if (!text.starts_with('/') || text.size() > kBytesMax || !std::ranges::all_of(text, isPlain))
+    return fmt::format(
+        "option cache_dir takes an absolute path of at most {} bytes without commas, quotes or "
+        "control characters, not '{}'",
+        kBytesMax, text);
+  while (text.size() > 1 && text.ends_with('/')) text.remove_suffix(1);
+  value = text;
+  return {};
+}
+
+std::string parseCacheSize(std::string_view text, uint64_t& value) {
+  const auto bytes = parseSize(text);
+  if (!bytes || *bytes < (uint64_t{16} << 20) || *bytes > (uint64_t{1} << 50))
+    return fmt::format("option cache_size takes a size from 16M to 1P, such as 500G, not '{}'",
+                       text);
+  value = *bytes;
+  return {};
+}
+
 // In the order of their enumerations.
 constexpr std::array kUringModes = {"off", "auto", "on"};
 constexpr std::array kIoBackends = {"auto", "epoll"};
@@ -180,6 +202,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "memory_cache") return parseMemoryCache(value, options.memoryCache);
   if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
   if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
+  if (name == "cache_dir") return parseCacheDirectory(value, options.cacheDirectory);
+  if (name == "cache_size") return parseCacheSize(value, options.cacheBytes);
   if (name == "node") return parsePlace(name, value, options.node);
   if (name == "rack") return parsePlace(name, value, options.rack);
   if (name == "log_file") return options.logFile = value, "";
@@ -215,6 +239,8 @@ void forEachFixed(Visit visit) {
   visit("local_reads or nolocal_reads", &MountOptions::localReads);
   visit("passthrough or nopassthrough", &MountOptions::passthrough);
   visit("writeback or nowriteback", &MountOptions::writesBack);
+  visit("cache_dir", &MountOptions::cacheDirectory);
+  visit("cache_size", &MountOptions::cacheBytes);
   visit("node", &MountOptions::node);
   visit("rack", &MountOptions::rack);
   visit("log_file", &MountOptions::logFile);
@@ -320,6 +346,8 @@ std::string optionList(const MountOptions& options) {
   if (options.uringQueueDepth != 0)
     all.emplace_back("io_uring_q_depth", number(options.uringQueueDepth));
   if (options.threads != 0) all.emplace_back("threads", number(options.threads));
+  if (!options.cacheDirectory.empty()) all.emplace_back("cache_dir", options.cacheDirectory);
+  if (options.cacheBytes != 0) all.emplace_back("cache_size", number(options.cacheBytes));
   if (!options.node.empty()) all.emplace_back("node", options.node);
   if (!options.rack.empty()) all.emplace_back("rack", options.rack);
   if (!options.logFile.empty()) all.emplace_back("log_file", options.logFile);
@@ -331,6 +359,8 @@ std::string optionList(const MountOptions& options) {
 }
 
 std::string checkTogether(const MountOptions& options) {
+  if (options.cacheBytes != 0 && options.cacheDirectory.empty())
+    return "option cache_size is the size of the disk cache, and requires cache_dir=DIRECTORY";
   if (!options.passthrough || (options.readOnly && options.localReads)) return {};
   return "option passthrough requires a read-only mount (ro) with local_reads";
 }

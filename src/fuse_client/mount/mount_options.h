@@ -68,6 +68,8 @@ struct MountOptions {
   IoBackend ioBackend = IoBackend::kAuto;
   uint32_t readaheadKib = 4096;
   MemoryCacheSize memoryCache;
+  std::string cacheDirectory;  // of the disk cache; empty: there is none
+  uint64_t cacheBytes = 0;     // its size; 0: most of its disk
   std::vector<std::string> kernelOptions;  // for the kernel, by way of libfuse
 };
 
