@@ -46,6 +46,8 @@ _tfs() {
       ost) [ "$COMP_CWORD" = 2 ] && words=(lost found maintenance)
         [ "$COMP_CWORD" = 4 ] && [ "${COMP_WORDS[2]}" = maintenance ] && words=(on off) ;;
       chain) [ "$COMP_CWORD" = 2 ] && words=(list force) ;;
+      cache) [ "$COMP_CWORD" = 2 ] && words=(status pin unpin drop) ;;
+      ladvise) [[ ${COMP_WORDS[COMP_CWORD - 1]} =~ ^(-a|--advice)$ ]] && words=(willread dontneed) ;;
       scrub) [ "$COMP_CWORD" = 2 ] && words=(start status) ;;
       pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove copies destroy) ;;
       get_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*//') ;;

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "tfs/cache/cache_commands.h"
 #include "tfs/cli/command.h"
 
 using namespace trainfs::tfs;
@@ -15,6 +16,9 @@ const Command* const kCommands[] = {&kSetstripe,
                                     &kGetdirstripe,
                                     &kMigrate,
                                     &kFind,
+                                    &kWarmup,
+                                    &kLadvise,
+                                    &kCache,
                                     &kPath2fid,
                                     &kFid2path,
                                     &kDf,

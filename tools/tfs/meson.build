@@ -22,6 +22,7 @@ tfs_lib = static_library('tfs',
   'access/source_identity.cc',
   'access/chains.cc', 'access/cluster_cache.cc', 'access/ost_admin_client.cc', 'admin/chain.cc', 'admin/scrub.cc',
   'status/replication.cc',
+  'cache/cache.cc', 'cache/cache_job.cc', 'cache/cache_status.cc', 'cache/parallel_walk.cc', 'cache/warmup.cc',
   cpp_pch: 'cli/json_text.h', include_directories: tfs_includes,
   dependencies: [striping, base, rpc, reserved_port, dependencies['nlohmann_json']],
   override_options: 'unity=off')
