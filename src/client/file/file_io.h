@@ -17,6 +17,7 @@
 #include "client/cache/coherence.h"
 #include "client/cache/inodes.h"
 #include "client/file/append_turns.h"
+#include "client/file/prefetched_files.h"
 #include "client/file/write_back.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
@@ -140,6 +141,7 @@ class FileIo {
   void loseUnreported(uint16_t mdt);
 
   WriteBack& writeBack() { return writeBack_; }
+  PrefetchedFiles& prefetched() { return prefetched_; }
 
  private:
   // For what is done with the inode's access: if the MDS wants this client to answer a recall
@@ -166,6 +168,7 @@ class FileIo {
   };
   using ReadPtr = std::shared_ptr<Read>;
   void readNow(const ReadPtr& read);
+  bool readPrefetched(const ReadPtr& read);  // false: the servers have to be asked
   // Its first `onMdt` bytes are what is `there`, and zeros; the others are in objects.
   void readParts(const ReadPtr& read, size_t onMdt, std::string_view there);
   // What the OSTs are to be asked for; the rest becomes zeros.
@@ -245,6 +248,7 @@ class FileIo {
   std::atomic<uint32_t> removals_{0};  // under way
   QuotaRooms rooms_;
   WriteBack writeBack_{data_};
+  PrefetchedFiles prefetched_{coherence_};
   ForgetMode forgetMode_;
 };
 

@@ -1,11 +1,12 @@
-// Who reads one small file of a directory after another finds the next ones ready: attributes,
-// layout and data are here before he opens them. Any thread; nobody waits.
+// Prefetches the next small files for a process that reads those of a directory in order. It passes
+// all reads on to EpochAhead, which needs no order. Thread-safe; no caller waits.
 //
-// It goes by what the kernel reads, not by what is opened: that may be in its cache. Names are only
-// hints here, and may be out of date.
+// It follows reads instead of opens, because an opened file may be in the kernel's cache. Names are
+// only hints here, and may be stale.
 #pragma once
 
 #include <list>
+#include <memory>
 #include <mutex>
 #include <optional>
 
@@ -16,10 +17,12 @@
 
 namespace trainfs::client {
 
+class EpochAhead;
+
 class OpenAhead {
  public:
-  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data)
-      : mds_(mds), inodes_(inodes), data_(data) {}
+  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileIo& files, Statistics& statistics);
+  ~OpenAhead();
 
   void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
   // Forgets directories where nothing was read since the last time. Now and then.
@@ -49,6 +52,7 @@ class OpenAhead {
   MdsClient& mds_;
   Inodes& inodes_;
   ReadAhead& data_;
+  const std::unique_ptr<EpochAhead> epoch_;
   std::mutex mutex_;
   std::list<Directory> directories_;  // the last one used comes first
   uint64_t reads_ = 0, droppedAt_ = 0;

@@ -1,0 +1,52 @@
+// Merges prefetching reads of several files, so that one bulk frame carries many objects. While a
+// batch exists, it collects the admitted reads that FileIo starts on the batch's thread. Its
+// destructor sends them, one operation per chain.
+//
+// The reads of an operation succeed, fail and are withdrawn together. So admit only reads whose
+// failure does no harm.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "client/oss/data_client.h"
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+class ReadBatch {
+ public:
+  // `inFlight` is released when all reads have completed.
+  explicit ReadBatch(std::shared_ptr<void> inFlight);
+  ~ReadBatch();
+  ReadBatch(const ReadBatch&) = delete;
+  ReadBatch& operator=(const ReadBatch&) = delete;
+
+  // Replaces the file whose reads may join.
+  void admit(InodeId file) { admitted_ = file; }
+
+  // As DataClient::read(), or as a part of this thread's batch.
+  static void read(DataClient& data, std::vector<ReadPiece> pieces, DataClient::Completion done,
+                   Unwanted unwanted);
+
+ private:
+  static constexpr uint64_t kOperationBytes = kMiB;
+
+  struct Merged {
+    DataClient* data;
+    Unwanted unwanted;  // of the first read
+    uint64_t bytes = 0;
+    std::vector<ReadPiece> pieces = {};
+    std::vector<DataClient::Completion> completions = {};
+  };
+
+  Merged& mergedFor(DataClient& data, const ReadPiece& piece, const Unwanted& unwanted);
+
+  const std::shared_ptr<void> inFlight_;
+  ReadBatch* const outer_;
+  InodeId admitted_ = kNoInode;
+  std::vector<Merged> merged_;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,133 @@
+"""small_file_requests.py READER OTHER SEED: what small files cost the reader, and that it sees every change."""
+
+import collections
+import contextlib
+import os
+import random
+import sys
+import time
+
+CLASSES, FILES, FILE_BYTES = 4, 400, 5000
+
+
+def counts(mount):
+    lines = (line.split() for line in os.getxattr(mount, "system.trainfs.stats").decode().splitlines())
+    return collections.Counter({line[1]: int(line[2]) for line in lines if len(line) > 2 and line[2].isdigit()})
+
+
+def cost(mount, act, *arguments):
+    before = counts(mount)
+    act(*arguments)
+    return counts(mount) - before
+
+
+def until_few_lookups(mount, most, act, *arguments):
+    """Leases grow with the time since the last change, and a busy machine can outlast them."""
+    deadline = time.monotonic() + 60
+    while (spent := cost(mount, act, *arguments))["request.lookup"] > most:
+        assert time.monotonic() < deadline, spent
+        time.sleep(0.1)
+
+
+def write(path, content):
+    with open(path, "wb") as file:
+        file.write(content)
+
+
+def read(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def list_long(directory):
+    return {entry.name: entry.stat().st_ino for entry in os.scandir(directory)}
+
+
+def inode_of(path):
+    with contextlib.suppress(FileNotFoundError):
+        return os.stat(path).st_ino
+    return None
+
+
+def check_creates(reader, other):
+    """In a directory that another client has made, a written file costs a create and a size report."""
+    os.mkdir(f"{other}/out")
+    write(f"{other}/out/first", b"")
+    spent = cost(reader, lambda: [write(f"{reader}/out/{number}", b"data") for number in range(100)])
+    assert spent["mds.create"] == 100 and spent["mds.changes"] <= 210, spent
+    assert spent["mds.questions"] - spent["mds.release"] <= 50, spent
+    assert inode_of(f"{reader}/out/first")
+    assert not inode_of(f"{reader}/out/later")
+    write(f"{other}/out/later", b"")
+    assert inode_of(f"{reader}/out/later")
+
+
+def check_leases(reader, other):
+    here, there = f"{reader}/out", f"{other}/out"
+    until_few_lookups(reader, 10, list_long, here)
+    os.unlink(f"{there}/0")
+    assert not inode_of(f"{here}/0")
+
+    # The kernel moves a listed entry's lease to its new name.
+    until_few_lookups(reader, 10, list_long, here)
+    os.rename(f"{here}/1", f"{here}/moved")
+    os.rename(f"{there}/2", f"{there}/moved")
+    assert inode_of(f"{here}/moved") == inode_of(f"{there}/moved")
+
+    until_few_lookups(reader, 10, lambda: [read(f"{here}/3") for _ in range(50)])
+    write(f"{there}/3", b"longer data")
+    assert read(f"{here}/3") == b"longer data"
+    os.rename(f"{there}/4", f"{there}/3")
+    assert read(f"{here}/3") == b"data"
+
+
+def make_dataset(mount, choice):
+    files = {f"set/{number % CLASSES}/{number}": choice.randbytes(FILE_BYTES) for number in range(FILES)}
+    for name, content in files.items():
+        os.makedirs(os.path.dirname(f"{mount}/{name}"), exist_ok=True)
+        write(f"{mount}/{name}", content)
+    return files
+
+
+def check_epoch(reader, other, choice):
+    files = make_dataset(other, choice)
+    order = choice.sample(sorted(files), FILES)
+    # The files may be cached once the MDS has the writer's last size reports.
+    deadline = time.monotonic() + 60
+    while cost(reader, lambda: [os.stat(f"{reader}/{name}") for name in order])["mds.questions"] != 0:
+        assert time.monotonic() < deadline, "the reader caches nothing"
+
+    def read_all(first, end):
+        for name in order[first:end]:
+            assert read(f"{reader}/{name}") == files[name], name
+
+    # So far this could be one of two ranks.
+    spent = cost(reader, read_all, 0, FILES // 2)
+    assert spent["bytes.read_ahead"] <= 0.1 * spent["bytes.read"], spent
+
+    spent = cost(reader, read_all, FILES // 2, FILES - 20)
+    print(f"{spent['request.read']} files, {spent['ost.read']} requests to OSTs")
+    assert spent["bytes.found_ahead"] >= 0.7 * spent["bytes.read"], spent
+    assert spent["bytes.read_ahead"] <= FILES // 2 * FILE_BYTES, spent
+    assert spent["ost.read"] <= 0.5 * spent["request.read"], spent
+    assert spent["request.flush"] == 0, spent
+
+    # The last files have been prefetched. Both mounts change some of them in place.
+    for mount, name in zip((other, reader) * 4, order[-8:], strict=True):
+        files[name] = choice.randbytes(FILE_BYTES)
+        with open(f"{mount}/{name}", "r+b") as file:
+            file.write(files[name])
+    read_all(FILES - 20, FILES)
+
+
+def main(reader, other, seed):
+    check_creates(reader, other)
+    if "entry_leases\tyes" in os.getxattr(reader, "system.trainfs.features").decode():
+        check_leases(reader, other)
+    else:
+        print("skipped part: the reader's kernel gets no leases", file=sys.stderr)
+    check_epoch(reader, other, random.Random(int(seed)))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
