@@ -155,7 +155,7 @@ void PageInvalidator::perform(Worker& worker, Task task, std::unique_lock<std::m
     addFirst(inode, parts, task.done);
   }
   lock.unlock();
-  task.done.reset();
+  if (task.done) completions_.after({}, [done = std::move(task.done)] {});
   lock.lock();
 }
 

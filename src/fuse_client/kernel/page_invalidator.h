@@ -14,6 +14,7 @@
 #include <thread>
 #include <unordered_map>
 
+#include "client/base/alarms.h"
 #include "fuse_client/kernel/page_use.h"
 #include "trainfs/base/descriptor.h"
 
@@ -29,7 +30,8 @@ class PageInvalidator {
     std::function<void(InodeId, FileRange)> invalidate;
     std::function<void(InodeId, uint64_t sizeBytes)> extend;  // takes effect before it can block
   };
-  // Released when the work is done.
+  // Released when the work is done, but never on a thread that sends notifications. It may reply to
+  // a request, and over io_uring that thread would then have to deliver the next request.
   using Completion = std::shared_ptr<void>;
 
   explicit PageInvalidator(Kernel kernel);
@@ -76,6 +78,7 @@ class PageInvalidator {
   void addFirst(InodeId inode, const std::vector<FileRange>& parts, const Completion& done);
 
   const Kernel kernel_;
+  Alarms completions_;
 
   std::mutex filesMutex_;  // after mutex_
   std::unordered_map<InodeId, OpenFile> files_;

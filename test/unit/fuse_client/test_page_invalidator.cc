@@ -1,6 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <future>
+#include <thread>
 #include <vector>
 
 #include "client/cache/pending_writes.h"
@@ -101,6 +102,21 @@ TEST_CASE("pages: a blocked invalidation holds up no other file", "[fuse]") {
   pages.invalidate({kBlockedFiles + 1}, kAllPages, makeWaiter([&] { healthy.set_value(); }));
   CHECK(healthy.get_future().wait_for(60s) == std::future_status::ready);
   unblock.set_value();
+}
+
+TEST_CASE("pages: a thread that can block in the kernel runs no completion", "[fuse]") {
+  std::promise<void> queued;
+  std::promise<std::thread::id> notifier, completer;
+  PageInvalidator pages({.invalidate =
+                             [&](InodeId, FileRange) {
+                               queued.get_future().wait();
+                               notifier.set_value(std::this_thread::get_id());
+                             },
+                         .extend = [](InodeId, uint64_t) {}});
+  pages.invalidate({1}, kAllPages,
+                   makeWaiter([&] { completer.set_value(std::this_thread::get_id()); }));
+  queued.set_value();
+  CHECK(completer.get_future().get() != notifier.get_future().get());
 }
 
 }  // namespace trainfs::client
