@@ -74,7 +74,8 @@ def main(writer, classes, *readers):
     for reader in readers:
         assert epoch(reader, files)["mds.questions"] > 0
         check_warm(reader, files, forget=False)
-        check_warm(reader, files, forget=True)
+        # The client keeps a forgotten directory for 5 s, so this epoch has to be short.
+        check_warm(reader, files[:30] + files[-30:], forget=True)
 
 
 if __name__ == "__main__":
