@@ -225,7 +225,10 @@ void KernelMount::settleUring() {
   if (!features.cameByUring) return noUring("setup failed: " + lastComplaint());
 }
 
+// The kernel reads its whole window around each page fault. So that window is small, and the client
+// reads further ahead only of sequential readers.
 std::string KernelMount::setReadahead(uint32_t kib) {
+  kib = std::min<uint32_t>(kib, ReadAhead::kKernelWindowBytes / kKiB);
   std::ofstream file(readaheadFile_);
   file << kib;
   file.close();

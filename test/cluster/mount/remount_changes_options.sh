@@ -19,12 +19,12 @@ expect before cat "$there/file"
 touch "$there/file" 2>/dev/null && fail "written on a read-only mount"
 remount log_level=debug  # a read-only mount stays one
 has ro
-remount rw,noexec,readahead_kb=256
+remount rw,noexec,readahead_kb=64
 has rw; has noexec; has noatime
 echo after >"$there/file"
 expect after cat "$mnt/file"
 readahead() { cat "/sys/class/bdi/$(mountpoint -d "$there")/read_ahead_kb"; }
-expect 256 readahead
+expect 64 readahead
 grep -q "log_level=debug" "$WORK/log" || fail "$(cat "$WORK/log")"
 
 refused() { # refused OPTION WORDS
@@ -39,7 +39,7 @@ refused soft "option hard or soft"
 refused nonsense "'nonsense'"
 exec 3>>"$there/file"
 refused ro,readahead_kb=512 "open for writing"
-expect 256 readahead
+expect 64 readahead
 exec 3>&-
 remount nodiratime,atime
 has relatime; has nodiratime; has noexec
