@@ -11,6 +11,8 @@ import os
 import signal
 import subprocess
 import sys
+import time
+from pathlib import Path
 
 from outage_calls import CALLS, FILE_BYTES, Caller
 
@@ -44,6 +46,13 @@ def run(*command):
 
 def minicluster(verb, *rest):
     return run(f"{os.environ['ROOT']}/tools/minicluster", verb, CLUSTER, *rest)
+
+
+def stop(pid):
+    """The other threads go on serving requests until one has taken the signal."""
+    os.kill(pid, signal.SIGSTOP)
+    while "\nState:\tT" not in Path(f"/proc/{pid}/status").read_text():
+        time.sleep(0.01)
 
 
 def prepare(cases):
@@ -95,7 +104,7 @@ def main():
     if FAULT == "kill":
         minicluster("kill", "ost1")
     else:
-        os.kill(ost, signal.SIGSTOP)
+        stop(ost)
     try:
         if MODE == "soft":
             for caller, _ in callers:
