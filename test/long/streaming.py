@@ -4,7 +4,7 @@
   ROOT=CHECKOUT TRAINFS_BUILD=BUILD streaming.py DIR [--gigabytes N] [--file-mib N] [-o OPTIONS]
 
 Prints the memory of each node (RssAnon) before and after --gigabytes (100) were read. It fails when the client needs more than
-300 MiB then, or an OSS that has nothing to do more than 50 MiB.
+300 MiB and its memory cache of 64 MiB then, or an OSS that has nothing to do more than 50 MiB.
 
 The cluster is made in DIR, an empty directory, and goes down afterwards. The short form is
 test/cluster/data_path/streaming_leaves_no_memory.sh.
@@ -19,7 +19,8 @@ sys.path[:0] = [f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}
 from memory import memory, minicluster  # noqa: E402
 
 PIECE_BYTES = 1 << 20
-BYTES_MAX = {"client": 300 << 20, "ost": 50 << 20}  # by kind of node; of others it does not matter
+CACHE_BYTES = 64 << 20
+BYTES_MAX = {"client": (300 << 20) + CACHE_BYTES, "ost": 50 << 20}  # by kind of node; of others it does not matter
 
 
 def write(path, file_bytes):
@@ -51,7 +52,7 @@ def main():
     parser.add_argument("-o", dest="options", default="", help="mount options")
     args = parser.parse_args()
     cluster, mount = f"{os.path.realpath(args.dir)}/cluster", f"{os.path.realpath(args.dir)}/mount"
-    minicluster("up", cluster, "--mount", mount, "-o", args.options)
+    minicluster("up", cluster, "--mount", mount, "-o", f"memory_cache={CACHE_BYTES},{args.options}")
     try:
         before = memory(cluster)
         write(f"{mount}/file", args.file_mib << 20)

@@ -136,12 +136,14 @@ MemoryCache::Slot* MemoryCache::firstUnpinned(const Slots& list) {
 // Two passes over a file span a whole epoch, however the epochs are shuffled. A segment that was
 // not used in that time is therefore no part of the data set.
 bool MemoryCache::evictFor(const File& file) {
-  Slot* victim = firstUnpinned(main_);
-  const bool replaceable =
-      victim != nullptr &&
-      (victim->usedAt <= std::max(file.passesBeganAt_.back(), pausedAt_) ||
-       (clock_ - victim->usedAt) / kUnusedLimits > limitBytes_ || recent_.size() < recentMax());
-  if (!replaceable) victim = firstUnpinned(recent_);
+  auto isUnused = [&](const Slot* slot) {
+    return slot != nullptr && (slot->usedAt <= std::max(file.passesBeganAt_.back(), pausedAt_) ||
+                               (clock_ - slot->usedAt) / kUnusedLimits > limitBytes_);
+  };
+  Slot* victim = firstUnpinned(recent_);
+  Slot* oldest = firstUnpinned(main_);
+  if (oldest != nullptr && !isUnused(victim) && (isUnused(oldest) || recent_.size() < recentMax()))
+    victim = oldest;
   if (victim != nullptr) retire(*victim);
   return victim != nullptr;
 }

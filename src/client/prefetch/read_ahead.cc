@@ -78,7 +78,7 @@ FileRange within(FileRange range, FileRange bounds) {
 bool isWholeFile(Inode& inode, FileRange range) {
   if (range.offsetBytes != 0) return false;
   const std::lock_guard lock(inode.mutex);
-  return range.lengthBytes >= inode.attributes.sizeBytes;
+  return range.lengthBytes >= inode.present().sizeBytes;
 }
 
 }  // namespace

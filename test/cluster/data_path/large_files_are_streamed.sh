@@ -1,5 +1,5 @@
-# Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or wanted twice from afar;
-# -o stream= says otherwise. What is overwritten while it goes from an OST's page cache to the network is no error.
+# Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or wanted twice from afar
+# without a memory cache; -o stream= says otherwise. What is overwritten while it goes from an OST's page cache to the network is no error.
 . "$ROOT/test/cluster/lib.sh"
 seeded
 
@@ -96,7 +96,7 @@ body() {
   ways 'assert not is_streamed("two/large")'
 
   umount a
-  mount_by_hand "$mount_options,nolocal_reads" "$WORK/a"
+  mount_by_hand "$mount_options,nolocal_reads,memory_cache=0" "$WORK/a"
   until_true 20 caching a
   ways 'remote()'
   [ "$(counter a bytes.found_ahead)" -gt $((32 << 20)) ] || fail "little was read ahead for the streamed reader"

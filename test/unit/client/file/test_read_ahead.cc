@@ -43,6 +43,7 @@ struct Ahead : FileFixture {
   ReadAhead ahead{files, coherence, statistics};
   std::string got;
   std::byte into[3];
+  bool retain = false;
 
   Ahead() {
     ahead.setWindow(256 * kKiB);
@@ -56,9 +57,10 @@ struct Ahead : FileFixture {
   // Whether a server was asked for it.
   bool asks(ReadAhead::Reader reader = ReadAhead::Reader::kCached) {
     size_t before = script.asked().size();
-    ahead.read(inode, 0, into, reader, [this](Result<ReadAhead::Parts> parts) {
+    auto done = [this](Result<ReadAhead::Parts> parts) {
       if (parts) got.assign(static_cast<char*>(parts->front().iov_base), parts->front().iov_len);
-    });
+    };
+    ahead.read(inode, 0, into, reader, done, {}, retain);
     return script.asked().size() > before;
   }
 };
@@ -95,6 +97,16 @@ TEST_CASE("next to nothing is expected of a random reader") {
   Watched file;
   for (int n = 0; n < 1000; ++n) file.read(random() % 16384 * bytes, bytes);
   CHECK(file.expectedBytes < file.readBytes / 50);
+}
+
+TEST_CASE("read-ahead for the page cache stops at what another reader has read") {
+  ReadPattern pattern;
+  const ReadPattern::Reach reach{.sequentialBytes = 16 * kMiB, .readerCaches = true};
+  pattern.note({10 * kMiB, kMiB}, reach);
+  uint64_t end = 0;
+  for (uint64_t n = 0; n < 9; ++n)
+    for (auto next : pattern.note({n * kMiB, kMiB}, reach)) end = next.range.endBytes();
+  CHECK(end == 10 * kMiB);
 }
 
 TEST_CASE("files are expected in the order of the listing, of names, and of numbers") {
@@ -138,9 +150,21 @@ TEST_CASE("what was read ahead is given once, also to who comes before it is the
   CHECK(f.asks());
 }
 
-TEST_CASE("what was read ahead does not outlive a change") {
+TEST_CASE("what was read ahead or retained does not outlive a change") {
   Ahead f;
   f.script.answer("read");
+  if (GENERATE(false, true)) {
+    f.ahead.drop(kFile);
+    f.ahead.setMemoryCache(64 * kMiB);
+    f.retain = true;
+    CHECK(f.asks());
+    CHECK(!f.asks());  // it waits for the same request
+    f.script.answerAll();
+    f.ahead.drop(kFile);
+    f.got.clear();
+    CHECK(!f.asks());
+    CHECK(std::exchange(f.got, "") == "old");
+  }
   SECTION("a write") {
     f.write(0, "new");
   }

@@ -1,0 +1,216 @@
+#include <sys/mman.h>
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <random>
+#include <thread>
+
+#include "client/memory_cache/memory_cache.h"
+#include "client/memory_cache/usable_memory.h"
+
+using namespace trainfs;
+using namespace trainfs::client;
+
+namespace {
+
+using CachedFile = MemoryCache::File;
+using DataSet = std::vector<std::unique_ptr<CachedFile>>;
+using Ranges = std::vector<FileRange>;
+
+// Tests of eviction never touch the memory, so they can use a large cache.
+struct CacheUser {
+  static constexpr uint64_t kLimitBytes = 512 * kMiB, kFileBytes = 16 * kMiB;
+  std::shared_ptr<MemoryCache> cache = std::make_shared<MemoryCache>();
+
+  CacheUser() { cache->setLimit(kLimitBytes); }
+
+  DataSet dataSet(uint64_t bytes) const {
+    DataSet files(bytes / kFileBytes);
+    for (auto& file : files) file = std::make_unique<CachedFile>(cache, kFileBytes);
+    return files;
+  }
+
+  // Returns the bytes that were missing.
+  uint64_t read(CachedFile& file, FileRange range, int fill = -1) const {
+    Ranges gaps{range};
+    std::vector<MemoryCache::Block> found;
+    cache->find(file, gaps, &found);
+    uint64_t missed = 0;
+    for (const FileRange gap : gaps) {
+      missed += gap.lengthBytes;
+      for (uint64_t at = gap.offsetBytes; at < gap.endBytes();) {
+        const auto block = cache->reserve(file, {at, std::min(kMiB, gap.endBytes() - at)});
+        if (!block) break;
+        if (fill >= 0) std::memset(block->memory.get(), fill, block->range.lengthBytes);
+        cache->insert(file, *block);
+        at = block->range.endBytes();
+      }
+    }
+    return missed;
+  }
+
+  // Returns the hit rate in percent.
+  uint64_t epoch(const DataSet& files) const {
+    uint64_t missed = 0;
+    for (const auto& file : files) missed += read(*file, {0, kFileBytes});
+    CHECK(cache->usedBytes() <= cache->limitBytes());
+    return 100 - 100 * missed / (files.size() * kFileBytes);
+  }
+
+  std::vector<MemoryCache::Block> find(CachedFile& file, FileRange range) const {
+    Ranges gaps{range};
+    std::vector<MemoryCache::Block> found;
+    cache->find(file, gaps, &found);
+    return found;
+  }
+};
+
+bool holdsOnly(const MemoryCache::Block& block, int value) {
+  const std::vector<std::byte> expected(block.range.lengthBytes, static_cast<std::byte>(value));
+  return std::memcmp(block.memory.get(), expected.data(), expected.size()) == 0;
+}
+
+// What the kernel's reclaim does to the pages that begin in the block.
+void reclaim(const MemoryCache::Block& block, int advice) {
+  const auto begin = (reinterpret_cast<uintptr_t>(block.memory.get()) + 65535) / 65536 * 65536;
+  madvise(reinterpret_cast<void*>(begin), 65536, advice);
+}
+
+}  // namespace
+
+TEST_CASE("the memory cache returns the cached parts of a range and the gaps") {
+  const CacheUser user;
+  CachedFile file(user.cache, kGiB);
+  user.read(file, {4096, 4096}, 1);
+  user.read(file, {16384, 8192}, 2);
+  Ranges gaps{{0, 20000}};
+  std::vector<MemoryCache::Block> found;
+  user.cache->find(file, gaps, &found);
+  CHECK(gaps == Ranges{{0, 4096}, {8192, 8192}});
+  REQUIRE(found.size() == 2);
+  CHECK(found[1].range == FileRange{16384, 20000 - 16384});
+  CHECK((holdsOnly(found[0], 1) && holdsOnly(found[1], 2)));
+
+  user.cache->insert(file, user.cache->reserve(file, {0, 8192}).value());
+  CHECK(user.find(file, {0, 4096}).empty());
+}
+
+TEST_CASE("a data set that fits is missed once, and leaves with its files") {
+  const CacheUser user;
+  auto files = user.dataSet(CacheUser::kLimitBytes * 15 / 16);
+  CHECK(user.epoch(files) == 0);
+  CHECK(user.epoch(files) == 100);
+  files.clear();
+  CHECK(user.cache->usedBytes() <= Segment::kBytes);
+}
+
+TEST_CASE("about half of a data set of twice the limit stays cached") {
+  const bool shuffled = GENERATE(false, true);
+  std::mt19937 random(1);
+  const CacheUser user;
+  auto files = user.dataSet(2 * CacheUser::kLimitBytes);
+  user.epoch(files);
+  for (int i = 0; i < 8; ++i) {
+    if (shuffled) std::ranges::shuffle(files, random);
+    CHECK(user.epoch(files) >= 44);
+  }
+}
+
+TEST_CASE("a new data set replaces one that is no longer read") {
+  const CacheUser user;
+  const auto old = user.dataSet(CacheUser::kLimitBytes);
+  const auto files = user.dataSet(CacheUser::kLimitBytes / 2);
+  user.epoch(old);
+  for (int i = 0; i < 3; ++i) user.epoch(files);
+  CHECK(user.epoch(files) == 100);
+}
+
+TEST_CASE("a full cache still serves a second reader that follows the first") {
+  const CacheUser user;
+  const auto old = user.dataSet(CacheUser::kLimitBytes);
+  user.epoch(old);
+  for (const auto& file : user.dataSet(CacheUser::kLimitBytes)) {
+    user.read(*file, {0, CacheUser::kFileBytes});
+    CHECK(user.read(*file, {0, CacheUser::kFileBytes}) == 0);
+  }
+}
+
+TEST_CASE("after a pause, new data replaces old data at once") {
+  const CacheUser user;
+  user.cache->setLimit(56 * kMiB);
+  const auto old = user.dataSet(64 * kMiB);
+  const auto files = user.dataSet(32 * kMiB);
+  user.epoch(old);
+  for (int i = 0; i < 61; ++i) user.cache->tick();
+  user.epoch(files);
+  CHECK(user.epoch(files) == 100);
+}
+
+TEST_CASE("a block that is in use outlives eviction") {
+  const CacheUser user;
+  CachedFile file(user.cache, kGiB);
+  user.read(file, {0, 4096}, 7);
+  const auto block = user.find(file, {0, 4096}).at(0);
+  user.cache->setLimit(0);
+  user.cache->tick();
+  CHECK(holdsOnly(block, 7));
+  CHECK(!user.cache->reserve(file, {kMiB, 4096}));
+}
+
+TEST_CASE("memory that the kernel has reclaimed is never served") {
+  const CacheUser user;
+  CachedFile file(user.cache, kGiB);
+  user.read(file, {0, kMiB}, 0);
+  user.read(file, {kMiB, 8 * kMiB}, 7);
+  user.cache->tick();
+
+  reclaim(user.find(file, {0, kMiB}).at(0), MADV_DONTNEED);
+  CHECK(user.cache->secure(user.find(file, {0, kMiB}).at(0)));  // it was all zeros
+  reclaim(user.find(file, {kMiB, kMiB}).at(0), MADV_DONTNEED);
+  SECTION("a reader notices it") {
+    CHECK(!user.cache->secure(user.find(file, {kMiB, kMiB}).at(0)));
+  }
+  SECTION("the periodic check notices it") {
+    user.cache->tick();
+  }
+  CHECK(user.find(file, {kMiB, kMiB}).empty());
+  CHECK(user.cache->reclaimedBytes() == Segment::kBytes);
+}
+
+TEST_CASE("a secured block survives reclaim by the kernel") {
+  const CacheUser user;
+  CachedFile file(user.cache, kGiB);
+  for (int round = 0; round < 20; ++round) {
+    user.read(file, {0, 9 * kMiB}, 7);
+    user.cache->tick();
+    const auto block = user.find(file, {0, 256 * kKiB}).at(0);
+    std::thread kernel([&] { reclaim(block, MADV_PAGEOUT); });
+    const bool secured = user.cache->secure(block);
+    kernel.join();
+    if (!secured) continue;
+    reclaim(block, MADV_PAGEOUT);
+    CHECK(holdsOnly(block, 7));
+  }
+}
+
+TEST_CASE("usable memory is the lowest limit of the cgroup and its ancestors") {
+  std::string root = std::filesystem::temp_directory_path() / "cgroups.XXXXXX";
+  REQUIRE(mkdtemp(root.data()) != nullptr);
+  auto write = [&](const std::string& name, const char* text) {
+    const std::filesystem::path path = root + name;
+    std::filesystem::create_directories(path.parent_path());
+    std::ofstream(path) << text;
+  };
+  CHECK(usableMemoryBytes(root) > 100 * kMiB);
+  write("/proc/self/cgroup", "4:memory:/old\n0::/pod/job\n");
+  write("/sys/fs/cgroup/pod/job/memory.max", "max\n");
+  write("/sys/fs/cgroup/pod/memory.max", "3000000\n");
+  CHECK(usableMemoryBytes(root) == 3000000);
+  write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "2000000\n");
+  CHECK(usableMemoryBytes(root) == 2000000);
+  std::filesystem::remove_all(root);
+}
