@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <iterator>
+#include <utility>
 
 namespace trainfs::client::disk {
 
@@ -51,10 +52,13 @@ void ReuseTracker::noteSample(uint64_t block, Access access) {
   // Data that returns this soon is no epoch, and LRU serves it well.
   if (distance < capacityBytes_ / 4) distance = 0;
   if (access == Access::kWarmup || (access == Access::kHit && distance == 0)) return;
-  distances_[nextDistance_++ % kRecent] = distance;
-  // In shuffled epochs the longest of a few distances is a little less than the longest idle time.
-  const size_t repeats = kRecent - std::ranges::count(distances_, 0);
-  horizon_ = repeats < kRepeatsMin ? 0 : std::ranges::max(distances_) / 2 * 3;
+  repeats_ <<= 1;
+  repeats_[0] = distance != 0;
+  if (++samplesInPeriod_ % kSamplesPerCapacity == 0) longestBefore_ = std::exchange(longest_, 0);
+  longest_ = std::max(longest_, distance);
+  // In shuffled epochs the longest distance so far is less than the longest idle time. The latest
+  // samples alone would not do, because they may all be of one large file.
+  horizon_ = repeats_.count() < kRepeatsMin ? 0 : std::max(longest_, longestBefore_) / 2 * 3;
 }
 
 uint64_t ReuseTracker::evictBefore() const {

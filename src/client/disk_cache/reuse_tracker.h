@@ -6,8 +6,8 @@
 // between repeats is the length of an epoch, and an entry stays until it has missed one.
 #pragma once
 
-#include <array>
 #include <atomic>
+#include <bitset>
 #include <cstdint>
 #include <mutex>
 #include <vector>
@@ -42,8 +42,10 @@ class ReuseTracker {
   std::atomic<uint64_t> horizon_{0};  // 0: reads do not repeat
   mutable std::mutex mutex_;
   std::vector<ReuseSample> slots_;
-  std::array<uint64_t, kRecent> distances_{};  // of the latest samples; 0: new data
-  size_t nextDistance_ = 0;
+  std::bitset<kRecent> repeats_;  // which of the latest samples were read before
+  // The longest distance in this period of kSamplesPerCapacity samples, and in the one before.
+  uint64_t longest_ = 0, longestBefore_ = 0;
+  uint64_t samplesInPeriod_ = 0;
 };
 
 }  // namespace trainfs::client::disk

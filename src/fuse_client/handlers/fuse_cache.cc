@@ -31,12 +31,11 @@ constexpr std::array<DiskCacheCounter, 8> kDiskCacheCounters = {{
     {"timeouts", "Operations on the cache disk that timed out.", &disk::CacheCounters::timeouts},
 }};
 
-// The kernel has checked the permission to read when it opened the file. A file has no handle if
-// the kernel has opened it without a request, which it does only on a read-only mount.
+// The kernel has checked the permission to read when it opened the file.
 Status mayControlCache(CacheOp op, uint32_t uid, fuse_file_info* file) {
   const bool onFile = op != CacheOp::kUnpinAll && op != CacheOp::kDropAll;
   if (onFile && file == nullptr) return Errno(EISDIR);
-  if (onFile && file->fh != 0 && !handleOf(file).file.mappable) return Errno(EBADF);
+  if (onFile && !handleOf(file).file.mappable) return Errno(EBADF);
   const bool forUsers = op == CacheOp::kQuery || op == CacheOp::kWarm || op == CacheOp::kDrop;
   if (uid != 0 && !forUsers) return Errno(EPERM);
   return Done{};
