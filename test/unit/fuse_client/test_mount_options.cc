@@ -88,6 +88,8 @@ TEST_CASE("a wrong mount option is named", "[client]") {
   CHECK(parseOptionList("nonsense", true, options) == "");  // sloppy
   CHECK(parseOptionList("lanes=0", false, options).find("lanes") != std::string::npos);
   CHECK(parseOptionList("lanes=2x", true, options).find("lanes") != std::string::npos);
+  for (std::string size : {"", "%", "101%", "-1%", "50", "1X"})
+    CHECK(parseOptionList("memory_cache=" + size, false, options).starts_with("option memory_c"));
   CHECK(parseOptionList("uring=maybe", false, options).find("uring") != std::string::npos);
 }
 
@@ -124,7 +126,7 @@ TEST_CASE("the list of the options makes the same options", "[client]") {
        {"localflock", "noflock", "flock", "", "writeback,spin_us=0,stream=all",
         "lookupcache=all,entry_cache=4096",
         "soft,soft_timeout=7,lookupcache=none,uring=on,threads=9,log_level=debug",
-        "io_backend=epoll",
+        "io_backend=epoll", "memory_cache=1.5G", "memory_cache=10%", "memory_cache=0",
         "noallow_other,lanes=3,data_workers=4,readahead_kb=0,log_file=/tmp/x"}) {
     MountOptions options, again;
     REQUIRE(parseOptionList(list, false, options) == "");
@@ -223,4 +225,23 @@ TEST_CASE("an endpoint for Prometheus has a host and a port, and stays what it i
   }
   wanted.metricsListen = "localhost:1";
   CHECK(checkRemount(options, wanted).find("metrics_listen") != std::string::npos);
+}
+
+TEST_CASE("the disk cache has an absolute directory and a size, which a remount keeps",
+          "[client]") {
+  MountOptions options, wanted;
+  REQUIRE(parseOptionList("cache_size=1.5T", false, options) == "");
+  CHECK(checkTogether(options).find("requires cache_dir") != std::string::npos);
+  REQUIRE(parseOptionList("cache_dir=/nvme/my cache/", false, options) == "");
+  CHECK(options.cacheDirectory == "/nvme/my cache");
+  CHECK(options.cacheBytes == uint64_t{3} << 39);
+  REQUIRE(parseOptionList(optionList(options), false, wanted) == "");
+  CHECK(checkRemount(options, wanted).empty());
+  for (std::string option : {"cache_dir", "cache_dir=nvme", "cache_dir=\"/a,b\"", "cache_size",
+                             "cache_size=102400", "cache_size=-1G", "cache_size=2P"}) {
+    INFO(option);
+    CHECK(parseOptionList(option, false, wanted).starts_with("option cache_"));
+  }
+  wanted.cacheBytes = 1 << 30;
+  CHECK(checkRemount(options, wanted).find("cache_size") != std::string::npos);
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -13,23 +14,27 @@
 
 namespace trainfs::client::test {
 
-// Every call waits in `asked` under a name like "report 7" until answered.
+// Every call waits in `asked` under a name like "report 7" until answered. Any thread may add one.
 class Script {
  public:
   void add(std::string what, std::function<void()> answer) {
+    const std::lock_guard lock(mutex_);
     asked_.push_back({std::move(what), std::move(answer)});
   }
   std::vector<std::string> asked() const {
+    const std::lock_guard lock(mutex_);
     std::vector<std::string> names;
     for (auto& entry : asked_) names.push_back(entry.what);
     return names;
   }
   // Answers the oldest call of that name; false: there is none.
   bool answer(const std::string& what) {
+    std::unique_lock lock(mutex_);
     for (auto entry = asked_.begin(); entry != asked_.end(); ++entry) {
       if (entry->what != what) continue;
       auto run = std::move(entry->answer);
       asked_.erase(entry);
+      lock.unlock();
       run();
       return true;
     }
@@ -44,6 +49,7 @@ class Script {
     std::string what;
     std::function<void()> answer;
   };
+  mutable std::mutex mutex_;
   std::deque<Entry> asked_;
 };
 
