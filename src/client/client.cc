@@ -69,14 +69,12 @@ void Client::stop() {
   data_.reset();
 }
 
-std::string Client::openDiskCache(const std::string& directory, uint64_t capacityBytes,
-                                  const std::string& fsname) {
+std::string Client::openDiskCache(disk::CacheOptions options, const std::string& fsname) {
   const auto answer = std::make_shared<std::promise<std::string>>();
   auto uuid = answer->get_future();
   mds_->uuid([answer](Result<std::string> known) { answer->set_value(known ? *known : ""); });
-  diskCache_ = std::make_unique<DiskCache>(
-      files_, coherence_, alarms_,
-      disk::CacheOptions{directory, capacityBytes, disk::fileSystemHash(fsname, uuid.get())});
+  options.fileSystem = disk::fileSystemHash(fsname, uuid.get());
+  diskCache_ = std::make_unique<DiskCache>(files_, coherence_, alarms_, std::move(options));
   readAhead_.setDiskCache(diskCache_.get());
   return diskCache_->start();
 }

@@ -33,6 +33,9 @@
 namespace trainfs::client {
 
 class DiskCache;
+namespace disk {
+struct CacheOptions;
+}
 
 class Client final : private MdsEvents {
  public:
@@ -58,10 +61,9 @@ class Client final : private MdsEvents {
   // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
-  // Call after the session has opened and before any read. 0 bytes: most of the disk. Returns what
-  // is wrong, or an empty string.
-  std::string openDiskCache(const std::string& directory, uint64_t capacityBytes,
-                            const std::string& fsname);
+  // Call after the session has opened and before any read. It fills in `options.fileSystem`. Returns
+  // what is wrong, or an empty string.
+  std::string openDiskCache(disk::CacheOptions options, const std::string& fsname);
   DiskCache* diskCache() { return diskCache_.get(); }  // may be null
   MappedWrites& mappedWrites() { return mappedWrites_; }
   AbandonedChanges& abandonedChanges() { return abandonedChanges_; }

@@ -147,7 +147,11 @@ int serve(const MountOptions& options, Daemon& daemon) {
     fail("cannot mount a directory of " + options.fsname + ": " + reason);
   }
   if (!options.cacheDirectory.empty()) {
-    auto reason = client.openDiskCache(options.cacheDirectory, options.cacheBytes, options.fsname);
+    // Over io_uring, the thread that replies has to deliver a later request.
+    auto reason = client.openDiskCache({.directory = options.cacheDirectory,
+                                        .capacityBytes = options.cacheBytes,
+                                        .answersOnDiskThreads = options.uring == UringMode::kOff},
+                                       options.fsname);
     if (!reason.empty()) {
       client.mds().end(kEndPatience);
       fail("option cache_dir: " + reason);

@@ -21,6 +21,8 @@ struct CacheOptions {
   uint64_t fileSystem = 0;     // fileSystemHash()
   // The client of an earlier mount holds the lock for a moment after umount(8) has returned.
   std::chrono::milliseconds lockTimeout{4000};
+  // False: a thread that has answered a read must never hang in the disk afterwards.
+  bool answersOnDiskThreads = true;
 };
 
 struct OpenFailure {

@@ -23,6 +23,11 @@ bool isPooledSize(uint64_t bytes) {
   return bytes > kHeapBytesMax && bytes <= kPooledBytes;
 }
 
+disk::DiskQueue::CompletesOn answeringThreads(const disk::CacheOptions& options) {
+  using enum disk::DiskQueue::CompletesOn;
+  return options.answersOnDiskThreads ? kAnyThread : kNoDiskThread;
+}
+
 }  // namespace
 
 struct DiskCache::Read {
@@ -46,8 +51,8 @@ DiskCache::DiskCache(FileIo& files, Coherence& coherence, Alarms& alarms,
       alarms_(alarms),
       options_(std::move(options)),
       buffers_(std::make_shared<BufferPool>(kPooledBytes)),
-      readers_(alarms, kReaderLimits),
-      writers_(alarms, kWriterLimits),
+      readers_(alarms, kReaderLimits, answeringThreads(options_)),
+      writers_(alarms, kWriterLimits, answeringThreads(options_)),
       upkeep_(alarms, kUpkeepLimits) {}
 
 FileRange DiskCache::Blocks::cacheable(FileRange part) const {

@@ -13,7 +13,8 @@ namespace trainfs::client::disk {
 
 class DiskQueue::Shared : public std::enable_shared_from_this<Shared> {
  public:
-  Shared(Alarms& alarms, Limits limits) : alarms_(alarms), limits_(limits) {}
+  Shared(Alarms& alarms, Limits limits, CompletesOn where)
+      : alarms_(alarms), limits_(limits), where_(where) {}
 
   void submit(std::function<void()> work, Completion done) {
     std::unique_lock lock(mutex_);
@@ -33,6 +34,7 @@ class DiskQueue::Shared : public std::enable_shared_from_this<Shared> {
     work_.notify_all();
     ended_.wait_for(lock, timeout, [this] { return threads_ == 0; });
     expire(lock, Clock::time_point::max());
+    completeFinished(lock);
     ended_.wait(lock, [this] { return completing_ == 0; });
   }
 
@@ -79,7 +81,24 @@ class DiskQueue::Shared : public std::enable_shared_from_this<Shared> {
     lock.lock();
     auto done = std::exchange(job->done, nullptr);
     running_.erase(job);
-    if (done) complete(lock, [&] { std::exchange(done, nullptr)(End::kDone); });
+    if (!done) return;
+    if (where_ == CompletesOn::kAnyThread)
+      return complete(lock, [&] { std::exchange(done, nullptr)(End::kDone); });
+    finished_.push_back(std::move(done));
+    if (finished_.size() > 1 || stopping_) return;
+    alarms_.after({}, [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (!self) return;
+      Lock alarmLock(self->mutex_);
+      self->completeFinished(alarmLock);
+    });
+  }
+
+  void completeFinished(Lock& lock) {
+    auto finished = std::exchange(finished_, {});
+    complete(lock, [&] {
+      for (auto& done : std::exchange(finished, {})) done(End::kDone);
+    });
   }
 
   template <typename Calls>
@@ -122,16 +141,18 @@ class DiskQueue::Shared : public std::enable_shared_from_this<Shared> {
 
   Alarms& alarms_;  // not used after stop()
   const Limits limits_;
+  const CompletesOn where_;
   std::mutex mutex_;
   std::condition_variable work_, ended_;
   std::deque<Job> queued_;
   std::list<Job> running_;
+  std::vector<Completion> finished_;  // they wait for the alarm thread
   size_t threads_ = 0, idle_ = 0, completing_ = 0;
   bool stopping_ = false, watched_ = false;
 };
 
-DiskQueue::DiskQueue(Alarms& alarms, Limits limits)
-    : shared_(std::make_shared<Shared>(alarms, limits)) {}
+DiskQueue::DiskQueue(Alarms& alarms, Limits limits, CompletesOn where)
+    : shared_(std::make_shared<Shared>(alarms, limits, where)) {}
 
 void DiskQueue::submit(std::function<void()> work, Completion done) {
   shared_->submit(std::move(work), std::move(done));

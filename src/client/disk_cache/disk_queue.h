@@ -26,7 +26,9 @@ class DiskQueue {
   };
   using Completion = std::function<void(End)>;
 
-  DiskQueue(Alarms& alarms, Limits limits);
+  enum class CompletesOn : uint8_t { kAnyThread, kNoDiskThread };
+
+  DiskQueue(Alarms& alarms, Limits limits, CompletesOn where = CompletesOn::kAnyThread);
   ~DiskQueue() { stop({}); }
   DiskQueue(const DiskQueue&) = delete;
   DiskQueue& operator=(const DiskQueue&) = delete;

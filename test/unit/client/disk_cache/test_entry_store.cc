@@ -246,5 +246,16 @@ TEST_CASE("a disk queue does not wait for work that hangs", "[disk_cache]") {
   queue.stop(std::chrono::seconds(60));
 }
 
+TEST_CASE("a disk queue can keep completions off its threads", "[disk_cache]") {
+  Alarms alarms;
+  DiskQueue queue(alarms, {1, 1, std::chrono::seconds(60)}, DiskQueue::CompletesOn::kNoDiskThread);
+  std::promise<std::thread::id> worker;
+  std::promise<std::thread::id> completer;
+  queue.submit([&] { worker.set_value(std::this_thread::get_id()); },
+               [&](DiskQueue::End) { completer.set_value(std::this_thread::get_id()); });
+  CHECK(completer.get_future().get() != worker.get_future().get());
+  queue.stop(std::chrono::seconds(60));
+}
+
 }  // namespace
 }  // namespace trainfs::client::disk
