@@ -128,7 +128,7 @@ class Cluster:
     def program(self, name: str) -> str:
         return str(self.build / SERVER_PROGRAMS[name])
 
-    def run(self, name: str, *arguments: str) -> None:
+    def run(self, name: str, *arguments: str) -> str:
         command = [self.program(name), *arguments]
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=START_SECONDS, check=False)
@@ -136,6 +136,7 @@ class Cluster:
             raise LoadError(f"{' '.join(command)} did not finish in {START_SECONDS} s") from error
         if done.returncode != 0:
             raise LoadError(f"{' '.join(command)} failed: {done.stderr.strip()}")
+        return done.stdout
 
     def format(self, name: str, *options: str) -> str:
         target = self.directory / name
@@ -169,7 +170,9 @@ class Cluster:
             self.replicas.append(self.start(f"mds{index}", [self.program("mds"), f"--listen={self.host}:0", target]))
         self.wait_until(lambda: all(self.addresses()), "the metadata servers to start")
         first, *others = self.addresses()
-        self.run("tfs", "set_param", "copies=1", f"{first}:/{FSNAME}")  # The simulated OSSs have no chains.
+        # The simulated OSSs have no chains. Releases before replication lack the parameter.
+        if "copies=" in self.run("tfs", "set_param", "--help"):
+            self.run("tfs", "set_param", "copies=1", f"{first}:/{FSNAME}")
         for address in others:
             self.run("tfs", "mds", "add", address, f"{first}:/{FSNAME}")
 
