@@ -43,6 +43,8 @@ cat >"$WORK/torn.py" <<'PYTHON'
 import os, sys, multiprocessing as mp
 a, b = sys.argv[1:]
 size, rounds = 65536, 300
+# Before Linux 6.6 the reader uses the page cache, where only a page is read atomically.
+unit = size if tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6) else 4096
 def write(path):
     fd = os.open(path, os.O_RDWR | os.O_CREAT)
     for i in range(rounds):
@@ -56,7 +58,8 @@ reads = 0
 while writer.is_alive() or reads == 0:
     with open(f"{b}/block", "rb", buffering=0) as file:
         data = file.read(size)
-    assert len(data) == size and len(set(data)) == 1, (len(data), sorted(set(data)))
+    assert len(data) == size, len(data)
+    assert all(len(set(data[at:at + unit])) == 1 for at in range(0, size, unit)), sorted(set(data))
     reads += 1
 writer.join()
 assert writer.exitcode == 0
