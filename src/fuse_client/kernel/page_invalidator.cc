@@ -155,7 +155,8 @@ void PageInvalidator::perform(Worker& worker, Task task, std::unique_lock<std::m
     addFirst(inode, parts, task.done);
   }
   lock.unlock();
-  if (task.done) completions_.after({}, [done = std::move(task.done)] {});
+  // A completion owns its action, but usually points to nothing.
+  if (task.done.use_count() != 0) completions_.after({}, [done = std::move(task.done)] {});
   lock.lock();
 }
 
