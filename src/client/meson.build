@@ -39,7 +39,7 @@ client_core_lib = static_library('client_core',
   'mds/map_receiver.cc', 'mds/mds_servers.cc',
   'base/abandoned_changes.cc', 'base/alarms.cc', 'cache/pending_writes.cc', 'file/file_sharing.cc',
   'file/mapped_writes.cc', 'file/prefetched_files.cc', 'file/read_batch.cc', 'prefetch/epoch_ahead.cc',
-  'prefetch/epoch_tracker.cc',
+  'prefetch/epoch_tracker.cc', 'file/file_space.cc',
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc])

@@ -62,6 +62,13 @@ struct LastRead {
   bool untold = false;    // to the MDS
 };
 
+// Differs after any change or recall of a file's data. Only versions of one Inode object compare.
+struct DataVersion {
+  Instant changedAt = 0;
+  uint64_t changes = 0, settings = 0, sizeBytes = 0;
+  bool operator==(const DataVersion&) const = default;
+};
+
 struct RetainedData;
 
 struct Inode {
@@ -153,6 +160,9 @@ struct Inode {
   // Attributes with what was written here on top. mutex held.
   Attributes present() const { return withUnreported(attributes); }
   Attributes withUnreported(Attributes attributes) const;
+  DataVersion dataVersion() const {  // mutex held
+    return {changedAt, unreported.changes + failedChanges, attributes.settings, present().sizeBytes};
+  }
   // Others have set the size since some of what was written here was sent: until that is reported,
   // nobody but the objects knows the size. mutex held.
   bool overtaken() const;

@@ -52,6 +52,13 @@ InodePtr Inodes::find(InodeId id) {
   return found == shard.inodes.end() ? nullptr : found->second;
 }
 
+InodeId Inodes::parentOf(InodeId id) {
+  const auto inode = find(id);
+  if (!inode) return kNoInode;
+  std::lock_guard lock(inode->mutex);
+  return inode->parent;
+}
+
 InodePtr Inodes::obtain(InodeId id) {
   auto& shard = shardOf(id);
   std::lock_guard lock(shard.mutex);

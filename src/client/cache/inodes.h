@@ -47,6 +47,7 @@ class Inodes {
 
   InodePtr find(InodeId id);    // null: not known
   InodePtr obtain(InodeId id);  // makes it if need be; the same one as long as anybody holds it
+  InodeId parentOf(InodeId id);  // where it was seen last, or kNoInode
   // Like find(), but also restores a CompactInode. Pin the result or call dropIfUnused().
   InodePtr findCached(InodeId id);
   void dropIfUnused(InodeId id);

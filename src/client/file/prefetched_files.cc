@@ -7,13 +7,12 @@
 
 namespace trainfs::client {
 
-std::optional<PrefetchedFiles::Version> PrefetchedFiles::versionOf(Inode& inode) const {
+std::optional<DataVersion> PrefetchedFiles::versionOf(Inode& inode) const {
   std::lock_guard lock(inode.mutex);
   if (!inode.known || !inode.kept || inode.writers != 0 || inode.unreported.any() ||
       inode.cutUnknown || !coherence_.mayCache())
     return std::nullopt;
-  return Version{inode.changedAt, inode.unreported.changes + inode.failedChanges,
-                 inode.attributes.settings, inode.attributes.sizeBytes};
+  return inode.dataVersion();
 }
 
 std::optional<PrefetchedFiles::Request> PrefetchedFiles::begin(const InodePtr& inode,

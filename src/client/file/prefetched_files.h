@@ -56,15 +56,10 @@ class PrefetchedFiles {
   std::vector<Request> tick();
 
  private:
-  struct Version {
-    Instant changedAt = 0;
-    uint64_t changes = 0, settings = 0, sizeBytes = 0;
-    bool operator==(const Version&) const = default;
-  };
   using Retries = std::vector<std::function<void()>>;
   struct File {
     Request request;
-    Version version;
+    DataVersion version;
     Statistics* statistics;
     uint64_t givenBytes = 0;
     uint32_t ticks = 0;
@@ -73,7 +68,7 @@ class PrefetchedFiles {
   };
   using Files = std::unordered_map<InodeId, File>;
 
-  std::optional<Version> versionOf(Inode& inode) const;
+  std::optional<DataVersion> versionOf(Inode& inode) const;
   Files::node_type extract(Files::iterator file);  // needs mutex_
 
   Coherence& coherence_;

@@ -17,13 +17,6 @@ namespace trainfs::client::ops {
 
 namespace {
 
-std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
-                                 FileIo::Direction direction) {
-  return [&files = client.files(), inode, weak = std::weak_ptr(transfer), direction] {
-    if (auto alive = weak.lock()) files.withdraw(inode, *alive, direction);
-  };
-}
-
 // Ends a write's entry in PendingWrites, also if the write is withdrawn and never answers.
 class PendingWrite {
  public:
@@ -107,6 +100,13 @@ void clearPrivileges(const CallPtr& call, const InodePtr& inode, Answer<Done> an
 }
 
 }  // namespace
+
+std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
+                                 FileIo::Direction direction) {
+  return [&files = client.files(), inode, weak = std::weak_ptr(transfer), direction] {
+    if (auto alive = weak.lock()) files.withdraw(inode, *alive, direction);
+  };
+}
 
 // A handle that was opened for cached reads, and any mapping, goes on filling the page cache after
 // another client has begun to write the file. That client then has the pages recalled after each

@@ -14,6 +14,10 @@ namespace trainfs::client::ops {
 // In both requests, an optional `transfer` owns the buffer, so that a caller that gives up need not
 // wait for the OSTs. Without one, the buffer must stay valid until the answer.
 
+// For CallContext::onGiveUp(): withdraws the transfer if it still exists.
+std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
+                                 FileIo::Direction direction);
+
 struct ReadRequest {
   uint64_t offsetBytes = 0;
   std::span<std::byte> buffer;

@@ -17,7 +17,7 @@ static_assert(EpochTracker::kUnreadBytesMax / EpochTracker::kFileBytesLeast <=
 
 void EpochAhead::read(InodeId directory, InodeId file, uint64_t bytes) {
   if (bytes > kFileBytesLimit) return;
-  const EpochTracker::Read read{.parent = parentOf(directory),
+  const EpochTracker::Read read{.parent = inodes_.parentOf(directory),
                                 .directory = directory,
                                 .file = file,
                                 .bytes = bytes,
@@ -64,13 +64,6 @@ void EpochAhead::tick() {
     files_.withdraw(late.inode, *late.transfer, FileIo::Direction::kRead);
   std::lock_guard lock(mutex_);
   tracker_.tick();
-}
-
-InodeId EpochAhead::parentOf(InodeId directory) {
-  const auto inode = inodes_.find(directory);
-  if (!inode) return kNoInode;
-  std::lock_guard lock(inode->mutex);
-  return inode->parent;
 }
 
 // An open file is being read already. NamesAhead fetches data that is on the MDT.

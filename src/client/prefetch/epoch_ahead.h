@@ -33,7 +33,6 @@ class EpochAhead {
   // Reads that a process waits for queue behind these.
   static constexpr uint32_t kBatchesInFlightMax = 2;
 
-  InodeId parentOf(InodeId directory);
   uint64_t bytesToPrefetch(InodeId file);
   void fetch(InodeId file);
 

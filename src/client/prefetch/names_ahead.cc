@@ -7,7 +7,7 @@ namespace trainfs::client {
 
 void NamesAhead::lookedUp(InodeId id) {
   if (!coherence_.mayCache()) return;
-  const InodeId parent = parentOf(id);
+  const InodeId parent = inodes_.parentOf(id);
   uint64_t after;
   uint32_t entries;
   bool withData;
@@ -66,13 +66,6 @@ void NamesAhead::fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>
   std::vector<std::string_view> names;
   for (const auto& entry : page->entries) names.emplace_back(entry.name);
   inodes_.entries().putComplete(id, names, askedAt);
-}
-
-InodeId NamesAhead::parentOf(InodeId id) {
-  auto inode = inodes_.find(id);
-  if (!inode) return kNoInode;
-  std::lock_guard lock(inode->mutex);
-  return inode->parent;
 }
 
 // Counts a miss.

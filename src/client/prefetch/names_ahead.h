@@ -52,7 +52,6 @@ class NamesAhead {
     uint32_t prefetchedChildren = 0;
     uint64_t next = 0;  // cookie of the last name fetched
   };
-  InodeId parentOf(InodeId id);
   bool isDue(Directory& directory, InodeId parent);  // needs mutex_
   void fetched(InodeId id, Instant askedAt, Result<DirPage> page);
   void fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page);

@@ -13,17 +13,11 @@
 
 namespace trainfs::client {
 
-struct FileVersion {
-  Instant changedAt = 0;
-  uint64_t changes = 0, settings = 0, sizeBytes = 0;
-  bool operator==(const FileVersion&) const = default;
-};
-
 // The Inode owns this, because versions of different Inode objects cannot be compared.
 struct RetainedData {
-  RetainedData(const FileVersion& ofVersion, std::shared_ptr<MemoryCache> cache)
+  RetainedData(const DataVersion& ofVersion, std::shared_ptr<MemoryCache> cache)
       : version(ofVersion), cached(std::move(cache), ofVersion.sizeBytes) {}
-  const FileVersion version;
+  const DataVersion version;
   MemoryCache::File cached;
 };
 
@@ -46,7 +40,7 @@ struct ReadAhead::Piece {
 
 struct ReadAhead::File {
   InodePtr inode;
-  FileVersion version;
+  DataVersion version;
   bool retains = false;
   ReadPattern pattern = {};
   std::map<uint64_t, PiecePtr> pieces = {};  // by their ends; they do not overlap
@@ -106,13 +100,12 @@ void ReadAhead::reportMemoryCache() {
   statistics_.memoryCacheReclaimedBytes = cache_->reclaimedBytes();
 }
 
-std::optional<FileVersion> ReadAhead::versionOf(Inode& inode) const {
+std::optional<DataVersion> ReadAhead::versionOf(Inode& inode) const {
   const std::lock_guard lock(inode.mutex);
   if (!inode.known || !inode.kept || inode.overtaken() || inode.cutUnknown ||
       !coherence_.mayCache())
     return std::nullopt;
-  return FileVersion{inode.changedAt, inode.unreported.changes + inode.failedChanges,
-                     inode.attributes.settings, inode.present().sizeBytes};
+  return inode.dataVersion();
 }
 
 ReadAhead::File* ReadAhead::fileOf(const InodePtr& inode) {

@@ -24,7 +24,6 @@ namespace trainfs::client {
 
 class DiskCache;
 class MemoryCache;
-struct FileVersion;
 
 class ReadAhead {
  public:
@@ -75,7 +74,7 @@ class ReadAhead {
 
   uint64_t piecesMax() const { return std::min(kWindows * windowBytes_ / kPieceBytes, kPiecesMax); }
   ReadPattern::Reach reachOf(Inode& inode, FileRange range, Reader reader) const;
-  std::optional<FileVersion> versionOf(Inode& inode) const;  // nothing: others may change it
+  std::optional<DataVersion> versionOf(Inode& inode) const;  // nothing: others may change it
 
   // These need the mutex. They append the pieces that must be requested to `fresh`.
   File* fileOf(const InodePtr& inode);  // null: nothing may be cached

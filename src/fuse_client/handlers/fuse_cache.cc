@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "client/disk_cache/disk_cache.h"
+#include "client/ops/data_ops.h"
 #include "fuse_client/handlers/fuse_handle.h"
 #include "trainfs/process/metrics.h"
 
@@ -55,9 +56,7 @@ void controlCache(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, const v
 
   const auto inode = client.inodes().obtain(inodeOf(req, node));
   const auto transfer = std::make_shared<Transfer>(nullptr, nullptr);
-  request->onGiveUp([&files = client.files(), inode, weak = std::weak_ptr(transfer)] {
-    if (const auto alive = weak.lock()) files.withdraw(inode, *alive, FileIo::Direction::kRead);
-  });
+  request->onGiveUp(ops::withdrawal(client, inode, transfer, FileIo::Direction::kRead));
   auto run = [request, inode, call, uid, transfer] {
     auto reply = [request](Result<CacheCall> result) {
       if (!result) return request->error(result.error().code());

@@ -6,6 +6,7 @@ import os
 import random
 import sys
 import time
+from pathlib import Path
 
 CLASSES, FILES, FILE_BYTES = 4, 400, 5000
 
@@ -29,16 +30,6 @@ def until_few_lookups(mount, most, act, *arguments):
         time.sleep(0.1)
 
 
-def write(path, content):
-    with open(path, "wb") as file:
-        file.write(content)
-
-
-def read(path):
-    with open(path, "rb") as file:
-        return file.read()
-
-
 def list_long(directory):
     return {entry.name: entry.stat().st_ino for entry in os.scandir(directory)}
 
@@ -52,13 +43,13 @@ def inode_of(path):
 def check_creates(reader, other):
     """In a directory that another client has made, a written file costs a create and a size report."""
     os.mkdir(f"{other}/out")
-    write(f"{other}/out/first", b"")
-    spent = cost(reader, lambda: [write(f"{reader}/out/{number}", b"data") for number in range(100)])
+    Path(f"{other}/out/first").write_bytes(b"")
+    spent = cost(reader, lambda: [Path(f"{reader}/out/{number}").write_bytes(b"data") for number in range(100)])
     assert spent["mds.create"] == 100 and spent["mds.changes"] <= 210, spent
     assert spent["mds.questions"] - spent["mds.release"] <= 50, spent
     assert inode_of(f"{reader}/out/first")
     assert not inode_of(f"{reader}/out/later")
-    write(f"{other}/out/later", b"")
+    Path(f"{other}/out/later").write_bytes(b"")
     assert inode_of(f"{reader}/out/later")
 
 
@@ -74,18 +65,18 @@ def check_leases(reader, other):
     os.rename(f"{there}/2", f"{there}/moved")
     assert inode_of(f"{here}/moved") == inode_of(f"{there}/moved")
 
-    until_few_lookups(reader, 10, lambda: [read(f"{here}/3") for _ in range(50)])
-    write(f"{there}/3", b"longer data")
-    assert read(f"{here}/3") == b"longer data"
+    until_few_lookups(reader, 10, lambda: [Path(f"{here}/3").read_bytes() for _ in range(50)])
+    Path(f"{there}/3").write_bytes(b"longer data")
+    assert Path(f"{here}/3").read_bytes() == b"longer data"
     os.rename(f"{there}/4", f"{there}/3")
-    assert read(f"{here}/3") == b"data"
+    assert Path(f"{here}/3").read_bytes() == b"data"
 
 
 def make_dataset(mount, choice):
     files = {f"set/{number % CLASSES}/{number}": choice.randbytes(FILE_BYTES) for number in range(FILES)}
     for name, content in files.items():
         os.makedirs(os.path.dirname(f"{mount}/{name}"), exist_ok=True)
-        write(f"{mount}/{name}", content)
+        Path(f"{mount}/{name}").write_bytes(content)
     return files
 
 
@@ -99,7 +90,7 @@ def check_epoch(reader, other, choice):
 
     def read_all(first, end):
         for name in order[first:end]:
-            assert read(f"{reader}/{name}") == files[name], name
+            assert Path(f"{reader}/{name}").read_bytes() == files[name], name
 
     # So far this could be one of two ranks.
     spent = cost(reader, read_all, 0, FILES // 2)
