@@ -316,7 +316,7 @@ void FileIo::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answ
       inode->strayBytes |= sent.end > inode->present().sizeBytes;
       inode->noteFailedChange();
       lock.unlock();
-      noteModified(inode);  // a part of it may have been written
+      noteMaybeModified(inode);
       return answer(verifiers.error());
     }
     bool privileged = wrote(inode, sent, *verifiers);
@@ -401,6 +401,11 @@ bool FileIo::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers
   }
   if (first) inodes_.noteUnreported(inode);
   return privileged;
+}
+
+// A part of a failed change may have happened. A removed file has no mtime left to report.
+void FileIo::noteMaybeModified(const InodePtr& inode) {
+  if (!data_.isRemoved(inode->id)) noteModified(inode);
 }
 
 void FileIo::noteModified(const InodePtr& inode) {

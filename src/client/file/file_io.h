@@ -220,6 +220,7 @@ class FileIo {
   void punchNow(const InodePtr& inode, FileRange range, Answer<Done> answer);
   void punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer);
   void noteModified(const InodePtr& inode);  // no data was written
+  void noteMaybeModified(const InodePtr& inode);
   void extendNow(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer);
   void seekNow(const InodePtr& inode, uint64_t offset, Sought sought, Pass pass,
                Answer<uint64_t> answer);

@@ -65,8 +65,11 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
       for (size_t i = 0; verifiers && i < objects.size(); ++i)
         inode->noteUnsynced(objects[i], (*verifiers)[i]);
     }
+    if (!verifiers) {
+      noteMaybeModified(inode);
+      return answer(verifiers.error());
+    }
     noteModified(inode);
-    if (!verifiers) return answer(verifiers.error());
     tellPages(inode, answer);
   };
   if (extents.empty()) return punched(Verifiers{});

@@ -36,6 +36,7 @@ class RoutedDataClient final : public DataClient {
   }
   void sessionEnds() override { router_.sessionEnds(); }
   bool isSettled() const override { return router_.isSettled(); }
+  bool isRemoved(InodeId inode) const override { return router_.isRemoved(inode); }
   void setRemoved(uint16_t mdt, std::vector<InodeId> inodes) override {
     router_.setRemoved(mdt, std::move(inodes));
     if (borrowed_) borrowed_->giveBack(mdt);

@@ -123,6 +123,7 @@ class DataClient {
   // Nothing is sent any more that concerns one, which would make it anew: EIO, also for what waits
   // already.
   virtual void setRemoved(uint16_t mdt, std::vector<InodeId> inodes) = 0;
+  virtual bool isRemoved(InodeId) const { return false; }
   // Called on a worker thread when an OSS says that the session is over (at most once per epoch).
   virtual void onStaleSession(std::function<void()> callback) = 0;
 

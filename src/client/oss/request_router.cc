@@ -142,13 +142,17 @@ void RequestRouter::setRemoved(uint16_t mdt, std::vector<InodeId> inodes) {
   anyRemoved_.store(!removed_.empty(), std::memory_order_release);
 }
 
+bool RequestRouter::isRemoved(InodeId inode) const {
+  if (!anyRemoved_.load(std::memory_order_acquire)) return false;
+  std::lock_guard lock(sessionMutex_);
+  return removed_.contains(inode);
+}
+
 bool RequestRouter::isRefused(const Request& request) const {
   if (request.operation->isMisplaced() || request.canBeLeftOut()) return true;
   if (request.operation->changeDone && sealed_) return true;
-  if (!anyRemoved_.load(std::memory_order_acquire)) return false;
-  std::lock_guard lock(sessionMutex_);
   return std::any_of(request.slices.begin(), request.slices.end(),
-                     [&](const Slice& slice) { return removed_.contains(slice.object.inode); });
+                     [&](const Slice& slice) { return isRemoved(slice.object.inode); });
 }
 
 void RequestRouter::onStaleSession(std::function<void()> callback) {

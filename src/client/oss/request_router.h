@@ -43,6 +43,7 @@ class RequestRouter {
   void sessionEnds() { sessionEnds_.store(true, std::memory_order_release); }
   bool isSettled() const;  // see DataClient
   void setRemoved(uint16_t mdt, std::vector<InodeId> inodes);
+  bool isRemoved(InodeId inode) const;
   void onStaleSession(std::function<void()> callback);
 
   // Data ports of the OST of a chain, as the MDT's map has it; 0: no such OST is known.
