@@ -1,6 +1,7 @@
 # tfs find against find: the same files for the tests that both have, and by layout what getstripe says.
 # Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
+mount_options='cache_dir={home}.cache,cache_size=16M'
 start_cluster 3
 tree=$mnt/tree
 mkdir -p "$tree"/{d1/d2/d3,empty}
@@ -64,7 +65,8 @@ set_arguments() {
     pool) arguments=(list "$mnt") ;;
     fid2path) arguments=("$mnt" "$("$tfs" path2fid "$strange")") ;;
     getdirstripe) arguments=("$tree") ;;
-    find | path2fid | getstripe | project) arguments=("$strange") ;;
+    find | path2fid | getstripe | project | warmup) arguments=("$strange") ;;
+    cache) arguments=(status --files "$strange") ;;
     *) fail "what are arguments of tfs $1?" ;;
   esac
 }
