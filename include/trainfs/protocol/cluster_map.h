@@ -14,6 +14,8 @@ namespace trainfs {
 
 inline constexpr size_t kOstPortsMax = 16;  // so an OSS has no more data workers
 
+inline constexpr size_t kOstAddressesMax = 16;  // of one OSS, including OstAddress::host
+
 struct OstAddress {
   uint32_t index = 0;
   std::string uuid;
@@ -23,6 +25,8 @@ struct OstAddress {
   bool active = false;
   std::string node, rack;  // where it is: what may fail together; empty: not told
   bool lost = false;       // an operator has declared its data gone; never together with `active`
+  // Further hosts with the same ports, one for each network interface; fewer than kOstAddressesMax.
+  std::vector<std::string> addresses = {};
   friend bool operator==(const OstAddress&, const OstAddress&) = default;
 };
 

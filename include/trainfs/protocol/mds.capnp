@@ -709,6 +709,7 @@ struct Ost {
   node @6 :Text;             # names that its operator has given to the machine, and to the rack that this is in; empty: none
   rack @7 :Text;
   lost @8 :Bool;             # an operator has declared its data gone: requests for it fail with EIO at once
+  addresses @9 :List(Text);  # further hosts with the same data ports, one for each network interface; at most 15
 }
 
 struct ClusterStatus {

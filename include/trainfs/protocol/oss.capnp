@@ -29,6 +29,7 @@ struct OstRegistration {
   # this target has been declared lost. EOPNOTSUPP: the feature level is too low.
   verifier @13 :UInt64;      # of the OST's unsynced writes (docs/formats/ost.md)
   chains @14 :List(UInt32);  # to MDT0: the chains of which the OST stores objects, at most `chainsPerOstMax`
+  addresses @15 :List(Text); # further hosts with the same data ports; see Ost in mds.capnp. The MDS does not store them.
 }
 
 const chainsPerOstMax :UInt32 = 65536;
