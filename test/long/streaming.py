@@ -52,7 +52,7 @@ def main():
     parser.add_argument("-o", dest="options", default="", help="mount options")
     args = parser.parse_args()
     cluster, mount = f"{os.path.realpath(args.dir)}/cluster", f"{os.path.realpath(args.dir)}/mount"
-    minicluster("up", cluster, "--mount", mount, "-o", f"memory_cache={CACHE_BYTES},{args.options}")
+    minicluster("up", cluster, "--mount", mount, "-o", f"memory_cache={CACHE_BYTES},stream_min=16M,{args.options}")
     try:
         before = memory(cluster)
         write(f"{mount}/file", args.file_mib << 20)

@@ -41,9 +41,15 @@ struct ReadAhead::Piece {
 struct ReadAhead::File {
   InodePtr inode;
   DataVersion version;
-  bool retains = false;
+  bool hasRetainingReader = false;
+  bool retains = false;  // what is fetched for the present read
   ReadPattern pattern = {};
   std::map<uint64_t, PiecePtr> pieces = {};  // by their ends; they do not overlap
+
+  // Random page faults stay in the page cache alone: a second copy would only cost new memory.
+  bool shouldRetain(FileRange range, Reader reader) const {
+    return hasRetainingReader && (reader != Reader::kCached || pattern.continuesRun(range));
+  }
 
   // The cache stores whole pages, which bounds its number of entries.
   FileRange toFetch(FileRange range) const {
@@ -150,7 +156,10 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
     const bool whole = isWholeFile(*inode, range);  // most files are read once, like that
     const std::lock_guard lock(mutex_);
     File* file = !whole || known_.contains(inode->id) ? fileOf(inode) : nullptr;
-    if (file != nullptr) file->retains = (file->retains || retain) && cache_->isOn();
+    if (file != nullptr) {
+      file->hasRetainingReader |= retain;
+      file->retains = file->shouldRetain(range, reader) && cache_->isOn();
+    }
     if (auto sources = file != nullptr ? plan(*file, range, reach, fresh) : std::nullopt) {
       waiter.reset(this, [=, this, sources = *sources](void*) {
         if (!give(sources, answer)) readNow(inode, offset, into, answer, transfer);

@@ -28,7 +28,7 @@ class MemoryCache;
 class ReadAhead {
  public:
   // The most that the kernel should read ahead by itself. It reads as much around each page fault.
-  static constexpr uint64_t kKernelWindowBytes = 256 * kKiB;
+  static constexpr uint64_t kKernelWindowBytes = 128 * kKiB;
 
   ReadAhead(FileIo& files, Coherence& coherence, Statistics& statistics);
   ~ReadAhead();

@@ -45,6 +45,14 @@ std::vector<Expected> ReadPattern::note(FileRange range, Reach reach) {
   return {{rangeOf(from, to)}};
 }
 
+bool ReadPattern::continuesRun(FileRange range) const {
+  return std::ranges::any_of(runs_, [=](const Run& run) {
+    const FileRange read = rangeOf(run.begin, run.end);
+    return run.usedAt != 0 &&
+           (read.endBytes() == range.offsetBytes || read.offsetBytes == range.endBytes());
+  });
+}
+
 // A run from the start of a file usually goes on to its end, so its read-ahead grows faster.
 int64_t ReadPattern::aheadEnd(const Run& run, const Reach& reach) const {
   const bool fromStart = run.begin < kStepBytes && run.bytes() >= kStartBytes;

@@ -26,6 +26,8 @@ class ReadPattern {
   // Returns what is worth reading now, and was not before: the more, the longer the pattern has
   // held. It may be beyond the file's end.
   std::vector<Expected> note(FileRange read, Reach reach);
+  // True if the range is next to one that was read recently.
+  bool continuesRun(FileRange range) const;
 
  private:
   struct Run {

@@ -56,7 +56,8 @@ void FuseMount::follow(const MountOptions& options) {
   client_.readAhead().setWindow(options.readaheadKib * kKiB);
   const auto [size, isPercent] = options.memoryCache;
   client_.readAhead().setMemoryCache(isPercent ? usableMemoryBytes() / 100 * size : size);
-  streaming_.configure(options.streamed, client_.readAhead().hasMemoryCache());
+  streaming_.configure(options.streamed, client_.readAhead().hasMemoryCache(),
+                       options.streamMinBytes);
 }
 
 }  // namespace trainfs::client

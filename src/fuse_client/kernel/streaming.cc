@@ -13,18 +13,22 @@ void Streaming::choose(KernelHandle& handle) {
   const Streamed which = which_;
   const bool retains = which == Streamed::kAuto && hasMemoryCache_;
   std::unique_lock lock(file.mutex);
-  if (which == Streamed::kNone || file.wantsPages || !file.layout ||
-      file.present().sizeBytes < (retains ? kRetainedFileBytesLeast : kFileBytesLeast))
-    return;
+  if (which == Streamed::kNone || file.wantsPages || !file.layout) return;
+  const uint64_t sizeBytes = file.present().sizeBytes;
+  const bool large = sizeBytes >= kFileBytesLeast;
+  const bool retainable = retains && sizeBytes >= retainedBytesLeast_;
+  if (!large && !retainable) return;
   const bool firstReader = file.handles == 1 && file.streamedBytes < kPassBytesLeast;
   const auto layout = file.layout;
   const InodeId parent = file.parent;
   lock.unlock();
   if (auto directory = inodes_.find(parent); directory && wantsPages(*directory)) return;
   const bool local = isHere(file.id, *layout);
-  handle.retained = retains && !local;
-  handle.streamed =
-      retains || local || which == Streamed::kAll || (which == Streamed::kAuto && firstReader);
+  handle.retained = retainable && !local;
+  if (local || which == Streamed::kAll)
+    handle.streamed = large;
+  else
+    handle.streamed = retains ? retainable : which == Streamed::kAuto && firstReader;
 }
 
 bool Streaming::isHere(InodeId file, const Layout& layout) const {

@@ -17,7 +17,8 @@ class Streaming {
  public:
   Streaming(Inodes& inodes, DataClient& data) : inodes_(inodes), data_(data) {}
 
-  void configure(Streamed which, bool hasMemoryCache) {
+  void configure(Streamed which, bool hasMemoryCache, uint64_t retainedBytesLeast) {
+    retainedBytesLeast_ = retainedBytesLeast;
     which_ = which;
     hasMemoryCache_ = hasMemoryCache;
   }
@@ -35,7 +36,7 @@ class Streaming {
   }
 
  private:
-  static constexpr uint64_t kFileBytesLeast = 64 * kMiB, kRetainedFileBytesLeast = 16 * kMiB;
+  static constexpr uint64_t kFileBytesLeast = 64 * kMiB;
   static constexpr uint64_t kPassBytesLeast = 32 * kMiB;  // less is a look at a header, an index
   // Shorter reads are faster through the page cache, even if it has to be filled.
   static constexpr size_t kReadBytesLeast = 64 * kKiB;
@@ -48,6 +49,7 @@ class Streaming {
   DataClient& data_;
   std::atomic<Streamed> which_{Streamed::kNone};
   std::atomic<bool> hasMemoryCache_{false};
+  std::atomic<uint64_t> retainedBytesLeast_{0};
 };
 
 }  // namespace trainfs::client

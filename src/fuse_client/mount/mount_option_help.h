@@ -31,6 +31,8 @@ inline constexpr const char* kMountOptionHelp =
     "  stream=auto|local|all|none  which large files bypass the page cache when read\n"
     "                         (default: auto, which means all; those on other machines\n"
     "                         go into the memory cache)\n"
+    "  stream_min=SIZE        smallest file that goes into the memory cache; smaller ones\n"
+    "                         use the page cache (default: 512M)\n"
     "  passthrough            let the kernel read files on local OSTs directly, without\n"
     "                         verifying checksums; requires ro\n"
     "  writeback              buffer small writes; they are lost if the client crashes\n"

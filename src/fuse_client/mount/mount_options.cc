@@ -104,6 +104,15 @@ std::string parseMemoryCache(std::string_view text, MemoryCacheSize& size) {
   return {};
 }
 
+std::string parseStreamMin(std::string_view text, uint64_t& value) {
+  const auto bytes = parseSize(text);
+  if (!bytes || *bytes < (uint64_t{1} << 20))
+    return fmt::format("option stream_min takes a size of at least 1M, such as 64M, not '{}'",
+                       text);
+  value = *bytes;
+  return {};
+}
+
 std::string parseCacheDirectory(std::string_view text, std::string& value) {
   constexpr size_t kBytesMax = 1024;
   auto isPlain = [](unsigned char c) { return c >= ' ' && c != 0x7f && c != ',' && c != '"'; };
@@ -200,6 +209,7 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "readahead_kb")
     return parseNumber(name, value, 0, 1 << 20, options.readaheadKib, ValueUnit::kKibibytes);
   if (name == "memory_cache") return parseMemoryCache(value, options.memoryCache);
+  if (name == "stream_min") return parseStreamMin(value, options.streamMinBytes);
   if (name == "soft_timeout") return parseSeconds(name, value, options.softTimeout);
   if (name == "connect_timeout") return parseSeconds(name, value, options.connectTimeout);
   if (name == "cache_dir") return parseCacheDirectory(value, options.cacheDirectory);
@@ -339,6 +349,7 @@ std::string optionList(const MountOptions& options) {
       {options.passthrough ? "passthrough" : "nopassthrough", ""},
       {options.writesBack ? "writeback" : "nowriteback", ""},
       {"stream", kStreamed[static_cast<int>(options.streamed)]},
+      {"stream_min", number(options.streamMinBytes)},
       {"readahead_kb", number(options.readaheadKib)},
       {"memory_cache",
        number(options.memoryCache.value) + (options.memoryCache.isPercent ? "%" : "")},

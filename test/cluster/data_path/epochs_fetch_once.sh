@@ -4,7 +4,7 @@
 . "$ROOT/test/cluster/lib.sh"
 seeded
 
-mount_options=nolocal_reads,memory_cache=512M
+mount_options=nolocal_reads,memory_cache=512M,stream_min=16M
 start_cluster 2 "$WORK/a" "$WORK/b"
 grep -q "direct_io_allow_mmap *yes" <("$tfs" features a) || skip "the kernel cannot map what goes past its cache"
 until_true 20 caching a
@@ -80,7 +80,7 @@ with open(path, "rb") as file:
                 assert file.read(100) == data[at:at + 100]
 
 with open(make("samples"), "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as mapping:
-    with fetches("samples", 1, 10 * (512 << 10)):
+    with fetches("samples", 1, 10 * (256 << 10)):
         for at in places[:10]:
             assert mapping[at:at + 100] == data[at:at + 100]
 

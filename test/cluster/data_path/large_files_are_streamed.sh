@@ -102,6 +102,10 @@ body() {
   [ "$(counter a bytes.found_ahead)" -gt $((32 << 20)) ] || fail "little was read ahead for the streamed reader"
   change_options stream=local "$WORK/a"
   ways 'assert not is_streamed("one/next")'
+  change_options stream=auto,memory_cache=256M "$WORK/a"
+  ways 'assert not is_streamed("two/large")'
+  change_options stream_min=64M "$WORK/a"
+  ways 'assert is_streamed("two/large")'
   change_options stream=all "$WORK/a"
   ways 'assert is_streamed("two/large"); overwritten('"$(by_form 30 200)"')'
 }

@@ -90,6 +90,8 @@ TEST_CASE("a wrong mount option is named", "[client]") {
   CHECK(parseOptionList("lanes=2x", true, options).find("lanes") != std::string::npos);
   for (std::string size : {"", "%", "101%", "-1%", "50", "1X"})
     CHECK(parseOptionList("memory_cache=" + size, false, options).starts_with("option memory_c"));
+  for (std::string size : {"", "512", "10%", "1X"})
+    CHECK(parseOptionList("stream_min=" + size, false, options).starts_with("option stream_min"));
   CHECK(parseOptionList("uring=maybe", false, options).find("uring") != std::string::npos);
 }
 
