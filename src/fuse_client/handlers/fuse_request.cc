@@ -11,6 +11,7 @@
 
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
+#include "fuse_client/handlers/listing_lease.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -289,9 +290,12 @@ NameLeases::Clock::duration Request::leaseDuration(const ops::Entry& found) cons
   if (!cached || cached->target.inode != found.inode->id) return {};
   const bool isDirectory = S_ISDIR(found.taken.attributes.mode);
   if (!isDirectory && cached->target.foreign) return {};
+  auto quiet = begunAt_ - cached->quietSince;
+  if (isDirectory)
+    quiet = std::max(quiet,
+                     quietByCtime(client(), mount_.invalidator().leases(), found.name.directory));
   const auto duration = NameLeases::durationAfter(
-      begunAt_ - cached->quietSince,
-      isDirectory ? NameLeases::kDurationMax : NameLeases::kShortDurationMax);
+      quiet, isDirectory ? NameLeases::kDurationMax : NameLeases::kShortDurationMax);
   return client().coherence().mayCacheFor(duration) ? duration : NameLeases::Clock::duration();
 }
 
@@ -303,7 +307,7 @@ void Request::replyWithEntry(const ops::Entry& found, bool mayLease) {
   auto lease = duration.count() == 0 ? nullptr
                                      : leases.grant({found.name.directory, found.name.name},
                                                     inode->id, caller_, duration);
-  if (lease && leaseDuration(found) != duration) leases.cancel(std::exchange(lease, nullptr));
+  if (lease && leaseDuration(found) < duration) leases.cancel(std::exchange(lease, nullptr));
   auto taken = withoutRace(*inode, found.taken);
   client().inodes().addLookup(inode);
   Coherence::Answering answering(client().coherence());

@@ -30,8 +30,7 @@ void ListingLease::delivered() {
 }
 
 void ListingLease::acquire(EntryName entry) {
-  // The entry table knows nothing of the time before this client first used the directory.
-  auto quiet = std::min(sinceChange(entry.directory), leases_.sinceRecall(entry.directory));
+  auto quiet = quietByCtime(client_, leases_, entry.directory);
   if (const auto cached = client_.inodes().entries().find(entry))
     quiet = std::max(quiet, NameLeases::Clock::now() - cached->quietSince);
   duration_ = NameLeases::durationAfter(quiet, NameLeases::kShortDurationMax);
@@ -43,17 +42,20 @@ void ListingLease::acquire(EntryName entry) {
 }
 
 // This compares the clocks of two machines. A difference affects only the length of the lease.
-ListingLease::Duration ListingLease::sinceChange(InodeId directory) const {
+NameLeases::Clock::duration quietByCtime(Client& client, const NameLeases& leases,
+                                         InodeId directory) {
   constexpr int64_t kSecondsMax = 3600;  // prevents an overflow
-  const auto inode = client_.inodes().find(directory);
+  const auto inode = client.inodes().find(directory);
   if (!inode) return {};
+  const auto sinceRecall = leases.sinceRecall(directory);
   const Time now = realtime();
   std::lock_guard lock(inode->mutex);
   if (!inode->known || !inode->kept) return {};
   const Time changed = inode->attributes.ctime;
   const int64_t seconds = std::clamp(changed.seconds, now.seconds - kSecondsMax, now.seconds + 1);
-  return std::chrono::seconds(now.seconds - seconds) +
-         std::chrono::nanoseconds(int64_t{now.nanoseconds} - changed.nanoseconds);
+  const auto sinceChange = std::chrono::seconds(now.seconds - seconds) +
+                           std::chrono::nanoseconds(int64_t{now.nanoseconds} - changed.nanoseconds);
+  return std::min(sinceChange, sinceRecall);
 }
 
 }  // namespace trainfs::client

@@ -13,6 +13,11 @@ namespace trainfs::client {
 
 class Client;
 
+// How long the entries of the directory have not changed, as far as its ctime shows. Unlike the
+// entry table, this covers the time before the client first used the directory.
+NameLeases::Clock::duration quietByCtime(Client& client, const NameLeases& leases,
+                                         InodeId directory);
+
 class ListingLease {
  public:
   using Duration = NameLeases::Clock::duration;
@@ -29,7 +34,6 @@ class ListingLease {
 
  private:
   void acquire(EntryName entry);
-  Duration sinceChange(InodeId directory) const;
 
   Client& client_;
   NameLeases& leases_;
