@@ -158,7 +158,8 @@ void FileIo::write(InodePtr inode, uint64_t offset, std::span<const std::byte> d
   bool grows;
   {
     std::lock_guard lock(inode->mutex);
-    grows = !inode->known || offset + data.size() > inode->present().sizeBytes;
+    // Without the delegation the size can be too large: another client may have truncated the file.
+    grows = !inode->known || !inode->kept || offset + data.size() > inode->present().sizeBytes;
   }
   answer = [=, this, onStored = std::exchange(writer.onStored, nullptr),
             answer = std::move(answer)](Result<size_t> written) {

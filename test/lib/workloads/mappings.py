@@ -124,6 +124,20 @@ def mappings_follow_growth():
             os.close(writer)
 
 
+def mappings_follow_regrowth():
+    """The writer last saw a larger size than its write reaches."""
+    make(f"{ONE}/regrown", b"o" * 8 * PAGE)
+    writer = os.open(f"{ONE}/regrown", os.O_WRONLY)
+    reader = os.open(f"{OTHER}/regrown", os.O_RDONLY)
+    mapping = Mapping(reader, writable=False)
+    os.pwrite(writer, b"w", 8 * PAGE)
+    os.truncate(f"{OTHER}/regrown", 1)
+    os.pwrite(writer, b"n", 3 * PAGE)
+    assert mapping.load(3 * PAGE, 1) == b"n"
+    mapping.close()
+    os.close(writer)
+
+
 def fetched_bytes():
     words = os.getxattr(ONE, "system.trainfs.stats").decode().split()
     return int(words[words.index("bytes.read") + 1])
@@ -234,6 +248,7 @@ CHECKS = [
     nodes_fill_their_own_pages,
     stores_do_not_undo_writes,
     mappings_follow_growth,
+    mappings_follow_regrowth,
     mapping_again_fetches_nothing,
     libraries_work,
     unwise_use_ends,
