@@ -96,8 +96,11 @@ kj::Promise<void> Truncations::carryOn(Command command, std::shared_ptr<UnderWay
 
 kj::Promise<Outcome> Truncations::cutAndApply(Command command) {
   const auto set = setOf(command);
-  if (int error = co_await cutObjects(set); error != 0)
+  if (int error = co_await cutObjects(set); error != 0) {
+    // Some objects may have been truncated, and disk caches must see a new ctime.
+    co_await append({.session = kMdsItself, .op = SetAttrOp{.inode = set.inode}});
     command.op = EndTruncationOp{set.inode, static_cast<uint16_t>(error)};
+  }
   for (;;) {
     auto outcome = co_await append(command);
     if (!truncating(*store_.snapshot(), set.inode)) co_return outcome;

@@ -25,7 +25,11 @@ kj::Promise<void> SizeRecovery::takeOver(SessionId session) {
 kj::Promise<void> SizeRecovery::takeOver(std::vector<InodeId> files) {
   if (files.empty()) co_return;
   std::vector<Operation> marks;
-  for (auto inode : files) marks.push_back(OpenWriteOp{inode});
+  for (auto inode : files) {
+    // The objects' times need not show that the data has changed, and disk caches must see it.
+    marks.push_back(SetAttrOp{.inode = inode});
+    marks.push_back(OpenWriteOp{inode});
+  }
   co_await commands_.runAll(std::move(marks));
   kick();  // only now: run() may have looked before the marks were there
 }
@@ -72,8 +76,6 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
       spdlog::error(
           "inode {:#x}: cannot stat one of its objects; computing its size from the other objects",
           inode.value);
-    // The objects' times need not show that the data has changed, and disk caches must see it.
-    co_await commands_.run(SetAttrOp{.inode = inode});
     ReportOp report{.inode = inode,
                     .sizeBytes = truth.sizeBytes,
                     .usedBytes = truth.usedBytes,
