@@ -37,6 +37,9 @@ void encodeOsts(const std::vector<OstAddress>& in, capnp::List<rpc::Ost>::Builde
     entry.setNode(ost.node);
     entry.setRack(ost.rack);
     entry.setLost(ost.lost);
+    if (ost.addresses.empty()) continue;
+    auto addresses = entry.initAddresses(ost.addresses.size());
+    for (size_t a = 0; a < ost.addresses.size(); ++a) addresses.set(a, ost.addresses[a]);
   }
 }
 
@@ -67,6 +70,10 @@ std::vector<OstAddress> decodeOsts(capnp::List<rpc::Ost>::Reader in) {
                     .rack = ost.getRack().cStr(),
                     .lost = ost.getLost()});
     for (auto port : ports) osts.back().ports.push_back(port);
+    auto addresses = ost.getAddresses();
+    KJ_REQUIRE(addresses.size() < kOstAddressesMax, "the MDS sent an OST with too many addresses",
+               ost.getIndex(), addresses.size());
+    for (auto host : addresses) osts.back().addresses.emplace_back(host.cStr());
   }
   return osts;
 }

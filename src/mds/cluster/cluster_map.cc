@@ -58,13 +58,14 @@ OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& opti
 }
 
 uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control, Space space,
-                              uint64_t server) {
+                              uint64_t server, std::vector<std::string> addresses) {
   Ost& ost = osts_[record.index];
   ost.record = std::move(record);
   ost.lost = false;
   setState(ost, true, space);
   if (std::exchange(ost.awaited, false)) --awaited_;
   ost.server = server;
+  ost.addresses = std::move(addresses);
   ost.control = kj::mv(control);
   ost.leaseUntil = timer_.now() + term_;
   ost.registration = ++registrations_;
@@ -229,7 +230,9 @@ void OstTable::deactivate(Ost& ost, const char* why) {
 }
 
 void OstTable::ostChanged(const Ost& ost) {
-  history_.setOst(addressInMap(ost.record, ost.active, ost.lost));
+  OstAddress address = addressInMap(ost.record, ost.active, ost.lost);
+  address.addresses = ost.addresses;
+  history_.setOst(std::move(address));
   ostChanged_[ost.record.index].notify();
   newVersion();
 }

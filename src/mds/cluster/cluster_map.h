@@ -38,6 +38,7 @@ struct Ost {
   kj::TimePoint leaseUntil = kj::origin<kj::TimePoint>();
   uint64_t registration = 0;  // which of its registrations is the valid one
   uint64_t server = 0;        // OstRegistration.server of that registration
+  std::vector<std::string> addresses;  // OstAddress::addresses of that registration; not stored
 };
 
 class OstTable {
@@ -47,7 +48,7 @@ class OstTable {
 
   // A registration that is in the store now. Returns its number, which renew and lost have to give.
   uint64_t registered(OstRecord record, rpc::OssControl::Client control, Space space,
-                      uint64_t server = 0);
+                      uint64_t server = 0, std::vector<std::string> addresses = {});
   // False: this registration is over, the OST must register again.
   bool renew(uint32_t index, uint64_t registration, Space space);
   void setConnections(uint32_t index, ConnectionStats stats) {

@@ -15,6 +15,8 @@ uint64_t hashOfAddress(const OstAddress& ost) {
   for (uint16_t port : ost.ports) text.append(" ").append(std::to_string(port));
   for (const auto* field : {&ost.uuid, &ost.host, &ost.node, &ost.rack})
     text.append("/").append(std::to_string(field->size())).append(":").append(*field);
+  for (const auto& host : ost.addresses)
+    text.append("+").append(std::to_string(host.size())).append(":").append(host);
   if (ost.lost) text.append("/lost");
   return XXH3_64bits(text.data(), text.size());
 }

@@ -2,6 +2,7 @@
 
 #include "mds/net/wire.h"
 #include "mds/replication/replication_admin.h"
+#include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/cluster_map.h"
 
@@ -31,6 +32,15 @@ std::string refusalOf(int error, const Core& core, const OstRecord& record) {
            "are and serve the newest copy of the MDT or, if that is lost, start all OSSes with "
            "--accept-older-copy";
   return "malformed registration";
+}
+
+bool areValidAddresses(capnp::List<capnp::Text>::Reader hosts) {
+  if (hosts.size() >= kOstAddressesMax) return false;
+  for (auto host : hosts)
+    if (host.size() == 0 || !checkReachableHost(std::string(text(host))).empty() ||
+        host.size() > kTextBytesMax)
+      return false;
+  return true;
 }
 
 constexpr uint32_t kChainWatchesMax = 4;  // pending on one lease
@@ -205,8 +215,10 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record,
                              rpc::Mds::RegisterOstParams::Reader params,
                              rpc::Mds::RegisterOstResults::Builder results) {
   auto in = params.getRequest();
+  std::vector<std::string> addresses;
+  for (auto host : in.getAddresses()) addresses.emplace_back(text(host));
   auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
-                                            in.getServer());
+                                            in.getServer(), std::move(addresses));
   auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration);
   if (core->mdtIndex == 0) {
     core->chainService.registered(in);
@@ -249,7 +261,7 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, std::string ho
   if (in.getUuid().size() > kTextBytesMax || in.getHost().size() > kTextBytesMax ||
       in.getNode().size() > kTextBytesMax || in.getRack().size() > kTextBytesMax ||
       in.getPorts().size() > kOstPortsMax || in.getChains().size() > rpc::CHAINS_PER_OST_MAX ||
-      !params.hasControl()) {
+      !areValidAddresses(in.getAddresses()) || !params.hasControl()) {
     refuse(EINVAL,
            "malformed registration: the control interface is missing or a field has an invalid "
            "length");

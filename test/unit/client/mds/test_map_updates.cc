@@ -237,4 +237,23 @@ TEST_CASE("a task of the session that fails does not end the process") {
   rig.until([&] { return rig.events.lapses == 2; });
 }
 
+TEST_CASE("the further addresses of an OST reach clients and count in the digest", "[map]") {
+  auto history = newHistory({someOst(0)});
+  Follower follower;
+  follower.catchUp(history);
+  const uint64_t plain = history.digest();
+  auto ost = someOst(0);
+  ost.addresses = {"10.2.0.7", "fd00::7"};
+  history.setOst(ost);
+  CHECK(history.digest() != plain);
+  follower.catchUp(history);
+  history.setOst(someOst(0));
+  CHECK(history.digest() == plain);
+  follower.catchUp(history);
+
+  ost.addresses.assign(kOstAddressesMax, "oss");
+  history.setOst(ost);
+  CHECK_THROWS(decodeMapChanges(encodeMapChanges(history.changesSince(follower.version))));
+}
+
 }  // namespace trainfs::client
