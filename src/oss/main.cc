@@ -7,6 +7,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "oss/control/addresses.h"
 #include "oss/control/control.h"
 #include "oss/control/leftovers.h"
 #include "oss/late_targets.h"
@@ -57,9 +58,9 @@ void declare(ProgramOptions& options, Config& config) {
               "any free port)",
               checkListenAddress);
   options.add("advertise", config.advertise,
-              "host that clients use to reach the data ports (default: the local address of the "
-              "connection to the MDS)",
-              checkReachableHost);
+              "comma-separated hosts at which clients reach the data ports, at most 16 (default: "
+              "the local address of the connection to the MDS, and one of each other interface)",
+              checkAdvertised);
   options.add("node", config.node,
               "name of this machine in the cluster map (default: its host name)", checkPlaceName);
   options.add("rack", config.rack, "name of this machine's rack or other failure domain",
@@ -178,12 +179,24 @@ DataPorts openPorts(const Config& config) {
   return ports;
 }
 
-std::string advertisedHost(const Config& config, const DataPorts& ports) {
-  if (isAnyHost(ports.host) && isLoopbackHost(config.advertise))
-    spdlog::warn("--advertise={} is a loopback address: clients on other nodes cannot reach it",
-                 config.advertise);
-  if (!config.advertise.empty()) return config.advertise;
-  return isAnyHost(ports.host) ? "" : ports.host;
+void setAdvertised(const Config& config, const DataPorts& ports, Control::Config& control) {
+  std::vector<std::string> hosts;
+  parseAdvertised(config.advertise, hosts);
+  for (const auto& host : hosts)
+    if (isAnyHost(ports.host) && isLoopbackHost(host))
+      spdlog::warn("--advertise={} is a loopback address: clients on other nodes cannot reach it",
+                   host);
+  if (!hosts.empty()) {
+    control.advertisedHost = hosts.front();
+    hosts.erase(hosts.begin());
+    control.furtherHosts = [hosts](const std::string&) { return hosts; };
+  } else if (isAnyHost(ports.host)) {
+    control.furtherHosts = [ipv4Only = ports.host == "0.0.0.0"](const std::string& host) {
+      return chooseFurtherHosts(listInterfaces(), host, ipv4Only);
+    };
+  } else {
+    control.advertisedHost = ports.host;
+  }
 }
 
 // Half of the descriptors are for connections, and a quarter for object files.
@@ -217,10 +230,10 @@ std::optional<int> serve(ServerProcess& process, const Config& config) {
   auto io = kj::setupAsyncIo();
 
   SessionTable sessions;
-  Control::Config controlConfig{.advertisedHost = advertisedHost(config, ports),
-                                .acceptOlderCopy = config.acceptOlderCopy,
+  Control::Config controlConfig{.acceptOlderCopy = config.acceptOlderCopy,
                                 .node = config.node.empty() ? ownHostName() : config.node,
                                 .rack = config.rack};
+  setAdvertised(config, ports, controlConfig);
   for (auto& listener : ports.listeners) controlConfig.ports.push_back(listener.port);
   Control control(io.provider->getNetwork(), io.provider->getTimer(), controlConfig, osts,
                   sessions);
@@ -280,6 +293,7 @@ int main(int argc, char** argv) {
   options.addExamples(
       "  trainfs-oss /srv/trainfs/ost0\n"
       "  trainfs-oss --data-listen=10.1.0.7:7180 --workers=8 /srv/trainfs/ost0 /srv/trainfs/ost1\n"
+      "  trainfs-oss --advertise=10.1.0.7,10.2.0.7 /srv/trainfs/ost0\n"
       "  trainfs-oss --check-config --config=/etc/trainfs/oss0.toml\n");
   return trainfs::runServer(options, argc, argv, [&](trainfs::ServerProcess& process) {
     trainfs::nameLostPages();

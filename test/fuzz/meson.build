@@ -26,6 +26,7 @@ fuzz_targets = {
   'mds_wire': [mds_server_dep, client_core_dep],
   'object_record': oss_core,
   'peer_frame': oss_core,
+  'advertise': oss_control,
 }
 foreach name, needs : fuzz_targets
   program = executable(name + '_fuzz', name + '_fuzz.cc', 'corpus.cc',

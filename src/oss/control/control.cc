@@ -395,6 +395,11 @@ kj::Promise<Control::Registered> Control::offerStart(const Registration& own, rp
   registration.setIndex(ost.target.index);
   registration.setUuid(ost.target.uuid.c_str());
   registration.setHost(host.c_str());
+  if (config_.furtherHosts) {
+    const auto hosts = config_.furtherHosts(host);
+    auto addresses = registration.initAddresses(hosts.size());
+    for (size_t i = 0; i < hosts.size(); ++i) addresses.set(i, hosts[i].c_str());
+  }
   auto ports = registration.initPorts(config_.ports.size());
   for (size_t i = 0; i < config_.ports.size(); ++i) ports.set(i, config_.ports[i]);
   KJ_REQUIRE(fillStats(own, registration.initStats()), "statvfs failed");

@@ -34,6 +34,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
     std::vector<uint16_t> ports;  // of the data workers
     bool acceptOlderCopy = false;
     std::string node, rack;  // for the cluster map
+    // The other addresses to register together with a host. Null: none.
+    std::function<std::vector<std::string>(const std::string& host)> furtherHosts = {};
   };
 
   Control(kj::Network& network, kj::Timer& timer, Config config,

@@ -9,6 +9,7 @@
 #include <iterator>
 
 #include "oss/data/data_worker.h"
+#include "protocol/identify.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/object_id.h"
 
@@ -220,6 +221,11 @@ Task<> Connection::handleFrame() {
 }
 
 Task<> Connection::handleHello(BulkHeader header) {
+  if (isIdentify(header)) {
+    auto ost = worker_.findOst(ostOf(header));
+    bool right = ost && targetTag(worker_.ost(*ost).target.uuid) == header.requestId;
+    co_return enqueue(refuse(header, right ? BulkStatus::kOk : BulkStatus::kStaleSession));
+  }
   // These two checks also limit the number of channels.
   if (SessionId{header.session}.mdt() >= kMdtsMax)
     co_return enqueue(refuse(header, BulkStatus::kStaleSession));
