@@ -104,12 +104,17 @@ ClusterStatus ask(MdsConnection& connection, const MdsAddress& server) {
   auto reachable = [&](const std::string& host) { return isAnyHost(host) ? server.host : host; };
   for (TargetStatus& ost : result.osts) ost.address = reachable(ost.address);
   for (auto ost : status.getMap().getOsts()) {
+    const std::string first = reachable(ost.getHost().cStr());
+    std::vector<std::string> further;
+    for (auto host : ost.getAddresses())
+      if (host.cStr() != first) further.emplace_back(host.cStr());
     for (uint16_t port : ost.getPorts())
-      result.dataPorts.push_back({ost.getIndex(), reachable(ost.getHost().cStr()), port});
+      result.dataPorts.push_back({ost.getIndex(), first, port, further});
     auto known = std::ranges::find(result.osts, ost.getIndex(), &TargetStatus::index);
     if (known == result.osts.end()) continue;
     known->node = ost.getNode().cStr();
     known->rack = ost.getRack().cStr();
+    known->furtherAddresses = further;
   }
   return result;
 }
@@ -153,6 +158,18 @@ std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
     if (places.try_emplace({port.host, port.port}, distinct.size()).second)
       distinct.push_back(port);
   auto answers = probe(distinct);
+  std::vector<DataPort> others;
+  std::vector<size_t> placeOfOther;
+  for (size_t i = 0; i < distinct.size(); ++i) {
+    if (answers[i].empty()) continue;
+    for (const std::string& host : distinct[i].furtherHosts) {
+      others.push_back({distinct[i].ost, host, distinct[i].port});
+      placeOfOther.push_back(i);
+    }
+  }
+  const auto otherAnswers = others.empty() ? std::vector<std::string>() : probe(others);
+  for (size_t i = 0; i < others.size(); ++i)
+    if (otherAnswers[i].empty()) answers[placeOfOther[i]].clear();
   std::map<uint32_t, std::string> reasons;
   for (const DataPort& port : all)
     if (auto& answer = answers[places.at({port.host, port.port})]; !answer.empty())

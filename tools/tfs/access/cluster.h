@@ -42,6 +42,7 @@ struct TargetStatus {
   std::vector<MdsAddress> replicas;  // of MDTs
   uint32_t downSeconds = 0;          // of OSTs
   ScrubReport scrub;                 // likewise
+  std::vector<std::string> furtherAddresses = {};  // likewise
 };
 
 // True if the server has refused a connection in the last minute.
@@ -67,6 +68,7 @@ struct DataPort {
   uint32_t ost = 0;
   std::string host;
   uint16_t port = 0;
+  std::vector<std::string> furtherHosts = {};
 };
 
 struct ClusterStatus {
@@ -91,7 +93,8 @@ std::vector<Mount> eachMdt(const Mount& mount);
 
 // One answer for each: empty if it accepts connections, else why not.
 std::vector<std::string> probe(const std::vector<DataPort>& ports);
-// For each OST with an unreachable port: the first such port, and the reason.
+// For each OST with a port that is unreachable at all its addresses: the first such port, and the
+// reason.
 std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all);
 
 // Waits until the session has ended, for as long as the leader responds. Returns 0, or an errno and

@@ -105,6 +105,8 @@ nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
                           {"free_inodes", target.freeFiles}};
   if (kind[0] == 'O') shown["lost"] = isLost(status, target);
   if (kind[0] == 'O') {
+    shown["addresses"] = nlohmann::json::array({target.address});
+    for (const auto& host : target.furtherAddresses) shown["addresses"].push_back(host);
     shown["node"] = target.node;
     shown["rack"] = target.rack;
     shown["maintenance"] = isInMaintenance(status, target.index);

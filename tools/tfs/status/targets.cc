@@ -28,6 +28,8 @@ void print(const ClusterStatus& status, const char* kind, bool verbose) {
       std::printf(" %s %s", target.address.c_str(), target.uuid.c_str());
       if (!target.node.empty()) std::printf(" node=%s", target.node.c_str());
       if (!target.rack.empty()) std::printf(" rack=%s", target.rack.c_str());
+      if (!target.furtherAddresses.empty()) std::printf(" addresses=%s", target.address.c_str());
+      for (const auto& host : target.furtherAddresses) std::printf(",%s", host.c_str());
     }
     std::printf("\n");
   }
@@ -70,7 +72,7 @@ Lists the OSTs of the file system that contains PATH (default: all mounted train
 index, name, and whether the OST is in contact with the MDS. The same index is used by
 'tfs setstripe -i', 'tfs setstripe -o' and 'tfs getstripe'.
 
-  -v, --verbose          also show the address, UUID, node and rack
+  -v, --verbose          also show the addresses, UUID, node and rack
       --json             print JSON, including space and object counts
 
 Example:
