@@ -4,7 +4,7 @@ client_data_lib = static_library('client_data',
   'oss/address_resolver.cc', 'oss/borrowed_object.cc', 'oss/borrowed_objects.cc', 'oss/data_client.cc',
   'oss/data_request.cc', 'oss/data_worker.cc', 'oss/oss_connection.cc', 'oss/oss_receiving.cc', 'oss/oss_sending.cc',
   'oss/reply_buffer.cc', 'oss/request_router.cc', 'oss/oss_channel.cc', 'oss/oss_channels.cc',
-  'oss/oss_replicas.cc', 'oss/ost_health.cc', 'oss/replica_table.cc',
+  'oss/oss_replicas.cc', 'oss/ost_health.cc', 'oss/replica_table.cc', 'oss/oss_links.cc', 'oss/oss_link_use.cc',
   dependencies: [base, dependency('threads')])
 client_data_dep = declare_dependency(link_with: client_data_lib, dependencies: base)
 

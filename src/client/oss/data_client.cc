@@ -134,7 +134,7 @@ class RoutedDataClient final : public DataClient {
           planner_(
               router.pool(),
               [&router](uint16_t mdt, ChainId chain) { return router.portCount(mdt, chain); },
-              operation_.get(), op) {}
+              operation_.get(), op, router.frameBytes()) {}
     Plan(RequestRouter& router, BulkOp op, size_t pieces, ChangeCompletion done)
         : Plan(router, op) {
       operation_->changeDone = std::move(done);

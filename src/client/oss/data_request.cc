@@ -106,15 +106,20 @@ void RequestPool::give(Request* request) {
   }
 }
 
-FramePlanner::FramePlanner(RequestPool& pool, PortCount portCount, Operation* operation, BulkOp op)
-    : pool_(pool), portCount_(std::move(portCount)), operation_(operation), op_(op) {}
+FramePlanner::FramePlanner(RequestPool& pool, PortCount portCount, Operation* operation, BulkOp op,
+                           uint32_t frameBytes)
+    : pool_(pool),
+      portCount_(std::move(portCount)),
+      operation_(operation),
+      op_(op),
+      frameBytes_(frameBytes) {}
 
 FramePlanner::~FramePlanner() {
   while (Request* frame = frames_.popFront()) pool_.give(frame);
 }
 
 void FramePlanner::add(ChainId chain, uint64_t lengthBytes, Slice slice) {
-  const uint32_t most = hasPayload(op_) ? kFrameBytes : kPunchBytes;
+  const uint32_t most = hasPayload(op_) ? frameBytes_ : kPunchBytes;
   do {
     if (++extents_ > kExtentsPerOperation) return;
     // Cut at a block border, so that no block is summed in two parts for it.
@@ -141,7 +146,7 @@ Request* FramePlanner::frameFor(ChainId chain, const Slice& slice) {
        frame = frame->previous, ++searched) {
     bool fits = frame->mdt == mdt && frame->chain == chain && frame->port == port &&
                 frame->portCount == portCount && frame->slices.size() < kBulkExtentsMax &&
-                (!hasPayload(op_) || frame->payloadBytes + slice.lengthBytes <= kFrameBytes) &&
+                (!hasPayload(op_) || frame->payloadBytes + slice.lengthBytes <= frameBytes_) &&
                 (!replicated || frame->slices.front().object == slice.object);
     if (fits) return frame;
   }

@@ -163,7 +163,8 @@ class FramePlanner {
  public:
   // How many data ports the OST of a chain has, by the map of that MDT; 0 when it is not in there.
   using PortCount = std::function<uint32_t(uint16_t mdt, ChainId)>;
-  FramePlanner(RequestPool& pool, PortCount portCount, Operation* operation, BulkOp op);
+  FramePlanner(RequestPool& pool, PortCount portCount, Operation* operation, BulkOp op,
+               uint32_t frameBytes = kFrameBytes);  // whole blocks, and no more than that
   ~FramePlanner();
 
   void add(ChainId chain, uint64_t lengthBytes, Slice slice);
@@ -177,6 +178,7 @@ class FramePlanner {
   PortCount portCount_;
   Operation* operation_;
   BulkOp op_;
+  uint32_t frameBytes_;
   RequestList frames_;
   uint32_t extents_ = 0;
 };

@@ -48,9 +48,9 @@ void OssChannel::setTarget(OssTarget target) {
   bool samePort = target.address.host == target_.address.host &&
                   target.address.tcpPort == target_.address.tcpPort &&
                   target.portCount == target_.portCount;
-  bool sameVersion = target.address.shared == target_.address.shared;
+  bool sameAddress = target.address == target_.address;
   target_ = std::move(target);
-  if (samePort && sameVersion) return;
+  if (samePort && sameAddress) return;
   connection_->release(*this, samePort ? Move::kWhenAnswered : Move::kAtOnce);
 }
 

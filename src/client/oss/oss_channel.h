@@ -18,6 +18,7 @@ namespace trainfs::client {
 
 class DataWorker;
 class OssConnection;
+class OssLinks;
 class RequestRouter;
 
 struct Session {
@@ -30,7 +31,8 @@ struct Session {
 struct OssAddress {
   std::string host;
   uint16_t tcpPort = 0;
-  bool shared = false;  // frame version 4
+  bool shared = false;                   // frame version 4
+  std::shared_ptr<OssLinks> links = {};  // null: the OSS has no address but `host`
   friend auto operator<=>(const OssAddress&, const OssAddress&) = default;
 };
 

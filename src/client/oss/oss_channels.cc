@@ -28,6 +28,7 @@ void OssConnection::unload(OssChannel& channel, uint32_t requests) {
   channel.load_.fetch_sub(requests, std::memory_order_relaxed);
   load_.fetch_sub(requests, std::memory_order_relaxed);
   worker_.load().fetch_sub(requests, std::memory_order_relaxed);
+  if (address_.links) address_.links->load(lane_).fetch_sub(requests, std::memory_order_relaxed);
 }
 
 void OssConnection::attach(OssChannel& channel) {
@@ -35,6 +36,7 @@ void OssConnection::attach(OssChannel& channel) {
     std::lock_guard lock(mutex_);
     channels_.push_back(&channel);
     load_.fetch_add(channel.queue_.size(), std::memory_order_relaxed);
+    if (address_.links) address_.links->load(lane_) += channel.queue_.size();
     if (channel.queue_.empty()) return;
     watched_.store(true, std::memory_order_release);
   }
@@ -56,6 +58,7 @@ RequestList OssConnection::detach(OssChannel& channel, uint32_t portCount) {
     takeOut(channel, channel.queue_, misrouted,
             [=](const Request& request) { return request.portCount != portCount; });
     load_.fetch_sub(channel.queue_.size(), std::memory_order_relaxed);
+    if (address_.links) address_.links->load(lane_) -= channel.queue_.size();
     std::erase(channels_, &channel);
     std::erase(scheduled_, &channel);
     channel.scheduled_ = false;
@@ -129,7 +132,7 @@ void OssConnection::openChannel(OssChannel& channel) {
   if (now < channel.backoff_.nextAttempt()) return wakeAt(channel.backoff_.nextAttempt());
   channel.stale_.reset();
   if (state_ == State::kIdle) return startConnecting();
-  if (state_ != State::kReady) return;
+  if (state_ != State::kReady || identifying_) return;
   channel.greetBy_ = now + kGreetingTimeout;
   wakeAt(channel.greetBy_);
   {

@@ -19,6 +19,8 @@ namespace {
 // A server's machine that is gone is noticed by these: without requests outstanding, and with.
 constexpr int kKeepIdleSeconds = 5, kKeepIntervalSeconds = 2, kKeepProbes = 3;
 constexpr unsigned kUserTimeoutMs = 30'000;
+// The same for an OSS with several addresses, where a dead link should be left soon.
+constexpr int kLinkKeepIdleSeconds = 2, kLinkKeepIntervalSeconds = 1, kLinkTimeoutMs = 4'000;
 // How often a connection asks again while the worker has all the sockets that it may have.
 constexpr std::chrono::milliseconds kSocketPoll{20};
 
@@ -30,12 +32,13 @@ void setOption(int fd, int level, int option, int value) {
 }  // namespace
 
 OssConnection::OssConnection(DataWorker& worker, RequestRouter& router, OssAddress address,
-                             std::string name, uint32_t window)
+                             std::string name, uint32_t window, uint32_t lane)
     : worker_(worker),
       router_(router),
       address_(std::move(address)),
       name_(std::move(name)),
-      window_(window) {}
+      window_(window),
+      lane_(lane) {}
 
 OssConnection::~OssConnection() {
   if (fd_ >= 0) close(fd_);
@@ -76,6 +79,7 @@ void OssConnection::attend() {
   if (state_ == State::kClosing) tryClose();
   if (state_ == State::kClosing) return;
   if (state_ == State::kIdle && worker_.stopping()) return failAll();
+  if (std::exchange(probeDue_, false)) return startConnecting();
   bool wanted = reviewWanted_.exchange(false, std::memory_order_acq_rel);
   if (wanted || state_ != State::kReady)
     for (OssChannel* channel : channels()) tend(*channel);
@@ -89,13 +93,14 @@ void OssConnection::checkSocket() {
   {
     std::lock_guard lock(mutex_);
     error = sendError_;
-    abandoned = channels_.empty();
+    abandoned = channels_.empty() && !probing_;
   }
   if (abandoned) return closeQuietly("no OST uses it");
   // These two also end the receive, which first delivers the server's notice if there is one.
   if (error != 0 && error != EPIPE && error != ECONNRESET) return breakOff(std::strerror(error));
   auto now = std::chrono::steady_clock::now();
-  if (state_ != State::kReady)
+  if (leaveWrongLink(now)) return;
+  if (state_ != State::kReady || identifying_)
     return now >= connectBy_ ? breakOff("timed out while connecting") : wakeAt(connectBy_);
   if (now >= lastUsed_ + worker_.idleTimeout()) {
     if (closeIfUnused()) return;
@@ -121,20 +126,23 @@ void OssConnection::startConnecting() {
   if (!worker_.claimSocket(*this)) return wakeAt(now + kSocketPoll);
   connectBy_ = now + kGreetingTimeout;
   wakeAt(connectBy_);
-  if (auto address = numericAddress(address_.host, address_.tcpPort)) return openSocket(*address);
+  const std::string& host = chooseHost();
+  if (auto address = numericAddress(host, address_.tcpPort)) return openSocket(*address);
   state_ = State::kResolving;
   {
     std::lock_guard lock(mutex_);
     resolved_.reset();
+    resolving_ = &host;
   }
-  auto found = [self = shared_from_this()](std::string wrong, SocketAddress address) {
+  auto found = [self = shared_from_this(), name = &host](std::string wrong, SocketAddress address) {
     {
       std::lock_guard lock(self->mutex_);
+      if (name != self->resolving_) return;
       self->resolved_ = Resolved{std::move(wrong), address};
     }
     self->worker_.attend(*self);
   };
-  router_.resolver().resolve(address_.host, address_.tcpPort, lookUps_++, std::move(found));
+  router_.resolver().resolve(host, address_.tcpPort, lookUps_++, std::move(found));
 }
 
 void OssConnection::useResolved() {
@@ -153,12 +161,14 @@ void OssConnection::openSocket(const SocketAddress& address) {
   state_ = State::kConnecting;
   fd_ = socket(socketAddress_.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd_ < 0) return breakOff(std::string("socket: ") + std::strerror(errno));
+  const bool several = address_.links != nullptr;
   setOption(fd_, IPPROTO_TCP, TCP_NODELAY, 1);
   setOption(fd_, SOL_SOCKET, SO_KEEPALIVE, 1);
-  setOption(fd_, IPPROTO_TCP, TCP_KEEPIDLE, kKeepIdleSeconds);
-  setOption(fd_, IPPROTO_TCP, TCP_KEEPINTVL, kKeepIntervalSeconds);
+  setOption(fd_, IPPROTO_TCP, TCP_KEEPIDLE, several ? kLinkKeepIdleSeconds : kKeepIdleSeconds);
+  setOption(fd_, IPPROTO_TCP, TCP_KEEPINTVL,
+            several ? kLinkKeepIntervalSeconds : kKeepIntervalSeconds);
   setOption(fd_, IPPROTO_TCP, TCP_KEEPCNT, kKeepProbes);
-  setOption(fd_, IPPROTO_TCP, TCP_USER_TIMEOUT, kUserTimeoutMs);
+  setOption(fd_, IPPROTO_TCP, TCP_USER_TIMEOUT, several ? kLinkTimeoutMs : kUserTimeoutMs);
   io_uring_prep_connect(arm(connected_), fd_, reinterpret_cast<sockaddr*>(&socketAddress_.storage),
                         socketAddress_.bytes);
 }
@@ -174,14 +184,17 @@ void OssConnection::connected(int result) {
     std::lock_guard lock(mutex_);
     open_ = true;
   }
+  if (address_.links) identify();
   armReceive();
   review();
 }
 
 void OssConnection::breakOff(const std::string& reason) {
-  bool expected = worker_.stopping() || router_.isSessionEnding();
-  spdlog::log(complained_ || expected ? spdlog::level::debug : spdlog::level::warn, "{}: {}; {}",
-              name_, reason, expected ? "closing" : "reconnecting");
+  if (state_ != State::kReady || identifying_) linkFailed(reason);
+  bool expected = worker_.stopping() || router_.isSessionEnding() || probing_;
+  spdlog::log(complained_ || expected ? spdlog::level::debug : spdlog::level::warn, "{}{}: {}; {}",
+              name_, address_.links ? " through " + address_.links->host(link_) : "", reason,
+              expected ? "closing" : "reconnecting");
   complained_ = !expected;
   backoff_.failed();
   const auto now = std::chrono::steady_clock::now();
@@ -217,20 +230,23 @@ void OssConnection::cancelled(int) {
 // The socket may go when nothing of the ring and no sender uses it any more.
 void OssConnection::tryClose() {
   if (underWay_ > 0) return;
+  int sendError;
   {
     std::lock_guard lock(mutex_);
     if (pumping_) return;
     for (OssChannel* channel : channels_) closeChannel(*channel);
     sending_ = deferred_ = nullptr;
     frameBytes_ = sendOffset_ = 0;
-    blocked_ = false;
-    sendError_ = 0;
+    blocked_ = draining_ = false;
+    sendError = std::exchange(sendError_, 0);
   }
+  socketFailed(sendError);
   if (fd_ >= 0) close(fd_);
   fd_ = -1;
   worker_.releaseSocket(*this);
   reading_ = nullptr;
   skipBytes_ = 0;
+  identifying_ = false;
   buffers_.reset();
   state_ = State::kIdle;
   leaveOutUnwanted();

@@ -2,6 +2,7 @@
 // receives replies into the callers' memory. After a failure it connects again and resends what is
 // unanswered, in order and with the same request numbers. It has a socket only while it is in use.
 // With frame version 3 it carries one channel, with version 4 those of all OSTs and MDTs.
+// If the OSS has several addresses, each new socket goes to the one that OssLinks gives its lane.
 //
 // Who sends: the thread that has the request, without waiting, on the socket itself; when the
 // socket is full, the worker goes on. Handing each request to the worker would cost a wake-up of
@@ -25,6 +26,7 @@
 #include "client/oss/address_resolver.h"
 #include "client/oss/data_request.h"
 #include "client/oss/oss_channel.h"
+#include "client/oss/oss_links.h"
 #include "client/oss/reply_buffer.h"
 #include "client/oss/request_router.h"
 #include "trainfs/base/ring.h"
@@ -46,8 +48,11 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
  public:
   // `name` is for the log. `window`: unanswered requests per channel.
   OssConnection(DataWorker& worker, RequestRouter& router, OssAddress address, std::string name,
-                uint32_t window);
+                uint32_t window, uint32_t lane);
   ~OssConnection();
+
+  // For a new connection without channels: connects once, to find out whether the link works.
+  void probe(OssLinks::Link link);
 
   // ---- for a channel that holds its own mutex ----
   struct Enqueued {
@@ -131,6 +136,15 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   void wakeAt(Instant when);
   io_uring_sqe* arm(Event& event);
 
+  // Several addresses (oss_link_use.cc)
+  const std::string& chooseHost();
+  void identify();
+  void identified();
+  void linkFailed(const std::string& reason);
+  void socketFailed(int error);
+  bool leaveWrongLink(Instant now);
+  void measureLink(const Request& request);
+
   // The channels (oss_channels.cc)
   std::vector<OssChannel*> channels();
   void tend(OssChannel& channel);
@@ -194,6 +208,7 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   const OssAddress address_;
   const std::string name_;
   const uint32_t window_;
+  const uint32_t lane_;
   std::atomic<uint32_t> load_{0};  // requests of its channels; changed with the mutex held
   std::atomic<bool> attentionWanted_{false}, reviewWanted_{false};
   std::atomic<bool> watched_{false};  // watchReplicas() has work; changed with the mutex held
@@ -204,6 +219,7 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   bool open_ = false;                   // connected, and not broken: senders may use fd_
   bool pumping_ = false;                // some thread is sending; fd_ stays open until it is done
   bool blocked_ = false;                // the socket is full
+  bool draining_ = false;               // no further frame starts: the socket is about to close
   int sendError_ = 0;
   uint64_t lastControlId_ = 0;
   RequestList refused_;          // taken out of a queue, for they must not be sent
@@ -215,6 +231,7 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
     SocketAddress address;
   };
   std::optional<Resolved> resolved_;
+  const std::string* resolving_ = nullptr;  // the last name asked for; other results come late
 
   // Of whoever is pumping.
   size_t headBytes_ = 0;
@@ -230,6 +247,10 @@ class OssConnection : public std::enable_shared_from_this<OssConnection> {
   bool complained_ = false;  // one log line per outage
   Backoff backoff_;
   Instant connectBy_, lastUsed_;
+  OssLinks::Link link_ = 0;  // of the socket
+  Instant linkSince_, drainBy_;
+  bool identifying_ = false;  // connected, but channels must wait for the server's identity
+  bool probing_ = false, probeDue_ = false;
   Instant watchAt_, watchUntil_;
   std::optional<Instant> wakeAt_;
   uint32_t lookUps_ = 0;        // of names

@@ -32,7 +32,8 @@ void OssConnection::received(int result) {
   if (result == -EINTR || result == -EAGAIN) return armReceive();
   if (result <= 0) {
     const char* reason = result == 0 ? "the server closed the connection" : std::strerror(-result);
-    return load() == 0 ? closeQuietly(reason) : breakOff(reason);
+    socketFailed(-result);
+    return load() == 0 && !identifying_ ? closeQuietly(reason) : breakOff(reason);
   }
   if (reading_ != nullptr) {
     advancePayload(result);
@@ -72,6 +73,7 @@ bool OssConnection::handleNotice() {
   if (isNotice(header, kBulkNoticeRefused)) {
     router_.connectionRefused(name_, header.lane);
     complained_ = true;
+    identifying_ = false;  // the link is not at fault
     breakOff("the OSS refused the connection");
   } else if (isNotice(header, kBulkNoticeIdle)) {
     closeQuietly("the OSS found it idle");
@@ -109,6 +111,7 @@ std::pair<OssChannel*, Request*> OssConnection::findAddressee() {
 void OssConnection::handleReply() {
   const BulkHeader& header = buffers_->reply.header;
   if (handleNotice()) return;
+  if (identifying_) return identified();
   if (header.version != (address_.shared ? kBulkVersionShared : kBulkVersion))
     return breakOff(fmt::format("malformed reply: unexpected frame version {}", header.version));
   auto [channel, request] = findAddressee();
@@ -134,6 +137,7 @@ void OssConnection::handleReply() {
   } else if (request->op == BulkOp::kRead) {
     startPayload(request);
   } else {
+    measureLink(*request);
     takeAnswers(*request);
     settle(request, {});
   }
@@ -215,6 +219,7 @@ void OssConnection::finishRead() {
   reading_ = nullptr;
   request->answeredAt = std::chrono::steady_clock::now();  // all of it
   request->channel->progressAt_ = request->answeredAt;
+  measureLink(*request);
   const bool replicated = request->replica.route != nullptr;
   if (auto wrong = verifyRead(*request, buffers_->reply); !wrong.empty()) {
     bool again = ++request->badSums < kBadReadsMax;
@@ -292,8 +297,8 @@ void OssConnection::settle(Request* request, const Outcome& outcome) {
   unload(channel, 1);
   schedule(channel);
   bool more = !channel.queue_.empty();
-  bool closing =
-      channel.state_ != OssChannel::State::kOpen || channel.move_ != OssChannel::Move::kNone;
+  bool closing = draining_ || channel.state_ != OssChannel::State::kOpen ||
+                 channel.move_ != OssChannel::Move::kNone;
   lock.unlock();
   if (closing) review();
   if (more) pump();

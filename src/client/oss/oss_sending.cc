@@ -21,6 +21,7 @@ OssConnection::Enqueued OssConnection::enqueue(OssChannel& channel, Request* req
     channel.load_.fetch_add(1, std::memory_order_relaxed);
     load_.fetch_add(1, std::memory_order_relaxed);
     worker_.load().fetch_add(1, std::memory_order_relaxed);
+    if (address_.links) address_.links->load(lane_).fetch_add(1, std::memory_order_relaxed);
     first = channel.queue_.empty();
     if (request->replica.route != nullptr && !watched_.load(std::memory_order_relaxed)) {
       watched_.store(true, std::memory_order_release);
@@ -77,7 +78,7 @@ void OssConnection::pump() {
 // True if there is a frame to send, or the rest of one. With the mutex held.
 bool OssConnection::startNext() {
   if (sendOffset_ < frameBytes_) return true;
-  while (!scheduled_.empty()) {
+  while (!draining_ && !scheduled_.empty()) {
     OssChannel& channel = *scheduled_.front();
     scheduled_.erase(scheduled_.begin());
     channel.scheduled_ = false;

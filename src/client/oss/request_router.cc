@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <random>
 
 #include "client/oss/data_worker.h"
 #include "client/oss/oss_connection.h"
+#include "protocol/identify.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::client {
@@ -53,19 +55,65 @@ void RequestRouter::setMap(ClusterMap map) {
       down_.erase(key);
       lost_.erase(key);
       if (!ost.active) (ost.lost ? lost_ : down_).insert(key);
-      // Not registered yet, or not again: its last address is the best guess.
-      if (ost.ports.empty()) continue;
-      Endpoint& endpoint = endpoints_[key];
-      endpoint.host = std::move(ost.host);
-      endpoint.ports = std::move(ost.ports);
-      endpoint.chainVersion = ost.chainVersion;
-      retarget(endpoint);
+      setEndpoint(map.mdt, std::move(ost));
     }
     anyLost_.store(!lost_.empty(), std::memory_order_release);
     if (upgraded)
       for (auto& [key, endpoint] : endpoints_) retarget(endpoint);
   }
   unpark();
+}
+
+// An entry without ports has only the OST's state: its last address is the best guess.
+void RequestRouter::setEndpoint(uint16_t mdt, OstAddress ost) {
+  if (ost.ports.empty() && !(ost.active && endpoints_.contains({mdt, ost.index}))) return;
+  Endpoint& endpoint = endpoints_[{mdt, ost.index}];
+  bool moved = false;
+  if (!ost.ports.empty()) {
+    moved = endpoint.host != ost.host || endpoint.ports != ost.ports;
+    endpoint.host = std::move(ost.host);
+    endpoint.ports = std::move(ost.ports);
+    endpoint.chainVersion = ost.chainVersion;
+    endpoint.tag = targetTag(ost.uuid);
+    endpoint.addresses = std::move(ost.addresses);
+  }
+  // A new leader learns the further addresses only when the OST registers with it.
+  if (ost.active || moved) endpoint.links = linksOf(endpoint);
+  if (endpoint.links) endpoint.links->addOst({ost.index, endpoint.tag}, ost.active);
+  retarget(endpoint);
+}
+
+std::shared_ptr<OssLinks> RequestRouter::linksOf(const Endpoint& endpoint) {
+  std::vector<std::string> hosts{endpoint.host};
+  for (const std::string& host : endpoint.addresses)
+    if (hosts.size() < kOstAddressesMax && std::ranges::count(hosts, host) == 0)
+      hosts.push_back(host);
+  if (hosts.size() == 1) return nullptr;
+  auto& entry = links_[{hosts, endpoint.ports}];
+  if (auto links = entry.lock()) return links;
+  auto links = std::make_shared<OssLinks>(std::move(hosts), lanes(), std::random_device{}());
+  entry = links;
+  std::erase_if(links_, [](const auto& each) { return each.second.expired(); });
+  return links;
+}
+
+void RequestRouter::probeLinks(const OssAddress& address, Instant now) {
+  for (OssLinks::Link link : address.links->takeDueProbes(now)) {
+    auto name = fmt::format("probe of the OSS at {}:{}", address.host, address.tcpPort);
+    std::make_shared<OssConnection>(anyWorker(link), *this, address, std::move(name), 0, 0)
+        ->probe(link);
+  }
+}
+
+// An OSS uses sendfile from 256 KiB on, so frames get no smaller.
+void RequestRouter::noteLinks(size_t count) {
+  if (count > 2) frameBytes_ = kFrameBytes / 4;
+  uint32_t whole = kFrameBytes;
+  if (count == 2) frameBytes_.compare_exchange_strong(whole, kFrameBytes / 2);
+}
+
+void RequestRouter::reviewConnections() {
+  for (auto& worker : workers_) worker->reviewAll();
 }
 
 void RequestRouter::unpark() {
@@ -75,14 +123,14 @@ void RequestRouter::unpark() {
 // A port that the OST does not have any more gets no address, and no request matches it.
 OssTarget RequestRouter::targetOf(const Endpoint& endpoint, size_t port) const {
   if (port >= endpoint.ports.size()) return {};
-  return {.address = {endpoint.host, endpoint.ports[port], shareConnections_},
+  return {.address = {endpoint.host, endpoint.ports[port], shareConnections_, endpoint.links},
           .portCount = static_cast<uint32_t>(endpoint.ports.size()),
           .chainVersion = endpoint.chainVersion};
 }
 
 void RequestRouter::retarget(Endpoint& endpoint) {
   for (size_t i = 0; i < endpoint.channels.size(); ++i)
-    if (endpoint.channels[i]) endpoint.channels[i]->setTarget(targetOf(endpoint, i / lanes()));
+    if (endpoint.channels[i]) endpoint.channels[i]->setTarget(targetOf(endpoint, i / lanesMax()));
 }
 
 std::shared_ptr<OssConnection> RequestRouter::connectionTo(const OssAddress& address,
@@ -90,7 +138,8 @@ std::shared_ptr<OssConnection> RequestRouter::connectionTo(const OssAddress& add
                                                            const OssChannel::Key& key) {
   auto create = [&](const std::string& server, uint32_t window) {
     auto name = fmt::format("{} at {}:{} lane {}", server, address.host, address.tcpPort, key.lane);
-    return std::make_shared<OssConnection>(worker, *this, address, std::move(name), window);
+    return std::make_shared<OssConnection>(worker, *this, address, std::move(name), window,
+                                           key.lane);
   };
   uint32_t window = options_.inFlightPerConnection;
   if (!address.shared) return create(fmt::format("OST{:04x}", key.ost), window);
@@ -271,16 +320,26 @@ uint32_t RequestRouter::leastBusyWorker(const Request& request) {
   return best;
 }
 
-// The least busy lane of that worker. Null if the OST's ports have changed.
+// The least busy lane of that worker, or of the best link if there are several. Null if the OST's
+// ports have changed.
 OssChannel* RequestRouter::choose(const Request& request) {
   uint32_t first = leastBusyWorker(request) * options_.lanesPerWorker;
   std::shared_lock lock(endpointsMutex_);
   const Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   if (endpoint.ports.size() != request.portCount) return nullptr;
+  uint32_t end = first + options_.lanesPerWorker;
+  if (endpoint.links) {
+    const Instant now = std::chrono::steady_clock::now();
+    probeLinks(targetOf(endpoint, request.port).address, now);
+    if (auto lane = endpoint.links->chooseLane(now)) {
+      first = *lane;
+      end = first + 1;
+    }
+  }
   OssChannel* best = nullptr;
-  for (uint32_t lane = first; lane < first + options_.lanesPerWorker; ++lane) {
+  for (uint32_t lane = first; lane < end; ++lane) {
     if (best != nullptr && best->load() == 0) break;
-    size_t at = request.port * lanes() + lane;
+    size_t at = request.port * lanesMax() + lane;
     OssChannel* channel = at < endpoint.channels.size() ? endpoint.channels[at].get() : nullptr;
     if (channel == nullptr) {
       lock.unlock();
@@ -294,11 +353,11 @@ OssChannel* RequestRouter::choose(const Request& request) {
 OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) {
   std::unique_lock lock(endpointsMutex_);
   Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
-  size_t at = request.port * lanes() + lane;
+  size_t at = request.port * lanesMax() + lane;
   if (at >= endpoint.channels.size()) endpoint.channels.resize(at + 1);
   auto& channel = endpoint.channels[at];
   if (!channel)
-    channel = std::make_unique<OssChannel>(*this, *workers_[lane / options_.lanesPerWorker],
+    channel = std::make_unique<OssChannel>(*this, workerOfLane(lane),
                                            OssChannel::Key{request.mdt, request.ost, lane},
                                            targetOf(endpoint, request.port));
   return channel.get();

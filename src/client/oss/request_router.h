@@ -2,6 +2,7 @@
 // that they speak for, one with each MDT. Any thread.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <map>
@@ -51,6 +52,8 @@ class RequestRouter {
   bool isDown(uint16_t mdt, ChainId chain) const;
   ReplicaTable& replicas() { return replicas_; }
   RequestPool& pool() { return pool_; }
+  // Smaller once an OSS has had several links up, so that one synchronous request uses them all.
+  uint32_t frameBytes() const { return frameBytes_.load(std::memory_order_relaxed); }
   // Sends each of an operation's new requests on its way, under numbers of their own.
   void submit(Operation* operation, RequestList requests);
   // Completes an operation that needs no server, on a worker thread.
@@ -78,6 +81,12 @@ class RequestRouter {
   // The connection that a channel is to use: a shared one, or else a new one of its own.
   std::shared_ptr<OssConnection> connectionTo(const OssAddress& address, DataWorker& worker,
                                               const OssChannel::Key& key);
+  // Starts the probes that are due for the links of this address, which must have some.
+  void probeLinks(const OssAddress& address, Instant now);
+  // An OSS has this many links up.
+  void noteLinks(size_t count);
+  // Has every connection in use look at its channels and its link.
+  void reviewConnections();
   // An OSS has refused a connection because it has `limit` of them. Counts and logs it.
   void connectionRefused(const std::string& name, uint32_t limit);
   // A write or punch was sent, and its reply will not be received.
@@ -92,24 +101,35 @@ class RequestRouter {
     std::string host;
     std::vector<uint16_t> ports;
     uint32_t chainVersion = 0;
-    // At [port * lanes + lane], created on first use. Never shrinks.
+    uint64_t tag = 0;                    // targetTag() of its UUID
+    std::vector<std::string> addresses;  // further ones, as in the map
+    std::shared_ptr<OssLinks> links;     // null: it has one address
+    // At [port * lanesMax() + lane], created on first use. Never shrinks.
     std::vector<std::unique_ptr<OssChannel>> channels;
   };
   using EndpointKey = std::pair<uint16_t, uint32_t>;  // MDT, OST
   OssTarget targetOf(const Endpoint& endpoint, size_t port) const;
   void retarget(Endpoint& endpoint);
+  void setEndpoint(uint16_t mdt, OstAddress ost);
+  std::shared_ptr<OssLinks> linksOf(const Endpoint& endpoint);
   OssChannel* choose(const Request& request);
   uint32_t leastBusyWorker(const Request& request);
   OssChannel* createChannel(const Request& request, uint32_t lane);
   void split(Request* request);
   DataWorker& anyWorker(uint64_t hint) { return *workers_[hint % workers_.size()]; }
   uint32_t lanes() const { return options_.workers * options_.lanesPerWorker; }
+  // An OSS gets further lanes if the client reaches it over more links than lanes().
+  uint32_t lanesMax() const { return std::max<uint32_t>(lanes(), kOstAddressesMax); }
+  DataWorker& workerOfLane(uint32_t lane) {
+    return anyWorker(lane < lanes() ? lane / options_.lanesPerWorker : lane);
+  }
 
   const DataClientOptions options_;
   RequestPool pool_;
   ReplicaTable replicas_;
   std::vector<std::unique_ptr<DataWorker>> workers_;
   std::atomic<uint64_t> nextRequestId_{1};
+  std::atomic<uint32_t> frameBytes_{kFrameBytes};
   std::atomic<uint32_t> operations_{0};
   std::atomic<uint32_t> changes_{0};  // those of them that are writes, punches or syncs
   std::atomic<bool> changeUnanswered_{false};
@@ -118,6 +138,9 @@ class RequestRouter {
   mutable std::shared_mutex endpointsMutex_;
   std::map<EndpointKey, Endpoint> endpoints_;  // an OST that left the map stays
   std::set<EndpointKey> down_, lost_;
+  // By hosts and ports, so the OSTs of one OSS share an entry.
+  std::map<std::pair<std::vector<std::string>, std::vector<uint16_t>>, std::weak_ptr<OssLinks>>
+      links_;
   std::atomic<bool> anyLost_{false};
   bool shareConnections_ = false;              // a map has had the feature level for it
 

@@ -22,10 +22,11 @@ class SeveralOsts final : private SessionVerifier {
   static constexpr uint32_t kOsts = 3;
   static constexpr uint16_t kMdts = 2;
 
-  explicit SeveralOsts(const WorkerConfig& config = {}) {
+  explicit SeveralOsts(const WorkerConfig& config = {}, const std::string& uuid = "") {
     for (uint32_t index = 0; index < kOsts; ++index) {
       auto& ost = *osts_.emplace_back(std::make_unique<Ost>());
       ost.target.index = index;
+      ost.target.uuid = uuid;
       ost.name = "test-OST000" + std::to_string(index);
       ost.directory = directories_[index].path();
       ost.index = std::make_unique<ObjectIndex>(ost.directory + "/index", ost.directory + "/note");
