@@ -18,7 +18,10 @@ inline constexpr FeatureLevel kLevelLostOsts = 2;
 // File data can have several copies, on chains of OSTs.
 inline constexpr FeatureLevel kLevelReplication = 3;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelReplication;
+// A client can hold a directory, and create and unlink files in it asynchronously.
+inline constexpr FeatureLevel kLevelAsyncDirops = 4;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelAsyncDirops;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -333,6 +333,10 @@ interface ClientCallback {
 
   uses @6 (inode :UInt64) -> (writing :Bool, executing :Bool);
   # How the file is open at this moment. Replies at once. After `writing` false, the next open for writing calls `open`.
+
+  recallHold @7 (directory :UInt64) -> ();
+  # Replies at once. The client stops changing the directory locally and ends the hold with a batch, even if it does not know
+  # of one. The call can overtake the reply to `holdDirectory`.
 }
 
 struct Recall {
@@ -431,6 +435,43 @@ interface Session {
   grew @21 (inode :UInt64, sizeBytes :UInt64) -> (goOn :Bool);
   # A write has extended the file. Replies when the other clients that have it open know (ClientCallback.grown). goOn false:
   # the writer need not call this again until it receives ClientCallback.written.
+
+  # ---- asynchronous directory operations, from feature level 4 on (docs/design/async-dirops.md) ----
+
+  holdDirectory @22 (directory :UInt64, uid :UInt32, gid :UInt32, numbers :UInt32)
+      -> (error :UInt16, first :UInt64, layouts :List(Data), now :Time);
+  # Begins or continues a hold, durably, and reserves up to `numbers` (at most 256) inode numbers for files of that user and group:
+  # one for each layout record, from `first` on. It waits for recalls from other clients and needs no slot. now: the MDS's clock.
+  # EAGAIN: the hold goes on, but four earlier grants are not used up. After any other error a client that has the hold returns
+  # it. EOPNOTSUPP: the feature level is too low.
+
+  executeBatch @23 (slot :UInt16, sequence :UInt64, changes :List(BatchedChange))
+      -> (error :UInt16, retimed :Bool, reports :List(Reply), now :Time, took :UInt64);
+  # Applies at most 512 changes in order, in one transaction, exactly once as `execute` does. It never waits for another client.
+  # error: of the first change that failed; the others are applied. E2BIG: nothing was done; send fewer changes.
+  # retimed: a change had a time after the MDS's clock, and got that instead. reports: `error` and `node` for each report.
+}
+
+struct BatchedChange {
+  # Which fields count depends on the kind: see protocol/batch.h.
+  kind @0 :Kind;
+  directory @1 :UInt64;
+  inode @2 :UInt64;
+  name @3 :Text;
+  uid @4 :UInt32;
+  gid @5 :UInt32;
+  time @6 :Time;
+  permissions @7 :UInt32;
+  writing @8 :Bool;
+  report @9 :Report;         # with at most 64 objects
+
+  enum Kind {
+    create @0;
+    unlink @1;
+    report @2;
+    release @3;
+    returnHold @4;
+  }
 }
 
 enum LockKind {

@@ -55,6 +55,11 @@ bool isToBeDestroyed(const View& view, const ObjectId& object) {
   return view.get(garbageKey(object.inode, object.generation)).has_value();
 }
 
+// A client may have written it for a file whose create is still on its way.
+bool isReserved(const View& view, const ObjectId& object) {
+  return view.get(reservationKey(object.inode)).has_value();
+}
+
 // No file has it, there, nor will any: numbers of inodes and of their layouts are used once, and a
 // component's chains are chosen once. False: it may be what is left of a file.
 bool isNobodys(const View& view, const ObjectId& object, uint32_t ost) {
@@ -224,7 +229,8 @@ kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
         auto object = decodeObjectId(id.begin());
         if (object.inode.birthMdt() != mdt_) continue;  // another MDT's check looks at it
         if (task_ == Task::kRemove) ++seen_;
-        if (!belongs(*view, osts_, object, ost) && !isToBeDestroyed(*view, object))
+        if (!belongs(*view, osts_, object, ost) && !isToBeDestroyed(*view, object) &&
+            !isReserved(*view, object))
           strays.push_back(object);
       }
     }

@@ -7,6 +7,7 @@
 #include "mds/model/acl.h"
 #include "mds/model/command_record.h"
 #include "mds/namespace/directory.h"
+#include "mds/namespace/held_directories.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/namespace.h"
 #include "mds/namespace/quota.h"
@@ -77,6 +78,15 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
       return visitQuota(key, value);
     case 'P':
       return requirePromise(key, value);
+    case 'H':
+      decodeHold(value);
+      return requireSession("directory hold belongs to a missing session: session",
+                            parseHoldKey(key).first.value);
+    case 'N':
+      if (const auto reserved = decodeReservation(value);
+          !holdsDirectory(view_, reserved.session, reserved.directory))
+        problem("inode number is reserved for a missing hold: inode", inodeIn(key).value);
+      return;
     case 'C':
       if (key.starts_with(kChainsPrefix)) {
         const auto row = decodeChainRow(value);

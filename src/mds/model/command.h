@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "mds/model/quota_record.h"
+#include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/feature_level.h"
 #include "trainfs/types.h"
@@ -265,6 +266,18 @@ struct StoreChainsOp {            // MDT0 only, from kLevelReplication on
   std::vector<std::string> rows;  // encoded, by ascending ID; each replaces the stored row
 };
 
+// ---- asynchronous directory operations (held_directories.h), from kLevelAsyncDirops on ----
+
+struct HoldDirectoryOp {
+  InodeId directory;
+  InodeId first;                // chosen by the leader, above every number used before
+  std::vector<Layout> layouts;  // placed; one for each reserved number
+};
+struct BatchOp {
+  std::vector<BatchedChange> changes;
+  std::vector<std::pair<InodeId, SessionId>> holders;  // see UnlinkOp
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -274,7 +287,7 @@ using Operation =
                  DeregisterChangelogOp, ClearChangelogOp, TrimChangelogOp, BeginTruncationOp,
                  EndTruncationOp, AccessedOp, SetQuotaOp, SetQuotaGraceOp, MendOp, PrepareOp,
                  SettleOp, DecideOp, ForgetDecisionOp, RegisterMdtOp, ConfigureOp, CountElsewhereOp,
-                 WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp>;
+                 WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp>;
 
 inline constexpr uint16_t kNoSlot = 0xffff;
 inline constexpr SessionId kMdsItself{0};  // as the session of a command
@@ -292,13 +305,14 @@ struct Command {
 // kMadeUnnamed, the inode has no name, is a value of no other operation on an inode.
 inline constexpr uint64_t kMadeUnnamed = 2;
 inline constexpr uint64_t kSizeToBeAsked = 1;  // the file has got the mark of kMdsItself
+inline constexpr uint64_t kRetimed = 4;        // a batched change got the time of its command
 struct Outcome {
   int error = 0;  // errno
   InodeId inode;  // the inode concerned (created, found, changed); kNoInode: none or gone
   bool existed = false;
   // Create: kMadeUnnamed; OpenSession: the new session's id; EndSession: 1, it still holds
   // something; RegisterOst: the chain's version; Report, EndTruncation: kSizeToBeAsked;
-  // RegisterChangelog: the user; TrimChangelog: 1, there is more
+  // RegisterChangelog: the user; TrimChangelog: 1, there is more; Batch: kSizeToBeAsked | kRetimed
   uint64_t value = 0;
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };

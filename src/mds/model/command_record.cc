@@ -26,6 +26,8 @@ uint8_t commandVersionOf(const Operation& op) {
   if (std::holds_alternative<StoreChainsOp>(op) ||
       (configure != nullptr && configure->config.starts_with('\3')))
     return kCommandVersion + kLevelReplication;
+  if (std::holds_alternative<HoldDirectoryOp>(op) || std::holds_alternative<BatchOp>(op))
+    return kCommandVersion + kLevelAsyncDirops;
   const auto* raise = std::get_if<RaiseLevelOp>(&op);
   if (raise == nullptr) return kCommandVersion;
   return static_cast<uint8_t>(kCommandVersion + std::max<FeatureLevel>(raise->floor, 1));
@@ -68,6 +70,17 @@ void each(auto& codec, auto& parts)
 {
   codec(parts.entries, parts.inodes, parts.newInodes, parts.stripes, parts.copies,
         parts.movesDirectories);
+}
+void each(auto& codec, auto& change)
+  requires std::is_same_v<std::remove_cvref_t<decltype(change)>, BatchedChange>
+{
+  codec(change.kind, change.directory, change.inode);
+  if (change.changesEntry()) codec(change.name, change.uid, change.gid, change.time);
+  if (change.kind == BatchedChange::Kind::kCreate) codec(change.permissions, change.writing);
+  if (change.kind != BatchedChange::Kind::kReport) return;
+  auto& op = change.report;
+  codec(op.inode, op.sizeBytes, op.usedBytes, op.mtime, op.exists, op.stillWriting,
+        op.killPrivileges, op.settings, op.overtaken);
 }
 
 // What each operation is made of, in the order of the bytes; for encoding and decoding alike.
@@ -161,6 +174,10 @@ struct Fields {
       codec(op.floor, op.level);
     else if constexpr (kIs<StoreChainsOp, Op>)
       codec(op.rows);
+    else if constexpr (kIs<HoldDirectoryOp, Op>)
+      codec(op.directory, op.first, op.layouts);
+    else if constexpr (kIs<BatchOp, Op>)
+      codec(op.changes, op.holders);
     else
       static_assert(kIs<TrimChangelogOp, Op>, "an operation without its fields");
   }
@@ -183,6 +200,7 @@ class Encoder {
   }
   void put(const std::string& text) { writer_.putString(text); }
   void put(QuotaKind kind) { writer_.put(static_cast<uint8_t>(kind)); }
+  void put(BatchedChange::Kind kind) { writer_.put(static_cast<uint8_t>(kind)); }
   void put(InodeId id) { writer_.put(id.value); }
   void put(SessionId id) { writer_.put(id.value); }
   void put(ChainId id) { writer_.put(id.value); }
@@ -234,6 +252,10 @@ class Decoder {
       kind = static_cast<QuotaKind>(number);
     else
       reader_.fail();
+  }
+  void get(BatchedChange::Kind& kind) {
+    kind = static_cast<BatchedChange::Kind>(reader_.get<uint8_t>());
+    if (kind > BatchedChange::Kind::kReturnHold) reader_.fail();
   }
   void get(InodeId& id) { id.value = reader_.get<uint64_t>(); }
   void get(SessionId& id) { id.value = reader_.get<uint64_t>(); }

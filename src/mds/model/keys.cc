@@ -180,6 +180,19 @@ SessionId sessionOfSlotKey(std::string_view key) {
 std::string garbagePrefix() {
   return "G";
 }
+std::string holdsPrefix(SessionId session) {
+  return tagged(kHoldsPrefix, session.value);
+}
+std::string holdKey(SessionId session, InodeId directory) {
+  return tagged(holdsPrefix(session), directory.value);
+}
+std::pair<SessionId, InodeId> parseHoldKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 1 + 8 + 8, "corrupt key of a directory hold", key.size());
+  return {{readBigEndian(key.substr(1, 8))}, {readBigEndian(key.substr(1 + 8))}};
+}
+std::string reservationKey(InodeId inode) {
+  return tagged(kReservationsPrefix, inode.value);
+}
 std::string truncationsPrefix() {
   return "T";
 }

@@ -10,6 +10,8 @@
 //   'S' 'r' session                      session record
 //   'S' 's' session slot:16              slot record
 //   'G' inode generation:32              layout record of objects to be destroyed
+//   'H' session directory                hold of a directory
+//   'N' inode                            inode number that is reserved for a hold
 //   'C' name                             configuration and counters
 //   'C' "ost/" index:32                  OST record
 //   'C' "chain/" id:32                   row of the chain table
@@ -26,6 +28,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "mds/model/quota_record.h"
 #include "striping/directory_stripes.h"
@@ -120,6 +123,13 @@ SessionId sessionOfSlotKey(std::string_view key);
 std::string garbagePrefix();
 std::string garbageKey(InodeId inode, uint32_t generation);
 InodeId inodeOfGarbageKey(std::string_view key);
+
+inline constexpr std::string_view kHoldsPrefix = "H";
+std::string holdsPrefix(SessionId session);
+std::string holdKey(SessionId session, InodeId directory);
+std::pair<SessionId, InodeId> parseHoldKey(std::string_view key);
+inline constexpr std::string_view kReservationsPrefix = "N";
+std::string reservationKey(InodeId inode);
 
 std::string truncationsPrefix();
 std::string truncationKey(InodeId inode);

@@ -68,7 +68,8 @@ Participant::Participant(const Services& services, Peers peers, FateOf fateOf)
 
 kj::Promise<Result<SeenName>> Participant::seeName(InodeId inode, std::string name) {
   if (auto good = checkName(name); !good) return Result<SeenName>(good.error());
-  if (isUncertain(inode)) return Result<SeenName>(Errno(kPlanAnew));
+  if (isUncertain(inode) || services_.leases.holds().recall(inode))
+    return Result<SeenName>(Errno(kPlanAnew));
   auto view = services_.store.snapshot();
   auto directory = loadDirectory(*view, inode);
   if (!directory) return Result<SeenName>(directory.error());
@@ -88,7 +89,8 @@ kj::Promise<Result<SeenName>> Participant::seeName(InodeId inode, std::string na
 }
 
 kj::Promise<Result<SeenInode>> Participant::seeInode(InodeId inode) {
-  if (isUncertain(inode)) return Result<SeenInode>(Errno(kPlanAnew));
+  if (isUncertain(inode) || services_.leases.holds().recall(inode))
+    return Result<SeenInode>(Errno(kPlanAnew));
   auto view = services_.store.snapshot();
   auto record = loadInode(*view, inode);
   if (!record) return Result<SeenInode>(record.error());

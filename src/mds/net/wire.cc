@@ -200,6 +200,29 @@ Status decode(rpc::Operation::Reader in, ChangeRequest& out) {
   KJ_FAIL_REQUIRE("unknown operation (newer protocol version)", static_cast<uint16_t>(in.which()));
 }
 
+std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in) {
+  KJ_REQUIRE(in.size() <= kBatchChangesMax, "too many changes in one batch", in.size());
+  std::vector<BatchedChange> changes;
+  changes.reserve(in.size());
+  for (auto change : in) {
+    KJ_REQUIRE(change.getKind() <= rpc::BatchedChange::Kind::RETURN_HOLD &&
+                   change.getName().size() <= kNameBytesMax &&
+                   change.getReport().getExists().size() <= kBatchedObjectsMax,
+               "malformed change in a batch");
+    changes.push_back({.kind = static_cast<BatchedChange::Kind>(change.getKind()),
+                       .directory = {change.getDirectory()},
+                       .inode = {change.getInode()},
+                       .name = copy(change.getName()),
+                       .uid = change.getUid(),
+                       .gid = change.getGid(),
+                       .time = decode(change.getTime()),
+                       .permissions = change.getPermissions(),
+                       .writing = change.getWriting(),
+                       .report = *decode(change.getReport())});
+  }
+  return changes;
+}
+
 Identity decode(rpc::Identity::Reader in) {
   Identity identity{.uid = in.getUid(), .gid = in.getGid()};
   KJ_REQUIRE(in.getGroups().size() <= kGroupsMax, "too many groups");

@@ -57,6 +57,8 @@ struct ChangeRequest {
 Status decode(rpc::Operation::Reader in, ChangeRequest& out);
 Identity decode(rpc::Identity::Reader in);
 Result<ReportOp> decode(rpc::Report::Reader in);  // E2BIG
+// Throws for a list that breaks the limits of the protocol.
+std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in);
 std::vector<OpenedFile> decodeOpens(capnp::List<rpc::OpenFile>::Reader in);
 std::vector<std::pair<uint16_t, uint64_t>> decodeUnanswered(
     capnp::List<rpc::Unanswered>::Reader in);  // slots and sequences

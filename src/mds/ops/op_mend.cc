@@ -8,6 +8,7 @@
 
 #include "mds/model/acl.h"
 #include "mds/namespace/directory.h"
+#include "mds/namespace/held_directories.h"
 #include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/names.h"
@@ -51,6 +52,14 @@ class Mender {
         return mendData(value.size());
       case 'T':
         return eraseUnless(isRegular(inodeIn(op_.key)));
+      case 'H':
+        if (const auto session = parseHoldKey(op_.key).first; !txn_.get(sessionKey(session)))
+          abandonHolds(txn_, session);
+        return;
+      case 'N': {
+        const auto reserved = decodeReservation(value);
+        return eraseUnless(holdsDirectory(txn_, reserved.session, reserved.directory));
+      }
       case 'P':
         return eraseUnless(false);
     }

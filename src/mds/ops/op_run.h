@@ -47,6 +47,8 @@ Result<Outcome> run(const RegisterMdtOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ConfigureOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const RaiseLevelOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const StoreChainsOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const HoldDirectoryOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const BatchOp& op, const Command& command, Txn& txn);
 
 // Whichever it is.
 inline Result<Outcome> runAny(const Command& command, Txn& txn) {

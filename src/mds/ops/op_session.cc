@@ -2,6 +2,7 @@
 // ends, so that an OSS can tell a fenced session from a later one.
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
+#include "mds/namespace/held_directories.h"
 #include "mds/namespace/inodes.h"
 #include "mds/ops/op_run.h"
 
@@ -42,6 +43,7 @@ Result<Outcome> run(const EndSessionOp& op, const Command& command, Txn& txn) {
   if (op.session.value == 0) return Outcome{};  // the MDS itself
   if (txn.get(sessionKey(op.session))) {
     for (const auto& key : keysOf(txn, slotsPrefix(op.session))) txn.erase(key);
+    abandonHolds(txn, op.session);
     txn.erase(sessionKey(op.session));
     txn.put(kEpochKey, encodeNumber(counter(txn, kEpochKey) + 1));
   }

@@ -6,6 +6,7 @@
 #include "mds/namespace/project_space.h"
 #include "mds/namespace/quota.h"
 #include "mds/net/wire.h"
+#include "striping/layout_record.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -60,6 +61,12 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> renew(RenewContext context) override;
   kj::Promise<void> map(MapContext context) override;
   kj::Promise<void> names(NamesContext context) override { return start(runNames(context)); }
+  kj::Promise<void> holdDirectory(HoldDirectoryContext context) override {
+    return start(runHold(context));
+  }
+  kj::Promise<void> executeBatch(ExecuteBatchContext context) override {
+    return start(runBatch(context));
+  }
 
  private:
   // Counts a request of the session while it is worked on.
@@ -107,6 +114,8 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> runWrote(WroteContext context);
   kj::Promise<void> runGrew(GrewContext context);
   kj::Promise<void> runNames(NamesContext context);
+  kj::Promise<void> runHold(HoldDirectoryContext context);
+  kj::Promise<void> runBatch(ExecuteBatchContext context);
 
   // Last of all. For results with the fields error and took.
   static void finish(auto& timed, int error, auto results) {
@@ -189,6 +198,48 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
   auto directories = out.initDirectories(reply.directories.size());
   for (size_t i = 0; i < reply.directories.size(); ++i)
     encode(reply.directories[i], directories[i]);
+}
+
+kj::Promise<void> SessionRpc::runHold(HoldDirectoryContext context) {
+  requireLive();
+  auto params = context.getParams();
+  const HoldRequest request{
+      {params.getDirectory()}, params.getUid(), params.getGid(), params.getNumbers()};
+  const auto grant = co_await core_->operations.holdDirectory(session_, request);
+  auto results = context.getResults();
+  results.setError(grant.errnoOrZero());
+  if (!grant) co_return;
+  results.setFirst(grant->first.value);
+  results.initNow().setSeconds(grant->now.seconds);
+  results.getNow().setNanoseconds(grant->now.nanoseconds);
+  auto layouts = results.initLayouts(grant->layouts.size());
+  for (size_t i = 0; i < grant->layouts.size(); ++i)
+    layouts.set(i, bytes(striping::encodeLayout(grant->layouts[i])));
+}
+
+kj::Promise<void> SessionRpc::runBatch(ExecuteBatchContext context) {
+  InFlight inFlight(*this, Call::kExecute);
+  auto params = context.getParams();
+  KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
+  BatchRequest request{params.getSlot(), params.getSequence(), decode(params.getChanges())};
+  context.releaseParams();
+  const auto reply = co_await core_->operations.executeBatch(session_, std::move(request));
+  if (reply.error == ESTALE)
+    core_->service.evict(session_, "it reused a request slot with an old sequence number");
+  if (reply.error != 0) requireLive();
+  if (reply.error != 0 && reply.error != E2BIG)
+    spdlog::error("a batch of asynchronous changes from {} failed: {}", session_->clientName,
+                  std::strerror(reply.error));
+  auto results = context.getResults();
+  results.setRetimed(reply.retimed);
+  results.initNow().setSeconds(reply.now.seconds);
+  results.getNow().setNanoseconds(reply.now.nanoseconds);
+  auto reports = results.initReports(reply.reports.size());
+  for (size_t i = 0; i < reply.reports.size(); ++i) {
+    reports[i].setError(reply.reports[i].errnoOrZero());
+    if (reply.reports[i]) encode(*reply.reports[i], reports[i].initNode());
+  }
+  finish(inFlight, reply.error, results);
 }
 
 kj::Promise<void> SessionRpc::lookup(LookupContext context) {

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "mds/namespace/held_directories.h"
 #include "mds/namespace/quota.h"
 #include "mds/replication/chain_follower.h"
 #include "trainfs/base/logging.h"
@@ -65,6 +66,8 @@ Core::Core(const Parts& parts, ServerOptions given)
   leases.onSilence([this](std::shared_ptr<Session> session, const char* why) {
     service.evict(std::move(session), why);
   });
+  for (auto [session, directory] : heldDirectories(*store_.snapshot()))
+    if (sessions.find(session)) leases.holds().add(session, directory);
   truncations.onSizeToBeAsked([this] { recovery.kick(); });
   tasks_->add(commands.runInTime());
   tasks_->add(service.run());

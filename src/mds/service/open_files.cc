@@ -18,6 +18,10 @@ kj::Promise<Result<Node>> Operations::open(std::shared_ptr<Session> session, Ope
   LeaseService::Claim claim(parts_.leases, session->id);
   for (;;) {
     while (parts_.names.doomed(file.inode)) co_await parts_.names.changed(file.inode);
+    if (const InodeId held = holdAgainst(session->id, file.inode); held != kNoInode) {
+      co_await parts_.leases.holds().returned(held);
+      continue;
+    }
     if (!file.writing) break;
     if (!claim.covers(outdatedByWriting(*parts_.store.snapshot(), file.inode))) {
       if (!co_await parts_.leases.recall(claim, file.inode)) co_return Errno(EINPROGRESS);

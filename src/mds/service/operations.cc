@@ -122,8 +122,9 @@ InodeId Operations::jointDirectory(const ChangeRequest& request) const {
 // The slot does not record such an error. If the reply is lost, the request runs when it is resent.
 int Operations::unloggedError(const ChangeRequest& request, const Session& session) {
   if (!request.layoutText.empty()) return 0;
-  int error = certainError(*parts_.store.snapshot(), request.op,
-                           [&](InodeId directory) { return !parts_.promised.has(directory); });
+  int error = certainError(*parts_.store.snapshot(), request.op, [&](InodeId directory) {
+    return !parts_.promised.has(directory) && !parts_.leases.holds().isHeld(directory);
+  });
   if (error == 0 || request.meant != kNoInode || isRepeated(request, session)) return 0;
   parts_.statistics.unloggedFailures.add();
   return error;

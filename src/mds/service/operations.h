@@ -54,6 +54,29 @@ struct LookedUp {
   bool keepName = false;  // that it is there, or is not (ENOENT), until it is recalled
 };
 
+// See Session.holdDirectory and Session.executeBatch in mds.capnp.
+struct HoldRequest {
+  InodeId directory;
+  uint32_t uid = 0, gid = 0;
+  uint32_t numbers = 0;
+};
+struct HoldGrant {
+  InodeId first;
+  std::vector<Layout> layouts;
+  Time now;
+};
+struct BatchRequest {
+  uint16_t slot = 0;
+  uint64_t sequence = 0;
+  std::vector<BatchedChange> changes;
+};
+struct BatchReply {
+  int error = 0;  // ESTALE: the session has ended, or broke the rules of its slots
+  bool retimed = false;
+  std::vector<Result<Node>> reports;
+  Time now;
+};
+
 // What a caller accepts while the size of a file depends on an OST that is down.
 enum class Size : uint8_t {
   kExact,        // the call throws OVERLOADED, and the client retries
@@ -107,6 +130,10 @@ class Operations {
   kj::Promise<Result<Node>> instantiate(std::shared_ptr<Session> session, InodeId inode,
                                         uint8_t component);
 
+  kj::Promise<Result<HoldGrant>> holdDirectory(std::shared_ptr<Session> session,
+                                               HoldRequest request);
+  kj::Promise<BatchReply> executeBatch(std::shared_ptr<Session> session, BatchRequest request);
+
   Result<std::string> readlink(InodeId inode);
   Result<std::string> read(InodeId inode);
   Result<std::string> getxattr(InodeId inode, std::string_view name);
@@ -159,6 +186,16 @@ class Operations {
   // Resolves when that may be so. False: see LeaseService::recall.
   kj::Promise<bool> waitForTurn(const Operation& op, LeaseService::Claim& claim);
   kj::Promise<Status> created(std::shared_ptr<Session> session, Outcome made, bool writing);
+
+  Status admitHold(const Session& session, const HoldRequest& request);
+  std::vector<Layout> placeAhead(const Session& session, const HoldRequest& request);
+  bool beginHold(const Session& session, InodeId directory);
+  // A directory that another session holds and may have changed, so that `node` cannot be the reply
+  // to a request about `asked`; or none.
+  InodeId holdAgainst(SessionId asker, InodeId asked, const Result<Node>& node);
+  InodeId holdAgainst(SessionId asker, InodeId inode);
+  void prepareBatch(Session& session, BatchOp& op, NamesInFlight::Hold& names);
+  Result<Node> describeReported(const Session& session, const ReportOp& report);
 
   // Notes in the node that the session may keep it, if it may. The directory: by which it came to
   // it, or else the first that names it.

@@ -69,15 +69,21 @@ std::optional<LookedUp> Operations::lookupAtOnce(const Session& session, InodeId
   if (parts_.promised.has(parent)) return std::nullopt;
   bool others = false;
   auto found = readEntry(session, parent, name, others);
-  if (others) return std::nullopt;
+  if (others || holdAgainst(session.id, parent, found.node) != kNoInode) return std::nullopt;
   return found;
 }
 
 kj::Promise<LookedUp> Operations::lookup(std::shared_ptr<Session> session, InodeId parent,
                                          std::string_view name) {
-  if (parts_.promised.has(parent)) co_await parts_.participant.certain(parent);
   bool others = false;
-  auto found = readEntry(*session, parent, name, others);
+  LookedUp found{.node = Errno(ENOENT)};
+  for (;;) {
+    if (parts_.promised.has(parent)) co_await parts_.participant.certain(parent);
+    found = readEntry(*session, parent, name, others);
+    const InodeId held = holdAgainst(session->id, parent, found.node);
+    if (held == kNoInode) break;
+    co_await parts_.leases.holds().returned(held);
+  }
   // What is damaged can be looked up all the same, and so be removed.
   if (others) (void)co_await settle(session->id, *found.node);
   co_return found;
@@ -96,13 +102,18 @@ std::optional<Result<Node>> Operations::getattrAtOnce(const Session& session, In
   if (parts_.promised.has(inode)) return std::nullopt;
   bool others = false;
   auto node = readInode(session, inode, others);
-  if (others) return std::nullopt;
+  if (others || holdAgainst(session.id, inode, node) != kNoInode) return std::nullopt;
   return std::optional<Result<Node>>(std::in_place, std::move(node));
 }
 
 kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, InodeId inode,
                                               Size size) {
-  if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
+  for (;;) {
+    if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
+    const InodeId held = holdAgainst(session->id, inode);
+    if (held == kNoInode) break;
+    co_await parts_.leases.holds().returned(held);
+  }
   bool others = false;
   auto node = readInode(*session, inode, others);
   if (others) {
@@ -115,7 +126,11 @@ kj::Promise<Result<Node>> Operations::getattr(std::shared_ptr<Session> session, 
 kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> session, InodeId inode,
                                                  uint64_t cookie, uint32_t entriesMax,
                                                  Listed listed) {
-  if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
+  for (;;) {
+    if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
+    if (!parts_.leases.holds().isHeldByOther(session->id, inode)) break;
+    co_await parts_.leases.holds().returned(inode);
+  }
   auto view = parts_.store.snapshot();
   auto page = mds::readdir(*view, inode, cookie, entriesMax, listed);
   if (!page) co_return page;

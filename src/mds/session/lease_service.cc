@@ -42,6 +42,11 @@ LeaseService::LeaseService(SessionTable& sessions, OstTable& osts, kj::Timer& ti
 
 bool LeaseService::Claim::covers(Outdated outdated) {
   table_.declare(mutation_, std::move(outdated));
+  // The holder's last batch may add to what has to be recalled.
+  if (holds_.recallConflicts(mutation_.by, mutation_.outdated) != kNoInode) {
+    table_.admit(mutation_, false);
+    return false;
+  }
   table_.admit(mutation_, !table_.revoke(mutation_) && !table_.isLosingDirectory(mutation_));
   return mutation_.admitted;
 }
@@ -62,6 +67,10 @@ std::set<InodeId> LeaseService::Claim::directories() const {
 kj::Promise<bool> LeaseService::recall(Claim& claim, InodeId file) {
   const auto by = claim.mutation_.by;
   for (;;) {
+    if (auto held = holds_.recallConflicts(by, claim.mutation_.outdated); held != kNoInode) {
+      co_await holds_.returned(held);
+      continue;
+    }
     auto pending = table_.revoke(claim.mutation_);
     if (!pending && !table_.isLosingDirectory(claim.mutation_)) co_return true;
     if (file != kNoInode && isAskedFor(file, claim)) co_return false;
@@ -191,6 +200,7 @@ void LeaseService::attached(const Session& session) {
 }
 
 void LeaseService::drop(SessionId session) {
+  holds_.drop(session);
   table_.drop(session);
   if (auto recipient = recipients_.extract(session)) recipient.mapped().changed.notify();
   for (auto file = telling_.begin(); file != telling_.end();) {
@@ -207,6 +217,7 @@ kj::Promise<void> LeaseService::run() {
     co_await timer_.afterDelay(options_.tick);
     checkDeadlines();
     shed();
+    holds_.tick();
     if (clock_.now() >= periodEnds) {
       table_.endPeriod();
       periodEnds = clock_.now() + options_.contentionQuiet;

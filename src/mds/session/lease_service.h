@@ -17,6 +17,7 @@
 #include "mds/base/options.h"
 #include "mds/base/statistics.h"
 #include "mds/cluster/cluster_map.h"
+#include "mds/session/directory_holds.h"
 #include "mds/session/lease_clock.h"
 #include "mds/session/lease_table.h"
 #include "mds/session/openers.h"
@@ -51,7 +52,8 @@ class LeaseService {
   // it until the store has the change.
   class Claim {
    public:
-    Claim(LeaseService& leases, SessionId by) : table_(leases.table_), mutation_{.by = by} {}
+    Claim(LeaseService& leases, SessionId by)
+        : table_(leases.table_), holds_(leases.holds_), mutation_{.by = by} {}
     ~Claim() { table_.declare(mutation_, {}); }
     KJ_DISALLOW_COPY_AND_MOVE(Claim);
 
@@ -66,6 +68,7 @@ class LeaseService {
    private:
     friend class LeaseService;
     LeaseTable& table_;
+    DirectoryHolds& holds_;
     LeaseTable::Mutation mutation_;
   };
 
@@ -120,6 +123,7 @@ class LeaseService {
   size_t delegations(SessionId session) const { return table_.delegations(session); }
   void drop(SessionId session);  // it has ended
   LeaseTable& table() { return table_; }
+  DirectoryHolds& holds() { return holds_; }
 
  private:
   // Further recalls for a client accumulate while it has this many calls to answer. They are sent
@@ -165,6 +169,8 @@ class LeaseService {
   kj::TaskSet& tasks_;
   Evict evict_;
   LeaseTable table_;
+  DirectoryHolds holds_{{table_, sessions_, clock_, options_, tasks_},
+                        [this](auto session, const char* why) { evict_(session, why); }};
   Openers openers_{sessions_, timer_, tasks_};
   std::map<SessionId, Recipient> recipients_;
   std::vector<SessionId> scheduled_;

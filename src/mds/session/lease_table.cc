@@ -79,6 +79,13 @@ bool LeaseTable::keepInode(SessionId session, InodeId directory, InodeId inode, 
   return true;
 }
 
+void LeaseTable::grantCreated(SessionId session, InodeId directory, const std::string& name,
+                              InodeId inode) {
+  index_.obtain(session, directory);
+  index_.grantName(session, directory, name, false);
+  index_.grantInode(session, directory, inode, false);
+}
+
 bool LeaseTable::fill(SessionId session, InodeId file) {
   if (markedByOthers(session, {Mark::kInode, file, {}})) return false;
   fillers_[file].insert(session);

@@ -62,6 +62,8 @@ class LeaseTable {
   bool keepNames(SessionId session, InodeId directory);
   // `listed`: the client did not ask for this inode, but for a page of the directory.
   bool keepInode(SessionId session, InodeId directory, InodeId inode, bool listed = false);
+  // The holder of the directory has created the file and caches it already, so this cannot refuse.
+  void grantCreated(SessionId session, InodeId directory, const std::string& name, InodeId inode);
   // Whether it may cache pages of a file that others write. The writers announce each write.
   bool fill(SessionId session, InodeId file);
 

@@ -50,6 +50,7 @@ struct Session {
   kj::Maybe<rpc::ClientCallback::Client> callback;  // there while connected
 
   uint32_t requestsInFlight = 0;
+  uint32_t holdRequests = 0, batchesInLog = 0;  // see DirectoryHolds
   // After `lapsed`, `ending` or `reconciling` changed, a lapsed session was renewed, or the session
   // was erased.
   Condition changed;

@@ -82,7 +82,7 @@ stop_load old0
 stop_load old1
 minicluster stop client0
 "$tfs" upgrade "$mnt"
-until_true 60 levels_are "3/3 3/3 3/3"
+until_true 60 levels_are "4/4 4/4 4/4"
 all_goes_on
 
 echo "-- old programs are refused"

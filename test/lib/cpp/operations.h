@@ -14,6 +14,7 @@
 namespace trainfs::mds {
 
 inline std::vector<Operation> oneOfEachOperation() {
+  using Kind = BatchedChange::Kind;
   auto layout = *striping::place(
       striping::defaultLayout(),
       {{.index = 0, .active = true, .totalBytes = kGiB, .availableBytes = kGiB}}, 0);
@@ -68,7 +69,16 @@ inline std::vector<Operation> oneOfEachOperation() {
           WriteOp{{1}, 2, std::string("d\0e", 3), true, true},
           LapseOp{{1}, true},
           RaiseLevelOp{1, 1},
-          StoreChainsOp{{"row", "another"}}};
+          StoreChainsOp{{"row", "another"}},
+          HoldDirectoryOp{{1}, {1000}, {layout, layout}},
+          BatchOp{{{Kind::kCreate, {1}, {1000}, "n", 2, 3, {4, 5}, 0644, true},
+                   {.kind = Kind::kReport,
+                    .inode = {1000},
+                    .report = {{1000}, 2, 3, {4, 5}, {{0, 0}}, true, true, 10, true}},
+                   {.kind = Kind::kRelease, .inode = {1000}},
+                   {Kind::kUnlink, {1}, {1000}, "n", 2, 3, {6, 7}},
+                   {.kind = Kind::kReturnHold, .directory = {1}}},
+                  holders}};
 }
 
 }  // namespace trainfs::mds

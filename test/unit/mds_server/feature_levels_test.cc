@@ -40,6 +40,8 @@ TEST_CASE("only commands of higher levels have a version that level 0 cannot rea
   CHECK(encodeCommand({.op = LapseOp{}})[0] == 9);
   CHECK(encodeCommand({.op = RaiseLevelOp{.floor = 1}})[0] == 10);
   CHECK(encodeCommand({.op = StoreChainsOp{}})[0] == 12);
+  CHECK(encodeCommand({.op = HoldDirectoryOp{}})[0] == 13);
+  CHECK(encodeCommand({.op = BatchOp{}})[0] == 13);
   CHECK_THROWS(decodeCommand(encodeCommand({.op = RaiseLevelOp{.floor = 256}})));
 }
 

@@ -58,6 +58,11 @@ kj::Promise<void> FakeCallback::recall(RecallContext context) {
   return kj::mv(held.promise);
 }
 
+kj::Promise<void> FakeCallback::recallHold(RecallHoldContext context) {
+  notes_->holdRecalls.push_back({context.getParams().getDirectory()});
+  return kj::READY_NOW;
+}
+
 kj::Promise<void> FakeCallback::mapChanged(MapChangedContext context) {
   notes_->mapVersion = context.getParams().getMap().getVersion();
   return kj::READY_NOW;

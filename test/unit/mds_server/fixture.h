@@ -25,6 +25,7 @@ class FakeCallback final : public rpc::ClientCallback::Server {
  public:
   struct Notes {
     std::vector<Recall> recalls;  // all that it was asked to forget
+    std::vector<InodeId> holdRecalls;
     size_t recallsInCall = 0;     // at most
     uint64_t mapVersion = 0;
     std::vector<OpenedFile> opens;  // the answer to a recall
@@ -37,6 +38,7 @@ class FakeCallback final : public rpc::ClientCallback::Server {
   };
   explicit FakeCallback(std::shared_ptr<Notes> notes) : notes_(std::move(notes)) {}
   kj::Promise<void> recall(RecallContext context) override;
+  kj::Promise<void> recallHold(RecallHoldContext context) override;
   kj::Promise<void> mapChanged(MapChangedContext context) override;
 
  private:

@@ -1,0 +1,301 @@
+// Directory holds and batches: what other clients wait for, resent batches, failover and eviction.
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <string>
+#include <vector>
+
+#include "fixture.h"
+#include "lib/cpp/store_problems.h"
+#include "mds/model/keys.h"
+#include "mds/namespace/held_directories.h"
+#include "mds/namespace/inodes.h"
+#include "mds/namespace/quota.h"
+#include "striping/layout.h"
+#include "trainfs/protocol/object_id.h"
+#include "trainfs/protocol/reserved_port.h"
+
+using namespace trainfs;
+using namespace trainfs::mds;
+using namespace trainfs::mds::test;
+
+namespace {
+
+using Kind = BatchedChange::Kind;
+using Names = std::vector<std::string>;
+
+constexpr uint32_t kUser = 1000;
+
+BatchedChange createOf(InodeId inode, const std::string& name) {
+  return {.kind = Kind::kCreate, .directory = kRootInode, .inode = inode, .name = name};
+}
+BatchedChange unlinkOf(InodeId inode, const std::string& name) {
+  return {.kind = Kind::kUnlink, .directory = kRootInode, .inode = inode, .name = name};
+}
+BatchedChange releaseOf(InodeId inode) {
+  return {.kind = Kind::kRelease, .inode = inode};
+}
+BatchedChange holdEnd() {
+  return {.kind = Kind::kReturnHold, .directory = kRootInode};
+}
+
+// Client `a` takes the hold of the root directory, and `b` is the other client.
+struct Cluster {
+  explicit Cluster(FeatureLevel level = kLevelAsyncDirops) {
+    // The floor stays at 0, because the fixture's clients do not report a level.
+    change([&](Txn& txn) { txn.put(kFeatureLevelKey, encodeNumber(level)); });
+    REQUIRE(ost.registerOst() == 0);
+    a.open();
+    b.open();
+  }
+
+  void change(const std::function<void(Txn&)>& edit) {
+    fixture.stop();
+    auto txn = fixture.store.begin();
+    edit(*txn);
+    txn->commit();
+    txn.reset();
+    fixture.start();
+  }
+
+  int hold(Client& client, uint32_t numbers = 8) {
+    auto request = KJ_ASSERT_NONNULL(client.session).holdDirectoryRequest();
+    request.setDirectory(kRootInode.value);
+    request.setUid(kUser);
+    request.setNumbers(numbers);
+    auto reply = request.send().wait(fixture.io.waitScope);
+    if (reply.getError() != 0) return reply.getError();
+    REQUIRE(reply.getLayouts().size() == numbers);
+    first = {reply.getFirst()};
+    return 0;
+  }
+  InodeId number(uint64_t index) const { return {first.value + index}; }
+
+  auto send(Client& client, uint64_t sequence, const std::vector<BatchedChange>& changes) {
+    auto request = KJ_ASSERT_NONNULL(client.session).executeBatchRequest();
+    request.setSequence(sequence);
+    auto list = request.initChanges(changes.size());
+    for (uint32_t i = 0; const auto& change : changes) {
+      auto out = list[i++];
+      out.setKind(static_cast<rpc::BatchedChange::Kind>(change.kind));
+      out.setDirectory(change.directory.value);
+      out.setInode(change.inode.value);
+      out.setName(change.name.c_str());
+      out.setUid(kUser);
+      out.setPermissions(0640);
+      out.setWriting(true);
+      out.initTime().setSeconds(change.time.seconds);
+      out.initReport().setInode(change.inode.value);
+      out.getReport().setSizeBytes(change.report.sizeBytes);
+    }
+    return request.send().wait(fixture.io.waitScope);
+  }
+  int batch(const std::vector<BatchedChange>& changes) {
+    return send(a, ++batches, changes).getError();
+  }
+
+  kj::Promise<int> lookingUp(const std::string& name) {
+    auto request = KJ_ASSERT_NONNULL(b.session).lookupRequest();
+    request.setParent(kRootInode.value);
+    request.setName(name.c_str());
+    return request.send().then([](auto reply) { return int{reply.getError()}; });
+  }
+  // The request of `b` waits, and `a` is asked for its hold.
+  void awaitRecall(kj::Promise<int>& request) {
+    fixture.until([&] { return !a.notes->holdRecalls.empty(); });
+    fixture.settle();
+    REQUIRE_FALSE(request.poll(fixture.io.waitScope));
+  }
+  Names problems() { return problemsOf(*fixture.store.snapshot()); }
+
+  Fixture fixture;
+  OstClient ost{fixture, 0};
+  Client a{fixture, "a"}, b{fixture, "b"};
+  InodeId first;
+  uint64_t batches = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a hold needs its feature level") {
+  Cluster cluster(kLevelReplication);
+  CHECK(cluster.hold(cluster.a) == EOPNOTSUPP);
+  CHECK(cluster.batch({holdEnd()}) == EOPNOTSUPP);
+}
+
+TEST_CASE("a batch creates, reports and releases, and runs only once") {
+  Cluster cluster;
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId old = cluster.number(0), file = cluster.number(1);
+  const std::vector changes{createOf(old, "f"),
+                            releaseOf(old),
+                            unlinkOf(old, "f"),
+                            createOf(file, "f"),
+                            {.kind = Kind::kReport, .inode = file, .report = {.sizeBytes = 77}},
+                            releaseOf(file),
+                            holdEnd()};
+  for (int round = 0; round < 2; ++round) {
+    auto reply = cluster.send(cluster.a, 1, changes);
+    REQUIRE(reply.getError() == 0);
+    REQUIRE(reply.getReports().size() == 1);
+    const auto attributes = reply.getReports()[0].getNode().getAttributes();
+    CHECK(attributes.getSizeBytes() == 77);
+    CHECK(attributes.getMode() == (S_IFREG | 0640));
+    CHECK(attributes.getUid() == kUser);
+    CHECK(cluster.problems().empty());
+    cluster.fixture.restart();
+    cluster.a.resume({});
+    cluster.b.resume({});
+  }
+  CHECK(cluster.b.list() == Names{"f"});
+  const auto view = cluster.fixture.store.snapshot();
+  CHECK_FALSE(findInode(*view, old));
+  CHECK(writersOf(*view, file).empty());
+  CHECK(keysOf(*view, kReservationsPrefix).empty());
+  CHECK(quotaOf(*view, QuotaKind::kUser, kUser).inodes.used == 1);
+}
+
+TEST_CASE("a hold recalls the directory from others, who then wait for its last batch") {
+  Cluster cluster;
+  REQUIRE(cluster.b.lookup("f").getKeepName());
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  CHECK(std::ranges::count(cluster.b.notes->recalls, Recall{Kept::kDirectory, kRootInode}) == 1);
+  CHECK(cluster.hold(cluster.b) == EBUSY);
+
+  kj::Promise<int> request = nullptr;
+  SECTION("a lookup") {
+    request = cluster.lookingUp("f");
+  }
+  SECTION("an open by number") {
+    request = cluster.b.opening(cluster.number(0), false);
+  }
+  SECTION("an unlink, which the store alone would fail") {
+    request = cluster.b.unlinking("f");
+  }
+  cluster.awaitRecall(request);
+  CHECK(cluster.hold(cluster.a) == EBUSY);
+  REQUIRE(cluster.batch({createOf(cluster.number(0), "f"), holdEnd()}) == 0);
+  CHECK(request.wait(cluster.fixture.io.waitScope) == 0);
+  CHECK(cluster.hold(cluster.a) == EBUSY);
+  CHECK(cluster.problems().empty());
+}
+
+TEST_CASE("a file from a batch is recalled from its creator") {
+  Cluster cluster;
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId file = cluster.number(0);
+  REQUIRE(cluster.batch({createOf(file, "f"), releaseOf(file), holdEnd()}) == 0);
+  REQUIRE(cluster.b.unlink("f") == 0);
+  const auto& recalls = cluster.a.notes->recalls;
+  CHECK(std::ranges::count(recalls, Recall{Kept::kNames, kRootInode, "f"}) == 1);
+  CHECK(std::ranges::count(recalls, Recall{Kept::kData, file}) == 1);
+}
+
+TEST_CASE("a batched unlink keeps a file that another client has open") {
+  Cluster cluster;
+  const InodeId file = cluster.a.create("f");
+  REQUIRE(cluster.b.openFile(file) == 0);
+  REQUIRE(cluster.hold(cluster.a, 0) == 0);
+  auto getattr = KJ_ASSERT_NONNULL(cluster.b.session).getattrRequest();
+  getattr.setInode(file.value);
+  auto links = getattr.send().then([](auto reply) {
+    return reply.getError() != 0 ? -1
+                                 : static_cast<int>(reply.getNode().getAttributes().getLinks());
+  });
+  cluster.awaitRecall(links);
+  REQUIRE(cluster.batch({unlinkOf(file, "f"), holdEnd()}) == 0);
+  CHECK(links.wait(cluster.fixture.io.waitScope) == 0);
+  cluster.b.release(file);
+  CHECK_FALSE(findInode(*cluster.fixture.store.snapshot(), file));
+}
+
+TEST_CASE("a new leader knows the holds before their clients resume") {
+  Cluster cluster;
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  cluster.fixture.restart();
+  cluster.b.resume({});
+  auto lookup = cluster.lookingUp("f");
+  cluster.fixture.settle();
+  REQUIRE_FALSE(lookup.poll(cluster.fixture.io.waitScope));
+  cluster.a.resume({});
+  cluster.fixture.advance(cluster.fixture.options.tick);
+  cluster.awaitRecall(lookup);
+  const InodeId last = cluster.number(7);
+  REQUIRE(cluster.batch({createOf(last, "f"), releaseOf(last), holdEnd()}) == 0);
+  CHECK(lookup.wait(cluster.fixture.io.waitScope) == 0);
+  CHECK(cluster.b.create("g") > last);
+}
+
+TEST_CASE("an eviction ends the hold and destroys the objects of unused numbers") {
+  Cluster cluster;
+  auto& fixture = cluster.fixture;
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId kept = cluster.number(0), lost = cluster.number(1);
+  auto& objects = cluster.ost.notes->objects;
+  for (const InodeId inode : {kept, lost}) {
+    const auto layout = findReservation(*fixture.store.snapshot(), inode)->layout;
+    objects[objectIdHex(striping::objectsOf(inode, layout, false).front().object)] = 5;
+  }
+  REQUIRE(cluster.batch({createOf(kept, "kept")}) == 0);
+  if (Connection root(fixture, /*ofRoot=*/true); mayBindReservedPort()) {
+    auto check = root.mds.mendObjectsRequest().send().wait(fixture.io.waitScope).getCheck();
+    while (!check.nextRequest().send().wait(fixture.io.waitScope).getEnd()) {
+    }
+    CHECK(objects.size() == 2);
+  }
+
+  auto lookup = cluster.lookingUp("lost");
+  cluster.awaitRecall(lookup);
+  for (int second = 0; second < 30 && objects.size() == 2; ++second) {
+    cluster.b.renew();
+    cluster.ost.renew();
+    fixture.advance(1 * kj::SECONDS);
+  }
+  CHECK(lookup.wait(fixture.io.waitScope) == ENOENT);
+  REQUIRE(objects.size() == 1);
+  CHECK(objects.begin()->first == objectsOf(fixture, kept).front());
+  CHECK(heldDirectories(*fixture.store.snapshot()).empty());
+  CHECK(cluster.problems().empty());
+}
+
+TEST_CASE("a change that breaks the rules fails without stopping its batch") {
+  Cluster cluster;
+  const InodeId other = cluster.a.create("other");
+  CHECK(cluster.batch({unlinkOf(other, "other")}) == ENOLCK);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  CHECK(cluster.send(cluster.b, 1, {createOf(cluster.number(0), "f")}).getError() == ENOLCK);
+  CHECK(cluster.batch({createOf(cluster.number(8), "f")}) == ENOLCK);
+  CHECK(cluster.batch({createOf(cluster.number(0), "a/b")}) == EINVAL);
+  CHECK(cluster.batch({unlinkOf(cluster.number(0), "other")}) == EIO);
+  CHECK(cluster.batch({createOf(cluster.number(1), "other"), createOf(cluster.number(2), "f")}) ==
+        EEXIST);
+  CHECK(cluster.a.list() == Names{"f", "other"});
+  CHECK(cluster.problems().empty());
+}
+
+TEST_CASE("a batch cannot date a file after the clock of the MDS") {
+  Cluster cluster;
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  auto create = createOf(cluster.number(0), "f");
+  create.time.seconds = INT64_MAX;
+  auto reply = cluster.send(cluster.a, 1, {create});
+  CHECK(reply.getRetimed());
+  CHECK(cluster.a.getattr(create.inode).getNode().getAttributes().getCtime().getSeconds() <=
+        reply.getNow().getSeconds());
+}
+
+TEST_CASE("a hold has a limited number of grants, and none under a quota limit") {
+  Cluster cluster;
+  for (size_t i = 0; i < kGrantsPerHoldMax; ++i) REQUIRE(cluster.hold(cluster.a, 1) == 0);
+  CHECK(cluster.hold(cluster.a, 1) == EAGAIN);
+  REQUIRE(cluster.batch({createOf(cluster.number(0), "f")}) == 0);
+  CHECK(cluster.hold(cluster.a, 1) == 0);
+
+  cluster.change(
+      [](Txn& txn) { setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = 1}}, {}); });
+  cluster.a.resume({});
+  CHECK(cluster.hold(cluster.a, 1) == EDQUOT);
+  // The caller of this create has had its reply.
+  CHECK(cluster.batch({createOf(cluster.number(0), "g")}) == 0);
+}
