@@ -8,6 +8,7 @@
 #include <future>
 #include <iterator>
 
+#include "client/dirops/async_dirops.h"
 #include "client/disk_cache/disk_cache.h"
 
 namespace trainfs::client {
@@ -131,6 +132,7 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
     data_->setRemoved(mdt, std::move(removed));
     appendTurns_.lose(mdt);
     files_.writeBack().lose(mdt);
+    if (auto* dirops = mds_->asyncDirops()) dirops->lose(mdt);
   }
   data_->setSession(session, epoch);
   bool lapsed = lapsed_.erase(mdt) != 0;
@@ -149,6 +151,42 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
 void Client::forgetLateMutation() {
   inodes_.forgetAll();
   upper_->invalidateAll([] {});
+}
+
+void Client::holdRecalled(InodeId directory) {
+  if (auto* dirops = mds_->asyncDirops()) dirops->recalled(directory);
+}
+
+void Client::batchDiverged(const std::vector<BatchedChange>& changes, int error) {
+  std::set<InodeId> affected;
+  size_t count = 0;
+  for (const auto& change : changes) {
+    if (!change.changesEntry()) continue;
+    ++count;
+    affected.insert(change.directory);
+    if (change.kind == BatchedChange::Kind::kCreate) affected.insert(change.inode);
+  }
+  if (count == 0) return;
+  if (error == 0) {
+    for (auto id : affected) {
+      inodes_.forgetState(id);
+      upper_->invalidateAttributes(id, [] {});
+    }
+    return;
+  }
+  spdlog::error(
+      "{} asynchronous creates and unlinks may have been lost: {}; the next fsync of their files "
+      "and directories returns EIO",
+      count, std::strerror(error));
+  for (auto id : affected) {
+    {
+      const auto inode = inodes_.obtain(id);
+      std::lock_guard lock(inode->mutex);
+      inode->losses.add();
+    }
+    inodes_.dropIfUnused(id);
+  }
+  forgetLateMutation();
 }
 
 // Others may have had them since, and have read or written what they protected: nobody who had one
@@ -310,11 +348,23 @@ void Client::reportNowAndThen() {
   }
 }
 
+bool Client::flushLocalChanges(std::chrono::steady_clock::time_point deadline) {
+  auto* dirops = mds_->asyncDirops();
+  if (dirops == nullptr) return true;
+  const auto flushed = std::make_shared<std::promise<void>>();
+  const auto done = flushed->get_future();
+  dirops->close([flushed] { flushed->set_value(); });
+  if (done.wait_until(deadline) == std::future_status::ready) return true;
+  spdlog::error("asynchronous creates and unlinks may have been lost: no MDS responded");
+  return false;
+}
+
 bool Client::finish(std::chrono::milliseconds patience) {
   mds_->hurry();
   // Last reports may still wait for their turn: those that are on their way are seen as unreported,
   // too. Urgently: an fsync of a caller that is gone may wait for an OST that is away.
   auto deadline = std::chrono::steady_clock::now() + patience;
+  if (!flushLocalChanges(deadline)) return false;
   while (!mappedWrites_.isSettled()) {
     if (std::chrono::steady_clock::now() >= deadline) {
       spdlog::error("stores to memory-mapped files were lost: their OSTs did not respond");

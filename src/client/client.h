@@ -114,6 +114,8 @@ class Client final : private MdsEvents {
     return inodes_.openAmong(inodes);
   }
   std::vector<FileLock> heldLocks(uint16_t mdt) override;
+  void holdRecalled(InodeId directory) override;
+  void batchDiverged(const std::vector<BatchedChange>& changes, int error) override;
 
   void loseLocks(uint16_t mdt);
   // Runs `next` after what callers who were killed have left under way, of this file or of names.
@@ -122,6 +124,7 @@ class Client final : private MdsEvents {
   enum class Reason { kRecall, kUnmount };
   void reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reason,
                   std::function<void()> done);
+  bool flushLocalChanges(std::chrono::steady_clock::time_point deadline);
   void reportNowAndThen();
 
   // Of the MDS thread.

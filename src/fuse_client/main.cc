@@ -99,6 +99,8 @@ std::string waitForSession(MdsClient& mds, const MountOptions& options) {
 
 std::unique_ptr<FuseMount> makeMount(const MountOptions& options) {
   const std::string node = options.node.empty() ? hostName() : options.node;
+  if (options.asyncDirops && options.soft)
+    spdlog::warn("mount option async_dirops has no effect on a soft mount");
   return std::make_unique<FuseMount>(
       MdsClientOptions{.servers = options.servers,
                        .fsname = options.fsname,
@@ -108,7 +110,8 @@ std::unique_ptr<FuseMount> makeMount(const MountOptions& options) {
                        .soft = options.soft,
                        .softTimeout = options.softTimeout,
                        .node = node,
-                       .rack = options.rack},
+                       .rack = options.rack,
+                       .asyncDirops = options.asyncDirops && !options.soft},
       DataClientOptions{.workers = options.dataWorkers,
                         .lanesPerWorker = options.lanes,
                         .spinMicroseconds = options.spinMicroseconds,

@@ -13,7 +13,7 @@ const std::array<std::string_view, kMdsCallKinds> kMdsCallNames = {
     "create",      "link",    "unlink",      "rmdir",    "rename", "setattr",  "setxattr",
     "removexattr", "report",  "accessed",    "write",    "lookup", "getattr",  "readdir",
     "open",        "release", "instantiate", "readlink", "read",   "getxattr", "listxattr",
-    "statfs",      "lock",    "unlock",      "testLock", "other"};
+    "statfs",      "lock",    "unlock",      "testLock", "hold",   "batch",    "other"};
 
 std::string Statistics::text() const {
   auto bytes = [this](RequestKind kind) -> uint64_t {

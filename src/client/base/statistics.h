@@ -82,6 +82,9 @@ enum class MdsCallKind : uint8_t {
   kLock,
   kUnlock,
   kTestLock,
+  // Asynchronous directory operations.
+  kHold,
+  kBatch,
   kOther,
 };
 inline constexpr size_t kMdsCallKinds = static_cast<size_t>(MdsCallKind::kOther) + 1;

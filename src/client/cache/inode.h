@@ -110,6 +110,7 @@ struct Inode {
   bool marked = false;  // the MDS has said that it knows of the writing, and has not been told
                         // since that it is over
   bool orphan = false;  // unlinked, maybe, and kept for this client until its last handle goes
+  bool createdLocally = false;  // and not released; the MDS may learn of it after a resumption
 
   // Others keep pages of it, and are to forget them after each write: when the MDS said so last. 0:
   // nobody does.

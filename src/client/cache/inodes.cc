@@ -561,6 +561,8 @@ std::vector<OpenFile> Inodes::openFiles(uint16_t mdt) {
     if (inode->id.birthMdt() != mdt) continue;
     std::lock_guard lock(inode->mutex);
     auto open = inode->asOpen();
+    // Its create may still be queued, and will open it at the MDS. So its release has to follow.
+    if (!open && inode->createdLocally) open = OpenFile{inode->id, inode->toldWriting};
     if (open) files.push_back(*open);
     inode->toldOpen = open.has_value();
     inode->toldWriting = open && open->writing;

@@ -237,9 +237,11 @@ void FileIo::syncInTurn(const InodePtr& inode, Losses::Mark mark, Answer<Done> a
 // The end of a sync: the MDS learns the size, and the handle what is lost.
 void FileIo::reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced,
                           Answer<Done> answer) {
-  auto tell = [inode, mark = std::move(mark), answer = std::move(answer)](Status status) {
-    auto whole = takeLosses(*inode, mark);
-    answer(status ? whole : status);
+  auto tell = [this, inode, mark = std::move(mark), answer = std::move(answer)](Status status) {
+    mds_.afterLocalChanges(inode->id, [=] {
+      auto whole = takeLosses(*inode, mark);
+      answer(status ? whole : status);
+    });
   };
   bool any;
   {
@@ -466,7 +468,7 @@ void FileIo::releaseIfClosed(const InodePtr& inode, Pass pass) {
     std::lock_guard lock(inode->mutex);
     if (inode->handles != 0 || !(inode->toldOpen || inode->orphan)) return;
     inode->toldOpen = inode->toldWriting = inode->marked = inode->orphan = false;
-    inode->watched = false;
+    inode->watched = inode->createdLocally = false;
     inode->tellsGrowthSince = 0;
     inode->releasing = true;
     rooms_.drop(inode->taken);

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "client/base/gathering.h"
+#include "client/dirops/async_dirops.h"
 #include "client/mds/mds_lock_call.h"
 #include "client/mds/mds_mutation.h"
 #include "client/mds/mds_question.h"
@@ -27,10 +28,43 @@ constexpr auto kGatheringTime = 10 * kj::MILLISECONDS;
 
 using enum MdsCallKind;
 
-class KjMdsClient final : public MdsClient {
+// The inodes whose local changes a mutation has to follow.
+std::vector<InodeId> inodesOf(const Operation& operation) {
+  std::vector<InodeId> inodes;
+  std::visit(
+      [&](auto& op) {
+        if constexpr (requires { op.inode; }) inodes.push_back(op.inode);
+        if constexpr (requires { op.parent; }) inodes.push_back(op.parent);
+        if constexpr (requires { op.newParent; }) inodes.push_back(op.newParent);
+        if constexpr (requires { op.files; })
+          for (auto& file : op.files) inodes.push_back(file.inode);
+      },
+      operation);
+  return inodes;
+}
+
+// Where a question goes, and whose local changes it has to follow: an inode's, an entry's or none.
+struct Route {
+  Route(uint16_t mdt, InodeId inode = kNoInode, std::string_view name = {})
+      : mdt(mdt), inode(inode), name(name) {}
+  Route(InodeId inode) : Route(inode.birthMdt(), inode) {}
+
+  uint16_t mdt;
+  InodeId inode;
+  std::string_view name;
+};
+
+class KjMdsClient final : public MdsClient, private kj::TaskSet::ErrorHandler {
  public:
   KjMdsClient(MdsClientOptions options, MdsEvents& events)
-      : options_(std::move(options)), events_(events) {}
+      : options_(std::move(options)), events_(events) {
+    if (!options_.asyncDirops) return;
+    dirops_.emplace(inbox_, events_, [this](auto delay, std::function<void()> function) {
+      inbox_.post([this, delay, function = std::move(function)] {
+        alarms_->add(timer_->afterDelay(delay.count() * kj::MILLISECONDS).then(kj::cp(function)));
+      });
+    });
+  }
 
   ~KjMdsClient() noexcept override { stop(); }
 
@@ -83,7 +117,24 @@ class KjMdsClient final : public MdsClient {
   void hurry() override { gathering_.hurry(); }
 
   void execute(Identity identity, Operation op, Answer<Outcome> answer, Urgency urgency) override {
-    send({std::move(identity), std::move(op)}, urgency, std::move(answer), 0);
+    if (!dirops_) return send({std::move(identity), std::move(op)}, urgency, std::move(answer), 0);
+    if (auto* report = std::get_if<ReportOp>(&op); report && dirops_->report(*report, answer))
+      return;
+    auto inodes = inodesOf(op);
+    auto* rename = std::get_if<RenameOp>(&op);
+    if (std::holds_alternative<LinkOp>(op) || (rename && rename->parent != rename->newParent))
+      for (auto inode : inodes) dirops_->expose(inode);
+    dirops_->queue().afterInodes(
+        std::move(inodes), [this, change = Change{std::move(identity), std::move(op)}, urgency,
+                            answer = std::move(answer)]() mutable {
+          send(std::move(change), urgency, std::move(answer), 0);
+        });
+  }
+
+  AsyncDirops* asyncDirops() override { return dirops_ ? &*dirops_ : nullptr; }
+  void afterLocalChanges(InodeId inode, std::function<void()> next) override {
+    if (!dirops_) return next();
+    dirops_->queue().afterInode(inode, std::move(next));
   }
 
   void lookup(InodeId parent, std::string name, Answer<LookedUp> answer) override {
@@ -98,7 +149,7 @@ class KjMdsClient final : public MdsClient {
   }
   void getattrToFill(InodeId inode, Answer<Node> answer) override {
     ask<Node>(
-        kGetattr, inode.birthMdt(),
+        kGetattr, inode,
         [inode](rpc::Session::Client& session) {
           auto request = session.getattrRequest();
           request.setInode(inode.value);
@@ -130,7 +181,7 @@ class KjMdsClient final : public MdsClient {
   }
   void open(OpenFile file, Answer<Node> answer) override {
     ask<Node>(
-        kOpen, file.inode.birthMdt(),
+        kOpen, file.inode,
         [file](rpc::Session::Client& session) {
           auto request = session.openRequest();
           request.setInode(file.inode.value);
@@ -147,7 +198,7 @@ class KjMdsClient final : public MdsClient {
   }
   void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) override {
     askNode(
-        kInstantiate, inode.birthMdt(),
+        kInstantiate, inode,
         [inode, component](rpc::Session::Client& session) {
           auto request = session.instantiateRequest();
           request.setInode(inode.value);
@@ -167,12 +218,12 @@ class KjMdsClient final : public MdsClient {
   }
   void read(InodeId inode, Answer<std::string> answer) override {
     ask<std::string>(
-        kRead, inode.birthMdt(), about(inode, &rpc::Session::Client::readRequest),
+        kRead, inode, about(inode, &rpc::Session::Client::readRequest),
         [](auto& response) { return toString(response.getData()); }, std::move(answer));
   }
   void getxattr(InodeId inode, std::string name, Answer<std::string> answer) override {
     ask<std::string>(
-        kGetxattr, inode.birthMdt(),
+        kGetxattr, inode,
         [inode, name = std::move(name)](rpc::Session::Client& session) {
           auto request = session.getxattrRequest();
           request.setInode(inode.value);
@@ -183,12 +234,12 @@ class KjMdsClient final : public MdsClient {
   }
   void listxattr(InodeId inode, Answer<std::vector<std::string>> answer) override {
     ask<std::vector<std::string>>(
-        kListxattr, inode.birthMdt(), about(inode, &rpc::Session::Client::listxattrRequest),
+        kListxattr, inode, about(inode, &rpc::Session::Client::listxattrRequest),
         [](auto& response) { return decodeXattrNames(response.getNames()); }, std::move(answer));
   }
   void names(InodeId inode, InodeId root, NameCursor after, Answer<NamesPage> answer) override {
     ask<NamesPage>(
-        kOther, inode.birthMdt(),
+        kOther, inode,
         [=](rpc::Session::Client& session) {
           auto request = session.namesRequest();
           request.setInode(inode.value);
@@ -210,7 +261,11 @@ class KjMdsClient final : public MdsClient {
         [](auto& response) { return decodeStats(response.getStats()); }, std::move(answer));
   }
   void release(InodeId inode, Answer<Done> answer) override {
-    releases_.add(inode, std::move(answer));
+    if (!dirops_) return releases_.add(inode, std::move(answer));
+    if (dirops_->release(inode, answer)) return;
+    dirops_->queue().afterInode(inode, [this, inode, answer = std::move(answer)]() mutable {
+      releases_.add(inode, std::move(answer));
+    });
   }
   void settled(InodeId inode, Answer<Done> answer) override {
     put(inode.birthMdt(), std::make_unique<Settled>(inode, std::move(answer)));
@@ -247,6 +302,17 @@ class KjMdsClient final : public MdsClient {
     inbox_.put(std::move(call));
   }
 
+  void taskFailed(kj::Exception&& exception) override {
+    spdlog::error("internal error in asynchronous directory operations: {}", words(exception));
+  }
+
+  // A reply can describe a directory that the request has not named, and so has not waited for.
+  uint64_t localMark() { return dirops_ ? dirops_->queue().mark() : 0; }
+  bool lacksLocalChanges(const Node& node, uint64_t mark) {
+    return dirops_ && S_ISDIR(node.attributes.mode) &&
+           dirops_->queue().mayBeOutdated(node.attributes.inode, mark);
+  }
+
   // ---- names: of a directory several MDTs may have some ----
 
   // Another MDT has the names, which that of the directory knows. Each time what is known is newer.
@@ -280,7 +346,9 @@ class KjMdsClient final : public MdsClient {
   // has replaced it. `gone`: what it led to before.
   void lookup(InodeId parent, std::string name, Answer<LookedUp> answer, int misled, InodeId gone) {
     auto mdt = striped_.mdtOf(parent, name);
-    auto whole = [=, this, answer = std::move(answer)](Result<LookedUp> found) {
+    auto whole = [=, this, mark = localMark(), answer = std::move(answer)](Result<LookedUp> found) {
+      if (found && found->node && lacksLocalChanges(*found->node, mark))
+        found->node->elsewhere = true;
       if (isMisled(found.errnoOrZero(), misled))
         return learn(parent, [=, this] { lookup(parent, name, answer, misled + 1, gone); });
       if (!found || !found->node || !found->node->elsewhere) return answer(std::move(found));
@@ -296,7 +364,7 @@ class KjMdsClient final : public MdsClient {
       });
     };
     ask<LookedUp>(
-        kLookup, mdt,
+        kLookup, {mdt, parent, name},
         [parent, name](rpc::Session::Client& session) {
           auto request = session.lookupRequest();
           request.setParent(parent.value);
@@ -309,7 +377,10 @@ class KjMdsClient final : public MdsClient {
   void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
                Answer<DirPage> answer, int misled) {
     auto mdt = striped_.mdtAfter(inode, cookie);
-    auto whole = [=, this, answer = std::move(answer)](Result<DirPage> page) {
+    auto whole = [=, this, mark = localMark(), answer = std::move(answer)](Result<DirPage> page) {
+      if (page && dirops_)
+        for (auto& entry : page->entries)
+          if (lacksLocalChanges(entry.node, mark)) entry.node.lease = kNoInode;
       if (isMisled(page.errnoOrZero(), misled))
         return learn(inode,
                      [=, this] { readdir(inode, cookie, entriesMax, listed, answer, misled + 1); });
@@ -320,7 +391,7 @@ class KjMdsClient final : public MdsClient {
       answer(std::move(page));
     };
     ask<DirPage>(
-        kReaddir, mdt,
+        kReaddir, {mdt, inode},
         [=](rpc::Session::Client& session) {
           auto request = session.readdirRequest();
           request.setInode(inode.value);
@@ -379,7 +450,7 @@ class KjMdsClient final : public MdsClient {
 
   void getattrAt(uint16_t mdt, InodeId inode, bool mayEstimate, Answer<Node> answer) {
     askNode(
-        kGetattr, mdt,
+        kGetattr, {mdt, inode},
         [=](rpc::Session::Client& session) {
           auto request = session.getattrRequest();
           request.setInode(inode.value);
@@ -420,17 +491,22 @@ class KjMdsClient final : public MdsClient {
   }
 
   template <typename T, typename Ask, typename Decode>
-  void ask(MdsCallKind kind, uint16_t mdt, Ask ask, Decode decode, Answer<T> answer,
+  void ask(MdsCallKind kind, Route route, Ask ask, Decode decode, Answer<T> answer,
            bool waits = false, std::vector<InodeId> touched = {}) {
     auto call = makeQuestion<T>(kind, std::move(ask), std::move(decode), std::move(answer));
     call->waits = waits;
     call->touched = std::move(touched);
-    put(mdt, std::move(call));
+    if (!dirops_ || route.inode == kNoInode) return put(route.mdt, std::move(call));
+    auto next = [this, mdt = route.mdt, call = std::move(call)]() mutable {
+      put(mdt, std::move(call));
+    };
+    if (route.name.empty()) return dirops_->queue().afterInode(route.inode, std::move(next));
+    dirops_->queue().afterEntry(route.inode, route.name, std::move(next));
   }
   template <typename Ask>
-  void askNode(MdsCallKind kind, uint16_t mdt, Ask question, Answer<Node> answer) {
+  void askNode(MdsCallKind kind, Route route, Ask question, Answer<Node> answer) {
     ask<Node>(
-        kind, mdt, std::move(question),
+        kind, route, std::move(question),
         [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer));
   }
 
@@ -460,12 +536,15 @@ class KjMdsClient final : public MdsClient {
                            [this](auto failure) { noteFirst(std::move(failure)); });
       sessions_ = &sessions;
       timer_ = &io.provider->getTimer();
+      kj::TaskSet alarms(*this);
+      alarms_ = &alarms;
       auto pump = pumpInbox(io.unixEventPort);
       pump.exclusiveJoin(kj::mv(paf.promise)).wait(io.waitScope);
       ending_ = nullptr;
       ticking_ = nullptr;
     }
     inbox_.close();
+    if (dirops_) dirops_->queue().stop();
   }
 
   kj::Promise<void> tick() {
@@ -493,6 +572,7 @@ class KjMdsClient final : public MdsClient {
   MdsReleases releases_{inbox_};
   MdsInbox inbox_;
   Gathering gathering_;
+  std::optional<AsyncDirops> dirops_;
   StripedDirectories striped_;
   std::atomic<uint64_t> lockWaits_{0};  // numbers them
   std::atomic<bool> dataSettled_{false};
@@ -500,6 +580,7 @@ class KjMdsClient final : public MdsClient {
   // MDS thread.
   MdsSessions* sessions_ = nullptr;
   kj::Timer* timer_ = nullptr;
+  kj::TaskSet* alarms_ = nullptr;
   kj::Own<kj::PromiseFulfiller<void>> stop_;
   kj::Promise<void> ending_ = nullptr, ticking_ = nullptr;
 

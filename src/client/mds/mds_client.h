@@ -23,6 +23,7 @@
 #include "client/base/boot_clock.h"
 #include "client/base/statistics.h"
 #include "trainfs/base/host_port.h"
+#include "trainfs/protocol/batch.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/cluster_map.h"
 #include "trainfs/protocol/file_lock.h"
@@ -149,6 +150,7 @@ struct Outcome {
   InodeId removed;                     // has lost a name, and may be gone
   std::vector<Node> directories = {};  // that have gained or lost one, as they are since
   bool resent = false;  // an earlier answer may be lost, and only the first one knows `removed`
+  bool local = false;   // of a create: the MDS learns of the file later, see AsyncDirops
 };
 
 // A lock that is asked for, to give up by.
@@ -193,6 +195,11 @@ class MdsEvents {
   virtual void lapsed(uint16_t mdt) = 0;
   // The outcome of a mutation is now final that a soft mount has failed after sending it.
   virtual void forgetLateMutation() {}
+  // The MDS wants the hold of a directory back, see AsyncDirops.
+  virtual void holdRecalled(InodeId directory) {}
+  // The MDS may not have what the client has cached for these changes. With `error` 0 only their
+  // times differ.
+  virtual void batchDiverged(const std::vector<BatchedChange>& changes, int error) {}
   // Every file of that MDT that is open here: from now on that is what its MDS knows.
   virtual std::vector<OpenFile> openFiles(uint16_t mdt) = 0;
   // Those among them, which the MDS learns now if it did not know.
@@ -211,6 +218,7 @@ struct MdsClientOptions {
   std::chrono::milliseconds softTimeout{60'000};
   Statistics* statistics = nullptr;  // outlives the client; null: nobody counts
   std::string node = {}, rack = {};  // where the client is; the MDS places files by it
+  bool asyncDirops = false;          // see AsyncDirops; not with `soft`
 };
 
 // Why there is no session yet.
@@ -220,6 +228,8 @@ struct NoSession {
   // not be the right ones soon.
   bool wrongServers = false;
 };
+
+class AsyncDirops;
 
 class MdsClient {
  public:
@@ -254,6 +264,12 @@ class MdsClient {
   enum class Urgency { kOrdinary, kUrgent };
   virtual void execute(Identity identity, Operation op, Answer<Outcome> answer,
                        Urgency urgency = Urgency::kOrdinary) = 0;
+
+  // Null without the option.
+  virtual AsyncDirops* asyncDirops() { return nullptr; }
+  // Runs `next` when this client's local changes of the inode or its entries are durable, or have
+  // failed. Every request below waits for those that it depends on.
+  virtual void afterLocalChanges(InodeId inode, std::function<void()> next) { next(); }
 
   // Answers when it is known of every change of the inode that has failed whether it happened; EIO:
   // not within softTimeout. Asks nobody.

@@ -91,6 +91,10 @@ class MdsSession::Callback final : public rpc::ClientCallback::Server {
     context.getResults().setExecuting(open.executing);
     return kj::READY_NOW;
   }
+  kj::Promise<void> recallHold(RecallHoldContext context) override {
+    session_.events_.holdRecalled(InodeId{context.getParams().getDirectory()});
+    return kj::READY_NOW;
+  }
   kj::Promise<void> mapChanged(MapChangedContext context) override {
     session_.takeMap(connection_, session_.maps_.take(context.getParams().getMap()));
     return kj::READY_NOW;

@@ -67,20 +67,6 @@ void encodeUnlink(const std::string& name, InodeId parent, const std::vector<Ino
   encodeKept(keepOpen, builder.initKeepOpen(keepOpen.size()));
 }
 
-// Small files differ in little but their OST: they share the layouts that were met last. Null: it
-// is damaged.
-std::shared_ptr<const Layout> sharedLayout(std::string record) {
-  constexpr size_t kKnownMax = 1024, kRecordBytesMax = 1024;
-  thread_local std::unordered_map<std::string, std::shared_ptr<const Layout>> known;
-  if (auto found = known.find(record); found != known.end()) return found->second;
-  auto decoded = striping::decodeLayout(record);
-  if (!decoded) return nullptr;
-  auto layout = std::make_shared<const Layout>(std::move(*decoded));
-  if (known.size() >= kKnownMax) known.clear();
-  if (record.size() <= kRecordBytesMax) known.emplace(std::move(record), layout);
-  return layout;
-}
-
 struct OperationEncoder {
   rpc::Operation::Builder to;
 
@@ -191,6 +177,20 @@ void encodeReport(const ReportOp& op, rpc::Report::Builder builder) {
 
 std::string toString(capnp::Data::Reader data) {
   return {reinterpret_cast<const char*>(data.begin()), data.size()};
+}
+
+// Small files differ in little but their OST: they share the layouts that were met last. Null: it
+// is damaged.
+std::shared_ptr<const Layout> sharedLayout(std::string record) {
+  constexpr size_t kKnownMax = 1024, kRecordBytesMax = 1024;
+  thread_local std::unordered_map<std::string, std::shared_ptr<const Layout>> known;
+  if (auto found = known.find(record); found != known.end()) return found->second;
+  auto decoded = striping::decodeLayout(record);
+  if (!decoded) return nullptr;
+  auto layout = std::make_shared<const Layout>(std::move(*decoded));
+  if (known.size() >= kKnownMax) known.clear();
+  if (record.size() <= kRecordBytesMax) known.emplace(std::move(record), layout);
+  return layout;
 }
 
 Node decodeNode(rpc::Node::Reader reader) {

@@ -14,6 +14,7 @@
 namespace trainfs::client {
 
 std::string toString(capnp::Data::Reader data);
+std::shared_ptr<const Layout> sharedLayout(std::string record);  // null: it is corrupt
 Node decodeNode(rpc::Node::Reader reader);
 // Of an answer without an error, or with ENOENT.
 LookedUp decodeLookedUp(rpc::Session::LookupResults::Reader reader, InodeId directory);

@@ -65,6 +65,18 @@ bool DirectoryReader::Page::covers(uint64_t cookie) const {
 DirectoryReader::DirectoryReader(Client& client, InodeId directory, int flags)
     : client_(client), directory_(client.inodes().obtain(directory)), flags_(flags) {
   client_.inodes().addHandle(directory_, false);
+  const std::lock_guard lock(directory_->mutex);
+  losses_ = directory_->losses.newMark();
+}
+
+void DirectoryReader::sync(Answer<Done> answer) {
+  client_.mds().afterLocalChanges(
+      directory_->id, [directory = directory_, mark = losses_, answer = std::move(answer)] {
+        std::unique_lock lock(directory->mutex);
+        const Status status = directory->losses.take(mark);
+        lock.unlock();
+        answer(status);
+      });
 }
 
 void DirectoryReader::close() {

@@ -55,6 +55,8 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
   void close();
 
   void read(const CallPtr& call, Position position, Answer<Batch> answer);
+  // Makes this client's changes of the entries durable. An error, once: one of them was lost.
+  void sync(Answer<Done> answer);
 
  private:
   // A directory that fits into the first page costs one request.
@@ -97,6 +99,7 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
   Client& client_;
   const InodePtr directory_;
   const int flags_;
+  Losses::Mark losses_;
   std::mutex mutex_;
   Page page_;
   std::shared_ptr<Prefetch> next_;

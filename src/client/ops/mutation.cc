@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/ops/entry_change.h"
+#include "client/ops/local_change.h"
 #include "striping/layout_text.h"
 
 namespace trainfs::client::ops {
@@ -114,9 +115,11 @@ void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcom
   auto send = [call, &client, changing, identity = std::move(identity), op = std::move(op),
                answer = std::move(answer)](const Result<InDoubt>& started) mutable {
     if (!started) return answer(started.error());
+    const Instant askedAt = client.inodes().now();
+    auto local = LocalChange::plan(client, identity, op);
     auto entries = std::make_shared<EntryChange>(client.inodes(), op);
-    auto replied = [call, &client, changing, entries, askedAt = client.inodes().now(),
-                    answer = std::move(answer), inDoubt = *started](Result<Outcome> outcome) {
+    auto replied = [call, &client, changing, entries, askedAt, answer = std::move(answer),
+                    inDoubt = *started](Result<Outcome> outcome) {
       // A caller that gave up has released the kernel's lock on the directory, so the upper cache
       // may have looked the name up before the mutation took effect.
       bool late = call->hasGivenUp() && outcome.ok();
@@ -125,6 +128,8 @@ void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcom
       answer(std::move(outcome));
       if (late) client.forgetLateMutation();
     };
+    if (auto outcome = local ? local->run() : std::nullopt) return replied(*std::move(outcome));
+    noteSynchronous(client, identity, op);
     client.mds().execute(std::move(identity), std::move(op), std::move(replied));
   };
   startMutation(call, std::move(changed), std::move(send));

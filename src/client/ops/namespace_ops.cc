@@ -139,6 +139,13 @@ void lookupNow(const CallPtr& call, InodeId directory, std::string name, Answer<
 void withOpenInodes(Client& client, InodeId parent, const std::string& name,
                     std::function<void(std::vector<InodeId>)> next) {
   if (auto all = client.inodes().openInodes(kKeepOpenMax)) return next(std::move(*all));
+  // A request would make an asynchronous unlink wait for the MDS after all.
+  if (client.mds().asyncDirops() != nullptr && client.coherence().mayCache()) {
+    if (const auto entry = client.inodes().entries().find({parent, name})) {
+      const InodeId target = entry->target.inode;
+      return next(client.inodes().isOpen(target) ? std::vector{target} : std::vector<InodeId>());
+    }
+  }
   client.mds().lookup(parent, name, [&client, next = std::move(next)](Result<LookedUp> found) {
     std::vector<InodeId> open;
     if (found && found->node && client.inodes().isOpen(found->node->attributes.inode))

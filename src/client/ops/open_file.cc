@@ -79,7 +79,8 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Ou
     inode->toldOpen = true;
     inode->toldWriting = inode->marked = writing;
     inode->orphan = op.unnamed;
-    client.files().noteRoom(*inode, node.room);
+    inode->createdLocally = outcome.local;
+    if (!outcome.local) client.files().noteRoom(*inode, node.room);
   }
   return {finishHandle(countUse(inode, flags)),
           {inode, taken, {op.parent, op.name, outcome.keepName, askedAt}}};

@@ -136,9 +136,8 @@ void readdirplus(fuse_req_t req, fuse_ino_t, size_t size, off_t offset, fuse_fil
   readEntries(req, size, offset, file, true);
 }
 
-// Every change of a directory was durable when it was answered.
-void fsyncdir(fuse_req_t req, fuse_ino_t, int, fuse_file_info*) {
-  fuse_reply_err(req, 0);
+void fsyncdir(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
+  readerOf(file)->sync(Request::begin(req)->replyWithStatus());
 }
 
 }  // namespace

@@ -103,6 +103,10 @@ std::string features(FuseMount& mount) {
     line(text, "writeback", "yes", "small writes are buffered while no other client uses the file");
   else
     line(text, "writeback", "no", "write() returns once the OSTs have the data (see -o writeback)");
+  if (client.mds().asyncDirops() != nullptr)
+    line(text, "async_dirops", "yes", "where no other client works, from feature level 4 on");
+  else
+    line(text, "async_dirops", "no", "creates and unlinks wait for the MDS (see -o async_dirops)");
   line(text, "writeback_cache", "no",
        "not used, because the kernel would ignore size changes by other clients");
   constexpr std::string_view kLocking[] = {"cluster-wide", "local to this mount",

@@ -37,6 +37,8 @@ inline constexpr const char* kMountOptionHelp =
     "                         verifying checksums; requires ro\n"
     "  writeback              buffer small writes; they are lost if the client crashes\n"
     "                         before close or fsync\n"
+    "  async_dirops           create and unlink files without waiting for the MDS; the\n"
+    "                         latest ones are lost if the client crashes before fsync\n"
     "  threads=N              threads that serve FUSE requests (default: by CPU count)\n"
     "  data_workers=N         threads that transfer data to and from OSTs (default: 2)\n"
     "  lanes=N                connections per data worker and OSS data port (default: 1)\n"

@@ -165,6 +165,7 @@ constexpr Switch kSwitches[] = {
     {"local_reads", "nolocal_reads", [](MountOptions& to, bool on) { to.localReads = on; }},
     {"passthrough", "nopassthrough", [](MountOptions& to, bool on) { to.passthrough = on; }},
     {"writeback", "nowriteback", [](MountOptions& to, bool on) { to.writesBack = on; }},
+    {"async_dirops", "noasync_dirops", [](MountOptions& to, bool on) { to.asyncDirops = on; }},
     {"flock", "noflock",
      [](MountOptions& to, bool on) { to.locking = on ? Locking::kCluster : Locking::kNone; }},
     {"localflock", "nolocalflock",
@@ -249,6 +250,7 @@ void forEachFixed(Visit visit) {
   visit("local_reads or nolocal_reads", &MountOptions::localReads);
   visit("passthrough or nopassthrough", &MountOptions::passthrough);
   visit("writeback or nowriteback", &MountOptions::writesBack);
+  visit("async_dirops or noasync_dirops", &MountOptions::asyncDirops);
   visit("cache_dir", &MountOptions::cacheDirectory);
   visit("cache_size", &MountOptions::cacheBytes);
   visit("node", &MountOptions::node);
@@ -348,6 +350,7 @@ std::string optionList(const MountOptions& options) {
       {options.localReads ? "local_reads" : "nolocal_reads", ""},
       {options.passthrough ? "passthrough" : "nopassthrough", ""},
       {options.writesBack ? "writeback" : "nowriteback", ""},
+      {options.asyncDirops ? "async_dirops" : "noasync_dirops", ""},
       {"stream", kStreamed[static_cast<int>(options.streamed)]},
       {"stream_min", number(options.streamMinBytes)},
       {"readahead_kb", number(options.readaheadKib)},

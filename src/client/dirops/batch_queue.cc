@@ -1,0 +1,305 @@
+#include "client/dirops/batch_queue.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <memory>
+#include <optional>
+
+#include "client/mds/mds_question.h"
+#include "client/mds/mds_wire.h"
+
+namespace trainfs::client {
+
+namespace {
+
+using Kind = BatchedChange::Kind;
+
+// Entries with the same key only wait for each other.
+uint64_t keyOf(InodeId directory, std::string_view name) {
+  return std::hash<InodeId>{}(directory) ^ std::hash<std::string_view>{}(name);
+}
+
+uint16_t mdtOf(const BatchedChange& change) {
+  return (change.kind == Kind::kReturnHold ? change.directory : change.inode).birthMdt();
+}
+
+void encodeChange(const BatchedChange& change, rpc::BatchedChange::Builder out) {
+  out.setKind(static_cast<rpc::BatchedChange::Kind>(change.kind));
+  out.setDirectory(change.directory.value);
+  out.setInode(change.inode.value);
+  if (change.kind == Kind::kReport) encodeReport(change.report, out.initReport());
+  if (!change.changesEntry()) return;
+  out.setName({change.name.c_str(), change.name.size()});
+  out.setUid(change.uid);
+  out.setGid(change.gid);
+  out.initTime().setSeconds(change.time.seconds);
+  out.getTime().setNanoseconds(change.time.nanoseconds);
+  out.setPermissions(change.permissions);
+  out.setWriting(change.writing);
+}
+
+}  // namespace
+
+// Urgent, because other clients and recalls wait for batches. The ordinary slots may all be taken
+// by requests that wait for those clients.
+class BatchQueue::Call final : public MdsCall {
+ public:
+  Call(BatchQueue& queue, uint16_t to, Batch batch)
+      : MdsCall(MdsCallKind::kBatch), queue_(queue), batch_(std::move(batch)) {
+    mdt = to;
+    mutation = urgent = true;
+  }
+
+  kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& leases) override {
+    if (queue_.isLost(mdt, batch_)) co_return fail(EIO);
+    auto request = session.executeBatchRequest();
+    request.setSlot(slot.number());
+    request.setSequence(sequence);
+    auto list = request.initChanges(batch_.changes.size());
+    for (uint32_t i = 0; const auto& change : batch_.changes) {
+      encodeChange(change, list[i++]);
+      // The client caches the file already, so a new leader must learn of that without a reply.
+      if (change.kind == Kind::kCreate)
+        leases.note(Node{.attributes = {.inode = change.inode}, .lease = change.directory});
+    }
+    auto response = co_await request.send();
+    noteTimes(response, response.getError());
+    if (response.getError() == E2BIG && batch_.changes.size() > 1) {
+      done_ = true;
+      co_return queue_.putBack(mdt, std::move(batch_));
+    }
+    if (response.getError() != 0) co_return fail(response.getError());
+    queue_.noteClock(mdt, {response.getNow().getSeconds(), response.getNow().getNanoseconds()});
+    Reply reply{.retimed = response.getRetimed()};
+    auto decode = [](rpc::Reply::Reader& reader) { return decodeOutcome(reader); };
+    for (auto report : response.getReports()) {
+      const auto& outcome = reply.reports.emplace_back(take(report, decode));
+      if (outcome && outcome->node) leases.note(*outcome->node);
+    }
+    finish(std::move(reply));
+  }
+
+  void fail(int code) override { finish({.error = code}); }
+
+ private:
+  void finish(Reply reply) {
+    if (!std::exchange(done_, true)) queue_.settle(mdt, batch_, std::move(reply));
+  }
+
+  BatchQueue& queue_;
+  Batch batch_;
+  bool done_ = false;
+};
+
+bool BatchQueue::isFull(uint16_t mdt) {
+  const std::lock_guard lock(mutex_);
+  const Lane& lane = lanes_[mdt];
+  return stopped_ || lane.added - lane.settled >= kChangesMax;
+}
+
+void BatchQueue::add(BatchedChange change, Pace pace, Answer<Outcome> answer) {
+  const uint16_t mdt = mdtOf(change);
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  const uint64_t number = ++lane.added;
+  if (change.inode != kNoInode) lane.inodes[change.inode.value] = number;
+  if (change.changesEntry()) {
+    lane.inodes[change.directory.value] = number;
+    lane.entries[keyOf(change.directory, change.name)] = number;
+  }
+  lane.waiting.emplace_back(std::move(change), std::move(answer));
+  if (pace == Pace::kAtOnce) lane.wanted = number;
+  schedule(mdt, lane);
+}
+
+// ---- waiting for changes ----
+
+void BatchQueue::afterInode(InodeId inode, Next next) {
+  after(inode.birthMdt(), &Lane::inodes, inode.value, std::move(next));
+}
+
+void BatchQueue::afterInodes(std::vector<InodeId> inodes, Next next) {
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(inodes, [this](InodeId inode) {
+      return !lanes_[inode.birthMdt()].inodes.contains(inode.value);
+    });
+  }
+  if (inodes.empty()) return next();
+  const InodeId last = inodes.back();
+  inodes.pop_back();
+  afterInode(last, [this, inodes = std::move(inodes), next = std::move(next)]() mutable {
+    afterInodes(std::move(inodes), std::move(next));
+  });
+}
+
+void BatchQueue::afterEntry(InodeId directory, std::string_view name, Next next) {
+  after(directory.birthMdt(), &Lane::entries, keyOf(directory, name), std::move(next));
+}
+
+void BatchQueue::after(uint16_t mdt, Numbers Lane::* numbers, uint64_t key, Next next) {
+  std::unique_lock lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  const auto found = (lane.*numbers).find(key);
+  if (found == (lane.*numbers).end()) {
+    lock.unlock();
+    return next();
+  }
+  lane.waiters.emplace(found->second, std::move(next));
+  lane.wanted = std::max(lane.wanted, found->second);
+  schedule(mdt, lane);
+}
+
+void BatchQueue::afterAll(Next next) {
+  afterLanes(0, std::move(next));
+}
+
+void BatchQueue::afterLanes(uint16_t firstMdt, Next next) {
+  std::unique_lock lock(mutex_);
+  const auto busy = std::find_if(lanes_.lower_bound(firstMdt), lanes_.end(), [](const auto& each) {
+    return each.second.settled != each.second.added;
+  });
+  if (busy == lanes_.end()) {
+    lock.unlock();
+    return next();
+  }
+  auto& [mdt, lane] = *busy;
+  lane.waiters.emplace(lane.added, [this, rest = mdt + 1, next = std::move(next)]() mutable {
+    afterLanes(rest, std::move(next));
+  });
+  lane.wanted = lane.added;
+  schedule(mdt, lane);
+}
+
+bool BatchQueue::mayBeOutdated(InodeId directory, uint64_t mark) {
+  const std::lock_guard lock(mutex_);
+  return settled_ != mark || lanes_[directory.birthMdt()].inodes.contains(directory.value);
+}
+
+// ---- time ----
+
+Time BatchQueue::now(uint16_t mdt) {
+  constexpr int64_t kPerSecond = 1'000'000'000;
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  const int64_t nanoseconds =
+      lane.mdsTime.nanoseconds + std::chrono::nanoseconds(Clock::now() - lane.mdsTimeAt).count();
+  const Time estimate{lane.mdsTime.seconds + (nanoseconds / kPerSecond),
+                      static_cast<uint32_t>(nanoseconds % kPerSecond)};
+  return lane.lastTime = std::max(lane.lastTime, estimate);
+}
+
+void BatchQueue::noteClock(uint16_t mdt, Time time) {
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  lane.mdsTime = time;
+  lane.mdsTimeAt = Clock::now();
+}
+
+// ---- sending ----
+
+void BatchQueue::schedule(uint16_t mdt, Lane& lane) {
+  if (lane.sending || lane.posted || lane.waiting.empty()) return;
+  if (lane.wanted > lane.settled || lane.waiting.size() >= lane.batchMax) {
+    lane.posted = true;
+    inbox_.post([this, mdt] { sendNext(mdt, &Lane::posted); });
+  } else if (!std::exchange(lane.gathering, true)) {
+    later_(kGatherTime, [this, mdt] { sendNext(mdt, &Lane::gathering); });
+  }
+}
+
+void BatchQueue::sendNext(uint16_t mdt, bool Lane::* trigger) {
+  Batch batch;
+  {
+    const std::lock_guard lock(mutex_);
+    Lane& lane = lanes_[mdt];
+    lane.*trigger = false;
+    if (lane.sending || lane.waiting.empty()) return;
+    lane.sending = true;
+    batch.first = lane.settled + 1;
+    size_t count = std::min(lane.waiting.size(), lane.batchMax);
+    if (lane.lost > lane.settled) count = std::min<size_t>(count, lane.lost - lane.settled);
+    for (; count != 0; --count) {
+      batch.changes.push_back(std::move(lane.waiting.front().first));
+      batch.answers.push_back(std::move(lane.waiting.front().second));
+      lane.waiting.pop_front();
+    }
+  }
+  inbox_.put(std::make_unique<Call>(*this, mdt, std::move(batch)));
+}
+
+void BatchQueue::lose(uint16_t mdt) {
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  lane.lost = lane.wanted = lane.added;
+  schedule(mdt, lane);
+}
+
+void BatchQueue::stop() {
+  std::map<uint16_t, Lane> dropped;  // destroyed without the lock
+  const std::lock_guard lock(mutex_);
+  stopped_ = true;
+  dropped.swap(lanes_);
+}
+
+bool BatchQueue::isLost(uint16_t mdt, const Batch& batch) {
+  const std::lock_guard lock(mutex_);
+  return batch.first <= lanes_[mdt].lost;
+}
+
+void BatchQueue::putBack(uint16_t mdt, Batch batch) {
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  for (size_t i = batch.changes.size(); i-- != 0;)
+    lane.waiting.emplace_front(std::move(batch.changes[i]), std::move(batch.answers[i]));
+  lane.batchMax = batch.changes.size() / 2;
+  lane.sending = false;
+  schedule(mdt, lane);
+}
+
+// A failure is recorded first, so that an fsync that stops waiting finds it.
+void BatchQueue::settle(uint16_t mdt, const Batch& batch, Reply reply) {
+  const bool failed = reply.error != 0 && reply.error != ESHUTDOWN;
+  if (failed || reply.retimed) events_.batchDiverged(batch.changes, reply.error);
+  auto waiters = advance(mdt, batch, reply.retimed);
+  size_t reports = 0;
+  for (size_t i = 0; i < batch.changes.size(); ++i) {
+    const bool isReport = batch.changes[i].kind == Kind::kReport;
+    Result<Outcome> result = Outcome{};
+    if (reply.error != 0 || (isReport && reports == reply.reports.size()))
+      result = Errno(EIO);
+    else if (isReport)
+      result = std::move(reply.reports[reports++]);
+    if (batch.answers[i]) batch.answers[i](std::move(result));
+  }
+  for (auto& next : waiters) next();
+}
+
+std::vector<BatchQueue::Next> BatchQueue::advance(uint16_t mdt, const Batch& batch, bool retimed) {
+  const std::lock_guard lock(mutex_);
+  Lane& lane = lanes_[mdt];
+  lane.settled += batch.changes.size();
+  ++settled_;
+  auto erase = [&](Numbers& numbers, uint64_t key) {
+    const auto found = numbers.find(key);
+    if (found != numbers.end() && found->second <= lane.settled) numbers.erase(found);
+  };
+  for (const auto& change : batch.changes) {
+    erase(lane.inodes, change.inode.value);
+    if (!change.changesEntry()) continue;
+    erase(lane.inodes, change.directory.value);
+    erase(lane.entries, keyOf(change.directory, change.name));
+  }
+  std::vector<Next> ready;
+  while (!lane.waiters.empty() && lane.waiters.begin()->first <= lane.settled)
+    ready.push_back(std::move(lane.waiters.extract(lane.waiters.begin()).mapped()));
+  if (retimed) lane.lastTime = {};
+  if (lane.waiting.empty()) lane.batchMax = kBatchChangesMax;
+  lane.sending = false;
+  schedule(mdt, lane);
+  return ready;
+}
+
+}  // namespace trainfs::client

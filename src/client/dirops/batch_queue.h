@@ -1,0 +1,112 @@
+// The changes that this client has made locally, until the MDS has them. Each MDT gets them in
+// order, one batch at a time. Other requests wait here for the changes that they depend on.
+// Thread-safe; nothing blocks, and callbacks run on the MDS thread without a lock.
+#pragma once
+
+#include <kj/function.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "client/mds/mds_call.h"
+#include "client/mds/mds_client.h"
+#include "trainfs/protocol/batch.h"
+
+namespace trainfs::client {
+
+class BatchQueue {
+ public:
+  // Per MDT. Beyond it, callers take the synchronous path.
+  static constexpr size_t kChangesMax = 8192;
+  // How long a change that has no waiter stays here, so that others can join its batch.
+  static constexpr std::chrono::milliseconds kGatherTime{3};
+
+  // Runs the function on the MDS thread after the delay.
+  using Later = std::function<void(std::chrono::milliseconds, std::function<void()>)>;
+  using Next = kj::Function<void()>;
+  enum class Pace : uint8_t { kGather, kAtOnce };
+
+  BatchQueue(MdsInbox& inbox, MdsEvents& events, Later later)
+      : inbox_(inbox), events_(events), later_(std::move(later)) {}
+
+  bool isFull(uint16_t mdt);
+  // `answer` may be empty. It gets a node only for a report.
+  void add(BatchedChange change, Pace pace = Pace::kGather, Answer<Outcome> answer = nullptr);
+
+  // These run `next` when the changes that are queued now are durable or have failed: those of a
+  // file or of a directory's entries, those of one entry, or all. Without any it runs at once.
+  void afterInode(InodeId inode, Next next);
+  void afterInodes(std::vector<InodeId> inodes, Next next);
+  void afterEntry(InodeId directory, std::string_view name, Next next);
+  void afterAll(Next next);
+
+  // For a request that has not waited for a directory, but whose reply describes it. Take `mark`
+  // before the request is sent.
+  uint64_t mark() const { return settled_; }
+  bool mayBeOutdated(InodeId directory, uint64_t mark);
+
+  // The time for a local change. It stays behind the MDS's clock, because that one orders replies.
+  Time now(uint16_t mdt);
+  void noteClock(uint16_t mdt, Time time);
+
+  // The session has ended. What is queued fails, and is never sent in the next one.
+  void lose(uint16_t mdt);
+  // The MDS thread has ended. Drops what waits; the queue counts as full from now on.
+  void stop();
+
+ private:
+  class Call;
+  using Clock = std::chrono::steady_clock;
+  using Numbers = std::unordered_map<uint64_t, uint64_t>;
+
+  struct Batch {
+    uint64_t first = 0;  // the number of the first change
+    std::vector<BatchedChange> changes;
+    std::vector<Answer<Outcome>> answers;
+  };
+  struct Reply {
+    int error = 0;
+    bool retimed = false;
+    std::vector<Result<Outcome>> reports = {};
+  };
+  // Changes are numbered from 1, in the order in which they are added.
+  struct Lane {
+    std::deque<std::pair<BatchedChange, Answer<Outcome>>> waiting;
+    uint64_t added = 0, settled = 0, lost = 0, wanted = 0;  // each up to that number
+    Numbers inodes, entries;                                // their last unsettled change
+    std::multimap<uint64_t, Next> waiters;
+    size_t batchMax = kBatchChangesMax;
+    bool sending = false, gathering = false, posted = false;
+    Time mdsTime, lastTime;
+    Clock::time_point mdsTimeAt;
+  };
+
+  void after(uint16_t mdt, Numbers Lane::* numbers, uint64_t key, Next next);
+  void afterLanes(uint16_t firstMdt, Next next);
+  void schedule(uint16_t mdt, Lane& lane);  // mutex_ held
+  void sendNext(uint16_t mdt, bool Lane::* trigger);
+  bool isLost(uint16_t mdt, const Batch& batch);
+  void putBack(uint16_t mdt, Batch batch);
+  void settle(uint16_t mdt, const Batch& batch, Reply reply);
+  std::vector<Next> advance(uint16_t mdt, const Batch& batch, bool retimed);
+
+  MdsInbox& inbox_;
+  MdsEvents& events_;
+  const Later later_;
+  std::atomic<uint64_t> settled_{0};  // batches
+  std::mutex mutex_;
+  std::map<uint16_t, Lane> lanes_;
+  bool stopped_ = false;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,177 @@
+"""Workloads of the cluster tests of async_dirops: python3 -m async_dirops FUNCTION ARGUMENT..."""
+
+import errno
+import os
+import signal
+import sys
+import threading
+import time
+from pathlib import Path
+
+QUEUED = 10  # fewer than a hold has left of its inode numbers
+
+
+def requests(directory, kind):
+    """How many requests of that kind the mount has sent to the MDS."""
+    for line in os.getxattr(directory, "system.trainfs.stats").decode().splitlines():
+        fields = line.split()
+        if fields[1] == f"mds.{kind}":
+            return int(fields[2])
+    return 0
+
+
+def take_hold(directory):
+    """Creates and removes a file until the create is local."""
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        before = requests(directory, "create")
+        Path(directory, "probe").write_bytes(b"probe")
+        local = requests(directory, "create") == before
+        Path(directory, "probe").unlink()
+        if local:
+            return
+    sys.exit(f"no hold of {directory}")
+
+
+def status(path):
+    found = os.stat(path)
+    return (found.st_ino, found.st_mode, found.st_uid, found.st_gid, found.st_nlink, found.st_size,
+            found.st_mtime_ns, found.st_ctime_ns)
+
+
+def coherence(a, b, rounds):
+    """Each way of looking from mount b finds what mount a has just done locally."""
+
+    def listing(_here, there):
+        assert sorted(os.listdir(there)) == ["new"]
+
+    def attributes(here, there):
+        assert status(there) == status(here)
+
+    def lookup(here, there):
+        assert status(there / "new") == status(here / "new")
+        assert (there / "new").read_bytes() == b"new"
+
+    def create(_here, there):
+        (there / "old").open("x").close()
+
+    def rmdir(here, there):
+        (here / "new").unlink()
+        there.rmdir()
+
+    def own_rmdir(here, there):
+        (here / "new").unlink()
+        here.rmdir()
+        assert not there.exists()
+
+    def own_rename(here, there):
+        (here / "new").rename(here.parent / f"{here.name}.moved")
+        assert (there.parent / f"{here.name}.moved").read_bytes() == b"new"
+
+    def open_handle(_here, _there):
+        assert os.fstat(old.fileno()).st_nlink == 0
+        assert old.read() == b"old"
+
+    def recall(here, there):
+        (there / "new").write_bytes(b"newer")
+        assert (here / "new").read_bytes() == b"newer"
+        (there / "new").unlink()
+        assert not (here / "new").exists()
+
+    looks = listing, attributes, lookup, create, rmdir, own_rmdir, own_rename, open_handle, recall
+    for number in range(int(rounds)):
+        for look in looks:
+            here, there = (Path(mount, f"{look.__name__}{number}") for mount in (a, b))
+            here.mkdir()
+            os.chown(here, 0, 4321)
+            here.chmod(0o2775)
+            (here / "old").write_bytes(b"old")
+            with (there / "old").open("rb") as old:
+                take_hold(here)
+                (here / "old").stat()
+                (here / "old").unlink()
+                (here / "new").write_bytes(b"new")
+                look(here, there)
+
+
+def crosswise(a, b, rounds):
+    """Both mounts hold a directory, and look into the other's at the same moment."""
+    ready = threading.Barrier(2, timeout=120)
+    seen = []
+
+    def work(mount, own, other):
+        for number in range(int(rounds)):
+            Path(mount, own, str(number)).mkdir()
+            take_hold(Path(mount, own, str(number)))
+            Path(mount, own, str(number), "file").touch()
+            ready.wait()
+            seen.append(os.listdir(Path(mount, other, str(number))))
+            ready.wait()
+
+    Path(a, "left").mkdir()
+    Path(b, "right").mkdir()
+    threads = [threading.Thread(target=work, args=each) for each in ((a, "left", "right"), (b, "right", "left"))]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert seen == [["file"]] * 2 * int(rounds), seen
+
+
+def sync(path):
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def queue_changes(mds, *directories):
+    """Leaves the MDS stopped, and creates and unlinks in each directory that it does not have.
+
+    Then waits for a line on stdin, and prints the result of an fsync of the first directory.
+    """
+    directories = [Path(each) for each in directories]
+
+    def change():
+        for directory in directories:
+            (directory / "unlinked").unlink()
+            for number in range(QUEUED):
+                (directory / f"queued{number}").write_bytes(b"queued")
+
+    for directory in directories:
+        directory.mkdir()
+    descriptor = os.open(directories[0], os.O_RDONLY)
+    # On a busy machine a hold can end before the MDS stands still.
+    for _ in range(10):
+        for directory in directories:
+            take_hold(directory)
+            for name in "unlinked", "synced":
+                (directory / name).write_bytes(b"synced")
+            sync(directory / "synced")
+            (directory / "empty").touch()
+            sync(directory)
+        os.kill(int(mds), signal.SIGSTOP)
+        thread = threading.Thread(target=change)
+        thread.start()
+        thread.join(3)
+        if not thread.is_alive():
+            break
+        os.kill(int(mds), signal.SIGCONT)
+        thread.join()
+        for directory in directories:
+            for file in directory.iterdir():
+                file.unlink()
+    else:
+        sys.exit("the changes waited for the MDS")
+    print("queued", flush=True)
+    sys.stdin.readline()
+    try:
+        os.fsync(descriptor)
+        print("synced")
+    except OSError as error:
+        print(errno.errorcode[error.errno])
+
+
+if __name__ == "__main__":
+    globals()[sys.argv[1]](*sys.argv[2:])
