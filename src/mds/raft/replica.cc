@@ -35,7 +35,7 @@ bool grows(const Operation& op) {
   return std::holds_alternative<CreateOp>(op) || std::holds_alternative<LinkOp>(op) ||
          std::holds_alternative<SetXattrOp>(op) || std::holds_alternative<SetLayoutOp>(op) ||
          std::holds_alternative<InstantiateOp>(op) || std::holds_alternative<SetQuotaOp>(op) ||
-         std::holds_alternative<WriteOp>(op);
+         std::holds_alternative<WriteOp>(op) || std::holds_alternative<HoldDirectoryOp>(op);
 }
 
 kj::Exception deposed() {
@@ -345,7 +345,9 @@ void Replica::refuseWhatGrows(std::vector<Waiting>& batch) {
   std::erase_if(batch, [&](Waiting& one) {
     bool mayGrow = grows(one.command.op);
     if ((room == Room::kReserve && !mayGrow) || isRepeated(one.command, *view)) return false;
-    if (one.command.slot == kNoSlot && !mayGrow)  // for the peer to send again
+    // The callers of a batch have had their replies, so it must not fail.
+    bool isBatch = std::holds_alternative<BatchOp>(one.command.op);
+    if ((one.command.slot == kNoSlot && !mayGrow) || isBatch)  // for the peer to send again
       one.answer->reject(KJ_EXCEPTION(OVERLOADED, "the metadata store is full"));
     else
       one.answer->fulfill(Outcome{.error = ENOSPC});

@@ -109,16 +109,19 @@ kj::Promise<Result<HoldGrant>> Operations::holdDirectory(std::shared_ptr<Session
   }
   HoldGrant grant{.layouts = placeAhead(*session, request)};
   if (request.numbers != 0 && grant.layouts.empty()) co_return Errno(ENOSPC);
-  if (!leases.holds().isHeld(directory) && !beginHold(*session, directory)) co_return Errno(EBUSY);
+  const bool isNew = !leases.holds().isHeld(directory);
+  if (isNew && !beginHold(*session, directory)) co_return Errno(EBUSY);
   if (!grant.layouts.empty()) {
     grant.first = parts_.choices.newInode();
     parts_.choices.skipInodes({grant.first.value + grant.layouts.size()});
   }
-  // After a failure the hold stays in memory until the client returns it.
   Command command{.session = session->id,
                   .now = parts_.choices.now(),
                   .op = HoldDirectoryOp{directory, grant.first, grant.layouts}};
   const auto outcome = co_await parts_.log.append(std::move(command));
+  // Over a newer connection the client may have got the hold since. It returns it on a recall.
+  if (outcome.error != 0 && isNew && session->attachment == attachment)
+    leases.holds().end(session->id, directory);
   if (outcome.error != 0) co_return Errno(outcome.error);
   grant.now = parts_.choices.now();
   co_return std::move(grant);

@@ -299,3 +299,19 @@ TEST_CASE("a hold has a limited number of grants, and none under a quota limit")
   // The caller of this create has had its reply.
   CHECK(cluster.batch({createOf(cluster.number(0), "g")}) == 0);
 }
+
+TEST_CASE("a full store refuses holds, and delays batches instead of failing them") {
+  Cluster cluster;
+  cluster.fixture.storage->setRoom(Room::kReserve);
+  CHECK(cluster.hold(cluster.a) == ENOSPC);
+  CHECK(cluster.b.lookup("f").getError() == ENOENT);
+
+  cluster.fixture.storage->setRoom(Room::kPlenty);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const std::vector changes{createOf(cluster.number(0), "f")};
+  cluster.fixture.storage->setRoom(Room::kNone);
+  CHECK_THROWS(cluster.send(cluster.a, 1, changes));
+  cluster.fixture.storage->setRoom(Room::kReserve);
+  CHECK(cluster.send(cluster.a, 1, changes).getError() == 0);
+  CHECK(cluster.a.list() == Names{"f"});
+}
