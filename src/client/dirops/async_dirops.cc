@@ -79,33 +79,42 @@ std::optional<Time> AsyncDirops::unlink(Ticket ticket, BatchedChange change) {
   return time;
 }
 
-bool AsyncDirops::isPrivate(InodeId file) {
+std::optional<Pace> AsyncDirops::paceOf(InodeId file) {
   const auto found = files_.find(file);
-  if (found == files_.end()) return false;
+  if (found == files_.end()) return std::nullopt;
   const auto directory = directories_.find(found->second.directory);
-  return directory != directories_.end() && directory->second.state == State::kHeld &&
-         directory->second.filesTag == found->second.tag && !queue_.isFull(file.birthMdt());
+  if (directory == directories_.end() || directory->second.state != State::kHeld ||
+      directory->second.filesTag != found->second.tag || queue_.isFull(file.birthMdt()))
+    return std::nullopt;
+  return found->second.awaited ? Pace::kAtOnce : Pace::kGather;
 }
 
 // Only the last report of a file has no caller that waits for it.
 bool AsyncDirops::report(const ReportOp& op, Answer<Outcome>& answer) {
   const std::lock_guard lock(mutex_);
-  if (op.exists.size() > kBatchedObjectsMax || !isPrivate(op.inode)) return false;
+  const auto pace = paceOf(op.inode);
+  if (!pace || op.exists.size() > kBatchedObjectsMax) return false;
   queue_.add({.kind = Kind::kReport, .inode = op.inode, .report = op},
-             op.stillWriting ? Pace::kAtOnce : Pace::kGather, std::move(answer));
+             op.stillWriting ? Pace::kAtOnce : *pace, std::move(answer));
   return true;
 }
 
 bool AsyncDirops::release(InodeId file, Answer<Done>& answer) {
   const std::lock_guard lock(mutex_);
-  const bool queues = isPrivate(file);
+  const auto pace = paceOf(file);
   files_.erase(file);
-  if (!queues) return false;
-  queue_.add({.kind = Kind::kRelease, .inode = file}, Pace::kGather,
+  if (!pace) return false;
+  queue_.add({.kind = Kind::kRelease, .inode = file}, *pace,
              [answer = std::move(answer)](const Result<Outcome>& outcome) {
                answer(outcome ? Status(Done{}) : Status(outcome.error()));
              });
   return true;
+}
+
+void AsyncDirops::hurry(InodeId file) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = files_.find(file); found != files_.end()) found->second.awaited = true;
+  queue_.afterInode(file, [] {});
 }
 
 void AsyncDirops::expose(InodeId inode) {

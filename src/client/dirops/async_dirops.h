@@ -58,6 +58,8 @@ class AsyncDirops {
   // knows it. False: they have not taken `answer`.
   bool report(const ReportOp& op, Answer<Outcome>& answer);
   bool release(InodeId file, Answer<Done>& answer);
+  // A caller is about to wait for the file's last report or release, so they do not gather.
+  void hurry(InodeId file);
   // Other clients may learn of the file, or of files of the directory, by another path.
   void expose(InodeId inode);
 
@@ -103,11 +105,12 @@ class AsyncDirops {
   struct File {
     InodeId directory;
     uint64_t tag = 0;
+    bool awaited = false;
   };
 
   // These need mutex_.
   Directory* heldBy(Ticket ticket, InodeId id);
-  bool isPrivate(InodeId file);
+  std::optional<BatchQueue::Pace> paceOf(InodeId file);  // nothing: others may know the file
   Directory& watch(InodeId id);
   void ask(InodeId id, Directory& directory);
   void giveBack(InodeId id, Directory& directory, Clock::duration pause = {});

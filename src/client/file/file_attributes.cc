@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "client/dirops/async_dirops.h"
 #include "client/file/file_io.h"
 #include "striping/layout.h"
 
@@ -98,6 +99,7 @@ void FileIo::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
   if ((op.mask & (kSetSizeOrMtime | kSetFlags)) == 0)
     return setAttributesNow(inode, std::move(identity), op, std::move(answer));
   answer = orAgain(answer, [=, this] { setAttributes(inode, identity, op, answer, isUnwanted); });
+  if (auto* dirops = mds_.asyncDirops()) dirops->hurry(inode->id);
   // Alone on the inode: no write across a new size or new flags, and no report under way.
   exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
     auto set = [=, this](Result<Inodes::Taken> taken) {

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "client/dirops/async_dirops.h"
 #include "client/file/file_io.h"
 #include "striping/layout.h"
 #include "trainfs/base/logging.h"
@@ -255,6 +256,7 @@ void FileIo::reportSynced(const InodePtr& inode, Losses::Mark mark, Status synce
 // ---- handles ----
 
 void FileIo::open(InodePtr inode, bool writing, Answer<Done> answer) {
+  if (auto* dirops = mds_.asyncDirops()) dirops->hurry(inode->id);
   inodes_.addHandle(inode, writing);
   auto opened = [=, this](Status status) {
     if (!status) close(inode, writing);

@@ -5,7 +5,7 @@
 namespace trainfs::client {
 
 void MdsCall::count(Statistics& statistics) const {
-  if (!answered || waits) return;
+  if (!answered || (waits && kind != MdsCallKind::kHold)) return;
   using std::chrono::nanoseconds;
   auto atMost = [](uint64_t told, nanoseconds most) {
     return nanoseconds(std::min<uint64_t>(told, most.count()));
