@@ -6,6 +6,7 @@
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
 #include "mds/namespace/cluster_config.h"
+#include "mds/namespace/held_directories.h"
 #include "refusal.h"
 #include "trainfs/protocol/chain.h"
 
@@ -55,7 +56,10 @@ std::vector<std::string> fuzz::seeds() {
                                   {.ost = 2, .state = MemberState::kSyncing, .isNew = true}},
                       .former = {3}}),
       encodeClusterConfig(
-          {.version = 4, .pools = {{"flash", {0, 2}, 2}}, .parameters = {}, .maintenance = {2}})};
+          {.version = 4, .pools = {{"flash", {0, 2}, 2}}, .parameters = {}, .maintenance = {2}}),
+      holdKey({2}, {1}),
+      Writer().put(uint8_t{1}).put(uint8_t{1}).put(uint64_t{7}).put(uint32_t{31}).take(),
+      Writer().put(uint8_t{1}).put(uint64_t{2}).put(uint64_t{1}).putString(file.layout).take()};
   for (size_t i = 0; i < seeds.size(); ++i) seeds[i].insert(seeds[i].begin(), static_cast<char>(i));
   return seeds;
 }
@@ -125,6 +129,15 @@ void decodeAs(uint8_t kind, std::string_view bytes) {
       return roundTrip(bytes, decodeClusterConfig, encodeClusterConfig);
     case 16:
       if (const auto row = decodeChainRow(bytes)) require(encodeChainRow(*row) == bytes);
+      break;
+    case 18:
+      parseHoldKey(bytes);
+      break;
+    case 19:
+      decodeHold(bytes);
+      break;
+    case 20:
+      decodeReservation(bytes);
       break;
     default:
       decodeAsAcl(bytes);

@@ -88,6 +88,13 @@ std::vector<std::string> fuzz::seeds() {
       message<rpc::OstStats>(10, [](auto root) { root.setFreeFiles(7); }),
       message<rpc::ClientCallback::RecallParams>(
           11, [](auto root) { mds::encode({{Kept::kData, {5}}}, root.initRecalls(1)); }),
+      message<rpc::Session::ExecuteBatchParams>(12,
+                                                [](auto root) {
+                                                  auto changes = root.initChanges(2);
+                                                  changes[0].setName("file");
+                                                  client::encodeReport({.exists = {{0, 1}}},
+                                                                       changes[1].initReport());
+                                                }),
   };
 }
 
@@ -174,6 +181,13 @@ void decodeAs(uint8_t kind, capnp::MessageReader& message) {
       break;
     case 10:
       decodeSpace(message.getRoot<rpc::OstStats>());
+      break;
+    case 12:
+      for (auto& change :
+           mds::decode(message.getRoot<rpc::Session::ExecuteBatchParams>().getChanges()))
+        require(change.kind <= BatchedChange::Kind::kReturnHold &&
+                change.name.size() <= kNameBytesMax &&
+                change.report.exists.size() <= kBatchedObjectsMax);
       break;
     default: {
       auto recalls =

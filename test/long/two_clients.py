@@ -124,7 +124,14 @@ class Test:
 
     def kill_client_if_due(self, trees):
         if (number := self.killer.due_client()) is not None:
-            trees.lose_client(number, lambda: self.killer.kill_client(number))
+            trees.lose_client(number, lambda: self.kill_client(number, trees.tops[number]))
+
+    def kill_client(self, number, top):
+        """With async_dirops a client may take unsynced creates and unlinks with it, and the model would keep them."""
+        if "async_dirops" in self.args.options.split(","):
+            for _, _, _, directory in os.fwalk(top):
+                os.fsync(directory)
+        self.killer.kill_client(number)
 
     def shrink(self, steps, difference):
         """Fewer steps, of which the last still has another outcome than it should, and that difference."""

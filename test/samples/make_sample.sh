@@ -69,7 +69,7 @@ replicate() {
 }
 
 trap 'minicluster down' EXIT
-minicluster up --mdts 2 --osts 2 --mount "$mnt" ${upgraded:+--feature-level 0} >/dev/null
+minicluster up --mdts 2 --osts 2 --mount "$mnt" -o async_dirops ${upgraded:+--feature-level 0} >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 "$tfs" changelog_register -u indexer "$mnt" >/dev/null
 "$tfs" pool new flash "$mnt"
@@ -87,6 +87,9 @@ if [ "$ending" = crashed ]; then
   rm "$mnt/unlinked"
   echo synced >&8
   sync "$mnt/being_written"
+  # It also holds a directory, and has reserved inode numbers.
+  "$tfs" mkdir -i 0 "$mnt/held"
+  [ -n "$upgraded" ] || python3 -m async_dirops take_hold "$mnt/held"
 fi
 [ -z "$upgraded" ] || "$tfs" upgrade "$mnt"
 if [ "$ending" = crashed ]; then

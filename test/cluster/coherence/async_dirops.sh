@@ -19,6 +19,17 @@ until_true 60 "$tfs" upgrade "$a"
 workload coherence "$a" "$b" "$(by_form 2 20)"
 workload crosswise "$a" "$b" "$(by_form 5 200)"
 
+seeded
+workload bursts "$a" "$b" "$(by_form 2 60)" "$seed" &
+bursts=$!
+for _ in $(seq "$(by_form 0 20)"); do
+  sleep "1.$((RANDOM % 10))"
+  if ((RANDOM % 2)); then server=mds0; else server=mdt1; fi
+  minicluster kill $server
+  minicluster start $server
+done
+wait $bursts
+
 single_requests() {
   local kind count sum=0
   for kind in create unlink report release; do

@@ -5,7 +5,7 @@
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
-trap 'for each in replicas mdts all none; do cluster=$WORK/$each/cluster; minicluster down >/dev/null 2>&1 || true; done' EXIT
+trap 'for each in replicas mdts all none async; do cluster=$WORK/$each/cluster; minicluster down >/dev/null 2>&1 || true; done' EXIT
 seconds=${TRAINFS_HISTORIES_SECONDS:-$(by_form 13 300)}
 
 histories() { # histories NAME SECONDS OPTION...
@@ -21,5 +21,6 @@ fi
 histories replicas $((seconds * 3 / 5)) --mds 3 --kill mds,client --pause mds --clock mds,client "${cut[@]}"
 histories mdts $((seconds * 2 / 5)) --mdts 3 --kill mds,mdt
 if [ "$TRAINFS_FORM" = full ]; then
+  histories async $((seconds / 5)) --mdts 2 --kill mds,mdt -o async_dirops,writeback
   for mode in all none; do histories $mode $((seconds / 5)) --mdts 2 --kill mds,mdt -o lookupcache=$mode; done
 fi

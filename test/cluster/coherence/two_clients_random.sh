@@ -7,7 +7,7 @@ seeded
 # Size: a stat beside a truncation of the same mount may see the new size and then the old one, which the kernel keeps until
 # it has the answer. rename: see trainfs(7), of directories that another client has moved.
 known=(--without Size --late rename)
-trap 'for cluster in "$WORK"/{,all/,disk-cache/,on-mdt/,writeback/,outage/}cluster; do minicluster down >/dev/null 2>&1 || true; done' EXIT
+trap 'for cluster in "$WORK"/{,all/,disk-cache/,on-mdt/,writeback/,async/,outage/}cluster; do minicluster down >/dev/null 2>&1 || true; done' EXIT
 two_clients() {
   TRAINFS_BUILD=$build python3 "$ROOT/test/long/two_clients.py" --seconds "${TRAINFS_TWO_CLIENTS_SECONDS:-$(by_form 2 10)}" --steps 2000 \
     --seed "$seed" "${known[@]}" "$@"
@@ -20,6 +20,8 @@ mkdir "$WORK/on-mdt"
 two_clients --layout "-E 64K -L mdt -E -1 -c -1 -S 64K" --kill mds,ost,client "$WORK/on-mdt"
 mkdir "$WORK/writeback"
 two_clients -o writeback --kill mds,ost "$WORK/writeback"
+mkdir "$WORK/async"
+two_clients -o async_dirops,writeback --kill mds,ost "$WORK/async"
 mkdir "$WORK/disk-cache"
 two_clients -o 'cache_dir={home}.cache,cache_size=16M' --kill mds,ost,client "$WORK/disk-cache"
 mkdir "$WORK/outage"

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import random
 import signal
 import sys
 import threading
@@ -35,8 +36,16 @@ def take_hold(directory):
 
 def status(path):
     found = os.stat(path)
-    return (found.st_ino, found.st_mode, found.st_uid, found.st_gid, found.st_nlink, found.st_size,
-            found.st_mtime_ns, found.st_ctime_ns)
+    return (
+        found.st_ino,
+        found.st_mode,
+        found.st_uid,
+        found.st_gid,
+        found.st_nlink,
+        found.st_size,
+        found.st_mtime_ns,
+        found.st_ctime_ns,
+    )
 
 
 def coherence(a, b, rounds):
@@ -116,6 +125,64 @@ def crosswise(a, b, rounds):
     for thread in threads:
         thread.join()
     assert seen == [["file"]] * 2 * int(rounds), seen
+
+
+def random_step(chance, directory, model):
+    """One operation on a directory, and the same on `model`, which maps its names to their contents."""
+    name, other = (str(chance.randrange(12)) for _ in range(2))
+    path, data = directory / name, chance.randbytes(chance.choice((0, 10, 70_000)))
+    assert path.exists() == (name in model), path
+    if name not in model:
+        path.write_bytes(data)
+        model[name] = data
+        return
+    step = chance.choice(["unlink"] * 12 + ["read", "append", "truncate", "rename", "link", "list", "unlink open"])
+    if step == "unlink":
+        path.unlink()
+        del model[name]
+    elif step == "read":
+        assert path.read_bytes() == model[name], path
+    elif step == "append":
+        with path.open("ab") as file:
+            file.write(data)
+        model[name] += data
+    elif step == "truncate":
+        os.truncate(path, len(model[name]) // 2)
+        model[name] = model[name][: len(model[name]) // 2]
+    elif step == "rename":
+        path.rename(directory / other)
+        model[other] = model.pop(name)
+    elif step == "link":
+        os.link(path, directory / "link")
+        path.unlink()
+        (directory / "link").rename(path)
+    elif step == "list":
+        assert set(os.listdir(directory)) == set(model), directory
+    else:
+        with path.open("rb") as file:
+            path.unlink()
+            assert file.read() == model.pop(name), path
+
+
+def bursts(a, b, seconds, seed):
+    """Long runs of random operations on one mount, each followed by a look from the other.
+
+    Tests that alternate between the mounts at every step hardly ever get a hold.
+    """
+    chance = random.Random(seed)
+    models = {f"burst{number}": {} for number in range(16)}
+    for name in models:
+        Path(a, name).mkdir()
+    deadline = time.monotonic() + float(seconds)
+    while time.monotonic() < deadline:
+        name, model = chance.choice(list(models.items()))
+        here, there = (Path(mount, name) for mount in chance.sample((a, b), 2))
+        for _ in range(chance.randrange(10, 150)):
+            random_step(chance, here, model)
+        seen = {file: status(here / file) for file in [".", *model]}
+        for file in chance.sample(list(seen), len(seen)):
+            assert status(there / file) == seen[file], (there / file, status(there / file), seen[file])
+        assert {file.name: file.read_bytes() for file in there.iterdir()} == model, there
 
 
 def sync(path):
