@@ -157,7 +157,7 @@ TEST_CASE("what was read ahead or retained does not outlive a change") {
     f.ahead.drop(kFile);
     f.ahead.setMemoryCache(64 * kMiB);
     f.retain = true;
-    CHECK(f.asks());
+    CHECK(f.asks(ReadAhead::Reader::kUncached));
     CHECK(!f.asks());  // it waits for the same request
     f.script.answerAll();
     f.ahead.drop(kFile);
@@ -182,6 +182,19 @@ TEST_CASE("what was read ahead or retained does not outlive a change") {
   }
   CHECK(f.asks());
   CHECK(f.got.empty());
+}
+
+TEST_CASE("a random page fault is not retained") {
+  Ahead f;
+  f.script.answer("read");
+  f.ahead.drop(kFile);
+  f.ahead.setMemoryCache(64 * kMiB);
+  f.retain = true;
+  CHECK(f.asks());
+  f.script.answerAll();
+  CHECK(f.got == "old");
+  CHECK(f.statistics.memoryCacheBytes == 0);
+  CHECK(f.asks());
 }
 
 TEST_CASE("what was read ahead does not overtake a killed caller's write") {
