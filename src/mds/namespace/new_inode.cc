@@ -4,9 +4,11 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
+#include "mds/namespace/directory.h"
 #include "mds/namespace/inode_acls.h"
 #include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/names.h"
 #include "mds/namespace/privileges.h"
 #include "mds/namespace/quota.h"
 #include "striping/layout_record.h"
@@ -99,6 +101,15 @@ void putNewInode(const CreateOp& op, const Command& command, Txn& txn, const Ino
   putMadeInode(txn, record, xattrs, command.now);
   if (S_ISREG(op.mode) && op.writing && command.session.value != 0)
     relate(txn, Relation::kWriter, command.session, op.newInode);
+}
+
+void linkNewInode(const CreateOp& op, const Command& command, Txn& txn, InodeRecord& parent,
+                  const std::string& key, InodeRecord record) {
+  touchDirectory(parent, command.now);
+  txn.put(key, encodeEntry(entryFor(record)));
+  addName(txn, record, placeOfEntry(key));
+  putNewInode(op, command, txn, parent, std::move(record));
+  putInode(txn, parent);
 }
 
 }  // namespace trainfs::mds

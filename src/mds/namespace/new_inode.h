@@ -18,4 +18,8 @@ void putMadeInode(Txn& txn, const InodeRecord& record, const Xattrs& xattrs, Tim
 void putNewInode(const CreateOp& op, const Command& command, Txn& txn, const InodeRecord& parent,
                  InodeRecord record);
 
+// As putNewInode, and adds its entry to `parent` under `key`, from freeEntryKey. Stores `parent`.
+void linkNewInode(const CreateOp& op, const Command& command, Txn& txn, InodeRecord& parent,
+                  const std::string& key, InodeRecord record);
+
 }  // namespace trainfs::mds

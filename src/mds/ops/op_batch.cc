@@ -12,7 +12,6 @@
 #include "mds/namespace/directory.h"
 #include "mds/namespace/held_directories.h"
 #include "mds/namespace/inodes.h"
-#include "mds/namespace/names.h"
 #include "mds/namespace/namespace.h"
 #include "mds/namespace/new_inode.h"
 #include "mds/ops/op_run.h"
@@ -36,11 +35,7 @@ Status createFile(const CreateOp& op, const Command& command, Txn& txn) {
   if (!record) return record.error();
   record->attributes.uid = command.identity.uid;
 
-  touchDirectory(*parent, command.now);
-  txn.put(*key, encodeEntry(entryFor(*record)));
-  addName(txn, *record, placeOfEntry(*key));
-  putNewInode(op, command, txn, *parent, *std::move(record));
-  putInode(txn, *parent);
+  linkNewInode(op, command, txn, *parent, *key, *std::move(record));
   logChange(
       txn, command,
       {.type = ChangeType::kCreate, .target = op.newInode, .parent = op.parent, .name = op.name});

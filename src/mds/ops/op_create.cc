@@ -107,11 +107,7 @@ Result<Outcome> run(const CreateOp& op, const Command& command, Txn& txn) {
   if (!record) return record.error();
 
   if (record->isDirectory()) parent->attributes.links++;
-  touchDirectory(*parent, command.now);
-  txn.put(*key, encodeEntry(entryFor(*record)));
-  addName(txn, *record, placeOfEntry(*key));
-  putNewInode(op, command, txn, *parent, *std::move(record));
-  putInode(txn, *parent);
+  linkNewInode(op, command, txn, *parent, *key, *std::move(record));
   logChange(
       txn, command,
       {.type = changeType(op.mode), .target = op.newInode, .parent = op.parent, .name = op.name});
