@@ -77,7 +77,7 @@ class OssLinks {
     TimePoint failedAt, probeAt;
     std::chrono::seconds probeDelay = kProbeLeast;
     uint32_t witness = 0;
-    // Decaying sums of the recent transfers. Overlapping time counts once.
+    // Decaying totals of the recent transfers. Overlapping time counts once.
     double busySeconds = 0, bytes = 0;
     TimePoint transferredAt;
   };

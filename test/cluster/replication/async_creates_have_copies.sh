@@ -18,5 +18,5 @@ object_count() { find "$cluster"/ost*/objects -type f | wc -l; }
 expect 600 object_count
 rm "$mnt/files"/*
 expect "" ls "$WORK/other/files"
-expect_soon 0 object_count
+until_true 60 no_objects
 "$tfs" fsck "$mnt"
