@@ -65,6 +65,10 @@ foreach name, version : needed
   endif
   dependencies += {name: found}
 endforeach
+civetweb = cxx.find_library('civetweb', has_headers: 'civetweb.h', required: false) # it has no .pc file
+if not civetweb.found()
+  missing += 'civetweb'
+endif
 if missing.length() > 0
   error('missing: ' + ', '.join(missing) + '. To get them: ' + how_to_get)
 endif
@@ -93,6 +97,7 @@ install_subdir('docs', install_dir: doc_dir)
 
 subdir('src')
 subdir('tools')
+subdir('src/manager') # it uses the library of tfs
 subdir('man')
 subdir('systemd')
 # What is installed, without the tests.

@@ -1,7 +1,7 @@
 # Cap'n Proto schemas: one static library of generated code.
 capnp = find_program('capnp', dirs: ['/opt/trainfs-deps/bin'])
 schemas = []
-foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain', 'manager', 'tiers', 'keys']
+foreach schema : ['cluster_config', 'mds', 'mdt_peer', 'oss', 'replica', 'drain', 'manager', 'tiers', 'keys', 'activity']
   schemas += custom_target(schema + '.capnp',
     input: '../include/trainfs/protocol' / schema + '.capnp',
     output: [schema + '.capnp.c++', schema + '.capnp.h'],
@@ -53,10 +53,17 @@ metrics_lib = static_library('metrics', 'process/metrics.cc', include_directorie
   dependencies: [base, dependencies['prometheus-cpp-pull']])
 metrics = declare_dependency(link_with: metrics_lib, dependencies: [base, dependencies['prometheus-cpp-pull']])
 
+host_counters_lib = static_library('host_counters', 'process/host_counters.cc', 'process/network_counters.cc',
+  include_directories: includes, dependencies: [base, dependency('threads')])
+host_counters = declare_dependency(link_with: host_counters_lib, dependencies: base)
+
+subprocess = declare_dependency(link_with: static_library('subprocess', 'process/subprocess.cc',
+  include_directories: includes))
+
 # Targets on block devices.
-devices_lib = static_library('devices', 'process/block_device.cc', 'process/device_mounts.cc', 'process/subprocess.cc',
-  'process/target_devices.cc', include_directories: includes, dependencies: base)
-devices = declare_dependency(link_with: devices_lib, dependencies: base)
+devices_lib = static_library('devices', 'process/block_device.cc', 'process/device_mounts.cc',
+  'process/target_devices.cc', include_directories: includes, dependencies: [base, subprocess])
+devices = declare_dependency(link_with: devices_lib, dependencies: [base, subprocess])
 
 # What the servers have in common besides, with kj.
 server_process_lib = static_library('server_process', 'process/server_process.cc',
@@ -71,8 +78,8 @@ reserved_port = declare_dependency(link_with: reserved_port_lib, include_directo
 subdir('auth')
 subdir('striping')
 subdir('tiering')
+subdir('activity')
 subdir('mds')
 subdir('oss')
 subdir('client')
 subdir('fuse_client')
-subdir('manager')

@@ -145,6 +145,7 @@ struct ProgramOptions::Impl {
   std::map<std::string, std::string> fileValues;  // as the file had them last
   std::string logLevel = kDefaultLogLevel, logFile;
   bool checkOnly = false;
+  std::function<std::string()> checkTogether = [] { return std::string(); };
 
   static constexpr const char* kDefaultLogLevel = "info";
 
@@ -331,10 +332,15 @@ std::optional<ProgramOptions::Exit> ProgramOptions::parse(int argc, const char* 
       return fail(wrong);
   if (auto wrong = impl_->missingPositional(); !wrong.empty())
     return fail(wrong + " (see " + impl_->program + " --help)");
+  if (auto wrong = impl_->checkTogether(); !wrong.empty()) return fail(wrong);
   if (impl_->checkOnly)
     return Exit{
         0, (impl_->configPath.empty() ? "the command line" : impl_->configPath) + " is valid\n"};
   return std::nullopt;
+}
+
+void ProgramOptions::checkTogether(std::function<std::string()> check) {
+  impl_->checkTogether = std::move(check);
 }
 
 void ProgramOptions::parseOrExit(int argc, char** argv) {

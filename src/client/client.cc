@@ -9,6 +9,7 @@
 #include <iterator>
 
 #include "auth/keyring.h"
+#include "client/activity/activity_meter.h"
 #include "client/dirops/async_dirops.h"
 #include "client/disk_cache/disk_cache.h"
 #include "client/heat/read_heat.h"
@@ -54,6 +55,7 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
       mds_(MdsClient::create(connectedTo(mds, statistics_, inodes_, keyring_), *this)),
       accessTimes_(*mds_),
       heat_(std::make_unique<ReadHeat>(*mds_, alarms_)),
+      activity_(std::make_unique<ActivityMeter>(*mds_, inodes_, statistics_, mds.node)),
       appendTurns_(
           *mds_, coherence_, [this](InodeId inode) { return inodes_.isKept(inode); }, records_),
       files_(*mds_, *data_, inodes_, coherence_, appendTurns_, recalls_, alarms_,
@@ -86,6 +88,7 @@ void Client::stop() {
   }
   changed_.notify_all();
   reporter_.join();
+  activity_->stop();
   alarms_.stop();
   if (diskCache_) diskCache_->stop();
   // What one of them still answers may ask the other, so both objects stay until both have stopped.
@@ -100,6 +103,7 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
   options.fileSystem = disk::fileSystemHash(fsname, uuid.get());
   diskCache_ = std::make_unique<DiskCache>(files_, coherence_, alarms_, std::move(options));
   readAhead_.setDiskCache(diskCache_.get());
+  activity_->setDiskCache(diskCache_.get());
   return diskCache_->start();
 }
 
@@ -164,6 +168,7 @@ void Client::mapChanged(ClusterMap map) {
   // The MDS takes no heat reports from a read-only key.
   const auto credential = keyring_ ? keyring_->credential() : nullptr;
   if (!credential || !credential->key.readOnly) heat_->mapChanged(map);
+  activity_->mapChanged(map);
   data_->setMap(std::move(map));
 }
 
@@ -475,6 +480,7 @@ bool Client::finish(std::chrono::milliseconds patience) {
   }
   accessTimes_.tell();
   heat_->flush();
+  activity_->flush();
   data_->sessionEnds();
   // A predecessor may have left a write unanswered, and has not recorded that.
   const bool isFirstProcess = records_ == nullptr || records_->generation() == 0;

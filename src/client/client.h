@@ -32,6 +32,7 @@
 
 namespace trainfs::client {
 
+class ActivityMeter;
 class DiskCache;
 class ReadHeat;
 namespace disk {
@@ -61,6 +62,7 @@ class Client final : private MdsEvents {
   FileIo& files() { return files_; }
   FileLocks& locks() { return locks_; }
   AccessTimes& accessTimes() { return accessTimes_; }
+  ActivityMeter& activity() { return *activity_; }
   ReadHeat& heat() { return *heat_; }
   NamesAhead& namesAhead() { return namesAhead_; }
   // Off until its window is set.
@@ -165,6 +167,7 @@ class Client final : private MdsEvents {
   std::unique_ptr<MdsClient> mds_;
   AccessTimes accessTimes_;
   std::unique_ptr<ReadHeat> heat_;
+  std::unique_ptr<ActivityMeter> activity_;
   AppendTurns appendTurns_;
   FileIo files_;
   MappedWrites mappedWrites_{files_, alarms_};

@@ -8,7 +8,7 @@ client_data_lib = static_library('client_data',
   'oss/oss_grants.cc', 'oss/oss_keys.cc', 'transport/bulk_keys.cc', 'transport/encrypted_stream.cc',
   'transport/grant_fetch.cc', 'transport/loan_connection.cc', 'transport/oss_links.cc',
   dependencies: [base, auth, dependency('threads')])
-client_data_dep = declare_dependency(link_with: client_data_lib, dependencies: [base, auth])
+client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])
 
 client_memory_cache_lib = static_library('client_memory_cache',
   'memory_cache/memory_cache.cc', 'memory_cache/segment.cc', 'memory_cache/usable_memory.cc',
@@ -22,6 +22,7 @@ client_disk_cache_lib = static_library('client_disk_cache',
   'disk_cache/shards.cc', 'disk_cache/reuse_tracker.cc',
   dependencies: [client_data_dep, striping, rpc])
 
+subdir('activity')
 subdir('heat')
 
 # The client library: all that a program needs to use a file system without a mount.
@@ -47,7 +48,7 @@ client_core_lib = static_library('client_core',
   'prefetch/epoch_tracker.cc', 'file/file_space.cc',
   'file/file_layout.cc', 'file/layout_calls.cc', 'move/file_copy.cc', 'move/mover.cc', client_heat_sources,
   'cache/inode_records.cc', 'file/lock_records.cc', 'restart/handover.cc', 'restart/takeover.cc',
-  'dirops/recorded_change.cc', 'move/move_records.cc',
-  dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc])
+  'dirops/recorded_change.cc', 'move/move_records.cc', client_activity_sources,
+  dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],
-  dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc])
+  dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "client/activity/activity_meter.h"
 #include "client/restart/handover.h"
 #include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/restart/restart_reply.h"
@@ -58,6 +59,7 @@ std::set<uint64_t> Handover::changes() {
 
 std::string Handover::unfinished() {
   if (!kernel_.loop().isPaused()) return "a request is waiting for memory";
+  if (!mount_.throttle().isEmpty()) return "a request is waiting for a limit";
   if (const size_t count = changes().size(); count != 0)
     return fmt::format("writes or other changes are waiting for a server ({} in all)", count);
   return unfinishedWork(mount_.client());
@@ -145,8 +147,11 @@ RestartCall handOverMount(FuseMount& mount, KernelMount& kernel, const Channel& 
   }
   Handover handover(mount, kernel, timeout);
   mount.invalidator().leases().withhold(true);
+  mount.throttle().suspend(true);
+  mount.client().activity().flush();
   const std::string unfinished = handover.drain();
   if (unfinished.empty()) handover.leave(supervisor);
+  mount.throttle().suspend(false);
   mount.invalidator().leases().withhold(false);
   supervisor.send(ChannelMessage::Type::kCancel);
   return restartReply(RestartOutcome::kBusy, unfinished);

@@ -325,6 +325,7 @@ void ServingProcess::waitForEnd() {
 void ServingProcess::serve() {
   waitForEnd();
   supervisor_.channel.send(ChannelMessage::Type::kEnding);
+  fuse_->throttle().suspend(true);
   fuse_->moveJobs().stop();  // first, so that tfs closes its files and does not delay the unmount
   if (!waitFor({*ended_}, {})) {
     kernel_->detach(kDetachTimeout);

@@ -1,7 +1,9 @@
-// trainfs-manager: drains OSTs, rebalances them, and moves files between tiers. Wiring only.
+// trainfs-manager: drains and rebalances OSTs, moves files between tiers, and watches the file
+// system. Wiring only.
 #include <kj/async-io.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -10,6 +12,7 @@
 
 #include "manager/core/lease_loop.h"
 #include "manager/core/source.h"
+#include "manager/monitor/monitor.h"
 #include "manager/space/drain_policy.h"
 #include "manager/space/rebalance_policy.h"
 #include "manager/tiering/tiering_policy.h"
@@ -28,6 +31,7 @@ constexpr size_t kManagerNameBytesMax = 128;
 struct Config {
   std::string source, name, metricsListen, key;
   uint32_t movers = 4;
+  MonitorConfig monitor;
 };
 
 std::string checkManagerName(const std::string& name) {
@@ -49,6 +53,7 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("metrics-listen", config.metricsListen,
               "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
               checkMetricsAddress);
+  config.monitor.declare(options);
   options.add("source", config.source,
               "the file system, as for mount: HOST[:PORT][,HOST[:PORT]...]:/FSNAME (required)",
               checkSource);
@@ -96,17 +101,22 @@ int serve(ServerProcess& process, const Config& config) {
     throw std::runtime_error(
         "without a key, the MDS accepts a manager only from a port below 1024; give it an admin "
         "key with --key, or run it as root, or with CAP_NET_BIND_SERVICE");
-  ServerDirectory directory(source.fsname, source.servers, std::move(keyring));
+  ServerDirectory directory(source.fsname, source.servers, keyring);
   Counters counters;
-  const auto metrics =
-      serveMetrics(config.metricsListen, [&](MetricsPage& page) { fillMetrics(page, counters); });
+  StopSignal stop;
+  const std::string name = config.name.empty() ? ownHostName() : config.name;
+  Monitor monitor(config.monitor, {config.source, name, keyring, counters, stop});
+  const auto metrics = serveMetrics(config.metricsListen, [&](MetricsPage& page) {
+    fillMetrics(page, counters);
+    monitor.fillMetrics(page);
+  });
   auto io = kj::setupAsyncIo();
   process.serving("started for " + source.fsname);
 
-  StopSignal stop;
+  monitor.start();
   std::thread lease([&] {
     const ServerProcess::KjLog kjLog;
-    LeaseLoop({.name = config.name.empty() ? ownHostName() : config.name,
+    LeaseLoop({.name = name,
                .movers = config.movers,
                .makePolicies = makePolicies,
                .onRole = [&](const std::string& role) { process.serving(role); }},
@@ -116,8 +126,11 @@ int serve(ServerProcess& process, const Config& config) {
   process.asksToStop(io.unixEventPort).wait(io.waitScope);
   stop.raise();
   lease.join();
+  const bool isIdle = monitor.finish();
   spdlog::info("stopped");
-  return 0;
+  if (isIdle) return 0;
+  spdlog::default_logger()->flush();
+  std::quick_exit(0);
 }
 
 }  // namespace
@@ -127,7 +140,8 @@ int main(int argc, char** argv) {
   trainfs::manager::Config config;
   trainfs::ProgramOptions options(
       "trainfs-manager",
-      "Drains and rebalances the OSTs of a trainfs file system, and moves files between tiers.");
+      "Drains and rebalances the OSTs of a trainfs file system, and moves files between tiers.\n"
+      "It also serves a web page with the health and the load, and sends alerts.");
   trainfs::manager::declare(options, config);
   options.addExamples(
       "  trainfs-manager --source=mds1,mds2,mds3:/trainfs\n"

@@ -1,3 +1,4 @@
+subdir('monitor')
 subdir('tiering')
 
 # The decisions: no event loop and no client.
@@ -6,12 +7,17 @@ manager_planning_lib = static_library('manager_planning',
   dependencies: [striping, base])
 manager_planning_dep = declare_dependency(link_with: manager_planning_lib, dependencies: [striping, base])
 
+# It runs the checks of tfs.
+manager_monitor_needs = [tfs_dep, metrics, server_process, civetweb, dependency('threads')]
+manager_monitor_dep = declare_dependency(dependencies: manager_monitor_needs,
+  link_with: static_library('manager_monitor', manager_monitor_sources, 'core/stop_signal.cc',
+    dependencies: manager_monitor_needs))
+
 trainfs_manager = executable('trainfs-manager',
   'core/active_term.cc', 'core/cluster.cc', 'core/lease_loop.cc', 'core/move_queue.cc', 'core/movers.cc',
-  'core/stop_signal.cc', 'main.cc', manager_tiering_sources,
+  'main.cc', manager_tiering_sources,
   'space/drain_policy.cc', 'space/file_scan.cc', 'space/group_moves.cc', 'space/rebalance_policy.cc',
   'space/running_job.cc',
-  dependencies: [manager_planning_dep, client_core_dep, tiering, reserved_port, server_process, metrics,
-                 build_commit, dependency('threads')],
+  dependencies: [manager_planning_dep, manager_monitor_dep, client_core_dep, tiering, reserved_port, build_commit],
   install: true, install_dir: get_option('sbindir'))
 manager_programs = [trainfs_manager]

@@ -1,4 +1,5 @@
 subdir('access')
+subdir('activity')
 subdir('drain')
 subdir('keys')
 subdir('manager')
@@ -71,9 +72,10 @@ mds_server_lib = static_library('mds_server',
   'admission/auth_status.cc', 'admission/entrance.cc', 'admission/method_rights.cc', 'admission/open_session.cc',
   'admission/peer_rules.cc',
   mds_access_sources, mds_keys_sources, mds_drain_sources, mds_manager_sources, mds_tiers_sources,
-  include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc])
+  mds_activity_sources, 'rpc/activity_rpc.cc',
+  include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc, activity, host_counters])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
-  dependencies: [mds_core_dep, auth_rpc, rpc])
+  dependencies: [mds_core_dep, auth_rpc, rpc, activity, host_counters])
 
 trainfs_mds = executable('trainfs-mds', 'main.cc', 'mdt_thread.cc', 'metrics.cc', 'served_mdt.cc',
   'force_new_cluster.cc', include_directories: includes,

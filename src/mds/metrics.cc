@@ -45,6 +45,12 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
     page.gauge(name, help, {{"mdt", mdt}}, value);
   };
   auto number = [](const Gauge& value) { return static_cast<double>(value.value()); };
+  gauge("trainfs_mds_leader", "1 on the replica that leads the MDT, otherwise 0.",
+        statistics.leadingTerm.value() != 0 ? 1 : 0);
+  gauge("trainfs_mds_leader_term", "Raft term in which this replica leads, or 0.",
+        number(statistics.leadingTerm));
+  gauge("trainfs_mds_applied_index", "Index of the last log entry that this replica has applied.",
+        number(statistics.appliedIndex));
   gauge("trainfs_mds_sessions", "Number of client sessions.", number(statistics.sessions));
   gauge("trainfs_mds_connections", "Number of connections from clients, OSTs and tools.",
         number(statistics.connections));

@@ -15,6 +15,7 @@
 #include "mds/raft/replica_links.h"
 #include "mds/raft/store_copy.h"
 #include "mds/rpc/server.h"
+#include "process/host_counters.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
@@ -75,6 +76,7 @@ ServerOptions serverOptions(const MdtConfig& mdt) {
   options.targetUuid = mdt.target.uuid;
   options.address = hostPortText(mdt.listen);
   options.space = [directory = mdt.directory] { return spaceOfMdt(directory); };
+  options.disk = [directory = mdt.directory] { return readDiskCounters(directory); };
   return options;
 }
 

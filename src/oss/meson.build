@@ -26,8 +26,8 @@ oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
   'control/session_checks.cc', 'control/chain_agent.cc', 'control/addresses.cc', include_directories: includes,
-  dependencies: [oss_core, rpc, auth_rpc])
-oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc, auth_rpc])
+  dependencies: [oss_core, rpc, auth_rpc, host_counters])
+oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc, auth_rpc, host_counters])
 
 trainfs_oss = executable('trainfs-oss', 'main.cc', 'metrics.cc', include_directories: includes,
   dependencies: [build_commit, oss_control, oss_core, rpc, server_process, metrics, devices],

@@ -66,13 +66,13 @@ std::string listenText(const std::string& at) {
   return hostPortText(place);
 }
 
+}  // namespace
+
 std::vector<std::string> civetwebOptions(const std::string& at) {
   std::vector<std::string> options = {"listening_ports", listenText(at)};
   options.insert(options.end(), kCivetwebLimits.begin(), kCivetwebLimits.end());
   return options;
 }
-
-}  // namespace
 
 struct MetricsPage::Families {
   std::map<std::string, prometheus::MetricFamily> byName;

@@ -9,8 +9,11 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <cstring>
 #include <sstream>
 #include <system_error>
+#include <thread>
+#include <utility>
 
 namespace trainfs {
 
@@ -25,9 +28,23 @@ std::string findProgram(const std::string& name) {
 }
 
 // A file in memory takes the output, because a full pipe would block the program between polls.
-Subprocess::Subprocess(const std::string& path, std::vector<std::string> arguments)
-    : output_(memfd_create("output", MFD_CLOEXEC)) {
-  if (!output_) throw std::system_error(errno, std::generic_category(), "cannot run " + path);
+Subprocess::Subprocess(const std::string& path, std::vector<std::string> arguments, Options options)
+    : output_(memfd_create("output", MFD_CLOEXEC)),
+      outputBytesMax_(options.outputBytesMax),
+      hasOwnGroup_(options.hasOwnGroup) {
+  const Descriptor input(memfd_create("input", MFD_CLOEXEC));
+  if (!output_ || !input ||
+      std::cmp_not_equal(pwrite(*input, options.input.data(), options.input.size(), 0),
+                         options.input.size()))
+    throw std::system_error(errno, std::generic_category(), "cannot run " + path);
+  std::vector<char*> environment;
+  for (char** each = environ; *each != nullptr; ++each) {
+    const std::string_view name(*each, std::strcspn(*each, "=") + 1);
+    if (std::ranges::none_of(options.variables, [&](auto& own) { return own.starts_with(name); }))
+      environment.push_back(*each);
+  }
+  for (auto& variable : options.variables) environment.push_back(variable.data());
+  environment.push_back(nullptr);
   std::vector<char*> argv;
   for (auto& argument : arguments) argv.push_back(argument.data());
   argv.push_back(nullptr);
@@ -36,16 +53,22 @@ Subprocess::Subprocess(const std::string& path, std::vector<std::string> argumen
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_adddup2(&files, *output_, STDOUT_FILENO);
   posix_spawn_file_actions_adddup2(&files, *output_, STDERR_FILENO);
-  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  posix_spawn_file_actions_adddup2(&files, *input, STDIN_FILENO);
   posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);  // LMDB omits O_CLOEXEC
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
   sigset_t none;  // the servers block their signals
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  sigset_t ignored;
+  sigemptyset(&ignored);
+  sigaddset(&ignored, SIGPIPE);
+  posix_spawnattr_setsigdefault(&attributes, &ignored);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+                                            (hasOwnGroup_ ? POSIX_SPAWN_SETPGROUP : 0));
   std::signal(SIGCHLD, SIG_DFL);  // an inherited SIG_IGN would discard the exit status
-  const int error = posix_spawn(&pid_, path.c_str(), &files, &attributes, argv.data(), environ);
+  const int error =
+      posix_spawn(&pid_, path.c_str(), &files, &attributes, argv.data(), environment.data());
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   if (error != 0) throw std::system_error(error, std::generic_category(), "cannot run " + path);
@@ -60,13 +83,29 @@ std::optional<Subprocess::Ended> Subprocess::poll() {
   return reap(WNOHANG);
 }
 
+// A program that waits for a failed disk does not die, so a thread reaps it.
+std::optional<Subprocess::Ended> Subprocess::finish(std::chrono::milliseconds timeout,
+                                                    const std::function<bool()>& isCancelled) {
+  constexpr std::chrono::milliseconds kPauseMax{50};
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  for (std::chrono::milliseconds pause{1};; pause = std::min(2 * pause, kPauseMax)) {
+    if (auto ended = poll()) return ended;
+    if (std::chrono::steady_clock::now() >= deadline || (isCancelled && isCancelled())) break;
+    std::this_thread::sleep_for(pause);
+  }
+  kill(hasOwnGroup_ ? -pid_ : pid_, SIGKILL);
+  std::thread([pid = pid_] { TEMP_FAILURE_RETRY(waitpid(pid, nullptr, 0)); }).detach();
+  return std::nullopt;
+}
+
 std::optional<Subprocess::Ended> Subprocess::reap(int flags) {
   int status = 0;
   const pid_t reaped = waitpid(pid_, &status, flags);
   if (reaped == 0 || (reaped < 0 && errno == EINTR)) return std::nullopt;
   if (reaped < 0) throw std::system_error(errno, std::generic_category(), "waitpid");
-  Ended ended{.status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
-              .output = std::string(kOutputBytesMax, '\0')};
+  Ended ended{
+      .status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
+      .output = std::string(std::min<size_t>(lseek(*output_, 0, SEEK_END), outputBytesMax_), '\0')};
   const ssize_t bytes = pread(*output_, ended.output.data(), ended.output.size(), 0);
   ended.output.resize(std::max<ssize_t>(bytes, 0));
   ended.output.erase(ended.output.find_last_not_of(" \t\n") + 1);

@@ -3,6 +3,8 @@
 
 #include <sys/types.h>
 
+#include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,17 +26,31 @@ class Subprocess {
     std::string output;  // standard output and error, without trailing whitespace
   };
 
-  // `arguments` starts with argv[0]. Throws std::runtime_error if the program cannot be started.
-  Subprocess(const std::string& path, std::vector<std::string> arguments);
+  struct Options {
+    std::string input = {};
+    std::vector<std::string> variables = {};  // NAME=VALUE, on top of this process's
+    size_t outputBytesMax = kOutputBytesMax;
+    bool hasOwnGroup = false;  // finish() then also kills what the program has started
+  };
 
-  // After either of these has returned a result, call neither again.
+  // `arguments` starts with argv[0]. Throws std::runtime_error if the program cannot be started.
+  Subprocess(const std::string& path, std::vector<std::string> arguments, Options options);
+  Subprocess(const std::string& path, std::vector<std::string> arguments)
+      : Subprocess(path, std::move(arguments), Options()) {}
+
+  // After any of these has returned a result, call none again.
   Ended wait();
   std::optional<Ended> poll();
+  // Kills the program and returns nothing after `timeout`, or once `isCancelled` returns true.
+  std::optional<Ended> finish(std::chrono::milliseconds timeout,
+                              const std::function<bool()>& isCancelled = nullptr);
 
  private:
   std::optional<Ended> reap(int flags);
 
   Descriptor output_;
+  size_t outputBytesMax_;
+  bool hasOwnGroup_;
   pid_t pid_ = -1;
 };
 

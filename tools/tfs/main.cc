@@ -8,11 +8,13 @@
 
 #include "base/version.h"
 #include "tfs/access/key_choice.h"
+#include "tfs/activity/activity_commands.h"
 #include "tfs/cache/cache_commands.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/lfs_gaps.h"
 #include "tfs/cli/plain_text.h"
 #include "tfs/client/client_commands.h"
+#include "tfs/doctor/doctor.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/layout/mkdir.h"
 #include "tfs/lustre/lustre_commands.h"
@@ -52,6 +54,10 @@ const Command* const kCommands[] = {&kSetstripe,
                                     &kGetParam,
                                     &kSetParam,
                                     &kHealth,
+                                    &kDoctor,
+                                    &kTop,
+                                    &kProfile,
+                                    &kQos,
                                     &kCheck,
                                     &kClient,
                                     &kClients,
@@ -95,7 +101,8 @@ void printHelp(FILE* out) {
       "  tfs find DIRECTORY -size +1G -ost 3  find large files with data on OST 3\n"
       "  tfs quota -h DIRECTORY               show your usage and limits\n"
       "  tfs health                           check that all is well\n"
-      "  tfs stats --interval 1               watch client statistics\n"
+      "  tfs top                              watch the I/O of each job\n"
+      "  tfs doctor                           find out why it is slow\n"
       "See also: tfs COMMAND --help, man tfs\n",
       out);
 }

@@ -50,6 +50,9 @@ class ProgramOptions {
   void addPositional(const std::string& name, std::vector<std::string>& values,
                      const std::string& help, size_t least, const std::string& key = "");
 
+  // Runs after parsing, and returns what does not go together, or an empty string.
+  void checkTogether(std::function<std::string()> check);
+
   // Parses, loads the config file if one is named, starts logging. Prints help, version or the
   // error and exits where that is due.
   void parseOrExit(int argc, char** argv);

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "trainfs/base/timer.h"
 
@@ -50,6 +51,9 @@ class MetricsEndpoint {
 // What a daemon does with its option: nothing if it is empty.
 std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,
                                               std::function<void(MetricsPage&)> fill);
+
+// The options of civetweb for a server at HOST:PORT, with the limits of the endpoint.
+std::vector<std::string> civetwebOptions(const std::string& at);
 
 // For options: what is wrong with an address, or an empty string. Empty: no endpoint.
 std::string checkMetricsAddress(const std::string& at);

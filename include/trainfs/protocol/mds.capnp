@@ -24,7 +24,9 @@ interface Mds {
 
   hello @0 (protocolVersion :UInt32, highestLevel :UInt32, expected :Replicas.FileSystemId, policyVersion :UInt64)
       -> (protocolVersion :UInt32, fsname :Text, mdtIndex :UInt16, servers :List(Text), term :UInt64,
-          highestLevel :UInt32, floor :UInt32, appliedIndex :UInt64, identity :Replicas.FileSystemId, policy :Data);
+          highestLevel :UInt32, floor :UInt32, appliedIndex :UInt64, identity :Replicas.FileSystemId, policy :Data,
+          clockMilliseconds :Int64);
+  # clockMilliseconds: the server's time since 1970; 0: an older server.
   # policy, here and elsewhere: the authentication policy (src/auth/policy.h) if it is newer than `policyVersion`, otherwise
   # empty. A client key gets only the part that clients need.
   # expected: what the caller remembers of this MDT, if anything. identity: the server's; see src/protocol/identity.h.
@@ -161,6 +163,10 @@ interface Mds {
 
   authStatus @35 () -> (error :UInt16, status :AuthStatus);
   # Any server replies, about itself.
+
+  activity @36 (query :AnyPointer) -> (error :UInt16, activity :AnyPointer);
+  # ActivityQuery and ActivityView in activity.capnp, at any feature level. The leader of MDT0 replies; another MDT: EINVAL.
+  # A client key gets only the jobs and profiles of mounts with that key. Without a key, and from a port from 1024 on: EPERM.
 }
 
 struct AuthStatus {
@@ -525,6 +531,9 @@ interface Session {
 
   grant @31 (inodes :List(UInt64)) -> (grants :List(UInt64));
   # Node.grant for each of at most `grantsMax` files of this MDT.
+
+  reportActivity @32 (report :AnyPointer) -> (reply :AnyPointer);
+  # ActivityReport and ActivityReply in activity.capnp. To MDT0, at any feature level.
 }
 
 struct MoveRequest {

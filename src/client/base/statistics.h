@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "client/base/ost_usage.h"
 #include "trainfs/base/timer.h"
 #include "trainfs/protocol/bulk.h"
 
@@ -121,6 +122,7 @@ struct Statistics {
   std::atomic<uint64_t> bytesNodeLocal{0}, bytesRackLocal{0}, bytesRemote{0};
   std::atomic<uint64_t> memoryCacheBytes{0}, memoryCacheLimitBytes{0};  // at present
   std::atomic<uint64_t> memoryCacheHitBytes{0}, memoryCacheReclaimedBytes{0};
+  OstUsage byOst;
 
   Timer& of(RequestKind kind) { return requests[static_cast<size_t>(kind)]; }
   Timer& of(MdsCallKind kind) { return mds[static_cast<size_t>(kind)]; }

@@ -258,12 +258,16 @@ struct NoSession {
 
 // A method of the Mds interface that the mount calls on behalf of a tool.
 struct ToolQuery {
-  enum class Method : uint8_t { kStatus, kQuotas };
+  enum class Method : uint8_t { kStatus, kQuotas, kActivity };
   Method method = Method::kStatus;
   uint16_t mdt = 0;
   uint16_t quotaKind = 0;  // rpc::QuotaKind
   uint32_t first = 0, most = 1;
   std::chrono::milliseconds timeout{5'000};
+  // Of activity::Query.
+  std::string job = {};
+  uint64_t profile = 0;
+  std::optional<uint32_t> uid = {};
 };
 
 class AsyncDirops;

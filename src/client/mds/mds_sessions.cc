@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "activity/wire.h"
 #include "auth/rpc_stream.h"
 
 namespace trainfs::client {
@@ -133,6 +134,13 @@ kj::Promise<std::string> MdsSessions::ask(ToolQuery query) {
   auto connection = co_await connectionTo(query.mdt);
   if (query.method == ToolQuery::Method::kStatus)
     co_return flatMessageOf(co_await connection->mds.statusRequest().send());
+  if (query.method == ToolQuery::Method::kActivity) {
+    auto request = connection->mds.activityRequest();
+    using Query = activity::Query;
+    activity::encode(Query{Query::kJobs | Query::kJobFiles, query.job, query.profile, query.uid},
+                     request.getQuery());
+    co_return flatMessageOf(co_await request.send());
+  }
   auto request = connection->mds.quotasRequest();
   request.setKind(static_cast<rpc::QuotaKind>(query.quotaKind));
   request.setFirst(query.first);
@@ -151,6 +159,8 @@ kj::Promise<void> MdsSessions::query(ToolQuery query, Answer<std::string> answer
                   .then([] { return Reply(Errno(ETIMEDOUT)); });
   auto reply = ask(query).then([](std::string bytes) { return Reply(std::move(bytes)); },
                                [](const kj::Exception& exception) {
+                                 if (exception.getType() == kj::Exception::Type::UNIMPLEMENTED)
+                                   return Reply(Errno(EOPNOTSUPP));
                                  const bool denied = !auth::accessDenial(exception).empty();
                                  return Reply(Errno(denied ? EACCES : EIO));
                                });

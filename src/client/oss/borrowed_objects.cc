@@ -74,8 +74,8 @@ std::optional<uint32_t> BorrowedObjects::localMember(ChainId chain) const {
 
 // ---- reading ----
 
-bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into) {
-  auto object = find(extent);
+bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into, uint32_t* ost) {
+  auto object = find(extent, ost);
   if (!object) return false;
   auto outcome = object->read(extent.objectOffsetBytes, into);
   if (outcome == BorrowedObject::Outcome::kChanged) forgetChanged(extent.object, *object);
@@ -83,17 +83,19 @@ bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into
 }
 
 // mutex_ held, if only shared.
-std::shared_ptr<const BorrowedObject> BorrowedObjects::use(const ObjectId& id) {
+std::shared_ptr<const BorrowedObject> BorrowedObjects::use(const ObjectId& id, uint32_t* ost) {
   auto found = objects_.find(id);
   if (found == objects_.end() || !found->second.object) return nullptr;
   found->second.used.store(now(), std::memory_order_relaxed);
+  if (ost != nullptr) *ost = found->second.ost;
   return found->second.object;
 }
 
-std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& extent) {
+std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& extent,
+                                                            uint32_t* ost) {
   {
     std::shared_lock lock(mutex_);
-    if (auto object = use(extent.object)) return object;
+    if (auto object = use(extent.object, ost)) return object;
     auto found = objects_.find(extent.object);
     if (found != objects_.end() ? now() < found->second.askAgain
                                 : extent.objectOffsetBytes < kLeastOffsetBytes)

@@ -38,7 +38,8 @@ class BorrowedObjects {
   // All of that MDT's files: what the OSTs knew of this client, or it of them, has changed.
   void giveBack(uint16_t mdt);
   // True: it is read, and verified. False: the OSS is to be asked; `into` may hold anything.
-  bool read(const ObjectExtent& extent, std::span<std::byte> into);
+  // `ost` receives the lender's index.
+  bool read(const ObjectExtent& extent, std::span<std::byte> into, uint32_t* ost = nullptr);
   // Its file, or null: at once, or when the OSS has answered or is given up, on the thread.
   using FileAnswer = std::function<void(ObjectFile)>;
   void lend(const ObjectRef& object, FileAnswer answer);
@@ -77,8 +78,8 @@ class BorrowedObjects {
 
   std::optional<uint32_t> localMember(ChainId chain) const;
   bool lends(ChainId chain) const { return localMember(chain).has_value(); }
-  std::shared_ptr<const BorrowedObject> use(const ObjectId& id);  // null: it is not borrowed
-  std::shared_ptr<const BorrowedObject> find(const ObjectExtent& extent);
+  std::shared_ptr<const BorrowedObject> use(const ObjectId& id, uint32_t* ost = nullptr);  // null: it is not borrowed
+  std::shared_ptr<const BorrowedObject> find(const ObjectExtent& extent, uint32_t* ost);
   void want(const ObjectExtent& extent);
   void forgetChanged(const ObjectId& id, const BorrowedObject& object);
   struct Asked {

@@ -141,9 +141,11 @@ class RoutedDataClient final : public DataClient {
     std::erase_if(pieces, [&](const ReadPiece& piece) {
       // No stripes: the caller wants the replica of one particular OST, which a loan may not be.
       if (piece.stripes == 0) return false;
+      uint32_t ost = 0;
       if (piece.data.size() != piece.extent.lengthBytes ||
-          !borrowed_->read(piece.extent, piece.data))
+          !borrowed_->read(piece.extent, piece.data, &ost))
         return false;
+      if (statistics_ != nullptr) statistics_->byOst.addLocalRead(ost, piece.data.size());
       bytes += piece.data.size();
       return true;
     });

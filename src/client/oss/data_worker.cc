@@ -277,12 +277,15 @@ void DataWorker::count(const Request& request, int error) {
   std::chrono::nanoseconds away = request.answeredAt - request.sentAt;
   auto disk = std::min(request.there.disk, away),
        server = std::min(request.there.rest, away - disk);
-  timer.add(request.answeredAt - request.started, error != 0 && !spills,
-            {.queue = request.sentAt - request.started,
-             .wire = away - server - disk,
-             .server = server,
-             .disk = disk});
+  const TimeParts parts{.queue = request.sentAt - request.started,
+                        .wire = away - server - disk,
+                        .server = server,
+                        .disk = disk};
+  timer.add(request.answeredAt - request.started, error != 0 && !spills, parts);
   if (error == 0) timer.bytes += request.payloadBytes;
+  if (error == 0 && (request.op == BulkOp::kRead || request.op == BulkOp::kWrite))
+    options_.statistics->byOst.addRequest(request.ost, request.op == BulkOp::kWrite,
+                                          request.payloadBytes, parts);
   if (error != 0 || request.op != BulkOp::kRead) return;
   using enum ReplicaTable::Distance;
   Statistics& statistics = *options_.statistics;

@@ -1,12 +1,21 @@
 #include "fuse_client/handlers/fuse_counting.h"
 
+#include <fcntl.h>
+
+#include <tuple>
+
+#include "client/activity/activity_meter.h"
+#include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/kernel/receive_loop.h"
+#include "fuse_client/throttle/saved_arguments.h"
 
 namespace trainfs::client {
 
 namespace {
 
 thread_local Beginning beginning;
+thread_local RequestCharge* currentCharge = nullptr;
 
 template <typename First, typename... Rest>
 fuse_ino_t firstNode(First first, Rest... rest) {
@@ -16,15 +25,86 @@ fuse_ino_t firstNode(First first, Rest... rest) {
     return firstNode(rest...);
 }
 
+void describeTransfer(CallEvent& event, fuse_ino_t, size_t size, off_t offset,
+                      const fuse_file_info* file) {
+  event.offsetBytes = offset;
+  event.bytes = size;
+  event.isDirect = (file->flags & O_DIRECT) != 0;
+  event.fillsPageCache = file->lock_owner == 0;
+}
+
+// Write-back of a mapping is not delayed: memory reclaim may be waiting for it.
+void describeTransfer(CallEvent& event, fuse_ino_t, const char*, size_t size, off_t offset,
+                      const fuse_file_info* file) {
+  event.offsetBytes = offset;
+  event.bytes = file->writepage != 0 ? 0 : size;
+}
+
+// Requests that are held back may take a sixteenth of one of the kernel's rings. Null: no more.
+std::shared_ptr<void> placeToWait(fuse_req_t request, FuseMount& mount) {
+  thread_local const auto ofThisRing = std::make_shared<int>();
+  const bool isFull = fuse_req_is_uring(request) &&
+                      ofThisRing.use_count() > mount.kernelFeatures().uringQueueDepth / 16;
+  return isFull ? nullptr : ofThisRing;
+}
+
 // A table of plain functions has no room for the function behind: one class for each.
 template <RequestKind kKind, typename... Arguments>
 struct Counted {
   static inline void (*handler)(fuse_req_t, Arguments...) = nullptr;
+  static constexpr auto kEvent = eventKindOf(kKind);
+  static constexpr bool kTransfers = kKind == RequestKind::kRead || kKind == RequestKind::kWrite;
+  static constexpr bool kIsLimited = kTransfers || kEvent == CallEvent::Kind::kMetadata;
+
   static void run(fuse_req_t request, Arguments... arguments) {
+    RequestCharge charge;
+    if constexpr (kEvent.has_value()) {
+      auto& meter = mountOf(request).client().activity();
+      const fuse_ctx& context = *fuse_req_ctx(request);
+      const bool hasRules = meter.limiter().hasRules();
+      charge.caller = meter.callers().find(context.pid, context.uid, kTransfers || hasRules);
+      charge.event.kind = *kEvent;
+      if constexpr (kTransfers) describeTransfer(charge.event, arguments...);
+      if constexpr (kTransfers || kEvent == CallEvent::Kind::kSync || kKind == RequestKind::kOpen)
+        charge.event.file = inodeOf(request, firstNode(arguments...));
+      if constexpr (kIsLimited)
+        if (hasRules && holdBack(charge, request, arguments...)) return;
+    }
+    start(charge, request, arguments...);
+  }
+
+  static void start(RequestCharge& charge, fuse_req_t request, Arguments... arguments) {
     beginning = {kKind, firstNode(arguments...)};
+    currentCharge = &charge;
     handler(request, arguments...);
     Request::handlerReturned();
+    currentCharge = nullptr;
     beginning = {};
+  }
+
+  // True: the throttle starts it later.
+  static bool holdBack(const RequestCharge& charge, fuse_req_t request, Arguments... arguments) {
+    const uint64_t amount = kTransfers ? charge.event.bytes : 1;
+    if (amount == 0) return false;
+    FuseMount& mount = mountOf(request);
+    const auto now = Throttle::Clock::now();
+    const auto delay = mount.client().activity().limiter().charge(
+        *charge.caller, kTransfers ? activity::kBytes : activity::kOperations, amount, now);
+    // The value of an attribute is not saved. Its charge delays the next request instead.
+    if (delay.count() <= 0 || kKind == RequestKind::kSetxattr) return false;
+    const auto place = placeToWait(request, mount);
+    constexpr bool kHasData = kKind == RequestKind::kWrite;
+    return place && mount.throttle().hold(now + delay, charge.caller->thread, [&] {
+      return [=, place = place, charge = RequestCharge(charge),
+              number = ReceiveLoop::currentRequest(),
+              buffer = kHasData && !fuse_req_is_uring(request) ? ReceiveLoop::keep() : nullptr,
+              saved = std::tuple(SavedArgument<Arguments>(arguments, kHasData)...)]() mutable {
+        charge.event.throttled = Throttle::Clock::now() - now;
+        ReceiveLoop::runHandler(number, std::move(buffer), [&] {
+          std::apply([&](auto&... each) { start(charge, request, each.get()...); }, saved);
+        });
+      };
+    });
   }
 };
 
@@ -40,6 +120,10 @@ void wrap(void (*&slot)(fuse_req_t, Arguments...)) {
 
 Beginning requestBeginning() {
   return beginning;
+}
+
+RequestCharge takeRequestCharge() {
+  return currentCharge != nullptr ? std::move(*currentCharge) : RequestCharge{};
 }
 
 void countRequests(fuse_lowlevel_ops& ops) {

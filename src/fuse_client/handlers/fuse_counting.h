@@ -1,9 +1,11 @@
 // What goes around every handler of the FUSE table: which one a request began in, for the
-// statistics and the log, and that the handler has returned, for Request.
+// statistics and the log, and that the handler has returned, for Request. It also finds the caller's
+// job, and holds the request back if a limit says so.
 #pragma once
 
 #include "client/base/statistics.h"
 #include "fuse_client/handlers/fuse_ops.h"
+#include "fuse_client/throttle/request_charge.h"
 
 namespace trainfs::client {
 
@@ -16,5 +18,7 @@ struct Beginning {
   fuse_ino_t node = 0;  // as the kernel numbers it; of names, the directory
 };
 Beginning requestBeginning();
+// Of the same handler. Only the first call gets the caller.
+RequestCharge takeRequestCharge();
 
 }  // namespace trainfs::client

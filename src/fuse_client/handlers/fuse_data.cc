@@ -185,6 +185,7 @@ void write(fuse_req_t req, fuse_ino_t, const char* bytes, size_t size, off_t off
   const FileRange range{static_cast<uint64_t>(offset), size};
   std::span data(reinterpret_cast<const std::byte*>(bytes), size);
   if (fromMapping) {
+    if (handle.opener) request->chargeTo(handle.opener);
     request->locksPages(handle.pages->hold(PageLock::kWriteBack, range, PageUse::Clock::now()));
     return ops::write(request, handle.file, {range.offsetBytes, data, *mode},
                       [request](Result<size_t> written) { replyToWrite(*request, written); });

@@ -5,8 +5,10 @@
 #include <algorithm>
 
 #include "base/server_list.h"
+#include "client/activity/activity_meter.h"
 #include "client/memory_cache/usable_memory.h"
 #include "fuse_client/handlers/fuse_handle.h"
+#include "process/host_counters.h"
 
 namespace trainfs::client {
 
@@ -44,7 +46,10 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
                 client_.mds().query(query, std::move(answer));
               },
               mds.keyring}),
+      throttle_({[this] { return !client_.recalls().isEmpty(); },
+                 [](int thread) { return callerState(thread).killed; }}),
       locking_(options.locking) {
+  client_.activity().setHooks({[this] { return facts(); }, [this] { throttle_.startAll(); }});
   if (options.passthrough) passthrough_.want();
   client_.inodes().entries().setLimit(options.entryCache);
   follow(options);
@@ -60,6 +65,19 @@ void FuseMount::start() {
   });
 }
 
+// What `tfs doctor` checks of the kernel.
+std::string FuseMount::facts() {
+  std::string text;
+  const KernelFeatures& kernel = kernelFeatures_;
+  if (!kernel.probes.isEmpty()) return text;
+  appendHostValue(text, "fuse.minor", kernel.protocolMinor);
+  appendHostValue(text, "fuse.readahead", kernel.whyNoReadahead.empty() ? 1 : 0);
+  appendHostValue(text, "fuse.maps_direct_io", kernel.mapsDirectIo ? 1 : 0);
+  appendHostValue(text, "fuse.resend", kernel.resendsRequests ? 1 : 0);
+  appendHostValue(text, "io_uring", whyEpollBackend().empty() ? 1 : 0);
+  return text;
+}
+
 void FuseMount::recordServers() {
   client_.mds().servers([this](Result<std::vector<HostPort>> servers) {
     if (servers) records_.setText(TextRecord::Topic::kServers, serverListText(*servers));
@@ -67,12 +85,14 @@ void FuseMount::recordServers() {
 }
 
 FuseMount::~FuseMount() {
+  throttle_.stop();
   moveJobs_.stop();
   client_.stop();
 }
 
 void FuseMount::follow(const MountOptions& options) {
   readOnly_ = options.readOnly;
+  client_.activity().callers().setVariables(options.jobVariables);
   client_.accessTimes().setPolicy(accessTimePolicyOf(options));
   client_.readAhead().setWindow(options.readaheadKib * kKiB);
   const auto [size, isPercent] = options.memoryCache;

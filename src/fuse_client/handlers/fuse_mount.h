@@ -25,6 +25,7 @@
 #include "fuse_client/move/move_jobs.h"
 #include "fuse_client/relay/relay.h"
 #include "fuse_client/restart/request_journal.h"
+#include "fuse_client/throttle/throttle.h"
 
 namespace trainfs::client {
 
@@ -66,6 +67,7 @@ class FuseMount {
   KernelFeatures& kernelFeatures() { return kernelFeatures_; }
   MoveJobs& moveJobs() { return moveJobs_; }
   Relay& relay() { return relay_; }
+  Throttle& throttle() { return throttle_; }
   Locking locking() const { return locking_; }
   bool isReadOnly() const { return readOnly_; }
 
@@ -78,6 +80,8 @@ class FuseMount {
   const Restart& restart() const { return restart_; }
 
  private:
+  std::string facts();
+
   MountRecords& records_;
   RequestJournal journal_{records_};
   // Before the client, because destroying the client ends the requests that it still holds.
@@ -97,6 +101,7 @@ class FuseMount {
   KernelFeatures kernelFeatures_;
   MoveJobs moveJobs_;
   Relay relay_;
+  Throttle throttle_;
   const Locking locking_;
   std::atomic<bool> readOnly_{false};
   MountControl* control_ = nullptr;

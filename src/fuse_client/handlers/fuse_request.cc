@@ -9,6 +9,7 @@
 #include <cstring>
 #include <utility>
 
+#include "client/activity/activity_meter.h"
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/listing_lease.h"
@@ -130,6 +131,7 @@ RequestPtr Request::begin(fuse_req_t raw, bool interruptible) {
   auto beginning = requestBeginning();
   request->kind_ = beginning.kind;
   request->node_ = beginning.node;
+  request->charge_ = takeRequestCharge();
   request->interruptible_ = interruptible && request->caller_ != 0;
   if (request->interruptible_) begun = request;
   if (followsEarlierReplies(request->kind_))
@@ -145,11 +147,17 @@ Request::~Request() {
   error(EIO);
 }  // dropped unanswered: the mount ends
 
-bool Request::claim(int error) {
+bool Request::claim(int error, uint64_t bytes) {
   if (answered_.exchange(true)) return false;
   if (interruptible_) mount_.inFlight().leave(*this);
   auto took = std::chrono::steady_clock::now() - begunAt_;
   client().statistics().of(kind_).add(took, error != 0);
+  if (charge_.caller) {
+    charge_.event.bytes = bytes;
+    charge_.event.begun = begunAt_ - charge_.event.throttled;
+    charge_.event.ended = begunAt_ + took;
+    client().activity().count(*charge_.caller, charge_.event);
+  }
   log(error, took);
   place_.reset();
   pages_.reset();
@@ -404,16 +412,19 @@ bool Request::bytes(std::span<const std::byte> data) {
 
 // Only of a single part libfuse sees that it is in the ring already.
 void Request::read(std::span<const iovec> parts) {
-  for (auto& part : parts) client().statistics().of(kind_).bytes += part.iov_len;
+  size_t bytes = 0;
+  for (auto& part : parts) bytes += part.iov_len;
+  client().statistics().of(kind_).bytes += bytes;
+  if (!claim(0, bytes)) return;
   if (parts.size() == 1)
-    bytes({static_cast<const std::byte*>(parts[0].iov_base), parts[0].iov_len});
-  else if (claim())
+    fuse_reply_buf(request_, static_cast<const char*>(parts[0].iov_base), bytes);
+  else
     fuse_reply_iov(request_, parts.data(), static_cast<int>(parts.size()));
 }
 
 void Request::written(size_t bytes) {
   client().statistics().of(kind_).bytes += bytes;
-  if (claim()) fuse_reply_write(request_, bytes);
+  if (claim(0, bytes)) fuse_reply_write(request_, bytes);
 }
 
 void Request::found(uint64_t offset) {

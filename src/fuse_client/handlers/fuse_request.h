@@ -23,6 +23,7 @@
 #include "client/ops/namespace_ops.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/kernel/name_leases.h"
+#include "fuse_client/throttle/request_charge.h"
 #include "trainfs/protocol/file_lock.h"
 
 namespace trainfs::client {
@@ -45,6 +46,9 @@ class Request final : public CallContext,
 
   FuseMount& mount() { return mount_; }
   int caller() const { return caller_; }  // thread id; 0: the kernel itself
+  // For `tfs top`. Both only in the handler.
+  const CallerPtr& chargedCaller() const { return charge_.caller; }
+  void chargeTo(CallerPtr caller) { charge_.caller = std::move(caller); }
   uint64_t number() const { return number_; }  // see ReceiveLoop::currentRequest
   bool answered() const { return answered_.load(std::memory_order_acquire); }
   std::chrono::steady_clock::time_point receivedAt() const { return begunAt_; }
@@ -126,7 +130,7 @@ class Request final : public CallContext,
   fuse_req_t raw() { return request_; }
 
  private:
-  bool claim(int error = 0);  // true once: the caller of claim() answers
+  bool claim(int error = 0, uint64_t bytes = 0);  // true once: the caller of claim() answers
   // What is to be answered of the inode, not current if the kernel must not keep it.
   Inodes::Taken withoutRace(Inode& inode, Inodes::Taken taken) const;
   // How long the kernel may cache the entry under NameLeases, or zero.
@@ -148,6 +152,7 @@ class Request final : public CallContext,
   bool interruptible_ = false;
   RequestKind kind_ = RequestKind::kOther;
   fuse_ino_t node_ = 0;
+  RequestCharge charge_;
   std::function<void()> end_;
   Seen seen_;  // the watch's thread
   std::chrono::steady_clock::time_point begunAt_ = std::chrono::steady_clock::now();

@@ -39,6 +39,14 @@ BufferPool::Buffer ReceiveLoop::keep() {
   return std::move(current);
 }
 
+void ReceiveLoop::runHandler(uint64_t request, BufferPool::Buffer buffer,
+                             const std::function<void()>& handler) {
+  currentNumber = request;
+  current = std::move(buffer);
+  handler();
+  current.reset();
+}
+
 uint64_t ReceiveLoop::currentRequest() {
   return currentNumber;
 }

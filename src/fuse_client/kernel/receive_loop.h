@@ -50,6 +50,10 @@ class ReceiveLoop {
   // it came in.
   static BufferPool::Buffer keep();
 
+  // Lets another thread run the handler of a request that was held back. `buffer` is from keep().
+  static void runHandler(uint64_t request, BufferPool::Buffer buffer,
+                         const std::function<void()>& handler);
+
  private:
   void run(const std::vector<RequestRecord>& repeated);
   // Bytes received, or -errno. If there are some, the thread is inside the gate until process().

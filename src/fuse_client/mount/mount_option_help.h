@@ -30,6 +30,8 @@ inline constexpr const char* kMountOptionHelp =
     "  node=NAME              this machine's name in the cluster map (default: host name)\n"
     "  rack=NAME              its rack (default: that of an OST on the same node); reads\n"
     "                         go to the nearest copy\n"
+    "  job_var=NAME[:NAME]    environment variables that name a process's job for tfs top\n"
+    "                         (default: SLURM_JOB_ID, the pod, or PROGRAM.UID)\n"
     "  [no]local_reads        read local OSTs directly, bypassing the OSS (default: on)\n"
     "  stream=auto|local|all|none  which large files bypass the page cache when read\n"
     "                         (default: auto, which means all; those on other machines\n"

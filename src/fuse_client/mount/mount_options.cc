@@ -143,6 +143,22 @@ std::string parseKeyPath(std::string_view text, std::string& value) {
   return {};
 }
 
+std::string parseJobVariables(std::string_view text, std::vector<std::string>& value) {
+  constexpr size_t kBytesMax = 255;
+  auto isPlain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == ':'; };
+  const std::string list = ":" + std::string(text) + ":";
+  if (text.size() > kBytesMax || !std::ranges::all_of(text, isPlain) ||
+      list.find("::") != std::string::npos)
+    return fmt::format(
+        "option job_var takes names of environment variables, such as JOB_NAME:PBS_JOBID, or none, "
+        "in at most {} bytes, not '{}'",
+        kBytesMax, text);
+  value.clear();
+  for (size_t at = 1; text != "none" && at < list.size(); at += value.back().size() + 1)
+    value.push_back(list.substr(at, list.find(':', at) - at));
+  return {};
+}
+
 std::string parseCacheSize(std::string_view text, uint64_t& value) {
   const auto bytes = parseSize(text);
   if (!bytes || *bytes < (uint64_t{16} << 20) || *bytes > (uint64_t{1} << 50))
@@ -235,6 +251,8 @@ std::optional<std::string> parseOwn(std::string_view name, std::string_view valu
   if (name == "cache_dir") return parseCacheDirectory(value, options.cacheDirectory);
   if (name == "cache_size") return parseCacheSize(value, options.cacheBytes);
   if (name == "key") return parseKeyPath(value, options.keyFile);
+  if (name == "job_var" || name == "jobid_var")
+    return parseJobVariables(value, options.jobVariables);
   if (name == "node") return parsePlace(name, value, options.node);
   if (name == "rack") return parsePlace(name, value, options.rack);
   if (name == "log_file") return options.logFile = value, "";
@@ -381,6 +399,8 @@ std::string optionList(const MountOptions& options) {
   if (options.cacheBytes != 0) all.emplace_back("cache_size", number(options.cacheBytes));
   if (!options.keyFile.empty()) all.emplace_back("key", options.keyFile);
   if (options.encrypt) all.emplace_back("encrypt", "");  // an older client rejects noencrypt
+  if (!options.jobVariables.empty())
+    all.emplace_back("job_var", fmt::format("{}", fmt::join(options.jobVariables, ":")));
   if (!options.node.empty()) all.emplace_back("node", options.node);
   if (!options.rack.empty()) all.emplace_back("rack", options.rack);
   if (!options.logFile.empty()) all.emplace_back("log_file", options.logFile);

@@ -47,6 +47,7 @@ struct MountOptions {
   std::string metricsListen;  // HOST:PORT for Prometheus; empty: nowhere
   std::string node;           // empty: the host name
   std::string rack;           // empty: the rack of an OST on the same node
+  std::vector<std::string> jobVariables;  // of callers; they name the job
   std::string keyFile;        // empty: the default one, if it exists
 
   bool readOnly = false;

@@ -2,6 +2,7 @@
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
+#include <kj/encoding.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
@@ -36,6 +37,19 @@ std::vector<uint64_t> relayArguments(std::string_view text, std::string_view ver
   return at == end ? numbers : std::vector<uint64_t>();
 }
 
+// Parses ".activity.PROFILE.JOB". The name of the job is in hexadecimal, and may be empty.
+std::optional<ToolQuery> parseActivityQuery(std::string_view text) {
+  const size_t dot = text.rfind('.');
+  if (dot == std::string_view::npos) return std::nullopt;
+  const auto args = relayArguments(text.substr(0, dot), ".activity", {UINT64_MAX});
+  const auto digits = text.substr(dot + 1);
+  const auto job = kj::decodeHex(kj::arrayPtr(digits.data(), digits.size()));
+  if (args.empty() || job.hadErrors) return std::nullopt;
+  return ToolQuery{.method = ToolQuery::Method::kActivity,
+                   .job = {job.asChars().begin(), job.size()},
+                   .profile = args[0]};
+}
+
 // If an ID has no record, the MDS returns the next one, which belongs to somebody else.
 Result<std::string> withOnlyTheQueriedId(const std::string& reply, const ToolQuery& query) {
   auto words = kj::heapArray<capnp::word>(reply.size() / sizeof(capnp::word));
@@ -66,6 +80,11 @@ Result<std::string> Relay::attribute(std::string_view suffix, const Caller& call
     return page(args[0], args[1], caller.uid);
   if (const auto args = relayArguments(suffix, ".status", {UINT16_MAX}); !args.empty())
     return start({.mdt = static_cast<uint16_t>(args[0])}, caller.uid);
+  if (auto query = parseActivityQuery(suffix)) {
+    // Only the owner of a profile knows its number.
+    if (caller.uid != 0 && query->profile == 0) query->uid = caller.uid;
+    return start(*query, caller.uid);
+  }
   const auto args = relayArguments(suffix, ".quotas",
                                    {UINT16_MAX, QuotaQuery::kProject, UINT32_MAX, kQuotasPerQuery});
   if (args.empty()) return Errno(EINVAL);
@@ -111,7 +130,7 @@ Result<std::string> Relay::start(const ToolQuery& query, uint32_t uid) {
   tickets_.emplace(number, Ticket{query, uid, now});
   lock.unlock();
   hooks_.query(query, [this, number, query](Result<std::string> reply) {
-    if (reply && !isStatusQuery(query) && query.most <= 1)
+    if (reply && query.method == ToolQuery::Method::kQuotas && query.most <= 1)
       reply = withOnlyTheQueriedId(*reply, query);
     finish(number, std::move(reply));
   });

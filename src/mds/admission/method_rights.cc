@@ -39,6 +39,7 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
     {"openSession", Callers::kAll},
     {"status", Callers::kAll},
     {"quotas", Callers::kAll},
+    {"activity", Callers::kAll},
 
     {"registerOst", Callers::kOsss},
     {"replica", Callers::kServers},

@@ -71,6 +71,8 @@ struct ServerOptions {
   std::string targetUuid, address;    // shown by status
   // Of the MDT; freeFiles: about, and MdtTable::own() has the files.
   std::function<Space()> space = [] { return Space{}; };
+  // The `host` lines of its disk, for `tfs doctor`.
+  std::function<std::string()> disk = [] { return std::string(); };
   // Reported by status. The Server sets it.
   std::function<ConnectionStats()> connections = [] { return ConnectionStats{}; };
 };

@@ -2,7 +2,10 @@
 
 #include <capnp/schema.h>
 
+#include <ctime>
+
 #include "mds.capnp.h"
+#include "process/host_counters.h"
 
 namespace trainfs::mds {
 
@@ -15,6 +18,11 @@ std::string Statistics::text() const {
     appendTimer(text, std::string("change.") + changeName(i), changes[i]);
   appendTimer(text, "storage.log", storage.log);
   appendTimer(text, "storage.store", storage.store);
+  timespec cpu{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu);
+  appendHostValue(text, "loop.cpu_us", (cpu.tv_sec * 1'000'000) + (cpu.tv_nsec / 1000));
+  appendHostValue(text, "loop.uptime_us",
+                  std::chrono::steady_clock::now().time_since_epoch() / std::chrono::microseconds(1));
   return text;
 }
 

@@ -60,6 +60,7 @@ struct Statistics {
   // Once a second.
   Gauge sessions, connections, executing, osts, ostsServing, locks, lockWaits;
   Gauge connectionsLimit;
+  Gauge leadingTerm, appliedIndex;  // the term is 0 on a follower
   Gauge queuedMessages;  // received, and waiting for their turn
   Counter connectionsRefused;
   Gauge handshakesPending, connectionsWithoutKey;
@@ -78,7 +79,7 @@ struct Statistics {
   Counter chainTransitions;
   void setChains(const ChainCounts& counts);
 
-  // For tfs.
+  // For tfs. Call it on the event loop, whose CPU time it reports.
   std::string text() const;
 };
 

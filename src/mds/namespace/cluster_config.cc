@@ -211,11 +211,15 @@ Refusal setParameter(ClusterConfig& config, const std::string& name,
   if (value && (*value < kind->least || *value > kind->most))
     return {ERANGE,
             name + " must be " + std::to_string(kind->least) + " to " + std::to_string(kind->most)};
+  storeParameter(config, name, value);
+  return {};
+}
+
+void storeParameter(ClusterConfig& config, const std::string& name, std::optional<uint64_t> value) {
   auto place = placeOf(config.parameters, name);
   bool isThere = place != config.parameters.end() && place->name == name;
   if (isThere) config.parameters.erase(place);
   if (value) config.parameters.insert(placeOf(config.parameters, name), {name, *value});
-  return {};
 }
 
 }  // namespace trainfs::mds

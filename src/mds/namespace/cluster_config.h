@@ -33,5 +33,7 @@ Refusal changePool(ClusterConfig& config, const std::string& name, PoolChange ch
 bool isReplicationParameter(const std::string& name);
 // No value: the default again.
 Refusal setParameter(ClusterConfig& config, const std::string& name, std::optional<uint64_t> value);
+// The same without any check.
+void storeParameter(ClusterConfig& config, const std::string& name, std::optional<uint64_t> value);
 
 }  // namespace trainfs::mds

@@ -24,10 +24,13 @@ class RestrictedSession final : public rpc::Session::Server {
   DispatchCallResult dispatchCall(uint64_t interface, uint16_t method, AnyContext context) override;
 
  protected:
-  // These name no inode, or only undo what the session itself has done.
+  // These reveal no inode, or only undo what the session itself has done.
   kj::Promise<void> renew(RenewContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> end(EndContext /*context*/) override { return forward(*arrived_); }
   kj::Promise<void> map(MapContext /*context*/) override { return forward(*arrived_); }
+  kj::Promise<void> reportActivity(ReportActivityContext /*context*/) override {
+    return forward(*arrived_);
+  }
   kj::Promise<void> unlock(UnlockContext context) override;
   kj::Promise<void> release(ReleaseContext context) override;
   kj::Promise<void> releaseMany(ReleaseManyContext context) override;

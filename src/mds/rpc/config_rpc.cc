@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "activity/limit_rules.h"
 #include "mds/net/wire.h"
 #include "mds/replication/replication_admin.h"
 #include "protocol/config_wire.h"
@@ -75,8 +76,13 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
       auto tooLow = checkFeatureLevel(core_->osts, levelOfParameter(name), "parameter " + name);
       if (tooLow.error != 0) co_return answerWith(tooLow, context);
     }
-    auto refusal = co_await core_->config.change(
-        [&](ClusterConfig& config) { return mds::setParameter(config, name, value); });
+    auto refusal = co_await core_->config.change([&](ClusterConfig& config) -> Refusal {
+      if (!activity::isLimitParameter(name)) return mds::setParameter(config, name, value);
+      auto wrong = value ? activity::checkLimitParameter(config, name, *value) : "";
+      if (!wrong.empty()) return {EINVAL, std::move(wrong)};
+      storeParameter(config, name, value);
+      return {};
+    });
     if (refusal.error == 0)
       spdlog::info("parameter {} set to {}", name, value ? std::to_string(*value) : "the default");
     answerWith(refusal, context);

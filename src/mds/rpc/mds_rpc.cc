@@ -20,6 +20,7 @@
 #include "mds/net/wire.h"
 #include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
+#include "mds/rpc/activity_rpc.h"
 #include "mds/rpc/chain_rpc.h"
 #include "mds/rpc/check_rpc.h"
 #include "mds/rpc/config_rpc.h"
@@ -30,6 +31,7 @@
 #include "mds/rpc/session_rpc.h"
 #include "mds/rpc/status_rpc.h"
 #include "mds/rpc/upgrade_rpc.h"
+#include "process/host_counters.h"
 #include "protocol/hello.h"
 #include "tiers.capnp.h"
 #include "trainfs/base/logging.h"
@@ -84,6 +86,7 @@ class MdsRpc final : public rpc::Mds::Server {
     results.setProtocolVersion(protocolVersionAt(floor));
     results.setHighestLevel(kFeatureLevelMax);
     results.setFloor(floor);
+    results.setClockMilliseconds(millisecondsOf(endpoint_->options.wallClock()));
     results.setAppliedIndex(endpoint_->replica.appliedIndex());
     results.setFsname(endpoint_->fsname.c_str());
     results.setMdtIndex(endpoint_->mdtIndex);
@@ -198,6 +201,11 @@ class MdsRpc final : public rpc::Mds::Server {
     encodeAuthStatus(keyring(), endpoint_->serverPeers, endpoint_->core.get(),
                      context.getResults().initStatus());
     return kj::READY_NOW;
+  }
+  kj::Promise<void> activity(ActivityContext context) override {
+    auto core = endpoint_->leading();
+    requireSameIdentity();
+    return core->guard(answerActivityQuery(core, peer_, context).attach(kj::heap<Waiting>(waiting_)));
   }
   // Not guarded: it is answered when this replica does not lead any more.
   kj::Promise<void> handOver(HandOverContext context) override {
@@ -668,10 +676,12 @@ kj::Promise<void> MdsRpc::runStatistics(StatisticsContext context) {
   for (uint32_t index : context.getParams().getOsts()) indexes.push_back(index);
   auto figures = co_await figuresOf(core->osts, core->timer(), std::move(indexes));
   auto results = context.getResults();
-  results.setMdt(core->statistics.text().c_str());
+  results.setMdt((core->statistics.text() + recentHostCounters() + core->options.disk()).c_str());
   auto osts = results.initOsts(figures.size());
   for (size_t i = 0; i < figures.size(); ++i) {
     osts[i].setError(figures[i].error);
+    if (figures[i].error == 0)
+      appendHostValue(figures[i].text, "mds_clock_ms", millisecondsOf(core->options.wallClock()));
     osts[i].setText(figures[i].text.c_str());
   }
 }

@@ -221,6 +221,8 @@ void Server::publish() {
     locks = core->locks.table().locks();
     waits = core->locks.table().waiting();
   }
+  figures.leadingTerm.set(endpoint_->leadingTerm());
+  figures.appliedIndex.set(endpoint_->replica.appliedIndex());
   figures.sessions.set(sessions);
   figures.executing.set(executing);
   figures.locks.set(locks);

@@ -9,6 +9,7 @@
 #include "mds/net/wire.h"
 #include "mds/relocation/move_wire.h"
 #include "mds/restricted/restricted_session.h"
+#include "mds/rpc/activity_rpc.h"
 #include "mds/tiers/tier_service.h"
 #include "striping/layout_record.h"
 #include "trainfs/base/logging.h"
@@ -82,6 +83,12 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> reportHeat(ReportHeatContext context) override {
     requireLive();
     context.getResults().setError(core_->tiers->reportHeat(context.getParams().getReads()));
+    return finished();
+  }
+  kj::Promise<void> reportActivity(ReportActivityContext context) override {
+    requireLive();
+    takeActivityReport(*core_, *session_, context.getParams().getReport(),
+                       context.getResults(capnp::MessageSize{32, 0}).getReply());
     return finished();
   }
   // Only restricted keys need grants.

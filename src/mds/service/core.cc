@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "mds/access/access_service.h"
+#include "mds/activity/activity_state.h"
 #include "mds/drain/drain_service.h"
 #include "mds/keys/key_service.h"
 #include "mds/manager/manager_service.h"
@@ -69,6 +70,9 @@ Core::Core(const Parts& parts, ServerOptions given)
       access(std::make_unique<AccessService>(
           policyParts(), [this](uint16_t mdt) -> PeerMdt& { return peer(mdt); })),
       keys(std::make_unique<KeyService>(policyParts(), *access)),
+      activity(std::make_unique<ActivityState>(
+          timer_.now(), systemRandom(),
+          [this](uint64_t session) { return sessions.find({session}) != nullptr; })),
       operations({store_, log_, choices, osts, commands, sessions, leases, names, glimpse,
                   truncations, recovery, reaper, mdts, promised, coordinator, participant,
                   statistics, *pauses, *tiers}) {

@@ -37,6 +37,7 @@
 namespace trainfs::mds {
 
 class AccessService;
+struct ActivityState;
 class DrainService;
 class KeyService;
 class ManagerService;
@@ -118,6 +119,7 @@ class Core final : private kj::TaskSet::ErrorHandler {
   const std::unique_ptr<TierService> tiers;
   const std::unique_ptr<AccessService> access;
   const std::unique_ptr<KeyService> keys;
+  const std::unique_ptr<ActivityState> activity;
   Operations operations;
 
  private:

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "oss/store/object_list.h"
+#include "process/host_counters.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -263,6 +264,7 @@ class OssControlServer final : public rpc::OssControl::Server {
     appendSince(text, workers_.front()->statistics().since);
     appendCounter(text, "connections.refused", connectionStats(workers_).refused);
     for (auto& worker : workers_) append(text, worker->statistics().osts[ost_]);
+    text += recentHostCounters() + readDiskCounters(directory_);
     context.getResults().setText(text.c_str());
     return kj::READY_NOW;
   }

@@ -100,6 +100,11 @@ std::string useKeyFile(const std::string& path) {
   return {};
 }
 
+void useKeyring(const Mount& mount, std::shared_ptr<auth::Keyring> keyring) {
+  const std::lock_guard lock(choices().mutex);
+  choices().bySource[mount.source] = {.keyring = std::move(keyring)};
+}
+
 KeyChoice chooseKey(const Mount& mount) {
   auto& all = choices();
   const std::lock_guard lock(all.mutex);

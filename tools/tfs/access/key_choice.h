@@ -17,6 +17,9 @@ namespace trainfs::tfs {
 // For --key. Returns what is wrong with the file, or an empty string.
 std::string useKeyFile(const std::string& path);
 
+// For a daemon that has a keyring of its own. It must have a key, or be null.
+void useKeyring(const Mount& mount, std::shared_ptr<auth::Keyring> keyring);
+
 struct KeyChoice {
   std::shared_ptr<auth::Keyring> keyring;  // null: no key
   bool named = false;                      // by --key or $TRAINFS_KEY

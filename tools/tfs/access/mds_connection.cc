@@ -6,6 +6,7 @@
 
 #include "auth/rpc_link.h"
 #include "auth/rpc_stream.h"
+#include "protocol/clock_skew.h"
 #include "protocol/hello.h"
 #include "tfs/access/cluster.h"
 #include "tfs/access/source_identity.h"
@@ -105,7 +106,10 @@ void MdsConnection::greet() {
   auto hello = makeHelloRequest(mds());
   hello.initExpected().setUuid(expectedUuid(source_));
   if (keyring_) hello.setPolicyVersion(keyring_->policyVersion());
+  const auto sentAt = std::chrono::system_clock::now();
   auto greeting = call(hello);
+  if (const int64_t clock = greeting.getClockMilliseconds(); clock != 0)
+    clockAheadMs_ = remoteClockAheadMs(clock, sentAt, std::chrono::system_clock::now());
   const auto mismatch = protocolMismatch(greeting);
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
   KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),

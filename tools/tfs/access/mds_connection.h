@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,7 @@ class MdsConnection {
   uint64_t term() const { return term_; }
   uint64_t appliedIndex() const { return appliedIndex_; }
   uint32_t highestLevel() const { return highestLevel_; }
+  std::optional<int64_t> clockAheadMs() const { return clockAheadMs_; }  // of this node's, at least
   const FileSystemId& identity() const { return identity_; }
   // All servers of the MDT, as this one says; none if it is the only one.
   const std::vector<MdsAddress>& servers() const { return servers_; }
@@ -81,6 +83,7 @@ class MdsConnection {
   uint16_t mdtIndex_ = 0;
   uint64_t term_ = 0, appliedIndex_ = 0;
   uint32_t highestLevel_ = 0;
+  std::optional<int64_t> clockAheadMs_;
   FileSystemId identity_;
   std::vector<MdsAddress> servers_;
 };

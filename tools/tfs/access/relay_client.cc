@@ -1,5 +1,6 @@
 #include "tfs/access/relay_client.h"
 
+#include <kj/encoding.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
@@ -80,6 +81,11 @@ bool usesRelay(const Mount& mount) {
 
 RelayReply relayStatus(const Mount& mount) {
   return relay(mount, fmt::format("status.{:x}", mount.mdt));
+}
+
+RelayReply relayActivity(const Mount& mount, uint64_t profile, const std::string& job) {
+  const auto name = kj::encodeHex(kj::arrayPtr(job.data(), job.size()).asBytes());
+  return relay(mount, fmt::format("activity.{:x}.{}", profile, name.cStr()));
 }
 
 RelayReply relayQuotas(const Mount& mount, const QuotaQuery& query) {

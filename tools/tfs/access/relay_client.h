@@ -26,5 +26,7 @@ bool usesRelay(const Mount& mount);
 // They throw kj::Exception if the reply is malformed.
 RelayReply relayStatus(const Mount& mount);
 RelayReply relayQuotas(const Mount& mount, const QuotaQuery& query);
+// The results of Mds.activity: the caller's jobs, or only those of that profile or name.
+RelayReply relayActivity(const Mount& mount, uint64_t profile, const std::string& job);
 
 }  // namespace trainfs::tfs

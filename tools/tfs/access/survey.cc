@@ -49,6 +49,7 @@ ReplicaSurvey greetReplica(const MdsAddress& address, const Mount& mount, uint32
     replica.appliedIndex = connection.appliedIndex();
     replica.highestLevel = connection.highestLevel();
     replica.members = connection.servers();
+    replica.clockAheadMs = connection.clockAheadMs();
   } catch (const StrangerError& error) {
     replica.error = words(error);
     replica.stranger = true;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,7 @@ struct ReplicaSurvey {
   FeatureLevel highestLevel = 0;
   std::vector<MdsAddress> members;  // as it knows them; empty if it knows no other
   std::string denial;  // not empty: it is up, but tells nothing about itself without a valid key
+  std::optional<int64_t> clockAheadMs = {};  // of this node's, at least
 };
 
 struct MdtSurvey {

@@ -14,8 +14,7 @@
 #include "tfs/cli/json_text.h"
 #include "tfs/cli/plain_text.h"
 #include "tfs/cli/progress.h"
-#include "tfs/status/diagnosis.h"
-#include "tfs/status/key_health.h"
+#include "tfs/status/health_report.h"
 #include "tfs/status/replication.h"
 
 namespace trainfs::tfs {
@@ -33,26 +32,7 @@ constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
                                    {"help", no_argument, nullptr, kLongHelp},
                                    {nullptr, 0, nullptr, 0}};
 
-// By Severity.
-constexpr const char* kStateNames[] = {"healthy", "degraded", "unavailable"};
-constexpr const char* kSeverityNames[] = {"notice", "degraded", "unavailable"};
-
-struct Report {
-  ClusterSurvey survey;
-  std::vector<HealthFinding> findings;
-
-  int state() const { return findings.empty() ? 0 : static_cast<int>(findings[0].severity); }
-};
-
-Report examine(const Mount& mount) {
-  Report report{.survey = surveyCluster(mount)};
-  report.findings = diagnose(mount, report.survey, probeOsts(portsInUse(report.survey.status)));
-  for (auto& notice : diagnoseKeys(mount, report.survey.status))
-    report.findings.push_back(std::move(notice));
-  return report;
-}
-
-std::string progressLine(const Report& report, const ReplicationSummary& summary) {
+std::string progressLine(const HealthReport& report, const ReplicationSummary& summary) {
   if (summary.progress.objectsTotal != 0)
     return fmt::format("{} chains: {}", summary.pending(), summary.progress.describe());
   if (report.findings.empty()) return "waiting";
@@ -61,10 +41,10 @@ std::string progressLine(const Report& report, const ReplicationSummary& summary
 }
 
 // Every attempt looks for the leader again, so an MDS failover only delays the result.
-Report waitUntilHealthy(const Mount& mount, Clock::time_point deadline) {
+HealthReport waitUntilHealthy(const Mount& mount, Clock::time_point deadline) {
   const auto start = Clock::now();
   for (;;) {
-    auto report = examine(mount);
+    auto report = examineHealth(mount);
     const auto summary = summarizeReplication(report.survey.status);
     const auto now = Clock::now();
     if (now >= deadline || isDenial(report.survey.status.error) ||
@@ -79,26 +59,7 @@ Report waitUntilHealthy(const Mount& mount, Clock::time_point deadline) {
   }
 }
 
-nlohmann::json reportJson(const Mount& mount, const Report& report) {
-  auto findings = nlohmann::json::array();
-  for (const auto& finding : report.findings)
-    findings.push_back({{"severity", kSeverityNames[static_cast<int>(finding.severity)]},
-                        {"kind", finding.kind},
-                        {"target", finding.target},
-                        {"cause", finding.cause},
-                        {"effect", finding.effect},
-                        {"remedy", finding.remedy}});
-  const auto& status = report.survey.status;
-  return {{"fsname", mount.fsname},
-          {"source", mount.source},
-          {"state", kStateNames[report.state()]},
-          {"replication", status.error.empty() ? replicationJson(status) : nlohmann::json()},
-          {"authentication", status.error.empty() ? nlohmann::json(auth::modeName(status.authMode))
-                                                  : nlohmann::json()},
-          {"findings", findings}};
-}
-
-void printReport(const Mount& mount, const Report& report) {
+void printReport(const Mount& mount, const HealthReport& report) {
   const auto& status = report.survey.status;
   size_t replicas = 0, replicasUp = 0;
   for (const auto& mdt : report.survey.mdts) {
@@ -148,7 +109,7 @@ int run(int argc, char** argv) {
       return failure(kName, mount.source + ": cannot check: " + reason, EACCES);
     worst = std::max(worst, report.state());
     if (json)
-      all.push_back(reportJson(mount, report));
+      all.push_back(healthJson(mount, report));
     else
       printReport(mount, report);
     return 0;

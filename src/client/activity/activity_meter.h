@@ -1,0 +1,96 @@
+// Counts a mount's requests by job, and reports them to MDT0, from a thread that sleeps while the
+// mount is idle. The replies bring this mount's shares of the limits. Thread-safe.
+// docs/design/activity.md.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "activity/records.h"
+#include "client/activity/callers.h"
+#include "client/activity/limiter.h"
+#include "client/activity/reread_sampler.h"
+#include "client/base/statistics.h"
+#include "client/cache/inodes.h"
+#include "client/mds/mds_client.h"
+
+namespace trainfs::client {
+
+class DiskCache;
+
+class ActivityMeter {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  ActivityMeter(MdsClient& mds, Inodes& inodes, Statistics& statistics, std::string node);
+  ~ActivityMeter() { stop(); }
+  ActivityMeter(const ActivityMeter&) = delete;
+  ActivityMeter& operator=(const ActivityMeter&) = delete;
+
+  // Call before the client starts. `facts` returns further `host` lines.
+  struct Hooks {
+    std::function<std::string()> facts = [] { return std::string(); };
+    std::function<void()> eased = [] {};  // see Limiter
+  };
+  void setHooks(Hooks hooks) { hooks_ = std::move(hooks); }
+  void setDiskCache(const DiskCache* cache) { diskCache_ = cache; }
+  void mapChanged(const ClusterMap& map);
+
+  Callers& callers() { return callers_; }
+  Limiter& limiter() { return limiter_; }
+  void count(Caller& caller, const CallEvent& event);
+
+  // Sends what has been counted, unless a report is in flight. It does not wait for the reply.
+  void flush();
+  void stop();
+
+ private:
+  static constexpr size_t kPendingJobsMax = 1024;
+
+  void schedule(bool atOnce);
+  void run();
+  void report();
+  activity::Usage takeMountCounters();
+  void collect(activity::Report& report);
+  void takeJobs(activity::Report& report);
+  void takeOsts(activity::Report& report);
+  void describeFile(activity::FileUse& file);
+  std::string facts(Clock::time_point now);
+  void send(activity::Report report);
+  void replied(const activity::Report& report, const Result<activity::Reply>& reply,
+               std::chrono::system_clock::time_point sentAt);
+
+  MdsClient& mds_;
+  Inodes& inodes_;
+  Statistics& statistics_;
+  Hooks hooks_;
+  std::atomic<const DiskCache*> diskCache_ = nullptr;
+  Callers callers_;
+  Limiter limiter_;
+  RereadSampler rereads_;
+
+  std::atomic<bool> isScheduled_ = false;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  bool isUrgent_ = false, isInFlight_ = false, isStopping_ = false;
+  std::chrono::milliseconds interval_{1000};
+  Clock::time_point due_, silentUntil_;
+  int64_t clockAheadMs_ = 0;  // of the MDS's, at least
+  std::thread thread_;
+
+  // Under reportMutex_, which comes before mutex_.
+  std::mutex reportMutex_;
+  uint64_t lastNumber_;
+  activity::Usage mountCounters_;  // at the last report
+  std::map<activity::JobKey, activity::JobUse> pendingJobs_;
+  OstUsage::ByOst pendingOsts_;
+  Clock::time_point factsAt_;
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,2 @@
+client_activity_sources = files('activity_meter.cc', 'caller.cc', 'callers.cc', 'job_lookup.cc', 'limiter.cc',
+  'reread_sampler.cc')

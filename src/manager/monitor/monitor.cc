@@ -1,0 +1,254 @@
+#include "manager/monitor/monitor.h"
+
+#include <algorithm>
+#include <future>
+#include <set>
+
+#include "auth/keyring.h"
+#include "manager/core/counters.h"
+#include "manager/monitor/alert_channel.h"
+#include "manager/monitor/health_metrics.h"
+#include "manager/monitor/status_page.h"
+#include "manager/monitor/web_access.h"
+#include "manager/monitor/web_server.h"
+#include "tfs/access/file_systems.h"
+#include "tfs/access/key_choice.h"
+#include "tfs/activity/activity_client.h"
+#include "tfs/rebalance/manager_client.h"
+#include "trainfs/base/config.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/process/server_process.h"
+
+namespace trainfs::manager {
+namespace {
+
+constexpr const char* kDefaultWebListen = "127.0.0.1:7170";
+constexpr size_t kWebhooksMax = 8;
+constexpr std::chrono::seconds kProbeEvery{60};
+constexpr Milliseconds kFinishWait{300};
+
+bool isWebOff(const std::string& at) {
+  return parseBoolean(at) == false || lowerCase(at) == "none";
+}
+
+std::string checkWebAddress(const std::string& at) {
+  return isWebOff(at) || checkMetricsAddress(at).empty() ? "" : "must be HOST:PORT, :PORT or off";
+}
+
+}  // namespace
+
+void MonitorConfig::declare(ProgramOptions& options) {
+  options.add(
+      "web-listen", webListen,
+      std::string("serve the web page on HOST:PORT, or off (default: ") + kDefaultWebListen + ")",
+      checkWebAddress);
+  options.add("web-token-file", webTokenFile,
+              "file with the token that the web page requires; needed beyond loopback",
+              [](const std::string& path) {
+                std::string token;
+                const auto wrong = path.empty() ? "" : readWebToken(path, token);
+                return wrong.empty() ? "" : "must name a file with a token: " + wrong;
+              });
+  options.add("alert-webhook", webhooks,
+              "post each change of health to this URL as JSON; may be repeated", checkWebhook);
+  options.add("alert-command", alertCommand,
+              "run this shell command for each change of health, with JSON as its input");
+  options.add("alert-interval", alertSeconds,
+              "after a burst of 4 alerts, the least time between two", 1, 86400,
+              ValueUnit::kSeconds);
+  options.add("check-interval", checkSeconds, "time between checks of the health and the load", 1,
+              300, ValueUnit::kSeconds);
+  options.checkTogether([this] { return check(); });
+}
+
+std::string MonitorConfig::check() const {
+  if (webhooks.size() > kWebhooksMax) return "alert-webhook takes at most 8 URLs";
+  HostPort place;
+  if (webListen.empty() || isWebOff(webListen) || !webTokenFile.empty() ||
+      (parseListenAddress(webListen, 0, place) && isLoopbackHost(place.host)))
+    return {};
+  return "web-listen=" + webListen +
+         " is beyond loopback, so it needs web-token-file; make a token with: openssl rand -hex 16";
+}
+
+class Monitor::Impl {
+ public:
+  Impl(const MonitorConfig& config, Parts parts)
+      : parts_(std::move(parts)),
+        source_(tfs::mountFrom(parts_.source)),
+        interval_(config.checkSeconds) {
+    const auto addChannel = [&](AlertChannel::Kind kind, const std::string& destination,
+                                std::string label) {
+      channels_.push_back(std::make_unique<AlertChannel>(
+          AlertChannel::Options{kind, destination, std::move(label), source_.fsname,
+                                parts_.managerName, std::chrono::seconds(config.alertSeconds)}));
+    };
+    for (const auto& url : config.webhooks)
+      addChannel(AlertChannel::Kind::kWebhook, url,
+                 fmt::format("webhook {}", channels_.size() + 1));
+    if (!config.alertCommand.empty())
+      addChannel(AlertChannel::Kind::kCommand, config.alertCommand, "command");
+    if (!isWebOff(config.webListen)) serveWeb(config);
+  }
+
+  void start() {
+    loops_.push_back(std::async(std::launch::async, [this] { repeat(&Impl::checkHealth); }));
+    loops_.push_back(std::async(std::launch::async, [this] { repeat(&Impl::checkLoad); }));
+  }
+
+  void fillMetrics(MetricsPage& page) const {
+    fillHealthMetrics(page, source_.fsname, state_.view());
+    const std::lock_guard lock(channelsMutex_);
+    for (const auto& channel : channels_) {
+      const MetricsPage::Labels labels = {{"destination", channel->label()}};
+      page.counter("trainfs_manager_alerts_total", "Alerts that were delivered", labels,
+                   channel->sent());
+      page.counter("trainfs_manager_alert_failures_total",
+                   "Attempts to deliver an alert that failed", labels, channel->failures());
+    }
+  }
+
+  bool finish() {
+    std::unique_lock lock(channelsMutex_);
+    channels_.clear();  // which ends their commands
+    lock.unlock();
+    const auto deadline = Clock::now() + kFinishWait;
+    return std::ranges::all_of(loops_, [deadline](const auto& loop) {
+      return loop.wait_until(deadline) == std::future_status::ready;
+    });
+  }
+
+ private:
+  // Another manager on this node may have the default port.
+  void serveWeb(const MonitorConfig& config) {
+    std::string token;
+    if (const auto wrong =
+            config.webTokenFile.empty() ? "" : readWebToken(config.webTokenFile, token);
+        !wrong.empty())
+      throw std::runtime_error(wrong);
+    const std::string at = config.webListen.empty() ? kDefaultWebListen : config.webListen;
+    try {
+      web_ = std::make_unique<WebServer>(
+          at, token,
+          WebServer::Content{[this] {
+                               return statusPage(source_, parts_.managerName, state_.view(),
+                                                 Clock::now());
+                             },
+                             [this] { return statusJson(source_, state_.view()); }});
+      spdlog::info("serving the web page on port {}", web_->port());
+    } catch (const std::runtime_error& error) {
+      if (!config.webListen.empty()) throw;
+      spdlog::info("{}; choose another with web-listen", error.what());
+    }
+  }
+
+  void repeat(Milliseconds (Impl::*check)()) {
+    const ServerProcess::KjLog kjLog;
+    for (auto due = Clock::now(); !parts_.stop.isRaised();) {
+      Milliseconds interval = interval_;
+      try {
+        // The key file can appear or change while the manager runs.
+        tfs::useKeyring(source_, parts_.keyring->credential() ? parts_.keyring : nullptr);
+        interval = (this->*check)();
+      } catch (const kj::Exception& exception) {
+        spdlog::warn("a check has failed: {}", words(exception));
+      } catch (const std::exception& error) {
+        spdlog::warn("a check has failed: {}", error.what());
+      }
+      due += interval;
+      if (due < Clock::now()) due = Clock::now() + interval;
+      parts_.stop.sleep(std::chrono::ceil<Milliseconds>(due - Clock::now()));
+    }
+  }
+
+  // The servers of the source may have been replaced since.
+  tfs::Mount present() const {
+    tfs::Mount mount = source_;
+    const auto health = state_.view().health;
+    if (!health) return mount;
+    const auto& first = health->report.survey.mdts.front();
+    for (const auto& replica : first.replicas)
+      if (std::ranges::count(mount.servers, replica.address) == 0)
+        mount.servers.push_back(replica.address);
+    if (const auto* leader = first.leader())
+      std::ranges::partition(mount.servers,
+                                    [&](const auto& each) { return each == leader->address; });
+    return mount;
+  }
+
+  // Connecting to every OSS is the costly part of a check, so an OST that is well is probed rarely.
+  std::map<uint32_t, std::string> probe(const tfs::ClusterStatus& status) {
+    auto ports = tfs::portsInUse(status);
+    if (Clock::now() >= nextProbe_) {
+      nextProbe_ = Clock::now() + kProbeEvery;
+    } else {
+      std::set<uint32_t> well;
+      for (const auto& ost : status.osts)
+        if (ost.active && !unreachable_.contains(ost.index)) well.insert(ost.index);
+      std::erase_if(ports, [&](const tfs::DataPort& port) { return well.contains(port.ost); });
+    }
+    return unreachable_ = tfs::probeOsts(ports);
+  }
+
+  Milliseconds checkHealth() {
+    const tfs::Mount mount = present();
+    HealthSnapshot health{
+        .report = tfs::examineHealth(mount, [this](const auto& status) { return probe(status); })};
+    if (health.report.survey.status.error.empty())
+      if (auto reply = tfs::askManager(mount); reply.error == 0)
+        health.managers = std::move(reply.status);
+    health.at = WallClock::now();
+    const bool isStandby =
+        !parts_.counters.active && health.managers && !health.managers->active.empty();
+    std::unique_lock lock(channelsMutex_);
+    for (const auto& channel : channels_) channel->observe(health.report.findings, isStandby);
+    lock.unlock();
+    state_.setHealth(std::move(health));
+    return interval_;
+  }
+
+  Milliseconds checkLoad() {
+    auto reply = tfs::askActivity(present(), tfs::topQuery(tfs::TopBy::kJob));
+    LoadSnapshot load{reply.message, {}};
+    if (reply.error == 0) {
+      load.jobs = tfs::makeTopTable(source_, tfs::TopBy::kJob, tfs::TopSort::kWait,
+                                    lastView_.value_or(reply.view), reply.view);
+      lastView_ = std::move(reply.view);
+    }
+    state_.setLoad(std::move(load), Clock::now());
+    return lastView_ ? tfs::wholeIntervals(interval_, *lastView_) : interval_;
+  }
+
+  const Parts parts_;
+  const tfs::Mount source_;
+  const std::chrono::seconds interval_;
+  WatchedState state_;
+  mutable std::mutex channelsMutex_;
+  std::vector<std::unique_ptr<AlertChannel>> channels_;
+  std::unique_ptr<WebServer> web_;
+  // Of the two loops.
+  std::map<uint32_t, std::string> unreachable_;
+  Clock::time_point nextProbe_;
+  std::optional<activity::View> lastView_;
+  std::vector<std::future<void>> loops_;
+};
+
+Monitor::Monitor(const MonitorConfig& config, Parts parts)
+    : impl_(std::make_unique<Impl>(config, std::move(parts))) {}
+
+Monitor::~Monitor() = default;
+
+void Monitor::start() {
+  impl_->start();
+}
+
+void Monitor::fillMetrics(MetricsPage& page) const {
+  impl_->fillMetrics(page);
+}
+
+bool Monitor::finish() {
+  return impl_->finish();
+}
+
+}  // namespace trainfs::manager

@@ -1,0 +1,207 @@
+#include "tfs/doctor/doctor.h"
+
+#include <spdlog/fmt/chrono.h>
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/access/key_choice.h"
+#include "tfs/cli/durations.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/plain_text.h"
+#include "tfs/cli/table.h"
+#include "tfs/doctor/bundle.h"
+#include "tfs/doctor/examination.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "doctor";
+constexpr uint64_t kDurationSecondsMax = 300;
+
+constexpr option kLongOptions[] = {{"duration", required_argument, nullptr, 'd'},
+                                   {"bundle", optional_argument, nullptr, 'b'},
+                                   {"json", no_argument, nullptr, kLongJson},
+                                   {"help", no_argument, nullptr, kLongHelp},
+                                   {nullptr, 0, nullptr, 0}};
+
+struct Request {
+  uint64_t durationSeconds = 5;
+  std::optional<std::string> bundle;
+  bool json = false;
+};
+
+const char* resultOf(const Examination& exam, const DoctorCheck& check) {
+  const auto worst = std::ranges::find(exam.findings, check.name, &DoctorFinding::check);
+  if (worst != exam.findings.end()) return worst->isProblem() ? "problem" : "advice";
+  return check.wasRun ? "ok" : "skipped";
+}
+
+std::string bottleneckOf(const Examination& exam) {
+  for (const auto& finding : exam.findings)
+    if (finding.isProblem() && !finding.bottleneck.empty()) return finding.bottleneck;
+  return {};
+}
+
+std::string headline(const Examination& exam) {
+  using namespace activity;
+  const Observation& seen = exam.seen;
+  const auto problems = std::ranges::count_if(exam.findings, &DoctorFinding::isProblem);
+  std::string text = seen.mount.fsname + ": ";
+  text += problems == 0 ? "no problems found"
+                        : fmt::format("{} problem{}", problems, problems == 1 ? "" : "s");
+  if (const auto bottleneck = bottleneckOf(exam); !bottleneck.empty())
+    text += "; bottleneck: " + bottleneck;
+  text = printable(text) + "\n";
+  if (seen.error != 0)
+    return text + "The load was not checked: " + printable(seen.whyNoLoad) + "\n";
+  const Usage& all = seen.change.total;
+  const Waiting waiting = waitingIn(seen);
+  text += fmt::format("Load over {:.0f} s: read {}, write {}, {} metadata operations/s\n",
+                      seen.seconds, formatByteRate(seen.perSecond(all[kReadBytes])),
+                      formatByteRate(seen.perSecond(all[kWriteBytes])),
+                      formatCount(seen.perSecond(all[kMetadataOps])));
+  if (waiting.mostlyFor.empty()) return text + "Jobs are not waiting for this file system.\n";
+  return text + fmt::format("On average {:.2f} threads wait for it, mostly for: {}\n",
+                            waiting.threads, waiting.mostlyFor);
+}
+
+std::string reportText(const Examination& exam) {
+  std::string text = headline(exam), advice;
+  size_t number = 0;
+  for (const auto& finding : exam.findings) {
+    if (!finding.isProblem()) {
+      advice += fmt::format("  * {}: {}\n    remedy: {}\n", printable(finding.summary),
+                            printable(finding.evidence.front()), printable(finding.remedy));
+      continue;
+    }
+    const auto about = finding.rank == Rank::kHealth ? finding.target + ": " : "";
+    text +=
+        fmt::format("\n{}. {} [{}]\n", ++number, printable(about + finding.summary), finding.kind);
+    for (const auto& line : finding.evidence)
+      text += (&line == finding.evidence.data() ? "   evidence: " : "             ") +
+              printable(line) + "\n";
+    text += "   remedy:   " + printable(finding.remedy) + "\n";
+  }
+  std::vector<TableRow> rows;
+  for (const auto& check : exam.checks)
+    rows.push_back({resultOf(exam, check), check.name, check.detail});
+  text += "\nChecks\n";
+  for (const auto& line : layOutTable(rows, "lll")) text += "  " + line + "\n";
+  return advice.empty() ? text : text + "\nAdvice\n" + advice;
+}
+
+nlohmann::json reportJson(const Examination& exam) {
+  const Observation& seen = exam.seen;
+  const auto orNull = [](const std::string& text) {
+    return text.empty() ? nlohmann::json() : nlohmann::json(text);
+  };
+  auto problems = nlohmann::json::array(), advice = problems, checks = problems;
+  for (const auto& each : exam.findings)
+    (each.isProblem() ? problems : advice)
+        .push_back({{"kind", each.kind},
+                    {"check", each.check},
+                    {"bottleneck", orNull(each.bottleneck)},
+                    {"target", each.target},
+                    {"summary", each.summary},
+                    {"evidence", each.evidence},
+                    {"remedy", each.remedy}});
+  for (const auto& check : exam.checks)
+    checks.push_back(
+        {{"name", check.name}, {"result", resultOf(exam, check)}, {"detail", check.detail}});
+  auto servers = nlohmann::json::object();
+  for (const auto& [index, mdt] : seen.mdts)
+    servers[targetLabel(seen.mount.fsname, "MDT", index)] = hostLoadJson(mdt.load);
+  for (const auto& [index, ost] : seen.osts) servers[exam.ostName(index)] = hostLoadJson(ost.load);
+  const Waiting waiting = waitingIn(seen);
+  return {{"fsname", seen.mount.fsname},
+          {"seconds", seen.seconds},
+          {"bottleneck", orNull(bottleneckOf(exam))},
+          {"waiting", {{"threads", waiting.threads}, {"mostly_for", orNull(waiting.mostlyFor)}}},
+          {"findings", problems},
+          {"advice", advice},
+          {"checks", checks},
+          {"servers", servers}};
+}
+
+int examineAndReport(const Mount& mount, const Request& request) {
+  if (mount.fsname.empty())
+    return usageError(kName, "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
+  const Observation seen = observe(mount, std::chrono::seconds(request.durationSeconds));
+  // EPERM would read as "problems found".
+  if (const auto& reason = seen.survey.status.error; isDenial(reason))
+    return failure(kName, mount.source + ": cannot check: " + reason, EACCES);
+  const Examination exam = examine(seen);
+  const std::string text = reportText(exam), json = jsonBlock(reportJson(exam)) + "\n";
+  std::fputs((request.json ? json : text).c_str(), stdout);
+  if (request.bundle) {
+    const auto path = !request.bundle->empty()
+                          ? *request.bundle
+                          : fmt::format("trainfs-bundle-{:%Y%m%dT%H%M%S}.tar.gz",
+                                        fmt::gmtime(std::time(nullptr)));
+    const auto wrong = writeBundle(mount, path, {{"doctor.txt", text}, {"doctor.json", json}});
+    if (!wrong.empty()) return failure(kName, wrong, EIO);
+    warning(kName,
+            "wrote " + path + "; it has no keys, but the names of hosts, users, jobs and files");
+  }
+  if (!seen.health.empty() && seen.health.front().severity == Severity::kUnavailable) return 2;
+  if (std::ranges::any_of(exam.findings, &DoctorFinding::isProblem)) return 1;
+  return seen.error == EPERM ? EACCES : seen.error;
+}
+
+int run(int argc, char** argv) {
+  Request request;
+  OptionReader reader(argc, argv, ":hd:", kLongOptions);
+  for (int option; (option = reader.next()) != -1;) {
+    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
+    if (option == 'h' || option == kLongHelp) return std::fputs(kDoctor.help, stdout), 0;
+    request.json |= option == kLongJson;
+    if (option == 'b') request.bundle = reader.argument();
+    if (option == 'd' &&
+        (!parseDuration(reader.argument(), request.durationSeconds) ||
+         request.durationSeconds < 2 || request.durationSeconds > kDurationSecondsMax))
+      return usageError(kName, "invalid time '" + reader.argument() +
+                                   "' for --duration; expected 2 to 300 seconds");
+  }
+  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  // As in `--bundle report.tar.gz`.
+  const auto archive = std::ranges::find_if(words, [](const std::string& word) {
+    return word.ends_with(".tar.gz") || word.ends_with(".tgz");
+  });
+  if (request.bundle == "" && archive != words.end()) {
+    request.bundle = *archive;
+    words.erase(archive);
+  }
+  return withOneSource(kName, words,
+                       [&](const Mount& mount) { return examineAndReport(mount, request); });
+}
+
+constexpr const char* kHelp = R"(Usage: tfs doctor [OPTION]... [PATH|SOURCE]
+Watches the file system for a few seconds, and names the bottleneck with the evidence and a remedy.
+Run it while the slow job runs, as root or with an admin key. It checks health, disks, the network,
+memory, the MDS, FUSE, access patterns, striping, caches, balance, the placement of copies, readiness
+for failover, clocks and kernel features. It changes nothing.
+
+The exit status is 0 if it finds no problem, 1 if it finds one, and 2 if the file system is
+unavailable. Advice does not count as a problem.
+
+  -d, --duration TIME    how long to watch, 2 to 300 seconds (default: 5)
+      --json             print JSON
+      --bundle[=FILE]    also write an archive for a bug report, without keys
+                         (default: trainfs-bundle-TIME.tar.gz)
+
+Examples:
+  tfs doctor
+  tfs doctor --duration 30 --bundle=report.tar.gz mds1,mds2,mds3:/trainfs
+)";
+
+}  // namespace
+
+const Command kDoctor = {kName, "find the bottleneck, and say what would help", kHelp, run};
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,126 @@
+#include "tfs/doctor/observation.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <thread>
+#include <utility>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/activity/activity_client.h"
+#include "tfs/cli/progress.h"
+#include "tfs/rebalance/manager_client.h"
+#include "tfs/status/health_report.h"
+#include "tfs/status/server_stats.h"
+
+namespace trainfs::tfs {
+namespace {
+
+using ServerReadings = std::map<std::string, ServerStats>;
+
+constexpr uint32_t kAllParts = activity::Query::kJobs | activity::Query::kMounts |
+                               activity::Query::kFacts | activity::Query::kOsts |
+                               activity::Query::kFiles;
+
+// A server that was slow to reply gets further chances, since its readings matter most.
+ServerReadings readServers(const Mount& mount) {
+  constexpr int kAttempts = 3;
+  ServerReadings all;
+  std::vector<std::string> wanted = {"*"};
+  for (int attempt = 0; attempt < kAttempts && !wanted.empty(); ++attempt) {
+    for (auto& server : askServerStats(mount, std::exchange(wanted, {}))) {
+      const bool isStarting = server.text.find("host clock_ms") != std::string::npos &&
+                              server.text.find("host uptime_us") == std::string::npos;
+      if (server.error == ETIMEDOUT || isStarting) wanted.push_back(server.name);
+      all[server.name] = std::move(server);
+    }
+  }
+  return all;
+}
+
+ObservedServer compareServer(const std::string& name, ServerReadings& before, ServerReadings& now) {
+  const ServerStats &first = before[name], &last = now[name];
+  ObservedServer server{.timedOut = first.error == ETIMEDOUT || last.error == ETIMEDOUT};
+  if (first.text.empty() || last.text.empty()) return server;
+  server.stats = parseStats(last.text).since(parseStats(first.text));
+  server.load = loadBetween(parseHostValues(first.text), parseHostValues(last.text));
+  return server;
+}
+
+// MDT0 reads its clock after the OSTs have read theirs, and waits for them at most 500 ms.
+int64_t clockAheadOfMdt(const ServerStats& ost) {
+  auto values = parseHostValues(ost.text);
+  if (!values.contains("clock_ms") || !values.contains("mds_clock_ms")) return 0;
+  const auto ahead = static_cast<int64_t>(values["clock_ms"] - values["mds_clock_ms"]);
+  return ahead > 0 ? ahead : std::min<int64_t>(ahead + 500, 0);
+}
+
+void compareServers(Observation& seen, ServerReadings before, ServerReadings now) {
+  const auto& status = seen.survey.status;
+  for (const auto& mdt : status.mdts)
+    seen.mdts[mdt.index] = compareServer(targetLabel(status.fsname, "MDT", mdt.index), before, now);
+  for (const auto& ost : status.osts) {
+    const auto name = targetLabel(status.fsname, "OST", ost.index);
+    seen.osts[ost.index] = compareServer(name, before, now);
+    seen.osts[ost.index].clockAheadMs = clockAheadOfMdt(now[name]);
+  }
+}
+
+void compareMounts(Observation& seen, const activity::View& before) {
+  std::map<uint64_t, const std::string*> earlier;
+  for (const auto& mount : before.mounts) earlier[mount.session] = &mount.facts;
+  for (const auto& use : seen.change.mounts) {
+    ObservedMount mount{use.name, use.node, use.usage, parseHostValues(use.facts)};
+    const auto found = earlier.find(use.session);
+    auto first = found == earlier.end() ? mount.facts : parseHostValues(*found->second);
+    mount.load = loadBetween(first, mount.facts);
+    mount.isLosingMemoryCache =
+        mount.fact("memory_cache.reclaimed_bytes") > first["memory_cache.reclaimed_bytes"];
+    seen.mounts.push_back(std::move(mount));
+  }
+}
+
+ActivityReply observeLoad(Observation& seen, std::chrono::seconds duration) {
+  const Mount& mount = seen.mount;
+  auto servers = readServers(mount);
+  auto first = askActivity(mount, {kAllParts});
+  const auto start = std::chrono::steady_clock::now();
+  if (first.error != 0) return first;
+  if (!first.view.complete)
+    return {
+        EPERM,
+        "only root or an admin key may observe the load; `tfs profile` reports on your own jobs"};
+  // The busiest files are known after a window of two intervals.
+  const auto least = std::chrono::milliseconds(2 * first.view.intervalMilliseconds);
+  const auto wait =
+      wholeIntervals(std::max<std::chrono::milliseconds>(duration, least), first.view);
+  showProgress("watching the load for " + std::to_string(wait.count() / 1000) + " s");
+  std::this_thread::sleep_until(start + wait);
+  auto last = askActivity(mount, {kAllParts});
+  hideProgress();
+  if (last.error != 0) return last;
+  if (last.view.epoch != first.view.epoch)
+    return {EAGAIN, "the leader of MDT0000 has changed meanwhile; run tfs doctor again"};
+  compareServers(seen, std::move(servers), readServers(mount));
+  seen.change = activity::changeBetween(first.view, std::move(last.view));
+  seen.seconds = std::max(static_cast<double>(seen.change.uptimeMilliseconds) / 1000, 1e-3);
+  compareMounts(seen, first.view);
+  fillMissingPaths(mount, seen.change.files);
+  for (auto& file : seen.change.files) file.path = displayPath(mount, file);
+  if (auto reply = askManager(mount); reply.error == 0) seen.manager = std::move(reply.status);
+  return {};
+}
+
+}  // namespace
+
+Observation observe(const Mount& mount, std::chrono::seconds duration) {
+  auto report = examineHealth(mount);
+  Observation seen{mount, std::move(report.survey), std::move(report.findings)};
+  const auto reply = seen.survey.status.error.empty()
+                         ? observeLoad(seen, duration)
+                         : ActivityReply{ENOTCONN, "MDT0000 does not respond"};
+  seen.error = reply.error;
+  seen.whyNoLoad = reply.message;
+  return seen;
+}
+
+}  // namespace trainfs::tfs

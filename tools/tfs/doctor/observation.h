@@ -1,0 +1,60 @@
+// What `tfs doctor` sees when it watches a file system for a few seconds.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "activity/records.h"
+#include "protocol/manager_status.h"
+#include "tfs/access/survey.h"
+#include "tfs/doctor/host_load.h"
+#include "tfs/status/diagnosis.h"
+#include "tfs/status/stats_text.h"
+
+namespace trainfs::tfs {
+
+struct ObservedServer {
+  bool timedOut = false;  // a request for its statistics did
+  Stats stats = {};       // the change
+  HostLoad load = {};
+  int64_t clockAheadMs = 0;  // of MDT0's leader; only for OSTs
+};
+
+struct ObservedMount {
+  std::string name, node;
+  activity::Usage usage = {};  // the change
+  HostValues facts = {};
+  HostLoad load = {};
+  bool isLosingMemoryCache = false;  // to the kernel
+
+  uint64_t fact(const char* key) const {
+    const auto found = facts.find(key);
+    return found == facts.end() ? 0 : found->second;
+  }
+};
+
+struct Observation {
+  Mount mount;
+  ClusterSurvey survey = {};
+  std::vector<HealthFinding> health = {};
+  // The rest is empty, and `whyNoLoad` says why, if the load could not be observed.
+  int error = 0;
+  std::string whyNoLoad = {};
+  double seconds = 0;
+  activity::View change = {};  // its files have the paths to show
+  std::vector<ObservedMount> mounts = {};
+  std::map<uint32_t, ObservedServer> osts = {}, mdts = {};
+  std::optional<ManagerStatus> manager = {};
+
+  double perSecond(uint64_t count) const { return static_cast<double>(count) / seconds; }
+  // How many threads or requests that time keeps waiting, on average.
+  double concurrency(uint64_t microseconds) const { return perSecond(microseconds) / 1e6; }
+};
+
+Observation observe(const Mount& mount, std::chrono::seconds duration);
+
+}  // namespace trainfs::tfs

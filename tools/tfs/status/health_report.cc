@@ -1,0 +1,43 @@
+#include "tfs/status/health_report.h"
+
+#include <nlohmann/json.hpp>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/status/key_health.h"
+#include "tfs/status/replication.h"
+
+namespace trainfs::tfs {
+
+HealthReport examineHealth(const Mount& mount, const OstProbe& probe) {
+  HealthReport report{.survey = surveyCluster(mount)};
+  const auto& status = report.survey.status;
+  report.findings =
+      diagnose(mount, report.survey, probe ? probe(status) : probeOsts(portsInUse(status)));
+  for (auto& notice : diagnoseKeys(mount, status)) report.findings.push_back(std::move(notice));
+  return report;
+}
+
+nlohmann::json findingsJson(const std::vector<HealthFinding>& findings) {
+  auto all = nlohmann::json::array();
+  for (const auto& finding : findings)
+    all.push_back({{"severity", kSeverityNames.at(static_cast<size_t>(finding.severity))},
+                   {"kind", finding.kind},
+                   {"target", finding.target},
+                   {"cause", finding.cause},
+                   {"effect", finding.effect},
+                   {"remedy", finding.remedy}});
+  return all;
+}
+
+nlohmann::json healthJson(const Mount& mount, const HealthReport& report) {
+  const auto& status = report.survey.status;
+  return {{"fsname", mount.fsname},
+          {"source", mount.source},
+          {"state", kStateNames.at(report.state())},
+          {"replication", status.error.empty() ? replicationJson(status) : nlohmann::json()},
+          {"authentication", status.error.empty() ? nlohmann::json(auth::modeName(status.authMode))
+                                                  : nlohmann::json()},
+          {"findings", findingsJson(report.findings)}};
+}
+
+}  // namespace trainfs::tfs
