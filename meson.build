@@ -94,6 +94,7 @@ allocator = use_jemalloc ? [dependencies['jemalloc']] : []
 doc_dir = get_option('datadir') / 'doc' / 'trainfs'
 install_data('LICENSE', 'README.md', install_dir: doc_dir)
 install_subdir('docs', install_dir: doc_dir)
+install_subdir('packaging/monitoring', install_dir: get_option('datadir') / 'trainfs')
 
 subdir('src')
 subdir('tools')

@@ -43,7 +43,7 @@ enum Counter : uint8_t {
   kNodeBytes,
   kRackBytes,
   kRemoteBytes,
-  kRereadBytes,     // an estimate of the data that was read before, without O_DIRECT
+  kRereadBytes,     // an estimate of the data that was read before and can be cached
   kMountReadBytes,  // what all jobs of the mount have read while this one was reading
   kMdsRequests,
   kMdsTime,

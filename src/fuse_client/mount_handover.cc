@@ -85,6 +85,7 @@ std::string Handover::drain() {
             [&] { return !leases.isAnyValid(); });
   std::set<uint64_t> left = changes();
   for (auto pause = kPauseFirst;; pause = std::min(2 * pause, kPauseMax)) {
+    mount_.throttle().startAll();
     const bool mayPause = waitUntil(deadline_, [&] {
       const auto now = changes();
       std::erase_if(left, [&](uint64_t request) { return !now.contains(request); });
@@ -96,10 +97,12 @@ std::string Handover::drain() {
     if (auto moves = mayPause ? "" : unfinishedWork(mount_.client()); !moves.empty()) return moves;
     pausedAt_ = BootClock::now();
     kernel_.loop().pause();
+    mount_.throttle().suspend(true);
     if (finishesBy(Clock::now() + pause)) return {};
     std::string reason = unfinished();
     if (reason.empty()) return reason;
     left = changes();
+    mount_.throttle().suspend(false);
     kernel_.loop().resume();
     const auto again = Clock::now() + (4 * pause);
     if (again >= deadline_) return reason;
@@ -147,11 +150,9 @@ RestartCall handOverMount(FuseMount& mount, KernelMount& kernel, const Channel& 
   }
   Handover handover(mount, kernel, timeout);
   mount.invalidator().leases().withhold(true);
-  mount.throttle().suspend(true);
   mount.client().activity().flush();
   const std::string unfinished = handover.drain();
   if (unfinished.empty()) handover.leave(supervisor);
-  mount.throttle().suspend(false);
   mount.invalidator().leases().withhold(false);
   supervisor.send(ChannelMessage::Type::kCancel);
   return restartReply(RestartOutcome::kBusy, unfinished);

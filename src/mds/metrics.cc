@@ -83,9 +83,9 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
   counter("trainfs_mds_unlogged_failures_total",
           "Number of mutations that failed without a recall or a log entry.",
           statistics.unloggedFailures.value());
-  counter("trainfs_mds_stalled_milliseconds_total",
-          "Time that did not count against client leases because the MDS was stopped or behind.",
-          statistics.stalledMilliseconds.value());
+  page.counter("trainfs_mds_stalled_seconds_total",
+               "Time that did not count against client leases because the MDS was stopped or behind.",
+               {{"mdt", mdt}}, std::chrono::milliseconds(statistics.stalledMilliseconds.value()));
   gauge("trainfs_mds_connections_without_key", "Number of connections that are not authenticated.",
         number(statistics.connectionsWithoutKey));
   gauge("trainfs_mds_handshakes_pending", "Number of connections that await authentication.",

@@ -95,6 +95,13 @@ void MetricsPage::counter(const std::string& name, const std::string& help, cons
   families_->of(name, help, prometheus::MetricType::Counter).push_back(std::move(metric));
 }
 
+void MetricsPage::counter(const std::string& name, const std::string& help, const Labels& labels,
+                          std::chrono::duration<double> seconds) {
+  auto metric = labelled(labels);
+  metric.counter.value = seconds.count();
+  families_->of(name, help, prometheus::MetricType::Counter).push_back(std::move(metric));
+}
+
 void MetricsPage::gauge(const std::string& name, const std::string& help, const Labels& labels,
                         double value) {
   auto metric = labelled(labels);

@@ -32,6 +32,7 @@ fuzz_targets = {
   'key_file': auth,
   'key_records': auth,
   'handshake': auth,
+  'activity': [mds_server_dep, client_core_dep, manager_monitor_dep],
 }
 foreach name, needs : fuzz_targets
   program = executable(name + '_fuzz', name + '_fuzz.cc', 'corpus.cc',

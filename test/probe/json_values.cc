@@ -98,6 +98,7 @@ Json toJson(const DynamicValue::Reader& value, const ExportCapability& exportCap
     case DynamicValue::CAPABILITY:
       return exportCapability(value.as<capnp::DynamicCapability>());
     case DynamicValue::ANY_POINTER:
+      if (!value.as<capnp::AnyPointer>().isCapability()) return Json::object();
       return exportCapability(value.as<capnp::AnyPointer>().getAs<capnp::Capability>());
     default:
       return nullptr;

@@ -19,7 +19,7 @@ UNTYPED_RESULTS = {
     "tierService": "TierService",
     "keyService": "KeyService",
 }
-SCHEMA_FILES = {"cluster_config", "drain", "keys", "manager", "mds", "mdt_peer", "oss", "replica", "tiers"}
+SCHEMA_FILES = {"activity", "cluster_config", "drain", "keys", "manager", "mds", "mdt_peer", "oss", "replica", "tiers"}
 # Parameters that would do harm, for pipelined calls. Other methods get default values.
 SERVICE_PARAMS = {
     "ConfigKeeper.changePool": {"pool": POOL, "change": "make"},
@@ -58,6 +58,7 @@ def rules(victim_session: int, replica: dict, ost: dict) -> dict[str, Rule]:
     return {
         "hello": Rule(ANY, HELLO),
         "status": Rule(ANY),
+        "activity": Rule((CLIENT, ADMIN)),
         "quotas": Rule((CLIENT, ADMIN), {"kind": "user", "first": USER, "most": 100}),
         "openSession": Rule((CLIENT, ADMIN), {"request": session}, {"request": {**session, "fsname": "other"}}),
         "registerOst": Rule((SERVER,), {"request": registration, "control": {}}, {"control": {}}),

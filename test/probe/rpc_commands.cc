@@ -61,7 +61,9 @@ class ScriptedCallback final : public capnp::DynamicCapability::Server {
 void findCapabilities(capnp::Type type, const std::string& path, std::set<uint64_t> outer,
                       Json& found) {
   if (type.isInterface()) found[path] = type.asInterface().getUnqualifiedName().cStr();
-  if (type.isAnyPointer()) found[path] = "";
+  if (type.isAnyPointer() &&
+      type.whichAnyPointerKind() == capnp::schema::Type::AnyPointer::Unconstrained::CAPABILITY)
+    found[path] = "";
   if (type.isList()) findCapabilities(type.asList().getElementType(), path + "[]", outer, found);
   if (!type.isStruct() || !outer.insert(type.asStruct().getProto().getId()).second) return;
   const auto prefix = path.empty() ? path : path + ".";

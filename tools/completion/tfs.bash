@@ -65,11 +65,13 @@ _tfs() {
       ladvise) [[ ${COMP_WORDS[COMP_CWORD - 1]} =~ ^(-a|--advice)$ ]] && words=(willread dontneed) ;;
       mirror) [ "$COMP_CWORD" = 2 ] && words=(create extend split verify resync) ;;
       tier) [ "$COMP_CWORD" = 2 ] && words=(status plan pin unpin load show clear) ;;
+      qos) [ "$COMP_CWORD" = 2 ] && words=(set list clear) ;;
+      top) if [[ ${COMP_WORDS[COMP_CWORD - 1]} =~ ^(-b|--by)$ ]]; then words=(job user client ost file); else mapfile -t words < <(_tfs_mounts); fi ;;
       scrub) [ "$COMP_CWORD" = 2 ] && words=(start status) ;;
       pool) [ "$COMP_CWORD" = 2 ] && words=(list new add remove copies destroy) ;;
       get_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*//') ;;
       set_param) mapfile -t words < <("$tfs" get_param 2>/dev/null | sed 's/=.*/=/') ;;
-      df | health | fsck | rebalance | upgrade | osts | mdts | features | getname | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;
+      df | health | doctor | fsck | rebalance | upgrade | osts | mdts | features | getname | fid2path | changelog*) mapfile -t words < <(_tfs_mounts) ;;
       stats) mapfile -t words < <(_tfs_stats_words "$tfs" "${COMP_WORDS[COMP_CWORD - 1]}") ;;
       quota | setquota) mapfile -t words < <(_tfs_quota_words "${COMP_WORDS[COMP_CWORD - 1]}") ;;
     esac

@@ -22,6 +22,8 @@ class MetricsPage {
   using Labels = std::map<std::string, std::string>;
   void counter(const std::string& name, const std::string& help, const Labels& labels,
                uint64_t value);
+  void counter(const std::string& name, const std::string& help, const Labels& labels,
+               std::chrono::duration<double> seconds);
   void gauge(const std::string& name, const std::string& help, const Labels& labels, double value);
   // The histogram NAME_seconds, and the counters NAME_errors_total and NAME_part_seconds_total; of
   // the last, with the label `part`, those that there are.

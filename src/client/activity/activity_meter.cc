@@ -71,7 +71,8 @@ void ActivityMeter::mapChanged(const ClusterMap& map) {
 
 void ActivityMeter::count(Caller& caller, const CallEvent& event) {
   caller.count(event);
-  if (event.kind == CallEvent::Kind::kRead && !event.isDirect)
+  // Of all caches, only the one on disk serves O_DIRECT.
+  if (event.kind == CallEvent::Kind::kRead && (!event.isDirect || diskCache_ != nullptr))
     rereads_.read(event.file, {event.offsetBytes, event.bytes}, event.ended);
   if (!isScheduled_.load(std::memory_order_relaxed)) schedule(false);
 }

@@ -19,7 +19,7 @@ struct KernelHandle {
   bool retained = false;  // what it reads goes into the memory cache
   std::atomic<uint32_t> smallReads{0};  // consecutive ones, while streamed
   std::atomic<bool> hasMoveJob{false};  // MoveJobs may know this handle
-  CallerPtr opener;  // is charged for the write-back of mappings; may be null
+  CallerPtr opener;                     // is charged for the write-back of mappings; may be null
 
   bool dirtiesPages() const { return file.writing && file.mappable; }
 };

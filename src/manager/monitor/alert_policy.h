@@ -32,7 +32,7 @@ class AlertPolicy {
   // After kBurst alerts, it allows one for each `interval`.
   explicit AlertPolicy(Clock::duration interval) : interval_(interval) {}
 
-  // `isStandby`: another manager is known to be active, and so sends the alerts.
+  // `isStandby`: another manager is active or about to be, and so sends the alerts.
   void observe(Alert::Findings findings, bool isStandby);
 
   // When the next alert may go out. Nothing: there is none.

@@ -173,7 +173,7 @@ class Monitor::Impl {
         mount.servers.push_back(replica.address);
     if (const auto* leader = first.leader())
       std::ranges::partition(mount.servers,
-                                    [&](const auto& each) { return each == leader->address; });
+                             [&](const auto& each) { return each == leader->address; });
     return mount;
   }
 
@@ -199,8 +199,8 @@ class Monitor::Impl {
       if (auto reply = tfs::askManager(mount); reply.error == 0)
         health.managers = std::move(reply.status);
     health.at = WallClock::now();
-    const bool isStandby =
-        !parts_.counters.active && health.managers && !health.managers->active.empty();
+    const bool isStandby = !parts_.counters.active && health.managers &&
+                           (!health.managers->active.empty() || health.managers->electing);
     std::unique_lock lock(channelsMutex_);
     for (const auto& channel : channels_) channel->observe(health.report.findings, isStandby);
     lock.unlock();

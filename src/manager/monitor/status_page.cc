@@ -64,7 +64,7 @@ Html healthSection(const tfs::HealthReport& report) {
     rows.push_back({styled(severity == 0 ? "dim" : kStateClasses.at(severity),
                            tfs::kSeverityNames.at(severity)),
                     styled("name", finding.target),
-                    Html(finding.cause) + styled("dim", finding.effect, "div"),
+                    styled("prose", finding.cause, "div") + styled("dim", finding.effect, "div"),
                     Html::element("code", finding.remedy)});
   }
   return tfs::htmlSection(
@@ -193,6 +193,7 @@ Html jobsSection(const LoadSnapshot* load) {
   HtmlRows rows = {{"Job", "User", "Mounts", "Read", "Write", "Metadata/s", "Latency",
                     "Threads waiting", "Total read", "Total written"}};
   for (const auto& row : load != nullptr ? load->jobs.rows : std::vector<tfs::TopRow>()) {
+    if (row.isBlank()) continue;
     const tfs::TopTable& table = load->jobs;
     const Usage& recent = row.recent;
     rows.push_back({row.name, row.detail, std::to_string(row.mounts),
@@ -254,11 +255,10 @@ std::string statusPage(const tfs::Mount& source, const std::string& manager,
                       Html::element("h1", source.fsname + ": the first check is running"), 1);
   const tfs::HealthReport& report = view.health->report;
   const char* state = tfs::kStateNames.at(report.state());
-  Html sections =
-      healthSection(report) + historySections(view.history, now) + jobsSection(view.load.get());
+  Html sections = healthSection(report) + mapSection(report.survey);
   if (report.survey.status.error.empty())
-    sections += capacitySection(report.survey.status) + workSection(*view.health);
-  sections += mapSection(report.survey);
+    sections += workSection(*view.health) + capacitySection(report.survey.status);
+  sections += historySections(view.history, now) + jobsSection(view.load.get());
   const auto checked = fmt::format("Checked at {:%Y-%m-%d %H:%M:%S} UTC by the manager {}",
                                    fmt::gmtime(WallClock::to_time_t(view.health->at)), manager);
   return Html::page(source.fsname + ": " + state,

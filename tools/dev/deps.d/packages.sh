@@ -14,6 +14,7 @@ readonly RUN_AND_TEST_PACKAGES=(
   clang-tidy-19 clang-tools-19 shellcheck # for tools/lint, which installs ruff and mypy from PyPI
 )
 readonly PACKAGING_PACKAGES=(debhelper dpkg-dev file patchelf debootstrap lintian)
+readonly BROWSER_PACKAGES=(chromium fonts-dejavu-core)
 # Of these a release itself may have too old a version; its backports then have a new enough one.
 declare -rA MINIMUM=([catch2]=3.4 [libraft-dev]=0.22)
 

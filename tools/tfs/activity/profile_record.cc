@@ -67,7 +67,7 @@ std::vector<ProfileSpan> writeBursts(const std::vector<ProfileSpan>& timeline) {
   std::vector<double> rates;
   for (const auto& span : timeline) rates.push_back(span.perSecond(span.writtenBytes));
   std::ranges::sort(rates);
-  const double least = std::max(kRateMin, rates.empty() ? 0 : 4 * rates[rates.size() / 4]);
+  const double least = std::max(kRateMin, rates.size() < 4 ? 0 : 4 * rates[rates.size() / 4]);
   std::vector<ProfileSpan> bursts;
   bool isInBurst = false;
   for (const auto& span : timeline) {

@@ -233,6 +233,7 @@ std::vector<std::string> topLines(const Mount& mount, const TopTable& table) {
   for (const auto& column : columns) cells[0].emplace_back(column.title);
   if (byFile) cells[0].emplace_back("FILE");
   for (const auto& row : table.rows) {
+    if (row.isBlank()) continue;
     auto& line = cells.emplace_back(TableRow{shortName(byFile ? row.detail : row.name)});
     if (hasDetail) line.push_back(shortName(row.detail));
     for (const auto& column : columns) line.push_back(column.cell(table, row));

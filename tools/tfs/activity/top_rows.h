@@ -27,6 +27,9 @@ struct TopRow {
   activity::Usage recent = {}, total = {};
   uint32_t mounts = 0, threads = 0;
   std::optional<activity::FileUse> file = {};
+
+  // Such as a shell that has once listed a directory.
+  bool isBlank() const { return uid && recent.requests() == 0 && total.bytes() == 0; }
 };
 
 struct TopTable {

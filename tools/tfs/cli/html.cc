@@ -31,6 +31,8 @@ td { border-top: 1px solid var(--line); }
 .r { text-align: right; white-space: nowrap; font-variant-numeric: tabular-nums; }
 td:first-child { min-width: 7em; }
 .name { display: block; min-width: 10em; }
+.prose { min-width: min(34em, 36vw); }
+.figures + table, p + table { margin-top: 8px; }
 code { font-size: 12px; }
 .bar { display: block; min-width: 70px; height: 8px; margin: 6px 0; border-radius: 4px; background: var(--line); overflow: hidden; }
 .bar span { display: block; height: 100%; background: var(--s0); }

@@ -67,7 +67,7 @@ void checkSmallReads(Examination& exam, const std::string& job, const Usage& usa
   if (file != seen.change.files.end())
     finding.evidence.push_back("its busiest file is " + file->path);
   if (2 * usage[kDirectReadBytes] > usage[kReadBytes])
-    finding.remedy = "do not use O_DIRECT, which bypasses all caches; " + finding.remedy;
+    finding.remedy = "do not use O_DIRECT, which bypasses the caches in memory; " + finding.remedy;
   exam.findings.push_back(std::move(finding));
 }
 
@@ -166,8 +166,9 @@ std::string whyCachesAreFull(const ObservedMount& mount) {
 void checkCache(Examination& exam, const ObservedMount& mount) {
   const Observation& seen = exam.seen;
   const Usage& usage = mount.usage;
-  const uint64_t cacheable =
-      usage[kReadBytes] - std::min(usage[kReadBytes], usage[kDirectReadBytes]);
+  const uint64_t uncacheable =
+      mount.facts.contains("disk_cache.limit_bytes") ? 0 : usage[kDirectReadBytes];
+  const uint64_t cacheable = usage[kReadBytes] - std::min(usage[kReadBytes], uncacheable);
   const uint64_t again = std::min(usage[kRereadBytes], cacheable);
   const uint64_t hits = std::min(usage[kMemoryHitBytes] + usage[kDiskHitBytes], again);
   // What an OST on the same node has in its page cache needs no other cache.
@@ -175,7 +176,7 @@ void checkCache(Examination& exam, const ObservedMount& mount) {
   const std::string full = whyCachesAreFull(mount);
   if (seen.perSecond(missed) < kMiB || ratio(missed, cacheable) < 0.4 || full.empty()) return;
   const uint64_t workingSet = mount.fact("working_set_bytes");
-  const uint64_t wantedMib = ((workingSet + (workingSet / 4)) / kMiB) + 1;
+  const uint64_t wantedMib = std::max<uint64_t>((workingSet + (workingSet / 4)) / kMiB, 64);
   const auto size =
       wantedMib < 4096 ? fmt::format("{}M", wantedMib) : fmt::format("{}G", (wantedMib / 1024) + 1);
   const std::string point = shellWord(mount.name.substr(mount.name.find(':') + 1));

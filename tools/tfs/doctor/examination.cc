@@ -78,11 +78,16 @@ Waiting waitingIn(const Observation& seen) {
   const uint64_t forOsts = std::min({away, all[kReadTime] + all[kWriteTime], unlimited});
   const uint64_t forMds = std::min(all[kMdsTime], unlimited - forOsts);
   const double scale = ratio(forOsts, all[kWireTime] + all[kServerTime] + all[kDiskTime]);
+  // Data also waits in a socket whose reader lacks a CPU.
+  const auto onWire = std::ranges::max_element(
+      seen.mounts, {}, [](const ObservedMount& mount) { return mount.usage[kWireTime]; });
+  const bool isShortOfCpu = onWire != seen.mounts.end() && onWire->load.cpuBusy >= kCpuBusy &&
+                            onWire->load.saturatedLink() == nullptr;
   const auto time = [](uint64_t microseconds) { return static_cast<double>(microseconds); };
   const uint64_t inKernel = all.requests() * 10;  // a round trip through FUSE, which no latency has
   const std::array<std::pair<double, const char*>, 6> parts = {
       {{scale * time(all[kDiskTime]), "disk"},
-       {scale * time(all[kWireTime]), "network"},
+       {scale * time(all[kWireTime]), isShortOfCpu ? "cpu" : "network"},
        {scale * time(all[kServerTime]), "oss"},
        {time(forMds), "mds"},
        {time(unlimited - forOsts - forMds + inKernel), "fuse"},

@@ -61,7 +61,7 @@ class Examination {
 // Where the threads of the jobs spend the time in which they wait.
 struct Waiting {
   double threads = 0;
-  std::string mostlyFor;  // disk, network, oss, mds, fuse or limits; empty: nothing waits
+  std::string mostlyFor;  // disk, network, cpu, oss, mds, fuse or limits; empty: nothing waits
 };
 Waiting waitingIn(const Observation& seen);
 

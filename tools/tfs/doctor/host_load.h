@@ -25,6 +25,9 @@ struct LinkLoad {
   std::string describe() const;
 };
 
+// From this share on, processes wait for a CPU.
+inline constexpr double kCpuBusy = 0.8;
+
 // Shares are from 0 to 1. What the machine has not reported is empty.
 struct HostLoad {
   std::optional<double> cpuBusy, memoryAvailable, memoryStalled;

@@ -18,7 +18,6 @@ constexpr uint64_t kRequestsMin = 3;
 constexpr double kOutlierFactor = 5, kOutlierUs = 4000, kSlowUs = 20'000;
 // Below this many requests in flight, latency costs a job too little to matter.
 constexpr double kConcurrencyMin = 0.3;
-constexpr double kCpuBusy = 0.8;
 
 double medianOf(std::vector<double> values) {
   std::ranges::sort(values);

@@ -138,7 +138,7 @@ void checkFailover(Examination& exam) {
     advise(exam, "failover", "one_mds_in_source", mount.point,
            "the mount source names only one MDS", "a new mount fails while that one is down",
            "list all replicas in /etc/fstab: mds1,mds2,mds3:/" + status.fsname);
-  const uint64_t copies = status.config.valueOf(kDefaultCopies, 1);
+  const uint64_t copies = copiesOfComponent(&status, Component());
   if (copies == 1 && status.chains.empty())
     advise(exam, "failover", "data_not_replicated", status.fsname, "file data has only one copy",
            "while an OST is down, reads of its files wait",

@@ -1,0 +1,83 @@
+# Prometheus alert rules for trainfs. List this file under `rule_files`.
+# The first group needs only the metrics of trainfs-manager. The second needs those of the servers and mounts.
+groups:
+  - name: trainfs-health
+    rules:
+      - alert: TrainfsUnavailable
+        expr: min by (fs) (trainfs_health_state) == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.fs }} is unavailable"
+          description: "Run `tfs health` for the cause and the remedy."
+      - alert: TrainfsDegraded
+        expr: max by (fs, kind, target) (trainfs_health_findings{severity="degraded"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.fs }} is degraded: {{ $labels.kind }} of {{ $labels.target }}"
+          description: "Run `tfs health` for the cause and the remedy."
+      - alert: TrainfsKeyExpires
+        expr: max by (fs, target) (trainfs_health_findings{kind="key_expires"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.target }} of {{ $labels.fs }} expires within two weeks"
+          description: "Run `tfs key rotate`, and install the new file."
+      - alert: TrainfsFillingUp
+        expr: >-
+          sum by (fs) (max by (fs, ost) (trainfs_health_ost_available_bytes))
+          / sum by (fs) (max by (fs, ost) (trainfs_health_ost_capacity_bytes)) < 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.fs }} has only {{ $value | humanizePercentage }} of its space left"
+          description: "Remove files or add OSTs. A rebuild needs free space too."
+      - alert: TrainfsNotWatched
+        expr: time() - max by (fs) (max_over_time(trainfs_health_check_timestamp_seconds[1d])) > 600
+        labels: {severity: warning}
+        annotations:
+          summary: "No manager has checked {{ $labels.fs }} for 10 minutes"
+          description: "Start trainfs-manager. Until then, the other health alerts cannot fire."
+      - alert: TrainfsAlertsNotDelivered
+        expr: increase(trainfs_manager_alert_failures_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot deliver alerts to its {{ $labels.destination }}"
+          description: "The manager's log has the reason."
+
+  - name: trainfs-processes
+    rules:
+      - alert: TrainfsLeaderChanges
+        expr: sum by (mdt) (changes(trainfs_mds_leader[30m])) > 6
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.mdt }} keeps changing"
+          description: "Check the network between its replicas, and their disks."
+      - alert: TrainfsMdtFillingUp
+        expr: trainfs_mdt_available_bytes / trainfs_mdt_capacity_bytes < 0.15
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.mdt }} on {{ $labels.instance }} has only {{ $value | humanizePercentage }} of its space left"
+          description: "Enlarge its disk, or remove files."
+      - alert: TrainfsOstErrors
+        expr: sum by (ost) (increase(trainfs_oss_request_errors_total[10m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to {{ $labels.ost }} fail"
+          description: "Its disk may be full or failing. Read the log of its OSS."
+      - alert: TrainfsClientCannotCache
+        expr: trainfs_client_may_cache == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.mount }} on {{ $labels.instance }} has lost contact with an MDT"
+          description: "Check the network between that node and the MDSs."
+      - alert: TrainfsClientCrashed
+        expr: increase(trainfs_client_crashes_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The client of {{ $labels.mount }} on {{ $labels.instance }} has crashed and was restarted"
+          description: "Report it with the archive of `tfs doctor --bundle` from that node."

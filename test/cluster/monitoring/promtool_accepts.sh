@@ -1,0 +1,55 @@
+# promtool accepts the metrics of every kind of process, the alert rules and the dashboard's queries. The rules fire, and
+# every metric that they or the dashboard use exists.
+# Full only: it needs promtool
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+. "$ROOT/test/lib/harness/monitoring.sh"
+. "$ROOT/test/lib/harness/replication.sh"
+if ! command -v promtool >/dev/null; then
+  # Only unpacked, since installing Debian 12's package would start a server.
+  apt-get download promtool 2>/dev/null || apt-get download prometheus || skip "promtool is not available"
+  dpkg-deb -x prom*.deb unpacked
+  PATH=$WORK/unpacked/usr/bin:$PATH
+fi
+shipped=$ROOT/packaging/monitoring
+mount_options=cache_dir=$WORK/cache,cache_size=64M
+mkdir "$WORK/cache"
+up_options=(--mds 3)
+start_racks 3
+"$tfs" set_param copies=3 "$mnt"
+start_manager manager --alert-command=true
+make_file "$mnt/file" 2M
+start_job $'odd "name\\\n\xff' stream "$mnt/file"
+minicluster kill ost2
+manager_has() { fetch "$(url_of manager metrics)/metrics" >manager.prom && grep -q ost_down manager.prom && grep -q odd manager.prom; }
+until_true 60 manager_has
+for node in mds0 mds1 mds2 ost0 client0; do
+  fetch "http://127.0.0.1:$(pick "j['nodes']['$node']['metrics']" cat "$cluster/minicluster.json")/metrics" >$node.prom
+done
+minicluster start ost2
+for page in *.prom; do promtool check metrics <"$page" || fail "promtool refuses $page"; done
+expect 1 grep -c '^trainfs_mds_leader{.* 1$' <(cat mds?.prom)
+
+promtool check rules "$shipped/trainfs-alerts.yml"
+pick "json.dumps({'groups': [{'name': 'panels', 'rules': [
+  {'record': f'panel{p[\"id\"]}{t[\"refId\"]}', 'expr': t['expr'].replace('\$__rate_interval', '1m')}
+  for p in j['panels'] for t in p['targets']]}]})" cat "$shipped/trainfs-dashboard.json" >panels.yml
+promtool check rules panels.yml
+grep -ohE 'trainfs_[a-z_]+' "$shipped"/* | sort -u >names
+while read -r name; do grep -qE "^${name}[{ ]" ./*.prom || fail "there is no metric $name"; done <names
+
+cat >scenario.yml <<END
+rule_files: ["$shipped/trainfs-alerts.yml"]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'trainfs_health_state{fs="a", instance="one"}', values: 0 2 2 2 2 2}
+      - {series: 'trainfs_health_state{fs="a", instance="two"}', values: 0 0 0 2 2 2}
+      - {series: '$(grep -m1 -o '^trainfs_health_findings{.*ost_down.*}' manager.prom)', values: 1x5}
+      - {series: 'trainfs_health_check_timestamp_seconds{fs="a"}', values: 0+60x5}
+    promql_expr_test:
+      - {eval_time: 2m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="TrainfsDegraded"}', value: 1}]}
+      - {eval_time: 5m, expr: 'count(ALERTS{alertname="TrainfsUnavailable", alertstate="firing"})', exp_samples: [{value: 1}]}
+      - {eval_time: 20m, expr: 'count by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [{labels: '{alertname="TrainfsNotWatched"}', value: 1}]}
+END
+promtool test rules scenario.yml
