@@ -14,7 +14,7 @@
 #include "mds/metrics.h"
 #include "mds/raft/self_check.h"
 #include "mds/roles.h"
-#include "mds/rpc/connection_limit.h"
+#include "mds/admission/connection_limit.h"
 #include "process/lmdb_file.h"
 #include "process/target_devices.h"
 #include "trainfs/base/config.h"

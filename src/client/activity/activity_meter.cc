@@ -12,9 +12,9 @@
 #include "client/disk_cache/disk_cache.h"
 #include "client/mds/mds_question.h"
 #include "process/host_counters.h"
-#include "protocol/clock_skew.h"
 #include "striping/layout.h"
 #include "trainfs/base/jitter.h"
+#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::client {
 namespace {

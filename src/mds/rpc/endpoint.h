@@ -12,7 +12,7 @@
 #include "mds/fsck/running_check.h"
 #include "mds/raft/membership.h"
 #include "mds/raft/replica.h"
-#include "mds/rpc/connection_limit.h"
+#include "mds/admission/connection_limit.h"
 #include "mds/service/core.h"
 
 namespace trainfs::mds {

@@ -8,7 +8,7 @@
 
 #include "fixture.h"
 #include "mds/net/message_queue.h"
-#include "mds/rpc/connection_limit.h"
+#include "mds/admission/connection_limit.h"
 #include "trainfs/protocol/connect.h"
 
 using namespace trainfs;

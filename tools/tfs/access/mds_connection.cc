@@ -6,7 +6,7 @@
 
 #include "auth/rpc_link.h"
 #include "auth/rpc_stream.h"
-#include "protocol/clock_skew.h"
+#include "trainfs/protocol/clock_skew.h"
 #include "protocol/hello.h"
 #include "tfs/access/cluster.h"
 #include "tfs/access/source_identity.h"

@@ -1,4 +1,4 @@
-#include "mds/rpc/connection_limit.h"
+#include "mds/admission/connection_limit.h"
 
 #include <algorithm>
 #include <utility>
