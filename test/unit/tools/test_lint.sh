@@ -99,6 +99,15 @@ lint 0 --fix src/base/format.cc tools/format.py
 lint 0 src/base/format.cc tools/format.py
 lint 1 no/such/path
 
+echo "many sources are checked together, although two define the same name"
+for number in {1..9}; do put "src/base/many$number.cc" "int same = $number;"; done
+put src/base/many5.cc 'int* pointer = 0;'
+for _ in 1 2; do
+  lint 1 src/base/many*.cc
+  reports 'src/base/many5.cc:.*modernize-use-nullptr'
+  ! grep -q redefinition "$work/output" || fail "a clash in a batch was reported"
+done
+
 echo "a tree without git is checked too"
 rm -rf .git
 lint 1 tools/shell_script

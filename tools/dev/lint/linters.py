@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import cache
+from batches import Unit, check_in_batches
 from compilation import COMPILER, SCANNER, Compilation
 from tree import ROOT, SOURCE_SUFFIXES, Language, LintError, digest, first_line, language
 
@@ -106,7 +107,7 @@ class Linters:
         sources = [path for path in paths if path.endswith(SOURCE_SUFFIXES)]
         included = {name for path in sources for name in dependencies.get(path, {})}
         inputs = [identity(CLANG_TIDY), digest(".clang-tidy")]
-        jobs = []
+        units = []
         for path in sorted({*sources, *(set(paths) - included)}):
             key = None
             if path in dependencies:
@@ -114,9 +115,12 @@ class Linters:
                     (name, digest(file), name in self.covered) for name, file in dependencies[path].items()
                 )
                 key = cache.key(inputs, path, compilation.portable_flags(path), contents)
-            command = [CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", path, "--", *compilation.flags(path)]
-            jobs.append(Job(command, key))
-        return self.run_jobs(jobs, self.run_clang_tidy)
+            if key is None or not cache.is_clean(key):
+                units.append(Unit(path, compilation.flags(path), key, frozenset(dependencies.get(path, ()))))
+        command = [CLANG_TIDY, "--quiet", "--config-file=.clang-tidy"]
+        findings, alone = check_in_batches(units, command, self.run_clang_tidy, self.jobs)
+        jobs = [Job([*command, unit.path, "--", *unit.flags], unit.cache_key) for unit in alone]
+        return list(dict.fromkeys([*findings, *self.run_jobs(jobs, self.run_clang_tidy)]))
 
     def run_clang_tidy(self, command: list[str]) -> list[str]:
         done = execute(command)
