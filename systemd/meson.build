@@ -8,7 +8,7 @@ foreach unit : ['trainfs-manager@.service', 'trainfs-mds@.service', 'trainfs-oss
   configure_file(input: unit + '.in', output: unit, configuration: unit_places,
     install_dir: get_option('systemd_unit_dir'))
 endforeach
-foreach example : ['manager.toml', 'mds.toml', 'oss.toml', 'manager-user.conf', 'server-user.conf']
+foreach example : ['manager.toml', 'mds.toml', 'oss.toml', 'manager-backup.conf', 'manager-user.conf', 'server-user.conf']
   configure_file(input: example + '.in', output: example + '.example', configuration: unit_places,
     install_dir: get_option('config_dir'))
 endforeach

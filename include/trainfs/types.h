@@ -155,6 +155,11 @@ struct Component {
 struct Layout {
   uint32_t generation = 0;
   std::vector<Component> components;
+  // Grows when the objects of this generation become shared with clones, and when that ends.
+  uint32_t sharing = 0;
+  InodeId source = kNoInode;  // only if shared: the inode in the objects' IDs, if it is another one
+  bool isShared() const { return sharing % 2 == 1; }  // then the objects never change
+  InodeId objectInode(InodeId file) const { return source == kNoInode ? file : source; }
   friend bool operator==(const Layout&, const Layout&) = default;
 };
 

@@ -48,7 +48,8 @@ client_core_lib = static_library('client_core',
   'prefetch/epoch_tracker.cc', 'file/file_space.cc',
   'file/file_layout.cc', 'file/layout_calls.cc', 'move/file_copy.cc', 'move/mover.cc', client_heat_sources,
   'cache/inode_records.cc', 'file/lock_records.cc', 'restart/handover.cc', 'restart/takeover.cc',
-  'dirops/recorded_change.cc', 'move/move_records.cc', client_activity_sources,
+  'dirops/recorded_change.cc', 'move/move_records.cc', 'move/unsharer.cc', 'ops/clone_ops.cc',
+  client_activity_sources,
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])

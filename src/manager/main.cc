@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "manager/backup_schedule.h"
 #include "manager/core/lease_loop.h"
 #include "manager/core/source.h"
 #include "manager/monitor/monitor.h"
@@ -29,7 +30,7 @@ constexpr uint32_t kMoversMax = 64;
 constexpr size_t kManagerNameBytesMax = 128;
 
 struct Config {
-  std::string source, name, metricsListen, key;
+  std::string source, name, metricsListen, key, backupPolicy;
   uint32_t movers = 4;
   MonitorConfig monitor;
 };
@@ -53,6 +54,9 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("metrics-listen", config.metricsListen,
               "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
               checkMetricsAddress);
+  options.add("backup-policy", config.backupPolicy,
+              "make backups and recovery checkpoints by this file; see trainfs-backup(5)",
+              checkBackupPolicy);
   config.monitor.declare(options);
   options.add("source", config.source,
               "the file system, as for mount: HOST[:PORT][,HOST[:PORT]...]:/FSNAME (required)",
@@ -114,6 +118,7 @@ int serve(ServerProcess& process, const Config& config) {
   process.serving("started for " + source.fsname);
 
   monitor.start();
+  BackupSchedule backups({config.backupPolicy, config.key}, counters, stop);
   std::thread lease([&] {
     const ServerProcess::KjLog kjLog;
     LeaseLoop({.name = name,
@@ -126,6 +131,7 @@ int serve(ServerProcess& process, const Config& config) {
   process.asksToStop(io.unixEventPort).wait(io.waitScope);
   stop.raise();
   lease.join();
+  backups.finish();
   const bool isIdle = monitor.finish();
   spdlog::info("stopped");
   if (isIdle) return 0;

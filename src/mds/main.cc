@@ -13,6 +13,7 @@
 #include "mds/mdt_thread.h"
 #include "mds/metrics.h"
 #include "mds/raft/self_check.h"
+#include "mds/restore.h"
 #include "mds/roles.h"
 #include "mds/admission/connection_limit.h"
 #include "process/lmdb_file.h"
@@ -35,7 +36,7 @@ struct Config {
   uint32_t mapGigabytes = 1024;
   uint32_t reserveMegabytes = 64;
   uint32_t changelogThousands = 10000, changelogIdleDays = 30;
-  std::string metricsListen, keyFile, auditLog;
+  std::string metricsListen, keyFile, auditLog, restoreFile;
   bool check = false, forceNewCluster = false;
   std::vector<std::string> directories;
 };
@@ -95,6 +96,9 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("force-new-cluster", config.forceNewCluster,
               "after a majority of the replicas is lost for good, serve this replica, or a copy of "
               "one, as the only one; the latest operations may be missing");
+  options.add("restore", config.restoreFile,
+              "fill an empty replica from this file of a recovery checkpoint and exit, as tfs "
+              "recover does");
   options.addPositional("DIR", config.directories,
                         "directories or block devices, formatted with mkfs.trainfs --mdt", 1,
                         "target");
@@ -264,6 +268,11 @@ int run(ServerProcess& process, const Config& config) {
   for (size_t i = 0; i < mdts.size(); ++i)
     if (auto wrong = lockTarget(mdts[i].directory, locks[i]); !wrong.empty())
       throw std::runtime_error(wrong);
+  if (!config.restoreFile.empty()) {
+    if (mdts.size() != 1) throw std::runtime_error("--restore takes one target");
+    restoreMdt(mdts[0], config.restoreFile);
+    return 0;
+  }
   return config.check ? checkAll(mdts) : serve(process, config, mdts);
 }
 

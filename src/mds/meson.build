@@ -32,7 +32,7 @@ mds_core_lib = static_library('mds_core',
   'chains/member_choice.cc', 'chains/supervisor.cc', 'chains/supervisor_plans.cc', 'chains/table.cc',
   'chains/transitions.cc',
   'namespace/moves.cc', 'ops/op_move.cc', 'ops/op_heat.cc',
-  'ops/op_keys.cc',
+  'ops/op_keys.cc', 'namespace/shares.cc', 'ops/op_clone.cc', 'chains/adoption.cc',
   mds_access_core_sources, mds_keys_core_sources, mds_drain_core_sources, mds_manager_core_sources, mds_tiers_core_sources,
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, tiering, base, lmdb_file, auth])
@@ -72,12 +72,13 @@ mds_server_lib = static_library('mds_server',
   'admission/auth_status.cc', 'admission/entrance.cc', 'admission/method_rights.cc', 'admission/open_session.cc',
   'admission/peer_rules.cc',
   mds_access_sources, mds_keys_sources, mds_drain_sources, mds_manager_sources, mds_tiers_sources,
-  mds_activity_sources, 'rpc/activity_rpc.cc',
-  include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc, activity, host_counters])
+  mds_activity_sources, 'rpc/activity_rpc.cc', 'relocation/file_clones.cc',
+  'fsck/recovery_check.cc',
+  include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
-  dependencies: [mds_core_dep, auth_rpc, rpc, activity, host_counters])
+  dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])
 
 trainfs_mds = executable('trainfs-mds', 'main.cc', 'mdt_thread.cc', 'metrics.cc', 'served_mdt.cc',
-  'force_new_cluster.cc', include_directories: includes,
+  'force_new_cluster.cc', 'restore.cc', include_directories: includes,
   dependencies: [allocator, build_commit, mds_server_dep, server_process, metrics, devices],
   install: true, install_dir: get_option('sbindir'))

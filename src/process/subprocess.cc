@@ -103,13 +103,15 @@ std::optional<Subprocess::Ended> Subprocess::reap(int flags) {
   const pid_t reaped = waitpid(pid_, &status, flags);
   if (reaped == 0 || (reaped < 0 && errno == EINTR)) return std::nullopt;
   if (reaped < 0) throw std::system_error(errno, std::generic_category(), "waitpid");
-  Ended ended{
-      .status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
-      .output = std::string(std::min<size_t>(lseek(*output_, 0, SEEK_END), outputBytesMax_), '\0')};
-  const ssize_t bytes = pread(*output_, ended.output.data(), ended.output.size(), 0);
-  ended.output.resize(std::max<ssize_t>(bytes, 0));
-  ended.output.erase(ended.output.find_last_not_of(" \t\n") + 1);
-  return ended;
+  return Ended{.status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
+               .output = outputSoFar()};
+}
+
+std::string Subprocess::outputSoFar() const {
+  std::string output(std::min<size_t>(lseek(*output_, 0, SEEK_END), outputBytesMax_), '\0');
+  output.resize(std::max<ssize_t>(pread(*output_, output.data(), output.size(), 0), 0));
+  output.erase(output.find_last_not_of(" \t\n") + 1);
+  return output;
 }
 
 }  // namespace trainfs

@@ -44,6 +44,8 @@ class Subprocess {
   // Kills the program and returns nothing after `timeout`, or once `isCancelled` returns true.
   std::optional<Ended> finish(std::chrono::milliseconds timeout,
                               const std::function<bool()>& isCancelled = nullptr);
+  // Also after finish() has killed the program.
+  std::string outputSoFar() const;
 
  private:
   std::optional<Ended> reap(int flags);

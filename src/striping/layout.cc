@@ -16,7 +16,7 @@ uint64_t rowBytes(const Component& component) {
 }
 
 ObjectId objectId(InodeId inode, const Layout& layout, size_t component, uint32_t stripe) {
-  return {inode, layout.generation, static_cast<uint8_t>(component), stripe};
+  return {layout.objectInode(inode), layout.generation, static_cast<uint8_t>(component), stripe};
 }
 
 // A component that was given its chains; what arithmetic on objects needs.

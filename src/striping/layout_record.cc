@@ -9,12 +9,13 @@
 namespace trainfs::striping {
 namespace {
 
-constexpr uint8_t kVersionWithCopies = 2, kVersionWithSplits = 3;
+constexpr uint8_t kVersionWithCopies = 2, kVersionWithSplits = 3, kVersionWithSharing = 4;
 constexpr uint8_t kHasChains = 1;
 constexpr uint8_t kHasExists = 2;
 
 // The lowest one that can hold the layout.
 uint8_t versionOf(const Layout& layout) {
+  if (layout.sharing != 0) return kVersionWithSharing;
   const auto endsInStripe = [](const Component& component) {
     return component.endBytes != kExtentEof && component.stripeBytes != 0 &&
            component.endBytes % component.stripeBytes != 0;
@@ -87,6 +88,7 @@ std::string encodeLayout(const Layout& layout) {
   const uint8_t version = versionOf(layout);
   bool withCopies = version >= kVersionWithCopies;
   writer.put(version).put(layout.generation);
+  if (version >= kVersionWithSharing) writer.put(layout.sharing).put(layout.source.value);
   writer.put(static_cast<uint8_t>(layout.components.size()));
   for (const Component& component : layout.components) encodeComponent(writer, component, withCopies);
   return writer.take();
@@ -98,8 +100,13 @@ Result<Layout> decodeLayout(std::string_view bytes) {
   Reader reader(bytes);
   auto version = reader.get<uint8_t>();
   bool withCopies = version >= kVersionWithCopies;
-  if (version < kLayoutRecordVersion || version > kVersionWithSplits) return Errno(EPROTO);
+  if (version < kLayoutRecordVersion || version > kVersionWithSharing) return Errno(EPROTO);
   layout.generation = reader.get<uint32_t>();
+  if (version >= kVersionWithSharing) {
+    layout.sharing = reader.get<uint32_t>();
+    layout.source.value = reader.get<uint64_t>();
+    if (layout.source != kNoInode && !layout.isShared()) return Errno(EPROTO);
+  }
   auto count = reader.get<uint8_t>();
   if (count > kComponentsMax) return Errno(EPROTO);
   for (uint8_t i = 0; i < count && reader.ok(); i++)

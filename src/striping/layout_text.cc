@@ -131,7 +131,7 @@ Component complete(Line line, uint64_t endBefore, StateFields state) {
 }
 
 std::string parseInto(std::string_view text, StateFields state, Layout& layout) {
-  constexpr std::string_view kGeneration = "generation=";
+  constexpr std::string_view kGeneration = "generation=", kShared = "shared=";
   if (text.size() > kLayoutTextBytesMax) return "the layout text is too long";
   bool first = true;
   while (!text.empty()) {
@@ -143,6 +143,13 @@ std::string parseInto(std::string_view text, StateFields state, Layout& layout) 
       if (!parseNumber(value, generation) || generation > ~uint32_t{0})
         return "bad generation '" + std::string(value) + "'";
       if (state == StateFields::kKeep) layout.generation = static_cast<uint32_t>(generation);
+      continue;
+    }
+    if (row.starts_with(kShared) && layout.components.empty()) {
+      uint64_t source = 0;
+      auto value = row.substr(kShared.size());
+      if (!parseNumber(value, source)) return "bad shared '" + std::string(value) + "'";
+      if (state == StateFields::kKeep) layout.sharing = 1, layout.source = {source};
       continue;
     }
     if (row.find_first_not_of(' ') == row.npos) continue;
@@ -192,6 +199,7 @@ std::string formatComponent(const Component& component) {
 
 std::string formatLayout(const Layout& layout) {
   std::string text = "generation=" + std::to_string(layout.generation);
+  if (layout.isShared()) text += "\nshared=" + std::to_string(layout.source.value);
   for (const Component& component : layout.components) text += "\n" + formatComponent(component);
   return text;
 }

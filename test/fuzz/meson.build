@@ -32,6 +32,7 @@ fuzz_targets = {
   'key_file': auth,
   'key_records': auth,
   'handshake': auth,
+  'backup': [backup, oss_control],
   'activity': [mds_server_dep, client_core_dep, manager_monitor_dep],
 }
 foreach name, needs : fuzz_targets

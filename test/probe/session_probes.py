@@ -299,4 +299,5 @@ UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "reportActivity": {}}
 
 
 def covered() -> set[str]:
-    return {probe.covers for probe in PROBES} | {*UNRESTRICTED, "end", "execute", "executeBatch"}
+    """`cloneFile` is refused whatever its arguments are; snapshot_with_keys.sh shows that."""
+    return {probe.covers for probe in PROBES} | {*UNRESTRICTED, "end", "execute", "executeBatch", "cloneFile"}

@@ -100,6 +100,15 @@ issue_keys() {
   "$tfs" key rotate rotated --grace 0 -o "$cluster/keys/rotated-again.key" "$mnt"
 }
 
+# Leaves shared objects with and without their source, and a snapshot.
+share() {
+  "$tfs" clone "$mnt/tree/first/components" "$mnt/tree/second/clone"
+  text 100000 >"$mnt/tree/first/source"
+  "$tfs" clone "$mnt/tree/first/source" "$mnt/tree/first/outlived"
+  rm "$mnt/tree/first/source"
+  "$tfs" snapshot create "$mnt/tree/second" kept
+}
+
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"
 trap 'minicluster down' EXIT
@@ -115,6 +124,7 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 [ -n "$upgraded" ] || replicate
 [ -n "$upgraded" ] || relocate
 [ -n "$upgraded" ] || issue_keys
+[ -n "$upgraded" ] || share
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 if [ "$ending" = crashed ]; then

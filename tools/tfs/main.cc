@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "tfs/access/key_choice.h"
 #include "tfs/activity/activity_commands.h"
+#include "tfs/backup/backup_commands.h"
 #include "tfs/cache/cache_commands.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/lfs_gaps.h"
@@ -18,6 +19,7 @@
 #include "tfs/keys/key_commands.h"
 #include "tfs/layout/mkdir.h"
 #include "tfs/lustre/lustre_commands.h"
+#include "tfs/snapshot/snapshot_commands.h"
 
 using namespace trainfs::tfs;
 
@@ -30,6 +32,10 @@ const Command* const kCommands[] = {&kSetstripe,
                                     &kGetdirstripe,
                                     &kMigrate,
                                     &kMirror,
+                                    &kClone,
+                                    &kSnapshot,
+                                    &kBackup,
+                                    &kRecover,
                                     &kLocate,
                                     &kRebalance,
                                     &kTier,

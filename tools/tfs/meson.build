@@ -1,6 +1,6 @@
 tfs_includes = [includes, include_directories('..')]
 
-foreach folder : ['activity', 'client', 'doctor', 'keys', 'locate', 'move', 'rebalance', 'tier']
+foreach folder : ['activity', 'backup', 'client', 'doctor', 'keys', 'locate', 'move', 'rebalance', 'snapshot', 'tier']
   subdir(folder)
 endforeach
 
@@ -30,14 +30,15 @@ tfs_lib = static_library('tfs',
   'cli/input_text.cc', 'cli/lfs_gaps.cc', 'layout/layout_yaml.cc', 'layout/yaml_tree.cc',
   'find/file_details.cc', 'find/find_details.cc', 'find/find_printf.cc', 'find/find_times.cc',
   'lustre/data_version.cc', 'lustre/getname.cc',
-  'cli/html.cc', 'cli/table.cc', 'status/health_report.cc',
+  'cli/html.cc', 'cli/table.cc', 'status/health_report.cc', 'status/backup_health.cc',
+  tfs_backup_sources, tfs_snapshot_sources,
   tfs_activity_sources, tfs_client_sources, tfs_doctor_sources,
   tfs_keys_sources, tfs_locate_sources, tfs_move_sources, tfs_rebalance_sources, tfs_tier_sources,
   cpp_pch: 'cli/json_text.h', include_directories: tfs_includes,
-  dependencies: [striping, tiering, activity, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json'],
+  dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json'],
     dependencies['libxxhash'], dependencies['yaml-0.1']],
   override_options: 'unity=off')
 tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes,
-  dependencies: [striping, tiering, activity, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json']])
+  dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json']])
 tfs = executable('tfs', 'main.cc', include_directories: includes, dependencies: [build_commit, tfs_dep],
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), install: true)

@@ -32,7 +32,25 @@ enum SetAttrMask : uint32_t {
   kGrowSize = 1024,       // to sizeBytes, if that is more; in place of kSetSize
   kCutObjects = 2048,     // with either size: the OSTs cut the objects to keepBytes first
   kSetProject = 4096,
+  kAddMarks = 8192,       // InodeMark bits in `flags`; alone, from kLevelSnapshots on
+  kRemoveMarks = 16384,   // likewise
 };
+// Bits of Attributes::flags that chattr(1) neither shows nor sets.
+enum InodeMark : uint32_t {
+  kSealed = 1U << 24,         // part of a snapshot; the inode is immutable too
+  kSealedByOwner = 1U << 25,  // its owner may remove the seal, and not only root
+  kHasSnapshots = 1U << 26,   // listings of this directory omit kSnapshotsName
+  kUncharged = 1U << 27,      // it counts for no quota; new entries of a directory inherit this
+};
+inline constexpr uint32_t kInodeMarks = kSealed | kSealedByOwner | kHasSnapshots | kUncharged;
+inline constexpr const char* kSnapshotsName = ".snapshots";
+// The errno for a change of an immutable or append-only inode.
+constexpr int protectionError(uint32_t flags) {
+  return (flags & kSealed) != 0 ? EROFS : EPERM;
+}
+// As an errno, from an MDT to a client: the file has to get objects of its own first.
+inline constexpr int kObjectsAreShared = EL2HLT;
+
 // What Attributes::settings counts.
 inline constexpr uint32_t kSetSizeOrMtime = kSetSize | kSetMtime | kSetMtimeNow;
 

@@ -27,7 +27,10 @@ inline constexpr FeatureLevel kLevelRelocation = 5;
 // A file system can have keys. Without a key, a session needs a reserved port.
 inline constexpr FeatureLevel kLevelKeys = 6;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelKeys;
+// Files can share their objects: clones and snapshots. The MDS can take recovery checkpoints.
+inline constexpr FeatureLevel kLevelSnapshots = 7;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelSnapshots;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -33,7 +33,8 @@ interface ManagerService {
   # chains: with `sumChains`, the bytes that the examined files have on each replicated chain.
   # last: `after` of the next step; 0: the scan is complete.
 
-  awaitGarbage @5 () -> (done :Bool);
+  awaitGarbage @5 () -> (done :Bool, needsCheckpoint :Bool);
+  # needsCheckpoint: objects that moves have replaced are kept until the next recovery checkpoint.
   # Replies when the objects that are garbage now have been destroyed, apart from those on OSTs that are down. done false: not
   # within 3 seconds, or there is more garbage than one call examines.
 

@@ -167,6 +167,19 @@ interface Mds {
   activity @36 (query :AnyPointer) -> (error :UInt16, activity :AnyPointer);
   # ActivityQuery and ActivityView in activity.capnp, at any feature level. The leader of MDT0 replies; another MDT: EINVAL.
   # A client key gets only the jobs and profiles of mounts with that key. Without a key, and from a port from 1024 on: EPERM.
+
+  # ---- recovery checkpoints, from feature level 7 on (docs/design/recovery.md). The leader replies. EPERM likewise. ----
+
+  dumpStore @37 (keepSeconds :UInt32) -> (error :UInt16, copy :Replicas.StoreCopy);
+  # The store at one moment. For `keepSeconds` from now on, the MDT keeps the objects that moves replace.
+  # EOPNOTSUPP: the feature level is too low. EBUSY: the store is being copied already.
+
+  releaseReplaced @38 (keys :List(Data)) -> (error :UInt16);
+  # A dump that has these `Y` keys, at most 1,024, is stored safely. Their objects become garbage.
+
+  compareObjects @39 (discard :Bool) -> (error :UInt16, check :Check);
+  # How the OSTs differ from the checkpoint that this MDT was recovered from (fsck/recovery_check.h).
+  # discard: destroys the objects that belong to no file. ENODATA: it was never recovered.
 }
 
 struct AuthStatus {
@@ -510,14 +523,17 @@ interface Session {
   # Returns the present state, after placing the target's components up to the file's size. pause: first recalls the file and
   # pauses its writers, for 2 s or with `block` until the move ends. EAGAIN: a writer did not pause in time.
 
-  commitMove @26 (inode :UInt64, token :UInt64, generation :UInt32, pause :UInt64, exists :List(StripeExists)) -> (error :UInt16);
+  commitMove @26 (inode :UInt64, token :UInt64, generation :UInt32, pause :UInt64, exists :List(StripeExists),
+                  withClones :Bool) -> (error :UInt16);
+  # withClones: the files that share the old objects get the new ones too. It is ignored for a restricted key.
   # Installs the target layout, whose objects must be durable, and ends the move. EAGAIN: the pause is over; compare again.
 
   endMove @27 (inode :UInt64, token :UInt64) -> (error :UInt16);
   # Makes the target garbage. The mover has no write in flight.
 
-  currentLayout @28 (inode :UInt64) -> (error :UInt16, node :Node);
+  currentLayout @28 (inode :UInt64, unshare :Bool) -> (error :UInt16, node :Node);
   # Replies when the file's writers are not paused. Only the layout of the node counts.
+  # unshare: if the file is the only holder of its own shared objects, they become writable first.
 
   extendLayout @29 (inode :UInt64, generation :UInt32, component :UInt8, endBytes :UInt64, full :List(UInt32))
       -> (error :UInt16);
@@ -534,6 +550,13 @@ interface Session {
 
   reportActivity @32 (report :AnyPointer) -> (reply :AnyPointer);
   # ActivityReport and ActivityReply in activity.capnp. To MDT0, at any feature level.
+
+  # ---- clones, from feature level 7 on (docs/design/snapshots.md) ----
+
+  cloneFile @33 (source :UInt64, target :UInt64, settings :UInt64, identity :Identity, seal :Bool) -> (error :UInt16, node :Node);
+  # The target is an empty file that only this session writes; `settings` is its count, which makes a repetition harmless.
+  # EAGAIN: a writer of the source could not be paused; try again. EMLINK: the objects have too many holders.
+  # EOPNOTSUPP: the feature level is too low. EACCES: the key is restricted.
 }
 
 struct MoveRequest {

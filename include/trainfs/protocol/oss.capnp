@@ -30,6 +30,7 @@ struct OstRegistration {
   verifier @13 :UInt64;      # of the OST's unsynced writes (docs/formats/ost.md)
   chains @14 :List(UInt32);  # to MDT0: the chains of which the OST stores objects, at most `chainsPerOstMax`
   addresses @15 :List(Text); # further hosts with the same data ports; see Ost in mds.capnp. The MDS does not store them.
+  knownRows @16 :List(Data); # to MDT0: the last rows that the OST has got. Only a recovered MDT0 looks at them.
 }
 
 const chainsPerOstMax :UInt32 = 65536;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 
 #include "striping/layout.h"
 
@@ -25,8 +26,9 @@ std::shared_ptr<const Layout> withExisting(
 
 // A move raises the generation, and an extension adds a component. A layout without chains can be
 // replaced by any other in the same generation, so its components do not count.
-std::pair<uint32_t, size_t> ageOf(const Layout& layout) {
-  return {layout.generation, striping::anyInstantiated(layout) ? layout.components.size() : 0};
+std::tuple<uint32_t, uint32_t, size_t> ageOf(const Layout& layout) {
+  return {layout.generation, layout.sharing,
+          striping::anyInstantiated(layout) ? layout.components.size() : 0};
 }
 
 bool isNewer(const Layout* layout, const Layout* other) {
@@ -38,7 +40,7 @@ std::shared_ptr<const Layout> layoutKnowing(const Inode& inode, const Node& node
   auto layout = node.layout;
   auto* known = inode.layout.get();
   if (isNewer(known, layout.get())) return inode.layout;
-  bool same = known && layout && known->generation == layout->generation &&
+  bool same = known && layout && known->generation == layout->generation && !layout->isShared() &&
               known->components.size() == layout->components.size();
   for (size_t i = 0; same && i < known->components.size(); ++i) {
     if (layout->components[i].instantiated() || !known->components[i].instantiated()) continue;

@@ -98,7 +98,7 @@ void FileIo::setAttributes(InodePtr inode, Identity identity, SetAttrOp op,
   answer = withSize(inode, std::move(answer));
   if ((op.mask & (kSetSizeOrMtime | kSetFlags)) == 0)
     return setAttributesNow(inode, std::move(identity), op, std::move(answer));
-  answer = orAgain(answer, [=, this] { setAttributes(inode, identity, op, answer, isUnwanted); });
+  answer = orAgain(inode, answer, [=, this] { setAttributes(inode, identity, op, answer, isUnwanted); });
   if (auto* dirops = mds_.asyncDirops()) dirops->hurry(inode->id);
   // Alone on the inode: no write across a new size or new flags, and no report under way.
   exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
@@ -128,6 +128,7 @@ void FileIo::setAttributesNow(const InodePtr& inode, const Identity& identity, S
       identity, op,
       [=, this, askedAt = inodes_.now(), answer = std::move(answer)](Result<Outcome> outcome) {
         cuts_ -= cuts;
+        if (outcome.errnoOrZero() == kObjectsAreShared) return answer(outcome.error());
         if (!outcome) {
           std::lock_guard lock(inode->mutex);
           inode->cutUnknown |= (op.mask & kCutObjects) != 0;

@@ -125,19 +125,20 @@ void FileIo::readParts(const ReadPtr& read, size_t onMdt, std::string_view there
     atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
     const auto result = status ? Result<size_t>(read->into.size()) : status.error();
     if (status ? !mayBeAbsent : status.error() != Errno(EIO)) return read->answer(result);
-    checkMoved(read->inode, read->layout, [this, read, result](Result<bool> moved) {
+    checkMoved(read->inode, read->layout, !status, [this, read, result](Result<bool> moved) {
       if (!moved) return read->answer(result ? moved.error() : result.error());
       if (!*moved) return read->answer(result);
       if (read->transfer) read->transfer->rewind();
       readNow(read);
     });
   };
-  ReadBatch::read(data_, std::move(pieces), std::move(done), unwantedOf(read->transfer));
+  ReadBatch::read(data_, read->inode->id, std::move(pieces), std::move(done),
+                  unwantedOf(read->transfer));
 }
 
 std::vector<ReadPiece> FileIo::planRead(const InodePtr& inode, const Layout& layout,
                                         uint64_t offset, std::span<std::byte> into) {
-  bool alone = isAlone(inode);
+  bool alone = layout.isShared() || isAlone(inode);
   auto plan = striping::split(inode->id, layout, {offset, into.size()});
   std::vector<ReadPiece> pieces;
   pieces.reserve(plan.extents.size());
@@ -242,7 +243,8 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
                       const TransferPtr& transfer) {
   std::shared_ptr<const Layout> layout;
   uint64_t settings;
-  bool cutUnknown, immutable, mayExtend;
+  uint32_t flags;
+  bool cutUnknown, mayExtend;
   auto whenEvicted = evicted(inode->id.birthMdt());
   LayoutGuard::Ticket ticket;
   {
@@ -250,12 +252,12 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
     ticket = inode->layoutGuard.admit();
     mayExtend = !hold.usesReserve &&
                 inode->layoutGuard.extendAfter <= std::chrono::steady_clock::now();
-    immutable = inode->attributes.flags & FS_IMMUTABLE_FL;
+    flags = inode->attributes.flags;
     layout = inode->layout;
     settings = inode->attributes.settings;
     cutUnknown = inode->cutUnknown;
   }
-  if (immutable) return answer(Errno(EPERM));
+  if (flags & FS_IMMUTABLE_FL) return answer(Errno(protectionError(flags)));
   if (cutUnknown || !ticket) {
     auto again = [=, this, answer = std::move(answer),
                   hold = std::move(hold)](Status known) mutable {
@@ -284,6 +286,14 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
           [=](Result<size_t> rest) { answer(onMdt + (rest ? *rest : 0)); }, transfer);
     };
     return writeOnMdt(inode, std::move(op), writer, std::move(written));
+  }
+  if (layout->isShared() && !data.empty()) {
+    ticket = nullptr;  // a clone's pause must not wait for the copy
+    return unshare(inode, [=, this, answer = std::move(answer),
+                           hold = std::move(hold)](Status unshared) mutable {
+      if (!unshared) return answer(unshared.error());
+      writeNow(inode, offset, data, writer, std::move(hold), std::move(answer), transfer);
+    });
   }
   auto plan = striping::split(inode->id, *layout, {offset, data.size()});
   if (plan.firstUninstantiated) {

@@ -158,15 +158,26 @@ class FileIo {
   // Is set when the present session with the MDT is evicted.
   Misplaced evicted(uint16_t mdt);
 
+  // Gives the file objects of its own, by copying those that it shares with clones. A clone can
+  // share them again at any time.
+  void unshare(const InodePtr& inode, Answer<Done> answer);
+  using Unsharer = std::function<void(InodeId, Answer<Done>)>;
+  void setUnsharer(Unsharer unsharer) { unsharer_ = std::move(unsharer); }
+
   WriteBack& writeBack() { return writeBack_; }
   PrefetchedFiles& prefetched() { return prefetched_; }
 
  private:
   // For what is done with the inode's access: if the MDS wants this client to answer a recall
-  // first, it lets go of the inode and comes again.
+  // first, or the objects are shared, it lets go of the inode and comes again.
   template <typename T>
-  Answer<T> orAgain(Answer<T> answer, std::function<void()> again) {
-    return [this, answer = std::move(answer), again = std::move(again)](Result<T> result) {
+  Answer<T> orAgain(const InodePtr& inode, Answer<T> answer, std::function<void()> again) {
+    return [this, inode, answer = std::move(answer), again = std::move(again)](Result<T> result) {
+      if (result.errnoOrZero() == kObjectsAreShared)
+        return unshare(inode, [answer, again](Status unshared) {
+          if (!unshared) return answer(unshared.error());
+          again();
+        });
       if (result.errnoOrZero() == EINPROGRESS) return recalls_.afterAll(again);
       answer(std::move(result));
     };
@@ -220,7 +231,8 @@ class FileIo {
   void confirmLayout(const InodePtr& inode, Answer<Done> next);
   // Runs `next` with whether the file has been moved since it had `layout`. Its objects may be gone
   // then, so what they have returned does not count.
-  void checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout, Answer<bool> next);
+  void checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout, bool hasFailed,
+                  Answer<bool> next);
   // Repeats a failed write if another layout may help. False: the failure stands.
   bool retryWrite(const InodePtr& inode, const SentWrite& sent, Errno error, Hold hold,
                   const Answer<size_t>& answer, const TransferPtr& transfer);
@@ -283,6 +295,7 @@ class FileIo {
   WriteBack writeBack_{data_};
   PrefetchedFiles prefetched_{coherence_};
   ForgetMode forgetMode_;
+  Unsharer unsharer_;
   std::mutex evictedMutex_;
   std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> evicted_;  // by MDT
 };

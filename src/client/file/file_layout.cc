@@ -78,15 +78,25 @@ Misplaced FileIo::evicted(uint16_t mdt) {
   return flag;
 }
 
-void FileIo::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout,
+void FileIo::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout, bool hasFailed,
                         Answer<bool> next) {
-  attributesOrEstimate(inode, [inode, layout = std::move(layout),
-                               next = std::move(next)](const Result<Inodes::Taken>& taken) {
-    if (!taken) return next(taken.error());
+  auto compare = [inode, layout = std::move(layout), next = std::move(next)](const auto& asked) {
+    if (!asked) return next(asked.error());
     std::unique_lock lock(inode->mutex);
     const bool moved = inode->layout && inode->layout->generation > layout->generation;
     lock.unlock();
     next(moved);
+  };
+  // The move of a shared file does not recall it from its writers, or from the mover.
+  if (hasFailed) return confirmLayout(inode, std::move(compare));
+  attributesOrEstimate(inode, std::move(compare));
+}
+
+void FileIo::unshare(const InodePtr& inode, Answer<Done> answer) {
+  if (!unsharer_) return answer(Errno(EOPNOTSUPP));
+  unsharer_(inode->id, [this, inode, answer = std::move(answer)](Status unshared) {
+    if (!unshared) return answer(unshared);
+    confirmLayout(inode, answer);
   });
 }
 

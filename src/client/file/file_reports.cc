@@ -243,7 +243,7 @@ void FileIo::syncObjects(const InodePtr& inode, std::function<void(Status, Pass)
     data_.sync(std::move(refs), [=, this](Result<Verifiers> verifiers) {
       if (!layout || (verifiers && std::ranges::count(*verifiers, 0) == 0)) return note(verifiers);
       // A mover syncs its copy before the old objects go.
-      checkMoved(inode, layout, [=](Result<bool> moved) {
+      checkMoved(inode, layout, layout->isShared(), [=](Result<bool> moved) {
         if (moved && *moved) return next(Done{}, pass);
         note(verifiers);
       });
@@ -306,7 +306,7 @@ void FileIo::needReadGrant(InodeId id, const Answer<Done>& answer) {
 // Writers: after the last report of an earlier one, which says that nobody writes any more. That is
 // the only report that says so, and the only one that is sent under exclusive access.
 void FileIo::openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer) {
-  answer = orAgain(answer, [=, this] { openInTurn(inode, writing, answer); });
+  answer = orAgain(inode, answer, [=, this] { openInTurn(inode, writing, answer); });
   auto tell = [=, this](Pass pass) {
     OpenFile file{inode->id, writing};
     {

@@ -26,7 +26,7 @@ void FileIo::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, Pass
   }
   if (!layout) return answer(Errno(EIO));
   if (offset >= size) return answer(Errno(ENXIO));
-  bool alone = isAlone(inode);
+  bool alone = layout->isShared() || isAlone(inode);
   auto search = striping::searchIn(inode->id, *layout, {offset, size - offset}, sought, alone);
   auto finish = [=](uint64_t first) {
     if (first == size && sought == Sought::kData) return answer(Errno(ENXIO));
@@ -39,7 +39,7 @@ void FileIo::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, Pass
     pieces.push_back({range, striping::exists(*layout, range.object)});
   auto done = [=, this, search = std::move(search)](Result<std::vector<uint64_t>> found) {
     if (!found && found.error() != Errno(EIO)) return answer(found.error());
-    checkMoved(inode, layout, [=, this](Result<bool> moved) {
+    checkMoved(inode, layout, !found, [=, this](Result<bool> moved) {
       if (moved && *moved) return seekNow(inode, offset, sought, pass, answer);
       if (!found || !moved) return answer(found ? moved.error() : found.error());
       finish(striping::firstFound(*layout, search, *found));

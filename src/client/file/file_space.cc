@@ -10,7 +10,7 @@
 namespace trainfs::client {
 
 void FileIo::punch(InodePtr inode, FileRange range, bool extend, Answer<Done> answer) {
-  answer = orAgain(answer, [=, this] { punch(inode, range, extend, answer); });
+  answer = orAgain(inode, answer, [=, this] { punch(inode, range, extend, answer); });
   exclusively(inode, [=, this, answer = std::move(answer)](Pass pass) {
     attributes(inode, [=, this](Result<Inodes::Taken> taken) {
       if (!taken) return answer(taken.error());
@@ -44,6 +44,7 @@ void FileIo::punchNow(const InodePtr& inode, FileRange range, Answer<Done> answe
 void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> answer) {
   std::vector<ObjectExtent> extents;
   bool placed;
+  bool isShared = false;
   const auto whenEvicted = evicted(inode->id.birthMdt());
   LayoutGuard::Ticket ticket;
   {
@@ -55,15 +56,19 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
       FileRange inside{range.offsetBytes,
                        std::min(range.lengthBytes, roundUpToAllocation(size) - range.offsetBytes)};
       extents = striping::objectRanges(inode->id, *inode->layout, inside, true);
+      isShared = inode->layout->isShared() && !extents.empty();
     }
     inode->grownInOrder = false;
   }
   if (!placed) return answer(Errno(EIO));
-  if (!ticket)
-    return confirmLayout(inode, [=, this](Status confirmed) {
-      if (!confirmed) return answer(confirmed);
+  if (!ticket || isShared) {
+    auto again = [=, this](Status ready) {
+      if (!ready) return answer(ready);
       punchObjects(inode, range, answer);
-    });
+    };
+    if (!std::exchange(ticket, nullptr)) return confirmLayout(inode, again);
+    return unshare(inode, again);
+  }
   std::vector<ObjectRef> objects;
   for (auto& extent : extents) objects.push_back({extent.object, extent.chain});
   auto punched = [=, this, ticket = std::move(ticket)](Result<Verifiers> verifiers) {
@@ -86,7 +91,7 @@ void FileIo::punchObjects(const InodePtr& inode, FileRange range, Answer<Done> a
 }
 
 void FileIo::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer) {
-  answer = orAgain(answer, [=, this] { extend(inode, sizeBytes, answer); });
+  answer = orAgain(inode, answer, [=, this] { extend(inode, sizeBytes, answer); });
   inode->access->exclusive([=, this, answer = std::move(answer)](Pass pass) {
     attributes(inode, [=, this](Result<Inodes::Taken> taken) {
       if (!taken) return answer(taken.error());

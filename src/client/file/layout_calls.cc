@@ -24,6 +24,7 @@ void askAboutLayout(MdsClient& mds, InodeId inode, Ask ask, Decode decode, Answe
 }
 
 constexpr auto kNoResult = [](const auto& /*reply*/) { return Done{}; };
+constexpr auto kNodeResult = [](const auto& reply) { return decodeNode(reply.getNode()); };
 
 // Hides the error from Question, which would drop the message that comes with it.
 struct MoveReply {
@@ -89,13 +90,14 @@ void continueMove(MdsClient& mds, MoveId id, MoveWriters writers, Answer<MoveSta
 }
 
 void commitMove(MdsClient& mds, MoveId id, const MoveState& state, StripeList exists,
-                Answer<Done> answer) {
-  auto ask = [id, generation = state.target.generation, pause = state.pause,
+                bool withClones, Answer<Done> answer) {
+  auto ask = [id, withClones, generation = state.target.generation, pause = state.pause,
               exists = std::move(exists)](rpc::Session::Client& session) {
     auto request = session.commitMoveRequest();
     setId(request, id);
     request.setGeneration(generation);
     request.setPause(pause);
+    request.setWithClones(withClones);
     auto list = request.initExists(exists.size());
     for (size_t i = 0; i < exists.size(); ++i) {
       list[i].setComponent(exists[i].first);
@@ -115,10 +117,32 @@ void endMove(MdsClient& mds, MoveId id, Answer<Done> answer) {
   askAboutLayout<Done>(mds, id.inode, ask, kNoResult, std::move(answer));
 }
 
-void currentLayout(MdsClient& mds, InodeId inode, Answer<Node> answer) {
-  askAboutLayout<Node>(
-      mds, inode, about(inode, &rpc::Session::Client::currentLayoutRequest),
-      [](const auto& reply) { return decodeNode(reply.getNode()); }, std::move(answer));
+void currentLayout(MdsClient& mds, InodeId inode, Answer<Node> answer, bool unshare) {
+  const auto ask = [inode, unshare](rpc::Session::Client& session) {
+    auto request = session.currentLayoutRequest();
+    request.setInode(inode.value);
+    request.setUnshare(unshare);
+    return request.send();
+  };
+  askAboutLayout<Node>(mds, inode, ask, kNodeResult, std::move(answer));
+}
+
+void cloneFile(MdsClient& mds, FileClone clone, Answer<Node> answer) {
+  auto ask = [clone](rpc::Session::Client& session) {
+    auto request = session.cloneFileRequest();
+    request.setSource(clone.source.value);
+    request.setTarget(clone.target.value);
+    request.setSettings(clone.settings);
+    request.setSeal(clone.seal);
+    auto identity = request.initIdentity();
+    identity.setUid(clone.caller.uid);
+    identity.setGid(clone.caller.gid);
+    identity.setGroups(kj::arrayPtr(clone.caller.groups.data(), clone.caller.groups.size()));
+    return request.send();
+  };
+  mds.afterLocalChanges(clone.source, [&mds, target = clone.target, ask, answer] {
+    askAboutLayout<Node>(mds, target, ask, kNodeResult, answer);
+  });
 }
 
 void extendLayout(MdsClient& mds, ObjectId object, uint64_t endBytes, std::vector<ChainId> full,

@@ -38,10 +38,18 @@ using StripeList = std::vector<std::pair<uint8_t, uint32_t>>;  // (component, st
 void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer);
 void continueMove(MdsClient& mds, MoveId id, MoveWriters writers, Answer<MoveState> answer);
 void commitMove(MdsClient& mds, MoveId id, const MoveState& state, StripeList exists,
-                Answer<Done> answer);
+                bool withClones, Answer<Done> answer);
 void endMove(MdsClient& mds, MoveId id, Answer<Done> answer);
 
-void currentLayout(MdsClient& mds, InodeId inode, Answer<Node> answer);
+void currentLayout(MdsClient& mds, InodeId inode, Answer<Node> answer, bool unshare = false);
+
+struct FileClone {
+  InodeId source, target;
+  uint64_t settings = 0;
+  Identity caller;
+  bool seal = false;
+};
+void cloneFile(MdsClient& mds, FileClone clone, Answer<Node> answer);
 // `object` is one of the component that is to be extended.
 void extendLayout(MdsClient& mds, ObjectId object, uint64_t endBytes, std::vector<ChainId> full,
                   Answer<Done> answer);

@@ -23,10 +23,10 @@ ReadBatch::~ReadBatch() {
   }
 }
 
-void ReadBatch::read(DataClient& data, std::vector<ReadPiece> pieces, DataClient::Completion done,
-                     Unwanted unwanted) {
+void ReadBatch::read(DataClient& data, InodeId file, std::vector<ReadPiece> pieces,
+                     DataClient::Completion done, Unwanted unwanted) {
   ReadBatch* batch = currentReadBatch;
-  if (batch == nullptr || pieces.size() != 1 || pieces[0].extent.object.inode != batch->admitted_)
+  if (batch == nullptr || pieces.size() != 1 || file != batch->admitted_)
     return data.read(std::move(pieces), std::move(done), std::move(unwanted));
   auto& merged = batch->mergedFor(data, pieces[0], unwanted);
   merged.bytes += pieces[0].data.size();

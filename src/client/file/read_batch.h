@@ -27,8 +27,8 @@ class ReadBatch {
   void admit(InodeId file) { admitted_ = file; }
 
   // As DataClient::read(), or as a part of this thread's batch.
-  static void read(DataClient& data, std::vector<ReadPiece> pieces, DataClient::Completion done,
-                   Unwanted unwanted);
+  static void read(DataClient& data, InodeId file, std::vector<ReadPiece> pieces,
+                   DataClient::Completion done, Unwanted unwanted);
 
  private:
   static constexpr uint64_t kOperationBytes = kMiB;

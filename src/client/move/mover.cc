@@ -136,7 +136,8 @@ class Move {
     if (!isUntouched(copied, state_))
       if (const auto passed = copy.pass(state_); !passed) return explain(passed.error());
     Pending<Done> pending;
-    commitMove(client_.mds(), id_, state_, copy.existing(), pending.completion(changing_));
+    commitMove(client_.mds(), id_, state_, copy.existing(), request_.withClones,
+               pending.completion(changing_));
     const auto committed = pending.wait([this] { return check(); });
     if (!committed) return moveFailure(committed.error().code());
     return {.layout = state_.target};

@@ -25,6 +25,7 @@ struct MoveRequest {
   uint32_t ifGeneration = 0;         // ESTALE if the file's layout has another one; 0: any
   bool block = false;                // writers wait for as long as the last step takes
   bool dryRun = false;               // only places the target
+  bool withClones = false;           // the files that share its objects get the new ones too
 };
 
 struct MoveResult {

@@ -175,7 +175,7 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
                          answer = std::move(answer)](Status status) {
     if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
       client.files().close(handle.inode, handle.writing);
-      status = Errno(EPERM);
+      status = Errno(protectionError(flagsOf(*handle.inode)));
     }
     if (!status) {
       uncountUse(handle);

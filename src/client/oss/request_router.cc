@@ -202,8 +202,11 @@ bool RequestRouter::isRemoved(InodeId inode) const {
 bool RequestRouter::isRefused(const Request& request) const {
   if (request.operation->isMisplaced() || request.canBeLeftOut()) return true;
   if (request.operation->changeDone && sealed_) return true;
-  return std::any_of(request.slices.begin(), request.slices.end(),
-                     [&](const Slice& slice) { return isRemoved(slice.object.inode); });
+  // Clones may still read the objects of a removed file. Such a read cannot return wrong zeros.
+  return std::any_of(request.slices.begin(), request.slices.end(), [&](const Slice& slice) {
+    return isRemoved(slice.object.inode) &&
+           (request.operation->changeDone || (slice.flags & kExtentMustExist) == 0);
+  });
 }
 
 void RequestRouter::onStaleSession(std::function<void()> callback) {

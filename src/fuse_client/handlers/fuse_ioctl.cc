@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "client/ops/attribute_ops.h"
+#include "client/ops/clone_ops.h"
 #include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
@@ -23,7 +24,7 @@ void getFlags(fuse_req_t req, fuse_ino_t node) {
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
   request->client().files().attributes(inode, [request](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
-    uint32_t flags = taken->attributes.flags;
+    uint32_t flags = taken->attributes.flags & ~kInodeMarks;
     request->ioctlDone(std::as_bytes(std::span(&flags, 1)));
   });
 }
@@ -83,8 +84,24 @@ void setExtended(fuse_req_t req, fuse_ino_t node, const fsxattr& extended) {
   if (unknown != 0) return request->error(EOPNOTSUPP);
   request->client().files().attributes(inode, [=](Result<Inodes::Taken> taken) mutable {
     if (!taken) return request->error(taken.error().code());
-    op.flags |= taken->attributes.flags & ~replaced;
+    op.flags |= taken->attributes.flags & ~(replaced | kInodeMarks);
     change(request, inode, op);
+  });
+}
+
+// The MDS checks that the caller is root or the owner.
+void changeMarks(fuse_req_t req, fuse_ino_t node, const void* in) {
+  auto request = Request::begin(req);
+  MarkRequest wanted;
+  std::memcpy(&wanted, in, sizeof wanted);
+  if (wanted.name.back() != '\0' || wanted.remove > 1) return request->error(EINVAL);
+  if (request->mount().isReadOnly()) return request->error(EROFS);
+  const SetAttrOp op{.inode = inodeOf(req, node),
+                     .mask = wanted.remove != 0 ? kRemoveMarks : kAddMarks,
+                     .flags = wanted.marks};
+  ops::changeMarks(request, op, wanted.name.data(), [request](Status status) {
+    if (!status) return request->error(status.error().code());
+    request->ioctlDone({});
   });
 }
 
@@ -122,6 +139,10 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
       (command == kGetMoveJobStatus && outBytes == sizeof(MoveJobStatus)) ||
       command == kCancelMoveJob)
     return controlMoveJob(req, command, (kind & FUSE_IOCTL_DIR) != 0 ? nullptr : file, in);
+  if ((command == kOfferClone && outBytes == sizeof(CloneOffer)) ||
+      (command == kCloneFile && inBytes == sizeof(CloneRequest)))
+    return controlClone(req, command, (kind & FUSE_IOCTL_DIR) != 0 ? nullptr : file, in);
+  if (command == kChangeMarks && inBytes == sizeof(MarkRequest)) return changeMarks(req, node, in);
   controlMount(req, node, command, in, inBytes, outBytes);
 }
 

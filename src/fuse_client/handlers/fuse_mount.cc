@@ -87,6 +87,7 @@ void FuseMount::recordServers() {
 FuseMount::~FuseMount() {
   throttle_.stop();
   moveJobs_.stop();
+  unsharer_.stop();
   client_.stop();
 }
 

@@ -9,6 +9,7 @@
 #include "client/base/buffer_pool.h"
 #include "client/base/places.h"
 #include "client/client.h"
+#include "client/move/unsharer.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/handlers/interrupt_watch.h"
 #include "fuse_client/kernel/fuse_passthrough.h"
@@ -100,6 +101,7 @@ class FuseMount {
   Streaming streaming_{client_.inodes(), client_.data()};
   KernelFeatures kernelFeatures_;
   MoveJobs moveJobs_;
+  Unsharer unsharer_{client_};
   Relay relay_;
   Throttle throttle_;
   const Locking locking_;

@@ -1,10 +1,11 @@
-// FUSE handlers for the ioctl(2) requests of protocol/move_control.h. They reply at once.
+// FUSE handlers for the ioctl(2) requests that give a file other objects: moves and clones.
 #include <cerrno>
 #include <cstring>
 #include <memory>
 #include <span>
 #include <utility>
 
+#include "client/ops/clone_ops.h"
 #include "fuse_client/handlers/fuse_handle.h"
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
@@ -12,6 +13,7 @@
 #include "fuse_client/move/move_work.h"
 #include "protocol/move_control.h"
 #include "striping/layout_text.h"
+#include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
 namespace {
@@ -38,7 +40,8 @@ Result<Work> workFor(Request& request, const KernelHandle& handle, const MoveJob
                    .rack = wanted.rack.str(),
                    .ifGeneration = wanted.generation,
                    .block = wanted.kind == MoveJobKind::kBlockingMove,
-                   .dryRun = wanted.kind == MoveJobKind::kDryRun};
+                   .dryRun = wanted.kind == MoveJobKind::kDryRun,
+                   .withClones = request.identity().uid == 0};
   auto caller = request.identity().uid == 0 ? request.identity() : request.identityWithGroups();
   return Work([&client, caller = std::move(caller), move = std::move(move)](const MovePace& pace) {
     return moveFor(caller, client, move, pace);
@@ -76,6 +79,30 @@ void controlMoveJob(fuse_req_t req, unsigned command, fuse_file_info* file, cons
       command == kStartMoveJob ? startJob(*request, handle, in) : jobs.cancel(&handle);
   if (!done) return request->error(done.error().code());
   request->ioctlDone({});
+}
+
+// An ioctl cannot pass a descriptor, so the caller proves with a secret that it has the source
+// open.
+void controlClone(fuse_req_t req, unsigned command, fuse_file_info* file, const void* in) {
+  const auto request = Request::begin(req);
+  if (file == nullptr) return request->error(EISDIR);
+  const KernelHandle* handle = handleOf(*request, file);
+  if (handle == nullptr) return;
+  auto& handles = request->mount().handles();
+  if (command == kOfferClone) {
+    if (!handle->file.mappable) return request->error(EBADF);
+    const CloneOffer offer{file->fh, handles.offer(file->fh)};
+    return request->ioctlDone(std::as_bytes(std::span(&offer, 1)));
+  }
+  CloneRequest wanted;
+  std::memcpy(&wanted, in, sizeof wanted);
+  if (wanted.reserved != 0 || wanted.seal > 1) return request->error(EINVAL);
+  const InodeId source = handles.offered(wanted.offer.handle, wanted.offer.secret);
+  if (source == kNoInode || !handle->file.writing) return request->error(EBADF);
+  ops::cloneFile(request, source, handle->file.inode, wanted.seal != 0, [request](Status cloned) {
+    if (!cloned) return request->error(cloned.error().code());
+    request->ioctlDone({});
+  });
 }
 
 }  // namespace trainfs::client

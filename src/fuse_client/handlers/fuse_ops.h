@@ -26,5 +26,7 @@ void controlMount(fuse_req_t req, fuse_ino_t node, unsigned command, const void*
                   size_t outBytes);
 // Answers an ioctl(2) of protocol/move_control.h. `file` is null for a directory.
 void controlMoveJob(fuse_req_t req, unsigned command, fuse_file_info* file, const void* in);
+// The same for kOfferClone and kCloneFile.
+void controlClone(fuse_req_t req, unsigned command, fuse_file_info* file, const void* in);
 
 }  // namespace trainfs::client

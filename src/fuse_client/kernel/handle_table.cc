@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include <sys/random.h>
+
 namespace trainfs::client {
 
 void HandleTable::add(uint64_t number, Entry entry) {
@@ -37,6 +39,26 @@ void HandleTable::updateRecords(const std::function<void(const Entry&)>& update)
     for (const auto& [number, entry] : shard.entries)
       if (entry.record) update(entry);
   }
+}
+
+uint64_t HandleTable::offer(uint64_t number) {
+  uint64_t secret = 0;
+  if (getrandom(&secret, sizeof secret, 0) != sizeof secret) return 0;
+  Shard& shard = shardOf(number);
+  const std::lock_guard lock(shard.mutex);
+  const auto found = shard.entries.find(number);
+  if (found == shard.entries.end() || !found->second.file) return 0;
+  if (found->second.cloneSecret == 0) found->second.cloneSecret = secret;
+  return found->second.cloneSecret;
+}
+
+InodeId HandleTable::offered(uint64_t number, uint64_t secret) {
+  Shard& shard = shardOf(number);
+  const std::lock_guard lock(shard.mutex);
+  const auto found = shard.entries.find(number);
+  if (found == shard.entries.end() || secret == 0 || found->second.cloneSecret != secret)
+    return kNoInode;
+  return found->second.file->file.inode->id;
 }
 
 }  // namespace trainfs::client

@@ -23,6 +23,7 @@ class HandleTable {
     Recorded<HandleRecord> record;
     std::unique_ptr<KernelHandle> file = {};
     std::shared_ptr<ops::DirectoryReader> directory = {};
+    uint64_t cloneSecret = 0;  // 0: the file has not been offered
   };
 
   explicit HandleTable(RecordFile& records) : last_(RecordFile::firstNumber(&records)) {}
@@ -33,6 +34,10 @@ class HandleTable {
   KernelHandle* file(uint64_t number);
   std::shared_ptr<ops::DirectoryReader> directory(uint64_t number);
   Entry take(uint64_t number);
+
+  // Returns a secret for which offered() returns the file, until it is closed. 0: there is none.
+  uint64_t offer(uint64_t number);
+  InodeId offered(uint64_t number, uint64_t secret);
 
   // For each entry that has a record. `update` must not call the table.
   void updateRecords(const std::function<void(const Entry&)>& update);

@@ -157,8 +157,8 @@ JobOutcome readReplica(Client& client, const ReplicaName& replica, const MovePac
       replica.stripe >= layout.components[replica.component].chains.size() ||
       replica.ost >= kSingleOstChains)
     return {EINVAL, "it has no such stripe"};
-  const ObjectId object{replica.inode, layout.generation, static_cast<uint8_t>(replica.component),
-                        replica.stripe};
+  const ObjectId object{layout.objectInode(replica.inode), layout.generation,
+                        static_cast<uint8_t>(replica.component), replica.stripe};
   const auto checksum = ReplicaReader(client.data(), {object, {replica.ost}}, pace).checksum();
   if (checksum) return {.checksum = *checksum};
   switch (checksum.error().code()) {

@@ -136,7 +136,9 @@ client::MoveResult Movers::move(const Task& task, Session& session) {
     return isWanted();
   };
   ++counters_.movesRunning;
-  auto result = client::moveFile(session.client(), task.request, pace);
+  auto request = task.request;
+  request.withClones = true;
+  auto result = client::moveFile(session.client(), request, pace);
   --counters_.movesRunning;
   owner.bytesInFlight -= paced;
 

@@ -87,6 +87,15 @@ ClusterState RunningJob::measure() {
     const auto awaitGarbage = [&](Cluster& cluster) {
       return cluster.call(cluster.managerService(mdt).awaitGarbageRequest()).getDone();
     };
+    // Until then the moved files take space twice, and another round would move too much.
+    const auto needsCheckpoint = [&](Cluster& cluster) {
+      return cluster.call(cluster.managerService(mdt).awaitGarbageRequest()).getNeedsCheckpoint();
+    };
+    while (retrying(context_, needsCheckpoint)) {
+      job_.message = "waiting for the next recovery checkpoint, which frees the old objects";
+      check();
+      context_.stop().sleep(5 * kJobPoll);
+    }
     for (int i = 0; i < kGarbageWaitsMax; ++i) {
       check();
       if (retrying(context_, awaitGarbage)) break;

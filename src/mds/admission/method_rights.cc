@@ -74,6 +74,9 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
     {"mendStore", Callers::kAdminCommand},
     {"mendObjects", Callers::kAdminCommand},
     {"mendNames", Callers::kAdminCommand},
+    {"dumpStore", Callers::kAdminCommand},
+    {"releaseReplaced", Callers::kAdminCommand},
+    {"compareObjects", Callers::kAdminCommand},
     {"upgrade", Callers::kAdminCommand},
     {"evictSession", Callers::kAdminCommand},
 });

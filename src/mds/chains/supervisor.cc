@@ -130,6 +130,16 @@ ForceResult Supervisor::force(ChainId id, uint32_t ost, Instant now) {
   return ForceResult::kDone;
 }
 
+void Supervisor::adopt(ChainRow adopted, Instant now) {
+  ChainRow& row = table_.add(std::move(adopted));
+  kinds_.emplace(row.pool, row.copies());
+  for (const auto& member : row.members)
+    if (const OstState& state = stateOf(member.ost); state.isUp())
+      chains::registered(row, state.presence);
+  commit(row);
+  settle(row, now);
+}
+
 std::optional<Instant> Supervisor::downSince(uint32_t ost) const {
   const auto found = osts_.find(ost);
   if (found == osts_.end()) return start_;

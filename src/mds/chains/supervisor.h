@@ -68,6 +68,8 @@ class Supervisor {
   // Only from the OST's current registration.
   void report(uint32_t sender, const ChainReport& report, Instant now);
   ForceResult force(ChainId id, uint32_t ost, Instant now);
+  // Adds the row, or replaces a suspended one (adoption.h).
+  void adopt(ChainRow row, Instant now);
   // Starts a member move, unless the copies would be less well apart afterwards.
   MoveResult moveMember(ChainId id, uint32_t from, uint32_t to, Instant now);
 

@@ -7,6 +7,8 @@ namespace trainfs::mds::chains {
 
 void ChainTable::load(ChainRow row) {
   reserve(row.id);
+  if (const ChainRow* replaced = find(row.id))
+    for (const auto& member : replaced->members) chainsOf_[member.ost].erase(row.id.value);
   index(row);
   const uint32_t id = row.id.value;
   rows_[id] = std::move(row);

@@ -54,7 +54,11 @@ Choices::Choices(const View& view, const OstTable& osts, std::function<Time()> w
 Choices::~Choices() = default;
 
 Time Choices::now() {
-  last_ = std::max(last_, wallClock_());
+  // A snapshot relies on every change giving the inode another ctime.
+  const Time next = last_.nanoseconds + 1 < kNanosecondsPerSecond
+                        ? Time{last_.seconds, last_.nanoseconds + 1}
+                        : Time{last_.seconds + 1, 0};
+  last_ = std::max(next, wallClock_());
   return last_;
 }
 

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "mds/namespace/inodes.h"
 #include "mds/namespace/namespace.h"
+#include "mds/namespace/shares.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -19,10 +21,14 @@ kj::Promise<void> Reaper::run() {
   kj::Duration backoff = options_.retryDelay;
   for (;;) {
     kicked_ = false;
+    const bool keepsSome = co_await releaseOverdue();
     Lap lap = co_await goOverAll();
     if (!lap.left) {
       backoff = options_.retryDelay;
-      if (!kicked_) co_await work_.wait();
+      if (!kicked_ && keepsSome)
+        co_await work_.wait().exclusiveJoin(timer_.afterDelay(kReapBackoffMax));
+      else if (!kicked_)
+        co_await work_.wait();
       co_await timer_.afterDelay(kReapGathering);
       continue;
     }
@@ -31,6 +37,15 @@ kj::Promise<void> Reaper::run() {
     co_await osts_.changed().exclusiveJoin(timer_.afterDelay(backoff));
     backoff = lap.reaped ? options_.retryDelay : std::min(2 * backoff, kReapBackoffMax);
   }
+}
+
+kj::Promise<bool> Reaper::releaseOverdue() {
+  while (!keysOf(*store_.snapshot(), kReplacedPrefix, 1).empty()) {
+    if (keepsReplaced(*store_.snapshot(), options_.wallClock())) co_return true;
+    ReleaseReplacedOp op{keysOf(*store_.snapshot(), kReplacedPrefix, kReleasedAtOnce)};
+    if ((co_await commands_.run(std::move(op))).error != 0) co_return true;
+  }
+  co_return false;
 }
 
 kj::Promise<Reaper::Lap> Reaper::goOverAll() {

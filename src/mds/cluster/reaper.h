@@ -50,6 +50,8 @@ class Reaper {
     std::set<uint32_t> failed;          // chains that are not called again in this lap
   };
   kj::Promise<Lap> goOverAll();
+  // Makes replaced objects garbage if checkpoints have stopped. True: some are still kept.
+  kj::Promise<bool> releaseOverdue();
 
   struct Round {
     std::vector<Garbage> files;                         // whose chains all take changes

@@ -136,6 +136,7 @@ kj::Promise<int> Truncations::cutObjects(const SetAttrOp& set) {
   auto node = loadNode(*store_.snapshot(), set.inode);
   if (!node) co_return 0;  // removed meanwhile, as the objects will be
   auto layout = node->layout();
+  if (layout.isShared()) co_return 0;  // it is being emptied, and gives them up
   std::map<uint32_t, Cuts> byChain;
   for (auto& [object, chain, exists] : striping::objectsOf(set.inode, layout, false)) {
     auto size = striping::objectSize(layout, object.component, object.stripe, set.keepBytes);

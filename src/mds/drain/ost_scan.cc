@@ -10,6 +10,7 @@
 #include "mds/model/records.h"
 #include "mds/namespace/held_directories.h"
 #include "mds/namespace/moves.h"
+#include "mds/namespace/shares.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 
@@ -17,8 +18,8 @@ namespace trainfs::mds {
 namespace {
 
 // The key prefixes in the order in which a layout can pass through them: a reservation or a move
-// target becomes an inode's layout, and any of these becomes garbage.
-constexpr std::string_view kScanOrder = "NMIG";
+// target becomes an inode's layout, and any of these becomes garbage, or is kept first.
+constexpr std::string_view kScanOrder = "NMIYG";
 
 // The most stripes in one step, which matters for very wide layouts.
 constexpr size_t kScanStripesPerStep = 65'536;
@@ -31,35 +32,41 @@ class OstScan {
     for (size_t kind = from.empty() ? 0 : kScanOrder.find(from[0]); kind < kScanOrder.size();
          ++kind, from.clear()) {
       const auto prefix = kScanOrder.substr(kind, 1);
-      view.scan(from.empty() ? prefix : std::string_view(from), prefix,
-                [this](std::string_view key, std::string_view value) { return visit(key, value); });
+      view.scan(
+          from.empty() ? prefix : std::string_view(from), prefix,
+          [&](std::string_view key, std::string_view value) { return visit(view, key, value); });
       if (!step_.next.empty()) break;
     }
     return std::move(step_);
   }
 
  private:
-  bool visit(std::string_view key, std::string_view value) {
+  bool visit(const View& view, std::string_view key, std::string_view value) {
     if (records_++ == kScanRecordsPerStep || stripes_ >= kScanStripesPerStep) {
       step_.next = key;
       return false;
     }
     // The data of a corrupt record cannot be read anyway, and `tfs fsck` reports the record.
-    (void)kj::runCatchingExceptions([&] { read(key, value); });
+    (void)kj::runCatchingExceptions([&] { read(view, key, value); });
     return true;
   }
 
-  void read(std::string_view key, std::string_view value) {
+  void read(const View& view, std::string_view key, std::string_view value) {
     if (key.starts_with(kReservationsPrefix)) {
       const Reservation reservation = decodeReservation(value);
       for (const uint32_t ost : addPending(reservation.layout))
         if (table_.config().isDraining(ost)) step_.heldDirectories.insert(reservation.directory);
     } else if (key.starts_with(kMovesPrefix)) {
       addPending(decodeMove(inodeIn(key), value).target);
-    } else if (key.starts_with(garbagePrefix())) {
+    } else if (key.starts_with(garbagePrefix()) || key.starts_with(kReplacedPrefix)) {
       if (const auto layout = striping::decodeLayout(value)) addPending(*layout);
     } else if (const auto record = decodeInode(inodeOfKey(key), value); record.isRegular()) {
-      addFile(decodeLayoutOf(record), record.attributes);
+      const auto layout = decodeLayoutOf(record);
+      // A further holder counts as pending, since it can become the first during the scan.
+      if (isFurtherHolder(view, record.attributes.inode, layout))
+        addPending(layout);
+      else
+        addFile(layout, record.attributes);
     }
   }
 

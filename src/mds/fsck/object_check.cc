@@ -10,6 +10,7 @@
 #include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/moves.h"
+#include "mds/namespace/shares.h"
 #include "mds/session/glimpse.h"
 #include "striping/layout.h"
 #include "trainfs/base/exception_words.h"
@@ -27,11 +28,10 @@ constexpr kj::Duration kChainGrace = 1 * kj::SECONDS;
 
 // The chain on which a file has the object; nothing if no file has it.
 std::optional<ChainId> chainOfObject(const View& view, const ObjectId& object) {
-  auto record = findInode(view, object.inode);
-  if (!record || !record->isRegular()) return std::nullopt;
+  const auto record = fileOfObject(view, object);
+  if (!record) return std::nullopt;
   const auto layout = decodeLayoutOf(*record);
-  if (object.generation != layout.generation || object.component >= layout.components.size())
-    return std::nullopt;
+  if (object.component >= layout.components.size()) return std::nullopt;
   const auto& chains = layout.components[object.component].chains;
   return object.stripe < chains.size() ? std::optional(chains[object.stripe]) : std::nullopt;
 }
@@ -53,7 +53,8 @@ bool isCatchingUp(const OstTable& osts, uint32_t ost) {
 }
 
 bool isToBeDestroyed(const View& view, const ObjectId& object) {
-  return view.get(garbageKey(object.inode, object.generation)).has_value();
+  return view.get(garbageKey(object.inode, object.generation)) ||
+         view.get(replacedKey(object.inode, object.generation));
 }
 
 // A client may have written it for a file whose create is still on its way.
@@ -73,7 +74,7 @@ bool isNobodys(const View& view, const ObjectId& object, uint32_t ost) {
   if (!record) return isAccountedFor(view, object.inode);
   if (!record->isRegular()) return false;
   auto layout = decodeLayoutOf(*record);
-  if (object.generation != layout.generation)
+  if (object.generation != layout.generation || layout.source != kNoInode)
     return object.generation < nextGeneration(view, object.inode, layout.generation);
   auto& components = layout.components;
   return object.component < components.size() && components[object.component].instantiated();
@@ -153,6 +154,7 @@ void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
     auto record = decodeInode(inode, value);
     if (!record.isRegular()) return;
     auto layout = decodeLayoutOf(record);
+    if (isFurtherHolder(*view, inode, layout)) return;
     for (auto& [object, chain, exists] : striping::objectsOf(inode, layout, false)) {
       if (!exists && !everLost.contains(chain.value)) continue;
       auto fileBytes = record.attributes.sizeBytes;
@@ -176,10 +178,15 @@ void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
   if (all) from_.clear();
 }
 
+kj::Promise<std::string> ObjectCheck::pathOfObject(const ObjectId& object) {
+  const auto file = fileOfObject(*store_.snapshot(), object);
+  return pathOf_(file ? file->attributes.inode : object.inode);
+}
+
 kj::Promise<void> ObjectCheck::report(ObjectId object, uint32_t ost, const char* state,
                                       Found& found) {
   if (!belongs(*store_.snapshot(), osts_, object, ost)) co_return;  // it was removed meanwhile
-  auto path = co_await pathOf_(object.inode);
+  auto path = co_await pathOfObject(object);
   found.problems.push_back(
       fmt::format("{} ({}) is {} on {}", describe(object), path, state, ostName(fsname_, ost)));
 }
@@ -254,6 +261,7 @@ kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssContr
   Objects nobodys, unknown;
   for (auto view = store_.snapshot(); auto& one : there) {
     if (!one.exists && one.error == 0) continue;  // destroyed since it was listed
+    if (isToBeDestroyed(*view, one.object)) continue;  // a recovery checkpoint may need it
     const auto chain = chainOfObject(*view, one.object);
     if (!chain || !isReplicated(*chain)) {
       (isNobodys(*view, one.object, ost) ? nobodys : unknown).push_back(one.object);

@@ -52,6 +52,7 @@ class ObjectCheck {
                  std::vector<Replicated>& replicated);
   kj::Promise<void> requireObjects(uint32_t ost, const std::vector<Expected>& objects,
                                    Found& found);
+  kj::Promise<std::string> pathOfObject(const ObjectId& object);
   kj::Promise<void> report(ObjectId object, uint32_t ost, const char* state, Found& found);
   kj::Promise<void> requireFiles(uint32_t ost, Found& found);
   // Those that no file was found to have.

@@ -9,6 +9,7 @@
 #include "mds/fsck/object_check.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/namespace.h"
+#include "mds/namespace/shares.h"
 #include "mds/session/glimpse.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -27,9 +28,9 @@ struct FileState {
 };
 
 FileState fileStateOf(const View& view, const ObjectId& object) {
-  const auto record = findInode(view, object.inode);
+  const auto record = fileOfObject(view, object);
   if (!record) return {};
-  return {.hasObject = decodeLayoutOf(*record).generation == object.generation,
+  return {.hasObject = true,
           .busy = !sessionsOf(view, Relation::kWriter, object.inode).empty() ||
                   truncating(view, object.inode),
           .ctime = record->attributes.ctime,
@@ -58,7 +59,7 @@ kj::Promise<void> ObjectCheck::requireReplicas(std::vector<Replicated> objects, 
     } else if (isChainLost(osts_, each.chain)) {
       ++seen_;
       if (!each.inFile || !fileStateOf(*store_.snapshot(), each.object).hasObject) continue;
-      const auto path = co_await pathOf_(each.object.inode);
+      const auto path = co_await pathOfObject(each.object);
       found.problems.push_back(replicaProblem(each.object, path, each.chain, "is lost"));
     } else if (row->head() == nullptr) {
       skipChain(each.chain, "none of its members is serving", found);
@@ -142,7 +143,7 @@ kj::Promise<void> ObjectCheck::confirmFlaws(const std::vector<Replicated>& suspe
     const auto state = fileStateOf(*store_.snapshot(), object);
     if (!state.hasObject) continue;
     if (flaw.ofSize && (state.busy || state != before[flaw.position])) continue;
-    const auto path = co_await pathOf_(object.inode);
+    const auto path = co_await pathOfObject(object);
     found.problems.push_back(replicaProblem(object, path, chain, flaw.text));
   }
 }

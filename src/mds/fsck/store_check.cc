@@ -13,6 +13,7 @@
 #include "mds/namespace/namespace.h"
 #include "mds/namespace/quota.h"
 #include "mds/namespace/recount.h"
+#include "mds/namespace/shares.h"
 #include "trainfs/protocol/acl_names.h"
 #include "trainfs/protocol/chain.h"
 
@@ -69,6 +70,12 @@ void StoreCheck::visit(std::string_view key, std::string_view value) {
         requireSession("reply slot belongs to a missing session: session",
                        sessionOfSlotKey(key).value);
       return;
+    case 'R':
+      if (!isHolderKey(view_, key))
+        problem("holder record of a file that does not share these objects: inode",
+                holderOfShareKey(key).value);
+      return;
+    case 'Y':
     case 'G':
       return visitGarbage(key, value);
     case 'B':
@@ -119,7 +126,9 @@ void StoreCheck::visitInode(std::string_view key, std::string_view value) {
   if (nextInode_ <= inode) problem("inode number was never allocated: inode", inode.value);
   checkNames(record);
   checkXattrs(record.attributes);
-  count(record.attributes);
+  if (!(record.attributes.flags & kUncharged)) count(record.attributes);
+  if (const auto key = holderKeyOf(record); key && !view_.get(*key))
+    problem("file shares objects without a holder record: inode", inode.value);
 }
 
 // Of a directory of another MDT this one has some names.

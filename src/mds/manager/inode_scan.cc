@@ -4,6 +4,7 @@
 
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
+#include "mds/namespace/shares.h"
 #include "striping/stripe_bytes.h"
 
 namespace trainfs::mds {
@@ -14,9 +15,10 @@ InodeScanStep scanInodesOnOsts(const View& view, InodeId after, const std::set<u
   const auto examine = [&](InodeId inode, InodeRecord record) {
     if (!record.isRegular() || record.layout.empty()) return;
     const auto& file = record.attributes;
+    const auto layout = decodeLayoutOf(record);
+    if (isFurtherHolder(view, inode, layout)) return;
     bool wanted = false;
-    for (const auto& stripe :
-         striping::stripeBytes(decodeLayoutOf(record), file.sizeBytes, file.usedBytes)) {
+    for (const auto& stripe : striping::stripeBytes(layout, file.sizeBytes, file.usedBytes)) {
       if (!isReplicated(stripe.chain))
         wanted = wanted || osts.contains(stripe.chain.value);
       else if (sumChains)

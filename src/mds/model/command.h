@@ -327,6 +327,29 @@ struct StoreKeysOp {
   std::vector<std::pair<std::string, std::string>> records;  // store key and value; empty: erase
 };
 
+// ---- clones (shares.h) and recovery checkpoints (replaced.h), from kLevelSnapshots on ----
+
+struct CloneOp {  // the command's session writes the target
+  InodeId source, target;
+  uint64_t settings = 0;  // of the target
+  Identity caller;
+  bool seal = false;
+};
+struct UnshareOp {  // does nothing unless the file is the only holder of its own objects
+  InodeId inode;
+};
+struct SwapSharedOp {  // needs no pause, because shared objects do not change
+  SwapLayoutOp swap;
+  uint32_t sharing = 0;         // of the layout that the mover has copied
+  std::vector<InodeId> clones;  // holders that get the new objects too
+};
+struct KeepReplacedOp {
+  int64_t untilSeconds = 0;
+};
+struct ReleaseReplacedOp {
+  std::vector<std::string> keys;
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -338,7 +361,8 @@ using Operation =
                  SettleOp, DecideOp, ForgetDecisionOp, RegisterMdtOp, ConfigureOp, CountElsewhereOp,
                  WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp,
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
-                 BindSessionOp, StoreKeysOp>;
+                 BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
+                 ReleaseReplacedOp>;
 
 inline constexpr uint16_t kNoSlot = 0xffff;
 inline constexpr SessionId kMdsItself{0};  // as the session of a command

@@ -37,6 +37,10 @@ uint8_t commandVersionOf(const Operation& op) {
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
+  const auto* set = std::get_if<SetAttrOp>(&op);
+  if (isOneOf<CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp, ReleaseReplacedOp>(op) ||
+      (set != nullptr && (set->mask & (kAddMarks | kRemoveMarks)) != 0))
+    return kCommandVersion + kLevelSnapshots;
   const auto* raise = std::get_if<RaiseLevelOp>(&op);
   if (raise == nullptr) return kCommandVersion;
   return static_cast<uint8_t>(kCommandVersion + std::max<FeatureLevel>(raise->floor, 1));
@@ -203,6 +207,17 @@ struct Fields {
       codec(op.session, op.keyId, op.secret);
     else if constexpr (kIs<StoreKeysOp, Op>)
       codec(op.baseVersion, op.policy, op.records);
+    else if constexpr (kIs<CloneOp, Op>)
+      codec(op.source, op.target, op.settings, op.caller.uid, op.caller.gid, op.caller.groups,
+            op.seal);
+    else if constexpr (kIs<UnshareOp, Op>)
+      codec(op.inode);
+    else if constexpr (kIs<SwapSharedOp, Op>)
+      fields(op.swap), codec(op.sharing, op.clones);
+    else if constexpr (kIs<KeepReplacedOp, Op>)
+      codec(op.untilSeconds);
+    else if constexpr (kIs<ReleaseReplacedOp, Op>)
+      codec(op.keys);
     else
       static_assert(kIs<TrimChangelogOp, Op>, "an operation without its fields");
   }

@@ -257,6 +257,32 @@ InodeId inodeOfGarbageKey(std::string_view key) {
 std::string moveKey(InodeId inode) {
   return tagged(kMovesPrefix, inode.value);
 }
+std::string sharesPrefix(InodeId source) {
+  return tagged(kSharesPrefix, source.value);
+}
+
+std::string sharesPrefix(InodeId source, uint32_t generation) {
+  auto key = sharesPrefix(source);
+  appendBigEndian(key, generation);
+  return key;
+}
+
+std::string shareKey(InodeId source, uint32_t generation, InodeId holder) {
+  auto key = sharesPrefix(source, generation);
+  appendBigEndian(key, holder.value);
+  return key;
+}
+
+InodeId holderOfShareKey(std::string_view key) {
+  constexpr size_t kKeyBytes = 1 + 8 + 4 + 8;
+  KJ_REQUIRE(key.size() == kKeyBytes, "corrupt key of a shared object's holder", key.size());
+  return inodeIn(key.substr(kKeyBytes - 1 - 8));
+}
+
+std::string replacedKey(InodeId inode, uint32_t generation) {
+  return garbageKey(inode, generation).replace(0, 1, kReplacedPrefix);
+}
+
 std::string usedGenerationKey(InodeId inode) {
   return tagged(kUsedGenerationsPrefix, inode.value);
 }

@@ -13,6 +13,8 @@
 //   'M' inode                            move in progress
 //   'J' inode                            highest layout generation that an ended move has used
 //   'E' inode                            heat of a file
+//   'R' inode generation:32 holder       a file that shares these objects
+//   'Y' inode generation:32              layout record of replaced objects that are kept
 //   'H' session directory                hold of a directory
 //   'N' inode                            inode number that is reserved for a hold
 //   'C' name                             configuration and counters
@@ -141,6 +143,13 @@ std::string usedGenerationKey(InodeId inode);
 inline constexpr std::string_view kHeatPrefix = "E";
 std::string heatKey(InodeId inode);
 
+inline constexpr std::string_view kSharesPrefix = "R", kReplacedPrefix = "Y";
+std::string sharesPrefix(InodeId source);
+std::string sharesPrefix(InodeId source, uint32_t generation);
+std::string shareKey(InodeId source, uint32_t generation, InodeId holder);
+InodeId holderOfShareKey(std::string_view key);
+std::string replacedKey(InodeId inode, uint32_t generation);
+
 std::string truncationsPrefix();
 std::string truncationKey(InodeId inode);
 
@@ -173,6 +182,9 @@ inline constexpr std::string_view kClockKey = "Cclock";
 inline constexpr std::string_view kChangelogUsersKey = "CchangelogUsers";
 inline constexpr std::string_view kNextChangelogUserKey = "CnextChangelogUser";
 inline constexpr std::string_view kLastChangeKey = "ClastChange";
+inline constexpr std::string_view kKeepReplacedKey = "CkeepReplaced";
+inline constexpr std::string_view kLeastGenerationKey = "CleastGeneration";
+inline constexpr std::string_view kRecoveredAtKey = "Crecovered";
 inline constexpr std::string_view kClusterConfigKey = "Ccluster";
 inline constexpr std::string_view kAuthPrefix = "Cauth/", kAuthPolicyKey = "Cauth/policy";
 inline constexpr std::string_view kOstsPrefix = "Cost/";

@@ -6,7 +6,7 @@ namespace trainfs::mds {
 namespace {
 
 Status unless(const InodeRecord& record, uint32_t flags) {
-  if (record.attributes.flags & flags) return Errno(EPERM);
+  if (record.attributes.flags & flags) return Errno(protectionError(record.attributes.flags));
   return Done{};
 }
 
@@ -38,7 +38,8 @@ Status maySet(const SetAttrOp& op, const InodeRecord& record) {
   if (touches || moves || (op.mask & kGrowSize)) return unless(record, FS_IMMUTABLE_FL);
   // As ext4: of what stays immutable the other flags stay, too.
   bool staysSo = (op.mask & kSetFlags) && (op.flags & FS_IMMUTABLE_FL);
-  if (staysSo && op.flags != record.attributes.flags) return unless(record, FS_IMMUTABLE_FL);
+  if (staysSo && op.flags != (record.attributes.flags & ~kInodeMarks))
+    return unless(record, FS_IMMUTABLE_FL);
   return Done{};
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mds/namespace/quota.h"
+#include "mds/namespace/shares.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 
@@ -164,8 +165,8 @@ void releaseHold(Txn& txn, SessionId session, InodeId inode, Time now) {
 }
 
 void putGarbage(Txn& txn, InodeId inode, const Layout& layout) {
-  if (!striping::anyInstantiated(layout)) return;
-  txn.put(garbageKey(inode, layout.generation), striping::encodeLayout(layout));
+  if (!dropHolder(txn, inode, layout) || !striping::anyInstantiated(layout)) return;
+  txn.put(garbageKey(layout.objectInode(inode), layout.generation), encodeUnowned(layout));
 }
 
 std::vector<std::string> keysOf(const View& view, std::string_view prefix, size_t most) {

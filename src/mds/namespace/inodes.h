@@ -61,7 +61,7 @@ std::vector<SessionId> sessionsOf(const View& view, Relation relation, InodeId i
 // with the last hold.
 void releaseHold(Txn& txn, SessionId session, InodeId inode, Time now);
 
-// The objects of what is instantiated in the layout are to be destroyed.
+// The objects of what is instantiated in the layout are to be destroyed, unless clones share them.
 void putGarbage(Txn& txn, InodeId inode, const Layout& layout);
 
 // Keys that start with `prefix`.

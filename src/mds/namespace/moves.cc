@@ -87,6 +87,8 @@ uint32_t nextGeneration(const View& view, InodeId inode, uint32_t current) {
   if (const auto used = view.get(key))
     current = std::max(current, static_cast<uint32_t>(decodeNumber(key, *used)));
   if (const auto move = findMove(view, inode)) current = std::max(current, move->target.generation);
+  if (const auto least = view.get(kLeastGenerationKey))
+    current = std::max(current, static_cast<uint32_t>(decodeNumber(kLeastGenerationKey, *least)));
   return current + 1;
 }
 

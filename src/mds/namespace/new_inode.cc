@@ -34,7 +34,7 @@ void setOwner(Attributes& attributes, const Attributes& parent, const Identity& 
 
 // As ext4: what concerns files of all kinds goes on to what is made in a directory.
 uint32_t inheritedFlags(uint32_t ofParent, uint32_t mode) {
-  uint32_t inherited = FS_NODUMP_FL | FS_NOATIME_FL;
+  uint32_t inherited = FS_NODUMP_FL | FS_NOATIME_FL | kUncharged;
   if (S_ISREG(mode) || S_ISDIR(mode)) inherited |= FS_SYNC_FL;
   if (S_ISDIR(mode)) inherited |= FS_DIRSYNC_FL | FS_PROJINHERIT_FL;
   return ofParent & inherited;

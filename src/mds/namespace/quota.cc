@@ -37,6 +37,8 @@ int64_t bytesOf(const Attributes& attributes) {
 }
 
 void eachCharge(const Attributes* before, const Attributes* after, auto visit) {
+  if (before && (before->flags & kUncharged)) before = nullptr;
+  if (after && (after->flags & kUncharged)) after = nullptr;
   for (auto kind : kQuotaKinds) {
     uint32_t from = before ? ownerOf(*before, kind) : 0, to = after ? ownerOf(*after, kind) : 0;
     if (before && after && from == to) {

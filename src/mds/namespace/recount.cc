@@ -52,8 +52,13 @@ PresentXattrs presentXattrs(const View& view, InodeId inode) {
 
 bool isGarbageInUse(const View& view, std::string_view key) {
   auto inode = inodeOfGarbageKey(key);
+  // The keys of garbage, of replaced objects and of holders differ only in their first byte.
+  const std::string objects(key.substr(1));
+  if (!keysOf(view, std::string(kSharesPrefix) + objects, 1).empty()) return true;
   auto record = findInode(view, inode);
-  return record && garbageKey(inode, decodeLayoutOf(*record).generation) == key;
+  if (!record) return false;
+  const auto layout = decodeLayoutOf(*record);
+  return garbageKey(layout.objectInode(inode), layout.generation).substr(1) == objects;
 }
 
 bool mayHaveOnMdt(const InodeRecord& record, size_t bytes) {

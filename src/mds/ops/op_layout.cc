@@ -74,7 +74,8 @@ Result<Outcome> run(const InstantiateOp& op, const Command&, Txn& txn) {
   auto layout = decodeLayoutOf(*record);
   if (!record->isRegular() || op.component >= layout.components.size()) return Errno(EINVAL);
   auto& component = layout.components[op.component];
-  if (component.instantiated()) return Outcome{.inode = op.inode};
+  // The client finds the shared layout in the reply, and gets objects of its own first.
+  if (component.instantiated() || layout.isShared()) return Outcome{.inode = op.inode};
   if (op.chains.empty()) return Errno(EINVAL);
   striping::setChains(component, op.chains);
   if (!striping::checkLayout(layout).empty()) return Errno(EINVAL);

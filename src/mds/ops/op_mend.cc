@@ -16,6 +16,7 @@
 #include "mds/namespace/namespace.h"
 #include "mds/namespace/quota.h"
 #include "mds/namespace/recount.h"
+#include "mds/namespace/shares.h"
 #include "mds/ops/op_run.h"
 #include "mds/txn/parts.h"
 #include "trainfs/protocol/acl_names.h"
@@ -47,6 +48,9 @@ class Mender {
         return mendRelation();
       case 'S':
         return eraseUnless(txn_.get(sessionKey(sessionOfSlotKey(op_.key))).has_value());
+      case 'R':
+        return eraseUnless(isHolderKey(txn_, op_.key));
+      case 'Y':
       case 'G':
         return eraseUnless(!value.empty() && !isGarbageInUse(txn_, op_.key));
       case 'B':
@@ -168,6 +172,7 @@ class Mender {
     attributes.acls = present.acls;
     attributes.absentXattrs &= ~present.others;
     putInode(txn_, *record);
+    if (const auto key = holderKeyOf(*record)) txn_.put(*key, {});
     useNumber(txn_, inode);
   }
 

@@ -9,6 +9,7 @@
 #include "mds/namespace/changelog.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/moves.h"
+#include "mds/namespace/shares.h"
 #include "mds/ops/op_run.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
@@ -48,6 +49,8 @@ Result<Outcome> run(const BeginMoveOp& op, const Command& command, Txn& txn) {
                   .generation = source.generation,
                   .settings = record->attributes.settings,
                   .target = op.target};
+  move.target.sharing = 0;
+  move.target.source = kNoInode;
   move.target.generation = nextGeneration(txn, op.inode, source.generation);
   if (move.target.generation == 0) return Errno(EOVERFLOW);
   putMove(txn, op.inode, move);
@@ -77,13 +80,48 @@ Result<Outcome> run(const SwapLayoutOp& op, const Command& command, Txn& txn) {
       return Errno(EINVAL);
     components[component].exists[stripe] = true;
   }
-  putGarbage(txn, op.inode, decodeLayoutOf(*record));
+  putReplaced(txn, op.inode, decodeLayoutOf(*record), command.now);
   record->layout = striping::encodeLayout(move->target);
   putInode(txn, *record);
   txn.erase(moveKey(op.inode));
   txn.erase(usedGenerationKey(op.inode));
   logChange(txn, command, {.type = ChangeType::kLayout, .target = op.inode});
   return Outcome{.inode = op.inode};
+}
+
+Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn) {
+  const InodeId inode = op.swap.inode;
+  auto record = findInode(txn, inode);
+  if (!record || !record->isRegular()) return Errno(ECANCELED);
+  const auto old = decodeLayoutOf(*record);
+  if (!old.isShared() || old.sharing != op.sharing) return Errno(EAGAIN);
+  if (auto swapped = run(op.swap, command, txn); !swapped) return swapped;
+
+  record = findInode(txn, inode);
+  auto layout = decodeLayoutOf(*record);
+  layout.sharing = 1;
+  layout.source = inode;
+  bool isShared = false;
+  for (const InodeId id : op.clones) {
+    auto clone = findInode(txn, id);
+    if (!clone || !txn.get(shareKey(old.objectInode(inode), old.generation, id)) ||
+        txn.get(moveKey(id)) || isMdsUsingObjects(txn, id) ||
+        clone->attributes.sizeBytes > layout.components.back().endBytes)
+      continue;
+    putReplaced(txn, id, decodeLayoutOf(*clone), command.now);
+    clone->layout = striping::encodeLayout(layout);
+    putInode(txn, *clone);
+    addHolder(txn, id, layout);
+    logChange(txn, command, {.type = ChangeType::kLayout, .target = id});
+    isShared = true;
+  }
+  if (isShared) {
+    layout.source = kNoInode;
+    record->layout = striping::encodeLayout(layout);
+    putInode(txn, *record);
+    addHolder(txn, inode, layout);
+  }
+  return Outcome{.inode = inode};
 }
 
 Result<Outcome> run(const EndMoveOp& op, const Command& command, Txn& txn) {
@@ -100,7 +138,7 @@ Result<Outcome> run(const SplitComponentOp& op, const Command& command, Txn& txn
   auto layout = decodeLayoutOf(*record);
   auto& components = layout.components;
   if (layout.generation != op.generation || op.component >= components.size() ||
-      isMdsUsingObjects(txn, op.inode))
+      layout.isShared() || isMdsUsingObjects(txn, op.inode))
     return Errno(EAGAIN);
   const auto split = components.begin() + op.component;
   if (!split->instantiated() || op.chains.empty() ||

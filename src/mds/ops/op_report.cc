@@ -16,6 +16,7 @@ namespace {
 
 // EINVAL: an object that the layout does not have.
 Status markExisting(const ReportOp& op, Layout& layout) {
+  if (layout.isShared()) return Done{};  // its writers have reported all before the clone
   for (auto [index, stripe] : op.exists) {
     if (index >= layout.components.size()) return Errno(EINVAL);
     auto& component = layout.components[index];

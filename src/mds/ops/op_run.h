@@ -57,6 +57,13 @@ Result<Outcome> run(const SplitComponentOp& op, const Command& command, Txn& txn
 Result<Outcome> run(const HeatOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BindSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const StoreKeysOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const UnshareOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const KeepReplacedOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const ReleaseReplacedOp& op, const Command& command, Txn& txn);
+// A SetAttrOp with kAddMarks or kRemoveMarks.
+Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& txn);
 
 // Whichever it is.
 inline Result<Outcome> runAny(const Command& command, Txn& txn) {

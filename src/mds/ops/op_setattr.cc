@@ -122,6 +122,17 @@ void leaveLostOsts(Txn& txn, SessionId session, InodeRecord& record) {
   record.layout = striping::encodeLayout(layout);
 }
 
+// An emptied file needs no copy of the objects that it shares.
+void leaveSharedObjects(Txn& txn, InodeRecord& record) {
+  const auto inode = record.attributes.inode;
+  const auto old = decodeLayoutOf(record);
+  if (!old.isShared()) return;
+  putGarbage(txn, inode, old);
+  auto layout = striping::shapeOf(old);
+  layout.generation = nextGeneration(txn, inode, old.generation);
+  record.layout = striping::encodeLayout(layout);
+}
+
 // One record for one request, of what weighs most in it, as Lustre. Nobody follows access times.
 std::optional<ChangeType> changeType(uint32_t mask) {
   if (mask & (kSetSize | kGrowSize)) return ChangeType::kTruncate;
@@ -134,6 +145,7 @@ std::optional<ChangeType> changeType(uint32_t mask) {
 }  // namespace
 
 Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
+  if (op.mask & (kAddMarks | kRemoveMarks)) return changeMarks(op, command, txn);
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
   if (auto good = check(op, *record); !good) return good.error();
@@ -158,6 +170,8 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   bool grows = (op.mask & kGrowSize) && op.sizeBytes > attributes.sizeBytes;
   if (grows || (op.mask & kSetSize)) setSize(attributes, op.sizeBytes, command.now);
   if (cut || (op.mask & kSetSize)) cutData(txn, op.inode, cut ? op.keepBytes : op.sizeBytes);
+  if (cut ? op.keepBytes == 0 : (op.mask & kSetSize) && op.sizeBytes == 0)
+    leaveSharedObjects(txn, *record);
   if ((op.mask & kSetSize) && op.sizeBytes == 0) leaveLostOsts(txn, command.session, *record);
   if (op.mask & kSetAtime) attributes.atime = op.atime;
   if (op.mask & kSetMtime) attributes.mtime = op.mtime;
@@ -167,7 +181,11 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
     ++attributes.settings;
     attributes.setAt = command.now;
   }
-  if (op.mask & kSetFlags) attributes.flags = op.flags & flagsFor(attributes.mode);
+  if (op.mask & kSetFlags) {
+    const uint32_t unsealed = (op.flags & FS_IMMUTABLE_FL) ? 0 : kSealed | kSealedByOwner;
+    attributes.flags =
+        (op.flags & flagsFor(attributes.mode)) | (attributes.flags & kInodeMarks & ~unsealed);
+  }
   touch(attributes, command.now);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
@@ -180,11 +198,13 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
 Result<Outcome> run(const BeginTruncationOp& op, const Command& command, Txn& txn) {
   auto record = loadInode(txn, op.set.inode);
   if (!record) return record.error();
-  if (!(op.set.mask & kCutObjects)) return Errno(EINVAL);
+  if (!(op.set.mask & kCutObjects) || (op.set.mask & (kAddMarks | kRemoveMarks)))
+    return Errno(EINVAL);
   if (auto allowed = maySet(op.set, *record); !allowed) return allowed.error();
   if (auto good = check(op.set, *record); !good) return good.error();
   if (truncating(txn, op.set.inode)) return Errno(EBUSY);
   if (!striping::decodeLayout(record->layout)) return Errno(EIO);  // its objects are not known
+  if (op.set.keepBytes != 0 && decodeLayoutOf(*record).isShared()) return Errno(kObjectsAreShared);
   Command set{.session = command.session,
               .slot = op.slot,
               .sequence = op.sequence,

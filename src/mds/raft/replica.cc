@@ -35,7 +35,8 @@ bool grows(const Operation& op) {
   return std::holds_alternative<CreateOp>(op) || std::holds_alternative<LinkOp>(op) ||
          std::holds_alternative<SetXattrOp>(op) || std::holds_alternative<SetLayoutOp>(op) ||
          std::holds_alternative<InstantiateOp>(op) || std::holds_alternative<SetQuotaOp>(op) ||
-         std::holds_alternative<WriteOp>(op) || std::holds_alternative<HoldDirectoryOp>(op);
+         std::holds_alternative<WriteOp>(op) || std::holds_alternative<HoldDirectoryOp>(op) ||
+         std::holds_alternative<CloneOp>(op);
 }
 
 kj::Exception deposed() {

@@ -47,38 +47,49 @@ kj::Promise<void> copyStore(const Network& network, const ReplicaIdentity& ident
   auto copy =
       (co_await timer.timeoutAfter(kCopyAnswerMax, connection->replica.copyStoreRequest().send()))
           .getCopy();
-  auto path = unfinishedOf(directory);
+  StoreDraft draft(std::move(directory), std::move(options));
+  uint64_t bytes = 0;
+  for (bool end = false; !end;) {
+    auto answer = co_await timer.timeoutAfter(kCopyAnswerMax, copy.nextRequest().send());
+    auto txn = draft.store().begin();
+    for (auto pair : answer.getPairs()) {
+      txn->put(text(pair.getKey()), text(pair.getValue()));
+      bytes += pair.getKey().size() + pair.getValue().size();
+    }
+    txn->commit();
+    end = answer.getEnd();
+  }
+  auto last = prefixOf(*draft.store().snapshot()).last;
+  KJ_REQUIRE(last.index != 0, "the source replica has no metadata to copy", from.address);
+  draft.finish(vote, identity.keeper->record());
+  spdlog::info("copied {} MiB of metadata from the replica at {}, up to log entry {}", bytes / kMiB,
+               from.address, last.index);
+}
+
+StoreDraft::StoreDraft(std::string directory, LmdbOptions options)
+    : directory_(std::move(directory)) {
+  auto path = unfinishedOf(directory_);
   remove(path);
   KJ_SYSCALL(mkdir(path.c_str(), 0700), path);
-  uint64_t bytes = 0;
+  options.create = true;
+  options.syncedCommits = false;
+  store_ = LmdbStore::open(path, options);
+}
+
+void StoreDraft::finish(Vote vote, const IdentityRecord& identity) {
+  auto path = unfinishedOf(directory_);
   {
-    options.create = true;
-    options.syncedCommits = false;
-    auto store = LmdbStore::open(path, options);
-    for (bool end = false; !end;) {
-      auto answer = co_await timer.timeoutAfter(kCopyAnswerMax, copy.nextRequest().send());
-      auto txn = store->begin();
-      for (auto pair : answer.getPairs()) {
-        txn->put(text(pair.getKey()), text(pair.getValue()));
-        bytes += pair.getKey().size() + pair.getValue().size();
-      }
-      txn->commit();
-      end = answer.getEnd();
-    }
-    auto pin = store->pin();
-    store->sync();
-    auto last = prefixOf(pin->view()).last;
-    KJ_REQUIRE(last.index != 0, "the source replica has no metadata to copy", from.address);
+    auto pin = store_->pin();
+    store_->sync();
     CheckpointFile(path).save({.appliedCount = appliedCount(pin->view()),
                                .clean = true,
                                .meta = pin->meta(),
                                .vote = vote});
-    spdlog::info("copied {} MiB of metadata from the replica at {}, up to log entry {}",
-                 bytes / kMiB, from.address, last.index);
   }
-  saveIdentityRecord(path, identity.keeper->record());
+  store_.reset();
+  saveIdentityRecord(path, identity);
   syncDirectory(path);
-  rename(path, finishedOf(directory), directory);
+  rename(path, finishedOf(directory_), directory_);
 }
 
 void adoptCopy(const std::string& directory) {

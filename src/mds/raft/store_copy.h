@@ -5,13 +5,28 @@
 
 #include <kj/async-io.h>
 
+#include <memory>
 #include <string>
 
+#include "mds/log/identity_file.h"
 #include "mds/model/log_entry.h"
 #include "mds/raft/replica_connection.h"
 #include "mds/store/lmdb_store.h"
 
 namespace trainfs::mds {
+
+// A new store beside the present one. Throws kj::Exception when the disk refuses.
+class StoreDraft {
+ public:
+  StoreDraft(std::string directory, LmdbOptions options);
+  Store& store() { return *store_; }
+  // Makes it durable and ready for adoptCopy().
+  void finish(Vote vote, const IdentityRecord& identity);
+
+ private:
+  const std::string directory_;
+  std::unique_ptr<LmdbStore> store_;
+};
 
 // `directory`: the target's own, in which `mdt` is the store. It is not touched, and must not be in
 // use. `options`: of the store. `vote`: this replica's, which must not forget it. Rejects when the

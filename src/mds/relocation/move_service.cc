@@ -9,6 +9,7 @@
 #include "mds/cluster/reaper.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/moves.h"
+#include "mds/namespace/shares.h"
 #include "mds/relocation/move_target.h"
 #include "mds/relocation/write_pauses.h"
 
@@ -80,7 +81,10 @@ kj::Promise<MoveState> MoveService::advance(MoveId id, Writers writers) {
   if (!findMove(*parts_.store.snapshot(), id.inode, id.session, id.token))
     co_return refused(ECANCELED);
   MoveState state;
-  if (writers != Writers::kContinue) {
+  if (const auto file = findInode(*parts_.store.snapshot(), id.inode);
+      writers != Writers::kContinue && file && decodeLayoutOf(*file).isShared()) {
+    state.pause = kSharedSource | decodeLayoutOf(*file).sharing;
+  } else if (writers != Writers::kContinue) {
     const auto pause = co_await pauses_.begin({.inode = id.inode,
                                                .by = id.session,
                                                .token = id.token,
@@ -128,14 +132,21 @@ kj::Promise<MoveState> MoveService::describe(MoveId id, MoveState state) {
 }
 
 kj::Promise<int> MoveService::commit(MoveId id, uint32_t generation, uint64_t pause,
-                                     std::vector<std::pair<uint8_t, uint32_t>> exists) {
+                                     std::vector<std::pair<uint8_t, uint32_t>> exists,
+                                     bool withClones) {
   // The request may be a repetition of one that is in the log, or has been applied.
   while (pauses_.isCommitting(id.inode)) co_await pauses_.whenOver(id.inode);
   const auto file = loadNode(*parts_.store.snapshot(), id.inode);
   if (file && S_ISREG(file->attributes.mode) && file->layout().generation == generation)
     co_return 0;
-  const int error = co_await pauses_.commit(
-      id.inode, pause, SwapLayoutOp{id.inode, id.token, std::move(exists)}, id.session);
+  SwapLayoutOp swap{id.inode, id.token, std::move(exists)};
+  int error = 0;
+  if ((pause & kSharedSource) != 0) {
+    SwapSharedOp op{.swap = std::move(swap), .sharing = static_cast<uint32_t>(pause)};
+    error = co_await commitShared(id.session, std::move(op), withClones);
+  } else {
+    error = co_await pauses_.commit(id.inode, pause, std::move(swap), id.session);
+  }
   if (error == 0) noteEnded(id.inode);
   co_return error;
 }
@@ -153,7 +164,11 @@ void MoveService::noteEnded(InodeId inode) {
   parts_.reaper.kick();
 }
 
-kj::Promise<Result<Node>> MoveService::currentLayout(InodeId inode) {
+kj::Promise<Result<Node>> MoveService::currentLayout(InodeId inode, bool unshare) {
+  if (const auto file = unshare ? findInode(*parts_.store.snapshot(), inode) : std::nullopt;
+      file && file->isRegular() && decodeLayoutOf(*file).isShared() &&
+      holdersOf(*parts_.store.snapshot(), inode, decodeLayoutOf(*file), 2).size() == 1)
+    co_await parts_.commands.run(UnshareOp{inode});
   while (pauses_.has(inode)) co_await pauses_.whenOver(inode);
   co_return loadNode(*parts_.store.snapshot(), inode);
 }

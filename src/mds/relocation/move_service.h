@@ -59,14 +59,21 @@ class MoveService {
   kj::Promise<MoveState> advance(MoveId id, Writers writers);
   // These resolve to an errno, or 0.
   kj::Promise<int> commit(MoveId id, uint32_t generation, uint64_t pause,
-                          std::vector<std::pair<uint8_t, uint32_t>> exists);
+                          std::vector<std::pair<uint8_t, uint32_t>> exists, bool withClones);
   kj::Promise<int> end(MoveId id);
   kj::Promise<int> extend(Extension extension);
 
-  kj::Promise<Result<Node>> currentLayout(InodeId inode);
+  // `unshare`: see UnshareOp.
+  kj::Promise<Result<Node>> currentLayout(InodeId inode, bool unshare);
+  // Resolves to the target. In file_clones.cc, like commitShared().
+  kj::Promise<Result<Node>> clone(SessionId session, CloneOp op);
 
  private:
+  // In place of the number of a pause, together with Layout::sharing: the source cannot change.
+  static constexpr uint64_t kSharedSource = uint64_t{1} << 63;
+
   bool isActive() const;
+  kj::Promise<int> commitShared(SessionId session, SwapSharedOp op, bool withClones);
   void noteEnded(InodeId inode);
   // Adds the target as it is stored now, after placing what the source has grown into.
   kj::Promise<MoveState> describe(MoveId id, MoveState state);

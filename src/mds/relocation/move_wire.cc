@@ -56,14 +56,15 @@ kj::Promise<void> serve(MoveService& moves, SessionId session, ContinueMoveCall 
   reply(state, call.getResults());
 }
 
-kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call) {
+kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call,
+                        bool mayMoveClones) {
   const auto in = call.getParams();
   KJ_REQUIRE(in.getExists().size() <= kLayoutObjectsMax, "too many objects in a layout");
   std::vector<std::pair<uint8_t, uint32_t>> exists;
   for (const auto object : in.getExists())
     exists.emplace_back(object.getComponent(), object.getStripe());
   const int error = co_await moves.commit(idIn(in, session), in.getGeneration(), in.getPause(),
-                                          std::move(exists));
+                                          std::move(exists), mayMoveClones && in.getWithClones());
   call.getResults().setError(error);
 }
 
@@ -73,7 +74,24 @@ kj::Promise<void> serve(MoveService& moves, SessionId session, EndMoveCall call)
 }
 
 kj::Promise<void> serve(MoveService& moves, SessionId /*session*/, CurrentLayoutCall call) {
-  const auto node = co_await moves.currentLayout({call.getParams().getInode()});
+  const auto in = call.getParams();
+  const auto node = co_await moves.currentLayout({in.getInode()}, in.getUnshare());
+  call.getResults().setError(node.errnoOrZero());
+  if (node) encode(*node, call.getResults().initNode());
+}
+
+kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call) {
+  constexpr size_t kCallerGroupsMax = 65536;
+  const auto in = call.getParams();
+  const auto caller = in.getIdentity();
+  KJ_REQUIRE(caller.getGroups().size() <= kCallerGroupsMax, "too many groups");
+  CloneOp op{.source = {in.getSource()},
+             .target = {in.getTarget()},
+             .settings = in.getSettings(),
+             .caller = {caller.getUid(), caller.getGid(), {}},
+             .seal = in.getSeal()};
+  for (const uint32_t group : caller.getGroups()) op.caller.groups.push_back(group);
+  const auto node = co_await moves.clone(session, std::move(op));
   call.getResults().setError(node.errnoOrZero());
   if (node) encode(*node, call.getResults().initNode());
 }

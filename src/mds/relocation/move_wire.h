@@ -22,10 +22,13 @@ using CurrentLayoutCall =
     SessionCall<rpc::Session::CurrentLayoutParams, rpc::Session::CurrentLayoutResults>;
 using ExtendLayoutCall =
     SessionCall<rpc::Session::ExtendLayoutParams, rpc::Session::ExtendLayoutResults>;
+using CloneFileCall = SessionCall<rpc::Session::CloneFileParams, rpc::Session::CloneFileResults>;
 
+kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, ContinueMoveCall call);
-kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call);
+kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call,
+                        bool mayMoveClones);
 kj::Promise<void> serve(MoveService& moves, SessionId session, EndMoveCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, CurrentLayoutCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, ExtendLayoutCall call);

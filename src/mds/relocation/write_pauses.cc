@@ -92,7 +92,7 @@ kj::Promise<void> WritePauses::stopWriter(Request request, SessionId writer,
   KJ_IF_MAYBE (callback, session->callback) {
     auto call = callback->pauseWritesRequest();
     call.setInode(request.inode.value);
-    call.setSync(request.replacesObjects);
+    call.setSync(request.replacesObjects || request.syncs);
     return call.send().then(
         [&stopped, writer](auto&& reply) {
           if (reply.getPaused()) stopped.insert(writer);

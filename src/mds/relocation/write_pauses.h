@@ -30,6 +30,7 @@ class WritePauses {
     // The objects will be replaced: readers must drop the layout, and writers must sync.
     bool replacesObjects = false;
     bool block = false;  // lasts until end(), or until the lease of `by` expires
+    bool syncs = false;  // the writers sync, although the objects stay
   };
   // Resolves to the number of the pause when every writer has reported and stopped. EAGAIN: a
   // writer is unreachable, and none was paused. ETIMEDOUT: one did not stop in time.

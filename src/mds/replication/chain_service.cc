@@ -80,6 +80,8 @@ ChainService::ChainService(const Parts& parts)
       supervisor_(storedChainTable(*parts.store.snapshot()),
                   chains::Duration(parts.options.ostTerm / kj::NANOSECONDS), parts.options.random,
                   now()),
+      adoption_(supervisor_.table(), chains::Duration(parts.options.ostTerm / kj::NANOSECONDS),
+                now()),
       updates_(parts.osts),
       progress_(parts.osts) {
   for (const auto& [index, ost] : parts_.osts.all()) locate(ost);
@@ -120,7 +122,9 @@ void ChainService::step() {
   if (supervisor_.table().rows().empty() && osts.wantedChains().empty()) return;
   for (const auto& [pool, copies] : osts.wantedChains()) supervisor_.want(pool, copies);
   for (const auto& [index, ost] : osts.all()) observe(ost);
-  supervisor_.step(now(), osts.settling());
+  for (auto& row : adoption_.takeDue(supervisor_.table(), now()))
+    supervisor_.adopt(std::move(row), now());
+  supervisor_.step(now(), osts.settling() || adoption_.isBusy(now()));
   decided_.notify();
   if (loggedHeldBack_.empty() && !supervisor_.heldBack().empty())
     spdlog::warn("a rebuild is held back: {}", supervisor_.heldBack());
@@ -221,6 +225,11 @@ void ChainService::registered(rpc::OstRegistration::Reader request) {
        .ostVerifier = request.getVerifier(),
        .incarnation = request.getServer() != 0 ? request.getServer() : request.getStart()},
       now());
+  std::vector<ChainRow> known;
+  for (const auto bytes : request.getKnownRows())
+    if (auto row = decodeChainRow({bytes.asChars().begin(), bytes.size()}))
+      known.push_back(*std::move(row));
+  adoption_.report(index, known, supervisor_.table(), now());
   updates_.registered(index, request.getChains());
   progress_.take(index, request.getStats());
 }

@@ -13,6 +13,7 @@
 
 #include "mds/base/condition.h"
 #include "mds/base/statistics.h"
+#include "mds/chains/adoption.h"
 #include "mds/chains/supervisor.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/cluster/own_commands.h"
@@ -97,6 +98,7 @@ class ChainService {
   Parts parts_;
   const bool isMdt0_;
   chains::Supervisor supervisor_;
+  chains::Adoption adoption_;
   OstUpdates updates_;
   OstProgress progress_;
   std::multiset<uint32_t> arriving_;

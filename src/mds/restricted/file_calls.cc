@@ -8,6 +8,7 @@
 
 #include "mds/access/read_rules.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/shares.h"
 #include "mds/restricted/restricted_session.h"
 #include "mds/tiers/tier_service.h"
 #include "tiering/heat.h"
@@ -22,6 +23,21 @@ void refuseMove(auto results, int error) {
 
 void completeMove(ReplyFilter& filter, auto results) {
   if (results.hasMove()) filter.complete(results.getMove().getSource());
+}
+
+// The objects of a clone have the inode of its source in their IDs.
+void grantByClones(Inquiry& inquiry, const View& view, InodeId source, Verdict& verdict,
+                   uint8_t& access) {
+  for (const InodeId holder : holdersOf(view, source)) {
+    uint8_t ofHolder = 0;
+    const auto reached = inquiry.grantable(holder, ofHolder);
+    if ((ofHolder & auth::kGrantRead) != 0) {
+      access = auth::kGrantRead;
+      verdict = {};
+      return;
+    }
+    if (!reached.isAllowed() && !reached.isRefused()) verdict = reached;  // it has to wait
+  }
 }
 
 }  // namespace
@@ -116,6 +132,8 @@ kj::Promise<void> RestrictedSession::serveGrants(Inquiry& inquiry, GrantContext 
   co_await decideEach(inquiry, inodes.size(), [&](size_t i) {
     uint8_t access = 0;
     verdicts[i] = inquiry.grantable({inodes[i]}, access);
+    if (access == 0)
+      grantByClones(inquiry, *core_->store().snapshot(), {inodes[i]}, verdicts[i], access);
     grants.set(i, rights_->principal().sign({inodes[i]}, access));
     return verdicts[i];
   });
@@ -220,6 +238,14 @@ kj::Promise<void> RestrictedSession::currentLayout(CurrentLayoutContext context)
 kj::Promise<void> RestrictedSession::extendLayout(ExtendLayoutContext context) {
   const InodeId inode{context.getParams().getInode()};
   return check({"extendLayout", inode, dataAllows(inode, auth::kGrantWrite), setError(context)});
+}
+
+// A grant covers all objects of an inode, so the key could later change what its clone shares.
+kj::Promise<void> RestrictedSession::cloneFile(CloneFileContext context) {
+  const auto rule = [](Inquiry& /*inquiry*/) {
+    return Verdict{EACCES, "a restricted key cannot make clones"};
+  };
+  return check({"cloneFile", {context.getParams().getTarget()}, rule, setError(context)});
 }
 
 }  // namespace trainfs::mds

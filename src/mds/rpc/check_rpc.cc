@@ -7,6 +7,7 @@
 
 #include "mds/fsck/name_check.h"
 #include "mds/fsck/object_check.h"
+#include "mds/fsck/recovery_check.h"
 
 namespace trainfs::mds {
 namespace {
@@ -119,24 +120,42 @@ class StoreMendRpc final : public LeaderCheckRpc {
   int rounds_ = 0;
 };
 
+kj::Promise<std::string> pathOfFile(std::shared_ptr<Core> core, InodeId inode) {
+  auto page = co_await core->operations.names(inode, kRootInode, {});
+  co_return page && !page->names.empty() ? page->names[0].path : "path unknown";
+}
+
 class ObjectCheckRpc final : public LeaderCheckRpc {
  public:
   ObjectCheckRpc(std::shared_ptr<Core> core, ObjectCheck::Task task)
       : LeaderCheckRpc(std::move(core)),
         check_(task, core_->store(), core_->osts, core_->timer(), core_->fsname,
-               [this](InodeId inode) { return pathOf(inode); }) {}
+               [this](InodeId inode) { return pathOfFile(core_, inode); }) {}
 
  private:
-  kj::Promise<std::string> pathOf(InodeId inode) {
-    auto page = co_await core_->operations.names(inode, kRootInode, {});
-    co_return page && !page->names.empty() ? page->names[0].path : "path unknown";
-  }
   kj::Promise<void> run(NextContext context) override {
     auto found = co_await check_.next();
     answer(found.problems, found.objects, found.end, context.getResults());
   }
 
   ObjectCheck check_;
+};
+
+class RecoveryCheckRpc final : public LeaderCheckRpc {
+ public:
+  RecoveryCheckRpc(std::shared_ptr<Core> core, bool discards)
+      : LeaderCheckRpc(std::move(core)),
+        check_({core_->store(), core_->osts, core_->timer(),
+                [this](InodeId inode) { return pathOfFile(core_, inode); }},
+               discards) {}
+
+ private:
+  kj::Promise<void> run(NextContext context) override {
+    auto found = co_await check_.next();
+    answer(found.problems, found.objects, found.end, context.getResults());
+  }
+
+  RecoveryCheck check_;
 };
 
 class NameCheckRpc final : public LeaderCheckRpc {
@@ -181,6 +200,10 @@ rpc::Check::Client makeNameCheck(std::shared_ptr<Core> core) {
 
 rpc::Check::Client makeNameMend(std::shared_ptr<Core> core) {
   return kj::heap<NameCheckRpc>(std::move(core), NameCheck::Task::kMend);
+}
+
+rpc::Check::Client makeRecoveryCheck(std::shared_ptr<Core> core, bool discards) {
+  return kj::heap<RecoveryCheckRpc>(std::move(core), discards);
 }
 
 }  // namespace trainfs::mds

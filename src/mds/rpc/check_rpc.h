@@ -21,4 +21,7 @@ rpc::Check::Client makeNameCheck(std::shared_ptr<Core> core);
 // Puts right what those MDTs do not agree on.
 rpc::Check::Client makeNameMend(std::shared_ptr<Core> core);
 
+// See RecoveryCheck.
+rpc::Check::Client makeRecoveryCheck(std::shared_ptr<Core> core, bool discards);
+
 }  // namespace trainfs::mds

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "activity/limit_rules.h"
+#include "backup/status.h"
 #include "mds/net/wire.h"
 #include "mds/replication/replication_admin.h"
 #include "protocol/config_wire.h"
@@ -77,8 +78,13 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
       if (tooLow.error != 0) co_return answerWith(tooLow, context);
     }
     auto refusal = co_await core_->config.change([&](ClusterConfig& config) -> Refusal {
-      if (!activity::isLimitParameter(name)) return mds::setParameter(config, name, value);
-      auto wrong = value ? activity::checkLimitParameter(config, name, *value) : "";
+      const bool isStatus = backup::isStatusParameter(name);
+      if (!isStatus && !activity::isLimitParameter(name))
+        return mds::setParameter(config, name, value);
+      std::string wrong;
+      if (value)
+        wrong = isStatus ? backup::checkStatusParameter(config, name)
+                         : activity::checkLimitParameter(config, name, *value);
       if (!wrong.empty()) return {EINVAL, std::move(wrong)};
       storeParameter(config, name, value);
       return {};

@@ -7,6 +7,7 @@
 #include "manager.capnp.h"
 #include "mds/manager/inode_scan.h"
 #include "mds/manager/manager_service.h"
+#include "mds/namespace/inodes.h"
 #include "mds/rpc/policy_rpc.h"
 #include "mds/service/core.h"
 #include "protocol/manager_wire.h"
@@ -54,6 +55,8 @@ class ManagerRpc final : public rpc::ManagerService::Server {
 
   kj::Promise<void> awaitGarbage(AwaitGarbageContext context) override {
     core_->requireServing();
+    context.getResults().setNeedsCheckpoint(
+        !keysOf(*core_->store().snapshot(), kReplacedPrefix, 1).empty());
     return core_->guard(core_->manager->awaitGarbage().then(
         [context](bool done) mutable { context.getResults().setDone(done); }));
   }

@@ -207,6 +207,25 @@ class MdsRpc final : public rpc::Mds::Server {
     requireSameIdentity();
     return core->guard(answerActivityQuery(core, peer_, context).attach(kj::heap<Waiting>(waiting_)));
   }
+  kj::Promise<void> dumpStore(DumpStoreContext context) override {
+    auto core = endpoint_->leading();
+    requireSameIdentity();
+    return core->guard(serveDumpStore(endpoint_, context).attach(kj::heap<Waiting>(waiting_)));
+  }
+  kj::Promise<void> releaseReplaced(ReleaseReplacedContext context) override {
+    auto core = endpoint_->leading();
+    requireSameIdentity();
+    return core->guard(serveReleaseReplaced(core, context).attach(kj::heap<Waiting>(waiting_)));
+  }
+  kj::Promise<void> compareObjects(CompareObjectsContext context) override {
+    auto core = endpoint_->leading();
+    requireSameIdentity();
+    if (core->store().snapshot()->get(kRecoveredAtKey))
+      context.getResults().setCheck(makeRecoveryCheck(core, context.getParams().getDiscard()));
+    else
+      context.getResults().setError(ENODATA);
+    return kj::READY_NOW;
+  }
   // Not guarded: it is answered when this replica does not lead any more.
   kj::Promise<void> handOver(HandOverContext context) override {
     return runHandOver(context);

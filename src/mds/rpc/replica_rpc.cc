@@ -4,7 +4,9 @@
 
 #include <utility>
 
+#include "mds/model/keys.h"
 #include "mds/namespace/namespace.h"
+#include "mds/namespace/shares.h"
 #include "mds/net/wire.h"
 #include "mds/raft/identity_keeper.h"
 #include "mds/raft/replica_wire.h"
@@ -27,7 +29,7 @@ class StoreCopyRpc final : public rpc::StoreCopy::Server {
 
   kj::Promise<void> next(NextContext context) override {
     endpoint_->requireRunning();
-    endpoint_->replica.copying(by_, lastIndex_);
+    if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_);
     std::vector<std::pair<std::string_view, std::string_view>> pairs;  // the snapshot's
     size_t bytesThere = 0;
     bool end = true;
@@ -100,6 +102,32 @@ class ReplicaRpc final : public rpc::Replica::Server {
 };
 
 }  // namespace
+
+// Replaced objects are kept from before the snapshot on.
+kj::Promise<void> serveDumpStore(std::shared_ptr<Endpoint> endpoint, DumpStoreCall call) {
+  const auto core = endpoint->leading();
+  if (featureLevels(*core->store().snapshot()).level < kLevelSnapshots)
+    co_return call.getResults().setError(EOPNOTSUPP);
+  const KeepReplacedOp keep{core->choices.now().seconds + call.getParams().getKeepSeconds()};
+  const auto outcome = co_await core->commands.run(keep);
+  if (outcome.error != 0) co_return call.getResults().setError(outcome.error);
+  core->reaper.kick();
+  if (endpoint->copied.size() >= kCopiesMax) co_return call.getResults().setError(EBUSY);
+  call.getResults().setCopy(kj::heap<StoreCopyRpc>(std::move(endpoint), ReplicaId{0}));
+}
+
+kj::Promise<void> serveReleaseReplaced(std::shared_ptr<Core> core, ReleaseReplacedCall call) {
+  if (featureLevels(*core->store().snapshot()).level < kLevelSnapshots)
+    co_return call.getResults().setError(EOPNOTSUPP);
+  const auto keys = call.getParams().getKeys();
+  KJ_REQUIRE(keys.size() <= kReleasedAtOnce, "too many keys in one request");
+  ReleaseReplacedOp op;
+  for (const auto key : keys)
+    if (key.size() == replacedKey({}, 0).size()) op.keys.emplace_back(text(key));
+  const auto outcome = co_await core->commands.run(std::move(op));
+  core->reaper.kick();
+  call.getResults().setError(outcome.error);
+}
 
 rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from) {
   return kj::heap<ReplicaRpc>(std::move(endpoint), from);

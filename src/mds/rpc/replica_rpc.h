@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "mds.capnp.h"
 #include "mds/rpc/endpoint.h"
 #include "replica.capnp.h"
 
@@ -10,5 +11,12 @@ namespace trainfs::mds {
 
 // For letters of `from`, until the next one for that replica is made.
 rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from);
+
+// The calls of a recovery checkpoint, which copies the store as a replica does. Only on the leader.
+using DumpStoreCall = capnp::CallContext<rpc::Mds::DumpStoreParams, rpc::Mds::DumpStoreResults>;
+using ReleaseReplacedCall =
+    capnp::CallContext<rpc::Mds::ReleaseReplacedParams, rpc::Mds::ReleaseReplacedResults>;
+kj::Promise<void> serveDumpStore(std::shared_ptr<Endpoint> endpoint, DumpStoreCall call);
+kj::Promise<void> serveReleaseReplaced(std::shared_ptr<Core> core, ReleaseReplacedCall call);
 
 }  // namespace trainfs::mds

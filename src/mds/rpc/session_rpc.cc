@@ -74,7 +74,10 @@ class SessionRpc final : public rpc::Session::Server {
   }
   kj::Promise<void> beginMove(BeginMoveContext context) override { return relocate(context); }
   kj::Promise<void> continueMove(ContinueMoveContext context) override { return relocate(context); }
-  kj::Promise<void> commitMove(CommitMoveContext context) override { return relocate(context); }
+  kj::Promise<void> commitMove(CommitMoveContext context) override {
+    return relocate(context, session_->access == nullptr);
+  }
+  kj::Promise<void> cloneFile(CloneFileContext context) override { return relocate(context); }
   kj::Promise<void> endMove(EndMoveContext context) override { return relocate(context); }
   kj::Promise<void> currentLayout(CurrentLayoutContext context) override {
     return relocate(context);
@@ -125,9 +128,10 @@ class SessionRpc final : public rpc::Session::Server {
 
   kj::Promise<void> start(kj::Promise<void> call) { return core_->guard(kj::mv(call)); }
   // An error can mean that the session has ended meanwhile. The client then asks in its next one.
-  kj::Promise<void> relocate(auto context) {
+  kj::Promise<void> relocate(auto context, auto... more) {
     requireLive();
-    return start(serve(*core_->moves, session_->id, context).then([this] { requireLive(); }));
+    return start(
+        serve(*core_->moves, session_->id, context, more...).then([this] { requireLive(); }));
   }
   // For a call whose reply is complete. Most calls are, and this spares them several promises.
   kj::Promise<void> finished() {

@@ -34,10 +34,15 @@ bool makesGarbage(const Operation& op) {
          std::holds_alternative<SetLayoutOp>(op);
 }
 
-// This makes garbage if the file has an object on a lost OST.
+// This makes garbage if the file has an object on a lost OST, or is the last to share one.
 bool emptiesFile(const Operation& op) {
   auto* set = std::get_if<SetAttrOp>(&op);
   return set != nullptr && (set->mask & kSetSize) && set->sizeBytes == 0;
+}
+
+bool isShared(const Operation& op, const View& view) {
+  const auto record = findInode(view, inodeChangedBy(op));
+  return record && record->isRegular() && decodeLayoutOf(*record).isShared();
 }
 
 bool removesName(const Operation& op) {
@@ -257,7 +262,8 @@ int Operations::submit(const Session& session, ChangeRequest& request,
   submitted.grownBytes = growthToAnnounce(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
   submitted.reap = makesGarbage(request.op) ||
-                   (emptiesFile(request.op) && !parts_.osts.config().lostTargets.empty());
+                   (emptiesFile(request.op) && (!parts_.osts.config().lostTargets.empty() ||
+                                                isShared(request.op, *parts_.store.snapshot())));
   submitted.report = std::holds_alternative<ReportOp>(request.op);
   submitted.opens = create != nullptr && request.opening && S_ISREG(create->mode);
   submitted.writing = submitted.opens && create->writing;
@@ -433,6 +439,11 @@ Status Operations::prepare(ChangeRequest& request, const Session& session,
   } else if (auto* rename = std::get_if<RenameOp>(&request.op)) {
     if (rename->whiteout) rename->newInode = parts_.choices.newInode();
     prepareRemoval(rename->newParent, rename->newName, request, session, hold, rename->holders);
+  } else if (auto* set = std::get_if<SetAttrOp>(&request.op)) {
+    // An older replica would stop at the command.
+    if ((set->mask & (kAddMarks | kRemoveMarks)) &&
+        featureLevels(*parts_.store.snapshot()).level < kLevelSnapshots)
+      return Errno(EOPNOTSUPP);
   } else {
     return prepareLayout(request, session);
   }

@@ -7,6 +7,7 @@
 #include "mds/cluster/config_service.h"
 #include "mds/cluster/mdt_table.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/shares.h"
 #include "mds/tiers/file_facts.h"
 #include "striping/layout.h"
 #include "tiering/rule_file.h"
@@ -104,6 +105,7 @@ TierService::Page TierService::readPage(InodeId after, std::vector<Way::Above>& 
   for (const InodeRecord& record : records) {
     const Layout layout = decodeLayoutOf(record);
     if (!striping::anyExists(layout)) continue;
+    if (isFurtherHolder(*view, record.attributes.inode, layout)) continue;
     page.files.push_back(finder.factsOf(record, layout));
     page.layouts.push_back(record.layout);
   }

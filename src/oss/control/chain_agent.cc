@@ -71,6 +71,10 @@ void ChainAgent::describe(rpc::OstRegistration::Builder registration) {
   KJ_REQUIRE(chains.ok(), "cannot read the object index");
   auto list = registration.initChains(std::min<size_t>(chains->size(), rpc::CHAINS_PER_OST_MAX));
   for (uint32_t i = 0; i < list.size(); ++i) list.set(i, (*chains)[i].value);
+  auto rows = registration.initKnownRows(knownRows_.rows().size());
+  uint32_t next = 0;
+  for (const auto& [id, row] : knownRows_.rows())
+    rows.set(next++, kj::arrayPtr(row.data(), row.size()).asBytes());
 }
 
 void ChainAgent::fillStats(rpc::OstStats::Builder stats) {
@@ -90,7 +94,9 @@ void ChainAgent::apply(rpc::ChainUpdate::Reader update, const std::string& mdsHo
     address.host = isAnyHost(peer.getHost().cStr()) ? mdsHost : peer.getHost().cStr();
     for (const uint16_t port : peer.getPorts()) address.ports.push_back(port);
   }
-  ost_.chains.apply(ost_.target.index, decodeChains(update.getRows()), std::move(peers));
+  const auto rows = decodeChains(update.getRows());
+  knownRows_.update(rows);
+  ost_.chains.apply(ost_.target.index, rows, std::move(peers));
   version_ = update.getVersion();
   if (version_ == 0) return;
   ost_.chains.setRebuildRate(update.getRebuildBytesPerSecond());

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "oss.capnp.h"
+#include "oss/control/known_rows.h"
 #include "oss/control/scrubber.h"
 #include "oss/store/ost.h"
 
@@ -41,6 +42,7 @@ class ChainAgent {
   kj::Timer& timer_;
   Ost& ost_;
   Scrubber scrubber_;
+  KnownRows knownRows_{ost_.directory};
   uint64_t version_ = 0;  // of the last update
   std::mutex mutex_;      // guards wake_
   kj::Own<kj::CrossThreadPromiseFulfiller<void>> wake_;

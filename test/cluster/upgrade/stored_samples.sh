@@ -47,6 +47,7 @@ has_its_contents() {
   grep -qw 777 <("$tfs" quota -u 1234 "$mnt") || fail "$name: the quota is lost"
   "$tfs" changelog "$mnt" >/dev/null # It can be empty: the MDS deregisters a user that has been idle for 30 days.
   [[ $name != *-crashed.* ]] || expect synced cat "$mnt/being_written"
+  [ "$level" -lt 7 ] || expect "" "$tfs" snapshot diff "$mnt/tree/second" kept
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
 
@@ -79,7 +80,7 @@ has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "6/6 6/6"
+until_true 60 levels_are "7/7 7/7"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

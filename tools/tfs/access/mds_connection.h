@@ -67,6 +67,7 @@ class MdsConnection {
   }
   // Between questions that go on and on; the bound begins anew.
   void pause();
+  void extendDeadline() { deadline_ = timer_.now() + patience_; }  // the same without a delay
 
  private:
   void open(std::vector<SocketAddress> addresses, bool reservedPort);

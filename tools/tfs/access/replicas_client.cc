@@ -97,6 +97,7 @@ std::string follow(const Mount& mount, const ReplicaState& replica, const Findin
     auto io = kj::setupAsyncIo();
     MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kWorkPatience);
     auto response = connection.call(begin(connection.mds()));
+    if (response.getError() == ENODATA) return "this MDT was not recovered from a checkpoint";
     if (response.getError() != 0) return onlyAdminMay(mount, "run this command");
     auto check = response.getCheck();
     uint64_t before = 0;
@@ -216,6 +217,15 @@ std::string mendNames(const Mount& mount, const ReplicasAnswer& there, const Fin
 std::string mendObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
   return followLeader(mount, there, tell,
                       [](rpc::Mds::Client mds) { return mds.mendObjectsRequest(); });
+}
+
+std::string compareObjects(const Mount& mount, const ReplicasAnswer& there, bool discard,
+                           const Findings& tell) {
+  return followLeader(mount, there, tell, [discard](rpc::Mds::Client mds) {
+    auto request = mds.compareObjectsRequest();
+    request.setDiscard(discard);
+    return request;
+  });
 }
 
 std::string checkNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {

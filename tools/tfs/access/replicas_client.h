@@ -51,5 +51,8 @@ std::string mendObjects(const Mount& mount, const ReplicasAnswer& there, const F
 std::string checkNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
 // The same, and has it put right.
 std::string mendNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
+// Of an MDT that was recovered from a checkpoint; see Mds.compareObjects.
+std::string compareObjects(const Mount& mount, const ReplicasAnswer& there, bool discard,
+                           const Findings& tell);
 
 }  // namespace trainfs::tfs

@@ -62,7 +62,8 @@ const char* patternName(Pattern pattern) {
 }
 
 ObjectId objectOf(const Striped& striped, size_t component, uint32_t stripe) {
-  return {striped.inode, striped.layout.generation, static_cast<uint8_t>(component), stripe};
+  return {striped.layout.objectInode(striped.inode), striped.layout.generation,
+          static_cast<uint8_t>(component), stripe};
 }
 
 // What getstripe calls objid and group: the low and the high half of the object's name.

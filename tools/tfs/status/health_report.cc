@@ -3,8 +3,12 @@
 #include <nlohmann/json.hpp>
 
 #include "tfs/access/file_systems.h"
+#include "tfs/status/backup_health.h"
 #include "tfs/status/key_health.h"
 #include "tfs/status/replication.h"
+
+#include <algorithm>
+#include <ctime>
 
 namespace trainfs::tfs {
 
@@ -13,6 +17,10 @@ HealthReport examineHealth(const Mount& mount, const OstProbe& probe) {
   const auto& status = report.survey.status;
   report.findings =
       diagnose(mount, report.survey, probe ? probe(status) : probeOsts(portsInUse(status)));
+  const auto backups = diagnoseBackups(status.config, std::time(nullptr));
+  report.findings.insert(
+      std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
+      backups.begin(), backups.end());
   for (auto& notice : diagnoseKeys(mount, status)) report.findings.push_back(std::move(notice));
   return report;
 }

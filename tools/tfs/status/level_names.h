@@ -15,7 +15,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
       "several copies of file data",
       "asynchronous creates and unlinks",
       "migration, draining, rebalancing and tiers",
-      "keys, and reserved ports for sessions without a key"};
+      "keys, and reserved ports for sessions without a key",
+      "clones, snapshots, backups and recovery checkpoints"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

@@ -1,0 +1,81 @@
+#include "backup/status.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <string_view>
+
+namespace trainfs::backup {
+namespace {
+
+constexpr std::string_view kStatusPrefix = "backup.";
+constexpr size_t kBackupNameBytesMax = 24;
+constexpr size_t kStatusParametersMax = 384;
+
+struct StatusField {
+  std::string_view name;
+  uint64_t JobStatus::* value;
+};
+constexpr std::array<StatusField, 3> kStatusFields = {
+    {{"good", &JobStatus::good}, {"failed", &JobStatus::failed}, {"overdue", &JobStatus::overdue}}};
+
+// "backup.CLASS.DESTINATION.FIELD". Null if it has another form.
+const StatusField* parseStatusName(const std::string& name, JobStatus& job) {
+  const size_t first = name.find('.', kStatusPrefix.size());
+  const size_t last = name.rfind('.');
+  if (!isStatusParameter(name) || first == std::string::npos || last <= first) return nullptr;
+  job.className = name.substr(kStatusPrefix.size(), first - kStatusPrefix.size());
+  job.destination = name.substr(first + 1, last - first - 1);
+  const auto* field = std::ranges::find(kStatusFields, name.substr(last + 1), &StatusField::name);
+  const bool isValid = isValidName(job.className) && isValidName(job.destination);
+  return isValid && field != kStatusFields.end() ? field : nullptr;
+}
+
+}  // namespace
+
+bool isValidName(const std::string& name) {
+  constexpr std::string_view kAllowed =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+  return !name.empty() && name.size() <= kBackupNameBytesMax && name[0] != '-' &&
+         name.find_first_not_of(kAllowed) == std::string::npos;
+}
+
+bool isStatusParameter(const std::string& name) {
+  return name.starts_with(kStatusPrefix);
+}
+
+std::string checkStatusParameter(const ClusterConfig& config, const std::string& name) {
+  JobStatus job;
+  if (parseStatusName(name, job) == nullptr) return "invalid name for the status of a backup";
+  const auto others = std::ranges::count_if(config.parameters, [&](const Parameter& parameter) {
+    return isStatusParameter(parameter.name) && parameter.name != name;
+  });
+  return std::cmp_less(others, kStatusParametersMax) ? "" : "too many backups have a status";
+}
+
+std::vector<JobStatus> statusIn(const ClusterConfig& config) {
+  std::map<std::pair<std::string, std::string>, JobStatus> jobs;
+  for (const auto& parameter : config.parameters) {
+    JobStatus job;
+    if (const auto* field = parseStatusName(parameter.name, job))
+      jobs.try_emplace({job.className, job.destination}, job).first->second.*field->value =
+          parameter.value;
+  }
+  std::vector<JobStatus> all;
+  for (auto& [name, job] : jobs) all.push_back(std::move(job));
+  return all;
+}
+
+std::vector<std::pair<std::string, std::optional<uint64_t>>> parametersOf(const JobStatus& status) {
+  std::vector<std::pair<std::string, std::optional<uint64_t>>> parameters;
+  const auto prefix =
+      std::string(kStatusPrefix) + status.className + "." + status.destination + ".";
+  for (const auto& field : kStatusFields) {
+    const uint64_t value = status.*field.value;
+    parameters.emplace_back(prefix + std::string(field.name),
+                            value == 0 ? std::nullopt : std::optional(value));
+  }
+  return parameters;
+}
+
+}  // namespace trainfs::backup

@@ -1,0 +1,5 @@
+test('backup',
+  executable('test_backup', 'test_adoption.cc', 'test_formats.cc', 'test_policy.cc',
+    dependencies: [backup, mds_core_dep, catch2],
+    override_options: test_options),
+  suite: ['unit', 'memory'])

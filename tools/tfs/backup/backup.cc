@@ -1,0 +1,177 @@
+// tfs backup: plans, makes, lists, verifies and restores the backups of a policy.
+#include <cstdio>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "tfs/backup/backup_commands.h"
+#include "tfs/backup/backup_run.h"
+#include "tfs/cli/durations.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/plain_text.h"
+#include "tfs/cli/progress.h"
+#include "tfs/cli/sizes.h"
+#include "tfs/cli/table.h"
+#include "tfs/snapshot/entries.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "backup";
+
+struct ClassTotals {
+  uint64_t files = 0, bytes = 0;
+};
+using TotalsByClass = std::map<const backup::BackupClass*, ClassTotals>;
+
+void countClasses(const backup::Policy& policy, const Folder& folder, const std::string& path,
+                  TotalsByClass& totals, Progress& progress) {
+  for (const auto& name : folder.list()) {
+    progress.look();
+    const auto* of = policy.classOf(joinPath(path, name));
+    const auto status = of == nullptr ? std::nullopt : folder.find(name);
+    if (status && !S_ISDIR(status->st_mode)) {
+      ++totals[of].files;
+      totals[of].bytes += status->st_size;
+    } else if (const auto below = status ? folder.tryOpen(name) : std::nullopt) {
+      countClasses(policy, *below, joinPath(path, name), totals, progress);
+    }
+  }
+}
+
+void printResult(const BackupRequest& request, const nlohmann::json& all,
+                 const std::vector<TableRow>& rows, const std::string& alignment) {
+  if (request.json)
+    std::puts(jsonBlock(all).c_str());
+  else
+    for (const auto& line : layOutTable(rows, alignment)) std::puts(line.c_str());
+}
+
+int plan(const backup::Policy& policy, const BackupRequest& request) {
+  TotalsByClass totals;
+  {
+    Progress progress("entries");
+    countClasses(policy, Folder(policy.source), "", totals, progress);
+  }
+  auto all = nlohmann::json::array();
+  std::vector<TableRow> rows = {{"CLASS", "FILES", "SIZE", "EVERY", "KEEP", "TO"}};
+  const auto add = [&](const backup::BackupClass& of) {
+    std::string to;
+    for (const auto& name : of.destinations) to += (to.empty() ? "" : ", ") + name;
+    const auto [files, bytes] = totals[&of];
+    const bool hasFiles = &of != &policy.checkpoint;
+    all.push_back({{"class", of.name},
+                   {"patterns", of.patterns},
+                   {"files", files},
+                   {"bytes", bytes},
+                   {"every_seconds", of.everySeconds},
+                   {"keep_seconds", of.keepSeconds},
+                   {"destinations", of.destinations}});
+    rows.push_back({of.name, hasFiles ? std::to_string(files) : "-",
+                    hasFiles ? formatBytes(bytes) : "-", formatDuration(of.everySeconds),
+                    formatDuration(of.keepSeconds), to.empty() ? "nowhere" : to});
+  };
+  for (const auto& each : policy.classes) add(each);
+  add(policy.checkpoint);
+  printResult(request, all, rows, "lrrlll");
+  return 0;
+}
+
+// A destination that fails does not keep the others from being used.
+int forEachRepository(const backup::Policy& policy, const BackupRequest& request,
+                      const std::function<void(const Repository&)>& use) {
+  int code = 0;
+  for (const auto& destination : policy.destinations) {
+    if (!isChosen(request.destinations, destination.name)) continue;
+    try {
+      use(Repository(destination, false));
+    } catch (const Failure& error) {
+      failure(kName, destination.name + ": " + printable(error.what()), error.code);
+      if (code == 0) code = error.code;
+    }
+  }
+  return code;
+}
+
+int list(const backup::Policy& policy, const BackupRequest& request) {
+  auto all = nlohmann::json::array();
+  std::vector<TableRow> rows = {{"DESTINATION", "CLASS", "TIME", "FILES", "SIZE", "ADDED", "ID"}};
+  const int code = forEachRepository(policy, request, [&](const Repository& repository) {
+    for (const auto& each : repository.backups()) {
+      if (each.className.empty() || !isChosen(request.classes, each.className)) continue;
+      all.push_back({{"destination", repository.name()},
+                     {"class", each.className},
+                     {"time", jsonTime({each.seconds, 0})},
+                     {"files", each.files},
+                     {"bytes", each.bytes},
+                     {"added_bytes", each.addedBytes},
+                     {"id", each.id}});
+      rows.push_back({repository.name(), each.className, formatMoment(each.seconds),
+                      std::to_string(each.files), formatBytes(each.bytes),
+                      formatBytes(each.addedBytes), each.id.substr(0, 8)});
+    }
+  });
+  printResult(request, all, rows, "lllrrrl");
+  return code;
+}
+
+int verify(const backup::Policy& policy, const BackupRequest& request) {
+  return forEachRepository(policy, request, [&](const Repository& repository) {
+    repository.verify(!request.quick);
+    std::printf("%s: no errors%s\n", repository.name().c_str(),
+                request.quick ? " in the structure" : "");
+  });
+}
+
+struct Verb {
+  int (*run)(const backup::Policy& policy, const BackupRequest& request);
+  const char* options;
+};
+const std::map<std::string, Verb> kVerbs = {{"plan", {plan, "pj"}},
+                                            {"run", {runBackups, "pcduj"}},
+                                            {"list", {list, "pcdj"}},
+                                            {"verify", {verify, "pdq"}},
+                                            {"restore", {restoreBackup, "pcdto"}}};
+
+int run(int argc, char** argv) {
+  BackupRequest request;
+  if (const auto status = parseBackupRequest(kBackup, argc, argv, request)) return *status;
+  if (!kVerbs.contains(request.verb))
+    return usageError(kName, "expected plan, run, list, verify or restore");
+  const Verb& verb = kVerbs.at(request.verb);
+  if (const auto wrong = checkOptions(request, verb.options); !wrong.empty())
+    return usageError(kName, wrong);
+  if (request.verb != "restore" && !request.words.empty())
+    return usageError(kName, request.verb + " takes no path; the policy names the source");
+  if (request.verb == "restore" && request.target.empty())
+    return usageError(kName, "restore needs --to DIR, a new or empty directory");
+  return reportingFailures(kName, [&] { return verb.run(loadPolicy(request), request); });
+}
+
+constexpr const char* kHelp = R"(Usage: tfs backup plan [--json]
+       tfs backup run [--due] [--class NAME]... [--destination NAME]... [--json]
+       tfs backup list [--class NAME]... [--destination NAME]... [--json]
+       tfs backup verify [--quick] [--destination NAME]...
+       tfs backup restore --to DIR [--from NAME] [--time TIME] [--class NAME]... [PATH...]
+Backs up a file system by a policy, from snapshots, into restic repositories.
+
+  plan      show how many files each class has, and how it is backed up
+  run       back up now; with --due only what the schedule asks for
+  list      show the stored backups
+  verify    read all stored data and check it; with --quick only the structure
+  restore   restore everything, or the PATHs, into a new or empty directory
+
+  -p, --policy FILE        default: /etc/trainfs/backup.toml; see trainfs-backup(5)
+  -c, --class NAME         only this class; `metadata` is the recovery checkpoint
+  -d, --destination, --from NAME
+                           only this destination; restore uses the first by default
+  -t, --time TIME          the last backups until then: '2026-03-01 14:00', or 3d for so long ago
+
+Example:
+  tfs backup restore --time 2d --to /mnt/trainfs/restored runs/7/checkpoints/step-900.pt
+)";
+
+}  // namespace
+
+const Command kBackup = {kName, "back up files by a policy, and restore them", kHelp, run};
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,42 @@
+// What tfs backup and tfs recover share: their options, and the policy file.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/policy.h"
+#include "tfs/backup/repository.h"
+#include "tfs/cli/command.h"
+
+namespace trainfs::tfs {
+
+struct BackupRequest {
+  std::string verb;
+  std::vector<std::string> words;
+  std::string policyFile = "/etc/trainfs/backup.toml", target;
+  std::vector<std::string> classes, destinations;  // none: all
+  int64_t seconds = INT64_MAX;
+  bool json = false, onlyDue = false, quick = false;
+  std::string given;  // the letters of the options that were used
+};
+
+// Returns the exit status if the command is over.
+std::optional<int> parseBackupRequest(const Command& command, int argc, char** argv,
+                                      BackupRequest& request);
+// `allowed` has the letters of the verb's options. Returns what is wrong, or an empty string.
+std::string checkOptions(const BackupRequest& request, const std::string& allowed);
+
+// Local time: "2026-03-01 14:00[:05]", a day alone for its end, "3d" for so long ago, or
+// "@SECONDS".
+std::optional<int64_t> parseBackupTime(const std::string& text, int64_t now);
+std::string formatMoment(int64_t seconds);
+
+// The rest throws Failure.
+backup::Policy loadPolicy(const BackupRequest& request);
+bool isChosen(const std::vector<std::string>& chosen, const std::string& name);
+// The one that the request names, or the first.
+Repository openChosen(const backup::Policy& policy, const BackupRequest& request);
+
+}  // namespace trainfs::tfs

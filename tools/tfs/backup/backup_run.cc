@@ -1,0 +1,207 @@
+#include "tfs/backup/backup_run.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "backup/status.h"
+#include "tfs/access/cluster.h"
+#include "tfs/access/config_client.h"
+#include "tfs/backup/backup_source.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/plain_text.h"
+#include "tfs/cli/sizes.h"
+#include "tfs/snapshot/snapshot_directory.h"
+#include "trainfs/protocol/changes.h"
+
+namespace trainfs::tfs {
+namespace {
+
+using backup::BackupClass;
+using backup::JobStatus;
+
+constexpr const char* kName = "backup";
+constexpr const char* kWorkName = ".backup";
+constexpr uint64_t kRetrySecondsMax = 600;
+
+uint64_t secondsNow() {
+  return std::time(nullptr);
+}
+
+Mount mountOfSource(const backup::Policy& policy) {
+  const auto mounts = trainfsMounts();
+  const Mount* mount = mountOf(mounts, policy.source);
+  if (mount == nullptr) throw Failure(ENOTTY, policy.source + " is not on a trainfs mount");
+  return *mount;
+}
+
+Folder openWork(const backup::Policy& policy) {
+  const Folder snapshots = ensureSnapshots(Folder(policy.source));
+  if (mkdirat(snapshots.fd(), kWorkName, S_IRWXU) != 0 && errno != EEXIST)
+    failAt("create", snapshots.pathOf(kWorkName));
+  Folder work = snapshots.open(kWorkName);
+  if (work.stat().st_uid != 0 || (work.stat().st_mode & (S_IRWXG | S_IRWXO)) != 0)
+    throw Failure(EPERM, work.path() + " must belong to root, with mode 700");
+  work.mark(".", kUncharged);
+  return work;
+}
+
+// It holds on all nodes. Closed: another run has it.
+Descriptor lockIn(const Folder& work, const std::string& name, bool waits) {
+  Descriptor file(openat(work.fd(), (name + ".lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (file && flock(*file, LOCK_EX | (waits ? 0 : LOCK_NB)) == 0) return file;
+  if (errno != EWOULDBLOCK) failAt("lock", work.pathOf(name + ".lock"));
+  return Descriptor();
+}
+
+bool isDue(const JobStatus& job, const BackupClass& of, uint64_t now) {
+  if (job.failed != 0) return now >= job.failed + std::min(of.everySeconds, kRetrySecondsMax);
+  return now >= job.good + of.everySeconds;
+}
+
+class BackupRun {
+ public:
+  BackupRun(const backup::Policy& policy, const BackupRequest& request)
+      : policy_(policy),
+        request_(request),
+        mount_(mountOfSource(policy)),
+        work_(openWork(policy)) {}
+
+  int run() {
+    for (const auto& job : storedStatus()) {
+      const auto* of = policy_.findClass(job.className);
+      if (of == nullptr || std::ranges::count(of->destinations, job.destination) == 0)
+        publish({job.className, job.destination});
+    }
+    runClass(policy_.checkpoint);
+    for (const auto& each : policy_.classes) runClass(each);
+    if (request_.json) std::puts(jsonBlock(results_).c_str());
+    return code_;
+  }
+
+ private:
+  std::vector<JobStatus> storedStatus() const {
+    const auto status = askCluster(mount_);
+    if (!status.error.empty()) throw Failure(EIO, "cannot query the MDS: " + status.error);
+    return backup::statusIn(status.config);
+  }
+
+  void publish(const JobStatus& job, const JobStatus* before = nullptr) const {
+    const auto parameters = backup::parametersOf(job);
+    for (size_t i = 0; i < parameters.size(); ++i) {
+      if (before != nullptr && backup::parametersOf(*before)[i] == parameters[i]) continue;
+      const auto answer = setParameter(mount_, parameters[i].first, parameters[i].second);
+      if (answer.code != 0)
+        throw Failure(answer.code, "cannot record the status of the backup: " + answer.message);
+    }
+  }
+
+  std::vector<JobStatus> chooseJobs(const BackupClass& of) const {
+    const auto stored = storedStatus();
+    std::vector<JobStatus> jobs;
+    for (const auto& name : of.destinations) {
+      JobStatus job{of.name, name};
+      for (const auto& each : stored)
+        if (each.className == of.name && each.destination == name) job = each;
+      if (!isChosen(request_.destinations, name) ||
+          (request_.onlyDue && !isDue(job, of, secondsNow())))
+        continue;
+      if (job.overdue == 0) {  // a first backup that never ends must be noticed too
+        const JobStatus before = job;
+        job.overdue = secondsNow() + (2 * of.everySeconds);
+        publish(job, &before);
+      }
+      jobs.push_back(std::move(job));
+    }
+    return jobs;
+  }
+
+  void runClass(const BackupClass& of) {
+    if (!isChosen(request_.classes, of.name)) return;
+    const auto lock = lockIn(work_, of.name, false);
+    if (!lock && !request_.onlyDue) code_ = failure(kName, of.name + ": another run has it", EBUSY);
+    if (!lock) return;
+    const uint64_t begun = secondsNow();
+    std::unique_ptr<BackupSource> source;
+    std::optional<Failure> sourceFailure;
+    bool isStored = false;
+    for (const auto& job : chooseJobs(of)) {
+      try {
+        if (sourceFailure) throw Failure(*sourceFailure);
+        auto repository = open(job.destination);
+        if (!source) source = prepare(of, sourceFailure);
+        const auto stored = source->storeAt(repository, static_cast<int64_t>(begun));
+        isStored = true;
+        repository.expire(of, static_cast<int64_t>(secondsNow()));
+        publish({job.className, job.destination, begun, 0, secondsNow() + (2 * of.everySeconds)},
+                &job);
+        noteSuccess(job, stored);
+      } catch (const Failure& error) {
+        noteFailure(job, error);
+      }
+    }
+    if (isStored) source->noteStored();
+  }
+
+  // Two classes must not create the repository at once.
+  Repository open(const std::string& destination) const {
+    const auto lock = lockIn(work_, "destination." + destination, true);
+    return {*policy_.findDestination(destination), true};
+  }
+
+  std::unique_ptr<BackupSource> prepare(const BackupClass& of,
+                                        std::optional<Failure>& failed) const {
+    try {
+      return &of == &policy_.checkpoint ? takeCheckpoint(mount_, of)
+                                        : snapshotFiles(policy_, of, work_);
+    } catch (const Failure& error) {
+      failed = error;
+      throw;
+    }
+  }
+
+  void noteSuccess(const JobStatus& job, const StoredBackup& stored) {
+    results_.push_back({{"class", job.className},
+                        {"destination", job.destination},
+                        {"id", stored.id},
+                        {"files", stored.files},
+                        {"bytes", stored.bytes},
+                        {"added_bytes", stored.addedBytes},
+                        {"error", nullptr}});
+    if (!request_.json)
+      std::printf("%s to %s: %s files, %s; %s added\n", job.className.c_str(),
+                  job.destination.c_str(), std::to_string(stored.files).c_str(),
+                  formatBytes(stored.bytes).c_str(), formatBytes(stored.addedBytes).c_str());
+  }
+
+  void noteFailure(const JobStatus& job, const Failure& error) {
+    results_.push_back(
+        {{"class", job.className}, {"destination", job.destination}, {"error", error.what()}});
+    failure(kName, job.className + " to " + job.destination + ": " + printable(error.what()),
+            error.code);
+    if (code_ == 0) code_ = error.code;
+    JobStatus failed = job;
+    failed.failed = secondsNow();
+    publish(failed, &job);
+  }
+
+  const backup::Policy& policy_;
+  const BackupRequest& request_;
+  const Mount mount_;
+  const Folder work_;
+  nlohmann::json results_ = nlohmann::json::array();
+  int code_ = 0;
+};
+
+}  // namespace
+
+int runBackups(const backup::Policy& policy, const BackupRequest& request) {
+  if (geteuid() != 0) throw Failure(EPERM, "only root can make backups");
+  return BackupRun(policy, request).run();
+}
+
+}  // namespace trainfs::tfs

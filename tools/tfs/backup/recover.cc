@@ -1,0 +1,154 @@
+// tfs recover: rebuilds MDTs from a recovery checkpoint, and shows what has happened since.
+#include <cstdio>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+#include "tfs/access/file_systems.h"
+#include "tfs/access/key_choice.h"
+#include "tfs/access/replicas_client.h"
+#include "tfs/backup/backup_commands.h"
+#include "tfs/backup/backup_options.h"
+#include "tfs/backup/backup_source.h"
+#include "tfs/cli/json_text.h"
+#include "tfs/cli/plain_text.h"
+#include "tfs/layout/fid.h"
+#include "trainfs/process/target.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr const char* kName = "recover";
+
+int restoreMdts(const BackupRequest& request) {
+  const auto server = findProgram("trainfs-mds");
+  if (server.empty())
+    throw Failure(ENOENT, "trainfs-mds is not in PATH; run this on the metadata server");
+  std::vector<Target> targets(request.words.size());
+  for (size_t i = 0; i < targets.size(); ++i)
+    if (const auto wrong = loadTarget(request.words[i], targets[i]);
+        !wrong.empty() || targets[i].kind != Target::Kind::kMdt)
+      throw Failure(EINVAL, (wrong.empty() ? request.words[i] + " is an OST" : wrong) +
+                                "; format a target with mkfs.trainfs --mdt --replica first");
+  const Repository repository = openChosen(loadPolicy(request), request);
+  const auto checkpoint = repository.find(backup::kCheckpointClass, request.seconds);
+  if (!checkpoint)
+    throw Failure(ENOENT,
+                  repository.name() + " has no checkpoint from that time; see `tfs backup list`");
+  for (size_t i = 0; i < targets.size(); ++i) {
+    const LocalScratch scratch;
+    const auto file = joinPath(scratch.path(), dumpNameOf(targets[i].index));
+    repository.fetch(*checkpoint, dumpNameOf(targets[i].index), file);
+    const auto ended =
+        Subprocess(server, {"trainfs-mds", "--restore=" + file, "--", request.words[i]}).wait();
+    if (ended.status != 0) throw Failure(EIO, ended.output);
+    std::printf("restored %s as of %s; start it with: trainfs-mds --force-new-cluster %s\n",
+                targetName(targets[i]).c_str(), formatMoment(checkpoint->seconds).c_str(),
+                printable(shellWord(request.words[i])).c_str());
+  }
+  return 0;
+}
+
+struct Difference {
+  uint64_t objects = 0, bytes = 0;
+  std::string path;
+};
+// By kind and inode. See mds/fsck/recovery_check.h for the lines.
+using Differences = std::map<std::pair<std::string, uint64_t>, Difference>;
+
+int collect(const Mount& mdt, bool discards, Differences& differences) {
+  int code = 0;
+  const auto take = [&](const std::vector<std::string>& lines, uint64_t /*seen*/) {
+    for (const auto& line : lines) {
+      std::istringstream in(line);
+      std::pair<std::string, uint64_t> key;
+      uint64_t bytes = 0;
+      std::string path;
+      in >> key.first >> key.second >> bytes;
+      std::getline(in.ignore(), path, '\0');
+      if (key.first == "skipped") {
+        code = failure(kName, "could not examine " + printable(path), EHOSTDOWN);
+        continue;
+      }
+      Difference& known = differences[key];
+      known = {known.objects + 1, known.bytes + bytes, std::move(path)};
+    }
+  };
+  const auto there = askReplicas(mdt);
+  const auto wrong = there.error.empty() ? compareObjects(mdt, there, discards, take) : there.error;
+  return wrong.empty() ? code : failure(kName, mdt.source + ": " + wrong, errnoOfFailure(wrong));
+}
+
+int report(const Mount& mount, const BackupRequest& request) {
+  const bool discards = request.verb == "discard";
+  Differences differences;
+  int code = 0;
+  for (const auto& mdt : eachMdt(mount))
+    if (const int error = collect(mdt, discards, differences); code == 0) code = error;
+  auto all = nlohmann::json::array();
+  std::map<std::string, uint64_t> counts;
+  for (const auto& [key, found] : differences) {
+    const auto& [kind, inode] = key;
+    const bool isStray = kind == "newer" || kind == "moved";
+    if (discards && !isStray) continue;
+    ++counts[kind];
+    all.push_back({{"kind", kind},
+                   {"fid", formatFid({inode})},
+                   {"path", found.path.empty() ? nlohmann::json() : nlohmann::json(found.path)},
+                   {"stray_objects", isStray ? found.objects : 0},
+                   {"stray_bytes", found.bytes}});
+    if (!request.json)
+      std::printf("%-8s%s\n", kind.c_str(),
+                  found.path.empty() ? formatFid({inode}).c_str() : listedName(found.path).c_str());
+  }
+  const auto count = [&](const char* kind) { return std::to_string(counts[kind]) + " " + kind; };
+  const auto summary =
+      discards
+          ? "destroyed the later objects of " + count("moved") + " and " + count("newer") + " files"
+          : count("changed") + ", " + count("gone") + ", " + count("moved") + ", " + count("newer");
+  std::puts(request.json ? jsonBlock(all).c_str() : summary.c_str());
+  return code;
+}
+
+int run(int argc, char** argv) {
+  BackupRequest request;
+  if (const auto status = parseBackupRequest(kRecover, argc, argv, request)) return *status;
+  const bool restores = request.verb == "restore";
+  if (!restores && request.verb != "report" && request.verb != "discard")
+    return usageError(kName, "expected restore, report or discard");
+  if (const auto wrong = checkOptions(request, restores ? "pdt" : "j"); !wrong.empty())
+    return usageError(kName, wrong);
+  if (request.words.empty() && request.verb != "report")
+    return usageError(kName,
+                      restores ? "name the directories of the new MDTs" : "name the file system");
+  if (restores) return reportingFailures(kName, [&] { return restoreMdts(request); });
+  return withOneSource(kName, request.words,
+                       [&](const Mount& mount) { return report(mount, request); });
+}
+
+constexpr const char* kHelp =
+    R"(Usage: tfs recover restore [--policy FILE] [--from NAME] [--time TIME] MDT_DIRECTORY...
+       tfs recover report [--json] [PATH|SOURCE]
+       tfs recover discard [--json] PATH|SOURCE
+Rebuilds the metadata servers from a recovery checkpoint, over the surviving OSTs.
+
+  restore   fill new targets from mkfs.trainfs --mdt --replica; the options are those of tfs backup
+  report    list the files whose objects differ from the checkpoint:
+              changed  it was written since; it has the new data, up to its old size
+              gone     it was removed or replaced since, and its data is missing
+              moved    it has its data as of the checkpoint; a later copy is unused
+              newer    it was created since; it has data, but no name
+  discard   destroy the unused objects of moved and newer files
+
+Example:
+  mkfs.trainfs --fsname=trainfs --mdt --replica /data/mdt0
+  tfs recover restore /data/mdt0
+  trainfs-mds --force-new-cluster /data/mdt0
+  tfs recover report mds1:/trainfs
+)";
+
+}  // namespace
+
+const Command kRecover = {kName, "rebuild lost metadata servers from a checkpoint", kHelp, run};
+
+}  // namespace trainfs::tfs
