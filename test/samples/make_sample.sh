@@ -72,6 +72,7 @@ replicate() {
 # Leaves a split layout, a moved file, tiers, a rule and a heat record.
 relocate() {
   local number=0
+  "$tfs" set_param qos-threshold-rr=100 "$mnt" # Otherwise the small OST 0 hardly ever gets a file.
   until [ $((++number)) -gt 1 ] && [ "$("$tfs" getstripe -i "$mnt/tree/first/extended")" = 0 ]; do
     rm -f "$mnt/tree/first/extended"
     text 70000 >"$mnt/tree/first/extended"

@@ -43,7 +43,9 @@ echo temporary >"$mnt/scratch/file"
 quota=$("$tfs" quota -q -u 1234 "$mnt")
 backup plan | tee plan
 grep -Eq '^important +500 ' plan || fail "the plan is wrong"
+make_bucket() { grep -q "created bucket" <(timeout 10 weed shell -master=127.0.0.1:9333 <<<"s3.bucket.create -name bucket" 2>&1); }
 until_true 120 curl --silent --output /dev/null http://127.0.0.1:8333
+until_true 120 make_bucket
 backup run
 expect "$quota" "$tfs" quota -q -u 1234 "$mnt"
 expect "" backup run --due

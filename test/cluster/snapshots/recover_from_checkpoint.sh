@@ -21,7 +21,7 @@ put 200K changed
 put 200K removed
 "$tfs" snapshot create "$mnt/files" pinned
 describe "$mnt/varied" >varied
-refused 5 "not recovered from a checkpoint" "$tfs" recover report "$mnt"
+refused "not recovered from a checkpoint" "$tfs" recover report "$mnt"
 backup run --class metadata
 
 echo "-- later"

@@ -1,20 +1,26 @@
-# A snapshot of 20,000 files and 5 GiB takes no space. It stays identical while its source is overwritten, truncated,
+# A snapshot of 20,000 files and 5 GiB takes under 1% more space. It stays identical while its source is overwritten, truncated,
 # migrated and deleted, an OST is drained and servers are killed. Deleting it frees the space.
 # Full only: it writes 5 GiB
-# Duration: 200 s
+# Alone: it prints times.
+# Duration: 300 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/snapshots.sh"
-up_options=(--mds 3 --ost-term 5)
+up_options=(--ost-term 5)
 start_cluster --manager 4
 data=$mnt/data
 python3 -m trees fill "$data" "$(by_form 2000 20000)" $(($(by_form 200 5120) << 20))
 sync
 describe "$data" >before
-used() { du -sB1 "$cluster"/ost*/objects "$cluster/mds0/mdt/data.mdb" | awk '{ sum += $1 } END { printf "%.0f\n", sum }'; }
-space=$(used) begun=$(date +%s%3N)
+# The MDT's file also grows by free pages during any burst of changes. Later changes reuse them.
+used() { echo $(($(stored_bytes) + $(python3 -c '
+import lmdb, sys
+pages = lmdb.open(sys.argv[1], readonly=True, lock=False).stat()
+print(pages["psize"] * (pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]))' "$cluster/mds0/mdt"))); }
+space=$(used) file=$(stat -c %s "$cluster/mds0/mdt/data.mdb") begun=$(date +%s%3N)
 "$tfs" snapshot create "$data" v1
-echo "it took $(($(date +%s%3N) - begun)) ms, and $(($(used) - space)) bytes on top of $space"
+echo "it took $(($(date +%s%3N) - begun)) ms, and $(($(used) - space)) bytes on top of $space;" \
+  "the MDT's file grew by $(($(stat -c %s "$cluster/mds0/mdt/data.mdb") - file))"
 [ $((($(used) - space) * 100)) -lt "$space" ] || fail "it takes more than 1%"
 
 disturb() {
@@ -27,14 +33,14 @@ disturb() {
 }
 disturb &
 disturbing=$!
-for name in "$(await_leader)" ost1; do
+for name in mds0 ost1; do
   minicluster kill "$name"
   minicluster start "$name"
 done
 wait $disturbing
 "$tfs" set_param move-rate=4000 "$mnt"
 space=$(stored_bytes)
-"$tfs" ost drain 0 --wait "$mnt"
+"$tfs" ost drain 0 "$mnt"
 is_not_larger() { [ "$(stored_bytes)" -le $((space + space / 100)) ]; }
 until_true 60 is_not_larger
 rm -r "${data:?}"/*

@@ -26,9 +26,15 @@ std::vector<ManifestEntry> entriesIn(const std::string& manifest) {
 
 }  // namespace
 
-TEST_CASE("a dump that is truncated or has a wrong bit is refused") {
-  const auto dump = encodeDumpHeader({"fs", 1, {2, 3}}) + encodeDumpBlock({{"a", "1"}, {"b", ""}}) +
-                    encodeDumpEnd(2);
+TEST_CASE("a dump of version 1 is read, unless it is truncated or has a wrong bit") {
+  const auto dump =
+      "\x54\x44\x4d\x50\x18\x00\x00\x00\xf8\x80\xcd\x72\xfe\xcf\x7f\x67\x01\x00\x00\x00\x02\x00"
+      "\x00\x00\x66\x73\x01\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x14\x00\x00\x00"
+      "\xa2\xb8\xc5\xeb\x81\x62\xfc\xcd\x01\x01\x00\x00\x00\x61\x01\x00\x00\x00\x31\x01\x00\x00"
+      "\x00\x62\x00\x00\x00\x00\x09\x00\x00\x00\x7e\x92\xe0\x73\x20\x63\xc1\xb1\x02\x02\x00\x00"
+      "\x00\x00\x00\x00\x00"s;
+  CHECK(dump == encodeDumpHeader({"fs", 1, {2, 3}}) + encodeDumpBlock({{"a", "1"}, {"b", ""}}) +
+                    encodeDumpEnd(2));
   CHECK(recordsIn(dump) == 2);
   for (size_t i = 0; i < dump.size(); ++i) {
     auto flipped = dump;

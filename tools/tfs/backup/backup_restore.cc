@@ -138,10 +138,13 @@ class Restoration {
       if (entry.kind == Kind::kDirectory && mkdir(pathOf(path).c_str(), S_IRWXU) != 0)
         failAt("create", pathOf(path));
       if (entry.kind != Kind::kFile) continue;
-      queue.add([this, file = pathOf(path), &layout = entry.layout] {
-        if (mknod(file.c_str(), S_IFREG | S_IRUSR | S_IWUSR, 0) != 0) failAt("create", file);
-        if (!setLayoutAt(file, layout)) ++withoutLayout_;
-      });
+      const auto directory = entries_.find(fs::path(path).parent_path());
+      queue.add(directory == entries_.end() ? nullptr : &*directory,
+                [this, file = pathOf(path), &layout = entry.layout] {
+                  if (mknod(file.c_str(), S_IFREG | S_IRUSR | S_IWUSR, 0) != 0)
+                    failAt("create", file);
+                  if (!setLayoutAt(file, layout)) ++withoutLayout_;
+                });
     }
     queue.wait();
   }

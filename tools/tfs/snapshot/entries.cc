@@ -63,26 +63,36 @@ void removeEntry(const Folder& directory, const std::string& name, int flags) {
   if (unlinkat(directory.fd(), name.c_str(), flags) != 0) failAt("remove", directory.pathOf(name));
 }
 
-void removeFolder(const Folder& parent, const std::string& name, const struct stat& status) {
+void removeFilesBelow(const Folder& parent, const std::string& name, const struct stat& status,
+                      WorkQueue& queue) {
   if (status.st_dev != parent.stat().st_dev) failAt("remove", parent.pathOf(name), EBUSY);
-  const Folder directory = parent.open(name);
-  if (directory.isImmutable()) directory.mark(".", kSealed, true);
-  if (geteuid() != 0 && (status.st_mode & S_IRWXU) != S_IRWXU) fchmod(directory.fd(), S_IRWXU);
-  const auto names = directory.list();
-  std::vector<std::pair<std::string, struct stat>> below;
-  {
-    WorkQueue queue;
-    for (const auto& each : names) {
-      const auto found = directory.find(each);
-      if (found && S_ISDIR(found->st_mode))
-        below.emplace_back(each, *found);
-      else
-        queue.add([&] { removeEntry(directory, each, 0); });
-    }
-    queue.wait();
+  const auto directory = std::make_shared<const Folder>(parent.open(name));
+  if (directory->isImmutable()) directory->mark(".", kSealed, true);
+  if (geteuid() != 0 && (status.st_mode & S_IRWXU) != S_IRWXU) fchmod(directory->fd(), S_IRWXU);
+  std::vector<std::string> files;
+  // Looking an entry up would wait for the removals in its directory, so those come last.
+  for (auto& each : directory->list()) {
+    if (const auto found = directory->find(each); found && S_ISDIR(found->st_mode))
+      removeFilesBelow(*directory, each, *found, queue);
+    else
+      files.push_back(std::move(each));
   }
-  for (const auto& [each, found] : below) removeFolder(directory, each, found);
-  removeEntry(parent, name, AT_REMOVEDIR);
+  for (const auto& each : files)
+    queue.add(directory.get(), [directory, each] { removeEntry(*directory, each, 0); });
+}
+
+void removeEmptyFolders(const Folder& parent, const std::string& name) {
+  if (const auto directory = parent.tryOpen(name)) {
+    for (const auto& each : directory->list()) removeEmptyFolders(*directory, each);
+    removeEntry(parent, name, AT_REMOVEDIR);
+  }
+}
+
+void removeFolder(const Folder& parent, const std::string& name, const struct stat& status) {
+  WorkQueue queue;
+  removeFilesBelow(parent, name, status, queue);
+  queue.wait();
+  removeEmptyFolders(parent, name);
 }
 
 }  // namespace

@@ -238,7 +238,7 @@ class TreeClone {
     const ino_t home = place->parent ? place->node->stamp.inode : targetStatus_.st_ino;
     const bool isDirect = status->st_nlink == 1 && isOnSameMdt(status->st_ino, home);
     node.isSealed = options_.seal && isDirect && S_ISREG(status->st_mode);
-    queue_.add([this, place, name, status = *status, isDirect, &node, &to] {
+    queue_.add(place.get(), [this, place, name, status = *status, isDirect, &node, &to] {
       node.isCopied = isDirect ? copyEntry(place->source, name, status, to, name, node.isSealed)
                                : links_.link(place->source, name, status, to, name);
     });
