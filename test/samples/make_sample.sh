@@ -137,6 +137,7 @@ if [ "$ending" = crashed ]; then
   sync "$mnt/being_written"
   # It also holds a directory, and has reserved inode numbers.
   "$tfs" mkdir -i 0 "$mnt/held"
+  "$tfs" setstripe -p flash "$mnt/held" # A tier rule by name would prevent the hold.
   [ -n "$upgraded" ] || python3 -m async_dirops take_hold "$mnt/held"
   if [ -z "$upgraded" ]; then # And it is moving a file.
     "$tfs" migrate -q -W 1K -c 1 "$mnt/tree/first/wide" &

@@ -91,7 +91,11 @@ class FileBackup final : public BackupSource {
   }
 
  private:
-  std::string pathOf(const std::string& name) const { return joinPath(work_.pathOf(class_), name); }
+  // By descriptor, because the owner of the source could replace a directory on the way.
+  std::string pathOf(const std::string& name) const {
+    const auto work = "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(work_.fd());
+    return joinPath(joinPath(work, class_), name);
+  }
 
   StoredBackup store(Repository& repository, const std::string& className, int64_t seconds,
                      const std::string& parent) const {
