@@ -28,7 +28,7 @@ report "len(j['servers']) == 3 and all(0 < s['memory_available'] <= 1 and s['cpu
 
 expect 600 stat -c %a "$WORK/bundle.tar.gz"
 tar -xzf "$WORK/bundle.tar.gz"
-grep -q "90.0 s ahead\|89.[0-9] s ahead" trainfs-bundle/doctor.txt && grep -q "movers = 3" trainfs-bundle/config-manager.toml ||
+{ grep -q "90.0 s ahead\|89.[0-9] s ahead" trainfs-bundle/doctor.txt && grep -q "movers = 3" trainfs-bundle/config-manager.toml; } ||
   fail "the bundle lacks the report or the configuration"
 ! grep -r "^tfs [a-z_]*: " trainfs-bundle || fail "a command of the bundle has failed"
 require "len(j) == 2" cat trainfs-bundle/osts.json
@@ -38,7 +38,7 @@ require "len(j) == 2" cat trainfs-bundle/osts.json
 
 status=0
 user_tfs doctor "$mnt" >"$WORK/text" || status=$?
-[ $status = 13 ] && grep -q "only root or an admin key" "$WORK/text" || fail "a user got status $status: $(cat "$WORK/text")"
+{ [ $status = 13 ] && grep -q "only root or an admin key" "$WORK/text"; } || fail "a user got status $status: $(cat "$WORK/text")"
 
 minicluster kill ost0
 await_degraded

@@ -3,6 +3,7 @@
 . "$ROOT/test/cluster/lib.sh"
 . "$ROOT/test/lib/harness/upgrades.sh"
 in_own_network "$0"
+# shellcheck source=test/lib/harness/monitoring.sh
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/keys.sh"
 up_options=(--auth --mds 3)
@@ -15,11 +16,12 @@ SLURM_JOB_ID='<script>alert(1)</script>' dd if=/dev/zero of="$mnt/file" bs=1M co
 web_options=()
 start_manager open
 page=http://127.0.0.1:7170
+# shellcheck disable=SC2016 # for awk
 expect "127.0.0.1:7170" awk '/:7170/ { print $4 }' <(ss -Hltn)
 has() { grep -qF -- "$1" <(fetch "${@:2}"); }
 status_of() { fetch --output /dev/null --write-out '%{http_code}' "$@"; }
 until_true 60 has '&#60;script&#62;alert(1)' $page
-has 'pool fast' $page && has 'OST0001 up' $page || fail "$(fetch $page)"
+{ has 'pool fast' $page && has 'OST0001 up' $page; } || fail "$(fetch $page)"
 ! grep -qE '<script|https?:' <(fetch $page) || fail "the page has a script or an outside asset"
 has "default-src 'none'" --head $page || fail "there is no content security policy"
 expect 405 status_of -X DELETE $page/

@@ -30,14 +30,14 @@ report "j['write']['sequential_share'] == 1 and sum(b['write_bytes'] for b in j[
 report "sorted(f['path'] for f in j['slowest_files']) == ['$mnt/$name', '$mnt/checkpoint']"
 report "0 < j['blocked_seconds'] < j['seconds'] and j['locality']['node']['share'] == 1"
 report "any('page cache' in note for note in j['notes'])"
-grep -q '<svg' "$WORK/out/page" && grep -q '&#60;img src=x' "$WORK/out/page" || fail "the page lacks its plots or the file"
+{ grep -q '<svg' "$WORK/out/page" && grep -q '&#60;img src=x' "$WORK/out/page"; } || fail "the page lacks its plots or the file"
 ! grep -qE '<img|<script|https?:' "$WORK/out/page" || fail "the page has markup of a user, or an outside asset"
 
 # The command stays in its job, and a job's report covers what it did earlier.
 require "j['write_bytes'] == 4 << 20" user_tfs profile --job 77 --duration 0 --json "$mnt"
 refused 2 "for this user, no job 'bystander'" user_tfs profile --job bystander --duration 0 "$mnt"
 "$tfs" profile --job bystander --duration 1 -o "$WORK/text" "$mnt"
-grep -q "Blocked on the file system" "$WORK/text" && grep -q "$mnt/noise" "$WORK/text" || fail "$(cat "$WORK/text")"
+{ grep -q "Blocked on the file system" "$WORK/text" && grep -q "$mnt/noise" "$WORK/text"; } || fail "$(cat "$WORK/text")"
 
 refused 127 "cannot run no-such-program" "$tfs" profile --fs "$mnt" -- no-such-program
 refused 2 "cannot write" "$tfs" profile --fs "$mnt" --html "$WORK/missing/page" -- touch "$WORK/ran"

@@ -13,7 +13,7 @@ chmod 777 "$mnt"
 # Three jobs at once, one of them on both mounts and with many short processes.
 SLURM_JOB_ID=setup make_file "$mnt/data" 8M
 read_part() { dd if="$1/data" of=/dev/null iflag=direct bs=1M count=1 status=none; }
-for round in 1 2 3 4 5 6; do SLURM_JOB_ID=101 read_part "$mnt" && SLURM_JOB_ID=101 read_part "$other"; done &
+for _ in 1 2 3 4 5 6; do SLURM_JOB_ID=101 read_part "$mnt" && SLURM_JOB_ID=101 read_part "$other"; done &
 first=$!
 SLURM_JOB_ID=102 dd if=/dev/zero of="$other/written" bs=256k count=20 status=none &
 second=$!
@@ -67,5 +67,5 @@ require "not j['complete'] and [r['name'] for r in j['rows'] if r['write_bytes']
 refused 1 "only root or an admin key" user_tfs top --once --by file "$mnt"
 refused 4 "expected one of: job, user, client, ost, file" "$tfs" top --by rack "$mnt"
 refused 4 "needs --once" "$tfs" top --interval 0 "$mnt"
-! change_options job_var=A=B "$mnt" 2>"$WORK/said" && grep -q "names of environment variables" "$WORK/said" ||
+{ ! change_options job_var=A=B "$mnt" 2>"$WORK/said" && grep -q "names of environment variables" "$WORK/said"; } ||
   fail "a malformed job_var was accepted"

@@ -3,6 +3,7 @@
 # Duration: 90 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 . "$ROOT/test/lib/harness/upgrades.sh"
 need_program restic restic
@@ -64,7 +65,7 @@ for destination in nas cloud; do
   read_bytes=$(($(counter "$mnt" bytes.fetched) + $(counter "$mnt" bytes.read_locally)))
   added=$(($(du -sb nas s3 | awk '{ sum += $1 } END { printf "%.0f\n", sum }') - size))
   echo "$destination: read $read_bytes and stored $added of $total bytes"
-  [ "$read_bytes" -gt 0 ] && [ $((read_bytes * 100 / total)) -lt 3 ] && [ $((added * 100 / total)) -lt 3 ] || fail "not incremental"
+  { [ "$read_bytes" -gt 0 ] && [ $((read_bytes * 100 / total)) -lt 3 ] && [ $((added * 100 / total)) -lt 3 ]; } || fail "not incremental"
 done
 backup verify
 
@@ -82,7 +83,7 @@ rm -r "$mnt"/{odd,odd2,scratch}
 sed -i s/secret$/wrong/ credentials
 ! backup run --class critical >said 2>&1 || fail "it has not failed"
 cat said
-grep -q "^critical to nas: " said && grep -qi "critical to cloud: .*signature" said || fail "no reason"
+{ grep -q "^critical to nas: " said && grep -qi "critical to cloud: .*signature" said; } || fail "no reason"
 sed -i s/wrong$/secret/ credentials
 backup run
 

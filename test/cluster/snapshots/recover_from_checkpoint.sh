@@ -4,6 +4,7 @@
 # Duration: 90 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 . "$ROOT/test/lib/harness/procedures.sh"
 need_program restic restic
@@ -54,7 +55,7 @@ await_healthy
 expect "$objects" sort -u <(find "$cluster"/ost[2-5]/objects -type f -printf '%f\n')
 "$tfs" recover report "$mnt" | tee report
 expect "1 changed, 1 gone, 11 moved, 2 newer" tail -n 1 report
-grep -qx "changed /changed" report && grep -qx "gone    /removed" report || fail "the report is wrong"
+{ grep -qx "changed /changed" report && grep -qx "gone    /removed" report; } || fail "the report is wrong"
 all_reads_back
 equals "$mnt/varied" varied
 diff -r "$mnt/files/.snapshots/pinned" model/files

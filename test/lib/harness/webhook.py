@@ -8,7 +8,7 @@ directory = Path(sys.argv[1])
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):  # noqa: N802
+    def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         assert self.headers["Content-Type"] == "application/json" and self.path == "/hook?a=[1]"
         refused = (directory / "refuse").exists()

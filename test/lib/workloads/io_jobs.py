@@ -1,4 +1,7 @@
-"""io_jobs.py LOAD ARGUMENT...: the loads of the tests in test/cluster/monitoring. Those without a count run until SIGTERM."""
+"""io_jobs.py LOAD ARGUMENT...: the loads of the tests in test/cluster/monitoring.
+
+Those without a count run until SIGTERM.
+"""
 
 import mmap
 import os
@@ -83,7 +86,7 @@ def through_mapping(path, size):
 
 
 def latency(kind, path, seconds):
-    """Prints the mean time of 64 KiB reads, or of mkdir and rmdir, in microseconds. It pauses as a training step would."""
+    """Prints the mean time of 64 KiB reads, or of mkdir and rmdir, in microseconds. It pauses like a training step."""
     read = direct_reader(path, 65536)[0] if kind == "read" else None
     times, end = [], time.monotonic() + float(seconds)
     while time.monotonic() < end:
