@@ -80,16 +80,19 @@ Misplaced FileIo::evicted(uint16_t mdt) {
 
 void FileIo::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout, bool hasFailed,
                         Answer<bool> next) {
-  auto compare = [inode, layout = std::move(layout), next = std::move(next)](const auto& asked) {
-    if (!asked) return next(asked.error());
-    std::unique_lock lock(inode->mutex);
-    const bool moved = inode->layout && inode->layout->generation > layout->generation;
-    lock.unlock();
-    next(moved);
+  auto hasMoved = [inode, layout = std::move(layout)] {
+    const std::lock_guard lock(inode->mutex);
+    return inode->layout && inode->layout->generation > layout->generation;
   };
-  // The move of a shared file does not recall it from its writers, or from the mover.
-  if (hasFailed) return confirmLayout(inode, std::move(compare));
-  attributesOrEstimate(inode, std::move(compare));
+  attributesOrEstimate(inode, [=, this, next = std::move(next)](const auto& taken) {
+    if (!taken) return next(taken.error());
+    if (const bool moved = hasMoved(); moved || !hasFailed) return next(moved);
+    // The move of a shared file does not recall it from its writers, or from the mover.
+    confirmLayout(inode, [=](Status confirmed) {
+      if (!confirmed) return next(confirmed.error());
+      next(hasMoved());
+    });
+  });
 }
 
 void FileIo::unshare(const InodePtr& inode, Answer<Done> answer) {

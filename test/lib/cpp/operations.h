@@ -86,7 +86,12 @@ inline std::vector<Operation> oneOfEachOperation() {
           SplitComponentOp{{1}, 2, 3, kBlockBytes, {{4}}},
           HeatOp{},
           BindSessionOp{{1}, 2, "secret"},
-          StoreKeysOp{1, "policy", {{"Cauth/key/a", "record"}}}};
+          StoreKeysOp{1, "policy", {{"Cauth/key/a", "record"}}},
+          CloneOp{{1}, {2}, 3, {4, 5, {6, 7}}, true},
+          UnshareOp{{1}},
+          SwapSharedOp{{{1}, 2, {{0, 1}}}, 3, {{4}, {5}}},
+          KeepReplacedOp{1},
+          ReleaseReplacedOp{{"key", "another"}}};
 }
 
 }  // namespace trainfs::mds

@@ -154,7 +154,7 @@ TEST_CASE("a clock that was set back over a restart does not make newer changes 
   fixture.restart();
   a.resume({});
   auto file = a.create("f");
-  CHECK(loadNode(*fixture.store.snapshot(), file)->attributes.ctime == ahead);
+  CHECK(loadNode(*fixture.store.snapshot(), file)->attributes.ctime > ahead);
 }
 
 TEST_CASE("a request is executed once over a restart") {

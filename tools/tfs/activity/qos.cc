@@ -221,8 +221,11 @@ SUBJECT is one of:
   -c, --client NODE      all mounts of a node
 The names of jobs and nodes may contain * and ?. Each match then gets that limit for itself.
 
-  -b, --bytes RATE       bytes read and written per second: 500M, 2G; none removes this limit
+  -b, --bytes, --bandwidth RATE
+                         bytes read and written per second: 500M, 2G; none removes this limit
   -o, --ops RATE         metadata operations per second: 500, 10k; none removes this limit
+  -a, --all              clear all limits
+      --json             print the list as JSON
 
 Examples:
   tfs qos set --job 48213 --bytes 2G

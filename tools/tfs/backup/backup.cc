@@ -155,9 +155,9 @@ constexpr const char* kHelp = R"(Usage: tfs backup plan [--json]
 Backs up a file system by a policy, from snapshots, into restic repositories.
 
   plan      show how many files each class has, and how it is backed up
-  run       back up now; with --due only what the schedule asks for
+  run       back up now
   list      show the stored backups
-  verify    read all stored data and check it; with --quick only the structure
+  verify    read all stored data and check it
   restore   restore everything, or the PATHs, into a new or empty directory
 
   -p, --policy FILE        default: /etc/trainfs/backup.toml; see trainfs-backup(5)
@@ -165,6 +165,10 @@ Backs up a file system by a policy, from snapshots, into restic repositories.
   -d, --destination, --from NAME
                            only this destination; restore uses the first by default
   -t, --time TIME          the last backups until then: '2026-03-01 14:00', or 3d for so long ago
+      --to DIR             where to restore
+      --due                run only what the schedule asks for
+      --quick              verify only the structure
+      --json               print the result of plan, run or list as JSON
 
 Example:
   tfs backup restore --time 2d --to /mnt/trainfs/restored runs/7/checkpoints/step-900.pt

@@ -132,13 +132,18 @@ constexpr const char* kHelp =
        tfs recover discard [--json] PATH|SOURCE
 Rebuilds the metadata servers from a recovery checkpoint, over the surviving OSTs.
 
-  restore   fill new targets from mkfs.trainfs --mdt --replica; the options are those of tfs backup
+  restore   fill new targets from mkfs.trainfs --mdt --replica
   report    list the files whose objects differ from the checkpoint:
               changed  it was written since; it has the new data, up to its old size
               gone     it was removed or replaced since, and its data is missing
               moved    it has its data as of the checkpoint; a later copy is unused
               newer    it was created since; it has data, but no name
   discard   destroy the unused objects of moved and newer files
+
+  --policy FILE  default: /etc/trainfs/backup.toml
+  --from NAME    the destination to restore from; default: the first
+  --time TIME    the last checkpoint until then; default: the newest
+  --json         print the files as JSON
 
 Example:
   mkfs.trainfs --fsname=trainfs --mdt --replica /data/mdt0

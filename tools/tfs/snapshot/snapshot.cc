@@ -231,10 +231,13 @@ constexpr const char* kHelp = R"(Usage: tfs snapshot create [--per-file] [--json
 A snapshot is a read-only copy of a directory at one instant, and shares its data. Any program can
 read it at DIR/.snapshots/NAME, which listings do not show. Root and the owner of DIR can make one.
 
-  create    --per-file succeeds even if the tree keeps changing; each file is still consistent
   diff      lists what has been added (+), removed (-) or modified (M) since the first snapshot
   restore   puts back what was removed or modified, in all of DIR or in the PATHs, which are
-            relative to it; --delete also removes what was added
+            relative to it
+
+  --per-file  create succeeds even if the tree keeps changing; each file is still consistent
+  --delete    restore also removes what was added
+  --json      print the result as JSON
 
 Examples:
   tfs snapshot create /mnt/trainfs/datasets/laion v3
