@@ -70,6 +70,10 @@ set_arguments() {
     getdirstripe) arguments=("$tree") ;;
     find | path2fid | getstripe | project | warmup | locate | heat_get | data_version | getname) arguments=("$strange") ;;
     cache) arguments=(status --files "$strange") ;;
+    top) arguments=(--once --interval 0 "$mnt") ;;
+    profile) arguments=(--fs "$mnt" -- true) ;;
+    qos) "$tfs" qos set --job nobody --ops 1000 "$mnt" && arguments=(list "$mnt") ;;
+    snapshot) mkdir "$mnt/kept" && arguments=(create "$mnt/kept" one) ;;
     *) fail "what are arguments of tfs $1?" ;;
   esac
 }
@@ -90,6 +94,7 @@ with_json=0
 for command in $("$tfs" --help | sed -nE 's/^  ([a-z][a-z0-9_]*) .*/\1/p' | grep -vx -e help -e tfs); do
   grep -q -- '^ *--json' <<<"$("$tfs" "$command" --help)" || continue
   [[ $command != mirror && $command != ost ]] || continue # only some verbs have --json; they need more nodes
+  [[ $command != @(doctor|backup|recover) ]] || continue   # see monitoring/ and snapshots/
   set_arguments "$command"
   "$tfs" "$command" --json "${arguments[@]}" >said || fail "tfs $command --json ends with $?"
   of_json True <said >/dev/null || fail "tfs $command --json: $(cat said)"

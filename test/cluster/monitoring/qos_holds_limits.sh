@@ -34,7 +34,8 @@ check_rates() {
 check_nothing_else_waits() {
   local reader
   "$tfs" qos set --job slow --bytes 64K "$mnt"
-  # At this rate the file would take two minutes. Its pages are locked while their requests wait.
+  # The file takes minutes, although no request waits for more than 10 s.
+  # Its pages are locked while their requests wait.
   SLURM_JOB_ID=slow dd if="$other/data" of="$WORK/copy" bs=1M status=none &
   reader=$!
   until_true 60 is_limited slow
@@ -74,7 +75,7 @@ check_commands() {
 check() {
   other=$WORK/other mount_options=uring=$1
   start_cluster 2 "$mnt" "$other"
-  make_file "$WORK/data" 8M
+  make_file "$WORK/data" 64M
   cp "$WORK/data" "$mnt/data"
   check_rates
   check_nothing_else_waits "$1"

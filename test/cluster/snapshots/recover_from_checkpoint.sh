@@ -56,6 +56,7 @@ expect "$objects" sort -u <(find "$cluster"/ost[2-5]/objects -type f -printf '%f
 "$tfs" recover report "$mnt" | tee report
 expect "1 changed, 1 gone, 11 moved, 2 newer" tail -n 1 report
 { grep -qx "changed /changed" report && grep -qx "gone    /removed" report; } || fail "the report is wrong"
+grep -q '"gone"' <("$tfs" recover report --json "$mnt") || fail "the JSON report is wrong"
 all_reads_back
 equals "$mnt/varied" varied
 diff -r "$mnt/files/.snapshots/pinned" model/files

@@ -43,6 +43,7 @@ until_true 60 no_objects
 
 echo "-- an ordinary user"
 cp "$tfs" tfs
+chmod 755 "$WORK"
 as_user() { setpriv --reuid 2001 --regid 3001 --clear-groups "$@"; }
 install -d -o 2001 -g 3001 "$mnt/home"
 as_user dd if=/dev/urandom of="$mnt/home/file" bs=1M count=1 conv=fsync status=none

@@ -20,6 +20,7 @@ for name in kept gone; do
 done
 cmp original "$mnt/kept"
 cp "$tfs" tfs
+chmod 755 "$WORK"
 as_user() { env -u TRAINFS_KEY setpriv --reuid 1234 --regid 1234 --clear-groups "$@"; }
 refused 13 "restricted key" as_user ./tfs snapshot create "$WORK/limited" one
 refused 13 "restricted key" as_user ./tfs clone "$WORK/limited/kept" "$WORK/limited/copy"
