@@ -48,8 +48,8 @@ void useText(const std::string& input) {
   if (checkLimitParameter({}, first, 1 << 20).empty()) require(limitRules(config).size() == 1);
   limitOf({{Scope::kJob, first.substr(0, kPatternBytesMax), {1, 1}}}, Scope::kJob,
           second.substr(0, 255));
-  const auto job =
-      client::jobOfProcess({first, [&](const char*) { return second; }}, 1000, {"RUN"});
+  const auto job = client::jobOfProcess({first, [&](const char*) { return std::string(second); }},
+                                        1000, {"RUN"});
   require(!job || job->name.size() <= kJobNameBytesMax);
   require(tfs::loadBetween(tfs::parseHostValues(first), tfs::parseHostValues(second))
               .cpuBusy.value_or(0) <= 1);

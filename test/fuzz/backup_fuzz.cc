@@ -18,11 +18,12 @@ std::vector<std::string> fuzz::seeds() {
   writeManifestHeader(manifest);
   writeManifestEntry(manifest, {.path = "a/b", .layout = "generation=1"});
   const ChainRow row{.id = replicatedChain(2, 0), .epoch = 1, .members = {{.ost = 0}, {.ost = 1}}};
+  const std::string policy =
+      "source = '/m'\nexclude = ['**/a/**']\n[destination.d]\nurl = 'http://h/b'\nrate = '1M'\n"
+      "[class.c]\npatterns = './x/*'\nevery = '1h'\nkeep = 'daily'\nto = ['d']\n";
   return {manifest.str(), "backup.critical.nas.good",
           encodeDumpHeader({"fs", 0, {}}) + encodeDumpBlock({{"k", "v"}}) + encodeDumpEnd(1),
-          oss::encodeKnownRows({{row.id, encodeChainRow(row)}}),
-          "source = '/m'\nexclude = ['**/a/**']\n[destination.d]\nurl = 'http://h/b'\nrate = '1M'\n"
-          "[class.c]\npatterns = './x/*'\nevery = '1h'\nkeep = 'daily'\nto = ['d']\n"};
+          oss::encodeKnownRows({{row.id, encodeChainRow(row)}}), policy};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

@@ -122,6 +122,7 @@ kj::Promise<void> RecoveryCheck::examineOst(Lines& lines) {
       const auto view = parts_.store.snapshot();
       const uint16_t mdt = mdtIndex(*view);
       for (const auto id : list.getObjects()) {
+        // NOLINTNEXTLINE(bugprone-suspicious-semicolon): it is in the macro
         KJ_REQUIRE(id.size() == kObjectIdBytes, "OST returned a malformed object list");
         const auto object = decodeObjectId(id.begin());
         if (object.inode.birthMdt() == mdt && !isKnownObject(*view, object))
