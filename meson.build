@@ -40,6 +40,8 @@ needed = {
   'nlohmann_json': '>= 3.11',
   'prometheus-cpp-pull': '>= 1.0',
   'yaml-0.1': '>= 0.2.2',
+  'liblz4': '>= 1.9',
+  'libzstd': '>= 1.4',
 }
 # Sanitizers bring their own allocator.
 use_jemalloc = get_option('b_sanitize') == 'none'
@@ -102,7 +104,8 @@ subdir('src/manager') # it uses the library of tfs
 subdir('man')
 subdir('systemd')
 # What is installed, without the tests.
-alias_target('programs', trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, tfs, manager_programs)
+alias_target('programs', trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, tfs, manager_programs,
+  libtrainfs, trainfs_gateway)
 if get_option('tests')
   subdir('test')
 endif

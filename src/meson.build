@@ -23,10 +23,14 @@ rpc = declare_dependency(link_with: rpc_lib, sources: rpc_headers,
 
 xxhash_dispatch = cxx.has_function('XXH3_64bits_dispatch', prefix: '#include <xxh_x86dispatch.h>',
   dependencies: dependencies['libxxhash']) ? ['-DTRAINFS_XXHASH_DISPATCH'] : []
+# Apart from the rest, so that libtrainfs needs no TOML library.
+config_lib = static_library('config', 'base/config.cc', 'base/toml_error.cc', 'process/mgs_nodes.cc', 'process/target.cc',
+  cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), include_directories: includes,
+  dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['tomlplusplus'], dependencies['CLI11']])
 base_lib = static_library('base',
-  'base/config.cc', 'base/descriptor_limit.cc', 'base/host_port.cc', 'base/logging.cc', 'base/ring.cc',
-  'base/small_file.cc', 'base/socket_address.cc', 'base/space.cc', 'base/timer.cc', 'base/toml_error.cc',
-  'process/mgs_nodes.cc', 'process/service_manager.cc', 'process/target.cc',
+  'base/descriptor_limit.cc', 'base/host_port.cc', 'base/logging.cc', 'base/ring.cc',
+  'base/small_file.cc', 'base/socket_address.cc', 'base/space.cc', 'base/timer.cc', 'base/mount_source.cc',
+  'process/service_manager.cc',
   'protocol/bulk.cc', 'protocol/loan.cc', 'protocol/lock_ranges.cc', 'protocol/object_id.cc',
   'base/io_backend.cc', 'base/uring_backend.cc',
   'base/name_resolver.cc', 'base/file_extents.cc', 'base/disk_threads.cc', 'base/epoll_backend.cc',
@@ -36,7 +40,7 @@ base_lib = static_library('base',
   include_directories: includes,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['tomlplusplus'],
                  dependencies['CLI11'], dependencies['liburing']])
-base = declare_dependency(link_with: base_lib, include_directories: includes,
+base = declare_dependency(link_with: [config_lib, base_lib], include_directories: includes,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['CLI11'],
                  dependencies['liburing']])
 
@@ -84,3 +88,5 @@ subdir('mds')
 subdir('oss')
 subdir('client')
 subdir('fuse_client')
+subdir('library')
+subdir('gateway')

@@ -19,6 +19,7 @@
 #include "tfs/keys/key_commands.h"
 #include "tfs/layout/mkdir.h"
 #include "tfs/lustre/lustre_commands.h"
+#include "tfs/pack/pack_commands.h"
 #include "tfs/snapshot/snapshot_commands.h"
 
 using namespace trainfs::tfs;
@@ -41,6 +42,8 @@ const Command* const kCommands[] = {&kSetstripe,
                                     &kTier,
                                     &kHeatGet,
                                     &kFind,
+                                    &kPack,
+                                    &kUnpack,
                                     &kWarmup,
                                     &kLadvise,
                                     &kCache,

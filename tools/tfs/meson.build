@@ -1,6 +1,6 @@
 tfs_includes = [includes, include_directories('..')]
 
-foreach folder : ['activity', 'backup', 'client', 'doctor', 'keys', 'locate', 'move', 'rebalance', 'snapshot', 'tier']
+foreach folder : ['activity', 'backup', 'client', 'doctor', 'keys', 'locate', 'move', 'pack', 'rebalance', 'snapshot', 'tier']
   subdir(folder)
 endforeach
 
@@ -33,10 +33,10 @@ tfs_lib = static_library('tfs',
   'cli/html.cc', 'cli/table.cc', 'status/health_report.cc', 'status/backup_health.cc',
   tfs_backup_sources, tfs_snapshot_sources,
   tfs_activity_sources, tfs_client_sources, tfs_doctor_sources,
-  tfs_keys_sources, tfs_locate_sources, tfs_move_sources, tfs_rebalance_sources, tfs_tier_sources,
+  tfs_keys_sources, tfs_locate_sources, tfs_move_sources, tfs_pack_sources, tfs_rebalance_sources, tfs_tier_sources,
   cpp_pch: 'cli/json_text.h', include_directories: tfs_includes,
   dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json'],
-    dependencies['libxxhash'], dependencies['yaml-0.1']],
+    dependencies['libxxhash'], dependencies['yaml-0.1'], dependencies['liblz4'], dependencies['libzstd']],
   override_options: 'unity=off')
 tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes,
   dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json']])

@@ -48,6 +48,9 @@ class RoutedDataClient final : public DataClient {
   }
 
   bool isDown(uint16_t mdt, ChainId chain) const override { return router_.isDown(mdt, chain); }
+  std::vector<CopyPlace> servingCopies(uint16_t mdt, ChainId chain) const override {
+    return router_.replicas().servingCopies(mdt, chain);
+  }
   size_t localOsts() const override { return borrowed_ ? borrowed_->ostsHere() : 0; }
   bool isLocal(ChainId chain) const override { return borrowed_ && borrowed_->isHere(chain); }
   void lend(const ObjectRef& object, std::function<void(ObjectFile)> answer) override {

@@ -87,6 +87,12 @@ struct ObjectFigures {
   uint64_t sizeBytes = 0, usedBytes = 0;
 };
 
+// An OST that has a copy of a chain's objects.
+struct CopyPlace {
+  uint32_t ost = 0;
+  std::string node, rack;  // empty: the OSS has not named it
+};
+
 // An object's own, open for reading only.
 using ObjectFile = std::shared_ptr<const Descriptor>;
 
@@ -140,6 +146,8 @@ class DataClient {
   // By that MDT's map. An OST that was declared lost is not down: its requests fail with EIO.
   // A replicated chain is down if no member can answer, and lost if all members are.
   virtual bool isDown(uint16_t mdt, ChainId chain) const { return false; }
+  // The copies that serve reads, by that MDT's map.
+  virtual std::vector<CopyPlace> servingCopies(uint16_t mdt, ChainId chain) const { return {}; }
 
   // How many OSTs are found to be on this machine, and are read without their OSS.
   virtual size_t localOsts() const = 0;

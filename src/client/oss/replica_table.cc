@@ -150,6 +150,19 @@ ReplicaTable::Serving ReplicaTable::serving(ChainId chain) const {
   return serving;
 }
 
+std::vector<CopyPlace> ReplicaTable::servingCopies(uint16_t mdt, ChainId chain) const {
+  const Serving members =
+      isReplicated(chain) ? serving(chain) : Serving{.count = 1, .osts = {chain.value}};
+  std::vector<CopyPlace> copies;
+  std::shared_lock lock(mutex_);
+  for (uint32_t i = 0; i < members.count; ++i) {
+    const auto found = osts_.find(members.osts[i]);
+    if (found != osts_.end() && found->second.in(mdt).active)
+      copies.push_back({found->first, found->second.node, found->second.rack});
+  }
+  return copies;
+}
+
 ReplicaTable::Members ReplicaTable::readable(uint16_t mdt, const Chain& chain) {
   Members members = 0;
   for (uint32_t i = 0; i < chain.serving; ++i)

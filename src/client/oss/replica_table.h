@@ -82,6 +82,7 @@ class ReplicaTable {
     std::array<uint32_t, kChainMembersMax> osts{};
   };
   Serving serving(ChainId chain) const;
+  std::vector<CopyPlace> servingCopies(uint16_t mdt, ChainId chain) const;  // of any chain
 
   // From this client to any OST, also one with single copies.
   enum class Distance : uint8_t { kNode, kRack, kFar };

@@ -52,6 +52,7 @@ class RequestRouter {
   uint32_t portCount(uint16_t mdt, ChainId chain) const;
   bool isDown(uint16_t mdt, ChainId chain) const;
   ReplicaTable& replicas() { return replicas_; }
+  const ReplicaTable& replicas() const { return replicas_; }
   BulkKeys& keys() { return keys_; }
   RequestPool& pool() { return pool_; }
   // Smaller once an OSS has had several links up, so that one synchronous request uses them all.

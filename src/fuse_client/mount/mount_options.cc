@@ -7,10 +7,9 @@
 #include <cstring>
 #include <functional>
 #include <span>
-#include <sstream>
 #include <string_view>
 
-#include "base/server_list.h"
+#include "base/mount_source.h"
 #include "base/version.h"
 #include "fuse_client/mount/lustre_options.h"
 #include "fuse_client/mount/mount_option_help.h"
@@ -328,24 +327,13 @@ std::string parseOption(std::string_view option, bool sloppy, MountOptions& opti
 }  // namespace
 
 std::string parseSource(const std::string& source, MountOptions& options) {
-  auto split = source.find(":/");
-  if (split == source.npos || split == 0)
-    return "'" + source +
-           "' is not a valid source: expected HOST[:PORT][,HOST...]:/FSNAME[/DIRECTORY]";
+  MountSource parsed;
+  if (auto wrong = parseMountSource(source, parsed); !wrong.empty()) return wrong;
   options.source = source;
-  std::string name;
-  std::istringstream path(source.substr(split + 2));
-  std::getline(path, options.fsname, '/');
-  if (options.fsname.empty())
-    return "'" + source + "' has no file system name: expected HOST:/FSNAME[/DIRECTORY]";
-  while (std::getline(path, name, '/')) {
-    if (name == "." || name == "..")
-      return "'" + source + "' contains '" + name +
-             "': give the directory's path without '.' or '..'";
-    if (!name.empty()) options.directory.push_back(name);
-  }
-  auto wrong = parseServerList(std::string_view(source).substr(0, split), options.servers);
-  return wrong.empty() ? wrong : "in '" + source + "', " + wrong;
+  options.servers = std::move(parsed.servers);
+  options.fsname = std::move(parsed.fsname);
+  options.directory = std::move(parsed.directory);
+  return {};
 }
 
 std::string parseOptionList(const std::string& list, bool sloppy, MountOptions& options) {

@@ -1,0 +1,23 @@
+"""Access to a trainfs file system without a mount. See docs/python.md.
+
+`trainfs.fsspec` has the fsspec file system, and `trainfs.torch` the datasets and the sampler for PyTorch.
+"""
+
+from ._native import TrainfsError, VolumeNotMounted
+from .files import File
+from .records import Block, Copy, DirEntry, Stat
+from .volume import Volume
+
+LibgfapiException = TrainfsError
+
+__all__ = [
+    "Block",
+    "Copy",
+    "DirEntry",
+    "File",
+    "LibgfapiException",
+    "Stat",
+    "TrainfsError",
+    "Volume",
+    "VolumeNotMounted",
+]

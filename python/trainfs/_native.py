@@ -1,0 +1,209 @@
+"""The declarations of trainfs.h for ctypes, which releases the GIL during each call."""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import functools
+import multiprocessing.util
+import os
+import threading
+from collections.abc import Callable
+from ctypes import c_char, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
+from typing import Any, Union
+
+AnyPath = Union[str, bytes, "os.PathLike[str]", "os.PathLike[bytes]"]
+
+SONAME = "libtrainfs.so.1"
+NOFOLLOW = 0x100
+WITH_STAT = 1
+
+
+class TrainfsError(OSError):
+    """A failure that is about the connection, and not about one file."""
+
+
+class VolumeNotMounted(TrainfsError):
+    """The volume was used before mount() or after unmount()."""
+
+
+class CTime(ctypes.Structure):
+    _fields_ = (("seconds", c_int64), ("nanoseconds", c_int64))
+
+
+class CStat(ctypes.Structure):
+    _fields_ = (
+        *((name, c_uint64) for name in ("inode", "size", "blocks", "device")),
+        *((name, c_uint32) for name in ("mode", "links", "uid", "gid")),
+        *((name, CTime) for name in ("atime", "mtime", "ctime", "btime")),
+        ("stripe_size", c_uint64),
+        ("copies", c_uint32),
+        ("reserved", c_uint32 * 5),
+    )
+
+
+class CDirent(ctypes.Structure):
+    _fields_ = (("stat", CStat), ("name", c_char * 256))
+
+
+class CCopy(ctypes.Structure):
+    _fields_ = (("ost", c_uint32), ("node", c_char * 256), ("rack", c_char * 256))
+
+
+class CBlock(ctypes.Structure):
+    _fields_ = (("offset", c_uint64), ("length", c_uint64), ("copy_count", c_uint32), ("copies", CCopy * 5))
+
+
+class CRead(ctypes.Structure):
+    _fields_ = (
+        ("path", c_char_p),
+        ("file", c_void_p),
+        ("offset", c_uint64),
+        ("buffer", c_char_p),
+        ("length", c_uint64),
+        ("result", c_int64),
+        ("file_size", c_uint64),
+    )
+
+
+_PATH = (c_void_p, c_char_p)
+_SUBJECT = (c_void_p, c_void_p, c_char_p)
+_BUFFER = (c_void_p, c_size_t)
+_ARGUMENTS: dict[str, tuple[Any, ...]] = {
+    "access": (*_PATH, c_int),
+    "as_user": (c_void_p, c_uint32, c_uint32, *_BUFFER, c_void_p),
+    "batch_free": (c_void_p,),
+    "batch_start": (c_void_p, *_BUFFER, c_void_p),
+    "batch_wait": (c_void_p, c_int),
+    "chmod": (*_SUBJECT, c_uint32),
+    "chown": (*_SUBJECT, c_int, c_uint32, c_uint32),
+    "close": (c_void_p,),
+    "closedir": (c_void_p,),
+    "connect": (c_char_p, c_char_p, c_void_p),
+    "disconnect": (c_void_p,),
+    "fallocate": (c_void_p, c_int, c_uint64, c_uint64),
+    "flush": (c_void_p,),
+    "fsync": (c_void_p,),
+    "get_layout": (*_PATH, *_BUFFER),
+    "getxattr": (*_SUBJECT, c_int, c_char_p, *_BUFFER),
+    "link": (*_PATH, c_char_p),
+    "listxattr": (*_SUBJECT, c_int, *_BUFFER),
+    "locate": (*_PATH, c_uint64, *_BUFFER),
+    "mkdir": (*_PATH, c_uint32),
+    "mknod": (*_PATH, c_uint32, c_uint64),
+    "open": (*_PATH, c_int, c_uint32, c_void_p),
+    "opendir": (*_PATH, c_int, c_void_p),
+    "pread": (c_void_p, *_BUFFER, c_uint64),
+    "pwrite": (c_void_p, *_BUFFER, c_uint64),
+    "readdir": (c_void_p, *_BUFFER),
+    "readlink": (*_PATH, *_BUFFER),
+    "removexattr": (*_SUBJECT, c_int, c_char_p),
+    "rename": (*_PATH, c_char_p, c_int),
+    "rmdir": _PATH,
+    "set_copies": (*_PATH, c_uint32),
+    "set_layout": (*_PATH, c_char_p),
+    "set_log_file": (c_char_p, c_int),
+    "set_log_handler": (c_void_p, c_int),
+    "setxattr": (*_SUBJECT, c_int, c_char_p, *_BUFFER),
+    "stat": (*_SUBJECT, c_int, c_void_p),
+    "statfs": (*_PATH, c_void_p),
+    "symlink": (*_PATH, c_char_p),
+    "truncate": (*_SUBJECT, c_uint64),
+    "umask": (c_void_p, c_uint32),
+    "unlink": _PATH,
+    "utimens": (*_SUBJECT, c_int, c_void_p),
+    "uuid": (c_void_p, *_BUFFER),
+}
+
+
+@functools.cache
+def library() -> ctypes.CDLL:
+    """Loads the library at its first use, so that datasets on a mount do not need it."""
+    bundled = os.path.join(os.path.dirname(__file__), SONAME)
+    path = os.environ.get("TRAINFS_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
+    try:
+        loaded = ctypes.CDLL(path)
+    except OSError as error:
+        advice = "install the package libtrainfs1, or set TRAINFS_LIBRARY to the library's path"
+        raise TrainfsError(errno.ELIBACC, f"cannot load libtrainfs ({error}); {advice}") from None
+    for name, arguments in _ARGUMENTS.items():
+        getattr(loaded, f"trainfs_{name}").argtypes = arguments
+    loaded.trainfs_pread.restype = loaded.trainfs_pwrite.restype = c_int64
+    loaded.trainfs_last_error.restype = c_char_p
+    multiprocessing.util.register_after_fork(loaded, _shut_down_with_child)
+    if multiprocessing.parent_process() is not None:
+        _shut_down_with_child(loaded)
+    return loaded
+
+
+def _shut_down_with_child(loaded: ctypes.CDLL) -> None:
+    """A child of multiprocessing, such as a DataLoader worker, ends without exit(3)."""
+
+    def shut_down() -> None:
+        if all(each.daemon or each is threading.current_thread() for each in threading.enumerate()):
+            loaded.trainfs_shutdown()
+
+    multiprocessing.util.Finalize(None, shut_down, exitpriority=-100)
+
+
+class Handle:
+    """Owns a handle of the library. A call in another thread keeps it alive."""
+
+    def __init__(self, release: Callable[[c_void_p], object]) -> None:
+        self._as_parameter_ = c_void_p()
+        self._release = release
+
+    def out(self) -> Any:
+        return ctypes.byref(self._as_parameter_)
+
+    def address(self) -> int | None:
+        return self._as_parameter_.value
+
+    def __del__(self) -> None:
+        self._release(self._as_parameter_)
+
+
+def error_for(result: int, path: AnyPath | None = None, other: AnyPath | None = None, reason: str = "") -> OSError:
+    """Python chooses the subclass by the errno, such as FileNotFoundError."""
+    return OSError(-result, reason or os.strerror(-result), path, None, other)
+
+
+def check(result: int, path: AnyPath | None = None, other: AnyPath | None = None) -> int:
+    if result < 0:
+        raise error_for(result, path, other)
+    return result
+
+
+def last_error() -> str:
+    return os.fsdecode(library().trainfs_last_error())
+
+
+def encode(text: AnyPath) -> bytes:
+    encoded = os.fsencode(text)
+    if b"\0" in encoded:
+        raise ValueError("embedded null byte")
+    return encoded
+
+
+def unsigned(number: int, what: str, bits: int = 63) -> int:
+    """ctypes would cut off a number that is out of range."""
+    if not 0 <= number < 1 << bits:
+        raise OSError(errno.EINVAL, f"the {what} is out of range: {number}")
+    return number
+
+
+def fetch(function: Callable[..., int], *arguments: object, path: AnyPath | None = None) -> bytes:
+    """Calls a function that fills a buffer."""
+    size = 4096
+    while True:
+        buffer = ctypes.create_string_buffer(size)
+        result = function(*arguments, buffer, size)
+        if result != -errno.ERANGE or size > 1 << 24:
+            return buffer.raw[: check(result, path)]
+        size *= 16
+
+
+# A bytes object of undefined content. The library fills it before anything else can see it.
+new_bytes: Callable[[None, int], bytes] = ctypes.PYFUNCTYPE(ctypes.py_object, c_char_p, ctypes.c_ssize_t)(
+    ("PyBytes_FromStringAndSize", ctypes.pythonapi)
+)

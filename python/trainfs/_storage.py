@@ -1,0 +1,112 @@
+"""Where a dataset reads from: a volume, or any path of this machine, such as a mount."""
+
+from __future__ import annotations
+
+import collections
+import functools
+import io
+import json
+import os
+import subprocess
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, Protocol
+
+from ._urls import SCHEME, split_url
+from .volume import Volume
+
+
+class Storage(Protocol):
+    def read_files(self, paths: Sequence[str]) -> list[bytes]: ...
+
+    def open(self, path: str) -> Any:
+        """Returns a file for read_ranges(). It is closed when the last reference goes."""
+
+    def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]: ...
+
+    def scandir(self, path: str) -> Iterable[Any]: ...
+
+    def bytes_by_node(self, paths: Sequence[str]) -> list[tuple[int, dict[str, int]]]:
+        """Returns the size of each file, and how much of it each node stores."""
+
+
+class VolumeStorage:
+    def __init__(self, volume: Volume) -> None:
+        self._volume = volume
+
+    def read_files(self, paths: Sequence[str]) -> list[bytes]:
+        return self._volume.read_many(paths)
+
+    def open(self, path: str) -> Any:
+        return self._volume.open(path)
+
+    def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]:
+        return self._volume.read_ranges(ranges)
+
+    def scandir(self, path: str) -> Iterable[Any]:
+        return self._volume.scandir(path)
+
+    def bytes_by_node(self, paths: Sequence[str]) -> list[tuple[int, dict[str, int]]]:
+        found = []
+        for blocks in map(self._volume.locate, paths):
+            stored: collections.Counter[str] = collections.Counter()
+            for block in blocks:
+                stored.update({copy.node: block.length for copy in block.copies})
+            found.append((sum(block.length for block in blocks), dict(stored)))
+        return found
+
+
+class _LocalFile(io.FileIO):
+    def __del__(self) -> None:
+        self.close()  # without a ResourceWarning
+
+
+class MountStorage:
+    def read_files(self, paths: Sequence[str]) -> list[bytes]:
+        return [self.open(path).readall() for path in paths]
+
+    def open(self, path: str) -> Any:
+        return _LocalFile(path)
+
+    def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]:
+        return [b"".join(self._pieces(*each)) for each in ranges]
+
+    @staticmethod
+    def _pieces(file: io.FileIO, offset: int, length: int) -> Iterator[bytes]:
+        """One system call reads less than 2 GiB."""
+        while length and (piece := os.pread(file.fileno(), length, offset)):
+            yield piece
+            offset, length = offset + len(piece), length - len(piece)
+
+    def scandir(self, path: str) -> Iterable[Any]:
+        with os.scandir(path) as entries:
+            return list(entries)
+
+    def bytes_by_node(self, paths: Sequence[str]) -> list[tuple[int, dict[str, int]]]:
+        """Nothing is known without `tfs`, or on another file system."""
+        names = b"".join(os.fsencode(os.path.abspath(path)) + b"\n" for path in paths)
+        command = ["tfs", "locate", "--json", "--files-from", "-"]
+        try:
+            lines = subprocess.run(command, input=names, capture_output=True, check=True).stdout
+        except (OSError, subprocess.CalledProcessError):
+            return [(0, {}) for _ in paths]
+        found = {}
+        for file in json.loads(lines):
+            stored: collections.Counter[str] = collections.Counter()
+            for stripe in (stripe for extent in file["ranges"] for stripe in extent["stripes"]):
+                stored.update({copy["node"]: stripe["bytes"] for copy in stripe["copies"]})
+            found[file["path"]] = (file["size"], dict(stored))
+        return [found.get(os.path.abspath(path), (0, {})) for path in paths]
+
+
+@functools.cache
+def _shared_volume(host: str, fsname: str) -> Volume:
+    return Volume(host, fsname).mount()
+
+
+def open_storage(path: str | os.PathLike[str], volume: Volume | None) -> tuple[Storage, str]:
+    """Returns the storage, and the path in it."""
+    text = os.fspath(path)
+    if text.startswith(SCHEME):
+        host, fsname, text = split_url(text)
+        volume = volume or _shared_volume(host, fsname)
+    return (MountStorage() if volume is None else VolumeStorage(volume)), text

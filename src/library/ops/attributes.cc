@@ -1,0 +1,162 @@
+#include "library/ops/attributes.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "client/ops/attribute_ops.h"
+#include "trainfs/protocol/acl_names.h"
+
+namespace trainfs::library {
+namespace {
+
+namespace ops = client::ops;
+
+constexpr uint32_t kUnchangedId = UINT32_MAX;
+
+trainfs_time exportedTime(Time time) {
+  return {time.seconds, time.nanoseconds};
+}
+
+Task<Done> sendChange(Call& call, const Found& found, SetAttrOp op) {
+  if (const auto writable = call.mayChange(); !writable) co_return writable;
+  op.inode = found.id();
+  auto replied = call.reply<client::Inodes::Taken>();
+  ops::setAttributes(call.context(), found.inode(), op, replied.callback());
+  const auto taken = co_await replied;
+  if (!taken) co_return taken.error();
+  co_return Done{};
+}
+
+// False: the time is invalid.
+bool addTime(trainfs_time given, uint32_t setBit, uint32_t nowBit, Time& time, uint32_t& mask) {
+  if (given.nanoseconds == UTIME_OMIT) return true;
+  const bool isNow = given.nanoseconds == UTIME_NOW;
+  mask |= isNow ? nowBit : setBit;
+  if (!isNow) time = {given.seconds, static_cast<uint32_t>(given.nanoseconds)};
+  return isNow || (given.nanoseconds >= 0 && given.nanoseconds < 1'000'000'000);
+}
+
+// The rules of xattr(7). `wanted` is kMayRead or kMayWrite.
+Task<Done> mayUseXattr(Call& call, const Found& found, std::string name, uint8_t wanted) {
+  if (name.empty() || name.size() > kXattrNameBytesMax) co_return Errno(ERANGE);
+  const Attributes& inode = found.attributes;
+  const bool writes = wanted == kMayWrite;
+  const Errno refusal(writes ? EPERM : ENODATA);
+  if (const auto writable = call.mayChange(); writes && !writable) co_return writable;
+  if (aclNamed(name)) {
+    if (S_ISLNK(inode.mode)) co_return Errno(EOPNOTSUPP);
+    if (writes && !call.owns(inode)) co_return refusal;
+  } else if (name.starts_with("trusted.") || name.starts_with("security.")) {
+    if (!call.isRoot() && (writes || name.starts_with("trusted."))) co_return refusal;
+  } else if (!name.starts_with("system.")) {
+    const bool isUsers = name.starts_with("user.");
+    if (isUsers && !S_ISREG(inode.mode) && !S_ISDIR(inode.mode)) co_return refusal;
+    if (isUsers && writes && S_ISDIR(inode.mode) && (inode.mode & S_ISVTX) != 0 &&
+        !call.owns(inode))
+      co_return refusal;
+    if (const auto allowed = co_await call.may(found, wanted); !allowed) co_return allowed;
+  }
+  co_return ops::checkXattrName(name);
+}
+
+}  // namespace
+
+struct trainfs_stat describe(const Found& found) {
+  const Attributes& inode = found.attributes;
+  struct trainfs_stat result{.inode = inode.inode.value,
+                             .size = inode.sizeBytes,
+                             .blocks = (inode.usedBytes + 511) / 512,
+                             .device = inode.device,
+                             .mode = inode.mode,
+                             .links = inode.links,
+                             .uid = inode.uid,
+                             .gid = inode.gid,
+                             .atime = exportedTime(inode.atime),
+                             .mtime = exportedTime(inode.mtime),
+                             .ctime = exportedTime(inode.ctime),
+                             .btime = exportedTime(inode.btime)};
+  const std::lock_guard lock(found.inode()->mutex);
+  if (!found.inode()->layout) return result;
+  const auto& components = found.inode()->layout->components;
+  const auto first = std::ranges::find(components, false, &Component::isOnMdt);
+  if (first == components.end()) return result;
+  result.stripe_size = first->stripeBytes;
+  result.copies = first->instantiated() ? copiesOf(first->chains.front()) : 0;
+  return result;
+}
+
+Task<Done> changeMode(Call& call, const Found& found, uint32_t mode) {
+  if (!call.owns(found.attributes)) co_return Errno(EPERM);
+  if (!call.isInGroup(found.attributes.gid)) mode &= ~uint32_t{S_ISGID};
+  co_return co_await sendChange(call, found, {.mask = kSetMode, .mode = mode & ALLPERMS});
+}
+
+Task<Done> changeOwner(Call& call, const Found& found, uint32_t uid, uint32_t gid) {
+  const Attributes& inode = found.attributes;
+  SetAttrOp op{.uid = uid, .gid = gid};
+  if (uid != kUnchangedId) op.mask |= kSetUid;
+  if (gid != kUnchangedId) op.mask |= kSetGid;
+  const bool keepsOwner = uid == kUnchangedId || uid == inode.uid;
+  const bool mayHaveGroup = gid == kUnchangedId || gid == inode.gid || call.isInGroup(gid);
+  if (op.mask != 0 && !call.isRoot() && !(call.owns(inode) && keepsOwner && mayHaveGroup))
+    co_return Errno(EPERM);
+  co_return co_await sendChange(call, found, op);
+}
+
+Task<Done> changeTimes(Call& call, const Found& found, trainfs_time atime, trainfs_time mtime) {
+  SetAttrOp op;
+  if (!addTime(atime, kSetAtime, kSetAtimeNow, op.atime, op.mask) ||
+      !addTime(mtime, kSetMtime, kSetMtimeNow, op.mtime, op.mask))
+    co_return Errno(EINVAL);
+  if (op.mask == 0) co_return Done{};
+  if (!call.owns(found.attributes)) {
+    if (op.mask != (kSetAtimeNow | kSetMtimeNow)) co_return Errno(EPERM);
+    if (const auto allowed = co_await call.may(found, kMayWrite); !allowed) co_return allowed;
+  }
+  co_return co_await sendChange(call, found, op);
+}
+
+Task<Done> changeSize(Call& call, const Found& found, uint64_t sizeBytes) {
+  if (sizeBytes > kFileBytesMax) co_return Errno(EINVAL);
+  const uint32_t mask = call.isRoot() ? kSetSize : kSetSize | kKillPrivileges;
+  co_return co_await sendChange(call, found, {.mask = mask, .sizeBytes = sizeBytes});
+}
+
+Task<std::string> readXattr(Call& call, const Found& found, std::string name) {
+  if (const auto allowed = co_await mayUseXattr(call, found, name, kMayRead); !allowed)
+    co_return allowed.error();
+  auto replied = call.reply<std::string>();
+  ops::getXattr(call.context(), found.id(), std::move(name), replied.callback());
+  co_return co_await replied;
+}
+
+Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
+  if (const auto allowed = co_await mayUseXattr(call, found, op.name, kMayWrite); !allowed)
+    co_return allowed;
+  op.inode = found.id();
+  auto replied = call.reply<Done>();
+  ops::setXattr(call.context(), std::move(op), replied.callback());
+  co_return co_await replied;
+}
+
+Task<Done> removeXattr(Call& call, const Found& found, std::string name) {
+  if (const auto allowed = co_await mayUseXattr(call, found, name, kMayWrite); !allowed)
+    co_return allowed;
+  auto replied = call.reply<Done>();
+  ops::removeXattr(call.context(), {found.id(), std::move(name)}, replied.callback());
+  co_return co_await replied;
+}
+
+Task<std::string> listXattrs(Call& call, const Found& found) {
+  auto replied = call.reply<std::vector<std::string>>();
+  ops::listXattrs(call.context(), found.id(), replied.callback());
+  const auto names = co_await replied;
+  if (!names) co_return names.error();
+  std::string list;
+  for (const auto& name : *names)
+    if (call.isRoot() || !name.starts_with("trusted.")) list.append(name).push_back('\0');
+  co_return list;
+}
+
+}  // namespace trainfs::library

@@ -1,0 +1,173 @@
+#include "library/ops/names.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "client/ops/namespace_ops.h"
+
+namespace trainfs::library {
+namespace {
+
+namespace ops = client::ops;
+
+bool isDirectory(const Found& found) {
+  return found && S_ISDIR(found.attributes.mode);
+}
+
+Task<Done> mayRemove(Call& call, const Place& place, bool asDirectory) {
+  const auto allowed = co_await mayCreate(call, place);
+  if (!allowed) co_return allowed;
+  const Attributes& parent = place.parent().attributes;
+  if ((parent.mode & S_ISVTX) != 0 && !call.owns(parent) && !call.owns(place.target.attributes))
+    co_return Errno(EPERM);
+  if (isDirectory(place.target) != asDirectory) co_return Errno(asDirectory ? ENOTDIR : EISDIR);
+  co_return Done{};
+}
+
+// A place whose name does not exist yet.
+Task<Place> resolveNew(Call& call, std::string path, bool forDirectory) {
+  auto place = co_await resolve(call, std::move(path), LastLink::kEntry);
+  if (place && place->target) co_return Errno(EEXIST);
+  if (place && place->endsWithSlash && !forDirectory) co_return Errno(ENOENT);
+  co_return place;
+}
+
+// The client remembers a new inode until it is released.
+Task<Done> awaitEntry(Call& call, Reply<ops::Entry> replied) {
+  auto entry = co_await replied;
+  if (!entry) co_return entry.error();
+  const Pin pin(call.client().inodes(), std::move(entry->inode));
+  if (S_ISDIR(entry->taken.attributes.mode)) call.session().keepDirectory(pin);
+  co_return Done{};
+}
+
+// See protected_hardlinks in proc_sys_fs(5).
+Task<Done> mayLinkTo(Call& call, const Found& file) {
+  if (!call.session().protections().hardlinks || call.owns(file.attributes)) co_return Done{};
+  const uint32_t mode = file.attributes.mode;
+  const bool setsId = (mode & S_ISUID) != 0 || (mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
+  if (!S_ISREG(mode) || setsId) co_return Errno(EPERM);
+  const auto allowed = co_await call.may(file, kMayRead | kMayWrite);
+  co_return allowed.errnoOrZero() == EACCES ? Errno(EPERM) : allowed;
+}
+
+bool leadsThrough(const Place& place, const Found& directory) {
+  return directory && std::ranges::find(place.directories, directory.id(), &Found::id) !=
+                          place.directories.end();
+}
+
+Status checkRename(const Place& from, const Place& to, int flags) {
+  const bool exchanges = flags == RENAME_EXCHANGE;
+  if (!from.isEntry()) return Errno(EBUSY);
+  if (!to.isEntry()) return Errno(flags == RENAME_NOREPLACE ? EEXIST : EBUSY);
+  if (!from.target || (exchanges && !to.target)) return Errno(ENOENT);
+  if (flags == RENAME_NOREPLACE && to.target) return Errno(EEXIST);
+  if (from.endsWithSlash && !isDirectory(from.target)) return Errno(ENOTDIR);
+  if (to.endsWithSlash && !isDirectory(exchanges ? to.target : from.target)) return Errno(ENOTDIR);
+  if (leadsThrough(to, from.target)) return Errno(EINVAL);
+  if (leadsThrough(from, to.target)) return Errno(exchanges ? EINVAL : ENOTEMPTY);
+  return Done{};
+}
+
+Task<Done> mayRename(Call& call, const Place& from, const Place& to, bool exchanges) {
+  auto allowed = co_await mayRemove(call, from, isDirectory(from.target));
+  if (allowed && !to.target) allowed = co_await mayCreate(call, to);
+  if (allowed && to.target)
+    allowed = co_await mayRemove(call, to, isDirectory(exchanges ? to.target : from.target));
+  if (from.parent().id() == to.parent().id()) co_return allowed;
+  // The entry ".." of a directory changes.
+  if (allowed && isDirectory(from.target)) allowed = co_await call.may(from.target, kMayWrite);
+  if (allowed && exchanges && isDirectory(to.target))
+    allowed = co_await call.may(to.target, kMayWrite);
+  co_return allowed;
+}
+
+}  // namespace
+
+Task<Done> mayCreate(Call& call, const Place& place) {
+  if (const auto writable = call.mayChange(); !writable) co_return writable;
+  co_return co_await call.may(place.parent(), kMayWrite | kMayExecute);
+}
+
+Task<Done> makeNode(Call& call, std::string path, client::CreateOp op) {
+  const auto place = co_await resolveNew(call, std::move(path), S_ISDIR(op.mode));
+  if (!place) co_return place.error();
+  if (const auto allowed = co_await mayCreate(call, *place); !allowed) co_return allowed;
+  if ((S_ISCHR(op.mode) || S_ISBLK(op.mode)) && !call.isRoot()) co_return Errno(EPERM);
+  op.parent = place->parent().id();
+  op.name = place->name;
+  auto replied = call.reply<ops::Entry>();
+  ops::makeNode(call.context(), std::move(op), replied.callback());
+  co_return co_await awaitEntry(call, std::move(replied));
+}
+
+Task<Done> makeLink(Call& call, std::string existing, std::string path) {
+  const auto file = co_await find(call, std::move(existing), LastLink::kKeep);
+  if (!file) co_return file.error();
+  const auto place = co_await resolveNew(call, std::move(path), false);
+  if (!place) co_return place.error();
+  auto allowed = co_await mayLinkTo(call, *file);
+  if (allowed) allowed = co_await mayCreate(call, *place);
+  if (!allowed) co_return allowed;
+  if (isDirectory(*file)) co_return Errno(EPERM);
+  auto replied = call.reply<ops::Entry>();
+  ops::link(call.context(), {file->id(), place->parent().id(), place->name}, replied.callback());
+  co_return co_await awaitEntry(call, std::move(replied));
+}
+
+Task<Done> removeFile(Call& call, std::string path) {
+  const auto place = co_await resolve(call, std::move(path), LastLink::kEntry);
+  if (!place) co_return place.error();
+  if (!place->isEntry()) co_return Errno(EISDIR);
+  if (!place->target) co_return Errno(ENOENT);
+  if (place->endsWithSlash) co_return Errno(isDirectory(place->target) ? EISDIR : ENOTDIR);
+  if (const auto allowed = co_await mayRemove(call, *place, false); !allowed) co_return allowed;
+  auto replied = call.reply<Done>();
+  ops::unlink(call.context(), {place->parent().id(), place->name}, replied.callback());
+  co_return co_await replied;
+}
+
+Task<Done> removeDirectory(Call& call, std::string path) {
+  const auto place = co_await resolve(call, std::move(path), LastLink::kEntry);
+  if (!place) co_return place.error();
+  if (place->name.empty()) co_return Errno(EBUSY);
+  if (!place->isEntry()) co_return Errno(place->name == "." ? EINVAL : ENOTEMPTY);
+  if (!place->target) co_return Errno(ENOENT);
+  if (const auto allowed = co_await mayRemove(call, *place, true); !allowed) co_return allowed;
+  auto replied = call.reply<Done>();
+  ops::rmdir(call.context(),
+             {.parent = place->parent().id(), .name = place->name, .meant = place->target.id()},
+             replied.callback());
+  co_return co_await replied;
+}
+
+Task<Done> renameEntry(Call& call, std::string from, std::string to, int flags) {
+  if (flags != 0 && flags != RENAME_NOREPLACE && flags != RENAME_EXCHANGE) co_return Errno(EINVAL);
+  const auto source = co_await resolve(call, std::move(from), LastLink::kEntry);
+  if (!source) co_return source.error();
+  const auto target = co_await resolve(call, std::move(to), LastLink::kEntry);
+  if (!target) co_return target.error();
+  if (const auto valid = checkRename(*source, *target, flags); !valid) co_return valid;
+  if (target->target && target->target.id() == source->target.id()) co_return Done{};
+  const bool exchanges = flags == RENAME_EXCHANGE;
+  if (const auto allowed = co_await mayRename(call, *source, *target, exchanges); !allowed)
+    co_return allowed;
+  // The user's right to replace an entry that appears meanwhile has not been checked.
+  const bool isSticky = (target->parent().attributes.mode & S_ISVTX) != 0;
+  const bool mustStayAbsent = flags == 0 && !target->target && isSticky;
+  auto replied = call.reply<Done>();
+  ops::rename(call.context(),
+              {.parent = source->parent().id(),
+               .name = source->name,
+               .newParent = target->parent().id(),
+               .newName = target->name,
+               .noReplace = flags == RENAME_NOREPLACE || mustStayAbsent,
+               .exchange = exchanges},
+              replied.callback());
+  const auto renamed = co_await replied;
+  co_return mustStayAbsent && renamed.errnoOrZero() == EEXIST ? Errno(ESTALE) : renamed;
+}
+
+}  // namespace trainfs::library

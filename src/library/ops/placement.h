@@ -1,0 +1,19 @@
+// Where the data of a file is, and how many copies it has.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "library/ops/call.h"
+#include "trainfs.h"
+
+namespace trainfs::library {
+
+// See trainfs_locate().
+Result<size_t> locate(Client& client, const Found& file, uint64_t offsetBytes,
+                      std::span<trainfs_block> blocks);
+
+// It blocks its thread while it moves the data, so it must not run in a batch.
+Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string& message);
+
+}  // namespace trainfs::library

@@ -1,0 +1,77 @@
+#include "tfs/pack/spread.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <map>
+
+#include "striping/layout.h"
+#include "tfs/access/chains.h"
+#include "tfs/access/cluster.h"
+#include "tfs/layout/layout_xattr.h"
+#include "tfs/pack/files.h"
+
+namespace trainfs::tfs::pack {
+namespace {
+
+// Those that are up, in the pool, and not much fuller than the others.
+std::vector<uint32_t> candidateOsts(const ClusterStatus& status, const std::string& poolName) {
+  const auto pool = std::ranges::find(status.config.pools, poolName, &Pool::name);
+  std::vector<const TargetStatus*> members;
+  uint64_t availableBytes = 0;
+  for (const TargetStatus& ost : status.osts) {
+    const bool isMember =
+        pool == status.config.pools.end() || std::ranges::count(pool->osts, ost.index) != 0;
+    if (!ost.active || !isMember) continue;
+    members.push_back(&ost);
+    availableBytes += ost.availableBytes;
+  }
+  std::vector<uint32_t> osts;
+  for (const TargetStatus* ost : members)
+    if (ost->availableBytes >= availableBytes / members.size() / 2) osts.push_back(ost->index);
+  return osts;
+}
+
+// Looks at the first copy of each file.
+bool isEven(const ClusterStatus& status, const std::vector<Layout>& layouts, size_t osts) {
+  std::map<uint32_t, size_t> files;
+  for (const Layout& layout : layouts) {
+    const auto members = ostsOf(&status, layout.components.front().chains.front());
+    if (!members.empty()) ++files[members.front()];
+  }
+  const size_t share = (layouts.size() + osts - 1) / osts;
+  return std::ranges::all_of(files, [=](auto& each) { return each.second <= share + (share / 4); });
+}
+
+}  // namespace
+
+// The MDS deals consecutive files to the OSTs in turn, so nothing else is created between them. But
+// it puts the first copy of a replicated file on the writer's node. Only then do the files name
+// their OST, because the manager neither rebalances nor tiers such files.
+void createSpreadFiles(const std::string& directory, const std::vector<std::string>& names) {
+  std::vector<Layout> layouts;
+  for (const std::string& name : names) {
+    const File file(directory + "/" + name, O_WRONLY | O_CREAT | O_EXCL);
+    const auto layout = readLayout(file.path());
+    if (!layout || layout->components.empty()) continue;
+    const Component& first = layout->components.front();
+    if (first.chains.size() == 1 && isReplicated(first.chains.front()) && first.ostList.empty() &&
+        first.stripeOffset == kAnyOst)
+      layouts.push_back(*layout);
+  }
+  const auto mounts = trainfsMounts();
+  const Mount* mount = mountOf(mounts, directory);
+  if (names.size() < 2 || layouts.size() != names.size() || mount == nullptr) return;
+  const ClusterStatus status = askCluster(*mount);
+  const auto osts = candidateOsts(status, layouts.front().components.front().pool);
+  if (osts.empty() || isEven(status, layouts, osts.size())) return;
+  const size_t start = std::hash<std::string>{}(directory + names.front()) % osts.size();
+  for (size_t number = 0; number < names.size(); ++number) {
+    Layout layout = striping::shapeOf(layouts[number]);
+    layout.components.front().stripeOffset = osts[(start + number) % osts.size()];
+    // If that OST cannot take the file, it stays where the MDS has put it.
+    [[maybe_unused]] const Status placed = writeLayout(directory + "/" + names[number], layout);
+  }
+}
+
+}  // namespace trainfs::tfs::pack
