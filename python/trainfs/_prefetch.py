@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import queue
 import threading
@@ -12,6 +13,7 @@ from typing import Any, NamedTuple, Optional
 
 Fetch = Callable[[Sequence[int]], list[Any]]
 _Job = Optional[tuple["Future[list[Any]]", Sequence[int]]]
+_Futures = dict[int, list["Future[list[Any]]"]]  # by the number of their batch
 
 
 class Task(NamedTuple):
@@ -33,11 +35,11 @@ def _serve(jobs: queue.SimpleQueue[_Job], fetch: Fetch) -> None:
         del job, future
 
 
-def _stop(pid: int, jobs: queue.SimpleQueue[_Job], futures: dict[int, Future[Any]], threads: list[threading.Thread]) -> None:
+def _stop(pid: int, jobs: queue.SimpleQueue[_Job], futures: _Futures, threads: list[threading.Thread]) -> None:
     """It waits for the reads in flight, because the interpreter may be about to free their buffers."""
     if pid != os.getpid():
         return
-    for future in futures.values():
+    for future in itertools.chain(*futures.values()):
         future.cancel()
     for _ in threads:
         jobs.put(None)
@@ -51,9 +53,10 @@ class Prefetcher:
 
     def __init__(self, fetch: Fetch, streams: int) -> None:
         self.pid = os.getpid()
+        self._streams = streams
         self._run = -1
         self._jobs: queue.SimpleQueue[_Job] = queue.SimpleQueue()
-        self._futures: dict[int, Future[list[Any]]] = {}
+        self._futures: _Futures = {}
         threads = [threading.Thread(target=_serve, args=(self._jobs, fetch), daemon=True) for _ in range(streams)]
         for thread in threads:
             thread.start()
@@ -61,10 +64,18 @@ class Prefetcher:
 
     def take(self, task: Task) -> list[Any]:
         for number in [each for each in self._futures if each < task.number or task.run != self._run]:
-            self._futures.pop(number).cancel()
+            for future in self._futures.pop(number):
+                future.cancel()
         self._run = task.run
         for number, indices in task.batches.items():
             if number not in self._futures:
-                self._futures[number] = Future()
-                self._jobs.put((self._futures[number], indices))
-        return self._futures.pop(task.number).result()
+                self._futures[number] = self._start(indices)
+        return [sample for future in self._futures.pop(task.number) for sample in future.result()]
+
+    def _start(self, indices: Sequence[int]) -> list[Future[list[Any]]]:
+        """All streams share each batch. With a batch each, the next one would be as late as the fourth."""
+        size = -(-len(indices) // self._streams)
+        jobs = [(Future[list[Any]](), indices[at : at + size]) for at in range(0, len(indices), size)]
+        for job in jobs:
+            self._jobs.put(job)
+        return [future for future, _ in jobs]

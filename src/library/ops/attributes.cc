@@ -37,6 +37,11 @@ bool addTime(trainfs_time given, uint32_t setBit, uint32_t nowBit, Time& time, u
   return isNow || (given.nanoseconds >= 0 && given.nanoseconds < 1'000'000'000);
 }
 
+// Linux refuses to set it and pretends to remove it, for any user.
+bool isDefaultAclOfFile(const Attributes& inode, const std::string& name) {
+  return name == kDefaultAclXattr && !S_ISDIR(inode.mode);
+}
+
 // The rules of xattr(7). `wanted` is kMayRead or kMayWrite.
 Task<Done> mayUseXattr(Call& call, const Found& found, std::string name, uint8_t wanted) {
   if (name.empty() || name.size() > kXattrNameBytesMax) co_return Errno(ERANGE);
@@ -46,7 +51,7 @@ Task<Done> mayUseXattr(Call& call, const Found& found, std::string name, uint8_t
   if (const auto writable = call.mayChange(); writes && !writable) co_return writable;
   if (aclNamed(name)) {
     if (S_ISLNK(inode.mode)) co_return Errno(EOPNOTSUPP);
-    if (writes && !call.owns(inode)) co_return refusal;
+    if (writes && !isDefaultAclOfFile(inode, name) && !call.owns(inode)) co_return refusal;
   } else if (name.starts_with("trusted.") || name.starts_with("security.")) {
     if (!call.isRoot() && (writes || name.starts_with("trusted."))) co_return refusal;
   } else if (!name.starts_with("system.")) {
@@ -134,6 +139,7 @@ Task<std::string> readXattr(Call& call, const Found& found, std::string name) {
 Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
   if (const auto allowed = co_await mayUseXattr(call, found, op.name, kMayWrite); !allowed)
     co_return allowed;
+  if (isDefaultAclOfFile(found.attributes, op.name)) co_return Errno(EACCES);
   op.inode = found.id();
   auto replied = call.reply<Done>();
   ops::setXattr(call.context(), std::move(op), replied.callback());
@@ -143,6 +149,7 @@ Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
 Task<Done> removeXattr(Call& call, const Found& found, std::string name) {
   if (const auto allowed = co_await mayUseXattr(call, found, name, kMayWrite); !allowed)
     co_return allowed;
+  if (isDefaultAclOfFile(found.attributes, name)) co_return Done{};
   auto replied = call.reply<Done>();
   ops::removeXattr(call.context(), {found.id(), std::move(name)}, replied.callback());
   co_return co_await replied;

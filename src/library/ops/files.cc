@@ -28,10 +28,10 @@ bool changesFile(int flags) {
 
 // See protected_regular in proc_sys_fs(5).
 bool mayReuse(const Call& call, const Place& place) {
-  const int level = call.session().protections().regular;
   const Attributes &directory = place.parent().attributes, &file = place.target.attributes;
+  const int level = S_ISREG(file.mode) ? call.session().protections().regular : 1;
   const uint32_t sharedBy = level >= 2 ? S_IWOTH | S_IWGRP : S_IWOTH;
-  return level == 0 || !S_ISREG(file.mode) || (directory.mode & S_ISVTX) == 0 ||
+  return level == 0 || (directory.mode & S_ISVTX) == 0 ||
          (directory.mode & sharedBy) == 0 || file.uid == directory.uid ||
          file.uid == call.identity().uid;
 }

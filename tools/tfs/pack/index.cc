@@ -151,7 +151,7 @@ void putNumber(std::string& block, size_t offset, size_t width, uint64_t value) 
 // The offsets are those of the header block in tar(5).
 std::string headerBlock(std::string_view name, char kind, uint64_t sizeBytes, const Member& member) {
   std::string block(kTarBlockBytes, '\0');
-  name.copy(block.data(), 100);
+  name.copy(block.data(), kTarNameBytes);
   putNumber(block, 100, 8, member.mode);
   putNumber(block, 108, 8, 0);
   putNumber(block, 116, 8, 0);
@@ -220,7 +220,7 @@ Manifest decodeManifest(std::string_view text) {
 std::string tarHeader(const Member& member) {
   std::string name = member.name() + std::string(codecSuffix(member.codec));
   std::string header = headerBlock(name, '0', member.storedBytes, member);
-  if (name.size() <= 100) return header;
+  if (name.size() <= kTarNameBytes) return header;
   const std::string announcement = headerBlock("././@LongLink", 'L', name.size() + 1, member);
   name.resize(paddedSize(name.size() + 1));
   return announcement + name + header;

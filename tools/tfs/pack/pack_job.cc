@@ -32,7 +32,7 @@ void announce(const std::vector<Notice>& notices, const char* kind, const char* 
     if (i < kNoticesShown) warning(kPack.name, line);
   }
   if (!notices.empty())
-    warning(kPack.name, fmt::format("{} {} in all; {}", notices.size(), kind, consequence));
+    warning(kPack.name, fmt::format("{}: {} in all; {}", kind, notices.size(), consequence));
 }
 
 std::string announceAll(const PackJob& job, const SourceTree& tree, const Plan& plan) {

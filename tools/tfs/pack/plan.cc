@@ -130,7 +130,7 @@ class ShardCutter {
   void add(Sample sample, const SizeEstimate& estimate) {
     std::vector<uint64_t> bytes(std::max<size_t>(types_.size(), 1));
     for (const SourceFile* file : sample)
-      bytes[tarOf(*file)] += kTarBlockBytes + paddedSize(estimate(*file));
+      bytes[tarOf(*file)] += tarHeaderBytes(file->name.size()) + paddedSize(estimate(*file));
     bool fits = count_ != 0 && indexBytes_ < kPlannedIndexBytesMax;
     for (size_t tar = 0; fits && tar < bytes.size(); ++tar)
       fits = tarBytes_[tar] + (bytes[tar] / 2) <= options_.shardBytes;

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 
 #include <algorithm>
-#include <map>
+#include <set>
 
 #include "striping/layout.h"
 #include "tfs/access/chains.h"
@@ -32,15 +32,17 @@ std::vector<uint32_t> candidateOsts(const ClusterStatus& status, const std::stri
   return osts;
 }
 
-// Looks at the first copy of each file.
-bool isEven(const ClusterStatus& status, const std::vector<Layout>& layouts, size_t osts) {
-  std::map<uint32_t, size_t> files;
+// The first copies of all files are on one node, although there are other nodes for them.
+bool favoursOneNode(const ClusterStatus& status, const std::vector<Layout>& layouts,
+                    const std::vector<uint32_t>& osts) {
+  std::set<std::string> headNodes, nodes;
   for (const Layout& layout : layouts) {
     const auto members = ostsOf(&status, layout.components.front().chains.front());
-    if (!members.empty()) ++files[members.front()];
+    if (const auto* head = members.empty() ? nullptr : findOst(status, members.front()))
+      headNodes.insert(head->node);
   }
-  const size_t share = (layouts.size() + osts - 1) / osts;
-  return std::ranges::all_of(files, [=](auto& each) { return each.second <= share + (share / 4); });
+  for (const uint32_t ost : osts) nodes.insert(findOst(status, ost)->node);
+  return headNodes.size() == 1 && nodes.size() > copiesOf(layouts[0].components[0].chains[0]);
 }
 
 }  // namespace
@@ -64,7 +66,7 @@ void createSpreadFiles(const std::string& directory, const std::vector<std::stri
   if (names.size() < 2 || layouts.size() != names.size() || mount == nullptr) return;
   const ClusterStatus status = askCluster(*mount);
   const auto osts = candidateOsts(status, layouts.front().components.front().pool);
-  if (osts.empty() || isEven(status, layouts, osts.size())) return;
+  if (!favoursOneNode(status, layouts, osts)) return;
   const size_t start = std::hash<std::string>{}(directory + names.front()) % osts.size();
   for (size_t number = 0; number < names.size(); ++number) {
     Layout layout = striping::shapeOf(layouts[number]);

@@ -1,0 +1,32 @@
+"""Runs a cluster whose servers have a network namespace each, writes samples of 100 KiB to it, and measures:
+
+  access    read_many and packed shards against a mount, in alternation
+  training  an emulated training job, first on loose files, and then with each remedy added
+
+Run it as root on an idle machine. It needs 7 GB of space, and a few minutes. docs/datasets.md has the method.
+"""
+
+import argparse
+import tempfile
+import warnings
+
+import access
+import training
+from testbed import Testbed
+
+parser = argparse.ArgumentParser("bench-datasets", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+parser.add_argument("case", choices=["access", "training"])
+parser.add_argument("--samples", type=int, default=20480, metavar="N", help="number of samples (default: 20480)")
+parser.add_argument("--turns", type=int, default=5, metavar="N", help="runs of each row of `access` (default: 5)")
+parser.add_argument("--dir", default="/var/tmp", help="where the cluster's data goes (default: /var/tmp)")
+arguments = parser.parse_args()
+if arguments.samples < 1024 or arguments.turns < 1:
+    parser.error("--samples must be at least 1024, and --turns at least 1")
+
+warnings.filterwarnings("ignore", "This DataLoader will create")  # more workers than CPUs
+with tempfile.TemporaryDirectory(prefix="trainfs-datasets-", dir=arguments.dir) as work, Testbed(work) as testbed:
+    testbed.write_samples(arguments.samples)
+    if arguments.case == "access":
+        access.run(testbed, arguments.turns)
+    else:
+        training.run(testbed)

@@ -1,0 +1,161 @@
+import collections
+import itertools
+import json
+import multiprocessing
+import os
+import random
+import socket
+import subprocess
+import threading
+import unittest
+from pathlib import Path
+
+import torch
+import torch.distributed
+
+from trainfs._ordering import Order
+from trainfs.torch import DataLoader, FileDataset, Sampler, ShardDataset
+
+MNT, URL = Path(os.environ["MNT"]), f"trainfs://{os.environ['MDS']}/trainfs"
+SAMPLES = 150
+NODES = ["node0", "node1.example.org", "node2"]
+
+
+def image(number):
+    return random.Random(number).randbytes(5000)
+
+
+def checked_number(sample):
+    number = int(sample["__key__"][-4:] if "jpg" in sample else sample["__key__"][-8:-4])
+    assert sample.get("jpg", sample.get("data")) == image(number)
+    assert sample.get("txt", b"%d " % number * 50) == b"%d " % number * 50
+    return number
+
+
+def numbers(batches):
+    return [number for batch in batches for number in batch.tolist()]
+
+
+def setUpModule():
+    for number in range(SAMPLES):
+        Path(f"raw/{number % 2}").mkdir(parents=True, exist_ok=True)
+        Path(f"raw/{number % 2}/{number:04}.jpg").write_bytes(image(number))
+    subprocess.run(["cp", "-r", "raw", MNT / "loose"], check=True)
+    for number in range(SAMPLES):
+        Path(f"raw/{number % 2}/{number:04}.txt").write_bytes(b"%d " % number * 50)
+    subprocess.run(["tfs", "pack", "-q", "-s", "66K", "raw", MNT / "packed"], check=True)
+    subprocess.run(["tfs", "pack", "-q", "-s", "200K", "--split-by-type", "raw", MNT / "split"], check=True)
+
+
+def run_rank(rank, results):
+    socket.gethostname = lambda: NODES[rank]
+    torch.distributed.init_process_group("gloo", init_method=f"file://{os.getcwd()}/group", rank=rank, world_size=3)
+    results.put((rank, list(Sampler(ShardDataset(f"{URL}/packed")))))
+    torch.distributed.barrier()
+
+
+class Loaders(unittest.TestCase):
+    def test_two_epochs_with_forked_workers_on_each_kind_of_dataset(self):
+        kinds = [(FileDataset, "loose"), (ShardDataset, "packed"), (ShardDataset, "split")]
+        for (kind, name), root in itertools.product(kinds, (URL, MNT)):
+            dataset = kind(f"{root}/{name}", transform=checked_number)
+            self.assertIn(dataset[-1], range(SAMPLES))  # the parent has used the connection before it forks
+            loader = DataLoader(dataset, 8, num_workers=4, persistent_workers=name != "packed")
+            epochs = []
+            for epoch in 0, 1:
+                loader.set_epoch(epoch)
+                epochs.append(numbers(loader))
+                self.assertEqual((sorted(epochs[-1]), len(loader)), (list(range(SAMPLES)), 19))
+            self.assertNotEqual(*epochs)
+            self.assertEqual(numbers(DataLoader(dataset, 5, prefetch=0)), epochs[0])
+
+    def test_it_resumes_in_mid_epoch(self):
+        dataset = ShardDataset(f"{URL}/packed", transform=checked_number)
+
+        def loader(nodes, workers=0, seed=5):
+            sampler = Sampler(dataset, rank=1, world_size=3, nodes=nodes, seed=seed)
+            return DataLoader(dataset, 4, sampler=sampler, num_workers=workers)
+
+        first = loader(NODES, 2)
+        first.set_epoch(3)
+        whole, head = numbers(first), numbers(itertools.islice(first, 5))
+        state = json.loads(json.dumps(first.state_dict()))
+        second = loader(NODES[::-1][1:] + NODES[:1])  # the job has got other nodes
+        second.load_state_dict(state)
+        second.set_epoch(3)
+        self.assertEqual(second.state_dict(), state)
+        self.assertEqual(head + numbers(second), whole)
+        third = loader(NODES, seed=6)
+        self.assertRaisesRegex(ValueError, "with another seed", third.load_state_dict, state)
+        third.load_state_dict(second.state_dict())
+        self.assertEqual(numbers(third), [])
+        third.set_epoch(4)
+        self.assertEqual(len(numbers(third)), 50)
+
+    def test_it_prefetches_ten_batches_on_four_streams(self):
+        dataset = FileDataset(MNT / "loose")
+        fetch, fetched, together = dataset.fetch, threading.Semaphore(0), threading.Barrier(4, timeout=60)
+        calls = itertools.count()
+
+        def watched(indices):
+            if next(calls) < 4:
+                together.wait()
+            fetched.release()
+            return fetch(indices)
+
+        dataset.fetch = watched
+        batches = iter(DataLoader(dataset, 4, collate_fn=len))
+        self.assertEqual(next(batches), 4)
+        self.assertTrue(all(fetched.acquire(timeout=60) for _ in range(11 * 4)))
+        self.assertEqual(next(calls), 11 * 4)
+
+    def test_it_works_with_the_plain_loader_and_reports_errors(self):
+        dataset = ShardDataset(f"{URL}/split", types=["JPG"], transform=checked_number)
+        plain = torch.utils.data.DataLoader(dataset, 16, sampler=Sampler(dataset), num_workers=2)
+        self.assertEqual(sorted(numbers(plain)), list(range(SAMPLES)))
+        self.assertEqual(ShardDataset(f"{URL}/split", types="txt")[0].keys(), {"__key__", "txt"})
+        self.assertRaises(IndexError, dataset.__getitem__, SAMPLES)
+        self.assertRaisesRegex(FileNotFoundError, "tfs pack", ShardDataset, f"{URL}/loose")
+        missing = DataLoader(FileDataset(f"{URL}/loose", ["gone.jpg"]), num_workers=1)
+        self.assertRaisesRegex(FileNotFoundError, "gone.jpg", list, missing)
+
+
+class Splits(unittest.TestCase):
+    def test_ranks_get_the_shards_of_their_nodes(self):
+        dataset = ShardDataset(f"{URL}/packed")
+        homes = dataset.shard_nodes()
+        self.assertEqual(homes, ShardDataset(MNT / "packed").shard_nodes())
+        home_of = [nodes[0] for nodes, size in zip(homes, dataset.shard_sizes, strict=True) for _ in range(size)]
+        context = multiprocessing.get_context("fork")
+        results = context.Queue()
+        ranks = [context.Process(target=run_rank, args=(rank, results)) for rank in range(3)]
+        for each in ranks:
+            each.start()
+        indices = dict(results.get(timeout=120) for _ in ranks)
+        for each in ranks:
+            each.join()
+        self.assertEqual(sorted(itertools.chain(*indices.values())), list(range(SAMPLES)))
+        for rank, own in indices.items():
+            local = sum(home_of[index] == f"node{rank}" for index in own)
+            self.assertEqual(local, min(50, home_of.count(f"node{rank}")))
+
+    def test_every_split_is_even_and_complete(self):
+        rng = random.Random(int(os.environ["TRAINFS_SEED"]))
+        for _ in range(200):
+            sizes = [rng.randrange(1, 30) for _ in range(rng.randrange(1, 20))]
+            total, ranks = sum(sizes), rng.randrange(1, 12)
+            shuffle, drop_last, sticky = (rng.random() < 0.5 for _ in range(3))
+            places = [[rng.sample("abcde", rng.randrange(4)) for _ in sizes], rng.choices("abcd", k=ranks)]
+            layout = rng.choice([[], [sizes], [sizes, *places]])
+            order = Order(total, ranks, rng.randrange(-5, 1 << 70), shuffle, drop_last, 3, sticky, *layout)
+            epochs = [[order.indices(rank, epoch).tolist() for rank in range(ranks)] for epoch in (0, 1)]
+            self.assertEqual({len(each) for each in epochs[0]}, {total // ranks if drop_last else -(-total // ranks)})
+            counts = collections.Counter(itertools.chain(*epochs[0]))
+            self.assertEqual(len(counts), total - total % ranks if drop_last else total, order)
+            self.assertLessEqual(set(counts), set(range(total)))
+            if sticky:
+                self.assertEqual([set(each) for each in epochs[0]], [set(each) for each in epochs[1]])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,193 @@
+import hashlib
+import http.client
+import json
+import os
+import socket
+import subprocess
+import time
+import unittest
+import urllib.parse
+from pathlib import Path
+
+SERVED = Path(os.environ["MNT"], "served")
+USER, OTHER = "2001", "2002"
+MIB = 1 << 20
+
+
+def send(method, url, body=None, headers=None):
+    parts = urllib.parse.urlsplit(url)
+    connection = http.client.HTTPConnection(parts.netloc, timeout=120)
+    connection.request(method, f"{parts.path}?{parts.query}", body, headers or {})
+    return connection.getresponse()
+
+
+def url_of(op, path, at="127.0.0.1:9870", user=USER, **parameters):
+    query = urllib.parse.urlencode({"op": op, **({"user.name": user} if user else {}), **parameters})
+    return f"http://{at}/webhdfs/v1{urllib.parse.quote(path)}?{query}"
+
+
+def call(method, op, path, body=None, headers=None, **parameters):
+    """Follows a redirect. Returns the JSON or the data of the response, or the status and the exception."""
+    response = send(method, url_of(op, path, **parameters), headers=headers)
+    if response.status == 307:
+        response.read()
+        response = send(method, response.headers["Location"], body)
+    content = response.read()
+    if response.status >= 400:
+        error = json.loads(content)["RemoteException"]
+        assert error["javaClassName"].endswith("." + error["exception"]) and error["message"]
+        return response.status, error["exception"]
+    return json.loads(content) if response.headers["Content-Type"] == "application/json" else content
+
+
+def eventually(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not become true"
+        time.sleep(0.05)
+
+
+DENIED, MISSING = (403, "AccessControlException"), (404, "FileNotFoundException")
+INVALID, EXISTS = (400, "IllegalArgumentException"), (403, "FileAlreadyExistsException")
+TRUE, FALSE = {"boolean": True}, {"boolean": False}
+
+
+class Gateway(unittest.TestCase):
+    def test_create_append_and_open(self):
+        path = "/data/a b+c%é&?#.txt"
+        self.assertEqual(send("PUT", url_of("CREATE", path)).status, 307)
+        self.assertFalse((SERVED / "data").exists())
+        location = call("PUT", "create", path, noredirect="true", permission="600")["Location"]
+        self.assertEqual(send("PUT", location, b"0123").status, 201)
+        self.assertEqual(call("POST", "APPEND", path, iter([b"456", b"789"])), b"")
+        file = SERVED / path[1:]
+        self.assertEqual((file.read_bytes(), file.stat().st_uid, file.stat().st_mode), (b"0123456789", 2001, 0o100600))
+        for wanted, extent in (b"234", {"offset": 2, "length": 3}), (b"89", {"offset": 8, "length": 9}), (b"", {"offset": 10}):
+            self.assertEqual(call("GET", "OPEN", path, **extent), wanted)
+        self.assertEqual(call("GET", "OPEN", path, offset=11), (403, "IOException"))
+        self.assertEqual(call("GET", "OPEN", path, offset="1k"), INVALID)
+        self.assertEqual(call("GET", "OPEN", path, user=OTHER), DENIED)
+        self.assertEqual([call("GET", "OPEN", each) for each in ("/data", "/gone")], [MISSING] * 2)
+        self.assertEqual(call("PUT", "CREATE", path, b"new"), EXISTS)
+        self.assertEqual(call("PUT", "CREATE", path, b"new", overwrite="true", user=OTHER), DENIED)
+        self.assertEqual(call("PUT", "CREATE", path + "/x", b""), (403, "ParentNotDirectoryException"))
+        self.assertEqual(call("PUT", "CREATE", path, b"new", overwrite="True"), b"")
+        self.assertEqual(call("POST", "TRUNCATE", path, newlength=2), TRUE)
+        self.assertEqual((os.listdir(file.parent), file.read_bytes()), ([file.name], b"ne"))
+        file.write_bytes(b"from the mount")
+        self.assertEqual(call("GET", "OPEN", path), b"from the mount")
+
+    def test_a_broken_upload_replaces_nothing(self):
+        call("PUT", "CREATE", "/broken/f", b"precious")
+        target = url_of("CREATE", "/broken/f", overwrite="true", data="true").partition("9870")[2]
+        for framing in "Content-Length: 100\r\n\r\nshort", "Transfer-Encoding: chunked\r\n\r\n5\r\nshort\r\n":
+            with socket.create_connection(("127.0.0.1", 9870)) as connection:
+                connection.sendall(f"PUT {target} HTTP/1.1\r\nHost: localhost\r\n{framing}".encode())
+                eventually(lambda: len(os.listdir(SERVED / "broken")) == 2)
+            eventually(lambda: os.listdir(SERVED / "broken") == ["f"])
+            self.assertEqual((SERVED / "broken/f").read_bytes(), b"precious")
+
+    def test_curl_uploads_in_one_command(self):
+        Path("upload").write_bytes(data := os.urandom(3 * MIB))
+        subprocess.run(["curl", "-sfL", "--noproxy", "*", "-T", "upload", url_of("CREATE", "/curl")], check=True)
+        self.assertTrue((SERVED / "curl").read_bytes() == data)
+
+    def test_status_and_listings(self):
+        for name in "cab":
+            call("PUT", "CREATE", f"/tree/sub/{name}", name.encode() * 10, replication=1)
+        (SERVED / "tree/link").symlink_to("sub/a")
+        (SERVED / "tree/dangling").symlink_to("nowhere")
+        call("PUT", "SETTIMES", "/tree/sub/a", modificationtime=1500, accesstime=2500)
+        call("PUT", "SETTIMES", "/tree/sub/a", modificationtime=-1, accesstime=3500)
+        call("PUT", "SETPERMISSION", "/tree/sub/a", permission="1640")
+        self.assertEqual(call("PUT", "SETOWNER", "/tree/sub/a", owner="root"), DENIED)
+        call("PUT", "SETOWNER", "/tree/sub/a", at="127.0.0.1:9871", user="root", group="root")
+        status = call("GET", "GETFILESTATUS", "/tree/sub/a")["FileStatus"]
+        self.assertEqual(status.pop("fileId"), (SERVED / "tree/sub/a").stat().st_ino)
+        times = {"accessTime": 3500, "modificationTime": 1500}
+        owners = {"owner": USER, "group": "root", "permission": "1640"}
+        rest = {"blockSize": 128 * MIB, "length": 10, "pathSuffix": "", "replication": 1, "type": "FILE"}
+        self.assertEqual(status, times | owners | rest)
+
+        def listing(path):
+            statuses = call("GET", "LISTSTATUS", path)["FileStatuses"]["FileStatus"]
+            return [(each["pathSuffix"], each["type"]) for each in statuses]
+
+        self.assertEqual(listing("/tree"), [("dangling", "SYMLINK"), ("link", "FILE"), ("sub", "DIRECTORY")])
+        self.assertEqual(listing("/tree/sub/"), [("a", "FILE"), ("b", "FILE"), ("c", "FILE")])
+        self.assertEqual(listing("/tree/sub/a"), [("", "FILE")])
+        self.assertEqual(call("PUT", "SETREPLICATION", "/tree/sub/b", replication=3), TRUE)
+        self.assertEqual(call("PUT", "SETREPLICATION", "/tree/sub", replication=3), FALSE)
+        self.assertEqual(call("PUT", "SETREPLICATION", "/tree/sub/b", replication=2, user=OTHER), DENIED)
+        summary = call("GET", "GETCONTENTSUMMARY", "/tree")["ContentSummary"]
+        self.assertEqual([summary[each] for each in ("directoryCount", "fileCount", "length", "spaceConsumed")], [2, 5, 30, 50])
+        (block,) = call("GET", "GETFILEBLOCKLOCATIONS", "/tree/sub/b")["BlockLocations"]["BlockLocation"]
+        self.assertEqual((block["offset"], block["length"], block["hosts"]), (0, 10, ["node0", "node1", "node2"]))
+        self.assertEqual(block["topologyPaths"][1], "/rack1/node1")
+        call("PUT", "CREATE", "/tree/two", b"x", replication=2)
+        self.assertEqual(call("GET", "GETFILESTATUS", "/tree/two")["FileStatus"]["replication"], 2)
+
+    def test_names_change_as_in_hdfs(self):
+        self.assertEqual([call("PUT", "MKDIRS", "/names/d/e", permission=700) for _ in range(2)], [TRUE] * 2)
+        self.assertEqual([(SERVED / each).stat().st_mode for each in ("names/d", "names/d/e")], [0o40755, 0o40700])
+        for name in "fg":
+            call("PUT", "CREATE", f"/names/{name}", name.encode())
+        self.assertEqual(call("PUT", "MKDIRS", "/names/f"), EXISTS)
+        for source, target in ("f", "g"), ("gone", "h"), ("f", "gone/f"), ("d", "d/e"):
+            self.assertEqual(call("PUT", "RENAME", f"/names/{source}", destination=f"/names/{target}"), FALSE)
+        self.assertEqual(call("PUT", "RENAME", "/names/f", destination="/names/g", renameoptions="OVERWRITE"), b"")
+        self.assertEqual(call("PUT", "RENAME", "/names/g", destination="/names/d"), TRUE)
+        self.assertEqual((SERVED / "names/d/g").read_bytes(), b"f")
+        call("PUT", "CREATE", "/kept/f", b"")
+        (SERVED / "names/link").symlink_to("../kept")
+        self.assertEqual(call("DELETE", "DELETE", "/names"), (403, "PathIsNotEmptyDirectoryException"))
+        (SERVED / "names/d").chmod(0o777)
+        self.assertEqual(call("DELETE", "DELETE", "/names/d", recursive="true", user=OTHER), DENIED)
+        self.assertTrue((SERVED / "names/d/g").exists())
+        self.assertEqual([call("DELETE", "DELETE", each, recursive="true") for each in ("/names", "/names", "/")], [TRUE, FALSE, FALSE])
+        self.assertEqual(((SERVED / "names").exists(), (SERVED / "kept/f").exists()), (False, True))
+
+    def test_for_whom_it_acts(self):
+        def user(**request):
+            result = call("GET", "GETHOMEDIRECTORY", "/", **request)
+            return result if isinstance(result, tuple) else result["Path"].removeprefix("/user/")
+
+        self.assertEqual([user(), user(user=None), user(doas=OTHER)], [USER, "nobody", OTHER])
+        for name in "root", "0", "0x0", "no-such-user", "4294967296":
+            self.assertEqual(user(user=name), DENIED)
+        self.assertEqual(user(doas="root"), DENIED)
+        self.assertEqual(user(headers={"Host": "site.invalid"}), DENIED)
+        self.assertEqual(user(headers={"Origin": "http://site.invalid"}), DENIED)
+        self.assertEqual([user(at="10.99.0.1:9871", user=each) for each in (USER, "root")], ["nobody"] * 2)
+        self.assertEqual([user(at="10.98.0.1:9871", user=each) for each in (USER, "root")], [USER, "root"])
+        self.assertEqual(call("PUT", "MKDIRS", "/new", at="127.0.0.1:9873"), DENIED)
+        self.assertEqual(call("GET", "CHECKACCESS", "/", fsaction="rwx"), b"")
+        self.assertEqual(call("GET", "CHECKACCESS", "/", fsaction="-w-", at="127.0.0.1:9873"), DENIED)
+
+    def test_bad_requests_and_paths_that_try_to_leave(self):
+        (SERVED.parent / "secret").write_text("outside")
+        for number, target in enumerate(["../secret", SERVED.parent / "secret", "/mnt/trainfs/secret", ".."]):
+            (SERVED / f"out{number}").symlink_to(target)
+        self.assertEqual([call("GET", "OPEN", each) for each in ("/out0", "/out1", "/out2", "/out3/secret")], [MISSING] * 4)
+        for path in "/../secret", "/%2e%2e/secret", "/a%2f..%2f..%2fsecret", "/a%00b", "/a%zz", "x":
+            self.assertEqual(send("GET", f"http://127.0.0.1:9870/webhdfs/v1{path}?op=OPEN").status, 400, path)
+        self.assertEqual(call("PUT", "RENAME", "/out0", destination="/../moved"), INVALID)
+        self.assertEqual(call("GET", "DELETE", "/out0"), INVALID)
+        self.assertEqual(call("PUT", "SETPERMISSION", "/", permission="4755"), INVALID)
+        self.assertEqual(call("GET", "GETFILECHECKSUM", "/"), (400, "UnsupportedOperationException"))
+        self.assertEqual(send("GET", "http://127.0.0.1:9870/").status, 404)
+
+    def test_memory_does_not_grow_with_a_file(self):
+        def peak():
+            lines = Path(f"/proc/{os.environ['gateway_pid']}/status").read_text().splitlines()
+            return next(int(line.split()[1]) << 10 for line in lines if line.startswith("VmHWM"))
+
+        piece, count, before = os.urandom(MIB), int(os.environ["MEBIBYTES"]), peak()
+        self.assertEqual(call("PUT", "CREATE", "/large", (piece for _ in range(count)), replication=1), b"")
+        response = send("GET", url_of("OPEN", "/large", data="true"))
+        digests = [hashlib.md5(each).digest() for each in iter(lambda: response.read(MIB), b"")]
+        self.assertEqual(digests, [hashlib.md5(piece).digest()] * count)
+        self.assertLess(peak() - before, 64 * MIB)
+
+
+unittest.main()

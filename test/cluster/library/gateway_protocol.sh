@@ -1,0 +1,27 @@
+# trainfs-gateway speaks WebHDFS, acts for the right user, stays in its root, and streams.
+# Duration: 8 s
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/library.sh
+. "$ROOT/test/lib/harness/library.sh"
+# A second address of this node stands for another host.
+if [ -z "${TRAINFS_OWN_NETWORK:-}" ]; then
+  unshare --net true || skip "no network namespace can be made here"
+  TRAINFS_OWN_NETWORK=1 exec unshare --net bash "$0"
+fi
+ip link set lo up
+ip address add 10.99.0.1/32 dev lo
+ip address add 10.98.0.1/32 dev lo
+up_options=(--racks 3)
+start_cluster 3
+install -d -m 1777 "$mnt/served"
+source=$(mds_address):/trainfs/served
+
+expect 2 sh -c "'$build/src/gateway/trainfs-gateway' --source=$source --default-user=root 2>/dev/null; echo \$?"
+start_gateway "$source" --listen='*:9871' --trust-users-from=10.98.0.0/16 --allow-root --metrics-listen=127.0.0.1:9872
+start_gateway "$source" --listen=127.0.0.1:9873 --read-only
+start_gateway "$source"
+expect 127.0.0.1:9870 sh -c "ss -Hltn 'sport = 9870' | awk '{ print \$4 }'"
+MNT=$mnt MEBIBYTES=$(by_form 96 2048) /usr/bin/python3 "$ROOT/test/cluster/library/gateway_protocol.py"
+grep -q '^trainfs_gateway_requests_total [1-9]' <(curl -s --noproxy '*' http://127.0.0.1:9872/metrics) || fail "no metrics"
+stop_gateway "$gateway_pid" || fail "the gateway did not stop cleanly"

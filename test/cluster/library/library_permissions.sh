@@ -1,0 +1,9 @@
+# Random operations of several users give the same results through libtrainfs as through a mount, where the kernel decides.
+# Duration: 10 s
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+# shellcheck source=test/lib/harness/library.sh
+. "$ROOT/test/lib/harness/library.sh"
+start_cluster 1
+seeded
+/usr/bin/python3 "$ROOT/test/cluster/library/permissions.py" "$(mds_address)" "$mnt" "$seed" "$(by_form 8 40)"
