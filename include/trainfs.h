@@ -179,8 +179,8 @@ struct trainfs_read {
   trainfs_file* file;
   uint64_t offset;
   void* buffer;
-  uint64_t length; /* 0 only asks for `file_size` */
-  int64_t result;  /* out: as of trainfs_pread() */
+  uint64_t length;    /* 0 only asks for `file_size` */
+  int64_t result;     /* out: as of trainfs_pread() */
   uint64_t file_size; /* out */
 };
 /* Starts the reads and returns at once. The array and the buffers must stay valid, and the files

@@ -1,5 +1,6 @@
 # Every manual page; test/unit/tools/test_pages.sh sees to it that none is left out.
 man_pages = [
+  'libtrainfs.3',
   'mkfs.trainfs.8',
   'mount.trainfs.8',
   'tfs.1',
@@ -38,6 +39,7 @@ man_pages = [
   'tfs-mkdir.1',
   'tfs-ost.1',
   'tfs-osts.1',
+  'tfs-pack.1',
   'tfs-path2fid.1',
   'tfs-pool.1',
   'tfs-profile.1',
@@ -55,9 +57,11 @@ man_pages = [
   'tfs-stats.1',
   'tfs-tier.1',
   'tfs-top.1',
+  'tfs-unpack.1',
   'tfs-upgrade.1',
   'tfs-warmup.1',
   'trainfs-backup.5',
+  'trainfs-gateway.8',
   'trainfs-manager.8',
   'trainfs-mds.8',
   'trainfs-client.8',

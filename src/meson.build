@@ -29,7 +29,7 @@ config_lib = static_library('config', 'base/config.cc', 'base/toml_error.cc', 'p
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['tomlplusplus'], dependencies['CLI11']])
 base_lib = static_library('base',
   'base/descriptor_limit.cc', 'base/host_port.cc', 'base/logging.cc', 'base/ring.cc',
-  'base/small_file.cc', 'base/socket_address.cc', 'base/space.cc', 'base/timer.cc', 'base/mount_source.cc',
+  'base/small_file.cc', 'base/socket_address.cc', 'base/space.cc', 'base/timer.cc', 'process/mount_source.cc',
   'process/service_manager.cc',
   'protocol/bulk.cc', 'protocol/loan.cc', 'protocol/lock_ranges.cc', 'protocol/object_id.cc',
   'base/io_backend.cc', 'base/uring_backend.cc',

@@ -3,12 +3,13 @@ unit_places = configuration_data({
   'sbindir': get_option('prefix') / get_option('sbindir'),
   'config_dir': get_option('config_dir'),
 })
-foreach unit : ['trainfs-manager@.service', 'trainfs-mds@.service', 'trainfs-oss@.service',
+foreach unit : ['trainfs-gateway@.service', 'trainfs-manager@.service', 'trainfs-mds@.service', 'trainfs-oss@.service',
                 'trainfs-mds-mount@.service', 'trainfs-oss-mount@.service']
   configure_file(input: unit + '.in', output: unit, configuration: unit_places,
     install_dir: get_option('systemd_unit_dir'))
 endforeach
-foreach example : ['manager.toml', 'mds.toml', 'oss.toml', 'manager-backup.conf', 'manager-user.conf', 'server-user.conf']
+foreach example : ['gateway.toml', 'manager.toml', 'mds.toml', 'oss.toml',
+                   'manager-backup.conf', 'manager-user.conf', 'server-user.conf']
   configure_file(input: example + '.in', output: example + '.example', configuration: unit_places,
     install_dir: get_option('config_dir'))
 endforeach

@@ -41,7 +41,7 @@ class Subject(NamedTuple):
                 raise TypeError("utime() takes either times or ns, as a tuple (atime, mtime)")
             atime, mtime = (math.floor(each) * 10**9 + round(each % 1 * 1e9) for each in times)
             ns = (atime, mtime)
-        raw = None if ns is None else (CTime * 2)(*(divmod(each, 10**9) for each in ns))
+        raw = None if ns is None else (CTime * 2)(*(CTime(*divmod(each, 10**9)) for each in ns))
         check(library().trainfs_utimens(*self[:4], raw), self.name)
 
     def getxattr(self, key: AnyPath) -> str:

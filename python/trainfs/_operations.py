@@ -31,7 +31,9 @@ _OPEN_FLAGS = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "a": os.O_CREAT | os.O_APPE
 _ENTRIES_AT_ONCE = 256
 
 
-def _with_errors(results: list[bytes | int], names: Sequence[AnyPath | None], returns_errors: bool) -> list[bytes | OSError]:
+def _with_errors(
+    results: list[bytes | int], names: Sequence[AnyPath | None], returns_errors: bool
+) -> list[bytes | OSError]:
     values = [error_for(each, name) if isinstance(each, int) else each for each, name in zip(results, names)]
     for value in () if returns_errors else values:
         if isinstance(value, OSError):
@@ -65,7 +67,7 @@ class Operations(Connection):
     @overload
     def read_many(self, paths: Iterable[AnyPath], *, return_errors: bool) -> list[bytes | OSError]: ...
     def read_many(self, paths: Iterable[AnyPath], *, return_errors: bool = False) -> Sequence[bytes | OSError]:
-        """Reads whole files concurrently, and returns them in order. Raises the first error, unless it is to return it."""
+        """Reads whole files concurrently, and returns them in order. Raises the first error without `return_errors`."""
         if isinstance(paths, (str, bytes)):
             raise TypeError("read_many() takes a list of paths, not one path")
         names = list(paths)

@@ -42,8 +42,8 @@ def _describe(name: str, status: Stat, is_link: bool) -> dict[str, Any]:
 class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     """A path begins with the servers and the file system, as a path of S3 begins with its bucket.
 
-    With `host` and `fsname`, a path that begins with a slash is one of that file system. Further keywords are options of
-    libtrainfs(3).
+    With `host` and `fsname`, a path that begins with a slash is one of that file system. Further keywords are options
+    of libtrainfs(3).
     """
 
     protocol = "trainfs"
@@ -188,7 +188,9 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     ) -> list[Any]:
         """Reads the ranges concurrently."""
         bounded = all(
-            isinstance(edges, list) and len(edges) == len(paths) and all(each is not None and each >= 0 for each in edges)
+            isinstance(edges, list)
+            and len(edges) == len(paths)
+            and all(each is not None and each >= 0 for each in edges)
             for edges in (starts, ends)
         )
         if not bounded or max_gap is not None:

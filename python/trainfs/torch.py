@@ -47,7 +47,7 @@ class Sampler(torch.utils.data.Sampler):  # type: ignore[misc]
     Without `rank` and `world_size`, they come from torch.distributed, and all ranks must then create the sampler
     together. A rank gets whole shards, those of its own node first, and shuffles within `window` shards at a time.
     `nodes` names the node of each rank if torch.distributed is not used. With `sticky`, a rank keeps its samples in
-    every epoch, which suits a cache on its node. `drop_last` drops samples to even the ranks, instead of repeating some.
+    every epoch, which suits a cache on its node. `drop_last` evens the ranks by dropping samples, not repeating them.
     """
 
     def __init__(

@@ -99,7 +99,8 @@ void truncateFile(const Context& context) {
   const auto length = context.request.number("newlength", 0);
   if (!length || static_cast<uint64_t>(*length) > context.volume.stat(path).size)
     throw invalidArgument("TRUNCATE needs a \"newlength\" of at most the size of " + path);
-  context.volume.check(trainfs_truncate(context.volume.get(), nullptr, path.c_str(), *length), path);
+  context.volume.check(trainfs_truncate(context.volume.get(), nullptr, path.c_str(), *length),
+                       path);
   respondBoolean(context, true);
 }
 
@@ -119,9 +120,9 @@ void setOwner(const Context& context) {
   const auto gid = group ? findGroup(*group) : std::nullopt;
   if (owner && !account) throw invalidArgument("The gateway's node knows no user '" + *owner + "'");
   if (group && !gid) throw invalidArgument("The gateway's node knows no group '" + *group + "'");
-  respondAfter(context, trainfs_chown(context.volume.get(), nullptr, context.request.path().c_str(),
-                                      0, account ? account->uid : UINT32_MAX,
-                                      gid.value_or(UINT32_MAX)));
+  respondAfter(context,
+               trainfs_chown(context.volume.get(), nullptr, context.request.path().c_str(), 0,
+                             account ? account->uid : UINT32_MAX, gid.value_or(UINT32_MAX)));
 }
 
 void setTimes(const Context& context) {

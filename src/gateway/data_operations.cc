@@ -42,7 +42,8 @@ void receiveInto(const Context& context, trainfs_file* file) {
   uint64_t offset = 0;
   while (const size_t bytes = context.http.readBody({buffer.get(), kTransferBytes})) {
     for (size_t done = 0; done < bytes;) {
-      const int64_t written = trainfs_pwrite(file, buffer.get() + done, bytes - done, offset + done);
+      const int64_t written =
+          trainfs_pwrite(file, buffer.get() + done, bytes - done, offset + done);
       done += context.volume.check(written == 0 ? -EIO : written, path);
     }
     offset += bytes;
@@ -53,7 +54,8 @@ void receiveInto(const Context& context, trainfs_file* file) {
 // It ends like the real name, so that the rules of the tiers place the file by its type.
 std::string uploadPath(const std::string& path) {
   constexpr size_t kKeptBytes = 200;
-  const size_t begin = std::max(path.rfind('/') + 1, path.size() - std::min(path.size(), kKeptBytes));
+  const size_t begin =
+      std::max(path.rfind('/') + 1, path.size() - std::min(path.size(), kKeptBytes));
   std::random_device random;
   return childOf(parentOf(path),
                  fmt::format(".upload-{:08x}{:08x}.{}", random(), random(), path.substr(begin)));

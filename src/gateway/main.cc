@@ -109,8 +109,8 @@ int serve(ServerProcess& process, const Config& config) {
 
 int main(int argc, char** argv) {
   trainfs::gateway::Config config;
-  trainfs::ProgramOptions options(
-      "trainfs-gateway", "Serves a trainfs file system over WebHDFS. It needs no mount.");
+  trainfs::ProgramOptions options("trainfs-gateway",
+                                  "Serves a trainfs file system over WebHDFS. It needs no mount.");
   trainfs::gateway::declare(options, config);
   options.addExamples(
       "  trainfs-gateway --source=mds1,mds2,mds3:/trainfs\n"

@@ -53,14 +53,14 @@ Server::Server(ServerConfig config, trainfs_volume* volume)
   const std::string ports = civetwebOptions(config_.listen).at(1);
   const std::string threads = std::to_string(config_.threads);
   // Request decodes the URL, because civetweb would cut it at an encoded NUL byte.
-  auto options = std::to_array<const char*>({"listening_ports",    ports.c_str(),    //
-                                             "num_threads",        threads.c_str(),  //
-                                             "listen_backlog",     "4096",           //
-                                             "request_timeout_ms", "60000",          //
-                                             "max_request_size",   "65536",          //
-                                             "enable_keep_alive",  "no",             //
-                                             "tcp_nodelay",        "1",              //
-                                             "decode_url",         "no",             //
+  auto options = std::to_array<const char*>({"listening_ports", ports.c_str(),  //
+                                             "num_threads", threads.c_str(),    //
+                                             "listen_backlog", "4096",          //
+                                             "request_timeout_ms", "60000",     //
+                                             "max_request_size", "65536",       //
+                                             "enable_keep_alive", "no",         //
+                                             "tcp_nodelay", "1",                //
+                                             "decode_url", "no",                //
                                              nullptr});
   mg_callbacks callbacks{};
   callbacks.begin_request = [](mg_connection* connection) {

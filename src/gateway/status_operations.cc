@@ -117,7 +117,8 @@ json blockJson(const Context& context, uint64_t begin, uint64_t end) {
   size_t copies = 0;
   for (uint64_t at = begin; at < end;) {
     const int64_t count = context.volume.check(
-        trainfs_locate(context.volume.get(), path.c_str(), at, stripes.data(), stripes.size()), path);
+        trainfs_locate(context.volume.get(), path.c_str(), at, stripes.data(), stripes.size()),
+        path);
     if (count == 0) break;
     for (int64_t i = 0; i < count && at < end; at += stripes[i++].length) {
       copies = std::max<size_t>(copies, stripes[i].copy_count);
@@ -138,8 +139,8 @@ json blockJson(const Context& context, uint64_t begin, uint64_t end) {
     topology.push_back("/" + (rack.empty() ? "default-rack" : rack) + "/" + node);
     types.push_back("DISK");
   }
-  return {{"cachedHosts", json::array()}, {"corrupt", false},      {"hosts", hosts},
-          {"length", end - begin},        {"names", hosts},        {"offset", begin},
+  return {{"cachedHosts", json::array()}, {"corrupt", false},         {"hosts", hosts},
+          {"length", end - begin},        {"names", hosts},           {"offset", begin},
           {"storageTypes", types},        {"topologyPaths", topology}};
 }
 
@@ -169,12 +170,9 @@ void getContentSummary(const Context& context) {
   const std::string& path = context.request.path();
   Summary summary;
   summarize(context.volume, path, context.volume.stat(path), summary);
-  const json fields = {{"directoryCount", summary.directories},
-                       {"fileCount", summary.files},
-                       {"length", summary.lengthBytes},
-                       {"quota", -1},
-                       {"spaceConsumed", summary.consumedBytes},
-                       {"spaceQuota", -1}};
+  const json fields = {{"directoryCount", summary.directories},  {"fileCount", summary.files},
+                       {"length", summary.lengthBytes},          {"quota", -1},
+                       {"spaceConsumed", summary.consumedBytes}, {"spaceQuota", -1}};
   context.http.respondJson({{"ContentSummary", fields}});
 }
 

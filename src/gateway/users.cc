@@ -102,7 +102,8 @@ std::optional<Network> Network::parse(const std::string& text) {
   const std::string address = text.substr(0, slash);
   const bool isV4 = address.find(':') == std::string::npos;
   Network network;
-  if (inet_pton(AF_INET6, (isV4 ? "::ffff:" + address : address).c_str(), network.bytes_.data()) != 1)
+  if (inet_pton(AF_INET6, (isV4 ? "::ffff:" + address : address).c_str(), network.bytes_.data()) !=
+      1)
     return std::nullopt;
   if (slash == std::string::npos) return network;
   const auto bits = parseUnsigned(text.substr(slash + 1));

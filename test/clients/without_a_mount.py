@@ -64,7 +64,10 @@ class TestServerInOptions(Suite, WithServerInOptions):
 def test_fsspec_batches_transactions_and_links(name):
     fs, root = fsspec.url_to_fs(f"{URL}/{name}")
     fs.pipe({f"{root}/a": b"0123456789", f"{root}/d/b": b"b"})
-    assert pickle.loads(pickle.dumps(fs)).cat([f"{root}/a", f"{root}/d/b"]) == {f"{root}/a": b"0123456789", f"{root}/d/b": b"b"}
+    assert pickle.loads(pickle.dumps(fs)).cat([f"{root}/a", f"{root}/d/b"]) == {
+        f"{root}/a": b"0123456789",
+        f"{root}/d/b": b"b",
+    }
     assert fs.cat_ranges([f"{root}/a"] * 2, [1, 8], [3, 20]) == [b"12", b"89"]
     assert fs.cat_file(f"{root}/a", -3, -1) == b"78"
     with fs.transaction:
@@ -97,7 +100,9 @@ def test_pandas_pyarrow_and_datasets(name):
     table = pyarrow.dataset.dataset(parts, filesystem=fs, partitioning="hive").to_table()
     assert sorted(table["number"].to_pylist()) == list(range(1000))
     for streaming in False, True:
-        loaded = datasets.load_dataset("parquet", data_files=f"{URL}/{name}/*.parquet", split="train", streaming=streaming)
+        loaded = datasets.load_dataset(
+            "parquet", data_files=f"{URL}/{name}/*.parquet", split="train", streaming=streaming
+        )
         assert [row["number"] for row in loaded] == list(range(1000))
     datasets.Dataset.from_pandas(frame).save_to_disk(f"{URL}/{name}/saved")
     assert datasets.load_from_disk(f"{URL}/{name}/saved")[999]["number"] == 999

@@ -26,7 +26,7 @@ inside trainfs-client --version
 ! inside test -e /usr/sbin/trainfs-oss -o -e /usr/bin/python3 || fail "a client got servers or Python"
 apt_install "$packages"/*.deb "$packages"/debug/*.deb
 has_no_compiler
-for program in bin/tfs sbin/{mkfs.trainfs,mount.trainfs,trainfs-{client,manager,mds,oss}}; do
+for program in bin/tfs sbin/{mkfs.trainfs,mount.trainfs,trainfs-{client,gateway,manager,mds,oss}}; do
   kind=$(file -b "/proc/$container_init/root/usr/$program")
   [[ $kind == *", stripped"* && $kind =~ BuildID\[sha1\]=(..)([0-9a-f]+) ]] || fail "$program: $kind"
   inside test -s "/usr/lib/debug/.build-id/${BASH_REMATCH[1]}/${BASH_REMATCH[2]}.debug"
@@ -34,6 +34,7 @@ done
 units_find_their_programs /usr/lib/systemd/system
 expect "" inside find /etc/systemd -name 'trainfs*'
 start_and_mount
+library_reads libtrainfs.so.1
 servers=$(inside trainfs-minicluster status)
 start_reader
 
@@ -75,7 +76,7 @@ inside sh -c 'echo secret >/etc/trainfs/other.key; echo "# mine" >/etc/trainfs/o
 inside dpkg --remove trainfs-client trainfs-server trainfs-tools trainfs-{client,server,tools}-dbgsym | tee "$WORK/said"
 said "  /mnt/fstab"
 said "remove the trainfs lines from /etc/fstab"
-inside dpkg --purge trainfs-client trainfs-server trainfs-tools
+inside dpkg --purge trainfs-client trainfs-server trainfs-tools libtrainfs-dev libtrainfs1{,-dbgsym}
 # A client that crashes now has no installed program to start from.
 for name in $(inside sh -c 'grep -lx trainfs-client /proc/[0-9]*/comm'); do inside bash -c "kill -KILL ${name//[^0-9]/}" && crashed=yes; done
 [ -n "${crashed:-}" ] || fail "no client was running"

@@ -37,7 +37,15 @@ add_torch() { # RELEASE
     'DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends python3-torch; apt-get clean'
 }
 
-# build_packages debs|tarball: puts them into $packages. TRAINFS_TEST_PACKAGES names a directory of finished ones.
+# library_reads LIBRARY: the source of the Python package reads through it what the mount has written.
+library_reads() {
+  cp -R "$ROOT/python/trainfs" "$WORK/"
+  inside sh -c 'echo linked >/mnt/trainfs/for-library'
+  expect "[b'linked\n']" inside env TRAINFS_LIBRARY="$1" PYTHONPATH="$WORK" python3 -B -c \
+    'import trainfs; print(trainfs.Volume("localhost", "trainfs").mount().read_many(["for-library"]))'
+}
+
+# build_packages debs|tarball|wheel: puts them into $packages. TRAINFS_TEST_PACKAGES names a directory of finished ones.
 packages=$WORK/packages
 build_packages() {
   "$ROOT/tools/deps" --packaging

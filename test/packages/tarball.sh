@@ -45,6 +45,7 @@ unpack /opt/trainfs
 inside /opt/trainfs/setup
 start_and_mount
 run_readme_example
+library_reads /opt/trainfs/lib/libtrainfs.so.1
 echo "-- upgrade"
 start_reader
 unpack /opt/trainfs

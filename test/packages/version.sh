@@ -4,7 +4,7 @@
 # shellcheck source=tools/dev/package/host_symbols.sh
 . "$ROOT/tools/dev/package/host_symbols.sh"
 
-programs=("$build"/src/{mds/trainfs-mds,oss/trainfs-oss,manager/trainfs-manager,fuse_client/trainfs-client}
+programs=("$build"/src/{mds/trainfs-mds,oss/trainfs-oss,manager/trainfs-manager,gateway/trainfs-gateway,fuse_client/trainfs-client}
   "$build"/tools/{mkfs.trainfs,mount.trainfs,tfs/tfs})
 built_from=$(cut -d'"' -f2 "$build/src/commit.cc")
 for program in "${programs[@]}"; do
@@ -14,7 +14,7 @@ done
 
 # Programs that are built on Debian 13 always need its glibc.
 if grep -qx 'VERSION_ID="12"' /etc/os-release; then
-  check_host_symbols "${programs[@]}" || fail "RHEL 9 lacks these functions; call them through syscall(2)"
+  check_host_symbols "${programs[@]}" "$build/src/library/libtrainfs.so.1" || fail "RHEL 9 lacks these functions; call them through syscall(2)"
 fi
 echo 'unsigned arc4random(void); int main(void) { return arc4random(); }' | gcc -x c -o too_new -
 expect "too_new needs GLIBC_2.36: arc4random" too_new_symbols too_new

@@ -9,7 +9,7 @@
 #include <span>
 #include <string_view>
 
-#include "base/mount_source.h"
+#include "process/mount_source.h"
 #include "base/version.h"
 #include "fuse_client/mount/lustre_options.h"
 #include "fuse_client/mount/mount_option_help.h"

@@ -46,8 +46,9 @@ int trainfs_stat(trainfs_volume* volume, trainfs_file* file, const char* path, i
 
 int trainfs_access(trainfs_volume* volume, const char* path, int mode) {
   if ((mode & ~(R_OK | W_OK | X_OK)) != 0) return -EINVAL;
-  return changeSubject({volume, nullptr, path},
-                       [&](Call& call, const Found& found) { return mayAccess(call, found, mode); });
+  return changeSubject({volume, nullptr, path}, [&](Call& call, const Found& found) {
+    return mayAccess(call, found, mode);
+  });
 }
 
 int trainfs_chmod(trainfs_volume* volume, trainfs_file* file, const char* path, uint32_t mode) {
@@ -83,10 +84,9 @@ int trainfs_getxattr(trainfs_volume* volume, trainfs_file* file, const char* pat
                      const char* name, void* buffer, size_t size) {
   if (name == nullptr) return -EFAULT;
   return guarded([&] {
-    const auto value =
-        runOn<std::string>({volume, file, path, flags}, [&](Call& call, const Found& found) {
-          return readXattr(call, found, name);
-        });
+    const auto value = runOn<std::string>(
+        {volume, file, path, flags},
+        [&](Call& call, const Found& found) { return readXattr(call, found, name); });
     return returnCode(copyOut(value, buffer, size));
   });
 }

@@ -51,11 +51,11 @@ int trainfs_open(trainfs_volume* volume, const char* path, int flags, uint32_t m
   if (volume == nullptr || path == nullptr || file == nullptr) return -EFAULT;
   return guarded([&] {
     const Actor actor = volume->actor();
-    const auto opened = runMetadataCall<FilePtr>(
+    auto opened = runMetadataCall<FilePtr>(
         actor, [&](Call& call) { return openPath(call, path, flags, mode); });
     if (!opened) return returnCode(opened);
     *file = new trainfs_file{actor, (*opened)->inode()->id, flags};
-    return returnCode((*file)->ofProcess.get([&] { return opened; }));
+    return returnCode((*file)->ofProcess.get([&] { return std::move(opened); }));
   });
 }
 

@@ -85,11 +85,12 @@ int trainfs_rename(trainfs_volume* volume, const char* from, const char* to, int
 
 int trainfs_readlink(trainfs_volume* volume, const char* path, char* buffer, size_t size) {
   return guarded([&] {
-    const auto target = runOn<std::string>(
-        {volume, nullptr, path, TRAINFS_NOFOLLOW}, [](Call& call, const Found& found) {
-          if (!S_ISLNK(found.attributes.mode)) return ready<std::string>(Errno(EINVAL));
-          return linkTarget(call, found.id());
-        });
+    const auto target = runOn<std::string>({volume, nullptr, path, TRAINFS_NOFOLLOW},
+                                           [](Call& call, const Found& found) {
+                                             if (!S_ISLNK(found.attributes.mode))
+                                               return ready<std::string>(Errno(EINVAL));
+                                             return linkTarget(call, found.id());
+                                           });
     return returnCode(copyOut(target, buffer, size));
   });
 }

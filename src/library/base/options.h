@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/mount_source.h"
+#include "process/mount_source.h"
 
 namespace trainfs::library {
 

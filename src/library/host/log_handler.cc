@@ -38,8 +38,8 @@ std::atomic<int> logDescriptor{-1};
 void appendToLogFile(int priority, const char* message) {
   const auto level = std::ranges::find(kPriorities, priority) - kPriorities.begin();
   const auto name = spdlog::level::to_string_view(static_cast<spdlog::level::level_enum>(level));
-  const auto line = fmt::format("{:%FT%TZ} libtrainfs[{}] {}: {}\n", fmt::gmtime(std::time(nullptr)),
-                                getpid(), name, message);
+  const auto line = fmt::format("{:%FT%TZ} libtrainfs[{}] {}: {}\n",
+                                fmt::gmtime(std::time(nullptr)), getpid(), name, message);
   [[maybe_unused]] const auto written = write(logDescriptor, line.data(), line.size());
 }
 

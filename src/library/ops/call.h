@@ -1,4 +1,5 @@
-// One operation of the library: its session, its user and its loop. Used by the thread of that loop.
+// One operation of the library: its session, its user and its loop. Used by the thread of that
+// loop.
 #pragma once
 
 #include <memory>

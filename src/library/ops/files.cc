@@ -31,9 +31,8 @@ bool mayReuse(const Call& call, const Place& place) {
   const Attributes &directory = place.parent().attributes, &file = place.target.attributes;
   const int level = S_ISREG(file.mode) ? call.session().protections().regular : 1;
   const uint32_t sharedBy = level >= 2 ? S_IWOTH | S_IWGRP : S_IWOTH;
-  return level == 0 || (directory.mode & S_ISVTX) == 0 ||
-         (directory.mode & sharedBy) == 0 || file.uid == directory.uid ||
-         file.uid == call.identity().uid;
+  return level == 0 || (directory.mode & S_ISVTX) == 0 || (directory.mode & sharedBy) == 0 ||
+         file.uid == directory.uid || file.uid == call.identity().uid;
 }
 
 // ESTALE: another client has just created it.
@@ -127,9 +126,8 @@ Task<FilePtr> openPath(Call& call, std::string path, int flags, uint32_t mode) {
 Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
   if ((file.flags() & O_ACCMODE) == O_WRONLY) co_return Errno(EBADF);
   if (read.offsetBytes > kFileBytesMax - read.buffer.size()) co_return Errno(EINVAL);
-  CallEvent event{.kind = CallEvent::Kind::kRead,
-                  .file = file.inode()->id,
-                  .offsetBytes = read.offsetBytes};
+  CallEvent event{
+      .kind = CallEvent::Kind::kRead, .file = file.inode()->id, .offsetBytes = read.offsetBytes};
   {
     // A limit must not charge for the part of a buffer that lies beyond the end.
     const std::lock_guard lock(file.inode()->mutex);

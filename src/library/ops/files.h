@@ -14,7 +14,10 @@ namespace trainfs::library {
 class OpenedFile {
  public:
   OpenedFile(Client& client, client::ops::FileHandle handle, int flags)
-      : client_(client), pin_(client.inodes(), handle.inode), handle_(std::move(handle)), flags_(flags) {}
+      : client_(client),
+        pin_(client.inodes(), handle.inode),
+        handle_(std::move(handle)),
+        flags_(flags) {}
   ~OpenedFile() { client::ops::close(client_, handle_); }
   OpenedFile(const OpenedFile&) = delete;
   OpenedFile& operator=(const OpenedFile&) = delete;

@@ -57,10 +57,11 @@ Task<size_t> Listing::read(Call& call, uint64_t& cookie, std::span<trainfs_diren
   while (count == 0) {
     NameCollector collector(call.client().inodes(), entries.size());
     auto replied = call.reply<Done>();
-    reader_->read(call.context(), {cookie, withStat_ ? Listed::kNodes : Listed::kNames},
-                  [&collector, callback = replied.callback()](Result<DirectoryReader::Batch> batch) {
-                    callback(batch ? batch->copyTo(collector) : batch.error());
-                  });
+    reader_->read(
+        call.context(), {cookie, withStat_ ? Listed::kNodes : Listed::kNames},
+        [&collector, callback = replied.callback()](Result<DirectoryReader::Batch> batch) {
+          callback(batch ? batch->copyTo(collector) : batch.error());
+        });
     const auto listed = co_await replied;
     if (client::isGone(listed.errnoOrZero())) break;
     if (!listed) co_return listed.error();

@@ -167,7 +167,7 @@ Task<Done> renameEntry(Call& call, std::string from, std::string to, int flags) 
                .exchange = exchanges},
               replied.callback());
   const auto renamed = co_await replied;
-  co_return mustStayAbsent && renamed.errnoOrZero() == EEXIST ? Errno(ESTALE) : renamed;
+  co_return mustStayAbsent&& renamed.errnoOrZero() == EEXIST ? Errno(ESTALE) : renamed;
 }
 
 }  // namespace trainfs::library

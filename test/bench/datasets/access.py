@@ -53,7 +53,9 @@ def readers(testbed, mount, processes):
 
     def shards(number):
         dataset = ShardDataset(f"{testbed.url}/packed")
-        loader = DataLoader(dataset, BATCH // 4, sampler=Sampler(dataset, rank=number, world_size=processes), collate_fn=list)
+        loader = DataLoader(
+            dataset, BATCH // 4, sampler=Sampler(dataset, rank=number, world_size=processes), collate_fn=list
+        )
         return sum(len([sample_number(each["jpg"]) for each in batch]) for batch in loader)
 
     return {"mount, files": files_of_mount, "read_many": read_many, "mount, sequential": sequential, "shards": shards}
@@ -98,9 +100,14 @@ def run(testbed, turns):
         for row in rows[:: -1 if turn % 2 else 1]:
             runs[row].append(measure(testbed, *row))
     medians = {row: [*map(statistics.median, zip(*each, strict=True))] for row, each in runs.items()}
-    print("| reader | processes | samples/s | MB/s | client CPU, us/sample | all CPU, us/sample |\n| --- |" + " ---: |" * 5)
+    print(
+        "| reader | processes | samples/s | MB/s | client CPU, us/sample | all CPU, us/sample |\n| --- |"
+        + " ---: |" * 5
+    )
     for (row, processes), (rate, client, machine) in medians.items():
-        print(f"| {row} | {processes} | {rate:,.0f} | {rate * SAMPLE_BYTES / 1e6:,.0f} | {client:.0f} | {machine:.0f} |")
+        print(
+            f"| {row} | {processes} | {rate:,.0f} | {rate * SAMPLE_BYTES / 1e6:,.0f} | {client:.0f} | {machine:.0f} |"
+        )
     best = {row: max(medians[row, 1], medians[row, 4]) for row, _ in rows}
     cheapest = {row: min(medians[row, 1][1], medians[row, 4][1]) for row, _ in rows}
     print(f"\nread_many : mount, samples/s: {best['read_many'][0] / best['mount, files'][0]:.2f} (goal: at least 1.5)")
@@ -110,4 +117,6 @@ def run(testbed, turns):
     for kind in "files", "shards":
         for through_mount in True, False:
             first, second = two_epochs(testbed, kind, through_mount)
-            print(f"| {kind}, {'mount' if through_mount else 'libtrainfs'} | {first:,.0f} | {second:,.0f} |", flush=True)
+            print(
+                f"| {kind}, {'mount' if through_mount else 'libtrainfs'} | {first:,.0f} | {second:,.0f} |", flush=True
+            )

@@ -9,9 +9,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from networks import PORT, Networks
-
 import trainfs
+from networks import PORT, Networks
 
 ROOT = Path(__file__).resolve().parents[3]
 SAMPLE_BYTES = 100 << 10
@@ -63,7 +62,9 @@ class Testbed(contextlib.ExitStack):
             self.push(undo.pop_all())
         self.host = f"{self.networks.nodes['mds0']['host']}:{PORT}"
         self.url = f"trainfs://{self.host}/trainfs"
-        self.server_pids = [int(do(ROOT / "tools/minicluster", "pid", self.cluster, each)) for each in self.networks.nodes]
+        self.server_pids = [
+            int(do(ROOT / "tools/minicluster", "pid", self.cluster, each)) for each in self.networks.nodes
+        ]
         return self
 
     @contextlib.contextmanager
@@ -78,6 +79,15 @@ class Testbed(contextlib.ExitStack):
             yield path
         finally:
             do("umount", path)
+
+    def warm_osts(self):
+        """Brings the objects into the page cache. All nodes share one disk, which must not be what is measured."""
+        buffer = bytearray(1 << 20)
+        for directory, _, names in os.walk(self.cluster):
+            for path in filter(Path.is_file, (Path(directory, name) for name in names)):
+                with contextlib.suppress(FileNotFoundError), path.open("rb", buffering=0) as file:
+                    while file.readinto(buffer):
+                        pass
 
     def write_samples(self, count):
         self.names = [f"class{number % CLASSES}/{number:07}.jpg" for number in range(count)]

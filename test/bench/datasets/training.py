@@ -1,4 +1,4 @@
-"""An emulated training job: two ranks on two of the four nodes. The accelerator is a sleep, and the ranks meet after it.
+"""An emulated training job: two ranks on two of the four nodes. The accelerator is a sleep, then the ranks meet.
 
 Each epoch has new mounts, as if the dataset were larger than the memory. Only the disk cache outlives them.
 """
@@ -13,8 +13,8 @@ from testbed import do, in_processes, sample_number
 
 from trainfs.torch import DataLoader, FileDataset, Sampler, ShardDataset
 
-RANKS, WORKERS, BATCH, EPOCHS = 2, 1, 128, 2
-LINK_RATE = "1gbit"  # Two cores run all nodes, so the job and its network are scaled down.
+RANKS, WORKERS, BATCH, EPOCHS = 2, 1, 128, 5
+LINK_RATE = "500mbit"  # Two cores run all nodes, so the job and its network are scaled down.
 WAITING_SHARE = 0.4  # of the first setup; the duration of a step is chosen for it
 
 
@@ -22,16 +22,16 @@ class Setup(NamedTuple):
     name: str
     packed: bool = False
     local: bool = False
-    cached: bool = False
     prefetches: bool = False
+    cached: bool = False
 
 
 SETUPS = [
     Setup("loose files"),
     Setup("+ packing", True),
     Setup("+ locality", True, True),
-    Setup("+ disk cache", True, True, True),
-    Setup("+ prefetch", True, True, True, True),
+    Setup("+ prefetch", True, True, True),
+    Setup("+ disk cache", True, True, True, True),
 ]
 
 
@@ -64,11 +64,16 @@ def run_epoch(testbed, setup, epoch, step_seconds):
         return ended - begun, working, total
 
     with contextlib.ExitStack() as stack:
-        caches = [f"cache_dir={testbed.work}/cache-{setup.prefetches}-{rank},cache_size=4G" for rank in range(RANKS)]
+        caches = [f"cache_dir={testbed.work}/cache-{rank},cache_size=4G" for rank in range(RANKS)]
         mounts = [stack.enter_context(testbed.mount(rank, caches[rank] * setup.cached)) for rank in range(RANKS)]
+        testbed.warm_osts()
         seconds, working, totals = zip(*in_processes(train, range(RANKS)), strict=True)
     assert len(testbed.names) % RANKS or sum(totals) == sum(range(len(testbed.names)))
     return sum(seconds) / RANKS, sum(working) / RANKS
+
+
+def utilisation(epochs):
+    return sum(working for _, working in epochs) / sum(seconds for seconds, _ in epochs)
 
 
 def run(testbed):
@@ -78,11 +83,12 @@ def run(testbed):
     # The workers read while the accelerator works, so a step need not lengthen the epoch.
     step_seconds = (1 - WAITING_SHARE) * run_epoch(testbed, SETUPS[0], 0, 0)[0] / steps
     print(f"{RANKS} ranks, {EPOCHS} epochs of {steps:.0f} steps of {step_seconds * 1e3:.0f} ms\n")
-    print("| setup | time, s | waiting for data, s | less waiting | accelerator utilisation |\n| --- |" + " ---: |" * 4)
+    print("| setup | waiting, s | less waiting | utilisation | in the first epoch | in later epochs |")
+    print("| --- |" + " ---: |" * 5)
     baseline = None
     for setup in SETUPS:
         epochs = [run_epoch(testbed, setup, epoch, step_seconds) for epoch in range(EPOCHS)]
-        seconds, working = map(sum, zip(*epochs, strict=True))
-        waiting = seconds - working
+        waiting = sum(seconds - working for seconds, working in epochs)
         baseline = baseline or waiting
-        print(f"| {setup.name} | {seconds:.1f} | {waiting:.2f} | {1 - waiting / baseline:.0%} | {working / seconds:.1%} |", flush=True)
+        shares = " | ".join(f"{utilisation(part):.1%}" for part in (epochs, epochs[:1], epochs[1:]))
+        print(f"| {setup.name} | {waiting:.1f} | {1 - waiting / baseline:.0%} | {shares} |", flush=True)

@@ -19,12 +19,14 @@ wanted = """
 /usr/share/bash-completion/completions/mkfs.trainfs /usr/share/zsh/vendor-completions/_trainfs
 /usr/share/bash-completion/completions/trainfs-minicluster /usr/share/zsh/vendor-completions/_trainfs-minicluster
 /sbin/mount.fuse.trainfs /usr/lib/sysusers.d/trainfs.conf
+/usr/sbin/trainfs-gateway /usr/lib/systemd/system/trainfs-gateway@.service /etc/trainfs/gateway.toml.example
+/usr/include/trainfs.h
 /etc/trainfs/server-user.conf.example /etc/trainfs/manager-user.conf.example
 /usr/share/doc/trainfs/README.md /usr/share/doc/trainfs/LICENSE /usr/share/doc/trainfs/docs""".split()
 modules = [name for name in os.listdir(f"{source}/tools/trainfs_minicluster") if name.endswith(".py")]
 wanted += [f"/usr/share/trainfs/trainfs_minicluster/{name}" for name in modules]
 wanted += [f"/usr/share/man/man{page[-1]}/{page}" for page in os.listdir(f"{source}/man") if page[-1].isdigit()]
-assert {page[-1] for page in wanted if "/man/" in page} == set("1578"), wanted
+assert {page[-1] for page in wanted if "/man/" in page} == set("13578"), wanted
 missing = [place for place in wanted if place not in places]
 assert not missing, f"not installed: {missing}"
 PYTHON
@@ -35,6 +37,8 @@ for each in mds oss; do
   grep -q '^metrics-listen' "$WORK/$each.toml" || fail "$(cat "$WORK/$each.toml")"
   expect "$WORK/$each.toml is valid" "$build/src/$each/trainfs-$each" "--config=$WORK/$each.toml" --check-config
 done
+sed 's/^#\([a-z-]* = \)/\1/' "$WORK/build/systemd/gateway.toml.example" >"$WORK/gateway.toml"
+expect "$WORK/gateway.toml is valid" "$build/src/gateway/trainfs-gateway" "--config=$WORK/gateway.toml" --check-config
 command -v systemd-analyze >/dev/null || { skip_part "there is no systemd-analyze: the units are not verified"; exit; }
 mkdir "$WORK/units"
 for each in mds oss; do

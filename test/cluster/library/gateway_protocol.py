@@ -62,7 +62,11 @@ class Gateway(unittest.TestCase):
         self.assertEqual(call("POST", "APPEND", path, iter([b"456", b"789"])), b"")
         file = SERVED / path[1:]
         self.assertEqual((file.read_bytes(), file.stat().st_uid, file.stat().st_mode), (b"0123456789", 2001, 0o100600))
-        for wanted, extent in (b"234", {"offset": 2, "length": 3}), (b"89", {"offset": 8, "length": 9}), (b"", {"offset": 10}):
+        for wanted, extent in (
+            (b"234", {"offset": 2, "length": 3}),
+            (b"89", {"offset": 8, "length": 9}),
+            (b"", {"offset": 10}),
+        ):
             self.assertEqual(call("GET", "OPEN", path, **extent), wanted)
         self.assertEqual(call("GET", "OPEN", path, offset=11), (403, "IOException"))
         self.assertEqual(call("GET", "OPEN", path, offset="1k"), INVALID)
@@ -120,7 +124,9 @@ class Gateway(unittest.TestCase):
         self.assertEqual(call("PUT", "SETREPLICATION", "/tree/sub", replication=3), FALSE)
         self.assertEqual(call("PUT", "SETREPLICATION", "/tree/sub/b", replication=2, user=OTHER), DENIED)
         summary = call("GET", "GETCONTENTSUMMARY", "/tree")["ContentSummary"]
-        self.assertEqual([summary[each] for each in ("directoryCount", "fileCount", "length", "spaceConsumed")], [2, 5, 30, 50])
+        self.assertEqual(
+            [summary[each] for each in ("directoryCount", "fileCount", "length", "spaceConsumed")], [2, 5, 30, 50]
+        )
         (block,) = call("GET", "GETFILEBLOCKLOCATIONS", "/tree/sub/b")["BlockLocations"]["BlockLocation"]
         self.assertEqual((block["offset"], block["length"], block["hosts"]), (0, 10, ["node0", "node1", "node2"]))
         self.assertEqual(block["topologyPaths"][1], "/rack1/node1")
@@ -144,7 +150,10 @@ class Gateway(unittest.TestCase):
         (SERVED / "names/d").chmod(0o777)
         self.assertEqual(call("DELETE", "DELETE", "/names/d", recursive="true", user=OTHER), DENIED)
         self.assertTrue((SERVED / "names/d/g").exists())
-        self.assertEqual([call("DELETE", "DELETE", each, recursive="true") for each in ("/names", "/names", "/")], [TRUE, FALSE, FALSE])
+        self.assertEqual(
+            [call("DELETE", "DELETE", each, recursive="true") for each in ("/names", "/names", "/")],
+            [TRUE, FALSE, FALSE],
+        )
         self.assertEqual(((SERVED / "names").exists(), (SERVED / "kept/f").exists()), (False, True))
 
     def test_for_whom_it_acts(self):
@@ -168,7 +177,9 @@ class Gateway(unittest.TestCase):
         (SERVED.parent / "secret").write_text("outside")
         for number, target in enumerate(["../secret", SERVED.parent / "secret", "/mnt/trainfs/secret", ".."]):
             (SERVED / f"out{number}").symlink_to(target)
-        self.assertEqual([call("GET", "OPEN", each) for each in ("/out0", "/out1", "/out2", "/out3/secret")], [MISSING] * 4)
+        self.assertEqual(
+            [call("GET", "OPEN", each) for each in ("/out0", "/out1", "/out2", "/out3/secret")], [MISSING] * 4
+        )
         for path in "/../secret", "/%2e%2e/secret", "/a%2f..%2f..%2fsecret", "/a%00b", "/a%zz", "x":
             self.assertEqual(send("GET", f"http://127.0.0.1:9870/webhdfs/v1{path}?op=OPEN").status, 400, path)
         self.assertEqual(call("PUT", "RENAME", "/out0", destination="/../moved"), INVALID)
@@ -179,7 +190,7 @@ class Gateway(unittest.TestCase):
 
     def test_memory_does_not_grow_with_a_file(self):
         def peak():
-            lines = Path(f"/proc/{os.environ['gateway_pid']}/status").read_text().splitlines()
+            lines = Path(f"/proc/{os.environ['GATEWAY_PID']}/status").read_text().splitlines()
             return next(int(line.split()[1]) << 10 for line in lines if line.startswith("VmHWM"))
 
         piece, count, before = os.urandom(MIB), int(os.environ["MEBIBYTES"]), peak()

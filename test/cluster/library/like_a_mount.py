@@ -61,7 +61,9 @@ class Case(unittest.TestCase):
 
 class Data(Case):
     def test_changes_on_either_side_are_seen_at_once(self):
-        tfs("setstripe", "-E", "64K", "-L", "mdt", "-E", "1M", "-c", "1", "-E", "-1", "-c", "3", "-S", "64K", self.there)
+        tfs(
+            "setstripe", "-E", "64K", "-L", "mdt", "-E", "1M", "-c", "1", "-E", "-1", "-c", "3", "-S", "64K", self.there
+        )
         model = bytearray()
         with self.volume.fopen("f", "w+") as own, open(self.there / "f", "r+b", buffering=0) as mounted:
             for _ in range(60):
@@ -134,7 +136,9 @@ class Data(Case):
 
     def test_layouts_and_locations(self):
         self.volume.fopen("f", "w").close()
-        self.assertIn("stripe_count", str(self.assert_errno(errno.EINVAL, self.volume.set_layout, "f", "stripe_count=x")))
+        self.assertIn(
+            "stripe_count", str(self.assert_errno(errno.EINVAL, self.volume.set_layout, "f", "stripe_count=x"))
+        )
         self.volume.set_layout("f", "stripe_size=64K stripe_count=3 copies=1")
         (self.there / "f").write_bytes(data := RANDOM.randbytes(300_000))
         self.assertEqual(self.volume.get_layout("f").encode(), os.getxattr(self.there / "f", "trainfs.layout"))
@@ -191,7 +195,9 @@ class Batches(Case):
         server = int(subprocess.check_output(minicluster))
         os.kill(server, signal.SIGSTOP)
         self.addCleanup(os.kill, server, signal.SIGCONT)
-        eventually(lambda: all("\nState:\tT" in each.read_text() for each in Path(f"/proc/{server}/task").glob("*/status")))
+        eventually(
+            lambda: all("\nState:\tT" in each.read_text() for each in Path(f"/proc/{server}/task").glob("*/status"))
+        )
         # The other thread also shows that the waiting one has released the GIL.
         healthy = []
         other = threading.Timer(0.3, lambda: (healthy.extend(self.volume.read_many(["on1"])), os.kill(os.getpid(), 2)))
@@ -224,7 +230,9 @@ class Names(Case):
         self.assertEqual(sorted(self.volume.listdir("/")), sorted(names))
         fields = ("st_ino", "st_mode", "st_nlink", "st_uid", "st_size", "st_mtime_ns", "st_ctime_ns", "st_blocks")
         listed = {name: [getattr(each, field) for field in fields] for name, each in self.volume.listdir_with_stat("/")}
-        self.assertEqual(listed, {name: [getattr(os.lstat(self.there / name), each) for each in fields] for name in names})
+        self.assertEqual(
+            listed, {name: [getattr(os.lstat(self.there / name), each) for each in fields] for name in names}
+        )
 
     def test_a_gfapi_script(self):
         host, port = MDS.split(":")
@@ -281,7 +289,8 @@ class Host(Case):
 
         def keep_busy():
             while not stop.is_set():
-                self.assertEqual(self.volume.read_many(["f"] * 20) + [file.pread(1, 0)], [b"0123456789"] * 20 + [b"0"])
+                self.assertEqual(self.volume.read_many(["f"] * 20), [b"0123456789"] * 20)
+                self.assertEqual(file.pread(1, 0), b"0")
 
         def child():
             assert file.read() == b"456789"

@@ -85,6 +85,12 @@ expect "changed" cat from-zstd/README
 expect "372 371" field files present_files < <("$tfs" unpack --json --overwrite "$mnt/zstd" from-zstd)
 same_files raw from-zstd
 
+echo "-- a stored sample of format 1"
+tar -xf "$ROOT/test/samples/shards1.tar.gz"
+"$tfs" unpack -q shards1/packed from-sample
+same_files shards1/source from-sample
+expect "4 0" pack "samples failures" --verify shards1/source shards1/packed
+
 echo "-- resumption after a kill"
 # The write to the fourth shard's index is the last thing that it does.
 strace -f -qq -o /dev/null -P "$mnt/resumed/.partial.shard-000003.idx" -e trace=write -e inject=write:signal=KILL \

@@ -68,7 +68,9 @@ def random_mode():
 def random_acl():
     none = 0xFFFFFFFF
     tags = [(1, none), (2, rng.choice(UIDS)), (4, none), (8, rng.choice(GIDS)), (16, none), (32, none)]
-    return struct.pack("<I", 2) + b"".join(struct.pack("<HHI", tag, rng.choice([7, 7, 5, 6, 1, 0]), id) for tag, id in tags)
+    return struct.pack("<I", 2) + b"".join(
+        struct.pack("<HHI", tag, rng.choice([7, 7, 5, 6, 1, 0]), id) for tag, id in tags
+    )
 
 
 def random_path(new=0.1):
@@ -96,7 +98,12 @@ def random_operation():
     for flag in os.O_CREAT, os.O_EXCL, os.O_TRUNC, os.O_APPEND, os.O_NOFOLLOW, os.O_NOATIME:
         flags |= flag if rng.random() < (0.4 if flag == os.O_CREAT else 0.15) else 0
     uid, gid = rng.choice([-1, -1, *UIDS]), rng.choice([-1, *GIDS])
-    how, times, wanted, target = rng.choice([0, 0, 1, 2]), rng.choice([None, (1, 2)]), rng.randrange(8), rng.choice("defg")
+    how, times, wanted, target = (
+        rng.choice([0, 0, 1, 2]),
+        rng.choice([None, (1, 2)]),
+        rng.randrange(8),
+        rng.choice("defg"),
+    )
     operations = [
         ("open", lambda system: use_file(system, path, flags, mode), 5),
         ("stat", lambda system: attributes(system.stat(path)), 1),
@@ -169,11 +176,20 @@ with trainfs.Volume(MDS, "trainfs") as shared:
             got = outcome(operation, volumes[who])
             if kind == "rename" and got[0] == "ENOTDIR" and expected[0] in ("ENOTEMPTY", "EINVAL"):
                 got = expected  # Kernels differ in which they check first: a slash at the end, or the ancestry.
-            assert got == expected, f"round {number}, step {step}: {kind} by {USERS[who]}, {details}: {got}, mount {expected}"
+            assert got == expected, (
+                f"round {number}, step {step}: {kind} by {USERS[who]}, {details}: {got}, mount {expected}"
+            )
             seen[kind, expected[0]] += 1
         expected, got = map(describe, trees)
-        assert got == expected, {name: (got.get(name), each) for name, each in expected.items() if got.get(name) != each}
+        assert got == expected, {
+            name: (got.get(name), each) for name, each in expected.items() if got.get(name) != each
+        }
 
-print(sum(seen.values()), "operations;", sum(n for (_, result), n in seen.items() if result in ("EACCES", "EPERM")), "refused")
+print(
+    sum(seen.values()),
+    "operations;",
+    sum(n for (_, result), n in seen.items() if result in ("EACCES", "EPERM")),
+    "refused",
+)
 for kind in "open", "rename", "chown", "utime", "setxattr":
     assert all(seen[kind, result] for result in ("done", "EACCES", "EPERM")), (kind, seen)

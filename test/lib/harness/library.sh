@@ -13,6 +13,6 @@ start_gateway() {
   at_exit+=("stop_gateway $gateway_pid")
   until_true 60 grep -q "serving .* at http" "$log"
   gateway_port=$(sed -n 's/.*serving .* at http:.*://p' "$log")
-  export gateway_port gateway_pid
+  export gateway_port GATEWAY_PID=$gateway_pid
 }
 stop_gateway() { kill "$1" 2>/dev/null && wait "$1"; }

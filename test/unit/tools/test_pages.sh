@@ -42,6 +42,7 @@ options trainfs-mds.8 src/mds/trainfs-mds
 options trainfs-oss.8 src/oss/trainfs-oss
 options trainfs-client.8 src/fuse_client/trainfs-client
 options trainfs-manager.8 src/manager/trainfs-manager
+options trainfs-gateway.8 src/gateway/trainfs-gateway
 options mkfs.trainfs.8 tools/mkfs.trainfs
 minicluster=$(realpath --relative-to="$build" "$here/../tools/minicluster")
 for verb in up status export; do options trainfs-minicluster.1 "$minicluster" $verb; done
@@ -52,12 +53,12 @@ options tfs-df.1 tools/tfs/tfs df
 for verb in ost osts mds mdts check fsck find path2fid fid2path features stats changelog changelog_register changelog_deregister \
   changelog_clear quota setquota project mkdir getdirstripe migrate pool get_param set_param upgrade health client clients chain scrub \
   setdirstripe getname data_version mirror locate rebalance tier heat_get warmup ladvise cache key auth \
-  top qos profile doctor clone snapshot backup recover; do
+  top qos profile doctor clone snapshot backup recover pack unpack; do
   options tfs-$verb.1 tools/tfs/tfs $verb
 done
 
 # A key of the configuration file is the name of a flag.
-for program in src/mds/trainfs-mds src/oss/trainfs-oss src/manager/trainfs-manager tools/mkfs.trainfs; do
+for program in src/mds/trainfs-mds src/oss/trainfs-oss src/manager/trainfs-manager src/gateway/trainfs-gateway tools/mkfs.trainfs; do
   keys=$("$build/$program" --help | sed -nE 's/^  (-n,)?--([a-z][a-z-]*).*/\2/p' | grep -vxE 'help|version|config|check-config|mount-only|mount-wait')
   [ -n "$keys" ] || complain "${program##*/} --help lists no flag"
   for key in $keys; do

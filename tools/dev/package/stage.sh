@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of tools/package: the files that both formats contain, in $STAGE/{bin,sbin,lib,share,etc}.
+# Part of tools/package: the files that the formats contain, in $STAGE/{bin,sbin,lib,share,etc}.
 
 readonly DEPS_SOURCES=${TRAINFS_DEPS:-/opt/trainfs-deps}/share/trainfs-deps
 # Debian packages whose headers are compiled into the programs.

@@ -7,20 +7,22 @@
 can_build_tarball() { [ "$(debian_release)" = 12 ]; }
 
 build_tarball() {
-  local name=trainfs-$PACKAGE_VERSION tree programs libraries
+  local name=trainfs-$PACKAGE_VERSION tree programs libraries libtrainfs
   tree=$WORK/$name
   copy_stage "$tree" /usr/local # where `setup` links the programs
   install -m 755 "$ROOT/packaging/tarball/setup" "$tree/"
   mapfile -t programs < <(elf_files "$tree")
-  strip --strip-unneeded "${programs[@]}"
+  libtrainfs=$(realpath "$tree/lib/libtrainfs.so")
+  strip --strip-unneeded "${programs[@]}" "$libtrainfs"
   bundle_libraries "$tree" "${programs[@]}"
   libraries=("$tree"/lib/trainfs/*)
   # Unlike RUNPATH, RPATH takes precedence over LD_LIBRARY_PATH, which on clusters often names other builds.
   set_rpath "\$ORIGIN/../lib/trainfs" "${programs[@]}"
   set_rpath "\$ORIGIN" "${libraries[@]}"
-  check_host_symbols "${programs[@]}" "${libraries[@]}" ||
+  set_rpath "\$ORIGIN/trainfs" "$libtrainfs"
+  check_host_symbols "${programs[@]}" "${libraries[@]}" "$libtrainfs" ||
     die "the tarball would not run on RHEL 9; call the functions above through syscall(2), or avoid them"
-  check_resolution "$tree" "${programs[@]}"
+  check_resolution "$tree" "${programs[@]}" "$libtrainfs"
   tar -C "$WORK" --sort=name --owner=0 --group=0 --numeric-owner --mode=go-w,a+rX \
     -czf "$RESULTS/$name-linux-$(uname -m).tar.gz" "$name"
 }

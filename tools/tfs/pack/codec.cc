@@ -15,10 +15,9 @@ namespace {
 constexpr std::array<std::string_view, 3> kCodecNames{"none", "lz4", "zstd"};
 constexpr std::array<std::string_view, 3> kCodecSuffixes{"", ".lz4", ".zst"};
 constexpr auto kCompressedExtensions = std::to_array<std::string_view>(
-    {"7z",  "aac",  "avi", "avif", "br",  "bz2",  "flac",    "gif", "gz",  "heic", "jp2",
-     "jpeg", "jpg", "jxl", "lz4",  "m4a", "m4v",  "mkv",     "mov", "mp3", "mp4",  "mpeg",
-     "mpg", "ogg",  "ogv", "opus", "parquet", "png", "tgz",  "webm", "webp", "xz", "zip",
-     "zst"});
+    {"7z",  "aac",  "avi",     "avif", "br",  "bz2",  "flac", "gif", "gz",  "heic", "jp2", "jpeg",
+     "jpg", "jxl",  "lz4",     "m4a",  "m4v", "mkv",  "mov",  "mp3", "mp4", "mpeg", "mpg", "ogg",
+     "ogv", "opus", "parquet", "png",  "tgz", "webm", "webp", "xz",  "zip", "zst"});
 
 // Each returns the size of its output.
 std::optional<size_t> compressLz4(std::string_view data, std::string& frame) {

@@ -91,10 +91,10 @@ Member decodeMember(const json& row, const std::vector<TarFile>& tars) {
                 .mode = static_cast<uint32_t>(decodeCount(row.at(8), 0777)),
                 .mtimeNanoseconds = row.at(9).get<int64_t>()};
   checkRelativePath(member.name());
-  const bool hasValidSize = member.codec == Codec::kNone
-                                ? member.storedBytes == member.sizeBytes
-                                : std::max(member.storedBytes, member.sizeBytes) <=
-                                      kCompressedFileBytesMax;
+  const bool hasValidSize =
+      member.codec == Codec::kNone
+          ? member.storedBytes == member.sizeBytes
+          : std::max(member.storedBytes, member.sizeBytes) <= kCompressedFileBytesMax;
   if (!hasValidSize || member.tar >= tars.size() ||
       member.offsetBytes + member.storedBytes > tars[member.tar].sizeBytes)
     failAsCorrupt("the size or the place of '" + member.name() + "' is invalid");
@@ -119,7 +119,8 @@ std::vector<ListedShard> decodeShards(const json::array_t& list) {
   for (const json& each : list) {
     shards.push_back({decodeFileName(each.at("index")), decodeCount(each.at("samples")),
                       decodeHex(each.at("fingerprint"))});
-    for (const json& name : listAt(each, "tars")) shards.back().tars.push_back(decodeFileName(name));
+    for (const json& name : listAt(each, "tars"))
+      shards.back().tars.push_back(decodeFileName(name));
   }
   return shards;
 }
@@ -128,7 +129,8 @@ template <typename Decode>
 auto decodeDocument(std::string_view text, const Decode& decode) {
   try {
     const json document = json::parse(text);
-    if (const uint64_t version = decodeCount(document.at("version")); version != kShardFormatVersion)
+    if (const uint64_t version = decodeCount(document.at("version"));
+        version != kShardFormatVersion)
       failAsCorrupt(fmt::format("it has format version {}; use a newer tfs", version));
     return decode(document);
   } catch (const json::exception& error) {
@@ -149,7 +151,8 @@ void putNumber(std::string& block, size_t offset, size_t width, uint64_t value) 
 }
 
 // The offsets are those of the header block in tar(5).
-std::string headerBlock(std::string_view name, char kind, uint64_t sizeBytes, const Member& member) {
+std::string headerBlock(std::string_view name, char kind, uint64_t sizeBytes,
+                        const Member& member) {
   std::string block(kTarBlockBytes, '\0');
   name.copy(block.data(), kTarNameBytes);
   putNumber(block, 100, 8, member.mode);
@@ -180,10 +183,10 @@ std::string encodeIndex(const ShardIndex& index) {
   for (const TarFile& tar : index.tars)
     tars.push_back({{"name", encodeName(tar.name)}, {"size", tar.sizeBytes}});
   for (const Member& each : index.members) {
-    members.push_back(json::array({encodeName(each.key), encodeName(each.type), each.tar,
-                                   each.offsetBytes, each.storedBytes, each.sizeBytes,
-                                   codecName(each.codec), hexText(each.checksum), each.mode,
-                                   each.mtimeNanoseconds}));
+    members.push_back(
+        json::array({encodeName(each.key), encodeName(each.type), each.tar, each.offsetBytes,
+                     each.storedBytes, each.sizeBytes, codecName(each.codec),
+                     hexText(each.checksum), each.mode, each.mtimeNanoseconds}));
   }
   const json document = {{"version", kShardFormatVersion},
                          {"fingerprint", hexText(index.fingerprint)},

@@ -71,7 +71,8 @@ constexpr uint64_t paddedSize(uint64_t bytes) {
 // A longer name takes a header of its own.
 inline constexpr size_t kTarNameBytes = 100;
 constexpr uint64_t tarHeaderBytes(size_t nameBytes) {
-  return kTarBlockBytes + (nameBytes > kTarNameBytes ? kTarBlockBytes + paddedSize(nameBytes + 1) : 0);
+  return kTarBlockBytes +
+         (nameBytes > kTarNameBytes ? kTarBlockBytes + paddedSize(nameBytes + 1) : 0);
 }
 
 }  // namespace trainfs::tfs::pack

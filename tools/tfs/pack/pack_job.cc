@@ -141,7 +141,8 @@ void writeShards(const PackJob& job, const std::vector<const PlannedShard*>& sha
 PackTotals packDataset(const PackJob& job, Workers& workers) {
   const bool isFinished = checkTarget(job.target);
   const SourceTree tree = scanSource(job.source, job.target, workers);
-  if (workers.code() != 0) throw Failure(workers.code(), "cannot list all files; nothing is packed");
+  if (workers.code() != 0)
+    throw Failure(workers.code(), "cannot list all files; nothing is packed");
   if (tree.files.empty()) throw Failure(ENOENT, job.source + ": it has no files");
   const Plan plan =
       makePlan(tree.files, job.plan, estimateSizes(job.source, tree.files, job.plan.codec));

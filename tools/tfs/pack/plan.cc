@@ -166,8 +166,8 @@ class ShardCutter {
     for (size_t tar = 0; tar < tars; ++tar) {
       const std::string name = stem + "." + (types_.empty() ? "tar" : types_[tar]);
       // The prefix keeps it apart from the partial index, also for the type "idx".
-      shard.tars.push_back({types_.empty() ? name : name + ".tar",
-                            fmt::format("{}data.{}", kPartialPrefix, name)});
+      shard.tars.push_back(
+          {types_.empty() ? name : name + ".tar", fmt::format("{}data.{}", kPartialPrefix, name)});
       shard.listed.tars.push_back(shard.tars.back().name);
       mix(shard.tars.back().name);
     }
@@ -237,7 +237,8 @@ Plan makePlan(const std::vector<SourceFile>& files, const PlanOptions& options,
   plan.samples = samples.size();
   if (options.shuffles) shuffleByKey(samples, options.seed);
   ShardCutter cutter(plan, options,
-                     options.splitsByType ? splitTypes(samples) : std::vector<std::string>(), false);
+                     options.splitsByType ? splitTypes(samples) : std::vector<std::string>(),
+                     false);
   for (const Sample sample : samples) cutter.add(sample, estimate);
   ShardCutter extraCutter(plan, options, {}, true);
   for (const SourceFile* const& file : extras) extraCutter.add({&file, 1}, estimate);

@@ -52,8 +52,9 @@ bool favoursOneNode(const ClusterStatus& status, const std::vector<Layout>& layo
 // their OST, because the manager neither rebalances nor tiers such files.
 void createSpreadFiles(const std::string& directory, const std::vector<std::string>& names) {
   std::vector<Layout> layouts;
+  const std::string prefix = directory + "/";
   for (const std::string& name : names) {
-    const File file(directory + "/" + name, O_WRONLY | O_CREAT | O_EXCL);
+    const File file(prefix + name, O_WRONLY | O_CREAT | O_EXCL);
     const auto layout = readLayout(file.path());
     if (!layout || layout->components.empty()) continue;
     const Component& first = layout->components.front();

@@ -41,7 +41,8 @@ bool isRestored(const UnpackJob& job, const std::string& path, const Member& mem
 
 // The file gets its name when it is whole. The partial name keeps the extension, for the rules of
 // the tiers, and is the same in every run, so that the next run replaces a leftover.
-void restoreFile(const ShardReader& reader, const Member& member, const std::filesystem::path& path) {
+void restoreFile(const ShardReader& reader, const Member& member,
+                 const std::filesystem::path& path) {
   makeDirectories(path.parent_path());
   const std::string partial =
       path.parent_path() / fmt::format("{}{:016x}{:.32}", kPartialPrefix,
@@ -83,12 +84,10 @@ void unpackShard(UnpackJob& job, const ListedShard& shard, Workers& workers) {
 }
 
 int runUnpack(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"overwrite", no_argument, nullptr, 'f'},
-                                     {"threads", required_argument, nullptr, 'j'},
-                                     {"quiet", no_argument, nullptr, 'q'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
+  constexpr option kLongOptions[] = {
+      {"overwrite", no_argument, nullptr, 'f'},  {"threads", required_argument, nullptr, 'j'},
+      {"quiet", no_argument, nullptr, 'q'},      {"json", no_argument, nullptr, kLongJson},
+      {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
   UnpackJob job;
   unsigned threads = kThreadsDefault;
   bool quiet = false, json = false;

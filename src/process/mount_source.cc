@@ -1,4 +1,4 @@
-#include "base/mount_source.h"
+#include "process/mount_source.h"
 
 #include <sstream>
 
