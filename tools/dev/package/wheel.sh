@@ -2,7 +2,7 @@
 # Part of tools/package: the wheel of python/. auditwheel adds the libraries that libtrainfs needs, under new names, so
 # that they do not collide with those of the Python that loads it.
 
-readonly WHEEL_TOOLS=(auditwheel==6.8.2 setuptools==80.10.2 wheel==0.48.0)
+readonly WHEEL_TOOLS=(auditwheel==6.8.2 patchelf==0.17.2.4 setuptools==80.10.2 wheel==0.48.0)
 
 build_wheel() {
   local source=$WORK/python environment=$WORK/wheel-tools library=$WORK/libtrainfs.so.1 soname path
@@ -25,5 +25,5 @@ build_wheel() {
   TRAINFS_LIBRARY=$library "$environment/bin/pip" wheel --no-deps --no-build-isolation --wheel-dir "$WORK/wheel" "$source"
   # The library is loaded with ctypes, so the wheel suits every Python 3.
   "$environment/bin/wheel" tags --remove --python-tag py3 --abi-tag none "$WORK"/wheel/*.whl
-  "$environment/bin/auditwheel" repair --wheel-dir "$RESULTS" "$WORK"/wheel/*.whl
+  PATH=$environment/bin:$PATH auditwheel repair --wheel-dir "$RESULTS" "$WORK"/wheel/*.whl
 }
