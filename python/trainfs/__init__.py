@@ -3,7 +3,7 @@
 `trainfs.fsspec` has the fsspec file system, and `trainfs.torch` the datasets and the sampler for PyTorch.
 """
 
-from ._native import TrainfsError, VolumeNotMounted
+from ._native import TrainfsError, VolumeNotMounted, shutdown
 from .files import File
 from .records import Block, Copy, DirEntry, Stat
 from .volume import Volume
@@ -20,4 +20,5 @@ __all__ = [
     "TrainfsError",
     "Volume",
     "VolumeNotMounted",
+    "shutdown",
 ]

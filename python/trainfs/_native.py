@@ -136,6 +136,11 @@ def library() -> ctypes.CDLL:
     return loaded
 
 
+def shutdown() -> None:
+    """Ends all connections of the process. Call it before os._exit() or os.exec*(); a normal exit does it by itself."""
+    library().trainfs_shutdown()
+
+
 def _shut_down_with_child(loaded: ctypes.CDLL) -> None:
     """A child of multiprocessing, such as a DataLoader worker, ends without exit(3)."""
 
@@ -172,6 +177,12 @@ def check(result: int, path: AnyPath | None = None, other: AnyPath | None = None
     if result < 0:
         raise error_for(result, path, other)
     return result
+
+
+def raise_if_outage(error: OSError) -> None:
+    """For calls that ignore a path that they cannot reach. A failure of the servers must not look like one."""
+    if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EACCES, errno.ENAMETOOLONG):
+        raise error
 
 
 def last_error() -> str:

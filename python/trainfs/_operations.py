@@ -22,6 +22,7 @@ from ._native import (
     fetch,
     last_error,
     library,
+    raise_if_outage,
     unsigned,
 )
 from .files import File
@@ -51,7 +52,7 @@ class Operations(Connection):
         return File(handle, path, flags=flags)
 
     def fopen(self, path: AnyPath, mode: str = "r") -> File:
-        """Takes the modes of open(). The file is binary with and without "b"."""
+        """Takes the modes of open(), except for "t": the file is binary with and without "b"."""
         kind = mode.replace("b", "", 1).replace("+", "", 1)
         if kind not in _OPEN_FLAGS:
             raise ValueError(f"invalid mode {mode!r}: expected r, w, a or x, with an optional b and +")
@@ -149,7 +150,10 @@ class Operations(Connection):
         return self.stat(path, follow_symlinks=False)
 
     def access(self, path: AnyPath, mode: int) -> bool:
-        return bool(library().trainfs_access(self._volume(), self._path(path), mode) == 0)
+        result: int = library().trainfs_access(self._volume(), self._path(path), mode)
+        if result not in (0, -errno.EROFS, -errno.EPERM):
+            raise_if_outage(error_for(result, path))
+        return result == 0
 
     def chmod(self, path: AnyPath, mode: int) -> None:
         self._subject(path).chmod(mode)

@@ -12,9 +12,11 @@ import itertools
 import json
 import os
 import urllib.parse
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from ._native import raise_if_outage
 from ._storage import open_storage
 from .volume import Volume
 
@@ -42,6 +44,22 @@ def _decompress(codec: str, frame: bytes) -> bytes:
         return bytes(zstandard.ZstdDecompressor().decompress(frame))
     except ImportError as error:
         raise ImportError(f"these shards are compressed with {codec}: pip install lz4 zstandard") from error
+
+
+def _checksum(data: bytes) -> str:
+    try:
+        import xxhash
+    except ImportError as error:
+        raise ImportError("verify=True needs the package xxhash: pip install xxhash") from error
+    return str(xxhash.xxh3_64_hexdigest(data))
+
+
+def _leads_to_file(entry: Any) -> bool:
+    try:
+        return bool(entry.is_file(follow_symlinks=True))
+    except OSError as error:
+        raise_if_outage(error)
+        return False
 
 
 class _Dataset:
@@ -73,15 +91,21 @@ class FileDataset(_Dataset):
         transform: Callable[[Any], Any] | None = None,
     ) -> None:
         self._storage, self._root = open_storage(root, volume)
-        self.files = sorted(self._list("")) if files is None else list(files)
+        skipped: list[str] = []
+        self.files = sorted(self._list("", skipped)) if files is None else list(files)
+        if skipped:
+            what = f"{len(skipped)} special files and links that lead to no file, such as {skipped[0]!r}"
+            warnings.warn(f"{root}: skipped {what}", stacklevel=2)
         self.transform = transform or _unchanged
 
-    def _list(self, prefix: str) -> Iterator[str]:
+    def _list(self, prefix: str, skipped: list[str]) -> Iterator[str]:
         for entry in self._storage.scandir(os.path.join(self._root, prefix)):
             if entry.is_dir(follow_symlinks=False):
-                yield from self._list(f"{prefix}{entry.name}/")
-            elif entry.is_file(follow_symlinks=True):
+                yield from self._list(f"{prefix}{entry.name}/", skipped)
+            elif _leads_to_file(entry):
                 yield prefix + entry.name
+            else:
+                skipped.append(prefix + entry.name)
 
     def __len__(self) -> int:
         return len(self.files)
@@ -102,7 +126,7 @@ class _Shard(NamedTuple):
 class ShardDataset(_Dataset):
     """The samples that `tfs pack` has stored in a directory: {"__key__": key, "jpg": bytes, "txt": bytes}.
 
-    `types` limits what is read.
+    `types` limits what is read. `verify` compares each part with the checksum in the index.
     """
 
     def __init__(
@@ -111,9 +135,11 @@ class ShardDataset(_Dataset):
         *,
         volume: Volume | None = None,
         types: Iterable[str] | None = None,
+        verify: bool = False,
         transform: Callable[[Any], Any] | None = None,
     ) -> None:
         self._storage, self._directory = open_storage(directory, volume)
+        self._verifies = verify
         self._listed: list[dict[str, Any]] = self._document("index.json")["shards"]
         self.shard_sizes: list[int] = [shard["samples"] for shard in self._listed]
         self._starts = [0, *itertools.accumulate(self.shard_sizes)]
@@ -166,17 +192,19 @@ class ShardDataset(_Dataset):
             rows = shard.members[shard.starts[position] : shard.starts[position + 1]]
             sample: dict[str, Any] = {"__key__": _name(rows[0][0])}
             samples.append(sample)
-            for _, stored_type, tar, offset, length, _, codec, *_ in rows:
+            for _, stored_type, tar, offset, length, _, codec, checksum, *_ in rows:
                 kind = _name(stored_type).lower()
                 if self._types is None or kind in self._types:
                     if tar not in shard.files:
                         shard.files.setdefault(tar, self._storage.open(shard.tars[tar]))
-                    parts.append((sample, kind, codec, length, shard.tars[tar]))
+                    parts.append((sample, kind, codec, checksum, length, shard.tars[tar]))
                     ranges.append((shard.files[tar], offset, length))
-        for (sample, kind, codec, length, path), data in zip(parts, self._storage.read_ranges(ranges)):
+        for (sample, kind, codec, checksum, length, path), data in zip(parts, self._storage.read_ranges(ranges)):
             if len(data) != length:
                 raise OSError(errno.EIO, "the shard is shorter than its index says", path)
             sample[kind] = data if codec == "none" else _decompress(codec, data)
+            if self._verifies and _checksum(sample[kind]) != checksum:
+                raise OSError(errno.EBADMSG, f"checksum mismatch in {sample['__key__']}.{kind}", path)
         return samples
 
     def shard_nodes(self) -> list[list[str]]:

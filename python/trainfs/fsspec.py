@@ -13,6 +13,7 @@ from typing import Any
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 from fsspec.utils import stringify_path
 
+from ._native import raise_if_outage
 from ._urls import SCHEME, split_url
 from .records import Stat
 from .volume import Volume
@@ -88,10 +89,26 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         is_link = stat.S_ISLNK(status.st_mode)
         return _describe(self._strip_protocol(path), volume.stat(inside) if is_link else status, is_link)
 
+    # The inherited versions of these five would take a failure of the servers for a missing file.
+
     def exists(self, path: Any, **kwargs: Any) -> bool:
-        """The inherited method would take a failure of the servers for a missing file."""
         volume, inside = self.resolve(path)
         return volume.exists(inside)
+
+    def lexists(self, path: Any, **kwargs: Any) -> bool:
+        volume, inside = self.resolve(path)
+        return volume.exists(inside) or volume.islink(inside)
+
+    def isdir(self, path: Any) -> bool:
+        volume, inside = self.resolve(path)
+        return volume.isdir(inside)
+
+    def isfile(self, path: Any) -> bool:
+        volume, inside = self.resolve(path)
+        return volume.isfile(inside)
+
+    def walk(self, *arguments: Any, **kwargs: Any) -> Any:
+        return super().walk(*arguments, **{"on_error": raise_if_outage, **kwargs})
 
     def ls(self, path: Any, detail: bool = True, **kwargs: Any) -> list[Any]:
         volume, inside = self.resolve(path)

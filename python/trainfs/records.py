@@ -7,7 +7,7 @@ import stat
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ._native import CStat, CTime
+from ._native import CStat, CTime, raise_if_outage
 
 
 def _nanoseconds(time: CTime) -> int:
@@ -84,7 +84,8 @@ class DirEntry:
     def _type(self, follow_symlinks: bool) -> int:
         try:
             return stat.S_IFMT(self.stat(follow_symlinks).st_mode)
-        except OSError:
+        except OSError as error:
+            raise_if_outage(error)
             return 0
 
     def __fspath__(self) -> str:

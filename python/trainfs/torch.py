@@ -120,7 +120,8 @@ class Sampler(torch.utils.data.Sampler):  # type: ignore[misc]
         elif consumed:
             names = [field.name for field in dataclasses.fields(Order) if field.name not in _PLACES]
             if changed := [name for name in names if getattr(saved, name) != getattr(self._own, name)]:
-                raise ValueError(f"cannot resume in mid-epoch with another {', '.join(changed)}; begin the next epoch")
+                what = "dataset" if {"samples", "shard_sizes"} & set(changed) else ", ".join(changed)
+                raise ValueError(f"cannot resume in mid-epoch with another {what}; begin the next epoch")
             self._order, self.start = saved, consumed
 
 
@@ -171,8 +172,8 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
         batch_size: int = 1,
         *,
         sampler: Sampler | None = None,
-        shuffle: bool = True,
-        seed: int = 0,
+        shuffle: bool | None = None,
+        seed: int | None = None,
         drop_last: bool = False,
         num_workers: int = 0,
         prefetch: int = 10,
@@ -182,7 +183,11 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
     ) -> None:
         if batch_size < 1 or prefetch < 0 or not 1 <= streams <= 64:
             raise ValueError("batch_size must be at least 1, prefetch at least 0, and streams from 1 to 64")
-        self.epoch_sampler = Sampler(dataset, shuffle=shuffle, seed=seed) if sampler is None else sampler
+        if sampler is None:
+            sampler = Sampler(dataset, shuffle=shuffle is None or shuffle, seed=seed or 0)
+        elif shuffle or seed is not None:
+            raise ValueError("with a sampler, give shuffle and seed to the sampler")
+        self.epoch_sampler = sampler
         self._samples_per_batch = batch_size
         self._consumed: int | None = None  # in this epoch; None before its first pass
         super().__init__(

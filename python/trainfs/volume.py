@@ -11,11 +11,10 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from ._native import AnyPath
+from ._native import AnyPath, raise_if_outage
 from ._operations import Operations
 
 _COPY_BYTES = 8 << 20
-_ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EACCES, errno.ENAMETOOLONG)
 
 
 class Volume(Operations):
@@ -26,12 +25,10 @@ class Volume(Operations):
     """
 
     def _file_type(self, path: AnyPath, follow_symlinks: bool = True) -> int:
-        """A failure of the servers is raised, and not taken for a missing file."""
         try:
             return stat.S_IFMT(self.stat(path, follow_symlinks=follow_symlinks).st_mode)
         except OSError as error:
-            if error.errno not in _ABSENT:
-                raise
+            raise_if_outage(error)
             return 0
 
     def exists(self, path: AnyPath) -> bool:
@@ -81,8 +78,7 @@ class Volume(Operations):
         try:
             entries = {entry.name: entry for entry in self.scandir(top)}
         except OSError as error:
-            if onerror is not None:
-                onerror(error)
+            (onerror or raise_if_outage)(error)
             return
         directories: list[str] = []
         files: list[str] = []

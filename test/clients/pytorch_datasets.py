@@ -116,6 +116,13 @@ class Loaders(unittest.TestCase):
         self.assertEqual(ShardDataset(f"{URL}/split", types="txt")[0].keys(), {"__key__", "txt"})
         self.assertRaises(IndexError, dataset.__getitem__, SAMPLES)
         self.assertRaisesRegex(FileNotFoundError, "tfs pack", ShardDataset, f"{URL}/loose")
+        self.assertRaisesRegex(ValueError, "to the sampler", DataLoader, dataset, seed=1, sampler=Sampler(dataset))
+        (MNT / "links").mkdir()
+        for name, target in ("file", "../loose/0/0000.jpg"), ("directory", "../loose"), ("loop", "loop"):
+            (MNT / "links" / name).symlink_to(target)
+        for root in URL, MNT:
+            with self.assertWarnsRegex(UserWarning, "skipped 2 "):
+                self.assertEqual(FileDataset(f"{root}/links").files, ["file"])
         missing = DataLoader(FileDataset(f"{URL}/loose", ["gone.jpg"]), num_workers=1)
         self.assertRaisesRegex(FileNotFoundError, "gone.jpg", list, missing)
 

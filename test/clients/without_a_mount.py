@@ -173,8 +173,27 @@ def test_shards(name, tmp_path, codec):
     assert len(sizes) > 3 and all(90_000 < each < 110_000 for each in sizes)
     with tarfile.open(shards[0]) as tar:
         assert tar.getnames()[1].endswith({"none": ".json", "lz4": ".json.lz4", "zstd": ".json.zst"}[codec])
-    readers = [trainfs.datasets.ShardDataset(f"{URL}/{name}")]
+    readers = [trainfs.datasets.ShardDataset(f"{URL}/{name}", verify=True)]
     if codec == "none":
         readers.append(webdataset.WebDataset(shards, shardshuffle=False))
     for reader in readers:
         assert {each["__key__"]: {kind: each[kind] for kind in ("jpg", "meta.json")} for each in reader} == expected
+    with tarfile.open(shards[0]) as tar, open(shards[0], "r+b") as file:
+        os.pwrite(file.fileno(), b"overwritten", tar.getmembers()[0].offset_data)
+    with pytest.raises(OSError, match="checksum mismatch"):
+        readers[0][0]
+
+
+def test_an_outage_does_not_look_like_missing_files():
+    fs = fsspec.filesystem("trainfs", host=MDS, fsname="trainfs", soft=True, soft_timeout=1)
+    volume, _ = fs.resolve("/")
+    minicluster = [Path(os.environ["ROOT"], "tools/minicluster")]
+    subprocess.run([*minicluster, "kill", os.environ["CLUSTER"], "mds0"], check=True)
+    try:
+        calls = [fs.exists, fs.isfile, fs.isdir, fs.find, lambda path: fs.glob(f"{path}/*")]
+        calls += [lambda path: list(fs.walk(path)), lambda path: list(volume.walk(path))]
+        for call in [*calls, lambda path: volume.access(path, os.R_OK)]:
+            with pytest.raises(OSError, match="Input/output error"):
+                call("/unknown")
+    finally:
+        subprocess.run([*minicluster, "start", os.environ["CLUSTER"], "mds0"], check=True)

@@ -16,4 +16,4 @@ start_gateway "$(mds_address):/trainfs" --listen=127.0.0.1:0
 cp -r "$ROOT/python" source
 "$python" -m pip install -q --no-deps --no-build-isolation --target installed ./source
 env -u TRAINFS_LIBRARY PYTHONPATH="$WORK/installed" MDS="$(mds_address)" MNT="$mnt" HF_UPDATE_DOWNLOAD_COUNTS=0 HF_HOME="$WORK/hf" \
-  no_proxy='*' "$python" -m pytest -q -p no:cacheprovider --basetemp="$WORK/pytest" "$ROOT/test/clients/without_a_mount.py"
+  CLUSTER="$cluster" no_proxy='*' "$python" -m pytest -q -p no:cacheprovider --basetemp="$WORK/pytest" "$ROOT/test/clients/without_a_mount.py"

@@ -141,6 +141,7 @@ class Data(Case):
         )
         self.volume.set_layout("f", "stripe_size=64K stripe_count=3 copies=1")
         (self.there / "f").write_bytes(data := RANDOM.randbytes(300_000))
+        eventually(lambda: "exists=1,1,1" in self.volume.get_layout("f"))  # the mount reports them after the close
         self.assertEqual(self.volume.get_layout("f").encode(), os.getxattr(self.there / "f", "trainfs.layout"))
         self.assert_errno(errno.EEXIST, self.volume.set_layout, "f", "stripe_count=1")
         for copies in 1, 3:
@@ -312,6 +313,10 @@ class Host(Case):
         self.assertEqual((file.read(), (self.there / "log").read_bytes()), (b"456789", b"x" * 8))
         eventually(lambda: not any(has_session(each.pid) for each in children))
         self.assertEqual(sorted(pickle.loads(pickle.dumps(self.volume)).listdir("/")), ["f", "log"])
+
+    def test_shutdown_ends_the_session_despite_open_files(self):
+        code = "file = volume.fopen('/held', 'w'); print(os.getpid(), flush=True); trainfs.shutdown(); os._exit(0)"
+        self.assertFalse(has_session(int(run_python(code).stdout)))
 
     def test_the_host_keeps_its_signals_its_limits_and_its_output(self):
         done = run_python(f"""

@@ -69,6 +69,13 @@ refused 39 "not empty" "$tfs" pack raw raw/class0
 refused 2 "missing/: No such file" "$tfs" pack missing "$mnt/never"
 refused 4 "must be lz4, zstd or none" "$tfs" pack -c gzip raw "$mnt/never"
 refused 4 "from 64K" "$tfs" pack -s 256 raw "$mnt/never"
+refused 61 "no complete sample" "$tfs" pack --parts txt,jpeg --incomplete aside raw "$mnt/never"
+refused 22 "it is a URL" "$tfs" pack raw trainfs://mds1/trainfs/never
+refused 22 "it is a URL" "$tfs" unpack "$mnt/plain" trainfs://mds1/trainfs/never
+mkdir dotted
+touch dotted/a.{1,2}.jpg
+expect 1 pack samples dotted dotted-packed
+grep -q "the sample a has several files with one extension" said || fail "$(cat said)"
 
 echo "-- compression"
 for codec in lz4 zstd; do

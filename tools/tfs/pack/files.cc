@@ -78,6 +78,11 @@ void makeDirectories(const std::string& path) {
   if (error) throw Failure(error.value(), path + ": " + error.message());
 }
 
+void refuseUrl(const std::string& path) {
+  if (const size_t scheme = path.find("://"); scheme < path.find('/'))
+    throw Failure(EINVAL, path + ": it is a URL; give a path, such as one below /mnt/trainfs");
+}
+
 Checksum::Checksum() : state_(XXH3_createState()) {
   if (state_ == nullptr) throw std::bad_alloc();
   XXH3_64bits_reset(static_cast<XXH3_state_t*>(state_));

@@ -49,6 +49,8 @@ void renameFile(const std::string& from, const std::string& to);
 // Durably, and all or nothing.
 void publishFile(const std::string& directory, const std::string& name, std::string_view content);
 void makeDirectories(const std::string& path);
+// The Python package takes trainfs:// URLs, which as a path would name a local directory.
+void refuseUrl(const std::string& path);
 
 // XXH3, 64 bits, of all that was added.
 class Checksum {

@@ -125,6 +125,7 @@ int runPack(int argc, char** argv) {
   arguments.job.target = paths.back();
   Workers workers(kPack.name, arguments.threads, arguments.quiet);
   try {
+    std::ranges::for_each(paths, refuseUrl);
     const auto totals = (arguments.verifies ? verifyDataset : packDataset)(arguments.job, workers);
     printPackTotals(arguments, totals, workers.failures());
   } catch (const Failure& error) {

@@ -45,6 +45,13 @@ std::string announceAll(const PackJob& job, const SourceTree& tree, const Plan& 
     throw Failure(ENODATA, "some samples are incomplete; see --parts and --incomplete");
   announce(plan.extras, "not a sample", "they go to extra-*.tar; see report.txt", report);
   announce(tree.skipped, "skipped", "see report.txt", report);
+  if (plan.samples == 0)
+    throw Failure(ENODATA, "there is no complete sample, so nothing is packed; see --parts");
+  if (!plan.dottedKey.empty()) {
+    warning(kPack.name, "the sample " + printable(plan.dottedKey) +
+                            " has several files with one extension, since a key ends at the first "
+                            "dot of a name; if they are different samples, rename them");
+  }
   return report;
 }
 

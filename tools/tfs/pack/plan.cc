@@ -96,6 +96,13 @@ std::string missingParts(Sample sample, const Parts& parts) {
   return missing;
 }
 
+bool repeatsExtension(Sample sample) {
+  std::set<std::string_view> extensions;
+  return std::ranges::any_of(sample, [&](const SourceFile* file) {
+    return !extensions.insert(std::string_view(file->name).substr(file->name.rfind('.'))).second;
+  });
+}
+
 void shuffleByKey(std::vector<Sample>& samples, uint64_t seed) {
   std::vector<std::pair<uint64_t, Sample>> hashed;
   hashed.reserve(samples.size());
@@ -235,6 +242,8 @@ Plan makePlan(const std::vector<SourceFile>& files, const PlanOptions& options,
     return !options.keepsIncomplete;
   });
   plan.samples = samples.size();
+  if (const auto dotted = std::ranges::find_if(samples, repeatsExtension); dotted != samples.end())
+    plan.dottedKey = keyOf(*dotted);
   if (options.shuffles) shuffleByKey(samples, options.seed);
   ShardCutter cutter(plan, options,
                      options.splitsByType ? splitTypes(samples) : std::vector<std::string>(),

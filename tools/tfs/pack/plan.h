@@ -54,6 +54,7 @@ struct Plan {
   std::vector<PlannedShard> shards;  // the extra ones last
   std::vector<Notice> incomplete, extras;
   uint64_t samples = 0;
+  std::string dottedKey;  // of the first sample with files such as a.1.jpg and a.2.jpg
 
   Manifest manifest() const;
 };

@@ -35,6 +35,8 @@ bool isRestored(const UnpackJob& job, const std::string& path, const Member& mem
     File(path, O_RDONLY).readPieces(0, member.sizeBytes, [&](auto piece) { checksum.add(piece); });
     if (checksum.value() == member.checksum) return true;
   }
+  if (S_ISDIR(status.st_mode))
+    throw Failure(EISDIR, path + ": a directory has the name of this file; move it away");
   if (job.overwrites) return false;
   throw Failure(EEXIST, path + ": it exists with other content; use --overwrite to replace it");
 }
@@ -107,6 +109,8 @@ int runUnpack(int argc, char** argv) {
   job.target = argv[argc - 1];
   Workers workers(kUnpack.name, threads, quiet);
   try {
+    refuseUrl(job.shards);
+    refuseUrl(job.target);
     const auto shards = readManifest(job.shards).all();
     makeDirectories(job.target);
     workers.run("unpacking shards", shards.size(), 0,
