@@ -82,6 +82,7 @@ bool survives(const std::function<void()>& bug, bool onLibraryThread) {
 TEST_CASE("an internal error neither ends the host nor prints", "[library]") {
   const std::vector<std::function<void()>> bugs{
       [] { (void)*Result<int>(Errno(EIO)); }, [] { assert(getpid() == 0); },
+      // NOLINTNEXTLINE(bugprone-suspicious-semicolon): it is in KJ's macro
       [] { throw std::logic_error("bug"); }, [] { KJ_ASSERT(getpid() == 0); }};
   std::vector<HostProcess> hosts;
   for (const bool onLibraryThread : {false, true})
