@@ -46,44 +46,36 @@ const Route& routeOf(const std::string& operation, std::string_view method) {
   return *route;
 }
 
+// Request decodes the URL, because civetweb would cut it at an encoded NUL byte.
+std::vector<std::string> listenerOptions(const ServerConfig& config) {
+  return {"listening_ports",    civetwebOptions(config.listen).at(1),  //
+          "num_threads",        std::to_string(config.threads),        //
+          "listen_backlog",     "4096",                                //
+          "request_timeout_ms", "60000",                               //
+          "max_request_size",   "65536",                               //
+          "enable_keep_alive",  "no",                                  //
+          "tcp_nodelay",        "1",                                   //
+          "decode_url",         "no"};
+}
+
 }  // namespace
 
 Server::Server(ServerConfig config, trainfs_volume* volume)
-    : config_(std::move(config)), volume_(volume) {
-  const std::string ports = civetwebOptions(config_.listen).at(1);
-  const std::string threads = std::to_string(config_.threads);
-  // Request decodes the URL, because civetweb would cut it at an encoded NUL byte.
-  auto options = std::to_array<const char*>({"listening_ports", ports.c_str(),  //
-                                             "num_threads", threads.c_str(),    //
-                                             "listen_backlog", "4096",          //
-                                             "request_timeout_ms", "60000",     //
-                                             "max_request_size", "65536",       //
-                                             "enable_keep_alive", "no",         //
-                                             "tcp_nodelay", "1",                //
-                                             "decode_url", "no",                //
-                                             nullptr});
+    : config_(std::move(config)),
+      volume_(volume),
+      listener_(listenerOptions(config_), callbacks(), this, "cannot listen on " + config_.listen) {
+}
+
+mg_callbacks Server::callbacks() {
   mg_callbacks callbacks{};
   callbacks.begin_request = [](mg_connection* connection) {
-    return static_cast<Server*>(mg_get_user_data(mg_get_context(connection)))->answer(connection);
+    return HttpListener::ownerOf<Server>(connection).answer(connection);
   };
   callbacks.log_message = [](const mg_connection*, const char* message) {
     spdlog::debug("{}", message);
     return 1;
   };
-  context_ = mg_start(&callbacks, this, options.data());
-  if (context_ == nullptr)
-    throw std::runtime_error("cannot listen on " + config_.listen +
-                             ": the port is in use, or the address is not of this node");
-}
-
-Server::~Server() {
-  mg_stop(context_);
-}
-
-uint16_t Server::port() const {
-  mg_server_port first{};
-  mg_get_server_ports(context_, 1, &first);
-  return first.port;
+  return callbacks;
 }
 
 void Server::perform(HttpExchange& http) {

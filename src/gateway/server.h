@@ -7,8 +7,7 @@
 
 #include "gateway/operations.h"
 #include "gateway/users.h"
-
-struct mg_context;
+#include "process/http_listener.h"
 
 namespace trainfs::gateway {
 
@@ -22,11 +21,8 @@ class Server {
  public:
   // Throws std::runtime_error if it cannot listen. `volume` must outlive it.
   Server(ServerConfig config, trainfs_volume* volume);
-  ~Server();
-  Server(const Server&) = delete;
-  Server& operator=(const Server&) = delete;
 
-  uint16_t port() const;
+  uint16_t port() const { return listener_.port(); }
 
   struct Counters {
     std::atomic<uint64_t> requests{0}, failures{0}, bytesReceived{0}, bytesSent{0};
@@ -34,6 +30,7 @@ class Server {
   const Counters& counters() const { return counters_; }
 
  private:
+  static mg_callbacks callbacks();
   int answer(mg_connection* connection);
   void perform(HttpExchange& http);
 
@@ -41,7 +38,7 @@ class Server {
   trainfs_volume* const volume_;
   Appends appends_;
   Counters counters_;
-  mg_context* context_ = nullptr;
+  HttpListener listener_;  // last, because its threads use the other members
 };
 
 }  // namespace trainfs::gateway

@@ -9,10 +9,10 @@
 #include <span>
 #include <string_view>
 
-#include "process/mount_source.h"
 #include "base/version.h"
 #include "fuse_client/mount/lustre_options.h"
 #include "fuse_client/mount/mount_option_help.h"
+#include "process/mount_source.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/values.h"
 #include "trainfs/process/metrics.h"

@@ -3,8 +3,7 @@
 #include <civetweb.h>
 #include <spdlog/spdlog.h>
 
-#include <stdexcept>
-#include <vector>
+#include <exception>
 
 #include "manager/monitor/web_access.h"
 #include "tfs/cli/html.h"
@@ -31,35 +30,21 @@ int respond(mg_connection* connection, int status, const char* type, const std::
 }  // namespace
 
 WebServer::WebServer(const std::string& at, std::string token, Content content)
-    : token_(std::move(token)), content_(std::move(content)) {
-  const auto options = civetwebOptions(at);
-  std::vector<const char*> words;
-  for (const auto& option : options) words.push_back(option.c_str());
-  words.push_back(nullptr);
+    : token_(std::move(token)),
+      content_(std::move(content)),
+      listener_(civetwebOptions(at), callbacks(), this, "cannot serve the web page on " + at) {}
+
+mg_callbacks WebServer::callbacks() {
   mg_callbacks callbacks{};
   callbacks.begin_request = [](mg_connection* connection) {
     try {
-      return static_cast<const WebServer*>(mg_get_user_data(mg_get_context(connection)))
-          ->answer(connection);
+      return HttpListener::ownerOf<const WebServer>(connection).answer(connection);
     } catch (const std::exception& error) {
       spdlog::error("cannot make the web page: {}", error.what());
       return respond(connection, 500, kPlainText, "The page has failed; see the manager's log.\n");
     }
   };
-  context_ = mg_start(&callbacks, this, words.data());
-  if (context_ == nullptr)
-    throw std::runtime_error("cannot serve the web page on " + at +
-                             ": the port is in use, or the address is not of this node");
-}
-
-WebServer::~WebServer() {
-  mg_stop(context_);
-}
-
-uint16_t WebServer::port() const {
-  mg_server_port first{};
-  mg_get_server_ports(context_, 1, &first);
-  return first.port;
+  return callbacks;
 }
 
 int WebServer::answer(mg_connection* connection) const {

@@ -5,8 +5,7 @@
 #include <functional>
 #include <string>
 
-struct mg_connection;
-struct mg_context;
+#include "process/http_listener.h"
 
 namespace trainfs::manager {
 
@@ -19,18 +18,16 @@ class WebServer {
 
   // `at` is HOST:PORT. Throws std::runtime_error if it cannot listen there.
   WebServer(const std::string& at, std::string token, Content content);
-  ~WebServer();
-  WebServer(const WebServer&) = delete;
-  WebServer& operator=(const WebServer&) = delete;
 
-  uint16_t port() const;
+  uint16_t port() const { return listener_.port(); }
 
  private:
+  static mg_callbacks callbacks();
   int answer(mg_connection* connection) const;
 
   const std::string token_;
   const Content content_;
-  mg_context* context_ = nullptr;
+  HttpListener listener_;  // last, because its threads use the other members
 };
 
 }  // namespace trainfs::manager
