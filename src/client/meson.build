@@ -7,6 +7,7 @@ client_data_lib = static_library('client_data',
   'oss/oss_replicas.cc', 'oss/ost_health.cc', 'oss/replica_table.cc', 'oss/oss_link_use.cc',
   'oss/oss_grants.cc', 'oss/oss_keys.cc', 'transport/bulk_keys.cc', 'transport/encrypted_stream.cc',
   'transport/grant_fetch.cc', 'transport/loan_connection.cc', 'transport/oss_links.cc',
+  cpp_pch: '../pch/standard.h',
   dependencies: [base, auth, dependency('threads')])
 client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])
 
@@ -50,6 +51,7 @@ client_core_lib = static_library('client_core',
   'cache/inode_records.cc', 'file/lock_records.cc', 'restart/handover.cc', 'restart/takeover.cc',
   'dirops/recorded_change.cc', 'move/move_records.cc', 'move/unsharer.cc', 'ops/clone_ops.cc',
   client_activity_sources,
+  cpp_pch: '../pch/with_rpc.h',
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])

@@ -8,6 +8,7 @@ fuse_support_lib = static_library('fuse_support',
   'move/move_jobs.cc', 'move/move_rights.cc', 'relay/relay.cc',
   'restart/channel.cc', 'restart/mount_records.cc', 'restart/request_class.cc', 'restart/request_journal.cc',
   'restart/restart_reply.cc', 'throttle/throttle.cc',
+  cpp_pch: '../pch/with_rpc.h',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_core_dep, metrics])
 fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, metrics])
@@ -28,5 +29,6 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_cache.cc', 'handlers/fuse_move.cc', 'move/move_work.cc',
   'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'restart/child_process.cc', 'restart/supervisor.cc', 'mount_handover.cc',
   'mount_takeover.cc', 'serving_process.cc',
+  cpp_pch: '../pch/with_rpc.h',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

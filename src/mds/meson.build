@@ -34,6 +34,7 @@ mds_core_lib = static_library('mds_core',
   'namespace/moves.cc', 'ops/op_move.cc', 'ops/op_heat.cc',
   'ops/op_keys.cc', 'namespace/shares.cc', 'ops/op_clone.cc', 'chains/adoption.cc',
   mds_access_core_sources, mds_keys_core_sources, mds_drain_core_sources, mds_manager_core_sources, mds_tiers_core_sources,
+  cpp_pch: '../pch/standard.h',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, tiering, base, lmdb_file, auth])
 mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: includes,
@@ -74,6 +75,7 @@ mds_server_lib = static_library('mds_server',
   mds_access_sources, mds_keys_sources, mds_drain_sources, mds_manager_sources, mds_tiers_sources,
   mds_activity_sources, 'rpc/activity_rpc.cc', 'relocation/file_clones.cc',
   'fsck/recovery_check.cc',
+  cpp_pch: '../pch/with_rpc.h',
   include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])

@@ -12,6 +12,7 @@ oss_core_lib = static_library('oss_core',
   'store/object_store_scrub.cc', 'control/scrub_pass.cc', 'control/scrub_record.cc', 'control/scrub_steps.cc',
   'control/scrubber.cc', 'store/space_gauge.cc',
   'data/access.cc', 'data/authenticator.cc', 'loop/socket_writer_tls.cc', 'loop/stream.cc',
+  cpp_pch: '../pch/standard.h',
   include_directories: includes,
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_chain_lib = static_library('oss_chain',

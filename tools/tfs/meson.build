@@ -34,7 +34,7 @@ tfs_lib = static_library('tfs',
   tfs_backup_sources, tfs_snapshot_sources,
   tfs_activity_sources, tfs_client_sources, tfs_doctor_sources,
   tfs_keys_sources, tfs_locate_sources, tfs_move_sources, tfs_pack_sources, tfs_rebalance_sources, tfs_tier_sources,
-  cpp_pch: 'cli/json_text.h', include_directories: tfs_includes,
+  cpp_pch: '../../src/pch/with_json.h', include_directories: tfs_includes,
   dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json'],
     dependencies['libxxhash'], dependencies['yaml-0.1'], dependencies['liblz4'], dependencies['libzstd']],
   override_options: 'unity=off')

@@ -3,6 +3,7 @@ test('data_client',
     'fakes/fake_oss.cc',
     'oss/test_data_client.cc', 'oss/test_data_client_faults.cc', 'oss/test_data_client_oss.cc',
     'oss/test_shared_connections.cc', 'oss/test_replicated_chains.cc', 'oss/test_links.cc', 'oss/test_keys.cc',
+    cpp_pch: '../../lib/cpp/pch.h',
     include_directories: include_directories('../..'), dependencies: [client_data_dep, oss_core, catch2],
     override_options: test_options),
   suite: ['unit', 'memory', 'threads', 'epoll'], timeout: 300)
