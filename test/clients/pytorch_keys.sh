@@ -5,7 +5,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-[ "${TRAINFS_TEST_AUTH:-}" != 1 ] || skip "the cluster must start without keys"
+cluster_without all
 [ "$TRAINFS_FORM" = short ] || /usr/bin/python3 -c "import torch, tqdm" 2>/dev/null ||
   skip "there is no python3-torch or python3-tqdm"
 

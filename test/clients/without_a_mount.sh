@@ -3,6 +3,7 @@
 # Full only: it installs 1.5 GB of packages from PyPI.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
 # shellcheck source=test/lib/harness/python_packages.sh

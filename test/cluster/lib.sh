@@ -8,8 +8,8 @@ cluster=$WORK/cluster mnt=$WORK/mnt
 build=${TRAINFS_BUILD:-$ROOT/build}
 tfs=$build/tools/tfs/tfs
 export PYTHONPATH=$ROOT/test/lib/harness:$ROOT/test/lib/model:$ROOT/test/lib/preload:$ROOT/test/lib/workloads
-# Clusters have one stripe per file and no trainfs-manager, unless a test asks for more.
-export TRAINFS_DEFAULT_LAYOUT=${TRAINFS_TEST_LAYOUT:-plain} TRAINFS_MANAGER=no
+# A bare `minicluster up` makes the smallest cluster. start_cluster adds the properties below.
+export TRAINFS_DEFAULT_LAYOUT=plain TRAINFS_MANAGER=no
 
 fail() { echo "FAILED: $*" >&2; exit 1; }
 # skip REASON ends the script; skip_part REASON says that it goes on without one of its checks. tools/test reports both.
@@ -20,18 +20,25 @@ skip_part() { echo "skipped part: $*" >&2; }
 unset TRAINFS_KEY
 export TRAINFS_KEY_DIR=$WORK/default-keys
 
-# After `up --auth`, tfs has the admin key. TRAINFS_TEST_AUTH=1 gives every cluster keys; the programs that a test starts
-# by hand then find theirs too.
+# start_cluster makes the cluster that sites deploy, and keeps its targets in memory. shapes.py does so for Python.
+#   mds-replicas  three replicas of MDT0                   manager  trainfs-manager runs
+#   copies        three racks, and at least three OSTs     network  mounts have nolocal_reads
+#   keys          required; every program finds its own    tmpfs    $cluster is a tmpfs, unless it exists already
+#   layout        the progressive default layout
+# cluster_without PROPERTY...|all: for a script that needs another shape. Give the reason in the same line.
+cluster_without() {
+  local property
+  for property in "$@"; do
+    [[ $property =~ ^(all|mds-replicas|copies|keys|layout|manager|network|tmpfs)$ ]] || fail "clusters have no '$property'"
+  done
+  export TRAINFS_TEST_WITHOUT="${TRAINFS_TEST_WITHOUT:-} $*"
+}
+cluster_has() { [[ ! " ${TRAINFS_TEST_WITHOUT:-} " =~ \ (all|$1)\  ]]; } # PROPERTY
+
+# After `up --auth`, tfs has the admin key. The names `mds` and `ost` stand for all nodes of that kind.
 minicluster() {
-  local verb=$1 auth_option=()
-  shift
-  if [ "$verb" = up ] && [ "${TRAINFS_TEST_AUTH:-}" = 1 ] && [[ " $* " != *" --auth "* ]]; then
-    [[ " $* " != *" --feature-level"* ]] || skip "keys need the highest feature level"
-    auth_option=(--auth)
-    export TRAINFS_KEY_DIR=$cluster/keys
-  fi
-  [[ $verb != up || " $* ${auth_option[*]} " != *" --auth "* ]] || export TRAINFS_KEY=$cluster/keys/admin.key
-  "$ROOT/tools/minicluster" "$verb" "$cluster" "$@" "${auth_option[@]}"
+  [[ $1 != up || " $* " != *" --auth "* ]] || export TRAINFS_KEY=$cluster/keys/admin.key
+  "$ROOT/tools/minicluster" "$1" "$cluster" "${@:2}"
 }
 
 # make_key NAME [OPTION...]: prints the path of a new key, with those options of `tfs key create`.
@@ -60,24 +67,45 @@ after_stop=()
 # Options of the mounts that start_cluster makes.
 mount_options=
 
-# More options of minicluster up.
+# More options of minicluster up. These and mount_options override the properties of the cluster.
 up_options=()
 
 # start_cluster [--manager] [OSTS [MOUNT...]]: up, with one mount at $mnt unless mounts are given.
 start_cluster() {
   [ -e /dev/fuse ] || skip "there is no /dev/fuse"
-  local mounts=() manager_option=()
-  if [ "${1:-}" = --manager ]; then manager_option=(--manager); shift; fi
+  local mounts=() shape=()
+  if [ "${1:-}" = --manager ]; then shape=(--manager); shift; fi
   local osts=${1:-4}
   shift || true
   for path in "${@:-$mnt}"; do mounts+=(--mount "$path"); done
   trap 'stop_cluster' EXIT
-  minicluster up --osts "$osts" "${mounts[@]}" -o "$mount_options" "${up_options[@]}" "${manager_option[@]}" >/dev/null
+  if cluster_has mds-replicas; then shape+=(--mds 3); fi
+  if cluster_has copies; then shape+=(--racks 3) osts=$((osts < 3 ? 3 : osts)); fi
+  if cluster_has keys; then shape+=(--auth) TRAINFS_KEY_DIR=$cluster/keys; fi
+  if cluster_has layout; then TRAINFS_DEFAULT_LAYOUT=; fi
+  if cluster_has manager; then shape+=(--manager); fi
+  if cluster_has network; then export TRAINFS_MOUNT_OPTIONS=nolocal_reads${TRAINFS_MOUNT_OPTIONS:+,$TRAINFS_MOUNT_OPTIONS}; fi
+  [ -e "$cluster" ] || keep_in_memory "$cluster"
+  minicluster up --osts "$osts" "${mounts[@]}" -o "$mount_options" "${shape[@]}" "${up_options[@]}" >/dev/null
   # A further MDT is ready before it has registered with MDT0.
   local further=("$cluster"/mdt[0-9]*)
   [ ! -e "${further[0]}" ] || until_true 60 active_mdts "${1:-$mnt}" $((${#further[@]} + 1))
 }
 active_mdts() { [ "$("$tfs" mdts "$1" | grep -c ' ACTIVE')" -ge "$2" ]; } # MOUNT AT_LEAST
+
+# keep_in_memory DIRECTORY: creates it, as a tmpfs if clusters have that property. On a disk, the syncs of one test delay
+# the servers of all others.
+keep_in_memory() {
+  mkdir -p "$1"
+  if cluster_has tmpfs; then mount -t tmpfs -o mode=755 trainfs-test "$1"; fi
+}
+# release_memory DIRECTORY STATUS: undoes that. The files of a failed test move to the disk.
+release_memory() {
+  cluster_has tmpfs && grep -qF "trainfs-test $(realpath "$1") " /proc/self/mounts || return 0
+  [ "$2" = 0 ] || [ "$2" = 77 ] || cp -ax "$1" "$1.kept" || true
+  umount -l "$1"
+  [ ! -e "$1.kept" ] || mv -T "$1.kept" "$1"
+}
 
 # both_transports FUNCTION: runs it with FUSE over io_uring, where the kernel has that, and with the classic device;
 # each time in an empty directory of its own, for which it starts a cluster itself.
@@ -110,6 +138,7 @@ stop_cluster() {
   minicluster down || status=1
   [ $status != 0 ] || metadata_is_sound || status=1
   for undo in "${after_stop[@]}"; do $undo || true; done
+  release_memory "$cluster" $status
   exit $status
 }
 
@@ -129,13 +158,18 @@ metadata_is_sound() {
 # restart NAME...: stops each with SIGTERM and starts it again.
 restart() { for name in "$@"; do minicluster stop "$name"; minicluster start "$name"; done; }
 servers() { minicluster status | awk '$1 ~ /^(mds|ost)/ {print $1}'; }
+# The logs of all replicas of MDT0, any of which may have led.
+mds_log() { cat "$cluster"/log/mds[0-9].log; }
 # Of 127.0.0.1, also while a node is down.
 mds_port() { { minicluster status || true; } | sed -n 's/^mds0 .*://p'; }
 mds_address() { echo "127.0.0.1:$(mds_port)"; }
 
 # mount_by_hand OPTIONS DIRECTORY: a mount that minicluster does not know of; a failure may leave it busy.
 mount_by_hand() {
-  "$build/src/fuse_client/trainfs-client" -o "log_file=$WORK/log,$1" "$(mds_address):/trainfs" "$2"
+  local options=log_file=$WORK/log source
+  if cluster_has network; then options+=,nolocal_reads; fi
+  if cluster_has mds-replicas; then source=$(cluster_source); else source=$(mds_address):/trainfs; fi
+  "$build/src/fuse_client/trainfs-client" -o "$options,$1" "$source" "$2"
   at_exit+=("umount -ql $2")
 }
 # change_options OPTIONS DIRECTORY: of a mount that stays.
@@ -154,16 +188,17 @@ leads() { [ -n "$(leader)" ]; }
 await_leader() { until_true 60 grep_leader; }
 grep_leader() { grep . <(leader); }
 
-# freeze NAME: its process stands still until thaw, at the latest at the end of the test.
+# freeze NAME: its processes stand still until thaw, at the latest at the end of the test.
 frozen=""
 freeze() {
+  local pid
   frozen=$(minicluster pid "$1")
   at_exit+=(thaw)
-  kill -STOP "$frozen"
-  until_true 30 stands_still "$frozen" # the other threads go on until one has taken the signal
+  kill -STOP $frozen
+  for pid in $frozen; do until_true 30 stands_still "$pid"; done # the other threads go on until one has taken the signal
 }
 stands_still() { ! grep -qs '^State:.[RS]' /proc/"$1"/task/*/status; }
-thaw() { [ -z "$frozen" ] || kill -CONT "$frozen"; frozen=""; }
+thaw() { [ -z "$frozen" ] || kill -CONT $frozen; frozen=""; }
 
 # depose kill|stop|freeze|transfer NAME: another one leads soon; bring_back undoes it.
 depose() {

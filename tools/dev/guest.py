@@ -43,6 +43,7 @@ def prepare(kernel: str, root: Path, script: Path, work: Path) -> list[str]:
         "ROOT": str(root),
         "TRAINFS_BUILD": str(build),
         "TRAINFS_FORM": "short",
+        "TRAINFS_TEST_WITHOUT": "mds-replicas copies tmpfs",  # Emulation is too slow for their timeouts.
         "TRAINFS_TIME_FACTOR": str(TIME_FACTOR),
     }
     job = JOB.format(

@@ -9,6 +9,8 @@ from .machine import NAME, Failure, say
 from .programs import output_of
 
 DEFAULT_DIR = "/var/lib/trainfs-minicluster"
+FSNAME = "trainfs"
+KEY_FILES = {"admin": f"{FSNAME}.admin.key", "server": f"{FSNAME}.server.key", "client": f"{FSNAME}.key"}
 MDS_PORT = 7171  # the default of all trainfs programs
 OSTS_DEFAULT = 4
 OSTS_MAX = 1000
@@ -22,6 +24,7 @@ Without DIR, the directory is {DEFAULT_DIR} and the mount source is 127.0.0.1:/t
 
 NAME is mds0, mdt1, ..., ost0, ost1, ..., manager0, client0, ... Each node logs to DIR/log/NAME.log.
 `start DIR manager1` adds a standby manager.
+For kill, stop, start and pid, `mds` and `ost` name all nodes of that kind.
 
 `stop` and `down` exit with status 1 if a node had to be killed or crashed during shutdown. `down` also does so if
 a node exited unexpectedly since it was started. A client that exits after an unmount does not count.

@@ -19,11 +19,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from .arguments import MDS_PORT
+from .arguments import FSNAME, KEY_FILES, MDS_PORT
 from .machine import NAME, Failure, read_text, replace_file, say
 
-FSNAME = "trainfs"
-KEY_FILES = {"admin": f"{FSNAME}.admin.key", "server": f"{FSNAME}.server.key", "client": f"{FSNAME}.key"}
 TARGET_FILE = "trainfs-target.toml"
 DATA_PORT = 7180  # the default of trainfs-oss
 # The units have their own /tmp, /var/tmp and /dev, and cannot write to the system directories. /run is in memory.

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypeVar
 
 NAME = os.path.basename(sys.argv[0])  # of this command, for messages
@@ -30,6 +30,7 @@ def say(text: object) -> None:
 def wait_until(condition: Callable[[], Value], seconds: float, what: str) -> Value:
     """Polls `condition` until it is true; its own Failure ends the wait at once."""
     deadline, told = time.monotonic() + seconds, time.monotonic() + 2
+    pause = 0.002
     while not (value := condition()):
         now = time.monotonic()
         if now > deadline:
@@ -37,7 +38,8 @@ def wait_until(condition: Callable[[], Value], seconds: float, what: str) -> Val
         if now > told:
             print(f"  waiting for {what} ...", file=sys.stderr, flush=True)
             told = now + 10
-        time.sleep(0.02)
+        time.sleep(pause)
+        pause = min(2 * pause, 0.02)
     return value
 
 
@@ -119,28 +121,34 @@ def marked_processes(directory: str) -> list[int]:
     return found
 
 
-def end_process(pid: int, sig: int, seconds: float = STOP_SECONDS) -> bool:
-    """Sends the signal and waits. Returns False if the process did not exit in time and had to be killed.
+def end_processes(pids: Iterable[int], sig: int) -> list[int]:
+    """Sends the signal to all, and waits. Returns those that did not exit in time and had to be killed.
 
     The children of a supervisor end with it, and this waits for them too.
     """
-    if start_time(pid) is None:
-        return True
-    family = {each: start_time(each) for each in (pid, *(child for child, _ in children_of_supervisor(pid)))}
-    with contextlib.suppress(ProcessLookupError):
-        os.kill(pid, sig)
+    families = {
+        pid: {each: start_time(each) for each in (pid, *(child for child, _ in children_of_supervisor(pid)))}
+        for pid in pids
+    }
 
-    def gone() -> bool:
-        return all(born is None or start_time(each) != born for each, born in family.items())
+    def remaining() -> list[int]:
+        return [
+            pid
+            for pid, family in families.items()
+            if any(born is not None and start_time(each) == born for each, born in family.items())
+        ]
 
-    try:
-        wait_until(gone, seconds, f"process {pid} to exit")
-        return True
-    except Failure:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
-        wait_until(gone, STOP_SECONDS, f"killed process {pid} to exit")
-        return False
+    def end(targets: list[int], number: int, what: str) -> None:
+        for pid in targets:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        wait_until(lambda: not remaining(), STOP_SECONDS, f"{what} {', '.join(map(str, targets))} to exit")
+
+    with contextlib.suppress(Failure):
+        end(remaining(), sig, "process")
+    late = remaining()
+    end(late, signal.SIGKILL, "killed process")
+    return late
 
 
 def mounts_at(path: str) -> int:

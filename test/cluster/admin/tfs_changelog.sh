@@ -1,6 +1,7 @@
 # tfs changelog: a follower sees what other processes do, in lfs' format; records stay until they are cleared, over
 # restarts and kills of the MDS; users come and go.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 2
 log() { "$tfs" changelog "$mnt" "$@"; }
 kinds() { log "$@" | awk '{printf "%s ", $2}'; }

@@ -1,6 +1,7 @@
 # tfs clients lists each mount once, and evicts exactly the one that is named.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b host=$(hostname)
 start_cluster 1 "$a" "$b"
 

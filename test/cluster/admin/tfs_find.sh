@@ -1,6 +1,7 @@
 # tfs find against find: the same files for the tests that both have, and by layout what getstripe says.
 # Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 mount_options='cache_dir={home}.cache,cache_size=16M'
 start_cluster 3
 tree=$mnt/tree

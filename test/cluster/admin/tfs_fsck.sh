@@ -2,6 +2,7 @@
 # if that is wanted; an OST that is away is named.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 mnt=$WORK/mnt
 start_cluster 2 "$mnt"
 "$tfs" setstripe -c 2 -S 64K "$mnt"

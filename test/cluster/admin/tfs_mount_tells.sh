@@ -1,5 +1,6 @@
 # tfs features and tfs stats: the mount's own word, also while the MDS is away.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 1
 field() { python3 -c 'import json,sys
 value = json.load(sys.stdin)

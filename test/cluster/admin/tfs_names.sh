@@ -1,6 +1,7 @@
 # tfs path2fid and fid2path: every hard link's path, through link, rename and unlink, and after a restart of the MDS.
 # Alone: fid2path by file system name needs the only trainfs mount of the machine.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 1
 paths() { "$tfs" fid2path "$mnt" "$1" | sort | tr '\n' ' '; }
 

@@ -3,6 +3,7 @@
 # Prometheus is answered.
 # Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--metrics)
 start_cluster 2
 seeded

@@ -1,6 +1,7 @@
 # A bit that flips on an OST's disk is EIO for its block only, with a log line that names object, block and both sums; an
 # object that is gone is EIO, never zeros.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 1
 seeded
 "$tfs" setstripe -c 1 "$mnt/flipped"

@@ -2,6 +2,7 @@
 # and is not alone afterwards forgets all that it and its kernel remember: names that are gone, names that were absent,
 # sizes, modes, data.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync -f "$a"

@@ -1,6 +1,7 @@
 # Who is killed while the server it waits for is away goes at once, whatever it waits for; and what lives on goes on
 # once the server is back. With FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 
 waiters=()
 waiter() { "$@" >/dev/null 2>&1 & waiters+=($!); }

@@ -1,6 +1,7 @@
 # Time in which the MDS is stopped does not count against a client that has a recall to answer.
 # Full only: it waits for longer than a lease duration.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 other=$WORK/other
 start_cluster 1 "$mnt" "$other"
 [ ! -e "$mnt/new" ] || fail "it exists already"

@@ -2,6 +2,7 @@
 # queued changes survive a crash of the MDS. Below its feature level the option does nothing.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 mount_options=async_dirops,writeback
 up_options=(--mdts 2 --feature-level 3)

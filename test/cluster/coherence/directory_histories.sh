@@ -3,6 +3,7 @@
 # TRAINFS_HISTORIES_SECONDS for all of it.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 trap 'for each in replicas mdts all none async; do cluster=$WORK/$each/cluster; minicluster down >/dev/null 2>&1 || true; done' EXIT

@@ -1,6 +1,7 @@
 # What one mount has written and not yet reported does not undo what another one has set meanwhile: a size, a time. And
 # what it writes after that, without having heard of it, is there for everybody.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 
 all() {
   local a=$WORK/a b=$WORK/b

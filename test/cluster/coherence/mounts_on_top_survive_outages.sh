@@ -3,6 +3,7 @@
 # Duration: 30 s
 # Old kernel: it revalidates entries differently.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 mkdir -p "$a"/job/{cache,volume} "$WORK/disk"

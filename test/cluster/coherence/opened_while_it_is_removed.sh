@@ -1,6 +1,7 @@
 # A process opens a file while another one of the same mount is removing it: he gets no file, or one that lasts. (He got it from the
 # caches, the MDS kept it for nobody, and it was gone under his hands.)
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 1
 echo data >"$mnt/file"
 minicluster remount "$mnt"

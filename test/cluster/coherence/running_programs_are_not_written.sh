@@ -1,6 +1,7 @@
 # A program that runs on one node cannot be written or truncated on another, and the other way round.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 

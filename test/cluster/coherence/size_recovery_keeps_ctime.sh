@@ -2,6 +2,7 @@
 # That is no modification, so the ctime stays.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 1 "$WORK/a" "$WORK/b"
 
 recoveries() { grep -c "recovering the sizes" "$cluster/log/mds0.log" || true; }

@@ -2,6 +2,7 @@
 # servers and clients are killed. The short form of test/long/two_clients.py: TRAINFS_TWO_CLIENTS_SECONDS for each turn.
 # Duration: 35 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 # Size: a stat beside a truncation of the same mount may see the new size and then the old one, which the kernel keeps until

@@ -3,6 +3,7 @@
 # Full only: it waits for the cache's timeouts and for an eviction.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/xfs.sh"
 mount_xfs "$WORK/disk" 400M
 start_cluster 2

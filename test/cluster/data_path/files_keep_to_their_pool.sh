@@ -1,6 +1,7 @@
 # Pools: files go to the OSTs of the pool that their layout names, whichever MDT places them; a pool that is not there is
 # refused to setstripe, and none to files that ask for it later.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--mdts 2)
 start_cluster 4
 

@@ -1,6 +1,7 @@
 # Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or wanted twice from afar
 # without a memory cache; -o stream= says otherwise. What is overwritten while it goes from an OST's page cache to the network is no error.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 seeded
 
 cat >"$WORK/ways.py" <<'PYTHON'

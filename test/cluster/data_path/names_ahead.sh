@@ -1,6 +1,7 @@
 # Who looks up one name after another is answered from pages that were fetched meanwhile, and never with what others have
 # changed since.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 seeded

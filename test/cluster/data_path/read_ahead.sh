@@ -2,6 +2,7 @@
 # cause none; and nobody is given what was changed since.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 seeded
 
 body() {

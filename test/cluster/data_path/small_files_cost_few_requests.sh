@@ -2,6 +2,7 @@
 # half of a shuffled epoch is fetched in batches. Another mount's changes are visible at once in each case.
 # Old kernel: leases stand in for FUSE epochs.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 seeded
 export TRAINFS_HIDE_EPOCHS=1
 

@@ -1,5 +1,6 @@
 # MIB mebibytes of random data striped -c 4 -S 1M: equal when read back, also cold, and a quarter of it on each OST.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 4
 mib=${MIB:-$(by_form 128 1024)}
 objects() { du -s --block-size=1M --apparent-size "$cluster/$1/objects" | cut -f1; }

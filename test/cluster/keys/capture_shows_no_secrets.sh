@@ -2,6 +2,7 @@
 # with -o encrypt. Contents on the MDT travel in RPCs, so keys alone hide them. The encrypted case includes replication.
 # Duration: 6 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 command -v tcpdump >/dev/null || skip "tcpdump is not installed"
 name=name-$RANDOM-$RANDOM large_text=large-$RANDOM-$RANDOM small_text=small-$RANDOM-$RANDOM
 large_bytes=$((2 << 20)) small_bytes=$((32 << 10))
@@ -71,7 +72,7 @@ check_capture() {
   [ "$shown" = "$3" ] || fail "$1: expected $3"
 }
 
-(TRAINFS_TEST_AUTH='' check_capture no-keys nolocal_reads "yes yes yes" 1)
+(check_capture no-keys nolocal_reads "yes yes yes" 1)
 (check_capture keys nolocal_reads "no yes no" 1 --auth)
 (check_capture encrypted encrypt,nolocal_reads "no no no" 3 --auth --racks 3)
 if [ "$TRAINFS_FORM" = full ]; then (check_capture policy nolocal_reads "no no no" 1 --auth); fi

@@ -2,6 +2,7 @@
 # unless they would let it write.
 # Duration: 3 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 mount_options=encrypt,nolocal_reads up_options=(--auth)
 start_cluster 2
 mkdir "$mnt/team"

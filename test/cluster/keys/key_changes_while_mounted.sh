@@ -3,9 +3,9 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/keys.sh
 . "$ROOT/test/lib/harness/keys.sh"
-[ "${TRAINFS_TEST_AUTH:-}" != 1 ] || skip "this cluster must start without keys"
 up_options=(--mds 3 --mdts 2)
 start_cluster --manager 1
 source=$(cluster_source) made=$WORK/made

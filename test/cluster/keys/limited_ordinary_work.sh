@@ -1,5 +1,6 @@
 # Ordinary work succeeds with each kind of restricted key, on two MDTs and across a restart, and is never refused.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 chmod 755 "$WORK"
 up_options=(--auth --mdts 2)
 start_cluster 1

@@ -2,7 +2,7 @@
 # instead of hanging, until there is a new key.
 # Duration: 16 s
 . "$ROOT/test/cluster/lib.sh"
-[ "${TRAINFS_TEST_AUTH:-}" != 1 ] || skip "it starts without keys"
+cluster_without all
 start_cluster --manager 2
 source=$(mds_address):/trainfs
 keys=$cluster/keys

@@ -1,6 +1,6 @@
 # Without keys, the root of a rootless container cannot mount, unless the parameter reserved-port is off.
 . "$ROOT/test/cluster/lib.sh"
-[ "${TRAINFS_TEST_AUTH:-}" != 1 ] || skip "it is about a file system without keys"
+cluster_without all
 rootless=(setpriv --reuid=65534 --regid=65534 --clear-groups unshare -Urm)
 "${rootless[@]}" true || skip "there are no unprivileged user namespaces"
 [ "$(cat /proc/sys/net/ipv4/ip_unprivileged_port_start)" -ge 1024 ] || skip "every user may use reserved ports"

@@ -1,5 +1,6 @@
 # What applications see through mounts whose keys are limited to a directory, read-only, root-squashing or for one user.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 chmod 755 "$WORK"
 up_options=(--auth --mdts 2)
 start_cluster 1

@@ -2,9 +2,10 @@
 # member leaves its chain, and the replicas are equal. The full form also rotates the server key, and resyncs an OST.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/replication.sh"
 mount_options=nolocal_reads up_options=(--ost-term 10) # No lease must end on a busy machine.
-TRAINFS_TEST_AUTH='' start_racks 3
+start_racks 3
 keys=$cluster/keys osts=(ost0 ost1 ost2)
 
 write_and_read() {

@@ -1,8 +1,9 @@
 # An OSS of a file system without keys warns once if it listens beyond loopback, and otherwise not at all.
 # Duration: 1 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/own_oss.sh"
-TRAINFS_TEST_AUTH='' start_cluster 1
+start_cluster 1
 for index in 1 2; do
   mkdir "own$index"
   "$build/tools/mkfs.trainfs" --fsname=trainfs --ost --index=$index --mgsnode="$(mds_address)" "own$index" >/dev/null

@@ -1,6 +1,7 @@
 # A process that is not root needs a key for libtrainfs, and gets no more than the key allows.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
 up_options=(--auth)

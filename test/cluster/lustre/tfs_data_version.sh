@@ -1,6 +1,7 @@
 # data_version changes with the data that another client writes, and with nothing else.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 other=$WORK/other
 mount_options=writeback
 start_cluster 2 "$mnt" "$other"

@@ -1,6 +1,7 @@
 # Command lines of lfs do what they say: setdirstripe, getname, --yaml, --copy, migrate -0, and find.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--mdts 2)
 start_cluster 2
 cd "$mnt"

@@ -3,6 +3,7 @@
 # The full form adds a hung manager, files that may not move, and a drain that is stuck.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/rebalancing.sh"
 refused() { # WORDS COMMAND...
   local said

@@ -3,6 +3,7 @@
 # Duration: 25 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
 up_options=(--mds 3 --mdts 2)

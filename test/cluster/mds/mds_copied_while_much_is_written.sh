@@ -2,6 +2,7 @@
 # was used again before it had the rest, and so it was given everything once more, for as long as there was work.)
 # Duration: 30 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--mds 3)
 start_cluster 1
 

@@ -1,6 +1,7 @@
 # Copies of the metadata: one that was away for longer than the log goes back is filled anew, one is removed, another takes its
 # place, also when the first of all is gone, and what cannot be a copy is refused with a reason.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--mds 3)
 start_cluster 1
 

@@ -2,6 +2,7 @@
 # with names of all of them: no call fails, no file is lost that any MDT knows, and what data newer metadata may know of stays.
 # Duration: 40 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/side_by_side.sh"
 
 start() {

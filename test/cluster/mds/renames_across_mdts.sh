@@ -1,6 +1,7 @@
 # Processes on two mounts move files and directories between three MDTs, in all directions, while these are killed in turn:
 # tfs fsck finds nothing. TRAINFS_STORM_SECONDS for all of it.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--mdts 3)
 start_cluster 1 "$mnt" "$WORK/other"
 seeded

@@ -3,6 +3,7 @@
 # Full only: it needs promtool
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/replication.sh"
 if ! command -v promtool >/dev/null; then

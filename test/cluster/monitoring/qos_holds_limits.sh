@@ -2,6 +2,7 @@
 # Only lower bounds on time are checked; elsewhere a request would wait for hours if the behaviour were wrong.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/side_by_side.sh"
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/restart.sh"

@@ -2,6 +2,7 @@
 # Old kernel: the caller of a request, and write-back of mappings, depend on it
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/as_user.sh"
 other=$WORK/other mib=1048576

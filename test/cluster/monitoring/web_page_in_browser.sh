@@ -3,6 +3,7 @@
 # Full only: it needs Chromium
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/replication.sh"
 "$ROOT/tools/deps" --browser

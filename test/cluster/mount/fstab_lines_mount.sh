@@ -2,6 +2,7 @@
 # are taken away, a directory of the file system, a wrong option and a missing server are told in time; -f, -r, -s.
 # Alone: it puts the helper into /sbin, for a while.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/mount.sh"
 start_cluster 2
 install_helper

@@ -2,6 +2,7 @@
 # way of the next mount; unprivileged users can use the mount.
 # Alone: it puts the helper into /sbin, for a while.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/mount.sh"
 start_cluster 2
 install_helper

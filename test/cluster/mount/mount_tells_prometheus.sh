@@ -1,6 +1,7 @@
 # A mount with metrics_listen answers Prometheus with what it has done; without, nothing listens. An address that cannot
 # be had fails the mount.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 2
 there=$WORK/there client=$build/src/fuse_client/trainfs-client
 mkdir "$there"

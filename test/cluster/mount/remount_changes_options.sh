@@ -1,6 +1,7 @@
 # mount -o remount: ro and rw, flags of all file systems, log level and read-ahead; another option is refused by name.
 # Alone: it puts the helper into /sbin, for a while.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/mount.sh"
 start_cluster 2
 install_helper

@@ -3,6 +3,7 @@
 # and without.
 # Duration: 35 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/side_by_side.sh"
 
 top=$WORK bound=45

@@ -1,6 +1,7 @@
 # POSIX ACLs do on a mount what they do on a local file system, for the kernel's checks, for programs that carry them
 # along, and between two mounts at once; and a tree without any costs no questions for them.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 for program in getfacl setfacl tar rsync; do
   command -v $program >/dev/null || skip "$program is not installed"
 done

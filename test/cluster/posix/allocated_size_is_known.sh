@@ -1,6 +1,7 @@
 # What fallocate makes longer is so for everybody once it has answered, and stays so when the client dies; what the layout
 # cannot hold is EFBIG.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 exec 8>"$a/allocated" 7<>"$a/zeroed"

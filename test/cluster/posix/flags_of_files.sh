@@ -1,5 +1,6 @@
 # chattr(1) and lsattr(1): `i` and `a` forbid on a mount what they forbid on a local file system, and on every mount.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 for program in chattr lsattr; do command -v $program >/dev/null || skip "$program is not installed"; done
 a=$WORK/a b=$WORK/b local=$WORK/local
 start_cluster 2 "$a" "$b"

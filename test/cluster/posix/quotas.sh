@@ -1,6 +1,7 @@
 # tfs quota, setquota, project: what users, groups and projects use is counted, limits hold on every mount, for writers
 # as well as for names, also over a kill of the MDS; root is exempt.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 chmod 755 "$WORK"
 start_cluster 2 "$a" "$b"

@@ -3,6 +3,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 TRAINFS_BUILD=$build python3 "$ROOT/test/long/move_faults.py" "$WORK" --seed "$seed" --moves "$(by_form 6 100)" \

@@ -4,6 +4,7 @@
 # Duration: 120 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 unshare --net true || skip "no network namespace can be made here"
 seeded

@@ -3,6 +3,7 @@
 # Full only: it waits for objects to settle, and for several scrubs.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 3

@@ -2,6 +2,7 @@
 # Full only: it needs a memory cgroup of its own, and makes the kernel log an OOM kill.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 start_cluster 1

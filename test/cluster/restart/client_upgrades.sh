@@ -2,6 +2,7 @@
 # and a crash falls back to the program that has served before.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/upgrades.sh

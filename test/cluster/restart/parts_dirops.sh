@@ -2,6 +2,7 @@
 # its holds. A planned restart does not wait for a stream of them to end.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 other=$WORK/other
 mount_options=async_dirops,uring=off
 start_cluster 1 "$mnt" "$other"

@@ -1,6 +1,7 @@
 # A write of a killed client that the network delays does not overwrite a later write of its successor.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 # shellcheck source=test/lib/harness/side_by_side.sh

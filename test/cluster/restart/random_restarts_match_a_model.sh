@@ -3,6 +3,7 @@
 # Old kernel: it really cannot resend them.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/side_by_side.sh
 . "$ROOT/test/lib/harness/side_by_side.sh"
 seeded

@@ -1,6 +1,7 @@
 # After restarts and crashes, an unmount or a signal ends the mount as before, and leaves no process and no session.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 start_cluster 1

@@ -4,6 +4,7 @@
 # shellcheck disable=SC2317 # The functions are called by name.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/side_by_side.sh

@@ -3,6 +3,7 @@
 # Old kernel: it cannot resend requests, and caches entries differently.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 
 check() { # VARIANT
   local a=$WORK/a b=$WORK/b hows=(restart crash)

@@ -3,6 +3,7 @@
 # what was answered is right. With FUSE over io_uring and without; an OST that was killed, and one that hangs.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 
 top=$WORK writers=640
 cat >"$top/writer.py" <<'PYTHON'

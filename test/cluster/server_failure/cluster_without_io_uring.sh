@@ -2,6 +2,7 @@
 # through kills and restarts. Options select epoll where io_uring is allowed.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 filtered() { python3 "$ROOT/test/lib/preload/without_io_uring.py" "$@"; }
 minicluster() { filtered "$ROOT/tools/minicluster" "$1" "$cluster" "${@:2}"; }

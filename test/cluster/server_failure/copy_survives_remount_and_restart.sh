@@ -1,5 +1,6 @@
 # A tree of many small files is the same after a copy, a remount, and a restart of every server.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 4
 source=$WORK/doc
 mkdir "$source"

@@ -2,6 +2,7 @@
 # files go on. A dead writer's file has an estimated size. A forced unmount ends all waiters.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b dead=$WORK/dead
 count=300
 mount_options=nolocal_reads

@@ -3,6 +3,7 @@
 # Duration: 40 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 
 down_ost() { # MOUNT FAULT MODE
   echo "-- $* ($SECONDS s)"

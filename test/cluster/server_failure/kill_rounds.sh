@@ -2,6 +2,7 @@
 # The short form of test/long/kill_rounds.py: TRAINFS_KILL_ROUNDS (3) rounds.
 # Duration: 40 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 . "$ROOT/test/lib/harness/programs.sh"
 missing=$(programs_missing)
 [ -z "$missing" ] || skip "there is no" $missing

@@ -1,6 +1,7 @@
 # kill -9 of a server at random points of a copy: the copy goes on, and what was answered or fsynced is there.
 # Old kernel: io_uring ends and retries socket operations differently.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 4
 seeded
 rounds=$(by_form 5 10) files=$(by_form 50 250)

@@ -1,6 +1,7 @@
 # The MDS is stopped or killed while locks are held and waited for: afterwards who had one has it, nobody got in between,
 # and who waited gets it next. Waiters can be killed while it is away.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 
 cat >"$WORK/survive.py" <<'PYTHON'
 import os, subprocess, sys

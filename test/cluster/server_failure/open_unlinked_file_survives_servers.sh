@@ -1,6 +1,7 @@
 # A file that is unlinked while open stays readable and writable, also after every server was killed; its objects
 # go when it is closed, or when its client is gone.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 start_cluster 2
 objects() { find "$cluster"/ost*/objects -type f | wc -l; }
 none() { [ "$(objects)" = 0 ]; }

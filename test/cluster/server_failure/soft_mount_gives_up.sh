@@ -2,6 +2,7 @@
 # mount beside it waits and then goes on.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 soft=$WORK/soft
 start_cluster 2
 minicluster up --mount "$soft" -o soft,soft_timeout=3 >/dev/null

@@ -1,6 +1,7 @@
 # A file over two OSTs is truncated while one of them is away; then its client is killed, or the MDS, or both, and the OST
 # comes back. Whoever asks sees the file as it was or as it is to be, never the old size with zeros.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 "$tfs" setstripe -c 2 -S 64k "$a"

@@ -2,6 +2,7 @@
 # and a drain that cannot fit is refused.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 for index in 0 1 2 3; do
   mkdir -p "$cluster/ost$index"
   mount -t tmpfs -o size=128m trainfs-small "$cluster/ost$index" || skip "no tmpfs can be mounted"

@@ -1,6 +1,7 @@
 # An OST with replicas and with single copies of two MDTs is drained, removed and deleted, and all data reads back.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 up_options=(--racks 3 --ost-term 5 --mdts 2 --default-layout progressive)

@@ -2,6 +2,7 @@
 # is full, and a tier above the high watermark is evicted down to the low one.
 # Full only: it waits for several passes of the manager.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m trainfs-hot "$cluster/ost0" || skip "no tmpfs can be mounted"
 after_stop+=("umount -l $cluster/ost0")

@@ -1,5 +1,6 @@
 # Without a manager, on two MDTs: the rules and pins place new files, a bad rule file changes nothing, and reads are counted.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 up_options=(--mdts 2)
 start_cluster 3
 

@@ -3,6 +3,7 @@
 # the test takes the place of the kubelet and the sidecars.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without all
 chmod 755 "$WORK"
 
 go() { "$ROOT/deploy/go" -C "$ROOT/deploy/csi" "$@"; }
