@@ -1,13 +1,14 @@
 # The quickstart's training goes on through a rolling upgrade from the first release: on an old mount while the
 # servers are replaced, and on a new mount while the feature level rises.
 # Full only: it builds and runs the first release
+# Release: 896d7b4
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
 /usr/bin/python3 -c "import torch, tqdm" 2>/dev/null || skip "there is no python3-torch or python3-tqdm"
-need_first_release
+need_release 896d7b4
 
 up_options=(--mds 3)
 old start_cluster 2

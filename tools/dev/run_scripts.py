@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 import guest
+import sanitized
 from results import Result, script_result
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -38,6 +39,10 @@ class ScriptRunner:
             emulator = guest.prepare(test.kernel, Path(ROOT), script, Path(work))
             _, console = self.run_in(work, emulator, self.timeout * guest.TIME_FACTOR)
             result = script_result(*guest.outcome(Path(work), console))
+        elif test.sanitizer:
+            command = [*sanitized.prepare(test, Path(ROOT), Path(work)), "bash", script]
+            ended = self.run_in(work, command, self.timeout * sanitized.TIME_FACTOR)
+            result = script_result(*sanitized.outcome(Path(work), *ended))
         else:
             result = script_result(*self.run_in(work, ["bash", script], self.timeout))
         if result.failed:

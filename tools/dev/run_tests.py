@@ -2,13 +2,14 @@
 
   test                   the fast run, at most 15 minutes on two cores with a warm compiler cache: lint, the unit
                          tests, and the short form of every script that is not marked "Full only"
-  test --full            every test, about an hour: lint, the unit tests under the address, undefined-behavior and
+  test --full            every test, several hours: lint, the unit tests under the address, undefined-behavior and
                          thread sanitizers, the fuzzers, the full form of every script, unit tests without io_uring and
-                         on XFS, and --kernel 6.1
+                         on XFS, the model tests on sanitized daemons, upgrades from each release, and emulated kernels
   test --long            --full with the long forms: 1,000 power cuts, 50 rounds of kill -9, an hour for each fuzzer
                          and more. This takes many hours, so combine it with --only
   test --only PATTERN    only the tests whose name or path contains PATTERN, including fuzzers and full-only scripts:
-                         --only unit/, --only cluster/kill, --only cluster/posix/, --only 'unit/oss (tsan)'
+                         --only unit/, --only cluster/kill, --only cluster/posix/, --only 'unit/oss (tsan)',
+                         --only 'cluster/soak (asan)'
   test --kernel VERSION  boot Debian's Linux 6.1 or 6.12 under emulation, and run the short form of the scripts that are
                          marked "Old kernel" in it; with --only, of any scripts. The first run downloads QEMU and the
                          kernel. Time limits are five times as long
@@ -27,7 +28,7 @@ Before the last line, a line "failed: TEST: REASON" names each failed script or 
 A test is "skipped" if this machine lacks something that it needs, and "partial" if only a part of it was skipped.
 With CI=true in the environment, a skip that is not listed in test/expected_skips.txt fails the run.
 A randomized test that fails prints its seed. To replay it: TRAINFS_SEED=N tools/test --only NAME.
-The fast run always uses the same seed. --full and --long draw new ones.
+The fast run always uses the same seed. --full and --long draw a new one, and print it.
 CONTRIBUTING.md explains how to add a test.
 """
 import argparse
@@ -35,6 +36,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import random
 import resource
 import shlex
 import signal
@@ -45,6 +47,7 @@ import time
 import traceback
 from pathlib import Path
 
+import sanitized
 from results import SKIP_STATUS, Result, Tally, catch_result, read_expected_skips, script_result
 from run_scripts import ScriptRunner, unmount_below
 from selection import PLAIN_BUILD, Request, SelectionError, Test, declared_units, find_tests, select
@@ -56,7 +59,7 @@ XFS_SECONDS = 60  # to make and unmount the file system of a unit test
 FUZZERS_AT_ONCE = 4
 LINT_SECONDS = 3600  # With an empty cache, clang-tidy needs longer than any test.
 FUZZ_END_SECONDS = 240  # for a fuzzer to end after its search: with its last input, and the sanitizer's check for leaks
-# Name of a build -> meson options. Sanitized builds run the Catch2 programs and the fuzzers only; how long they take to
+# Name of a build -> meson options. Sanitized builds run the Catch2 programs, the fuzzers and a few scripts; how long they take to
 # compile is most of what they cost, so they are optimized only a little, and not asked in two ways for the same mistakes.
 SANITIZED = ["-Db_lundef=false", "-Doptimization=1"]
 SEEN_BY_ADDRESS = "-fno-sanitize=null,object-size,vptr"
@@ -74,12 +77,6 @@ LONG_FORMS = {"TRAINFS_POWER_CUTS": "1000", "TRAINFS_SCHEDULES": "1000", "TRAINF
               "TRAINFS_HISTORIES_SECONDS": "6000", "TRAINFS_DAMAGED_STORES": "3000"}
 FAST_RUN_SEED = "1"
 LONG_FUZZ_SECONDS, LONG_TIMEOUT = 3600, 4 * 3600
-SANITIZERS = {
-    "ASAN_OPTIONS": "detect_leaks=1:abort_on_error=1",
-    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
-    "TSAN_OPTIONS": f"halt_on_error=1:suppressions={ROOT}/test/tsan-suppressions.txt",
-    "LSAN_OPTIONS": f"suppressions={ROOT}/test/lsan-suppressions.txt",
-}
 
 
 # ---- programs that meson knows ----
@@ -107,11 +104,12 @@ def is_script(command):
 
 
 def targets(tests):
-    """The ninja targets of the unit tests and fuzzers among `tests`. They have the same names in every build."""
+    """The ninja targets of the unit tests, fuzzers and sanitized scripts among `tests`, the same in every build."""
     known = meson_tests(PLAIN_BUILD, "unit")
     commands = [known[test.stem]["cmd"] for test in tests if test.kind == "unit"]
     plain = os.path.realpath(os.path.join(ROOT, PLAIN_BUILD))
-    return [os.path.relpath(os.path.realpath(command[0]), plain) for command in commands if not is_script(command)] + [
+    daemons = list(sanitized.DAEMONS) if any(test.script and test.sanitizer for test in tests) else []
+    return daemons + [os.path.relpath(os.path.realpath(command[0]), plain) for command in commands if not is_script(command)] + [
         f"test/fuzz/{test.stem}_fuzz" for test in tests if test.kind == "fuzz"]
 
 
@@ -164,7 +162,7 @@ def run_program(build_name, command, seconds):
     how it ended, so that the end of the output tells why."""
     try:
         done = subprocess.run(command, timeout=seconds, stdin=subprocess.DEVNULL, capture_output=True,
-                              env={**SHORTER_FORMS.get(build_name, {}), **os.environ, **SANITIZERS},
+                              env={**SHORTER_FORMS.get(build_name, {}), **os.environ, **sanitized.options(Path(ROOT))},
                               cwd=os.path.join(ROOT, build_name))  # what meson's paths are relative to
         code, said = done.returncode, [done.stdout, done.stderr, ending(done.returncode).encode()]
     except subprocess.TimeoutExpired as late:
@@ -215,22 +213,26 @@ class Runner:
         emulated = [test for test in others if test.kernel]
         others = [test for test in others if not test.kernel]
         self.run_at_once(lint, 1)
+        for commit in sorted({test.release for test in others if test.release and (self.args.full or test.full_only)}):
+            self.provide(f"release-{commit}", "tools/dev/build_release", commit)
         self.run_at_once([test for test in others if not test.alone], self.args.jobs)
         self.run_at_once([test for test in others if test.alone], 1)
         self.run_at_once(fuzzers, FUZZERS_AT_ONCE)
-        if emulated and self.get_kernel(emulated[0].kernel):
-            self.run_at_once([test for test in emulated if not test.alone], min(self.args.jobs, os.cpu_count() or 1))
-            self.run_at_once([test for test in emulated if test.alone], 1)
+        for version in sorted({test.kernel for test in emulated}):
+            if self.provide(f"linux-{version}", "tools/deps", "--kernel", version):
+                guests = [test for test in emulated if test.kernel == version]
+                self.run_at_once([test for test in guests if not test.alone], min(self.args.jobs, os.cpu_count() or 1))
+                self.run_at_once([test for test in guests if test.alone], 1)
 
-    def get_kernel(self, version):
-        """Returns whether the emulator and that kernel are there. If not, that counts as a failed test."""
-        print(f"== linux {version}", flush=True)
+    def provide(self, name, *command):
+        """Runs a command that gets what tests need, and returns whether it succeeded. If not, that counts as a failed test."""
+        print(f"== {name}", flush=True)
         started = time.monotonic()
-        command = [os.path.join(ROOT, "tools/deps"), "--kernel", version]
-        if subprocess.run(command, stdin=subprocess.DEVNULL).returncode == 0:
+        status = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL).returncode
+        if status in (0, SKIP_STATUS):  # The tests report a skip themselves.
             return True
-        result = Result(failed=1, reasons=[f"tools/deps --kernel {version} failed"])
-        self.tally.add(Test("builds", f"linux-{version}"), result, time.monotonic() - started)
+        result = Result(failed=1, reasons=[f"{shlex.join(command)} failed"])
+        self.tally.add(Test("builds", name), result, time.monotonic() - started)
         return False
 
     def run_at_once(self, tests, jobs):
@@ -343,8 +345,8 @@ def main():
         sys.exit("test: must run as root, because the tests mount file systems")
     if args.long:
         os.environ.update(LONG_FORMS)
-    if not args.full and not args.long:
-        os.environ.setdefault("TRAINFS_SEED", FAST_RUN_SEED)
+    seed = os.environ.setdefault("TRAINFS_SEED", str(random.randrange(2, 1 << 30)) if args.full else FAST_RUN_SEED)
+    print(f"replay this run with TRAINFS_SEED={seed}", flush=True)
     os.environ["TRAINFS_FORM"] = "full" if args.full else "short"
     os.environ.update(TRAINFS_MANAGER="no", TRAINFS_DEFAULT_LAYOUT="plain")
     os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options

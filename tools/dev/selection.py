@@ -6,6 +6,9 @@ The comment at the top of a test script may have these lines:
     # Alone: WHY        no other test runs at the same time
     # Duration: N s     about how long its short form takes; long scripts start first
     # Old kernel: WHY   the script also runs on an older kernel, under emulation
+    # Kernel 6.12: WHY  the script runs only on that kernel, under emulation
+    # Sanitized: WHY    the full run also runs the script on daemons that are built with sanitizers
+    # Release: COMMIT   its full form needs the programs of that release, which the runner builds first
 """
 
 import dataclasses
@@ -42,11 +45,18 @@ class Test:
     sanitized_in_full: bool = False  # The full run has this unit test only under sanitizers.
     variant: str = ""  # one of UNIT_VARIANTS
     for_old_kernel: bool = False  # The script has the line "Old kernel".
+    only_kernel: str = ""  # The version in the script's line "Kernel".
+    release: str = ""  # The commit in the script's line "Release".
     kernel: str = ""  # The version that it runs on under emulation.
 
     @property
     def name(self) -> str:
         return f"{self.kind}/{self.stem}" if self.stem else self.kind
+
+    @property
+    def sanitizer(self) -> str:
+        """Returns "asan" or "tsan", and "" for the plain build."""
+        return self.build.partition("-")[2]
 
     @property
     def group(self) -> str:
@@ -63,9 +73,7 @@ class Test:
             return f" (linux {self.kernel})"
         if self.variant:
             return f" ({self.variant})"
-        if self.kind != "unit" or self.build == PLAIN_BUILD:
-            return ""
-        return f" ({self.build.removeprefix('build-')})"
+        return f" ({self.sanitizer})" if self.sanitizer and self.kind != "fuzz" else ""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -102,18 +110,21 @@ def find_tests(root: Path, units: Mapping[str, Set[str]]) -> list[Test]:
         tests.append(Test("fuzz", source.name.removesuffix("_fuzz.cc"), FUZZ_BUILD, full_only=True))
     for kind in SCRIPT_KINDS:
         scripts = sorted((root / "test" / kind).rglob("*.sh"))
-        tests += [_script(root, kind, path) for path in scripts if path.name != "lib.sh"]
+        tests += [test for path in scripts if path.name != "lib.sh" for test in _script(root, kind, path)]
     labels = [test.label for test in tests]
     if repeated := sorted({label for label in labels if labels.count(label) > 1}):
         raise SelectionError(f"several tests have the same name: {', '.join(repeated)}")
     return tests
 
 
-def _script(root: Path, kind: str, path: Path) -> Test:
+def _script(root: Path, kind: str, path: Path) -> list[Test]:
+    """The script in each build that can run it."""
     lines = path.read_text().splitlines()
     header = "\n".join(itertools.takewhile(lambda line: line.startswith("#"), lines))
     duration = re.search(r"^# Duration: (\d+) s", header, re.MULTILINE)
-    return Test(
+    kernel = re.search(r"^# Kernel ([\d.]+): \S", header, re.MULTILINE)
+    release = re.search(r"^# Release: (\w+)", header, re.MULTILINE)
+    plain = Test(
         kind,
         path.stem,
         script=str(path.relative_to(root / "test")),
@@ -121,7 +132,12 @@ def _script(root: Path, kind: str, path: Path) -> Test:
         alone=bool(re.search(r"^# Alone: \S", header, re.MULTILINE)),
         duration_seconds=int(duration[1]) if duration else 0,
         for_old_kernel=bool(re.search(r"^# Old kernel: \S", header, re.MULTILINE)),
+        only_kernel=kernel[1] if kernel else "",
+        release=release[1] if release else "",
     )
+    if not re.search(r"^# Sanitized: \S", header, re.MULTILINE):
+        return [plain]
+    return [plain, *(dataclasses.replace(plain, build=build, alone=True) for build in SANITIZED_BUILDS.values())]
 
 
 def select(tests: Iterable[Test], request: Request) -> list[Test]:
@@ -137,7 +153,11 @@ def select(tests: Iterable[Test], request: Request) -> list[Test]:
 
 def _on_kernels(test: Test, request: Request) -> list[Test]:
     """`test` for each kernel on which `request` could run it."""
-    emulated = dataclasses.replace(test, kernel=request.kernel or FULL_RUN_KERNEL)
+    if test.sanitizer:
+        return [] if request.kernel else [test]
+    emulated = dataclasses.replace(test, kernel=test.only_kernel or request.kernel or FULL_RUN_KERNEL)
+    if test.only_kernel:
+        return [emulated] if request.kernel == test.only_kernel or (request.full and not request.kernel) else []
     if request.kernel:  # With a pattern, any script can be tried.
         return [emulated] if test.for_old_kernel or (test.script and request.only) else []
     return [test, emulated] if test.for_old_kernel and request.full else [test]
@@ -154,9 +174,10 @@ def _is_wanted(test: Test, request: Request) -> bool:
         return False
     if test.build != PLAIN_BUILD and not request.sanitizers:
         return False
-    if test.kernel:  # A pattern that names a script does not start an emulator by itself.
+    # A pattern that names a script does not start an emulator or a sanitized build by itself.
+    if test.kernel or (test.script and test.sanitizer):
         named = request.only in test.label and request.only not in test.name
-        return bool(request.kernel) or not request.only or named
+        return bool(request.kernel) or (request.full and not request.only) or named
     if test.kind == "unit" and test.build == PLAIN_BUILD and not test.variant:
         return not (request.full and request.sanitizers and test.sanitized_in_full)
     if test.kind == "unit":

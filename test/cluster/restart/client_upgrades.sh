@@ -1,5 +1,6 @@
 # A restart runs the program that is installed now. If that one is broken, missing or too old, the running client goes on,
 # and a crash falls back to the program that has served before.
+# Release: 896d7b4
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without all
@@ -7,7 +8,7 @@ cluster_without all
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
-[ "$TRAINFS_FORM" = short ] || need_first_release
+[ "$TRAINFS_FORM" = short ] || need_release 896d7b4
 
 [ "$TRAINFS_FORM" = short ] || up_options=(--feature-level 0) # for its client
 start_cluster 1

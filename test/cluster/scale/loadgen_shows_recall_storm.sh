@@ -1,13 +1,14 @@
 # The simulated clients hold delegations as real ones do: they cause the recall storm in the first release's MDS.
 # Full only: it builds the first release.
 # Alone: that MDS uses a whole CPU.
+# Release: 896d7b4
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/harness/loadgen.sh
 . "$ROOT/test/lib/harness/loadgen.sh"
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
-need_first_release
+need_release 896d7b4
 
 # A small cluster gets through every scenario with the old protocols.
 loadgen --build "$old_build" --clients 12 --osts 8 --idle 0 || fail "$(cat "$WORK/results")"

@@ -2,7 +2,7 @@
 # crash. With a libraft that changes them, or an LMDB with another format, the servers refuse to start.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # Other replicas would hide what one MDS loses.
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
 read -ra raft_flags < <(pkg-config --cflags raft; echo)

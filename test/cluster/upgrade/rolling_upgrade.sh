@@ -1,12 +1,13 @@
 # The procedure of docs/upgrades.md from the first release, under load, with three replicas and two MDTs: every mix of
 # old and new programs works, a rollback works, `tfs upgrade` names each old program, and afterwards they are refused.
 # Full only: it builds and runs the first release
+# Release: 896d7b4
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # The first release has no copies, keys or manager.
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
-need_first_release
+need_release 896d7b4
 
 old_mount=$WORK/old
 up_options=(--mds 3 --mdts 2)
@@ -41,7 +42,6 @@ all_goes_on() {
   cmp data "$old_mount/shared"
 }
 step() { echo "-- $*"; roll "$@"; all_goes_on; }
-lead() { until_true 60 "$tfs" mds transfer "$({ minicluster status || true; } | awk -v name="$1" '$1 == name { print $NF }')" "$source"; }
 
 start_load old0 "$old_mount" 0
 start_load old1 "$old_mount" 1
@@ -87,7 +87,7 @@ until_true 60 levels_are "7/7 7/7 7/7"
 all_goes_on
 
 echo "-- old programs are refused"
-fails_with "it speaks version 10 of the protocol, not 4" old minicluster start client0
+fails_with "it speaks version 11 of the protocol, not 4" old minicluster start client0
 fails_with "another version of the protocol" "$old_build/tools/tfs/tfs" mds status "$source"
 minicluster kill mdt1 # Its last checkpoint may be older than the floor.
 fails_with "newer" timeout 60 "$old_build/src/mds/trainfs-mds" --listen=127.0.0.1:0 "$cluster/mdt1"

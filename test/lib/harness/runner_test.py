@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tools/dev"))
 
 import results  # noqa: E402
+import sanitized  # noqa: E402
 import selection  # noqa: E402
 
 CHECKOUT = {
@@ -100,6 +101,31 @@ class SelectionTest(unittest.TestCase):
         self.check(selection.Request(full=True, only="linux 6.1"), {emulated})
         self.assertIn(emulated, [test.label for test in self.chosen(selection.Request(full=True))])
         self.assertNotIn(emulated, [test.label for test in self.chosen(selection.Request())])
+
+    def test_script_for_one_kernel(self) -> None:
+        self.write("cluster/posix/tls.sh", "# TLS.\n# Kernel 6.12: a reason.\n")
+        emulated = {"cluster/tls (linux 6.12)"}
+        self.check(selection.Request(kernel="6.12"), emulated)
+        self.check(selection.Request(scripts_only=True), SCRIPTS)
+        self.check(selection.Request(scripts_only=True, full=True), SCRIPTS | emulated | {"clients/big"})
+
+    def test_sanitized_script(self) -> None:
+        self.write("cluster/posix/model.sh", "# Model.\n# Sanitized: a reason.\n")
+        plain, both = SCRIPTS | {"cluster/model"}, {"cluster/model (asan)", "cluster/model (tsan)"}
+        self.check(selection.Request(scripts_only=True), plain)
+        self.check(selection.Request(scripts_only=True, full=True), plain | both | {"clients/big"})
+        self.check(selection.Request(only="model", full=True), {"cluster/model"})
+        self.check(selection.Request(only="model (tsan)"), {"cluster/model (tsan)"})
+
+    def test_only_daemons_are_sanitized_and_their_reports_fail_a_script(self) -> None:
+        for name in ("build/src/oss/trainfs-oss", "build/tools/tfs/tfs", "build-tsan/src/oss/trainfs-oss"):
+            self.write(name, name)
+        sanitized.prepare(selection.Test("cluster", "a", "build-tsan"), self.root / "test", self.root)
+        self.assertEqual((self.root / "programs/src/oss/trainfs-oss").read_text(), "build-tsan/src/oss/trainfs-oss")
+        self.assertEqual((self.root / "programs/tools/tfs/tfs").read_text(), "build/tools/tfs/tfs")
+        self.assertEqual(sanitized.outcome(self.root, 0, "text"), (0, "text"))
+        (self.root / "sanitizer.123").write_text("data race")
+        self.assertTrue(results.script_result(*sanitized.outcome(self.root, 0, "")).failed)
 
     def test_header(self) -> None:
         (test,) = self.chosen(selection.Request(only="kill"))

@@ -2,46 +2,10 @@
 # shellcheck source=test/cluster/lib.sh
 : "${tfs:?}" "${build:?}" "${cluster:?}"
 
-# The first release that every later one can be mixed with and upgraded from.
-first_release=896d7b4
-releases=${TRAINFS_TEST_RELEASES:-/var/cache/trainfs-release}
-old_build=$releases/$first_release/build
-release_build_seconds=480 # of the 600 that tools/test gives to a script
+# need_release COMMIT: sets $old_build to the programs of that release. Also name it in the script's line "Release".
+need_release() { old_build=$("$ROOT/tools/dev/build_release" "$1") || exit; }
 
-# need_first_release: builds that commit into $old_build, unless an earlier run or another checkout has.
-need_first_release() {
-  local lock
-  mkdir -p "$releases"
-  exec {lock}>"$releases/lock"
-  flock -w "$release_build_seconds" "$lock" || skip "another test is still building $first_release"
-  has_old_programs || build_first_release
-  exec {lock}>&-
-}
-
-has_old_programs() {
-  local program
-  for program in src/mds/trainfs-mds src/oss/trainfs-oss src/fuse_client/trainfs-client tools/mkfs.trainfs tools/tfs/tfs; do
-    [ -x "$old_build/$program" ] || return 1
-  done
-}
-
-build_first_release() {
-  local source=${old_build%/build} status=0
-  if [ ! -e "$old_build/build.ninja" ]; then
-    git -C "$ROOT" cat-file -e "$first_release^{commit}" || skip "this checkout does not have commit $first_release"
-    rm -rf "$source"
-    mkdir "$source"
-    git -C "$ROOT" archive "$first_release" | tar -x -C "$source"
-    CC=${CC:-clang-19} CXX=${CXX:-clang++-19} meson setup "$old_build" "$source" -Dtests=false -Doptimization=1 \
-      -Ddebug=false -Dcpp_args= >"$source/log" 2>&1 || fail "cannot configure $first_release: $(tail -n 5 "$source/log")"
-  fi
-  timeout --foreground $((SECONDS < release_build_seconds ? release_build_seconds - SECONDS : 1)) \
-    ninja -C "$old_build" programs >>"$source/log" 2>&1 || status=$?
-  [ $status != 124 ] || skip "$first_release is not built yet; the next run continues the build"
-  [ $status = 0 ] || fail "cannot build $first_release: $(tail -n 20 "$source/log")"
-}
-
-# old COMMAND...: the nodes that the command starts run the first release, as in `old minicluster start mds0`.
+# old COMMAND...: the nodes that the command starts run that release, as in `old minicluster start mds0`.
 old() { TRAINFS_BUILD=$old_build "$@"; }
 
 # in_own_network SCRIPT [ARGUMENT...]: runs the script again in a network namespace that has only a loopback interface.
@@ -91,3 +55,6 @@ roll() {
     until_true 60 all_servers_up
   done
 }
+
+# lead NAME: makes that replica the leader of MDT0.
+lead() { until_true 60 "$tfs" mds transfer "$({ minicluster status || true; } | awk -v name="$1" '$1 == name { print $NF }')" "$(mount_source)"; }
