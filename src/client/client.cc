@@ -101,7 +101,8 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
   auto uuid = answer->get_future();
   mds_->uuid([answer](Result<std::string> known) { answer->set_value(known ? *known : ""); });
   options.fileSystem = disk::fileSystemHash(fsname, uuid.get());
-  diskCache_ = std::make_unique<DiskCache>(files_, coherence_, alarms_, std::move(options));
+  diskCache_ =
+      std::make_unique<DiskCache>(files_, coherence_, dataTags_, alarms_, std::move(options));
   readAhead_.setDiskCache(diskCache_.get());
   activity_->setDiskCache(diskCache_.get());
   return diskCache_->start();
@@ -169,7 +170,13 @@ void Client::mapChanged(ClusterMap map) {
   const auto credential = keyring_ ? keyring_->credential() : nullptr;
   if (!credential || !credential->key.readOnly) heat_->mapChanged(map);
   activity_->mapChanged(map);
+  const auto rolledBack = dataTags_.update(map);
   data_->setMap(std::move(map));
+  auto files = inodes_.filesOn(rolledBack);
+  if (files.empty()) return;
+  spdlog::info("OSTs may have lost data; dropping the cached data of {} files", files.size());
+  for (auto id : files) inodes_.forgetState(id);
+  upper_->invalidate({.data = std::move(files)}, [] {});
 }
 
 void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,

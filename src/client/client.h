@@ -17,6 +17,7 @@
 #include "client/base/outstanding.h"
 #include "client/base/statistics.h"
 #include "client/cache/coherence.h"
+#include "client/cache/data_tags.h"
 #include "client/cache/inodes.h"
 #include "client/file/access_times.h"
 #include "client/file/file_io.h"
@@ -59,6 +60,7 @@ class Client final : private MdsEvents {
   const MountKey& key() const { return inodes_.key(); }  // known once there is a session
   auth::Keyring* keyring() { return keyring_.get(); }    // may be null
   Coherence& coherence() { return coherence_; }
+  const DataTags& dataTags() const { return dataTags_; }
   FileIo& files() { return files_; }
   FileLocks& locks() { return locks_; }
   AccessTimes& accessTimes() { return accessTimes_; }
@@ -160,6 +162,7 @@ class Client final : private MdsEvents {
   Inodes inodes_{records_};
   HeldLocks heldLocks_{records_};
   Coherence coherence_;
+  DataTags dataTags_;
   AbandonedChanges abandonedChanges_;
   Alarms alarms_;
   Outstanding recalls_, inheritedCaches_;

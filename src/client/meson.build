@@ -51,6 +51,7 @@ client_core_lib = static_library('client_core',
   'cache/inode_records.cc', 'file/lock_records.cc', 'restart/handover.cc', 'restart/takeover.cc',
   'dirops/recorded_change.cc', 'move/move_records.cc', 'move/unsharer.cc', 'ops/clone_ops.cc',
   client_activity_sources,
+  'cache/data_tags.cc', 'file/late_changes.cc',
   cpp_pch: '../pch/with_rpc.h',
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],

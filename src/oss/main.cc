@@ -107,7 +107,7 @@ void requireIndexOfObjects(const std::string& directory) {
     throw std::runtime_error(file + " is missing or empty, but the target contains objects");
 }
 
-std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock) {
+std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock, bool olderCopy) {
   auto require = [&](const std::string& wrong) {
     if (!wrong.empty()) throw std::runtime_error(wrong);
   };
@@ -124,17 +124,18 @@ std::unique_ptr<Ost> openOst(const std::string& directory, TargetLock& lock) {
   requireIndexOfObjects(directory);
   ost->affiliation = Affiliation(directory);
   std::string note = std::string(VerifierNote::kDirectory) + "/" + ost->target.uuid;
-  ost->index = std::make_unique<ObjectIndex>(directory + "/index", note);
+  ost->index =
+      std::make_unique<ObjectIndex>(directory + "/index", note, bootOfMachine(), olderCopy);
   ost->unclean = ost->index->foundUnclean();
   return ost;
 }
 
 // One failed disk must not take the other disks of its node down. Returns null if it is skipped.
 std::unique_ptr<Ost> tryOpenOst(const TargetDevices& devices, const std::string& name,
-                                TargetLock& lock) {
+                                TargetLock& lock, bool olderCopy) {
   std::string reason;
   try {
-    return openOst(devices.directoryOf(name), lock);
+    return openOst(devices.directoryOf(name), lock, olderCopy);
   } catch (const kj::Exception& exception) {
     reason = words(exception);
   } catch (const std::runtime_error& error) {
@@ -150,7 +151,8 @@ std::vector<std::unique_ptr<Ost>> openOsts(const Config& config, const TargetDev
   std::vector<std::unique_ptr<Ost>> osts;
   for (const auto& name : config.directories) {
     TargetLock lock;
-    auto ost = several ? tryOpenOst(devices, name, lock) : openOst(devices.directoryOf(name), lock);
+    auto ost = several ? tryOpenOst(devices, name, lock, config.acceptOlderCopy)
+                       : openOst(devices.directoryOf(name), lock, config.acceptOlderCopy);
     if (!ost) continue;
     for (const auto& other : osts) {
       if (other->target.fsname != ost->target.fsname)

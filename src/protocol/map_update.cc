@@ -37,6 +37,7 @@ void encodeOsts(const std::vector<OstAddress>& in, capnp::List<rpc::Ost>::Builde
     entry.setNode(ost.node);
     entry.setRack(ost.rack);
     entry.setLost(ost.lost);
+    entry.setDataTag(ost.dataTag);
     if (ost.addresses.empty()) continue;
     auto addresses = entry.initAddresses(ost.addresses.size());
     for (size_t a = 0; a < ost.addresses.size(); ++a) addresses.set(a, ost.addresses[a]);
@@ -69,6 +70,7 @@ std::vector<OstAddress> decodeOsts(capnp::List<rpc::Ost>::Reader in) {
                     .node = ost.getNode().cStr(),
                     .rack = ost.getRack().cStr(),
                     .lost = ost.getLost()});
+    osts.back().dataTag = ost.getDataTag();
     for (auto port : ports) osts.back().ports.push_back(port);
     auto addresses = ost.getAddresses();
     KJ_REQUIRE(addresses.size() < kOstAddressesMax, "the MDS sent an OST with too many addresses",
@@ -116,6 +118,8 @@ kj::Array<kj::byte> encodeMapChanges(const MapChanges& changes) {
   out.setFsname(changes.fsname);
   encodeOsts(changes.osts, out.initOsts(changes.osts.size()));
   out.setUp(kj::arrayPtr(changes.up.data(), changes.up.size()));
+  if (!changes.upTags.empty())
+    out.setUpTags(kj::arrayPtr(changes.upTags.data(), changes.upTags.size()));
   out.setDown(kj::arrayPtr(changes.down.data(), changes.down.size()));
   if (changes.mdts) encodeMdts(*changes.mdts, out.initMdts(changes.mdts->size()));
   if (changes.config) encodeConfig(*changes.config, out.initConfig());
@@ -136,6 +140,10 @@ MapChanges decodeMapChanges(kj::ArrayPtr<const kj::byte> bytes) {
   changes.fsname = in.getFsname().cStr();
   changes.osts = decodeOsts(in.getOsts());
   changes.up = decodeOstIndexes(in.getUp());
+  const auto tags = in.getUpTags();
+  KJ_REQUIRE(tags.size() == 0 || tags.size() == changes.up.size(),
+             "the MDS sent a map update with a wrong number of data tags", tags.size());
+  for (const uint64_t tag : tags) changes.upTags.push_back(tag);
   changes.down = decodeOstIndexes(in.getDown());
   if (in.hasMdts()) changes.mdts = decodeMdts(in.getMdts());
   if (in.hasConfig()) changes.config = decodeConfig(in.getConfig());

@@ -23,6 +23,7 @@ struct MapChanges {
   std::optional<ClusterConfig> config;
   FeatureLevel featureLevel = 0;
   std::vector<ChainRow> chains = {};  // new or changed publicRow()s, by ascending ID
+  std::vector<uint64_t> upTags = {};  // OstAddress::dataTag for each of `up`; empty: all are 0
   friend bool operator==(const MapChanges&, const MapChanges&) = default;
 };
 

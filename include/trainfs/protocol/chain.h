@@ -53,7 +53,7 @@ struct ChainRow {
   uint32_t epoch = 0;      // from 1; grows with every change of members or their states
   bool activated = false;  // in this epoch the head may make changes without some member
   // Replies to changes carry it in place of an OST's verifier. Members also prove to each other
-  // with it that they have the row, so it is 0 in the rows of clients and tools.
+  // with it that they have the row, so the cluster map has a hash of it instead: the data tag.
   uint64_t verifier = 0;
   std::string pool;  // for which it was made; empty: all OSTs
   std::vector<ChainMember> members;

@@ -27,6 +27,9 @@ struct OstAddress {
   bool lost = false;       // an operator has declared its data gone; never together with `active`
   // Further hosts with the same ports, one for each network interface; fewer than kOstAddressesMax.
   std::vector<std::string> addresses = {};
+  // In MDT0's map: a hash of the OST's verifier, so it changes when the OST may have lost data.
+  // 0: the OST has not registered with this leader, or one of them is of an older release.
+  uint64_t dataTag = 0;
   friend bool operator==(const OstAddress&, const OstAddress&) = default;
 };
 
@@ -46,6 +49,7 @@ struct ClusterMap {
   ClusterConfig config;          // servers and tools only: clients have no use for it
   FeatureLevel featureLevel = 0;  // in use, as this MDT knows it; it never decreases
   std::vector<ChainRow> chains = {};  // publicRow()s, by ascending ID
+  uint64_t generation = 0;            // clients only: FileSystemId::generation of that MDT
   const OstAddress* find(uint32_t index) const {
     for (auto& ost : osts)
       if (ost.index == index) return &ost;

@@ -861,7 +861,7 @@ struct MapUpdate {
   # Brings a client's copy of the cluster map to `version`. protocol/map_update.h encodes, decodes and applies it.
   base @0 :UInt64;           # the version that it applies to; 0: it is whole, or is part of SessionOpened
   version @1 :UInt64;        # as ClusterMap.version: comparable only within one connection
-  digest @2 :UInt64;         # identifies the OSTs of the resulting map, apart from `active`; opaque to clients, never 0
+  digest @2 :UInt64;         # identifies the OSTs of the resulting map, apart from `active` and `dataTag`; opaque to clients, never 0
   whole @3 :Bool;            # `changes` lists everything and replaces the client's copy
   changes @4 :Data;          # a MapChanges message in packed encoding, so that the server encodes it once for all clients
 }
@@ -875,6 +875,7 @@ struct MapChanges {
   config @5 :Config.ClusterConfig;  # null: unchanged
   featureLevel @6 :UInt32;   # always set
   chains @7 :List(Data);     # public rows that are new or changed; chains are never deleted
+  upTags @8 :List(UInt64);   # Ost.dataTag for each entry of `up`; empty: all are 0
 }
 
 struct Ost {
@@ -888,6 +889,7 @@ struct Ost {
   rack @7 :Text;
   lost @8 :Bool;             # an operator has declared its data gone: requests for it fail with EIO at once
   addresses @9 :List(Text);  # further hosts with the same data ports, one for each network interface; at most 15
+  dataTag @10 :UInt64;       # from MDT0: it changes when the OST may have lost data; 0: unknown
 }
 
 struct ClusterStatus {

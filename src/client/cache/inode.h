@@ -140,6 +140,7 @@ struct Inode {
   UnsyncedObjects unsynced;   // changed since the last fsync
   bool pastUnknown = true;    // there may be more: a write failed, or the inode was met only now
   uint32_t failedChanges = 0;
+  uint32_t fencedChanges = 0;  // of those, how many a fence at the OSTs has followed
   bool grownInOrder = true;    // every byte was appended: allocated bytes follow from the size
   uint64_t allocatedHere = 0;  // at most, by this client's writes
   uint64_t measured = 0;    // the last of the changes after which the MDS was told allocated bytes

@@ -421,6 +421,29 @@ std::vector<InodeId> Inodes::everyId() {
   return ids;
 }
 
+// The kernel can have pages of an inode whose layout this process does not know.
+std::vector<InodeId> Inodes::filesOn(const std::unordered_set<uint32_t>& chains) {
+  std::vector<InodeId> ids;
+  if (chains.empty()) return ids;
+  auto mayUse = [&](const auto& inode) {
+    if (!inode.layout) return inode.attributes.mode == 0 || S_ISREG(inode.attributes.mode);
+    for (auto& component : inode.layout->components)
+      for (auto chain : component.chains)
+        if (chains.contains(chain.value)) return true;
+    return false;
+  };
+  for (auto& shard : shards_) {
+    std::lock_guard lock(shard.mutex);
+    for (auto& [id, inode] : shard.inodes) {
+      std::lock_guard inner(inode->mutex);
+      if (mayUse(*inode)) ids.push_back(id);
+    }
+    for (auto& [id, rest] : shard.resting)
+      if (rest.lookups != 0 && (!rest.compact || mayUse(*rest.compact))) ids.push_back(id);
+  }
+  return ids;
+}
+
 void Inodes::forgetAll() {
   entries_.clear(tick());
   for (auto& shard : shards_) {

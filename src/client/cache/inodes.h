@@ -105,7 +105,14 @@ class Inodes {
   }
   // Something in it changed that no answer described: ask before relying on it.
   void forgetState(InodeId id);
+  // The same for its data. The upper cache drops its pages soon.
+  void forgetData(InodeId id) {
+    forgetState(id);
+    unkept_(id);
+  }
   void forgetAll();
+  // The files of which some cache may have data from these chains (ChainId::value).
+  std::vector<InodeId> filesOn(const std::unordered_set<uint32_t>& chains);
   // What the MDS has recalled is not relied on any more. Returns what the kernel has to forget,
   // too.
   struct Stale {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <random>
 #include <utility>
 
 #include "striping/layout.h"
@@ -28,6 +29,11 @@ disk::DiskQueue::CompletesOn answeringThreads(const disk::CacheOptions& options)
   return options.answersOnDiskThreads ? kAnyThread : kNoDiskThread;
 }
 
+uint64_t randomProcessTag() {
+  std::random_device random;
+  return std::uniform_int_distribution<uint64_t>()(random);
+}
+
 }  // namespace
 
 struct DiskCache::Read {
@@ -44,10 +50,12 @@ struct DiskCache::Read {
   }
 };
 
-DiskCache::DiskCache(FileIo& files, Coherence& coherence, Alarms& alarms,
+DiskCache::DiskCache(FileIo& files, Coherence& coherence, const DataTags& tags, Alarms& alarms,
                      disk::CacheOptions options)
     : files_(files),
       coherence_(coherence),
+      tags_(tags),
+      processTag_(randomProcessTag()),
       alarms_(alarms),
       options_(std::move(options)),
       buffers_(std::make_shared<BufferPool>(kPooledBytes)),
@@ -92,8 +100,11 @@ std::optional<DiskCache::Snapshot> DiskCache::snapshotOf(Inode& inode) const {
       inode.writers != 0 || inode.toldWriting || inode.unreported.any() || inode.cutUnknown;
   if (!delegated || written || !inode.layout) return std::nullopt;
   const uint64_t onMdt = striping::bytesOnMdt(*inode.layout, {0, inode.attributes.sizeBytes});
+  // Without the servers' tags, an entry lasts only as long as this process holds the delegation.
+  const uint64_t tag =
+      tags_.ofFile(inode.id, *inode.layout).value_or(processTag_ + inode.changedAt);
   return Snapshot{
-      disk::makeFileVersion(options_.fileSystem, inode.attributes, inode.layout->generation),
+      disk::makeFileVersion(options_.fileSystem ^ tag, inode.attributes, inode.layout->generation),
       inode.changedAt, disk::blocksIn(onMdt) * disk::kCacheBlockBytes};
 }
 

@@ -14,6 +14,7 @@
 #include <span>
 #include <string>
 
+#include "client/cache/data_tags.h"
 #include "client/disk_cache/disk_queue.h"
 #include "client/disk_cache/entry_store.h"
 #include "client/file/file_io.h"
@@ -24,7 +25,8 @@ namespace trainfs::client {
 class DiskCache {
  public:
   // `alarms` must be stopped before this object is destroyed.
-  DiskCache(FileIo& files, Coherence& coherence, Alarms& alarms, disk::CacheOptions options);
+  DiskCache(FileIo& files, Coherence& coherence, const DataTags& tags, Alarms& alarms,
+            disk::CacheOptions options);
   ~DiskCache() { stop(); }
   DiskCache(const DiskCache&) = delete;
   DiskCache& operator=(const DiskCache&) = delete;
@@ -119,6 +121,8 @@ class DiskCache {
 
   FileIo& files_;
   Coherence& coherence_;
+  const DataTags& tags_;
+  const uint64_t processTag_;  // random
   Alarms& alarms_;
   const disk::CacheOptions options_;
   const std::shared_ptr<disk::CacheCounters> counters_ = std::make_shared<disk::CacheCounters>();

@@ -277,6 +277,8 @@ class FileIo {
                   MdsClient::Urgency urgency, Answer<Done> answer);
   void needReadGrant(InodeId id, const Answer<Done>& answer);
   void openInTurn(const InodePtr& inode, bool writing, Answer<Done> answer);
+  // True: the file has got another handle, whose close makes the last report.
+  bool staysOpenForLateChanges(const InodePtr& inode);
   void reportLast(const InodePtr& inode, Pass pass);
   void measure(const InodePtr& inode, std::function<void(Measured)> next);
   void releaseInTurn(const InodePtr& inode);

@@ -398,6 +398,7 @@ void FileIo::releaseInTurn(const InodePtr& inode) {
 }
 
 void FileIo::reportLast(const InodePtr& inode, Pass pass) {
+  if (staysOpenForLateChanges(inode)) return;
   bool report;
   {
     std::lock_guard lock(inode->mutex);

@@ -28,11 +28,13 @@ ClusterMap MapReceiver::take(rpc::MapUpdate::Reader update, uint64_t version) {
   if (changes.config) map.config = std::move(*changes.config);  // otherwise its version is 0
   map.osts = std::move(changes.osts);
   map.chains = std::move(changes.chains);
+  auto tag = changes.upTags.begin();
   for (bool active : {true, false}) {
     for (uint32_t index : active ? changes.up : changes.down) {
       auto& ost = map.osts.emplace_back();
       ost.index = index;
       ost.active = active;
+      if (active && tag != changes.upTags.end()) ost.dataTag = *tag++;
     }
   }
   if (!std::ranges::is_sorted(map.osts, {}, &OstAddress::index))

@@ -19,7 +19,7 @@ class MapReceiver {
   uint64_t digest() const { return digest_; }
 
   // The result lists only the OSTs and chains that changed. An OST that merely went up or down has
-  // no field set but `index` and `active`.
+  // no field set but `index`, `active` and, if it is up, `dataTag`.
   // `version` is the one that this connection has delivered so far, or 0.
   // Throws if the update is malformed or does not apply; the next one must then be whole.
   ClusterMap take(rpc::MapUpdate::Reader update, uint64_t version);

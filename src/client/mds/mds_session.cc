@@ -378,6 +378,7 @@ void MdsSession::takeMap(Connection& connection, ClusterMap map) {
   // An OST with a wildcard host is on the node of this server.
   for (auto& ost : map.osts)
     if (!ost.host.empty() && isAnyHost(ost.host)) ost.host = wildcardHost_ = connection.host;
+  map.generation = connection.identity.generation;
   onMdts_(map.mdts);
   events_.mapChanged(std::move(map));
 }

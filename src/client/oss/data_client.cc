@@ -120,6 +120,8 @@ class RoutedDataClient final : public DataClient {
     router_.fence(objects, std::move(done));
   }
 
+  bool timesOutChanges() const override { return router_.isSoft(); }
+
   void stat(std::vector<ObjectRef> objects, StatCompletion done) override {
     Plan plan(router_, BulkOp::kStat);
     plan.operation().statDone = std::move(done);

@@ -186,6 +186,8 @@ class DataClient {
   virtual void fencePredecessor(std::vector<ObjectRef> objects, std::function<void()> done) {
     done();
   }
+  // True: a write or punch that has failed may still take effect, until the fence above completes.
+  virtual bool timesOutChanges() const { return false; }
   virtual void stat(std::vector<ObjectRef> objects, StatCompletion done) = 0;
   // For each piece the first data, or hole, in its object from its offset on; kFileBytesMax: there
   // is none. What is beyond the object's end is a hole, and so is an object that need not exist.

@@ -36,6 +36,7 @@ inline constexpr std::chrono::milliseconds kMapPoll{100};
 class RequestRouter {
  public:
   explicit RequestRouter(const DataClientOptions& options);
+  bool isSoft() const { return options_.soft; }
   ~RequestRouter();
   void start();
   void stop();  // everything completes with ESHUTDOWN before it returns

@@ -38,9 +38,12 @@ std::string unfinishedWork(Client& client) {
 }
 
 // A recall in progress has already taken the leases of its inodes, so the successor invalidates
-// them.
+// them. The same goes for files on a chain that is down: the successor could not tell whether that
+// has returned with other data.
 bool handOver(Client& client) {
   client.mds().freeze();
+  for (const InodeId file : client.inodes().filesOn(client.dataTags().unavailable()))
+    client.inodes().forgetRemoved(file);
   client.inodes().recordLeases();
   return client.coherence().mayCache() && client.inheritedCaches().isEmpty();
 }

@@ -1,6 +1,10 @@
 #include "mds/cluster/cluster_map.h"
 
+#include <openssl/sha.h>
+
 #include <algorithm>
+#include <array>
+#include <cstring>
 #include <utility>
 
 #include "mds/namespace/cluster_config.h"
@@ -14,6 +18,17 @@ namespace {
 // serves, and nothing waits for it.
 bool isGone(const ClusterConfig& config, const OstRecord& record) {
   return config.isLost(record.index, record.uuid) || config.isRemoved(record.index);
+}
+
+// A one-way hash, because the members of a chain use its verifier as a secret.
+uint64_t dataTagOf(uint64_t verifier) {
+  if (verifier == 0) return 0;
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+  if (!SHA256(reinterpret_cast<const unsigned char*>(&verifier), sizeof verifier, digest.data()))
+    return 0;
+  uint64_t tag = 0;
+  std::memcpy(&tag, digest.data(), sizeof tag);
+  return tag;
 }
 
 OstAddress addressInMap(const OstRecord& record, bool active, bool lost) {
@@ -64,13 +79,15 @@ OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& opti
 }
 
 uint64_t OstTable::registered(OstRecord record, rpc::OssControl::Client control, Space space,
-                              uint64_t server, std::vector<std::string> addresses) {
+                              uint64_t server, std::vector<std::string> addresses,
+                              uint64_t verifier) {
   Ost& ost = osts_[record.index];
   ost.record = std::move(record);
   ost.lost = false;
   setState(ost, true, space);
   if (std::exchange(ost.awaited, false)) --awaited_;
   ost.server = server;
+  ost.dataTag = dataTagOf(verifier);
   ost.addresses = std::move(addresses);
   ost.control = kj::mv(control);
   ost.leaseUntil = timer_.now() + term_;
@@ -180,7 +197,11 @@ void OstTable::setFeatureLevel(FeatureLevel level) {
 }
 
 void OstTable::setChains(std::vector<ChainRow> rows) {
-  for (auto& row : rows) row = publicRow(std::move(row));
+  for (auto& row : rows) {
+    const uint64_t tag = dataTagOf(row.verifier);
+    row = publicRow(std::move(row));
+    row.verifier = tag;
+  }
   std::erase_if(rows, [&](const ChainRow& row) {
     const auto* known = chain(row.id);
     return known != nullptr && *known == row;
@@ -241,6 +262,7 @@ void OstTable::deactivate(Ost& ost, const char* why) {
 void OstTable::ostChanged(const Ost& ost) {
   OstAddress address = addressInMap(ost.record, ost.active, ost.lost);
   address.addresses = ost.addresses;
+  address.dataTag = ost.dataTag;
   history_.setOst(std::move(address));
   ostChanged_[ost.record.index].notify();
   newVersion();

@@ -39,6 +39,7 @@ struct Ost {
   uint64_t registration = 0;  // which of its registrations is the valid one
   uint64_t server = 0;        // OstRegistration.server of that registration
   std::vector<std::string> addresses;  // OstAddress::addresses of that registration; not stored
+  uint64_t dataTag = 0;                // likewise
 };
 
 class OstTable {
@@ -48,7 +49,8 @@ class OstTable {
 
   // A registration that is in the store now. Returns its number, which renew and lost have to give.
   uint64_t registered(OstRecord record, rpc::OssControl::Client control, Space space,
-                      uint64_t server = 0, std::vector<std::string> addresses = {});
+                      uint64_t server = 0, std::vector<std::string> addresses = {},
+                      uint64_t verifier = 0);
   // False: this registration is over, the OST must register again.
   bool renew(uint32_t index, uint64_t registration, Space space);
   void setConnections(uint32_t index, ConnectionStats stats) {

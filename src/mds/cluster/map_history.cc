@@ -45,6 +45,7 @@ void MapHistory::setOst(OstAddress ost) {
     ostVersions_.emplace(ostVersions_.begin() + position);
   } else {
     at->active = ost.active;
+    at->dataTag = ost.dataTag;
     ostVersions_[position].state = map_.version;
     if (*at == ost) return;
     hashSum_ -= hashOfAddress(*at);
@@ -116,11 +117,15 @@ MapChanges MapHistory::changes(uint64_t addressesOf, uint64_t restOf) const {
     auto& ost = map_.osts[i];
     const bool stateChanged = ostVersions_[i].state > restOf;
     // An entry in `down` cannot say that the OST is lost.
-    if (ostVersions_[i].address > addressesOf || (stateChanged && ost.lost))
+    if (ostVersions_[i].address > addressesOf || (stateChanged && ost.lost)) {
       changes.osts.push_back(ost);
-    else if (stateChanged)
+    } else if (stateChanged) {
       (ost.active ? changes.up : changes.down).push_back(ost.index);
+      if (ost.active) changes.upTags.push_back(ost.dataTag);
+    }
   }
+  if (std::ranges::all_of(changes.upTags, [](uint64_t tag) { return tag == 0; }))
+    changes.upTags.clear();
   if (mdtsVersion_ > restOf) changes.mdts = map_.mdts;
   if (configVersion_ > restOf) changes.config = map_.config;
   changes.chains = chainsSince(restOf);

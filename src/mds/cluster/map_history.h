@@ -33,8 +33,8 @@ class MapHistory {
   const ChainRow* findChain(ChainId id) const;
   // The rows that were added or replaced after that version.
   std::vector<ChainRow> chainsSince(uint64_t version) const;
-  // Covers the OSTs apart from `active`, which is what the store has of them. So every leader
-  // computes the same digest. Never 0.
+  // Covers the OSTs apart from `active` and `dataTag`, which is what the store has of them. So
+  // every leader computes the same digest. Never 0.
   uint64_t digest() const { return hashSum_ == 0 ? 1 : hashSum_; }
   // A version whose map had this digest.
   std::optional<uint64_t> findDigest(uint64_t digest) const;

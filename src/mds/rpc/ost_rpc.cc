@@ -244,7 +244,7 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
   std::vector<std::string> addresses;
   for (auto host : in.getAddresses()) addresses.emplace_back(text(host));
   auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
-                                            in.getServer(), std::move(addresses));
+                                            in.getServer(), std::move(addresses), in.getVerifier());
   auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration, std::move(peer));
   if (core->mdtIndex == 0) {
     core->chainService.registered(in);

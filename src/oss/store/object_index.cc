@@ -81,12 +81,13 @@ int ObjectIndex::errnoOf(int code, const char* what) const {
   return code > 0 ? code : EIO;
 }
 
-ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot)
+ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot,
+                         bool olderCopy)
     : directory_(directory), note_(note) {
   if (mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST)
     throw std::runtime_error("cannot create " + directory + ": " + std::strerror(errno));
   try {
-    open(boot);
+    open(boot, olderCopy);
   } catch (...) {
     mdb_env_close(environment_);
     throw;
@@ -94,7 +95,7 @@ ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, 
   writer_ = std::thread([this] { writeLoop(); });
 }
 
-void ObjectIndex::open(uint64_t boot) {
+void ObjectIndex::open(uint64_t boot, bool olderCopy) {
   auto check = [&](int code, const char* what) {
     if (code != MDB_SUCCESS)
       throw std::runtime_error("object index " + directory_ + ": " + what + ": " +
@@ -119,7 +120,7 @@ void ObjectIndex::open(uint64_t boot) {
     foundUnclean_ = run.serving;
     // After an orderly stop nothing was in memory only.
     bool inMemory = run.boot == boot && note_.read() == run.verifier;
-    bool kept = run.verifier != 0 && (!run.serving || inMemory);
+    bool kept = run.verifier != 0 && (!run.serving || inMemory) && !olderCopy;
     verifier_ = kept ? run.verifier : randomNumber();
     check(storeRun(transaction, {boot, verifier_, true}), "write the run record");
     loadStarts(transaction);

@@ -59,9 +59,9 @@ uint64_t bootOfMachine();
 class ObjectIndex {
  public:
   // `note`: the file of a VerifierNote. Throws std::runtime_error that says what is wrong, and
-  // where.
+  // where. `olderCopy`: the target may lack synced data too, so it gets a new verifier.
   ObjectIndex(const std::string& directory, const std::string& note,
-              uint64_t boot = bootOfMachine());
+              uint64_t boot = bootOfMachine(), bool olderCopy = false);
   ~ObjectIndex();  // finishes what waits
   ObjectIndex(const ObjectIndex&) = delete;
 
@@ -131,7 +131,7 @@ class ObjectIndex {
   // Kept free for the index, so that a full disk can still be told what was deleted.
   static constexpr uint64_t kReserveBytes = 8 * kMiB;
 
-  void open(uint64_t boot);
+  void open(uint64_t boot, bool olderCopy);
   void checkFormat(MDB_txn* transaction);
   StoredRun loadRun(MDB_txn* transaction);
   int storeRun(MDB_txn* transaction, const StoredRun& run);

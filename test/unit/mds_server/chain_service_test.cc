@@ -101,7 +101,10 @@ TEST_CASE("OSTs get their rows when these are stored, and again from the next le
   CHECK(row.allServe());
   CHECK(row.verifier != 0);
   CHECK(created.getUpdate().getPeers().size() == 3);
-  CHECK(*cluster.table().chain(kServedChain) == publicRow(row));
+  auto published = *cluster.table().chain(kServedChain);
+  CHECK((published.verifier != 0 && published.verifier != row.verifier));
+  published.verifier = 0;
+  CHECK(published == publicRow(row));
 
   cluster.servers[2].lease.resignAllRequest().send().wait(scope);
   cluster.fixture.restart();

@@ -14,7 +14,9 @@ struct DiskCacheFixture : FileFixture {
   static constexpr std::chrono::seconds kBound{60};
   static constexpr uint64_t kSizeBytes = 10'000;
   trainfs::test::TempDir directory;
-  DiskCache cache{files, coherence, alarms, {directory.path(), 16 * kMiB, 1}};
+  DataTags tags;
+  ClusterMap map{.featureLevel = kFeatureLevelMax};
+  DiskCache cache{files, coherence, tags, alarms, {directory.path(), 16 * kMiB, 1}};
   std::string buffer;
   std::atomic<bool> answered{false};
   Result<size_t> result = Errno(EINPROGRESS);
@@ -22,6 +24,9 @@ struct DiskCacheFixture : FileFixture {
   DiskCacheFixture() {
     REQUIRE(cache.start().empty());
     layout.components[0].exists = {true, true};
+    for (const ChainId chain : layout.components[0].chains)
+      map.osts.push_back({.index = chain.value, .active = true, .dataTag = 1});
+    tags.update(map);
     tell();
     mds.node.attributes.sizeBytes = kSizeBytes;
     changeElsewhere('a');
