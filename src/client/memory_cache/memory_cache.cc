@@ -5,11 +5,22 @@
 #include <utility>
 
 #include "client/base/buffer_pool.h"
+#include "client/memory_cache/usable_memory.h"
 
 namespace trainfs::client {
 
 void MemoryCache::setLimit(uint64_t bytes) {
+  wantedBytes_ = bytes;
+  updateLimit();
+}
+
+// The kernel reclaims lazy pages, but not their commitment, so the cache has to make way itself.
+void MemoryCache::updateLimit() {
+  const auto uncommitted = wantedBytes_ != 0 ? uncommittedBytes(root_) : std::nullopt;
   const std::lock_guard lock(mutex_);
+  uint64_t bytes = wantedBytes_;
+  const uint64_t ownBytes = (slots_.size() - empty_.size()) * Segment::kBytes;
+  if (uncommitted) bytes = std::min(bytes, (*uncommitted + ownBytes) / kCommitShare);
   limitBytes_ = bytes;
   if (usedBytes_ > bytes) closeSegment();
   shrink();
@@ -68,7 +79,10 @@ bool MemoryCache::openSegment(const File& file) {
     open_ = empty_.front();
   }
   open_->segment->pin();
-  open_->segment->beginFilling();
+  if (!open_->segment->beginFilling()) {
+    closeSegment();
+    return false;
+  }
   openUsedBytes_ = BufferPool::kShiftBytes;
   moveTo(recent_, *open_);
   while (recent_.size() > recentMax()) {
@@ -83,11 +97,12 @@ void MemoryCache::closeSegment() {
 }
 
 bool MemoryCache::addSlots() {
-  const auto mapping = Segment::map(kSegmentsPerMapping);
+  const auto commit = uncommittedBytes(root_) ? Segment::Commit::kWhileInUse : Segment::Commit::kNever;
+  const auto mapping = Segment::map(kSegmentsPerMapping, commit);
   if (!mapping) return false;
   for (size_t i = 0; i < kSegmentsPerMapping; ++i) {
     std::shared_ptr<std::byte> memory(mapping, mapping.get() + i * Segment::kBytes);
-    Slot& slot = slots_.emplace_back(Slot{std::make_shared<Segment>(std::move(memory)), &empty_});
+    Slot& slot = slots_.emplace_back(Slot{std::make_shared<Segment>(std::move(memory), commit), &empty_});
     slot.position = empty_.insert(empty_.end(), &slot);
   }
   return true;
@@ -211,6 +226,7 @@ void MemoryCache::trim() {
 }
 
 void MemoryCache::tick() {
+  updateLimit();
   std::vector<Slot*> idle;
   {
     const std::lock_guard lock(mutex_);

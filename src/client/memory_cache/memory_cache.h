@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "client/memory_cache/segment.h"
@@ -54,8 +55,12 @@ class MemoryCache {
     Slot* slot = nullptr;
   };
 
-  void setLimit(uint64_t bytes);  // 0 turns the cache off
-  bool isOn() const { return limitBytes_ >= Segment::kBytes; }
+  // Tests pass a directory that stands for the root of the file system.
+  explicit MemoryCache(std::string root = "") : root_(std::move(root)) {}
+
+  // 0 turns the cache off. Under strict overcommit, limitBytes() can be less.
+  void setLimit(uint64_t bytes);
+  bool isOn() const { return wantedBytes_ >= Segment::kBytes; }
   uint64_t limitBytes() const { return limitBytes_; }
   uint64_t usedBytes() const { return usedBytes_; }
   uint64_t reclaimedBytes() const { return reclaimedBytes_; }  // by the kernel, in total
@@ -83,6 +88,8 @@ class MemoryCache {
   static constexpr size_t kSegmentsPerMapping = 32, kCheckedPerTick = 256;
   static constexpr uint64_t kEntryBytes = 128;  // heap memory, which counts towards the limit
   static constexpr uint64_t kRecentShare = 16;
+  // Under strict overcommit: the cache's part of the commit limit that all else leaves unused.
+  static constexpr uint64_t kCommitShare = 4;
   // A segment is replaceable after so many times the limit were read without it, and after a pause
   // of all reading.
   static constexpr uint64_t kUnusedLimits = 16;
@@ -100,6 +107,7 @@ class MemoryCache {
   };
 
   void drop(File& file);
+  void updateLimit();
   void discardFree();
   void checkSome();
 
@@ -118,7 +126,8 @@ class MemoryCache {
   size_t recentMax() const;
   static Slot* firstUnpinned(const Slots& list);
 
-  std::atomic<uint64_t> limitBytes_{0}, usedBytes_{0}, reclaimedBytes_{0};
+  const std::string root_;
+  std::atomic<uint64_t> wantedBytes_{0}, limitBytes_{0}, usedBytes_{0}, reclaimedBytes_{0};
   std::mutex mutex_;
   std::deque<Slot> slots_;
   Slots recent_;  // in the order of filling

@@ -26,24 +26,50 @@ bool takePageBack(std::byte* page) {
                                                    __ATOMIC_SEQ_CST);
 }
 
-}  // namespace
-
-std::shared_ptr<std::byte> Segment::map(size_t count) {
-  const size_t bytes = count * kBytes + kHugePageBytes;
-  void* mapped = mmap(nullptr, bytes, PROT_READ | PROT_WRITE,
-                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+// Replaces the mapping at `address`, unless that is null. Returns null if it fails.
+void* mapSegments(void* address, size_t bytes, Segment::Commit commit) {
+  const int flags = MAP_PRIVATE | MAP_ANONYMOUS | (address != nullptr ? MAP_FIXED : 0);
+  void* mapped = commit == Segment::Commit::kNever
+                     ? mmap(address, bytes, PROT_READ | PROT_WRITE, flags | MAP_NORESERVE, -1, 0)
+                     : mmap(address, bytes, PROT_NONE, flags, -1, 0);
   if (mapped == MAP_FAILED) return nullptr;
   for (const int advice : {MADV_HUGEPAGE, MADV_DONTDUMP, MADV_DONTFORK})
     madvise(mapped, bytes, advice);
+  return mapped;
+}
+
+}  // namespace
+
+std::shared_ptr<std::byte> Segment::map(size_t count, Commit commit) {
+  const size_t bytes = count * kBytes + kHugePageBytes;
+  void* mapped = mapSegments(nullptr, bytes, commit);
+  if (mapped == nullptr) return nullptr;
   const size_t skipped = -reinterpret_cast<uintptr_t>(mapped) % kHugePageBytes;
   return {static_cast<std::byte*>(mapped) + skipped,
           [mapped, bytes](std::byte*) { munmap(mapped, bytes); }};
 }
 
-void Segment::beginFilling() {
+bool Segment::beginFilling() {
   const std::lock_guard lock(mutex_);
+  if (state_ == State::kEmpty && commit_ == Commit::kWhileInUse &&
+      mprotect(memory(), kBytes, PROT_READ | PROT_WRITE) != 0)
+    return false;
+  if (state_ == State::kSealed) takeAllPagesBack();
   state_ = State::kFilling;
   dirty_.set();
+  return true;
+}
+
+// The kernel can fill a page without dirtying it: kernel TLS decrypts through a mapping of its own.
+// A lazy page would stay lazy then. Absent pages need no store, because a new page is never lazy,
+// and their faults would delay the threads that wait for the caller's locks.
+void Segment::takeAllPagesBack() {
+  std::array<unsigned char, kPages> present{};
+  if (mincore(memory(), kBytes, present.data()) != 0) present.fill(1);
+  const size_t pageBytes = getpagesize();
+  volatile std::byte* bytes = memory();
+  for (size_t i = 0; i < kBytes / pageBytes; ++i)
+    if ((present[i] & 1) != 0) bytes[i * pageBytes] = std::byte{1};
 }
 
 bool Segment::secure(std::span<std::byte> bytes) {
@@ -92,6 +118,8 @@ void Segment::makeLazy(bool again) {
 void Segment::discard() {
   const std::lock_guard lock(mutex_);
   madvise(memory(), kBytes, MADV_DONTNEED);
+  // Only a new mapping ends the commitment; mprotect() does not.
+  if (commit_ == Commit::kWhileInUse) mapSegments(memory(), kBytes, commit_);
   state_ = State::kEmpty;
 }
 

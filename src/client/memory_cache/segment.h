@@ -23,10 +23,15 @@ class Segment {
   static constexpr size_t kBytes = 8 * kMiB;
   static constexpr size_t kPageBytes = 4 * kKiB;  // the smallest that the kernel reclaims
 
-  // Address space for `count` segments, in huge pages if possible. Null: the kernel refuses it.
-  static std::shared_ptr<std::byte> map(size_t count);
+  // How the memory counts against the machine's commit limit. Under strict overcommit the kernel
+  // ignores MAP_NORESERVE, and counts all writable address space whether or not it has pages.
+  enum class Commit : uint8_t { kNever, kWhileInUse };
 
-  explicit Segment(std::shared_ptr<std::byte> memory) : memory_(std::move(memory)) {}
+  // Address space for `count` segments, in huge pages if possible. Null: the kernel refuses it.
+  static std::shared_ptr<std::byte> map(size_t count, Commit commit);
+
+  Segment(std::shared_ptr<std::byte> memory, Commit commit)
+      : memory_(std::move(memory)), commit_(commit) {}
 
   std::byte* memory() const { return memory_.get(); }
 
@@ -36,7 +41,8 @@ class Segment {
   bool isPinned() const { return pins_ != 0; }
 
   // These three need a pin. Filling ends when the segment has no pin for the first time.
-  void beginFilling();
+  // False: the kernel refuses to commit the memory.
+  bool beginFilling();
   // False: the kernel has reclaimed some of these bytes.
   bool secure(std::span<std::byte> bytes);
   // False: the kernel has reclaimed some page. It touches none, so the kernel sees no use.
@@ -52,7 +58,10 @@ class Segment {
   static constexpr size_t kPages = kBytes / kPageBytes, kHugePages = kBytes / kHugePageBytes;
   enum class State : uint8_t { kEmpty, kFilling, kSealed };
 
+  void takeAllPagesBack();
+
   const std::shared_ptr<std::byte> memory_;
+  const Commit commit_;
   std::atomic<uint32_t> pins_{0};
   std::mutex mutex_;
   State state_ = State::kEmpty;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <sstream>
 #include <string_view>
 
 #include "base/small_file.h"
@@ -44,6 +45,20 @@ uint64_t usableMemoryBytes(const std::string& root) {
     }
   }
   return bytes;
+}
+
+std::optional<uint64_t> uncommittedBytes(const std::string& root) {
+  if (firstLineOf(root + "/proc/sys/vm/overcommit_memory") != "2") return std::nullopt;
+  uint64_t limitKib = 0, committedKib = 0;
+  std::ifstream meminfo(root + "/proc/meminfo");
+  for (std::string line; std::getline(meminfo, line);) {
+    std::istringstream words(line);
+    std::string name;
+    words >> name;
+    if (name == "CommitLimit:") words >> limitKib;
+    if (name == "Committed_AS:") words >> committedKib;
+  }
+  return (limitKib - std::min(limitKib, committedKib)) * 1024;
 }
 
 }  // namespace trainfs::client

@@ -97,7 +97,9 @@ void FuseMount::follow(const MountOptions& options) {
   client_.accessTimes().setPolicy(accessTimePolicyOf(options));
   client_.readAhead().setWindow(options.readaheadKib * kKiB);
   const auto [size, isPercent] = options.memoryCache;
-  client_.readAhead().setMemoryCache(isPercent ? usableMemoryBytes() / 100 * size : size);
+  // Under strict overcommit, no memory is spare: what the cache has, jobs cannot allocate.
+  const uint64_t spareBytes = uncommittedBytes() ? 0 : usableMemoryBytes();
+  client_.readAhead().setMemoryCache(isPercent ? spareBytes / 100 * size : size);
   streaming_.configure(options.streamed, client_.readAhead().hasMemoryCache(),
                        options.streamMinBytes);
 }

@@ -80,6 +80,31 @@ void reclaim(const MemoryCache::Block& block, int advice) {
   madvise(reinterpret_cast<void*>(begin), 65536, advice);
 }
 
+// A directory with the kernel's files.
+struct FakeRoot {
+  std::string path = std::filesystem::temp_directory_path() / "root.XXXXXX";
+
+  FakeRoot() { REQUIRE(mkdtemp(path.data()) != nullptr); }
+  ~FakeRoot() { std::filesystem::remove_all(path); }
+  void write(const std::string& name, const std::string& text) const {
+    const std::filesystem::path file = path + name;
+    std::filesystem::create_directories(file.parent_path());
+    std::ofstream(file) << text;
+  }
+};
+
+// Of the address space of all memory caches, what counts against the commit limit.
+uint64_t committedBytes() {
+  uint64_t bytes = 0, sizeKib = 0;
+  std::ifstream maps("/proc/self/smaps");
+  for (std::string line; std::getline(maps, line);) {
+    if (line.starts_with("Size:")) sizeKib = std::stoull(line.substr(5));
+    const auto has = [&](const char* flag) { return line.find(flag) != std::string::npos; };
+    if (has("VmFlags:") && has(" dc") && has(" ac")) bytes += sizeKib * kKiB;
+  }
+  return bytes;
+}
+
 }  // namespace
 
 TEST_CASE("the memory cache returns the cached parts of a range and the gaps") {
@@ -197,20 +222,60 @@ TEST_CASE("a secured block survives reclaim by the kernel") {
   }
 }
 
-TEST_CASE("usable memory is the lowest limit of the cgroup and its ancestors") {
-  std::string root = std::filesystem::temp_directory_path() / "cgroups.XXXXXX";
-  REQUIRE(mkdtemp(root.data()) != nullptr);
-  auto write = [&](const std::string& name, const char* text) {
-    const std::filesystem::path path = root + name;
-    std::filesystem::create_directories(path.parent_path());
-    std::ofstream(path) << text;
+// The former contents stand for data that kernel TLS has stored without dirtying the pages.
+TEST_CASE("the kernel cannot reclaim reused memory while it is being filled") {
+  const CacheUser user;
+  auto earlier = std::make_unique<CachedFile>(user.cache, kGiB);
+  user.read(*earlier, {0, 9 * kMiB}, 7);
+  std::byte* const reused = user.find(*earlier, {0, kMiB}).at(0).memory.get();
+  user.cache->tick();
+  earlier.reset();
+  CachedFile file(user.cache, kGiB);
+  auto block = user.cache->reserve(file, {0, kMiB}).value();
+  for (int i = 0; i < 8 && block.memory.get() != reused; ++i)
+    block = user.cache->reserve(file, {0, kMiB}).value();
+  REQUIRE(block.memory.get() == reused);
+
+  const std::vector<std::byte> filled(reused, reused + kMiB);
+  const auto segment = reinterpret_cast<uintptr_t>(reused) / kMiB * kMiB;
+  madvise(reinterpret_cast<void*>(segment), Segment::kBytes, MADV_PAGEOUT);
+  CHECK(std::memcmp(reused, filled.data(), kMiB) == 0);
+}
+
+TEST_CASE("under strict overcommit the memory cache leaves most of the commit limit to others") {
+  const FakeRoot root;
+  const auto commit = [&](uint64_t othersBytes) {
+    root.write("/proc/meminfo", "CommitLimit:  524288 kB\nCommitted_AS:  " +
+                                    std::to_string((othersBytes + committedBytes()) / kKiB) + " kB\n");
   };
-  CHECK(usableMemoryBytes(root) > 100 * kMiB);
-  write("/proc/self/cgroup", "4:memory:/old\n0::/pod/job\n");
-  write("/sys/fs/cgroup/pod/job/memory.max", "max\n");
-  write("/sys/fs/cgroup/pod/memory.max", "3000000\n");
-  CHECK(usableMemoryBytes(root) == 3000000);
-  write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "2000000\n");
-  CHECK(usableMemoryBytes(root) == 2000000);
-  std::filesystem::remove_all(root);
+  root.write("/proc/sys/vm/overcommit_memory", "2\n");
+  commit(256 * kMiB);
+  CacheUser user;
+  user.cache = std::make_shared<MemoryCache>(root.path);
+  user.cache->setLimit(kGiB);
+  CachedFile file(user.cache, kGiB);
+  user.read(file, {0, 96 * kMiB}, 7);
+  CHECK(committedBytes() >= 48 * kMiB);
+  CHECK(committedBytes() <= 64 * kMiB);
+
+  commit(448 * kMiB);
+  user.cache->tick();
+  CHECK(committedBytes() <= 16 * kMiB);
+
+  commit(0);
+  user.cache->tick();
+  CHECK(user.cache->limitBytes() == 128 * kMiB);
+  user.read(file, {0, 32 * kMiB}, 7);
+  CHECK(user.read(file, {0, 32 * kMiB}) == 0);
+}
+
+TEST_CASE("usable memory is the lowest limit of the cgroup and its ancestors") {
+  const FakeRoot root;
+  CHECK(usableMemoryBytes(root.path) > 100 * kMiB);
+  root.write("/proc/self/cgroup", "4:memory:/old\n0::/pod/job\n");
+  root.write("/sys/fs/cgroup/pod/job/memory.max", "max\n");
+  root.write("/sys/fs/cgroup/pod/memory.max", "3000000\n");
+  CHECK(usableMemoryBytes(root.path) == 3000000);
+  root.write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "2000000\n");
+  CHECK(usableMemoryBytes(root.path) == 2000000);
 }
