@@ -3,6 +3,7 @@
 #include <fnmatch.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace trainfs::backup {
@@ -58,6 +59,17 @@ Policy defaultPolicy() {
       {"normal", {}, 7 * kDay, 3 * kDay}};
   policy.checkpoint = {kCheckpointClass, {}, kHour, 7 * kDay};
   return policy;
+}
+
+std::vector<int64_t> withoutClockJumps(std::vector<int64_t> times, int64_t gapSecondsMax,
+                                       int64_t now) {
+  int64_t later = now;
+  int64_t age = 0;
+  for (int64_t& time : std::views::reverse(times)) {
+    age += later - std::clamp(time, later - gapSecondsMax, later);
+    later = std::exchange(time, now - age);
+  }
+  return times;
 }
 
 std::vector<size_t> expiredAmong(const std::vector<int64_t>& times, uint64_t keepSeconds,

@@ -52,6 +52,12 @@ struct ParsedPolicy {
 };
 ParsedPolicy parsePolicy(std::string_view text);
 
+// `times` are those of backups in the order in which they were made. Returns the times for
+// expiredAmong(): each interval counts as 0 to `gapSecondsMax`, so a clock jump ages no backup
+// more.
+std::vector<int64_t> withoutClockJumps(std::vector<int64_t> times, int64_t gapSecondsMax,
+                                       int64_t now);
+
 // Which of the backups of these times (seconds since 1970) have expired. The newest never has.
 std::vector<size_t> expiredAmong(const std::vector<int64_t>& times, uint64_t keepSeconds,
                                  int64_t now);

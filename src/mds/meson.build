@@ -75,6 +75,7 @@ mds_server_lib = static_library('mds_server',
   mds_access_sources, mds_keys_sources, mds_drain_sources, mds_manager_sources, mds_tiers_sources,
   mds_activity_sources, 'rpc/activity_rpc.cc', 'relocation/file_clones.cc',
   'fsck/recovery_check.cc',
+  'base/leader_clock.cc', 'service/clock_vote.cc',
   cpp_pch: '../pch/with_rpc.h',
   include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,

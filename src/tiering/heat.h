@@ -40,6 +40,8 @@ struct HeatClock {
   int64_t nowMs = 0;
   uint64_t hourMs = 1;
   double hoursSince(int64_t thenMs) const;  // never negative
+  // A time more than a day ahead must be ignored, or its file would not age.
+  bool isFromWrongClock(int64_t thenMs) const { return thenMs > nowMs + 86'400'000; }
 };
 
 // Counts that are negative or not numbers add nothing.

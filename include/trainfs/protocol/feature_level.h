@@ -30,7 +30,10 @@ inline constexpr FeatureLevel kLevelKeys = 6;
 // Files can share their objects: clones and snapshots. The MDS can take recovery checkpoints.
 inline constexpr FeatureLevel kLevelSnapshots = 7;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelSnapshots;
+// The time of an MDT, and the ctime of an inode, can go back after a clock was ahead.
+inline constexpr FeatureLevel kLevelClockSteps = 8;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelClockSteps;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "striping/layout.h"
+#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::client {
 
@@ -281,12 +282,15 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   takeNewerLayout(inode, node);
   if (node.estimated) return adoptEstimate(inode, node);
   // Answers to two changes may arrive the other way round; the MDS's clock tells.
-  if (!inode.known || node.attributes.ctime >= inode.attributes.ctime) {
+  // If that clock may have been set back, the order is unknown, and the reply is not cached.
+  const bool steppedBack = inode.known && isFarAhead(inode.attributes.ctime, node.attributes.ctime);
+  if (!inode.known || steppedBack || node.attributes.ctime >= inode.attributes.ctime) {
     auto sizeBytes = sizeKnowing(node.attributes, inode.attributes);
     adopt(inode, node);
     inode.attributes.sizeBytes = sizeBytes;
   }
   bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
+  recalled |= steppedBack;
   if (recalled) inode.known = inode.kept = false;
   Taken taken{inode.present(), !recalled && !inode.overtaken(), inode.changedAt};
   bool unkept = (recalled || node.lease == kNoInode) && inode.isLent();

@@ -32,7 +32,8 @@ using CloningPtr = std::shared_ptr<Cloning>;
 // The pause has synced what open writers wrote, but not a file that was closed without fsync.
 void syncClone(const CloningPtr& cloning, const Node& node) {
   std::vector<ObjectRef> objects;
-  if (node.layout && node.attributes.mtime.seconds > realtime().seconds - kMayBeUnsyncedSeconds)
+  const Time now = std::min(realtime(), node.attributes.ctime);  // either clock may be ahead
+  if (node.layout && node.attributes.mtime.seconds > now.seconds - kMayBeUnsyncedSeconds)
     for (const auto& placed : striping::objectsOf(cloning->target->id, *node.layout, true))
       objects.push_back({placed.object, placed.chain});
   if (objects.empty()) return cloning->answer(Done{});

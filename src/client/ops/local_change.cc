@@ -10,6 +10,7 @@
 #include "client/dirops/async_dirops.h"
 #include "trainfs/protocol/absent_xattrs.h"
 #include "trainfs/protocol/acl_names.h"
+#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::client::ops {
 
@@ -123,6 +124,7 @@ std::optional<Outcome> LocalChange::create() {
 
 Node LocalChange::touchedDirectory(Time time) const {
   Node node = directory_;
+  if (isFarAhead(node.attributes.ctime, time)) node.attributes.ctime = time;  // as the MDS does
   node.attributes.mtime = node.attributes.ctime = std::max(node.attributes.ctime, time);
   return node;
 }

@@ -62,7 +62,7 @@ kj::Promise<void> ChangelogService::removeLaggards() {
   auto all = changelogUsers(*view);
   auto last = lastChange(*view);
   view = nullptr;
-  auto now = choices_.now().seconds;
+  auto now = choices_.clock().forExpiry().seconds;
   for (auto& user : all.users) {
     uint64_t behind = last - user.cleared;
     auto idle = (now - user.lastUse.seconds) * kj::SECONDS;

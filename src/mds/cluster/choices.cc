@@ -9,25 +9,13 @@
 #include "mds/namespace/inode_numbers.h"
 #include "striping/copies.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::mds {
 
 namespace {
 
-constexpr int64_t kFirstSecond = 1'767'225'600;  // 2026 began
 constexpr int64_t kPlacementWarningSeconds = 60;
-constexpr uint64_t kNumbersOfMdt = uint64_t{1} << 48;
-
-// A number that no earlier start of this MDT can have come to, as long as it made less than so many
-// inodes a second: if this is an older copy of it, the objects of what was made since are still on
-// the OSTs, and a new file must not find them.
-uint64_t leastInode(const View& view, Time now) {
-  uint64_t next = mds::nextInode(view).value;
-  if (now.seconds < kFirstSecond) return next;
-  auto ticks = static_cast<uint64_t>(now.seconds - kFirstSecond) * kInodesPerSecond +
-               now.nanoseconds * kInodesPerSecond / kNanosecondsPerSecond;
-  return std::max(next, next / kNumbersOfMdt * kNumbersOfMdt + ticks);
-}
 
 // A layout may name an OST that has been drained, removed or declared lost since.
 void dropGoneOsts(Component& component, const OstTable& osts) {
@@ -46,20 +34,35 @@ void repeatToFit(std::vector<ChainId>& chains, const Component& component) {
 Choices::Choices(const View& view, const OstTable& osts, std::function<Time()> wallClock)
     : osts_(osts),
       wallClock_(std::move(wallClock)),
+      clock_({.wall = wallClock_,
+              .steady = [] { return std::chrono::steady_clock::now().time_since_epoch(); },
+              .hasVoters = [&osts] { return !osts.all().empty(); }},
+             lastCommandTime(view)),
       last_(lastCommandTime(view)),
-      nextInode_(leastInode(view, now())),
+      nextInode_(leastInode(view, std::max(last_, wallClock_())).value),
       // Files made one after another start at different OSTs over restarts, too.
       placers_(std::make_unique<Placers>(osts, wallClock_, nextInode_)) {}
 
 Choices::~Choices() = default;
 
 Time Choices::now() {
+  const Time time = clock_.now();
+  // Without an OST, no other node has confirmed the time.
+  if (isFarAhead(last_, time) && !osts_.all().empty()) stepBack(time);
   // A snapshot relies on every change giving the inode another ctime.
-  const Time next = last_.nanoseconds + 1 < kNanosecondsPerSecond
-                        ? Time{last_.seconds, last_.nanoseconds + 1}
-                        : Time{last_.seconds + 1, 0};
-  last_ = std::max(next, wallClock_());
+  last_ = std::max(nextNanosecond(last_), time);
   return last_;
+}
+
+void Choices::stepBack(Time time) {
+  const int64_t seconds = last_.seconds - time.seconds;
+  if (osts_.map().featureLevel >= kLevelClockSteps) {
+    spdlog::warn("the time of this MDT was {} s ahead of the clocks; setting it back", seconds);
+    last_ = time;
+  } else if (!std::exchange(warnedOfTime_, true)) {
+    spdlog::warn("file times are {} s ahead of the clocks; run 'tfs upgrade' to let them go back",
+                 seconds);
+  }
 }
 
 InodeId Choices::newInode() {
@@ -113,7 +116,7 @@ Result<std::vector<ChainId>> Choices::choose(Component& component, std::string_v
 
 void Choices::warnOfTooFewNodes(const Pool* pool, uint32_t copies) {
   const int64_t seconds = wallClock_().seconds;
-  if (seconds < warnedSeconds_ + kPlacementWarningSeconds) return;
+  if (std::abs(seconds - warnedSeconds_) < kPlacementWarningSeconds) return;
   warnedSeconds_ = seconds;
   spdlog::warn(
       "cannot place a file with {} copies: {} has only {} storage nodes, so writes fail with "

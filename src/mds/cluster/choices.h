@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "mds/base/leader_clock.h"
 #include "mds/cluster/cluster_map.h"
 #include "mds/namespace/namespace.h"
 #include "trainfs/result.h"
@@ -36,9 +37,10 @@ class Choices {
   Choices(const View& view, const OstTable& osts, std::function<Time()> wallClock);
   ~Choices();
 
-  // The wall clock, never going back from one command to the next, over restarts either: clients
-  // know by ctime which of two answers is the newer one.
+  // The time of a command. It increases from one call to the next, also over restarts, because
+  // clients order replies by ctime. From kLevelClockSteps on, it follows a large step back.
   Time now();
+  LeaderClock& clock() { return clock_; }
   InodeId newInode();
   void skipInodes(InodeId next);  // those before it are in use
 
@@ -64,6 +66,7 @@ class Choices {
   uint32_t copiesFor(const Component& component) const;
 
  private:
+  void stepBack(Time time);
   // Changes the component's pool if it spills to another tier.
   Result<std::vector<ChainId>> choose(Component& component, std::string_view node);
   // No OST of the pool serves, and one may come back.
@@ -72,7 +75,9 @@ class Choices {
 
   const OstTable& osts_;
   const std::function<Time()> wallClock_;
+  LeaderClock clock_;
   Time last_;
+  bool warnedOfTime_ = false;
   uint64_t nextInode_;
   const std::unique_ptr<Placers> placers_;
   int64_t warnedSeconds_ = 0;  // about too few storage nodes

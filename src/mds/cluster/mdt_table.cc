@@ -24,10 +24,13 @@ constexpr kj::Duration kLearnedPause = 100 * kj::MILLISECONDS;
 
 // A version is a time. While keys are optional a policy can be forged, and one from the far future
 // would hide every later change.
-bool isPlausiblePolicy(std::string_view encoded, const ServerOptions& options) {
+bool isPlausiblePolicy(std::string_view encoded, uint64_t stored, const ServerOptions& options) {
+  constexpr uint64_t kMissedChangesMax = 100'000;
   constexpr int64_t kClockSkewSecondsMax = 3600;
   if (options.keyring && !options.keyring->allowsPlain()) return true;
   const auto policy = auth::decodePolicy(encoded);
+  // After a change with clocks that were ahead, the version grows by one with each change.
+  if (policy && policy->version <= stored + kMissedChangesMax) return true;
   if (policy && std::cmp_less_equal(policy->version / 1'000'000,
                                     options.wallClock().seconds + kClockSkewSecondsMax))
     return true;
@@ -246,7 +249,8 @@ kj::Promise<void> MdtTable::keepTelling(rpc::Mds::Client mdt0, std::string node,
     learn(answer, node);
     // A new MDT enforces the policy at once, and stores it when it has followed to that level.
     const auto policy = text(answer.getPolicy());
-    if (!policy.empty() && isPlausiblePolicy(policy, options_)) {
+    if (!policy.empty() &&
+        isPlausiblePolicy(policy, storedPolicyVersion(*store_.snapshot()), options_)) {
       if (options_.keyring) options_.keyring->learn(policy);
       if (featureLevels(*store_.snapshot()).floor >= kLevelKeys)
         co_await commands_.run(StoreKeysOp{.policy = std::string(policy)});

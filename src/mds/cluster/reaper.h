@@ -31,9 +31,14 @@ inline constexpr kj::Duration kReapBackoffMax = 30 * kj::SECONDS;
 
 class Reaper {
  public:
-  Reaper(Store& store, OwnCommands& commands, OstTable& osts, kj::Timer& timer,
-         const ServerOptions& options)
-      : store_(store), commands_(commands), osts_(osts), timer_(timer), options_(options) {}
+  Reaper(Store& store, OwnCommands& commands, OstTable& osts, LeaderClock& clock,
+         kj::Timer& timer, const ServerOptions& options)
+      : store_(store),
+        commands_(commands),
+        osts_(osts),
+        clock_(clock),
+        timer_(timer),
+        options_(options) {}
 
   // A commit may have made garbage.
   void kick();
@@ -64,6 +69,7 @@ class Reaper {
   Store& store_;
   OwnCommands& commands_;
   OstTable& osts_;
+  LeaderClock& clock_;
   kj::Timer& timer_;
   const ServerOptions& options_;
   bool kicked_ = false;  // since the lap began

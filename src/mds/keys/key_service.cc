@@ -38,8 +38,10 @@ kj::Promise<KeyOutcome> KeyService::State::change(std::function<Refusal(KeyTable
   while (changing_) co_await finished_.wait();
   changing_ = true;
   KJ_DEFER(changing_ = false; finished_.notify());
+  LeaderClock& clock = parts_.choices.clock();
+  while (clock.awaitsVote()) co_await clock.changed();
   for (;;) {
-    KeyTable table(*parts_.store.snapshot(), parts_.options.wallClock(), parts_.options.random);
+    KeyTable table(*parts_.store.snapshot(), clock.now(), parts_.options.random, clock.forExpiry());
     Refusal refusal;
     try {
       refusal = edit(table);

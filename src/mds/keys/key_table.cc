@@ -46,7 +46,8 @@ Refusal checkCertificateRequest(int64_t expires, const std::string& publicKey, i
 
 }  // namespace
 
-KeyTable::KeyTable(const View& view, Time now, std::function<uint64_t()> random)
+KeyTable::KeyTable(const View& view, Time now, std::function<uint64_t()> random,
+                   std::optional<Time> expiryTime)
     : fsname_(fsname(view)),
       level_(featureLevels(view).level),
       now_(now),
@@ -63,7 +64,8 @@ KeyTable::KeyTable(const View& view, Time now, std::function<uint64_t()> random)
   });
   const int64_t seconds =
       records_.size() >= auth::kKeysMax ? kExpiredKeySecondsIfFull : kExpiredKeySeconds;
-  eraseIf([&](const KeyRecord& each) { return hasBeenExpiredFor(each, seconds, now_.seconds); });
+  const int64_t expirySeconds = expiryTime.value_or(now).seconds;
+  eraseIf([&](const KeyRecord& each) { return hasBeenExpiredFor(each, seconds, expirySeconds); });
 }
 
 // ---- the policy ----

@@ -42,8 +42,10 @@ struct KeyRotation {
 // The methods throw auth::Error for a public key that cannot be signed.
 class KeyTable {
  public:
-  // Throws kj::Exception if a record is corrupt.
-  KeyTable(const View& view, Time now, std::function<uint64_t()> random);
+  // Throws kj::Exception if a record is corrupt. Drops the records that have long expired at
+  // `expiryTime`, by default `now`.
+  KeyTable(const View& view, Time now, std::function<uint64_t()> random,
+           std::optional<Time> expiryTime = {});
 
   Refusal enable(bool force);
   // The others need a file system that has keys.

@@ -9,6 +9,7 @@
 #include "mds/log/journal.h"
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
+#include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/namespace.h"
 #include "mds/ops/state_machine.h"
 #include "trainfs/protocol/chain.h"
@@ -77,7 +78,7 @@ void invalidateChains(Txn& txn, uint64_t generation) {
 }
 
 // Removes every reliance on what the lost end of the log may have changed. Returns the number of
-// sessions. Inode numbers need nothing: each leader starts from the clock.
+// sessions.
 size_t invalidatePeers(Txn& txn, uint64_t generation) {
   txn.put(kNextSessionKey, encodeNumber(firstSessionOf(mdtIndex(txn), generation).value));
   auto stale = sessions(txn);
@@ -124,6 +125,7 @@ NewGeneration startGeneration(Journal& journal, const Member& self, Time now) {
     const auto txn = journal.store().begin();
     result.lastMutation = lastCommandTime(*txn);
     result.sessions = invalidatePeers(*txn, result.generation);
+    skipLostNumbers(*txn, now);
     setPosition(*txn, {barrier, term});
     txn->commit();
   }

@@ -36,7 +36,7 @@ enum class ChangeType : uint8_t {
 struct ChangeRecord {
   uint64_t index = 0;  // from 1, without gaps
   ChangeType type = ChangeType::kCreate;
-  Time time;  // of the command; never goes back
+  Time time;  // of the command; goes back only after a wrong clock
   // unlink, rmdir, rename over something: that was its last link
   bool lastLink = false;
   // Who asked. Not known of closes, which the client tells when it finds the time.

@@ -1,5 +1,6 @@
 #include "mds/namespace/inode_numbers.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "mds/model/keys.h"
@@ -19,7 +20,32 @@ std::optional<std::pair<InodeId, uint64_t>> jumpFrom(const View& view, InodeId f
   return jump;
 }
 
+constexpr uint64_t kNumbersPerMdt = uint64_t{1} << 48;
+
+// 0 before 2026. Also from 2094 on, so that a wrong clock cannot use up the numbers of the MDT.
+uint64_t numbersByClock(Time time) {
+  constexpr int64_t kStartOf2026 = 1'767'225'600;
+  constexpr int64_t kSecondsMax = kNumbersPerMdt / 2 / kInodesPerSecond;
+  if (time.seconds < kStartOf2026 || time.seconds >= kStartOf2026 + kSecondsMax) return 0;
+  return (static_cast<uint64_t>(time.seconds - kStartOf2026) * kInodesPerSecond) +
+         (time.nanoseconds * kInodesPerSecond / kNanosecondsPerSecond);
+}
+
 }  // namespace
+
+InodeId leastInode(const View& view, Time now) {
+  const uint64_t next = nextInode(view).value;
+  return {std::max(next, (next / kNumbersPerMdt * kNumbersPerMdt) + numbersByClock(now))};
+}
+
+// The step grows with the clock, so a second recovery from the same copy ends above the first.
+void skipLostNumbers(Txn& txn, Time now) {
+  const InodeId next = nextInode(txn);
+  if (leastInode(txn, now) != next) return;
+  const uint64_t step = std::min(numbersByClock(now) + numbersByClock(lastCommandTime(txn)),
+                                 (kNumbersPerMdt - (next.value % kNumbersPerMdt)) / 2);
+  if (step != 0) useNumber(txn, {next.value + step});
+}
 
 void beginNumbers(Txn& txn, InodeId next) {
   txn.put(kNextInodeKey, encodeNumber(next.value));

@@ -14,6 +14,12 @@ namespace trainfs::mds {
 // A leader begins at least so many further for each second of the clock.
 inline constexpr uint64_t kInodesPerSecond = 65'536;
 
+// Where a leader begins. No earlier leader can have reached it, as long as it has created fewer than
+// kInodesPerSecond. If this store is an older copy, a new file must not find the objects of a lost one.
+InodeId leastInode(const View& view, Time now);
+// After a recovery. If the numbers are ahead of the clock, leastInode() would reuse the lost ones.
+void skipLostNumbers(Txn& txn, Time now);
+
 // In a new store: what it begins with.
 void beginNumbers(Txn& txn, InodeId next);
 // There is an inode of that number.

@@ -2,12 +2,16 @@
 
 #include <kj/debug.h>
 
+#include <sys/stat.h>
+
 #include <algorithm>
 
+#include "mds/namespace/namespace.h"
 #include "mds/namespace/quota.h"
 #include "mds/namespace/shares.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
+#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::mds {
 namespace {
@@ -76,12 +80,32 @@ void putInode(Txn& txn, const InodeRecord& record) {
   txn.put(inodeKey(record.attributes.inode), encodeInode(record));
 }
 
-void touch(Attributes& attributes, Time now) {
-  attributes.ctime = std::max(attributes.ctime, now);
+bool rewindTimes(const View& view, Attributes& attributes, Time now) {
+  if (!isFarAhead(std::max(attributes.ctime, attributes.setAt), now) ||
+      featureLevels(view).level < kLevelClockSteps)
+    return false;
+  attributes.setAt = std::min(attributes.setAt, now);
+  if (!isFarAhead(attributes.ctime, now)) return false;
+  attributes.ctime = now;
+  return true;
 }
 
-void touchDirectory(InodeRecord& directory, Time now) {
-  touch(directory.attributes, now);
+Time timeOfChange(const View& view, Attributes& attributes, Time now) {
+  rewindTimes(view, attributes, now);
+  // A client with async_dirops predicts the times of a directory.
+  if (attributes.ctime <= now || S_ISDIR(attributes.mode) ||
+      featureLevels(view).level < kLevelClockSteps)
+    return now;
+  return nextNanosecond(attributes.ctime);
+}
+
+void touch(const View& view, Attributes& attributes, Time now) {
+  const Time time = timeOfChange(view, attributes, now);
+  attributes.ctime = std::max(attributes.ctime, time);
+}
+
+void touchDirectory(const View& view, InodeRecord& directory, Time now) {
+  touch(view, directory.attributes, now);
   directory.attributes.mtime = directory.attributes.ctime;
 }
 
@@ -90,7 +114,7 @@ bool dropLink(Txn& txn, InodeRecord record, const Holders& holders, Time now) {
   KJ_REQUIRE(attributes.links > 0, "a link refers to an inode whose link count is 0",
              attributes.inode.value);
   attributes.links = record.isDirectory() ? 0 : attributes.links - 1;
-  touch(attributes, now);
+  touch(txn, attributes, now);
   bool kept = attributes.links > 0;
   if (!kept) {
     for (const auto& [inode, session] : holders) {

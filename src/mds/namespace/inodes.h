@@ -27,11 +27,16 @@ Result<InodeRecord> loadLinkedDirectory(const View& view, InodeId inode, std::st
 bool hasNames(const View& view, const InodeRecord& directory, uint64_t hash);
 void putInode(Txn& txn, const InodeRecord& record);
 
+// From kLevelClockSteps on, sets a ctime or `setAt` that is far ahead back to `now`. Returns whether
+// the ctime was. The mtime stays until the next write.
+bool rewindTimes(const View& view, Attributes& attributes, Time now);
+// Calls rewindTimes(), and returns the time for a change, so that a file gets another ctime.
+Time timeOfChange(const View& view, Attributes& attributes, Time now);
 // Something of it changes now. If another MDT has changed it before, that one's clock may be ahead.
-void touch(Attributes& attributes, Time now);
+void touch(const View& view, Attributes& attributes, Time now);
 // An entry came or went: POSIX wants the directory's last data modification and status change
 // marked.
-void touchDirectory(InodeRecord& directory, Time now);
+void touchDirectory(const View& view, InodeRecord& directory, Time now);
 
 using Holders = std::vector<std::pair<InodeId, SessionId>>;
 

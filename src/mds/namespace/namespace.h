@@ -129,7 +129,7 @@ InodeId nextInode(const View& view);
 uint64_t appliedCount(const View& view);  // commands
 // Where the store is in the log. Index 0: it has never been in one.
 LogPrefix prefixOf(const View& view);
-Time lastCommandTime(const View& view);  // no inode has a later ctime
+Time lastCommandTime(const View& view);
 std::string fsname(const View& view);
 uint16_t mdtIndex(const View& view);
 FeatureLevels featureLevels(const View& view);

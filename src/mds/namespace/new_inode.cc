@@ -105,7 +105,7 @@ void putNewInode(const CreateOp& op, const Command& command, Txn& txn, const Ino
 
 void linkNewInode(const CreateOp& op, const Command& command, Txn& txn, InodeRecord& parent,
                   const std::string& key, InodeRecord record) {
-  touchDirectory(parent, command.now);
+  touchDirectory(txn, parent, command.now);
   txn.put(key, encodeEntry(entryFor(record)));
   addName(txn, record, placeOfEntry(key));
   putNewInode(op, command, txn, parent, std::move(record));

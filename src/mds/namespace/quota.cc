@@ -7,6 +7,7 @@
 
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
+#include "mds/namespace/namespace.h"
 #include "mds/namespace/privileges.h"
 
 namespace trainfs::mds {
@@ -66,18 +67,28 @@ void add(QuotaOf& quota, int64_t more) {
     quota.used += static_cast<uint64_t>(more);
 }
 
-void updateGrace(QuotaOf& quota, uint64_t graceSeconds, Time now) {
+// An administrator who shortens the grace period by up to this leaves running periods alone.
+constexpr int64_t kGraceExcessSecondsMax = 7 * 24 * 3600;
+
+// Such a period has begun while the clock was ahead.
+bool endsTooLate(const View& view, const QuotaOf& quota, uint64_t graceSeconds, Time now) {
+  return quota.graceEnds - now.seconds >
+             static_cast<int64_t>(graceSeconds) + kGraceExcessSecondsMax &&
+         featureLevels(view).level >= kLevelClockSteps;
+}
+
+void updateGrace(const View& view, QuotaOf& quota, uint64_t graceSeconds, Time now) {
   if (quota.soft == 0 || quota.all() <= quota.soft)
     quota.graceEnds = 0;
-  else if (quota.graceEnds == 0)
+  else if (quota.graceEnds == 0 || endsTooLate(view, quota, graceSeconds, now))
     quota.graceEnds = now.seconds + static_cast<int64_t>(graceSeconds);
 }
 
 void put(Txn& txn, QuotaKind kind, Quota quota, Time now) {
   if (quota.bytes.soft != 0 || quota.inodes.soft != 0) {
     auto grace = quotaGrace(txn, kind);
-    updateGrace(quota.bytes, grace.bytesSeconds, now);
-    updateGrace(quota.inodes, grace.inodesSeconds, now);
+    updateGrace(txn, quota.bytes, grace.bytesSeconds, now);
+    updateGrace(txn, quota.inodes, grace.inodesSeconds, now);
   }
   auto key = quotaKey(kind, quota.id);
   if (quota.bytes.isZero() && quota.inodes.isZero())

@@ -60,7 +60,6 @@ Attributes clonedAttributes(const CloneOp& op, const Attributes& source, Attribu
   if (op.seal) clone.flags |= sealOf(op.caller);
   ++clone.settings;
   clone.setAt = now;
-  touch(clone, now);
   return clone;
 }
 
@@ -104,6 +103,7 @@ Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn) {
     return Errno(EMLINK);
   const auto before = target->attributes;
   target->attributes = clonedAttributes(op, source->attributes, before, command.now);
+  touch(txn, target->attributes, command.now);
   const Command charged{.identity = op.caller, .now = command.now};
   if (auto allowed = mayCharge(txn, charged, &before, &target->attributes); !allowed)
     return allowed.error();
@@ -162,7 +162,7 @@ Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& tx
     attributes.flags |= isSeal ? sealOf(command.identity) : op.flags;
   else
     attributes.flags &= ~(isSeal ? kSealFlags : op.flags);
-  touch(attributes, command.now);
+  touch(txn, attributes, command.now);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
   logChange(txn, command, {.type = ChangeType::kSetattr, .target = op.inode});

@@ -90,7 +90,7 @@ Result<Outcome> run(const SettleOp& op, const Command& command, Txn& txn) {
   txn.erase(promiseKey(op.transaction));
   if (!op.decided) return Outcome{};
   carryOut(parts, op.holders, txn, command.now);
-  for (auto& copy : op.copies) takeCopy(txn, copy);
+  for (auto& copy : op.copies) takeCopy(txn, copy, command.now);
   return Outcome{};
 }
 

@@ -61,7 +61,7 @@ Result<Outcome> run(const SetLayoutOp& op, const Command& command, Txn& txn) {
   auto set = record->isDirectory() ? setDirectoryDefault(op, *record)
                                    : setFileLayout(op, command, txn, *record);
   if (!set) return set.error();
-  touch(record->attributes, command.now);
+  touch(txn, record->attributes, command.now);
   putInode(txn, *record);
   logChange(txn, command, {.type = ChangeType::kLayout, .target = op.inode});
   return Outcome{.inode = op.inode};

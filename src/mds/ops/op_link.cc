@@ -39,8 +39,8 @@ Result<Outcome> run(const LinkOp& op, const Command& command, Txn& txn) {
   record->attributes.links++;
   record->linkable = false;
   if (first) unrelateAll(txn, Relation::kOrphan, op.inode);
-  touch(record->attributes, command.now);
-  touchDirectory(*parent, command.now);
+  touch(txn, record->attributes, command.now);
+  touchDirectory(txn, *parent, command.now);
   txn.put(*key, encodeEntry(entryFor(*record)));
   addName(txn, *record, placeOfEntry(*key));
   putInode(txn, *record);

@@ -182,7 +182,7 @@ class Mender {
     while (findEntry(txn_, directory, name)) name += '~';
     enter(directory, name, record);
     if (record.isDirectory()) ++directory.attributes.links;
-    touchDirectory(directory, command_.now);
+    touchDirectory(txn_, directory, command_.now);
     putInode(txn_, directory);
   }
 

@@ -144,8 +144,8 @@ void moveParentLink(InodeRecord& from, InodeRecord& to) {
 }
 
 void putDirectories(Txn& txn, Rename& rename, Time now) {
-  touchDirectory(rename.from, now);
-  touchDirectory(rename.toDirectory(), now);
+  touchDirectory(txn, rename.from, now);
+  touchDirectory(txn, rename.toDirectory(), now);
   putInode(txn, rename.from);
   if (!rename.oneDirectory) putInode(txn, rename.to);
 }
@@ -156,8 +156,8 @@ void exchange(Txn& txn, Rename& rename, Time now) {
     if (rename.moved.isDirectory()) moveParentLink(rename.from, rename.to);
     if (other.isDirectory()) moveParentLink(rename.to, rename.from);
   }
-  touch(rename.moved.attributes, now);
-  touch(other.attributes, now);
+  touch(txn, rename.moved.attributes, now);
+  touch(txn, other.attributes, now);
   txn.put(rename.source.key, encodeEntry(rename.target->record));
   txn.put(rename.target->key, encodeEntry(rename.source.record));
   moveName(txn, rename.moved, placeOfEntry(rename.source.key), placeOfEntry(rename.target->key));
@@ -170,7 +170,7 @@ void exchange(Txn& txn, Rename& rename, Time now) {
 void move(Txn& txn, Rename& rename, const Holders& holders, Time now) {
   if (rename.moved.isDirectory() && !rename.oneDirectory) moveParentLink(rename.from, rename.to);
   if (rename.replaced && rename.replaced->isDirectory()) rename.toDirectory().attributes.links--;
-  touch(rename.moved.attributes, now);
+  touch(txn, rename.moved.attributes, now);
   txn.erase(rename.source.key);
   txn.put(rename.newKey, encodeEntry(rename.source.record));
   moveName(txn, rename.moved, placeOfEntry(rename.source.key), placeOfEntry(rename.newKey));

@@ -55,7 +55,9 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
   if (current && !overtaken && op.usedBytes != 0) attributes.usedBytes = op.usedBytes;
   // What others have seen already, for they were told so by the writer: the clock of a write is
   // his. Without a time it was written before somebody set one.
-  if (timed) noteWritten(attributes, op.mtime);
+  // But a writer dates its writes after the recorded mtime, even if that is from a wrong clock.
+  const bool rewound = rewindTimes(txn, attributes, command.now);
+  if (timed) noteWritten(attributes, rewound ? std::min(op.mtime, command.now) : op.mtime);
   attributes.ctime = std::min(attributes.ctime, command.now);
   if (op.killPrivileges) killPrivileges(txn, attributes, command.now);
   if (auto after = encodeInode(*record); after != before) {

@@ -29,7 +29,7 @@ Result<Outcome> run(const RmdirOp& op, const Command& command, Txn& txn) {
   txn.erase(entry->key);
   dropName(txn, *record, placeOfEntry(entry->key));
   parent->attributes.links--;
-  touchDirectory(*parent, command.now);
+  touchDirectory(txn, *parent, command.now);
   putInode(txn, *parent);
   bool kept = dropLink(txn, *std::move(record), op.holders, command.now);
   return Outcome{.inode = kept ? inode : kNoInode};

@@ -186,7 +186,7 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
     attributes.flags =
         (op.flags & flagsFor(attributes.mode)) | (attributes.flags & kInodeMarks & ~unsealed);
   }
-  touch(attributes, command.now);
+  touch(txn, attributes, command.now);
   charge(txn, &before, &attributes, command.now);
   putInode(txn, *record);
   if (cut) txn.erase(truncationKey(op.inode));

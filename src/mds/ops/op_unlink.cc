@@ -28,7 +28,7 @@ Result<Outcome> run(const UnlinkOp& op, const Command& command, Txn& txn) {
              .name = op.name});
   txn.erase(entry->key);
   dropName(txn, *record, placeOfEntry(entry->key));
-  touchDirectory(*parent, command.now);
+  touchDirectory(txn, *parent, command.now);
   putInode(txn, *parent);
   bool kept = dropLink(txn, *std::move(record), op.holders, command.now);
   return Outcome{.inode = kept ? inode : kNoInode};

@@ -27,7 +27,7 @@ Result<Outcome> run(const WriteOp& op, const Command& command, Txn& txn) {
   attributes.usedBytes = std::max(attributes.usedBytes, roundUpToAllocation(data.size()));
   if (auto allowed = mayCharge(txn, command, &before, &attributes); !allowed)
     return allowed.error();
-  noteWritten(attributes, command.now);
+  noteWritten(attributes, timeOfChange(txn, attributes, command.now));
   if (op.killPrivileges) killPrivileges(txn, attributes, command.now);
   txn.put(dataKey(op.inode), data);
   charge(txn, &before, &attributes, command.now);

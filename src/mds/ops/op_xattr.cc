@@ -56,7 +56,7 @@ bool hasOther(const View& view, InodeId inode) {
 
 Outcome changed(InodeRecord& record, const std::string& name, const Command& command, Txn& txn) {
   InodeId inode = record.attributes.inode;
-  touch(record.attributes, command.now);
+  touch(txn, record.attributes, command.now);
   putInode(txn, record);
   logChange(txn, command, {.type = ChangeType::kXattr, .target = inode, .xattr = name});
   return Outcome{.inode = inode};

@@ -12,6 +12,7 @@
 #include "mds/namespace/quota.h"
 #include "mds/ops/op_run.h"
 #include "trainfs/base/codec.h"
+#include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::mds {
 namespace {
@@ -87,7 +88,9 @@ void setMembers(Txn& txn, uint64_t index, std::string_view members) {
 
 void setApplied(Txn& txn, uint64_t count, Time now) {
   txn.put(kAppliedKey, encodeNumber(count));
-  if (!txn.get(kClockKey) || lastCommandTime(txn) < now) txn.put(kClockKey, encodeTime(now));
+  if (!txn.get(kClockKey) || lastCommandTime(txn) < now ||
+      (isFarAhead(lastCommandTime(txn), now) && featureLevels(txn).level >= kLevelClockSteps))
+    txn.put(kClockKey, encodeTime(now));
 }
 
 void format(Txn& txn, const std::string& fsname, uint16_t mdtIndex, Time now) {

@@ -17,7 +17,7 @@ Outcome apply(const Command& command, Txn& txn);
 // Whether the command's slot knows it, or a later one: apply() would not execute it.
 bool isRepeated(const Command& command, const View& view);
 
-// How many commands were applied, and the latest time of any, which never goes back: belongs into
+// How many commands were applied, and the latest time of any since a step back: belongs into
 // the same transaction as the command's effect.
 void setApplied(Txn& txn, uint64_t count, Time now);
 // Of the entry that was applied last; likewise.

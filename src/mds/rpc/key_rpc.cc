@@ -29,7 +29,7 @@ class KeyRpc final : public rpc::KeyService::Server {
   kj::Promise<void> list(ListContext context) override {
     core_->requireServing();
     const auto params = context.getParams();
-    const int64_t now = core_->options.wallClock().seconds;
+    const int64_t now = core_->choices.clock().now().seconds;
     const auto page =
         listKeys(*core_->store().snapshot(), copyOf(params.getName()), params.getAfter(), now);
     auto entries = context.getResults().initKeys(page.records.size());

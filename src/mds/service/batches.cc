@@ -107,6 +107,7 @@ kj::Promise<Result<HoldGrant>> Operations::holdDirectory(std::shared_ptr<Session
   const auto attachment = session->attachment;
   const InodeId directory = request.directory;
   auto& leases = parts_.leases;
+  while (parts_.choices.clock().awaitsVote()) co_await parts_.choices.clock().changed();
   if (auto path = parts_.tiers.fetchPathOf(directory)) co_await *std::move(path);
   LeaseService::Claim claim(leases, session->id);
   for (;;) {

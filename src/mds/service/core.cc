@@ -13,6 +13,7 @@
 #include "mds/relocation/move_service.h"
 #include "mds/relocation/write_pauses.h"
 #include "mds/replication/chain_follower.h"
+#include "mds/service/clock_vote.h"
 #include "mds/tiers/tier_service.h"
 #include "trainfs/base/logging.h"
 
@@ -36,7 +37,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       glimpse(osts, timer_, options),
       truncations(store_, log_, choices, osts, timer_, options, *tasks_),
       recovery(store_, commands, glimpse, truncations, timer_, options),
-      reaper(store_, commands, osts, timer_, options),
+      reaper(store_, commands, osts, choices.clock(), timer_, options),
       ended(store_, commands, reaper, timer_, options),
       changelog(store_, commands, choices, timer_, options),
       mdts(parts.network, store_, commands, options, parts.servers),
@@ -104,6 +105,7 @@ Core::Core(const Parts& parts, ServerOptions given)
   tasks_->add(mdts.run());
   tasks_->add(participant.run());
   tasks_->add(quotas.run());
+  tasks_->add(runClockVotes(choices.clock(), osts, timer_, options));
   coordinator.begin();
 }
 

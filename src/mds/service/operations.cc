@@ -106,6 +106,13 @@ bool mayChangePaths(const Operation& op) {
   return std::holds_alternative<RenameOp>(op) || std::holds_alternative<RmdirOp>(op);
 }
 
+// An atime only grows, so one from a client whose clock is far ahead would stay.
+void limitAccessTimes(AccessedOp& op, Time now) {
+  constexpr int64_t kAheadSecondsMax = 3600;
+  for (auto& file : op.files)
+    if (file.time.seconds > now.seconds + kAheadSecondsMax) file.time = now;
+}
+
 void requireAttachment(const Session& session, uint64_t attachment) {
   if (session.attachment != attachment)
     kj::throwFatalException(
@@ -166,6 +173,7 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
   // A request that is sent again must find its slot's reply, and not be refused while it is logged.
   if (access) hold.name({session->id.value}, "/slot" + std::to_string(request.slot));
   if (!hold.isFirst()) co_await hold.untilFirst();
+  while (parts_.choices.clock().awaitsVote()) co_await parts_.choices.clock().changed();
   // A forbidden request must recall nothing. It is checked again when it is its turn.
   const auto check = access ? access->beginCheck() : nullptr;
   while (check && !isDecided(*check, request, *session, reply)) co_await check->wait();
@@ -259,6 +267,8 @@ int Operations::submit(const Session& session, ChangeRequest& request,
   if (auto* report = std::get_if<ReportOp>(&request.op);
       report != nullptr && namesFormerObjects(*report, parts_))
     report->exists.clear();
+  if (auto* accessed = std::get_if<AccessedOp>(&request.op))
+    limitAccessTimes(*accessed, parts_.choices.now());
   submitted.grownBytes = growthToAnnounce(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
   submitted.reap = makesGarbage(request.op) ||

@@ -83,10 +83,13 @@ tiering::FileFacts FactFinder::factsOf(const InodeRecord& file, const Layout& la
   }
   if (!sessionsOf(view_, Relation::kWriter, facts.inode).empty()) facts.exempt = true;
 
+  const auto plausibleMs = [&](Time time) {
+    return clock_.isFromWrongClock(unixMilliseconds(time)) ? 0 : unixMilliseconds(time);
+  };
   const int64_t observedSinceMs =
-      std::max(tiers_.rules().trackedSinceMs, unixMilliseconds(attributes.btime));
+      std::max(tiers_.rules().trackedSinceMs, plausibleMs(attributes.btime));
   // Users can set mtime to any value, but not ctime.
-  const int64_t writtenMs = unixMilliseconds(std::min(attributes.mtime, attributes.ctime));
+  const int64_t writtenMs = plausibleMs(std::min(attributes.mtime, attributes.ctime));
   facts.ageHours = clock_.hoursSince(std::max(observedSinceMs, writtenMs));
   facts.rates = tiering::ratesOf(heat_.heatOf(view_, facts.inode),
                                  clock_.hoursSince(observedSinceMs), clock_);

@@ -17,7 +17,7 @@ constexpr kj::Duration kPausePerHeatRecord = 1 * kj::SECONDS / (4 * tiering::kFi
 }  // namespace
 
 tiering::HeatClock HeatTable::clock() const {
-  const Time now = parts_.choices.now();
+  const Time now = parts_.choices.clock().now();
   return {(now.seconds * 1000) + (now.nanoseconds / 1'000'000), tiers_.hourMs()};
 }
 
@@ -25,7 +25,8 @@ tiering::Heat HeatTable::heatOf(const View& view, InodeId inode) const {
   if (const auto found = files_.find(inode); found != files_.end()) return found->second;
   const auto record = view.get(heatKey(inode));
   // A corrupt record is replaced at the next read.
-  return record ? tiering::decodeHeat(*record).value_or(tiering::Heat{}) : tiering::Heat{};
+  const auto heat = record ? tiering::decodeHeat(*record) : std::nullopt;
+  return heat && !clock().isFromWrongClock(heat->readAtMs) ? *heat : tiering::Heat{};
 }
 
 // Sampling keeps the averages right under load. The weight stays so low that one read cannot make

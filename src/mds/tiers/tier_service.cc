@@ -32,7 +32,9 @@ bool TierService::noteTracking(ClusterConfig& config) {
   auto rules = tiering::decodeRules(config.tierRules);
   if (config.tiers.empty() || !rules) return false;
   const bool tracks = tiering::tracksHeat(config);
-  if (tracks == (rules->trackedSinceMs != 0)) return false;
+  if (tracks == (rules->trackedSinceMs != 0) &&
+      !heat_.clock().isFromWrongClock(rules->trackedSinceMs))
+    return false;
   rules->trackedSinceMs = tracks ? heat_.clock().nowMs : 0;
   config.tierRules = tiering::encodeRules(*rules);
   return true;
@@ -42,7 +44,8 @@ bool TierService::noteTracking(ClusterConfig& config) {
 kj::Promise<void> TierService::followTracking() {
   for (;;) {
     co_await parts_.osts.changed();
-    while (table_.any() && table_.tracksHeat() != (table_.rules().trackedSinceMs != 0)) {
+    while (table_.any() && (table_.tracksHeat() != (table_.rules().trackedSinceMs != 0) ||
+                            heat_.clock().isFromWrongClock(table_.rules().trackedSinceMs))) {
       const auto refusal = co_await parts_.config.change([this](ClusterConfig& config) {
         return noteTracking(config) ? Refusal{} : Refusal{EALREADY, {}};
       });

@@ -60,7 +60,7 @@ void change(const EntryPart& part, Txn& txn, Time now) {
     txn.put(key, encodeEntry(entry));
     directory->attributes.links += isDirectory(part.type);
   }
-  touchDirectory(*directory, now);
+  touchDirectory(txn, *directory, now);
   putInode(txn, *directory);
 }
 
@@ -96,7 +96,7 @@ void change(const InodePart& part, const Holders& holders, Txn& txn, Time now) {
     record->attributes.links =
         record->isDirectory() ? countLinks(txn, *record) : record->attributes.links + 1;
   }
-  touch(record->attributes, now);
+  touch(txn, record->attributes, now);
   putInode(txn, *record);
 }
 

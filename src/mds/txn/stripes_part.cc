@@ -102,11 +102,13 @@ void change(const StripesPart& part, Txn& txn) {
   putInode(txn, *record);
 }
 
-void takeCopy(Txn& txn, const NewInodePart& directory) {
+void takeCopy(Txn& txn, const NewInodePart& directory, Time now) {
   auto own = findInode(txn, directory.inode);
   KJ_REQUIRE(own.has_value(), "a directory in a prepared transaction is missing",
              directory.inode.value);
   auto copy = decodeInode(directory.inode, directory.record);
+  if (rewindTimes(txn, own->attributes, now))
+    own->attributes.mtime = std::min(own->attributes.mtime, now);
   // Names that came or went here have changed these; unless the time has been set since.
   forgetName(copy);
   copy.attributes.links = own->attributes.links;

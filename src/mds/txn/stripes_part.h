@@ -16,7 +16,7 @@ bool isAsPlanned(const StripesPart& part, const View& view);
 // Cannot fail if they are.
 void change(const StripesPart& part, Txn& txn);
 // What is made in the directory here inherits from them.
-void takeCopy(Txn& txn, const NewInodePart& directory);
+void takeCopy(Txn& txn, const NewInodePart& directory, Time now);
 
 // The names whose hashes are from `first` to before `end`, in all at most `most`, but for those of
 // one hash: then `end` comes earlier.

@@ -81,7 +81,7 @@ has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "7/7 7/7"
+until_true 60 levels_are "8/8 8/8"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

@@ -4,8 +4,8 @@
 #include <sys/file.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
-#include <ctime>
 #include <nlohmann/json.hpp>
 
 #include "backup/status.h"
@@ -16,6 +16,7 @@
 #include "tfs/cli/plain_text.h"
 #include "tfs/cli/sizes.h"
 #include "tfs/snapshot/snapshot_directory.h"
+#include "tfs/status/clock_health.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {
@@ -27,10 +28,8 @@ using backup::JobStatus;
 constexpr const char* kName = "backup";
 constexpr const char* kWorkName = ".backup";
 constexpr uint64_t kRetrySecondsMax = 600;
-
-uint64_t secondsNow() {
-  return std::time(nullptr);
-}
+// A stored time that is further ahead comes from a wrong clock.
+constexpr uint64_t kStatusAheadSecondsMax = 60;
 
 Mount mountOfSource(const backup::Policy& policy) {
   const auto mounts = trainfsMounts();
@@ -59,8 +58,17 @@ Descriptor lockIn(const Folder& work, const std::string& name, bool waits) {
 }
 
 bool isDue(const JobStatus& job, const BackupClass& of, uint64_t now) {
+  if ((job.failed != 0 ? job.failed : job.good) > now + kStatusAheadSecondsMax) return true;
   if (job.failed != 0) return now >= job.failed + std::min(of.everySeconds, kRetrySecondsMax);
   return now >= job.good + of.everySeconds;
+}
+
+std::chrono::nanoseconds agreedTime(const Mount& mount) {
+  const std::chrono::seconds correction(askClockCorrection(mount));
+  if (correction.count() != 0)
+    warning(kName, "this node's clock is off by " + std::to_string(-correction.count()) +
+                       " s; using the time of the servers");
+  return std::chrono::system_clock::now().time_since_epoch() + correction;
 }
 
 class BackupRun {
@@ -69,7 +77,8 @@ class BackupRun {
       : policy_(policy),
         request_(request),
         mount_(mountOfSource(policy)),
-        work_(openWork(policy)) {}
+        work_(openWork(policy)),
+        start_(agreedTime(mount_)) {}
 
   int run() {
     for (const auto& job : storedStatus()) {
@@ -84,6 +93,10 @@ class BackupRun {
   }
 
  private:
+  uint64_t secondsNow() const {
+    return (start_ + (std::chrono::steady_clock::now() - startedAt_)) / std::chrono::seconds(1);
+  }
+
   std::vector<JobStatus> storedStatus() const {
     const auto status = askCluster(mount_);
     if (!status.error.empty()) throw Failure(EIO, "cannot query the MDS: " + status.error);
@@ -193,6 +206,8 @@ class BackupRun {
   const BackupRequest& request_;
   const Mount mount_;
   const Folder work_;
+  const std::chrono::nanoseconds start_;  // since 1970
+  const std::chrono::steady_clock::time_point startedAt_ = std::chrono::steady_clock::now();
   nlohmann::json results_ = nlohmann::json::array();
   int code_ = 0;
 };

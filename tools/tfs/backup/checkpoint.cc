@@ -10,6 +10,7 @@
 #include "tfs/access/cluster.h"
 #include "tfs/access/mds_connection.h"
 #include "tfs/backup/backup_source.h"
+#include "tfs/status/clock_health.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -61,6 +62,7 @@ class Checkpoint final : public BackupSource {
   int dump(MdsConnection& mds, const Mount& mdt, uint32_t keepSeconds) {
     timespec now{};
     clock_gettime(CLOCK_REALTIME, &now);
+    now.tv_sec += clockCorrection_;
     auto request = mds.mds().dumpStoreRequest();
     request.setKeepSeconds(keepSeconds);
     const auto reply = mds.call(request);
@@ -103,6 +105,7 @@ class Checkpoint final : public BackupSource {
   }
 
   const std::vector<Mount> mdts_;
+  const int64_t clockCorrection_ = askClockCorrection(mdts_.front());
   const LocalScratch scratch_;
   std::vector<std::string> names_;
   std::vector<std::vector<std::string>> replaced_;  // keys, by MDT

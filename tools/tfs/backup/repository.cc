@@ -22,6 +22,7 @@ namespace {
 constexpr int kIncomplete = 3, kNoRepository = 10, kLocked = 11, kWrongPassword = 12;
 constexpr size_t kResticOutputBytesMax = 64 * kMiB, kReasonBytesMax = 600;
 constexpr std::string_view kClassTag = "trainfs-class=", kTimeTag = "trainfs-time=";
+constexpr std::string_view kOrderTag = "trainfs-order=";
 
 // Older versions need a password, and lack the exit statuses above.
 const std::string& resticProgram() {
@@ -76,11 +77,15 @@ std::vector<StoredBackup> backupsIn(const std::string& output) {
         if (tag.starts_with(kClassTag)) backup.className = tag.substr(kClassTag.size());
         if (tag.starts_with(kTimeTag))
           backup.seconds = parseUnsigned(tag.substr(kTimeTag.size())).value_or(0);
+        if (tag.starts_with(kOrderTag))
+          backup.order = parseUnsigned(tag.substr(kOrderTag.size())).value_or(0);
       }
+      backup.order = std::max(backup.order, backup.seconds);
       takeSummary(snapshot.value("summary", nlohmann::json::object()), backup);
       if (backup.seconds != 0) backups.push_back(std::move(backup));
     }
   }
+  std::ranges::stable_sort(backups, {}, &StoredBackup::order);
   return backups;
 }
 
@@ -164,7 +169,7 @@ std::optional<StoredBackup> Repository::find(const std::string& className, int64
   std::optional<StoredBackup> found;
   for (const auto& backup : backups_)
     if (backup.className == className && backup.seconds <= seconds &&
-        (!found || backup.seconds >= found->seconds))
+        (!found || seconds == INT64_MAX || backup.seconds >= found->seconds))
       found = backup;
   return found;
 }
@@ -182,11 +187,15 @@ StoredBackup Repository::store(const std::string& directory, const std::vector<s
                                         "--host=trainfs",
                                         parent.empty() ? "--force" : "--parent=" + parent,
                                         "--tag=" + std::string(kClassTag) + className,
-                                        "--tag=" + std::string(kTimeTag) + std::to_string(seconds),
-                                        "--"};
+                                        "--tag=" + std::string(kTimeTag) + std::to_string(seconds)};
+  const auto last = find(className);
+  const int64_t order = last && last->order > seconds ? last->order + 1 : seconds;
+  if (order != seconds)
+    arguments.push_back("--tag=" + std::string(kOrderTag) + std::to_string(order));
+  arguments.emplace_back("--");
   arguments.insert(arguments.end(), names.begin(), names.end());
   const auto ended = run(std::move(arguments), directory);
-  StoredBackup backup{.className = className, .seconds = seconds};
+  StoredBackup backup{.className = className, .seconds = seconds, .order = order};
   for (const auto& line : jsonLinesOf(ended.output)) {
     if (!line.is_object() || line.value("message_type", "") != "summary") continue;
     backup.id = line.value("snapshot_id", "");
@@ -209,12 +218,15 @@ void Repository::expire(const backup::BackupClass& of, int64_t now) {
   std::vector<std::string> expired;
   std::vector<int64_t> times;
   for (const auto& backup : backups_) {
-    if (backup.className.empty() && backup.seconds < now - kStepSecondsMax)
+    if (backup.className.empty() && std::abs(now - backup.seconds) > kStepSecondsMax)
       expired.push_back(backup.id);
     if (backup.className != of.name) continue;
     ids.push_back(backup.id);
     times.push_back(backup.seconds);
   }
+  constexpr int64_t kDaySeconds = 86400;
+  times = backup::withoutClockJumps(std::move(times),
+                                    std::max<int64_t>(2 * of.everySeconds, kDaySeconds), now);
   for (const size_t i : backup::expiredAmong(times, of.keepSeconds, now)) expired.push_back(ids[i]);
   if (expired.empty()) return;
   run({"unlock"});  // only the locks of processes that have died

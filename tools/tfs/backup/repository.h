@@ -15,6 +15,7 @@ struct StoredBackup {
   std::string id, className;
   int64_t seconds = 0;  // when its snapshot was begun
   uint64_t files = 0, bytes = 0, addedBytes = 0;
+  int64_t order = 0;  // `seconds`, or more if an earlier backup of the class has a later time
 };
 
 // A directory of this node that only the caller can enter, and that goes with its contents.
@@ -37,7 +38,7 @@ class Repository {
 
   const std::string& name() const { return destination_.name; }
   const std::vector<StoredBackup>& backups() const { return backups_; }  // oldest first
-  // The newest one of the class at or before that time.
+  // The newest one of the class at or before that time. Without a time, the one made last.
   std::optional<StoredBackup> find(const std::string& className, int64_t seconds = INT64_MAX) const;
 
   // Stores entries of a directory. Files with the size and mtime that they have in `parent` are not

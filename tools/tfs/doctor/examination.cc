@@ -10,12 +10,14 @@
 #include "tfs/access/chains.h"
 #include "tfs/access/file_systems.h"
 #include "tfs/cli/plain_text.h"
+#include "tfs/status/clock_health.h"
 
 namespace trainfs::tfs {
 namespace {
 
 void checkHealth(Examination& exam) {
-  for (const auto& each : exam.seen.health)
+  for (const auto& each : exam.seen.health) {
+    if (each.kind == kClockSkewKind) continue;  // checkClocks() is stricter, and covers mounts
     exam.findings.push_back({each.severity == Severity::kNotice ? Rank::kAdvice : Rank::kHealth,
                              "health",
                              each.kind,
@@ -25,6 +27,7 @@ void checkHealth(Examination& exam) {
                              {each.effect},
                              each.remedy,
                              static_cast<double>(each.severity)});
+  }
   const auto up = std::ranges::count_if(exam.status.osts, &TargetStatus::active);
   exam.checks.push_back(
       {"health", exam.status.error.empty()

@@ -4,6 +4,7 @@
 
 #include "tfs/access/file_systems.h"
 #include "tfs/status/backup_health.h"
+#include "tfs/status/clock_health.h"
 #include "tfs/status/key_health.h"
 #include "tfs/status/replication.h"
 
@@ -21,6 +22,10 @@ HealthReport examineHealth(const Mount& mount, const OstProbe& probe) {
   report.findings.insert(
       std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
       backups.begin(), backups.end());
+  for (auto& skew : diagnoseClocks(readClocks(mount, report.survey)))
+    report.findings.insert(
+        std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
+        std::move(skew));
   for (auto& notice : diagnoseKeys(mount, status)) report.findings.push_back(std::move(notice));
   return report;
 }

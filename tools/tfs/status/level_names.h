@@ -9,14 +9,14 @@ namespace trainfs::tfs {
 
 // The level is from 1 to kFeatureLevelMax.
 inline const char* featuresOfLevel(FeatureLevel level) {
-  static constexpr const char* kFeatures[] = {
-      "data connections that OSTs share",
-      "the replacement of lost OSTs",
-      "several copies of file data",
-      "asynchronous creates and unlinks",
-      "migration, draining, rebalancing and tiers",
-      "keys, and reserved ports for sessions without a key",
-      "clones, snapshots, backups and recovery checkpoints"};
+  static constexpr const char* kFeatures[] = {"data connections that OSTs share",
+                                              "the replacement of lost OSTs",
+                                              "several copies of file data",
+                                              "asynchronous creates and unlinks",
+                                              "migration, draining, rebalancing and tiers",
+                                              "keys, and reserved ports for sessions without a key",
+                                              "clones, snapshots, backups and recovery checkpoints",
+                                              "the recovery of file times from a wrong clock"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }
