@@ -97,12 +97,14 @@ void MemoryCache::closeSegment() {
 }
 
 bool MemoryCache::addSlots() {
-  const auto commit = uncommittedBytes(root_) ? Segment::Commit::kWhileInUse : Segment::Commit::kNever;
+  const auto commit =
+      uncommittedBytes(root_) ? Segment::Commit::kWhileInUse : Segment::Commit::kNever;
   const auto mapping = Segment::map(kSegmentsPerMapping, commit);
   if (!mapping) return false;
   for (size_t i = 0; i < kSegmentsPerMapping; ++i) {
     std::shared_ptr<std::byte> memory(mapping, mapping.get() + i * Segment::kBytes);
-    Slot& slot = slots_.emplace_back(Slot{std::make_shared<Segment>(std::move(memory), commit), &empty_});
+    Slot& slot =
+        slots_.emplace_back(Slot{std::make_shared<Segment>(std::move(memory), commit), &empty_});
     slot.position = empty_.insert(empty_.end(), &slot);
   }
   return true;

@@ -246,7 +246,8 @@ TEST_CASE("under strict overcommit the memory cache leaves most of the commit li
   const FakeRoot root;
   const auto commit = [&](uint64_t othersBytes) {
     root.write("/proc/meminfo", "CommitLimit:  524288 kB\nCommitted_AS:  " +
-                                    std::to_string((othersBytes + committedBytes()) / kKiB) + " kB\n");
+                                    std::to_string((othersBytes + committedBytes()) / kKiB) +
+                                    " kB\n");
   };
   root.write("/proc/sys/vm/overcommit_memory", "2\n");
   commit(256 * kMiB);
