@@ -14,11 +14,17 @@
 
 namespace trainfs {
 
-namespace {
+io_uring_sqe DiskThreads::entryFor(const std::function<int()>& function) {
+  io_uring_sqe entry{};
+  io_uring_prep_rw(IORING_OP_NOP, &entry, -1, &function, 0, 0);
+  return entry;
+}
 
-int runDiskOperation(const io_uring_sqe& entry) {
+int DiskThreads::run(const io_uring_sqe& entry) {
   const auto offset = static_cast<off_t>(entry.off);
   switch (entry.opcode) {
+    case IORING_OP_NOP:
+      return (*pointerIn<const std::function<int()>>(entry.addr))();
     case IORING_OP_READ:
       return resultOrErrno(pread(entry.fd, pointerIn<void>(entry.addr), entry.len, offset));
     case IORING_OP_WRITE:
@@ -39,8 +45,6 @@ int runDiskOperation(const io_uring_sqe& entry) {
       return -EINVAL;
   }
 }
-
-}  // namespace
 
 DiskThreads::DiskThreads(Finished finished) : finished_(std::move(finished)) {
   threads_.emplace_back([this] { serve(); });
@@ -93,7 +97,7 @@ void DiskThreads::serve() {
     queue_.pop_front();
     running_.push_back(userData);
     lock.unlock();
-    const int result = runDiskOperation(entry);
+    const int result = run(entry);
     lock.lock();
     running_.erase(std::ranges::find(running_, userData));
     lock.unlock();

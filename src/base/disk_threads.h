@@ -1,6 +1,6 @@
-// For the epoll back end of a Ring: a bounded pool of threads that carries out io_uring entries on
-// files with blocking system calls. Only the ring's thread calls it. The queue is bounded by the
-// operations that the ring's user keeps in flight.
+// For the epoll back end of a Ring, and for an OSS with several disks: a bounded pool of threads
+// that carries out io_uring entries on files with blocking system calls. Only the ring's thread
+// calls it. The queue is bounded by the operations that the ring's user keeps in flight.
 #pragma once
 
 #include <condition_variable>
@@ -31,6 +31,10 @@ class DiskThreads {
   DiskThreads& operator=(const DiskThreads&) = delete;
 
   void submit(const io_uring_sqe& entry);
+  // An entry that calls `function`, which must outlive the operation. It is not valid for a Ring.
+  static io_uring_sqe entryFor(const std::function<int()>& function);
+  // Carries out an entry on the calling thread.
+  static int run(const io_uring_sqe& entry);
 
   // Returns 0 if it removed the operation from the queue, -EALREADY if the operation is running,
   // and otherwise -ENOENT.

@@ -15,6 +15,7 @@
 #include "mds/raft/replica_links.h"
 #include "mds/raft/store_copy.h"
 #include "mds/rpc/server.h"
+#include "process/disk_monitor.h"
 #include "process/host_counters.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -67,6 +68,24 @@ kj::Promise<void> prefetchReplicaNames(Replica& replica, kj::Timer& timer) {
     for (auto& member : replica.members()) addresses.push_back(member.address);
     if (addresses.size() > 1) prefetchServers(addresses);
     co_await timer.afterDelay(1 * kj::SECONDS);
+  }
+}
+
+// A leader with a hung disk still sends heartbeats, but answers no mutation. It is not elected
+// again, because it cannot store its vote.
+kj::Promise<void> yieldWhileDiskFails(Replica& replica, ReplicaId self, kj::Timer& timer,
+                                      std::string directory) {
+  constexpr std::chrono::seconds kDiskTimeout{8};
+  DiskMonitor monitor(directory + "/mdt", kDiskTimeout);
+  for (std::string logged;;) {
+    co_await timer.afterDelay(DiskMonitor::kPollInterval.count() * kj::MILLISECONDS);
+    const std::string fault = monitor.poll(replica.appliedIndex()).fault;
+    if (std::exchange(logged, fault) != fault)
+      spdlog::warn("the disk of {} {}{}", directory, fault.empty() ? "works again" : "has failed: ",
+                   fault);
+    const auto leader = replica.leader();
+    if (!fault.empty() && leader && leader->id == self && replica.handOver(0))
+      spdlog::warn("asking another replica to lead, because this one's disk has failed");
   }
 }
 
@@ -148,6 +167,9 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
   Server server({network_, *listener_, journal.store(), replica, identity_.self, statistics_},
                 serverOptions(mdt_));
   auto prefetching = prefetchReplicaNames(replica, network_.timer).eagerlyEvaluate(nullptr);
+  auto watchingDisk =
+      yieldWhileDiskFails(replica, identity_.self.id, network_.timer, mdt_.directory)
+          .eagerlyEvaluate(nullptr);
   auto end = stop.then([] { return false; })
                  .exclusiveJoin(copyWhenNeeded(replica, journal).then([] { return true; }))
                  .exclusiveJoin(tellRoles(replica).then([] { return false; }));

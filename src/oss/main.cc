@@ -11,6 +11,7 @@
 #include "auth/keyring.h"
 #include "oss/control/addresses.h"
 #include "oss/control/control.h"
+#include "oss/control/disk_watch.h"
 #include "oss/control/leftovers.h"
 #include "oss/late_targets.h"
 #include "oss/metrics.h"
@@ -36,6 +37,7 @@ struct Config {
   uint32_t workers = std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u);
   uint32_t connectionsMax = 0;
   uint32_t idleSeconds = WorkerConfig().idleTimeout.count();
+  uint32_t diskTimeoutSeconds = 0;
   uint32_t spinMicroseconds = kSpinMicroseconds;
   std::string ioBackend = "auto";
   bool acceptOlderCopy = false;
@@ -78,6 +80,9 @@ void declare(ProgramOptions& options, Config& config) {
   options.add("idle-timeout", config.idleSeconds,
               "seconds after which an unused client connection is closed", 1, 86400,
               ValueUnit::kSeconds);
+  options.add("disk-timeout", config.diskTimeoutSeconds,
+              "seconds without progress after which a disk counts as hung (0: do not test disks)",
+              0, 3600, ValueUnit::kSeconds);
   options.add("spin-us", config.spinMicroseconds,
               "microseconds that a busy worker polls for more work before it sleeps", 0,
               kSpinMicrosecondsMax, ValueUnit::kMicroseconds);
@@ -233,8 +238,9 @@ std::string describe(const std::vector<std::unique_ptr<Ost>>& osts, const DataPo
   return text;
 }
 
-// Returns the exit status, or nothing if the server must start over to add a late target.
-std::optional<int> serve(ServerProcess& process, const Config& config, TargetDevices& devices) {
+// Returns the exit status, or nothing if the server must start over to open its targets again.
+std::optional<int> serve(ServerProcess& process, const Config& config, TargetDevices& devices,
+                         bool isFirstRun) {
   const LateTargets late(config.directories, devices);
   std::vector<TargetLock> locks;
   auto osts = openOsts(config, devices, locks);
@@ -262,6 +268,7 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
     worker.idleTimeout = std::chrono::seconds(config.idleSeconds);
     worker.spinMicroseconds = config.spinMicroseconds;
     worker.keyring = keyring;
+    worker.diskThreads = config.diskTimeoutSeconds != 0;
     // A sixteenth of the descriptors for handshakes.
     worker.handshakesMax =
         std::clamp<size_t>(process.descriptorsMax() / 16 / config.workers, 8, 1024);
@@ -281,8 +288,15 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
     spdlog::info("{} has appeared; restarting to serve it too", directory);
     startOver = true;
   });
+  DiskWatch disks(osts, workers, std::chrono::seconds(config.diskTimeoutSeconds));
+  // A disk that keeps failing must not keep the other OSTs restarting.
+  const auto reopenAfter = (isFirstRun || osts.size() == 1 ? 0 : 60) * kj::SECONDS;
+  auto recovered = disks.run(io.provider->getTimer(), reopenAfter).then([&] {
+    spdlog::warn("a disk works again after errors; restarting to reopen it");
+    startOver = true;
+  });
   auto signalled = process.asksToStop(io.unixEventPort);
-  auto stop = signalled.exclusiveJoin(kj::mv(appeared));
+  auto stop = signalled.exclusiveJoin(kj::mv(appeared)).exclusiveJoin(kj::mv(recovered));
   auto description = describe(osts, ports);
   if (const size_t skipped = config.directories.size() - osts.size(); skipped != 0)
     description += fmt::format("; targets skipped because of errors: {}", skipped);
@@ -305,8 +319,8 @@ int run(ServerProcess& process, const Config& config) {
   TargetDevices devices(config.directories, TargetDevices::AtExit::kUnmount);
   devices.mountAll(config.directories.size() > 1 ? TargetDevices::Wait::kUntilTimeout
                                                  : TargetDevices::Wait::kUntilDone);
-  for (;;)
-    if (auto status = serve(process, config, devices)) return *status;
+  for (bool isFirstRun = true;; isFirstRun = false)
+    if (auto status = serve(process, config, devices, isFirstRun)) return *status;
 }
 
 }  // namespace

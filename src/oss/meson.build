@@ -13,6 +13,7 @@ oss_core_lib = static_library('oss_core',
   'control/scrubber.cc', 'store/space_gauge.cc',
   'data/access.cc', 'data/authenticator.cc', 'loop/socket_writer_tls.cc', 'loop/stream.cc',
   cpp_pch: '../pch/standard.h',
+  'disk/threaded_disk_queue.cc',
   include_directories: includes,
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_chain_lib = static_library('oss_chain',
@@ -26,7 +27,8 @@ oss_core = declare_dependency(link_with: [oss_core_lib, oss_chain_lib, oss_peer_
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
 
 oss_control_lib = static_library('oss_control', 'control/control.cc', 'control/control_rpc.cc',
-  'control/session_checks.cc', 'control/chain_agent.cc', 'control/known_rows.cc', 'control/addresses.cc', include_directories: includes,
+  'control/session_checks.cc', 'control/chain_agent.cc', 'control/known_rows.cc', 'control/addresses.cc', 'control/disk_watch.cc',
+  include_directories: includes,
   dependencies: [oss_core, rpc, auth_rpc, host_counters])
 oss_control = declare_dependency(link_with: oss_control_lib, dependencies: [oss_core, rpc, auth_rpc, host_counters])
 

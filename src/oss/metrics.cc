@@ -23,6 +23,13 @@ void fillOst(MetricsPage& page, const Ost& ost) {
   page.gauge("trainfs_ost_leftover_objects",
              "Number of dirty objects still to be recovered after an unclean shutdown.", labels,
              static_cast<double>(ost.leftovers));
+  page.gauge("trainfs_ost_disk_failed",
+             "1 while the OST's disk returns errors, is read-only or hangs, otherwise 0.", labels,
+             ost.disk.failed);
+  page.counter("trainfs_ost_disk_failures_total",
+               "Number of times the OST was taken out of service because of its disk.", labels,
+               static_cast<double>(ost.disk.failures));
+  if (ost.disk.withdrawn) return;
   auto space = spaceOf(ost.directory);
   if (!space) return;
   page.gauge("trainfs_ost_capacity_bytes", "Size of the OST's file system.", labels,

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <lmdb.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -13,6 +14,9 @@
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <system_error>
 
 #include "process/lmdb_pages.h"
 #include "trainfs/base/logging.h"
@@ -200,6 +204,26 @@ std::string checkLmdbFile(const std::string& directory) {
 
 void nameAssertions(MDB_env* environment) {
   mdb_env_set_assert(environment, assertionFailed);
+}
+
+// LMDB has no call that returns the address.
+void detachLockTable(const std::string& directory) {
+  const std::string ending = " " + std::filesystem::canonical(directory + "/lock.mdb").string();
+  std::ifstream maps("/proc/self/maps");
+  for (std::string line; std::getline(maps, line);) {
+    if (!line.ends_with(ending)) continue;
+    char* rest = nullptr;
+    const uintptr_t begin = strtoull(line.c_str(), &rest, 16);
+    auto* table = reinterpret_cast<char*>(begin);
+    const std::string contents(table, strtoull(rest + 1, nullptr, 16) - begin);
+    if (mmap(table, contents.size(), PROT_READ | PROT_WRITE, MAP_FIXED | MAP_SHARED | MAP_ANONYMOUS,
+             -1, 0) == MAP_FAILED)
+      throw std::system_error(errno, std::generic_category(), "cannot map a lock table");
+    contents.copy(table, contents.size());
+    return;
+  }
+  spdlog::warn("{}/lock.mdb is not in /proc/self/maps; if that disk fails, the whole server stops",
+               directory);
 }
 
 int commitLmdb(MDB_txn* transaction) {

@@ -19,6 +19,11 @@ std::string checkLmdbFile(const std::string& directory);
 // LMDB's own assertions, before they end the process, say which environment is damaged.
 void nameAssertions(MDB_env* environment);
 
+// Moves the lock table of an environment that has just been opened into anonymous memory. Every
+// reader writes to that table, and a write to a mapped file blocks on a frozen file system and
+// raises SIGBUS on a failed one. No other process may use the environment meanwhile.
+void detachLockTable(const std::string& directory);
+
 // mdb_txn_commit(), but a write that was cut short by a full disk is ENOSPC; LMDB says EIO.
 int commitLmdb(MDB_txn* transaction);
 

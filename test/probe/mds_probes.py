@@ -62,6 +62,7 @@ def rules(victim_session: int, replica: dict, ost: dict) -> dict[str, Rule]:
         "quotas": Rule((CLIENT, ADMIN), {"kind": "user", "first": USER, "most": 100}),
         "openSession": Rule((CLIENT, ADMIN), {"request": session}, {"request": {**session, "fsname": "other"}}),
         "registerOst": Rule((SERVER,), {"request": registration, "control": {}}, {"control": {}}),
+        "reportDiskFault": Rule((SERVER,)),
         "registerMdt": Rule((SERVER,), mdt, {}),
         "replica": Rule((SERVER,), {"fsname": FSNAME, "from": member, "to": replica["self"]["id"]}, {}),
         "peer": Rule((SERVER,), {"fsname": FSNAME}),

@@ -180,6 +180,9 @@ interface Mds {
   compareObjects @39 (discard :Bool) -> (error :UInt16, check :Check);
   # How the OSTs differ from the checkpoint that this MDT was recovered from (fsck/recovery_check.h).
   # discard: destroys the objects that belong to no file. ENODATA: it was never recovered.
+
+  reportDiskFault @40 (index :UInt32, uuid :Text, fault :Text) -> ();
+  # Why this target does not register. An OSS repeats it every few seconds. Ignored if the OST is unknown or registered.
 }
 
 struct AuthStatus {

@@ -117,6 +117,7 @@ struct OstStats {
   connections @5 :ConnectionStats;  # data connections of the whole OSS
   resyncs @6 :List(ResyncProgress); # to MDT0 only
   scrub @7 :ScrubStatus;            # likewise
+  diskFault @8 :Text;               # not empty: why the OST accepts no changes; it still answers reads
 }
 
 struct ConnectionStats {
@@ -151,8 +152,8 @@ interface OstLease {
   # At most `chainsPerOstMax`. The effect arrives through `watchChains`.
 
   resignAll @5 () -> ();
-  # The OST is shutting down and has stopped serving its chains. MDT0 drops it from them without waiting for its lease, and does
-  # not admit it again in this registration.
+  # The OST is shutting down, or its disk has failed, and it has stopped serving its chains. MDT0 drops it from them without
+  # waiting for its lease, and does not admit it again in this registration.
 }
 
 interface OstAdmin {
@@ -160,7 +161,8 @@ interface OstAdmin {
   # follow its configuration. Each call can be repeated. ENOENT: no such OST. `message` explains an error.
 
   declareLost @0 (index :UInt32) -> (error :UInt16, message :Text);
-  # Waits until the OST's lease has expired. EBUSY: the OST is serving. EOPNOTSUPP: the feature level is too low.
+  # Waits until the OST's lease has expired, unless its disk has failed.
+  # EBUSY: the OST is serving. EOPNOTSUPP: the feature level is too low.
 
   declareFound @1 (index :UInt32) -> (error :UInt16, message :Text);
   # Reverts `declareLost`. EEXIST: another target has taken over the index, or is taking it over.
@@ -198,6 +200,7 @@ struct OstReplication {
   index @0 :UInt32;
   scrub @1 :ScrubStatus;     # as last reported
   downSeconds @2 :UInt32;    # as far as this leader knows; 0: it is up
+  diskFault @3 :Text;        # as last reported; empty: none
 }
 
 struct Mdt {

@@ -43,9 +43,9 @@ Html healthSection(const tfs::HealthReport& report) {
   std::vector<std::pair<std::string, std::string>> figures = {
       {outOf(replicasUp, replicas), "MDT replicas up"}};
   if (status.error.empty()) {
-    figures.emplace_back(
-        outOf(std::ranges::count_if(status.osts, &tfs::TargetStatus::active), status.osts.size()),
-        "OSTs up");
+    figures.emplace_back(outOf(std::ranges::count_if(status.osts, &tfs::TargetStatus::isWritable),
+                               status.osts.size()),
+                         "OSTs up");
     if (!status.chains.empty())
       figures.emplace_back(
           outOf(tfs::summarizeReplication(status).of(tfs::ChainHealth::kHealthy).count,
@@ -107,6 +107,8 @@ Html ostTile(const tfs::ClusterStatus& status, const tfs::TargetStatus& ost, boo
   std::pair<const char*, const char*> state = {"up", "ok"};
   if (tfs::isLost(status, ost))
     state = {"lost", "bad"};
+  else if (!ost.diskFault.empty())
+    state = {"disk failed", "bad"};
   else if (!ost.active)
     state = {tfs::isInMaintenance(status, ost.index) ? "maintenance" : "down", "bad"};
   else if (isSyncing)

@@ -42,6 +42,7 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
     {"activity", Callers::kAll},
 
     {"registerOst", Callers::kOsss},
+    {"reportDiskFault", Callers::kOsss},
     {"replica", Callers::kServers},
     {"registerMdt", Callers::kServers},
     {"peer", Callers::kServers},

@@ -45,12 +45,13 @@ void Supervisor::observe(uint32_t ost, const OstFacts& facts, Instant now) {
   OstState& state = stateOf(ost);
   state.site.totalBytes = facts.totalBytes;
   state.site.availableBytes = facts.availableBytes;
-  if (!facts.registered) {
-    if (state.isUp()) state.since = now;
-    state.registered = false;
-  }
+  const bool wasHealthy = state.isHealthy();
+  const bool diskChanged = std::exchange(state.diskFailed, facts.diskFailed) != facts.diskFailed;
+  if (!facts.registered) state.registered = false;
+  if (state.isHealthy() != wasHealthy) state.since = now;
+  mayLackChains_ |= diskChanged;
   const bool leaseOver = !facts.registered && now >= std::max(facts.leaseUntil, start_ + term_);
-  if (leaseOver == state.leaseOver && facts.lost == state.lost) return;
+  if (leaseOver == state.leaseOver && facts.lost == state.lost && !diskChanged) return;
   state.leaseOver = leaseOver;
   state.lost = facts.lost;
   const auto& ids = table_.chainsOf(ost);
@@ -77,7 +78,11 @@ void Supervisor::step(Instant now, bool settling) {
 void Supervisor::registered(const Presence& presence, Instant now) {
   OstState& state = stateOf(presence.ost);
   const bool restarted = state.presence.incarnation != presence.incarnation;
-  state = {.site = state.site, .presence = presence, .registered = true, .since = now};
+  state = {.site = state.site,
+           .presence = presence,
+           .registered = true,
+           .diskFailed = state.diskFailed,
+           .since = state.diskFailed ? state.since : now};
   mayLackChains_ = true;
   for (const uint32_t id : std::set(table_.chainsOf(presence.ost))) {
     ChainRow& row = *table_.find({id});
@@ -89,7 +94,7 @@ void Supervisor::registered(const Presence& presence, Instant now) {
 
 void Supervisor::resignedAll(uint32_t ost, Instant now) {
   OstState& state = stateOf(ost);
-  if (state.isUp()) state.since = now;
+  if (state.isHealthy()) state.since = now;
   state.resignedAll = true;
   settleChainsOf(ost, now);
 }
@@ -143,7 +148,7 @@ void Supervisor::adopt(ChainRow adopted, Instant now) {
 std::optional<Instant> Supervisor::downSince(uint32_t ost) const {
   const auto found = osts_.find(ost);
   if (found == osts_.end()) return start_;
-  if (found->second.isUp()) return std::nullopt;
+  if (found->second.isHealthy()) return std::nullopt;
   return found->second.since;
 }
 
@@ -180,7 +185,12 @@ void Supervisor::settle(ChainRow& row, Instant now) {
   ChainNotes& notes = notes_[row.id.value];
   bool changed = dropStopped(row);
   changed |= findHead(row, notes, now);
-  while (finishMoves(row)) changed = true;
+  changed |= dropFailedDisks(row);
+  // A copy on a failed disk must not count as the successor of another one.
+  const bool usesFailedDisk = std::ranges::any_of(row.members, [&](const ChainMember& member) {
+    return member.serves() && stateOf(member.ost).diskFailed;
+  });
+  while (!usesFailedDisk && finishMoves(row)) changed = true;
   changed |= admitMembers(row, notes, now);
   changed |= interrupt(row, notes, now);
   if (changed) commit(row);
@@ -206,6 +216,26 @@ bool Supervisor::dropStopped(ChainRow& row) {
   return changed;
 }
 
+bool Supervisor::hasHealthyCopy(const ChainRow& row) {
+  return std::ranges::any_of(row.members, [&](const ChainMember& member) {
+    return member.complete && !member.mustResign && stateOf(member.ost).isHealthy();
+  });
+}
+
+// An OST with a failed disk stays registered only while it can be read. It goes on serving the
+// chains that have nothing better.
+bool Supervisor::dropFailedDisks(ChainRow& row) {
+  bool changed = false;
+  for (auto& member : row.members) {
+    if (!stateOf(member.ost).diskFailed) continue;
+    if (!member.serves())
+      changed |= stopped(row, member.ost);
+    else if (hasHealthyCopy(row))
+      changed |= !std::exchange(member.mustResign, true);
+  }
+  return changed;
+}
+
 // The wait for the last member starts when another one could take its place. After a power cut of
 // the whole site, that is much later than the start of the MDS.
 bool Supervisor::findHead(ChainRow& row, ChainNotes& notes, Instant now) {
@@ -218,6 +248,7 @@ bool Supervisor::findHead(ChainRow& row, ChainNotes& notes, Instant now) {
     for (const auto& member : row.members) {
       const OstState& state = stateOf(member.ost);
       if (member.state != wanted || !state.isUp()) continue;
+      if (state.diskFailed && hasHealthyCopy(row)) continue;
       // A chain without a head cannot afford more than the shortest back-off.
       const auto resigned = notes.resignations.find(member.ost);
       if (resigned != notes.resignations.end() &&
@@ -235,6 +266,8 @@ bool Supervisor::findHead(ChainRow& row, ChainNotes& notes, Instant now) {
 // A leaving member waits while others catch up: each of its failures would restart their resync.
 bool Supervisor::admitMembers(ChainRow& row, const ChainNotes& notes, Instant now) {
   if (row.head() == nullptr || !stateOf(row.head()->ost).isUp()) return false;
+  // A resync could cost the member that is about to take over its completeness.
+  if (stateOf(row.head()->ost).diskFailed && hasHealthyCopy(row)) return false;
   const auto catchesUp = [](const ChainMember& member) {
     return member.state == MemberState::kSyncing && !member.leaving;
   };
@@ -247,7 +280,7 @@ bool Supervisor::admitMembers(ChainRow& row, const ChainNotes& notes, Instant no
       if (resigned != notes.resignations.end() &&
           now < resigned->second.times.back() + resigned->second.backOff)
         continue;
-      if (const OstState& state = stateOf(member.ost); state.isUp())
+      if (const OstState& state = stateOf(member.ost); state.isHealthy())
         changed |= admit(row, state.presence);
     }
   }

@@ -38,6 +38,7 @@ struct OstFacts {
   Instant leaseUntil{};
   bool lost = false;
   uint64_t totalBytes = 0, availableBytes = 0;
+  bool diskFailed = false;
 };
 
 enum class ForceResult { kDone, kNoChain, kNoMember, kHasHead, kDown };
@@ -79,7 +80,7 @@ class Supervisor {
   std::vector<ChainRow> takeChanges() { return table_.takeChanges(); }
   // Why a rebuild that is due does not start; empty if none is held back.
   const std::string& heldBack() const { return heldBack_; }
-  // Nothing if the OST is up.
+  // Nothing if the OST is up and its disk works.
   std::optional<Instant> downSince(uint32_t ost) const;
 
  private:
@@ -87,9 +88,11 @@ class Supervisor {
     Site site;
     Presence presence;
     bool registered = false, resignedAll = false, leaseOver = false, lost = false;
-    Instant since{};  // when it registered or, if it is not up, when it went down
+    bool diskFailed = false;
+    Instant since{};  // when it began or ceased to be healthy
 
     bool isUp() const { return registered && !resignedAll; }
+    bool isHealthy() const { return isUp() && !diskFailed; }
     bool hasStopped() const { return leaseOver || resignedAll; }
   };
   struct Resignations {
@@ -124,6 +127,8 @@ class Supervisor {
   void settleChainsOf(uint32_t ost, Instant now);
   void settle(ChainRow& row, Instant now);
   bool dropStopped(ChainRow& row);
+  bool dropFailedDisks(ChainRow& row);
+  bool hasHealthyCopy(const ChainRow& row);
   bool findHead(ChainRow& row, ChainNotes& notes, Instant now);
   bool admitMembers(ChainRow& row, const ChainNotes& notes, Instant now);
   bool interrupt(ChainRow& row, ChainNotes& notes, Instant now);

@@ -53,11 +53,11 @@ const Pool* Supervisor::findPool(const std::string& name) const {
   return found == config_.pools.end() ? nullptr : &*found;
 }
 
-// Those that are up and not draining. No pool: of all OSTs.
+// Those that are healthy and not draining. No pool: of all OSTs.
 std::vector<const Site*> Supervisor::sitesOf(const Pool* pool) const {
   std::vector<const Site*> sites;
   for (const auto& [index, state] : osts_)
-    if (state.isUp() && !config_.isDraining(index) &&
+    if (state.isHealthy() && !config_.isDraining(index) &&
         (pool == nullptr || std::ranges::binary_search(pool->osts, index)))
       sites.push_back(&state.site);
   return sites;
@@ -160,7 +160,7 @@ void Supervisor::planMoves(Instant now) {
   for (const auto& [index, state] : osts_) {
     if (state.lost) continue;
     ++all;
-    if (!state.isUp()) ++down;
+    if (!state.isHealthy()) ++down;
   }
   if (2 * down > all) {
     if (!due.empty())
@@ -219,9 +219,9 @@ void Supervisor::addDrainMoves(std::vector<DueMove>& due) {
 bool Supervisor::isDue(const ChainRow& row, const ChainMember& member, Instant now) {
   if (member.state != MemberState::kOffline) return false;
   const OstState& state = stateOf(member.ost);
-  if (!state.isUp()) {
+  if (!state.isHealthy()) {
     const std::chrono::seconds after(config_.valueOf(kRebuildAfter, kRebuildAfterDefault));
-    return state.hasStopped() && (state.lost || now >= state.since + after);
+    return (state.hasStopped() || state.diskFailed) && (state.lost || now >= state.since + after);
   }
   const auto& resignations = notes_[row.id.value].resignations;
   const auto found = resignations.find(member.ost);

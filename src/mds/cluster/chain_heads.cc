@@ -57,9 +57,11 @@ bool isChainDown(const OstTable& osts, ChainId chain) {
 }
 
 bool takesChanges(const OstTable& osts, ChainId chain) {
-  if (!isReplicated(chain)) return isActiveOst(osts, chain.value);
+  const auto head = headOf(osts, chain);
+  if (!head || !osts.find(head->ost)->isWritable()) return false;
+  if (!isReplicated(chain)) return true;
   const ChainRow* row = osts.chain(chain);
-  if (row == nullptr || !row->isWritable() || !headOf(osts, chain)) return false;
+  if (!row->isWritable()) return false;
   return std::ranges::none_of(row->members, [&](const ChainMember& member) {
     return member.serves() && isDownOst(osts, member.ost);
   });

@@ -56,7 +56,7 @@ ClusterMap storedMap(const View& view) {
 
 striping::OstSpace spaceForPlacement(const Ost& ost) {
   return {.index = ost.record.index,
-          .active = ost.active,
+          .active = ost.isWritable(),
           .totalBytes = ost.space.totalBytes,
           .availableBytes = ost.space.availableBytes,
           .files = ost.space.files,
@@ -113,6 +113,20 @@ bool OstTable::renew(uint32_t index, uint64_t registration, Space space) {
   }
   ost.leaseUntil = timer_.now() + term_;
   return true;
+}
+
+void OstTable::setDiskFault(uint32_t index, std::string_view fault) {
+  constexpr size_t kFaultBytesMax = 512;
+  Ost& ost = osts_.at(index);
+  fault = fault.substr(0, kFaultBytesMax);
+  if (ost.diskFault == fault) return;
+  ost.diskFault = fault;
+  if (fault.empty())
+    spdlog::info("{} has a working disk again", ostName(map().fsname, index));
+  else
+    spdlog::error("{} reports a disk failure: {}", ostName(map().fsname, index), fault);
+  if (std::exchange(ost.awaited, false)) --awaited_;
+  ostChanged(ost);
 }
 
 void OstTable::lost(uint32_t index, uint64_t registration, const char* why) {

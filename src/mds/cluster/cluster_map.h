@@ -40,6 +40,9 @@ struct Ost {
   uint64_t server = 0;        // OstRegistration.server of that registration
   std::vector<std::string> addresses;  // OstAddress::addresses of that registration; not stored
   uint64_t dataTag = 0;                // likewise
+  std::string diskFault;               // as its OSS has last reported it; not stored
+
+  bool isWritable() const { return active && diskFault.empty(); }
 };
 
 class OstTable {
@@ -56,6 +59,8 @@ class OstTable {
   void setConnections(uint32_t index, ConnectionStats stats) {
     osts_.at(index).connections = stats;
   }
+  // Empty: the disk works.
+  void setDiskFault(uint32_t index, std::string_view fault);
   void lost(uint32_t index, uint64_t registration, const char* why);
   // Takes leases that ran out, and gives up waiting for those that are away. Now and then.
   // `stalled`: how long this server could not take renewals since the last call.

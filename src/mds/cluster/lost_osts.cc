@@ -105,6 +105,8 @@ kj::Promise<Refusal> LostOsts::declareLost(uint32_t index) {
   if (auto refusal = checkLevel(); refusal.error != 0) co_return refusal;
   const auto deadline = parts_.timer.now() + 2 * parts_.options.ostTerm;
   while (!parts_.osts.isLost(index) && mayBeServing(index)) {
+    // Its OSS may have other OSTs, so it need not be stopped. A replacement waits for the lease.
+    if (!parts_.osts.find(index)->diskFault.empty()) break;
     const bool serving = co_await responds(index);
     if (serving || parts_.timer.now() >= deadline) {
       const auto& record = parts_.osts.find(index)->record;
@@ -143,6 +145,8 @@ kj::Promise<Refusal> LostOsts::prepareReplacement(Candidate candidate,
     auto refusal = co_await displace(candidate);
     if (refusal.error != 0) co_return refusal;
   }
+  if (!parts_.osts.find(candidate.index)->diskFault.empty() && mayBeServing(candidate.index))
+    co_return Refusal{EBUSY, "waiting for the lease of the former target to expire"};
   co_return co_await continueScan(std::move(candidate), kj::mv(control));
 }
 

@@ -104,7 +104,7 @@ striping::SpaceLedger::Instant Placers::now() const {
 striping::OstSpace Placers::spaceOf(uint32_t ost) const {
   const Ost& known = *osts_.find(ost);
   return {.index = ost,
-          .active = known.active,
+          .active = known.isWritable(),
           .totalBytes = known.space.totalBytes,
           .availableBytes = known.space.availableBytes,
           .files = known.space.files,

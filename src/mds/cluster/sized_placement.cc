@@ -70,7 +70,7 @@ class SizedPlacement {
   }
   bool takesObjects(uint32_t ost) const {
     const Ost* known = osts_.find(ost);
-    return known != nullptr && known->active && !osts_.config().isDraining(ost);
+    return known != nullptr && known->isWritable() && !osts_.config().isDraining(ost);
   }
 
   // ---- space ----

@@ -59,7 +59,7 @@ class DrainFit {
     const auto [entry, isNew] = rooms_.try_emplace(pool);
     if (!isNew) return entry->second;
     for (const auto& [index, ost] : table_.all()) {
-      if (!ost.active || leaving_.contains(index) || !isInPool(pool, index)) continue;
+      if (!ost.isWritable() || leaving_.contains(index) || !isInPool(pool, index)) continue;
       const uint64_t reserve = spillReserveBytes(ost.space.totalBytes);
       const uint64_t bytes = std::max(ost.space.availableBytes, reserve) - reserve;
       entry->second.bytes += bytes;

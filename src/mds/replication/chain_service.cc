@@ -148,7 +148,8 @@ void ChainService::observe(const Ost& ost) {
                        .leaseUntil = instantOf(ost.leaseUntil),
                        .lost = ost.lost,
                        .totalBytes = ost.space.totalBytes,
-                       .availableBytes = ost.space.availableBytes},
+                       .availableBytes = ost.space.availableBytes,
+                       .diskFailed = !ost.diskFault.empty()},
                       now());
 }
 
@@ -311,7 +312,8 @@ void ChainService::encodeStatus(rpc::ReplicationStatus::Builder out) const {
     auto entry = list[next++];
     entry.setIndex(index);
     progress_.encodeScrub(index, entry);
-    if (ost.active) continue;
+    if (!ost.diskFault.empty()) entry.setDiskFault(ost.diskFault.c_str());
+    if (ost.isWritable()) continue;
     // Without chains the supervisor is not told when an OST goes down.
     const auto since =
         supervisor_.downSince(index).value_or(instantOf(ost.leaseUntil - parts_.options.ostTerm));

@@ -114,6 +114,15 @@ class MdsRpc final : public rpc::Mds::Server {
     requireSameIdentity();
     return core->guard(runRegisterOst(context));
   }
+  kj::Promise<void> reportDiskFault(ReportDiskFaultContext context) override {
+    auto core = endpoint_->leading();
+    requireSameIdentity();
+    const auto params = context.getParams();
+    const Ost* ost = core->osts.find(params.getIndex());
+    if (ost != nullptr && !ost->active && ost->record.uuid == text(params.getUuid()))
+      core->osts.setDiskFault(params.getIndex(), text(params.getFault()));
+    return kj::READY_NOW;
+  }
   kj::Promise<void> status(StatusContext context) override;
   kj::Promise<void> changelog(ChangelogContext context) override;
   kj::Promise<void> changelogUsers(ChangelogUsersContext context) override;

@@ -74,6 +74,7 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
           KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
     auto connections = context.getParams().getStats().getConnections();
     core_->osts.setConnections(index_, decodeConnections(connections));
+    core_->osts.setDiskFault(index_, text(context.getParams().getStats().getDiskFault()));
     auto results = context.getResults();
     results.setChainVersion(core_->osts.find(index_)->record.chainVersion);
     results.setPolicy(
@@ -245,6 +246,7 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
   for (auto host : in.getAddresses()) addresses.emplace_back(text(host));
   auto registration = core->osts.registered(record, params.getControl(), decodeSpace(in.getStats()),
                                             in.getServer(), std::move(addresses), in.getVerifier());
+  core->osts.setDiskFault(record.index, text(in.getStats().getDiskFault()));
   auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration, std::move(peer));
   if (core->mdtIndex == 0) {
     core->chainService.registered(in);

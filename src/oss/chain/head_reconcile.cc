@@ -102,6 +102,8 @@ Task<Status> Head::reconcileUnreadable(Copy& copy, const PeerReply& own, const P
   const bool theyHaveData = theirs.error == 0 && theirs.exists() && !theirs.lost();
   if (!own.lost() || (theyHaveData && copy.position < epoch_->serving))
     if (co_await member_.giveUp(*epoch_, copy.object, EIO) == ESTALE) co_return Errno(ESTALE);
+  // The object is not lost if the whole disk fails: the disk may come back.
+  if (!own.lost() && !co_await member_.store.disk().isReadable()) co_return Errno(EAGAIN);
   if (!theyHaveData) co_return Done{};
   spdlog::error(
       "{}: chain {}: object {} is unreadable here, and OST {} has only a copy that may be stale; "
@@ -201,6 +203,7 @@ Task<Status> Head::copyLocked(Copy& copy, BlockRange blocks, std::span<std::byte
 Task<Status> Head::copyCorruptBlock(Copy& copy, uint64_t block) {
   if (copy.position < epoch_->serving)
     co_return Errno(co_await member_.giveUp(*epoch_, copy.object, EIO));
+  if (!co_await member_.store.disk().isReadable()) co_return Errno(EAGAIN);
   const auto own = co_await ownChecksums(copy, block, 1);
   if (own.error != 0 || own.words.empty()) co_return Errno(own.error != 0 ? own.error : EIO);
   if (auto active = co_await activate(); !active) co_return active;

@@ -146,6 +146,10 @@ kj::Promise<void> ChainAgent::sendReports(rpc::OstLease::Client lease) {
 
 kj::Promise<void> ChainAgent::resignAll(kj::Maybe<rpc::OstLease::Client> lease) {
   ost_.chains.resignAll();
+  return reportStopped(kj::mv(lease));
+}
+
+kj::Promise<void> ChainAgent::reportStopped(kj::Maybe<rpc::OstLease::Client> lease) {
   if (ost_.chains.epochs().empty()) co_return;
   auto client = KJ_UNWRAP_OR(lease, co_return);
   while (ost_.chains.loansUntil() >= std::chrono::steady_clock::now())

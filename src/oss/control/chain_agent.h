@@ -32,6 +32,8 @@ class ChainAgent {
   kj::Promise<void> follow(rpc::OstLease::Client lease, std::string mdsHost);
   // Before the server stops, so that writers need not wait for its lease. Null: not registered.
   kj::Promise<void> resignAll(kj::Maybe<rpc::OstLease::Client> lease);
+  // The same for an OST that has given up its lease, and may register again.
+  kj::Promise<void> reportStopped(kj::Maybe<rpc::OstLease::Client> lease);
 
   Scrubber& scrubber() { return scrubber_; }
 

@@ -341,6 +341,7 @@ kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Md
   for (bool reported = false;;) {
     int refused = 0;
     try {
+      co_await stayWithdrawn(link, *osts_[own.number], mds);
       refused = co_await registerOst(own, mds, host);
       if (refused == 0) {
         auto registered = keepRenewing(link, own, reported);
@@ -367,18 +368,41 @@ kj::Promise<void> Control::keepRegistered(Link& link, Registration& own, rpc::Md
   }
 }
 
+kj::Promise<void> Control::stayWithdrawn(Link& link, const Ost& ost, rpc::Mds::Client mds) {
+  while (ost.disk.withdrawn) {
+    auto request = mds.reportDiskFaultRequest();
+    request.setIndex(ost.target.index);
+    request.setUuid(ost.target.uuid.c_str());
+    request.setFault(ost.disk.fault.c_str());
+    try {
+      co_await timer_.timeoutAfter(patienceWith(link), request.send().ignoreResult());
+    } catch (const kj::Exception& exception) {
+      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;
+    }
+    co_await timer_.afterDelay(kRenewEvery);
+  }
+}
+
+// Returns when the OST is withdrawn.
 kj::Promise<void> Control::keepRenewing(Link& link, Registration& own, bool& reported) {
-  for (;;) {
+  DiskState& disk = osts_[own.number]->disk;
+  while (!disk.withdrawn) {
     // A renewal reports the free space, which placement needs at once when the OST fills up.
     auto filling = kj::newPromiseAndCrossThreadFulfiller<void>();
     Listeners& listeners = osts_[own.number]->space.filling;
     listeners.add(&filling, [&filling] { filling.fulfiller->fulfill(); });
     KJ_DEFER(listeners.remove(&filling));
+    auto diskChanged = kj::newPromiseAndFulfiller<void>();
+    disk.changed.add(&diskChanged, [&diskChanged] { diskChanged.fulfiller->fulfill(); });
+    KJ_DEFER(disk.changed.remove(&diskChanged));
     link.served = true;
     co_await renew(link, own);
     reported = false;
-    co_await timer_.afterDelay(kRenewEvery).exclusiveJoin(kj::mv(filling.promise));
+    co_await timer_.afterDelay(kRenewEvery)
+        .exclusiveJoin(kj::mv(filling.promise))
+        .exclusiveJoin(kj::mv(diskChanged.promise));
   }
+  if (own.mdt == 0) co_await agents_[own.number]->reportStopped(*own.client);
 }
 
 // The index cannot take a second write of the start record before the first is done.
@@ -505,6 +529,7 @@ void Control::learnOfMdt0(uint32_t number, std::vector<std::string> servers) {
 
 // A quarter of the term is left for requests that were admitted just before its end.
 SteadyTime Control::endOfLease(const Registration& own, SteadyTime sent) {
+  if (osts_[own.number]->disk.withdrawn) return {};
   std::chrono::milliseconds term(own.termMilliseconds);
   return sent + term * 3 / 4;
 }
@@ -518,6 +543,7 @@ bool Control::fillStats(const Registration& own, rpc::OstStats::Builder stats) {
     return false;
   }
   encodeSpace(*space, stats);
+  if (ost.disk.failed) stats.setDiskFault(ost.disk.fault.c_str());
   encodeConnections(connectionStats(workers_), stats.initConnections());
   if (own.mdt == 0) agents_[own.number]->fillStats(stats);
   return true;

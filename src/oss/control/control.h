@@ -134,11 +134,12 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   kj::Promise<Registered> offerStart(const Registration& own, rpc::Mds::Client mds,
                                      std::string host);
   kj::Promise<void> keepRenewing(Link& link, Registration& own, bool& reported);
+  kj::Promise<void> stayWithdrawn(Link& link, const Ost& ost, rpc::Mds::Client mds);
   kj::Promise<void> resignAll();
   kj::Promise<void> renew(Link& link, Registration& own);
   void learnMdts(uint32_t number, capnp::List<rpc::Mdt>::Reader mdts);
   void learnOfMdt0(uint32_t number, std::vector<std::string> servers);
-  static std::chrono::steady_clock::time_point endOfLease(
+  std::chrono::steady_clock::time_point endOfLease(
       const Registration& own, std::chrono::steady_clock::time_point sent);
   bool fillStats(const Registration& own, rpc::OstStats::Builder stats);
   void enqueue(Check check);

@@ -137,6 +137,7 @@ class OssControlServer final : public rpc::OssControl::Server {
                    Workers workers, Scrubber& scrubber)
       : ost_(number),
         lease_(ost.leases[mdt]),
+        disk_(ost.disk),
         directory_(ost.directory),
         sessions_(sessions),
         workers_(workers),
@@ -144,6 +145,7 @@ class OssControlServer final : public rpc::OssControl::Server {
 
  protected:
   kj::Promise<void> destroy(DestroyContext context) override {
+    requireWorkingDisk();
     std::vector<std::vector<ObjectId>> byWorker(workers_.size());
     for (auto& object : decodeObjects(context.getParams().getObjects()))
       byWorker[workerOf(object, workers_.size())].push_back(object);
@@ -174,6 +176,7 @@ class OssControlServer final : public rpc::OssControl::Server {
   }
 
   kj::Promise<void> stat(StatContext context) override {
+    if (disk_.changes > 0) requireWorkingDisk();
     auto objects = decodeObjects(context.getParams().getObjects());
     std::vector<Wanted> byWorker(workers_.size());
     for (size_t i = 0; i < objects.size(); ++i)
@@ -223,6 +226,7 @@ class OssControlServer final : public rpc::OssControl::Server {
   }
 
   kj::Promise<void> truncate(TruncateContext context) override {
+    requireWorkingDisk();
     auto admission = lease_.admission();  // what comes later is not the caller's
     KJ_REQUIRE(admission.holds(), "the lease of this OST has expired");
     auto list = context.getParams().getCuts();
@@ -290,6 +294,8 @@ class OssControlServer final : public rpc::OssControl::Server {
   }
 
  private:
+  void requireWorkingDisk() const { KJ_REQUIRE(!disk_.failed, "the disk of this OST has failed"); }
+
   kj::Promise<void> fenceAll(FencedEpochs epochs) {
     auto fenced = std::make_shared<const FencedEpochs>(std::move(epochs));
     auto level = fenced->size() == 1 ? spdlog::level::info : spdlog::level::debug;
@@ -306,6 +312,7 @@ class OssControlServer final : public rpc::OssControl::Server {
 
   const uint32_t ost_;
   const Lease& lease_;
+  const DiskState& disk_;
   const std::string directory_;
   SessionTable& sessions_;
   const Workers workers_;

@@ -226,10 +226,11 @@ bool ScrubPass::awaitRetry(std::optional<ChainId> chain, Clock::time_point& dead
   return Clock::now() < deadline;
 }
 
-// Without MDT0's lease, the OST neither knows its chains nor can repair. Returns whether it waited.
+// Without MDT0's lease, the OST neither knows its chains nor can repair. Nor can it on a failed
+// disk. Returns whether it waited.
 bool ScrubPass::awaitLease() {
   bool waited = false;
-  for (; !ost_.leases[0].holds(); waited = true) pause(kPoll);
+  for (; !ost_.leases[0].holds() || ost_.disk.failed; waited = true) pause(kPoll);
   return waited;
 }
 

@@ -38,6 +38,7 @@ struct ScrubRepair {
   }
 
   Task<int> fromPeers(FileRange range) {
+    if (!co_await worker.store(ost).disk().isReadable()) co_return EAGAIN;
     Replicas& replicas = worker.replicas(ost);
     step.chain = replicas.chainOf(object);
     if (!step.chain) co_return worker.ost(ost).leases[0].holds() ? EIO : EAGAIN;

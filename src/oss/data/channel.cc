@@ -67,6 +67,10 @@ void Channel::replaceBy(const Channel& newer) {
     connection_.close("replaced by a newer connection");
 }
 
+bool Channel::executes() const {
+  return executing_ > 0 && !(shared_ && worker_.ost(verifiedOst_).disk.failed);
+}
+
 bool Channel::isVerified(uint32_t ost) const {
   return verifiedIn_ != 0 && verifiedOst_ == ost &&
          verifiedIn_ == worker_.ost(ost).leases[session_.mdt()].registration();
@@ -122,6 +126,7 @@ Task<BulkStatus> Channel::admit(Request& request) {
 BulkStatus Channel::stillAdmitted(const Request& request) const {
   if (closed_) return BulkStatus::kStaleSession;
   if (!request.admission.holds()) return BulkStatus::kRetry;
+  if (request.isChange() && worker_.ost(request.ost).disk.failed) return BulkStatus::kRetry;
   if (!isForReplica(request.header) &&
       request.header.chainVersion != worker_.ost(request.ost).chainVersion)
     return BulkStatus::kStaleChain;
@@ -211,11 +216,11 @@ Task<> Channel::serve(std::shared_ptr<Channel> self, std::unique_ptr<Request> re
     reply = refuse(request->header, status);
   } else {
     ++executing_;
-    ++worker_.executing();
+    const auto execution = worker_.beginExecuting(*request);
     Ost& ost = worker_.ost(request->ost);
     reply = co_await perform(worker_.reactor(), worker_.store(request->ost),
                              worker_.replicas(request->ost), ost.space, ost.name, *request);
-    --worker_.executing();
+    worker_.endExecuting(execution);
     if (--executing_ == 0 && closed_) worker_.connections().changed(session_);
   }
   worker_.reactor().ring().spinner().moved(bytes);

@@ -55,7 +55,8 @@ class Channel : public std::enable_shared_from_this<Channel> {
   uint32_t epoch() const { return epoch_; }
   uint64_t serial() const { return serial_; }
   bool closed() const { return closed_; }
-  bool executes() const { return executing_ > 0; }
+  // Requests that are stuck on a failed disk do not count; see DiskState::changes.
+  bool executes() const;
 
  private:
   // Twice the client's window, because a client does not count the reads that it has withdrawn.

@@ -51,6 +51,10 @@ void ConnectionTable::changed(SessionId session) {
   sessions_.at(session.value).changed.pulse();
 }
 
+void ConnectionTable::changedAll() {
+  for (auto& [id, session] : sessions_) session.changed.pulse();
+}
+
 Task<> ConnectionTable::replaceOlder(Channel& channel) {
   auto& session = sessions_.at(channel.session().value);
   while (!channel.closed()) {

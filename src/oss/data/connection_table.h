@@ -50,6 +50,7 @@ class ConnectionTable {
   void leave(Channel& channel);
   // A channel of the session has closed, or a closed one has finished executing.
   void changed(SessionId session);
+  void changedAll();
 
   // Closes the older channels of the same session and lane, and waits until they execute nothing
   // or `channel` is closed itself.

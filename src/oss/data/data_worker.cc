@@ -6,6 +6,7 @@
 #include <future>
 #include <thread>
 
+#include "oss/disk/threaded_disk_queue.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 
@@ -45,6 +46,9 @@ DataWorker::DataWorker(const WorkerConfig& config, int listener,
   for (auto& ost : osts_) {
     stores_.push_back(std::make_unique<ObjectStore>(reactor_, *ost->index, ost->directory,
                                                     ost->name, config_.limits));
+    if (config.diskThreads)
+      stores_.back()->setDisk(
+          std::make_unique<ThreadedDiskQueue>(reactor_, *ost, osts.size() == 1));
     lenders_.emplace_back(*this, lenders_.size());
     replicas_.push_back(std::make_unique<Replicas>(
         MemberContext{.reactor = reactor_,
@@ -124,7 +128,9 @@ void DataWorker::tick(std::chrono::steady_clock::time_point now) {
   });
   while (connections_.closeLongestIdle(config_.idleTimeout)) {
   }
-  for (auto& store : stores_) store->tick();
+  abandonStuckRequests();
+  for (size_t i = 0; i < stores_.size(); ++i)
+    if (!osts_[i]->disk.failed) stores_[i]->tick();
   for (auto& lender : lenders_) lender.tick();
   for (auto& replicas : replicas_) replicas->tick();
   peerClient_.tick();
@@ -133,11 +139,34 @@ void DataWorker::tick(std::chrono::steady_clock::time_point now) {
   publish();
 }
 
+DataWorker::Execution DataWorker::beginExecuting(Request& request) {
+  if (request.isChange()) ++ost(request.ost).disk.changes;
+  return executing_.insert(executing_.end(), &request);
+}
+
+void DataWorker::endExecuting(Execution execution) {
+  const Request& request = **execution;
+  if (request.isChange()) --ost(request.ost).disk.changes;
+  executing_.erase(execution);
+}
+
+// Neither the other OSTs nor fences may wait for what is stuck on a failed disk.
+void DataWorker::abandonStuckRequests() {
+  bool any = false;
+  for (Request* request : executing_) {
+    const DiskState& disk = ost(request->ost).disk;
+    if (!disk.failed) continue;
+    any = true;
+    if (request->isChange() || disk.withdrawn) buffers_.writeOff(request->buffer);
+  }
+  if (any) connections_.changedAll();
+}
+
 void DataWorker::publish() {
   uint64_t dirty = 0, open = 0;
   for (auto& store : stores_) dirty += store->dirtyObjects(), open += store->openDescriptors();
   statistics_.connections.set(connections_.size());
-  statistics_.executing.set(executing_);
+  statistics_.executing.set(executing_.size());
   statistics_.dirtyObjects.set(dirty);
   statistics_.openDescriptors.set(open);
 }

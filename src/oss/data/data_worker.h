@@ -40,6 +40,7 @@ struct WorkerConfig {
   ChainLimits chainLimits;
   std::shared_ptr<auth::Keyring> keyring;  // null: no key, ever
   uint32_t handshakesMax = 256;            // of this worker, at a time
+  bool diskThreads = false;                // see ThreadedDiskQueue
 };
 
 class DataWorker {
@@ -73,7 +74,9 @@ class DataWorker {
   uint64_t nextSerial() { return nextSerial_++; }
   // Counted by the channels: requests that wait or execute, and those that execute.
   uint32_t& requestsOf(uint32_t ost) { return requests_[ost]; }
-  uint32_t& executing() { return executing_; }
+  using Execution = std::list<Request*>::iterator;
+  Execution beginExecuting(Request& request);
+  void endExecuting(Execution execution);
   // Where the payloads of refused writes go.
   std::span<std::byte> scratch() { return scratch_; }
 
@@ -110,6 +113,7 @@ class DataWorker {
   void followChains();
   void stopChains();
   void tick(std::chrono::steady_clock::time_point now);
+  void abandonStuckRequests();
   void publish();
   void shutDown();
   Task<> cleanStores();
@@ -132,7 +136,7 @@ class DataWorker {
   std::list<Lender> lenders_;  // one per OST
   std::vector<uint32_t> requests_;  // one per OST
   std::vector<std::byte> scratch_ = std::vector<std::byte>(4 * kBlockBytes);
-  uint32_t executing_ = 0;
+  std::list<Request*> executing_;
   uint64_t nextSerial_ = 1;
   uint32_t tasks_ = 0;   // by start()
   bool stopping_ = false, cleaned_ = false;

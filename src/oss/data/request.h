@@ -40,6 +40,9 @@ struct Request {
   std::chrono::nanoseconds stored{0};              // in the object store
 
   bool keepsReserve() const;  // some extent has kExtentKeepReserve
+  bool isChange() const {
+    return header.op == BulkOp::kWrite || header.op == BulkOp::kPunch || header.op == BulkOp::kSync;
+  }
 
   // Bytes of buffer that the request needs, known from its checked head.
   static size_t bufferBytes(const BulkHeader& header, std::span<const BulkExtent> extents);

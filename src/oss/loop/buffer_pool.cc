@@ -26,6 +26,7 @@ BufferPool::BufferPool(Reactor& reactor, uint32_t osts) : reactor_(reactor) {
 
 BufferPool::~BufferPool() {
   munmap(mapping_, mappedBytes_);
+  for (auto replacement : replacements_) munmap(replacement.data(), replacement.size());
 }
 
 bool BufferPool::Shelf::allows(const Share& share) const {
@@ -59,10 +60,32 @@ BufferPool::Buffer BufferPool::tryTake(size_t bytes, uint32_t ost) {
   return shelf.allows(shelf.shares[ost]) ? handOut(sizeClass, ost) : Buffer();
 }
 
-// The OST that holds the fewest goes first; among equals, the one that has waited longest.
+void BufferPool::writeOff(Buffer& buffer) {
+  if (!buffer || buffer.writtenOff_) return;
+  auto& spare = shelves_[buffer.sizeClass_].spare;
+  if (spare.empty()) {
+    const size_t bytes = buffer.memory_.size();
+    void* mapping =
+        mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (mapping == MAP_FAILED) return;
+    spare.push_back(replacements_.emplace_back(static_cast<std::byte*>(mapping), bytes).data());
+  }
+  buffer.writtenOff_ = true;
+  restock(buffer, spare.back());
+  spare.pop_back();
+}
+
 void BufferPool::giveBack(const Buffer& buffer) {
+  if (buffer.writtenOff_)
+    shelves_[buffer.sizeClass_].spare.push_back(buffer.memory_.data());
+  else
+    restock(buffer, buffer.memory_.data());
+}
+
+// The OST that holds the fewest goes first; among equals, the one that has waited longest.
+void BufferPool::restock(const Buffer& buffer, std::byte* memory) {
   Shelf& shelf = shelves_[buffer.sizeClass_];
-  shelf.free.push_back(buffer.memory_.data());
+  shelf.free.push_back(memory);
   --shelf.shares[buffer.ost_].held;
   auto rank = [](const Share& share) { return std::pair(share.held, share.line.front()->since_); };
   while (shelf.waiters > 0) {

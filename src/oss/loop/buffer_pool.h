@@ -41,6 +41,7 @@ class BufferPool {
       std::swap(sizeClass_, other.sizeClass_);
       std::swap(ost_, other.ost_);
       std::swap(memory_, other.memory_);
+      std::swap(writtenOff_, other.writtenOff_);
       return *this;
     }
     ~Buffer() {
@@ -55,6 +56,7 @@ class BufferPool {
     BufferPool* pool_ = nullptr;
     uint32_t sizeClass_ = 0, ost_ = 0;
     std::span<std::byte> memory_;
+    bool writtenOff_ = false;
   };
 
   enum class Patience : uint8_t { kBrief, kUnlimited };
@@ -85,6 +87,10 @@ class BufferPool {
   // Without waiting; no buffer if it is not this OST's turn. bytes <= kBufferBytesMax.
   Buffer tryTake(size_t bytes, uint32_t ost);
 
+  // A hung disk may never release this buffer, so the pool gets another one in its place. That
+  // adds at most two thirds of the pool for each disk.
+  void writeOff(Buffer& buffer);
+
   // Ends the brief waits that are overdue. Returns when the next one will be.
   std::optional<Instant> endBriefWaits(Instant now);
   bool hasWaiters() const;
@@ -105,6 +111,7 @@ class BufferPool {
   };
   struct Shelf {
     std::vector<std::byte*> free;
+    std::vector<std::byte*> spare;  // written off, and returned after all
     std::vector<Share> shares;  // by OST, and then replicatedShare()
     size_t waiters = 0;
     bool allows(const Share& share) const;
@@ -112,10 +119,12 @@ class BufferPool {
   static uint32_t classFor(size_t bytes);
   Buffer handOut(uint32_t sizeClass, uint32_t ost);
   void giveBack(const Buffer& buffer);
+  void restock(const Buffer& buffer, std::byte* memory);
 
   Reactor& reactor_;
   std::byte* mapping_ = nullptr;
   size_t mappedBytes_ = 0;
+  std::vector<std::span<std::byte>> replacements_;  // further mappings
   std::array<Shelf, kClasses.size()> shelves_;
   std::list<Waiter*> brief_;  // oldest first
 };

@@ -85,7 +85,8 @@ void ChainBoard::applyRow(uint32_t ost, const ChainRow& row) {
     entry.reports.erase({row.id, row.epoch, ChainReport::Kind::kActivate});
   }
   const ChainMember* self = row.find(ost);
-  if (self != nullptr && self->mustResign && mayResign(*entry.epoch)) resignLocked(entry);
+  if (self != nullptr && self->mustResign && (mayResign(*entry.epoch) || diskFailed_))
+    resignLocked(entry);
 }
 
 void ChainBoard::resignLocked(Entry& entry) {

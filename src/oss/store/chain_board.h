@@ -90,6 +90,8 @@ class ChainBoard {
   bool resign(ChainEpoch& epoch);
   // Stops serving all chains for good. MDT0 may learn of it from loansUntil() on.
   void resignAll();
+  // While the disk has failed, even the only serving member resigns if MDT0 asks it to.
+  void setDiskFailed(bool failed) { diskFailed_ = failed; }
   // What MDT0 has not acted on yet. A resignation waits until the loans have expired.
   std::vector<ChainReport> reports() const;
 
@@ -117,6 +119,7 @@ class ChainBoard {
   Entry* entryOf(const ChainEpoch& epoch);
 
   std::atomic<uint64_t> version_{0};
+  std::atomic<bool> diskFailed_{false};
   std::atomic<uint64_t> rebuildBytesPerSecond_{kRebuildRateDefault * kMiB};
   mutable std::mutex mutex_;  // guards what follows
   std::map<ChainId, Entry> chains_;

@@ -74,7 +74,8 @@ uint64_t bootOfMachine() {
   return id.empty() ? randomNumber() : blockSum(id.data(), id.size());
 }
 
-int ObjectIndex::errnoOf(int code, const char* what) const {
+int ObjectIndex::errnoOf(int code, const char* what) {
+  if (code == MDB_PANIC) giveUp();  // LMDB refuses all transactions until it is opened again
   if (code == MDB_MAP_FULL) return ENOSPC;
   if (code != ENOSPC)
     spdlog::error("object index {}: {}: {}", directory_, what, mdb_strerror(code));
@@ -108,6 +109,7 @@ void ObjectIndex::open(uint64_t boot, bool olderCopy) {
   check(mdb_env_set_mapsize(environment_, kMapBytes), "map size");
   check(mdb_env_set_maxreaders(environment_, kReadersMax), "readers");
   check(mdb_env_open(environment_, directory_.c_str(), MDB_NOTLS | MDB_NORDAHEAD, 0600), "open");
+  detachLockTable(directory_);
   keepReserve();
   MDB_txn* transaction = nullptr;
   check(mdb_txn_begin(environment_, nullptr, 0, &transaction), "begin");

@@ -76,6 +76,8 @@ class ObjectIndex {
   uint64_t verifier() const { return verifier_; }
   // Some writes were lost: they are known to this process, but must not look unharmed to the next.
   void disownUnsynced();
+  // The disk fails, so the verifier outlives this process only if everything is synced first.
+  void distrustPageCache() { note_.remove(); }
   // Any thread. What the file system lost belongs to no single object: nothing can be promised any
   // more until the next start.
   void giveUp() { givenUp_ = true; }
@@ -147,7 +149,7 @@ class ObjectIndex {
   int apply(MDB_txn* transaction, const IndexChange& change);
   int applyKeys(MDB_txn* transaction, const IndexChange& change);
   int drop(MDB_txn* transaction, const IndexChange& change);
-  int errnoOf(int code, const char* what) const;
+  int errnoOf(int code, const char* what);
 
   const std::string directory_;
   const VerifierNote note_;

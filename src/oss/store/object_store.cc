@@ -43,7 +43,7 @@ Task<Result<size_t>> ObjectStore::readFully(int fd, uint64_t offsetBytes,
                                             std::span<std::byte> room) {
   size_t done = 0;
   while (done < room.size()) {
-    int result = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+    int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
       io_uring_prep_read(sqe, fd, room.data() + done, room.size() - done, offsetBytes + done);
     });
     if (result == -EINTR || result == -EAGAIN) continue;
@@ -57,7 +57,7 @@ Task<Result<size_t>> ObjectStore::readFully(int fd, uint64_t offsetBytes,
 Task<Status> ObjectStore::writeFully(int fd, uint64_t offsetBytes,
                                      std::span<const std::byte> data) {
   while (!data.empty()) {
-    int result = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+    int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
       io_uring_prep_write(sqe, fd, data.data(), data.size(), offsetBytes);
     });
     if (result == -EINTR || result == -EAGAIN) continue;
@@ -232,7 +232,7 @@ Task<> ObjectStore::dropPreallocation(Object& object, uint64_t holeEndBytes) {
   const uint64_t from = roundUpToAllocation(object.sizeBytes);
   const uint64_t end = roundUpToAllocation(holeEndBytes);
   if (!speculative_ || object.sizeBytes == 0 || from >= end) co_return;
-  co_await reactor_.operate([&](io_uring_sqe* sqe) {
+  co_await disk_->operate([&](io_uring_sqe* sqe) {
     io_uring_prep_fallocate(sqe, object.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from,
                             end - from);
   });
@@ -272,7 +272,7 @@ Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t fr
     object.sums.doubtAll();  // those of the chunks in between are gone already
     co_return status;
   }
-  int result = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+  int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
     io_uring_prep_fallocate(sqe, object.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                             range.offsetBytes, freedEnd - range.offsetBytes);
   });
@@ -318,8 +318,11 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
     co_return status;
   }
   noteChanged(object);
-  if (ftruncate(object.fd, sizeBytes) != 0) {
-    int error = errno;
+  co_await object.loading.acquire();
+  const int error = co_await disk_->call(
+      [fd = object.fd, sizeBytes] { return ftruncate(fd, sizeBytes) == 0 ? 0 : errno; });
+  object.loading.release();
+  if (error != 0) {
     if (shrinks) object.sums.doubtAll();
     spdlog::error("{}: object {}: cannot change its size from {} to {}: {}", name_,
                   objectIdHex(object.id), object.sizeBytes, sizeBytes, strerror(error));
@@ -362,6 +365,9 @@ Task<Result<ObjectStore::Place>> ObjectStore::seek(ObjectId id, uint64_t offsetB
                                                    Sought sought) {
   Pin object(*this, stateOf(id));
   if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
+  // During a truncation, the file and `sizeBytes` disagree.
+  co_await object->loading.acquire();
+  object->loading.release();
   if (object->missing()) co_return Place{};
   bool hole = sought == Sought::kHole;
   uint64_t size = object->sizeBytes, end = roundUpToAllocation(size);

@@ -20,6 +20,7 @@
 #include <unordered_map>
 
 #include "oss/loop/cached_range.h"
+#include "oss/loop/disk_queue.h"
 #include "oss/loop/reactor.h"
 #include "oss/store/block_sums.h"
 #include "oss/store/lease.h"
@@ -48,6 +49,10 @@ class ObjectStore {
               const ObjectStoreLimits& limits = {});
   ~ObjectStore();
   ObjectStore(const ObjectStore&) = delete;
+
+  // Before the first request.
+  void setDisk(std::unique_ptr<DiskQueue> disk) { disk_ = std::move(disk); }
+  DiskQueue& disk() { return *disk_; }
 
   struct Slice {
     bool missing = false;             // no such object
@@ -177,7 +182,7 @@ class ObjectStore {
     uint64_t version = 0;
     BlockSums sums;
     RangeLocks locks;
-    Permits loading;   // who loads, opens or marks it
+    Permits loading;   // who loads, opens, marks or truncates it
     Permits flushing;  // or closing for good: the kernel tells only one of what it could not write
     bool flushingBehind = false;
     uint64_t streamedBytes = 0;  // since the last flush began
@@ -225,7 +230,7 @@ class ObjectStore {
   std::string directoryPath(uint16_t directory) const;
   std::string pathOf(ObjectId id) const;
   static uint16_t directoryOf(ObjectId id);
-  int makeDirectories(uint16_t directory) const;
+  Task<int> makeDirectories(uint16_t directory);
 
   // -- object_store.cc: requests --
   Task<Status> writeHeld(Object& object, FileRange range, std::span<const std::byte> data,
@@ -275,6 +280,7 @@ class ObjectStore {
   Task<Status> createEmptyFile(ObjectId id);
 
   // -- object_store_replica.cc --
+  Task<int> applyMtime(Object& object, timespec mtime);
   uint64_t nextUsedBlock(const Object& object, uint64_t block);
 
   // -- object_store_sums.cc: sums made from files, and checked with them --
@@ -304,6 +310,7 @@ class ObjectStore {
   static constexpr size_t kChunksKeptMax = 256;  // of one object: beyond, it is cleaned early
 
   Reactor& reactor_;
+  std::unique_ptr<DiskQueue> disk_ = std::make_unique<DiskQueue>(reactor_);
   ObjectIndex& index_;
   ObjectIndex::Reader reader_;
   const std::string directory_, name_;

@@ -48,9 +48,10 @@ Task<Status> ObjectStore::resetLost(ObjectId id) {
 
 Task<Status> ObjectStore::createEmptyFile(ObjectId id) {
   if (index_.givenUp()) co_return Errno(EIO);
-  if (const int error = makeDirectories(directoryOf(id)); error != 0) co_return Errno(error);
+  if (const int error = co_await makeDirectories(directoryOf(id)); error != 0)
+    co_return Errno(error);
   const std::string path = pathOf(id);
-  const int fd = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+  const int fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
     io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   });
   if (fd < 0) {

@@ -98,9 +98,20 @@ Task<Status> ObjectStore::discard(ObjectId id) {
 Task<Status> ObjectStore::setMtime(ObjectId id, Time mtime) {
   const Pin object(*this, stateOf(id));
   if (auto status = co_await ensureLoaded(*object); !status) co_return status;
-  const std::array<timespec, 2> times{{{0, UTIME_OMIT}, {mtime.seconds, mtime.nanoseconds}}};
-  if (!object->missing() && futimens(object->fd, times.data()) != 0) co_return Errno(errno);
+  const timespec time{mtime.seconds, mtime.nanoseconds};
+  if (const int error = co_await applyMtime(*object, time)) co_return Errno(error);
   co_return Done{};
+}
+
+// Returns an errno, or 0.
+Task<int> ObjectStore::applyMtime(Object& object, timespec mtime) {
+  co_await object.loading.acquire();  // so that no destruction closes the descriptor
+  const int error = co_await disk_->call([fd = object.fd, mtime] {
+    const std::array<timespec, 2> times{{{0, UTIME_OMIT}, mtime}};
+    return fd < 0 || futimens(fd, times.data()) == 0 ? 0 : errno;
+  });
+  object.loading.release();
+  co_return error;
 }
 
 // The index is not touched, so a crash leaves the block either repaired or detectably corrupt.
@@ -118,13 +129,12 @@ Task<Result<bool>> ObjectStore::restoreBlock(ObjectId id, uint64_t block,
   struct stat before = {};
   if (fstat(object->fd, &before) != 0) co_return Errno(errno);
   if (auto status = co_await writeFully(object->fd, begin, data); !status) co_return status.error();
-  const std::array<timespec, 2> times{{{0, UTIME_OMIT}, before.st_mtim}};
-  futimens(object->fd, times.data());
+  co_await applyMtime(*object, before.st_mtim);
   if (object->dirty) {
     if (auto status = co_await flushData(*object); !status) co_return status.error();
     co_return true;
   }
-  const int result = co_await reactor_.operate(
+  const int result = co_await disk_->operate(
       [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object->fd, IORING_FSYNC_DATASYNC); });
   if (result < 0) co_return Errno(-result);
   co_return true;

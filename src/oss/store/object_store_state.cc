@@ -60,17 +60,13 @@ std::string ObjectStore::pathOf(ObjectId id) const {
   return directoryPath(directoryOf(id)) + "/" + objectIdHex(id);
 }
 
-int ObjectStore::makeDirectories(uint16_t directory) const {
-  char parts[2][4];
-  std::snprintf(parts[0], sizeof parts[0], "/%02x", directory >> 8);
-  std::snprintf(parts[1], sizeof parts[1], "/%02x", directory & 0xff);
-  std::string path = directory_ + "/objects";
-  if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return errno;
-  for (auto& part : parts) {
-    path += part;
-    if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return errno;
-  }
-  return 0;
+// Returns an errno, or 0.
+Task<int> ObjectStore::makeDirectories(uint16_t directory) {
+  return disk_->call([top = directory_ + "/objects", leaf = directoryPath(directory)] {
+    for (const auto& path : {top, leaf.substr(0, leaf.rfind('/')), leaf})
+      if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return errno;
+    return 0;
+  });
 }
 
 ObjectStore::Object& ObjectStore::stateOf(ObjectId id) {
@@ -152,9 +148,16 @@ Task<Status> ObjectStore::ensureLoaded(Object& object) {
 
 Task<Status> ObjectStore::load(Object& object) {
   std::string path = pathOf(object.id);
-  int fd = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+  int fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
     io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CLOEXEC, 0);
   });
+  if (fd == -EROFS) {
+    // This may be the last copy. Nothing may be written until the target is opened again.
+    index_.giveUp();
+    fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
+      io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDONLY | O_CLOEXEC, 0);
+    });
+  }
   if (fd == -ENOENT) {
     auto found = reader_.find(object.id);
     if (!found && found.error() == Errno(ENOENT) && object.presence == Object::Presence::kUnknown) {
@@ -231,10 +234,11 @@ Task<Status> ObjectStore::create(Object& object) {
   auto open = [&](io_uring_sqe* sqe) {
     io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   };
-  int fd = co_await reactor_.operate(open);
+  int fd = co_await disk_->operate(open);
   if (fd == -ENOENT) {
-    if (int error = makeDirectories(directoryOf(object.id)); error != 0) co_return Errno(error);
-    fd = co_await reactor_.operate(open);
+    if (int error = co_await makeDirectories(directoryOf(object.id)); error != 0)
+      co_return Errno(error);
+    fd = co_await disk_->operate(open);
   }
   if (fd < 0) {
     spdlog::error("{}: cannot create object {}: {}", name_, objectIdHex(object.id), strerror(-fd));
@@ -251,7 +255,7 @@ Task<> ObjectStore::createIfNew(Object& object, Admission admission) {
   if (object.presence == Object::Presence::kUnknown && !index_.givenUp() && admission.holds() &&
       reader_.find(object.id).errnoOrZero() == ENOENT) {
     std::string path = pathOf(object.id);
-    int fd = co_await reactor_.operate([&](io_uring_sqe* sqe) {
+    int fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
       io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
                            0600);
     });

@@ -168,7 +168,7 @@ Task<Status> ObjectStore::flushData(Object& object) {
   object.streamedBytes = 0;
   int result = object.failed ? -EIO : object.dirty ? -EINTR : 0;
   while (result == -EINTR) {
-    result = co_await reactor_.operate(
+    result = co_await disk_->operate(
         [&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, object.fd, IORING_FSYNC_DATASYNC); });
   }
   if (result < 0 && object.dirty && !object.failed) {
@@ -273,7 +273,7 @@ Task<Status> ObjectStore::syncPath(std::string path) {
   if (fd >= 0) {
     do {
       result =
-          co_await reactor_.operate([&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, fd, 0); });
+          co_await disk_->operate([&](io_uring_sqe* sqe) { io_uring_prep_fsync(sqe, fd, 0); });
     } while (result == -EINTR);
     close(fd);
   }
@@ -377,7 +377,7 @@ Task<Status> ObjectStore::destroy(ObjectId id) {
 Task<Status> ObjectStore::destroyHeld(Object& object) {
   if (index_.givenUp()) co_return Errno(EIO);  // its name could come back
   std::string path = pathOf(object.id);
-  int result = co_await reactor_.operate(
+  int result = co_await disk_->operate(
       [&](io_uring_sqe* sqe) { io_uring_prep_unlinkat(sqe, AT_FDCWD, path.c_str(), 0); });
   if (result < 0 && result != -ENOENT) {
     spdlog::error("{}: cannot unlink object {}: {}", name_, objectIdHex(object.id),

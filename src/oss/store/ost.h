@@ -9,6 +9,7 @@
 
 #include "oss/store/affiliation.h"
 #include "oss/store/chain_board.h"
+#include "oss/store/disk_state.h"
 #include "oss/store/lease.h"
 #include "oss/store/listeners.h"
 #include "oss/store/object_index.h"
@@ -36,6 +37,7 @@ struct Ost {
   std::array<Lease, kMdtsMax> leases;  // by the index of the MDT
   ChainBoard chains;
   Listeners chainChanged, chainReported;
+  DiskState disk;
 
   std::function<Result<Space>()> askFileSystem = [this] { return spaceOf(directory); };
   SpaceGauge space{[this] { return askFileSystem(); }};

@@ -85,6 +85,7 @@ void decodeReplication(rpc::ClusterStatus::Reader in, ClusterStatus& status) {
     auto known = std::ranges::find(status.osts, ost.getIndex(), &TargetStatus::index);
     if (known == status.osts.end()) continue;
     known->downSeconds = ost.getDownSeconds();
+    known->diskFault = ost.getDiskFault().cStr();
     known->scrub = decodeScrub(ost.getScrub());
   }
 }

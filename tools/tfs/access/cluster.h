@@ -44,6 +44,9 @@ struct TargetStatus {
   uint32_t downSeconds = 0;          // of OSTs
   ScrubReport scrub;                 // likewise
   std::vector<std::string> furtherAddresses = {};  // likewise
+  std::string diskFault = {};                      // likewise; if it is active, it can be read
+
+  bool isWritable() const { return active && diskFault.empty(); }
 };
 
 // True if the server has refused a connection in the last minute.

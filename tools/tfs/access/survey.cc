@@ -134,7 +134,7 @@ ClusterStatus askSettledStatus(const Mount& mount) {
   // A leader knows the size of every target that has registered with it.
   auto status = askCluster(mount);
   auto isAwaited = [&status](const TargetStatus& each) {
-    return !each.active && each.totalBytes == 0 && !isLost(status, each);
+    return !each.active && each.totalBytes == 0 && each.diskFault.empty() && !isLost(status, each);
   };
   while ((std::ranges::any_of(status.osts, isAwaited) ||
           std::ranges::any_of(status.mdts, isAwaited)) &&

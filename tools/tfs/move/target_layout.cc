@@ -183,7 +183,7 @@ bool isInPlace(const Layout& present, const Layout& target, const LayoutChange& 
 }
 
 bool takesObjects(const ClusterStatus& status, const TargetStatus& ost, const std::string& pool) {
-  if (!ost.active || isLost(status, ost) || status.config.isDraining(ost.index) ||
+  if (!ost.isWritable() || isLost(status, ost) || status.config.isDraining(ost.index) ||
       status.config.isRemoved(ost.index))
     return false;
   const Pool* members = striping::findPool(status.config.pools, pool);

@@ -22,7 +22,7 @@ std::vector<uint32_t> candidateOsts(const ClusterStatus& status, const std::stri
   for (const TargetStatus& ost : status.osts) {
     const bool isMember =
         pool == status.config.pools.end() || std::ranges::count(pool->osts, ost.index) != 0;
-    if (!ost.active || !isMember) continue;
+    if (!ost.isWritable() || !isMember) continue;
     members.push_back(&ost);
     availableBytes += ost.availableBytes;
   }

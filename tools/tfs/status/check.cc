@@ -49,6 +49,7 @@ std::vector<Finding> checkOsts(const ClusterStatus& status) {
   for (const TargetStatus& ost : status.osts) {
     std::string reason = refused[ost.index];
     if (!ost.active) reason = "not in contact with the MDS" + (reason.empty() ? "" : "; " + reason);
+    if (!ost.diskFault.empty()) reason = "disk failure: " + ost.diskFault;
     if (isLost(status, ost)) reason = "declared lost";
     findings.push_back({targetLabel(status.fsname, "OST", ost.index) + "-osc", reason,
                         ost.active ? ost.connections : ConnectionStats()});

@@ -160,6 +160,20 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
                                     findFiles, replace)});
     return;
   }
+  if (!ost.diskFault.empty()) {
+    findings.push_back(
+        {kDegraded, "disk_failed", name, fmt::format("disk failure on {}: {}", node, ost.diskFault),
+         ost.active ? "it gets no new data; files without another copy can be read, but not written"
+                    : "it is out of service; reads and writes of files without another copy wait",
+         fmt::format(
+             "on {}, check the disk: journalctl -k; the OST returns by itself when the disk "
+             "works, and replicated files are rebuilt on other OSTs if it does not; if the "
+             "disk is beyond repair: {}tfs ost lost {} {}",
+             node,
+             ost.active ? fmt::format("tfs ost drain {} {}, and then ", ost.index, source_) : "",
+             ost.index, source_)});
+    return;
+  }
   if (!ost.active) {
     const bool responds = whyUnreachable.empty();
     findings.push_back(

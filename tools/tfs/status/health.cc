@@ -70,7 +70,7 @@ void printReport(const Mount& mount, const HealthReport& report) {
               kStateNames[report.state()], replicasUp, replicas);
   if (status.error.empty())
     std::printf(", OSTs up: %td of %zu, clients: %zu",
-                std::ranges::count_if(status.osts, &TargetStatus::active), status.osts.size(),
+                std::ranges::count_if(status.osts, &TargetStatus::isWritable), status.osts.size(),
                 status.sessions.size());
   if (!status.chains.empty())
     std::printf(", healthy chains: %zu of %zu",

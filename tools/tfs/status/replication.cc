@@ -91,11 +91,12 @@ std::string ReplicationDiagnosis::causeOf(ChainHealth health, const char* condit
 std::string ReplicationDiagnosis::rebuildPlan(const ChainGroup& group) const {
   const uint64_t delay = status_.config.valueOf(kRebuildAfter, kRebuildAfterDefault);
   std::optional<uint64_t> soonest;
-  bool anyDown = false;
+  bool anyDown = false, anyStopped = false;
   for (const uint32_t index : group.absentOsts) {
     const auto* ost = findOst(status_, index);
-    if (ost == nullptr || ost->active || isLost(status_, *ost)) continue;
+    if (ost == nullptr || ost->isWritable() || isLost(status_, *ost)) continue;
     anyDown = true;
+    anyStopped |= ost->diskFault.empty();
     if (isInMaintenance(status_, index) || ost->downSeconds >= delay) continue;
     soonest = std::min(soonest.value_or(delay), delay - ost->downSeconds);
   }
@@ -103,7 +104,7 @@ std::string ReplicationDiagnosis::rebuildPlan(const ChainGroup& group) const {
     return "wait for the rebuild; if none starts, add an OST on another node, and see: "
            "tfs chain list " +
            source_;
-  std::string text = "start the OSTs that are down";
+  std::string text = anyStopped ? "start the OSTs that are down" : "repair the failed disks";
   if (soonest) text += "; otherwise a rebuild on other OSTs starts in " + formatDuration(*soonest);
   return text + "; to rebuild at once if a disk is gone for good: tfs ost lost OST " + source_;
 }
@@ -168,7 +169,12 @@ void ReplicationDiagnosis::checkObstacles() {
         fmt::format("{} objects cannot be read from any serving copy",
                     summary_.progress.objectsStuck),
         "the rebuild of their chains cannot finish",
-        "find their files, and remove or restore them: tfs scrub start --wait " + source_);
+        std::ranges::all_of(
+            status_.osts,
+            [&](const TargetStatus& ost) { return ost.isWritable() || isLost(status_, ost); })
+            ? "list the corrupt files, and restore them: tfs scrub start --wait " + source_
+            : "first bring back the OSTs that are down or have a failed disk: they may have intact "
+              "copies");
   const auto& maintenance = status_.config.maintenance;
   if (!maintenance.empty())
     add(Severity::kNotice, "ost_maintenance",
@@ -181,7 +187,7 @@ void ReplicationDiagnosis::checkScrub() {
   std::set<uint32_t> osts;
   uint64_t corrupt = 0;
   for (const auto& ost : status_.osts) {
-    if (ost.scrub.corrupt == 0 || isLost(status_, ost)) continue;
+    if (ost.scrub.corrupt == 0 || !ost.diskFault.empty() || isLost(status_, ost)) continue;
     osts.insert(ost.index);
     corrupt += ost.scrub.corrupt;
   }

@@ -1,0 +1,37 @@
+// A DiskQueue with threads of its own. The kernel threads of an io_uring serve all disks, and
+// writes to unrelated files can share a queue there, so one hung disk would stop the others.
+// The queues are bounded by the requests that the worker admits.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "base/disk_threads.h"
+#include "oss/loop/disk_queue.h"
+#include "oss/store/ost.h"
+
+namespace trainfs::oss {
+
+class ThreadedDiskQueue final : public DiskQueue {
+ public:
+  // `ownsRing`: the worker has no other disk, so only call() needs a thread.
+  ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing)
+      : DiskQueue(reactor), ost_(ost), ownsRing_(ownsRing) {}
+
+  Task<int> call(std::function<int()> function) override;
+  Task<bool> isReadable() override;
+
+ private:
+  using Pool = std::optional<DiskThreads>;  // started on first use
+
+  Task<int> submit(io_uring_sqe entry) override;
+  Pool* poolFor(const io_uring_sqe& entry);
+  Task<int> runIn(Pool& pool, io_uring_sqe entry);
+
+  Ost& ost_;
+  const bool ownsRing_;
+  // Apart, so that slow flushes do not delay writes, and hung writes do not delay readers.
+  Pool readers_, writers_, flushers_;
+};
+
+}  // namespace trainfs::oss

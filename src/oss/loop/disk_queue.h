@@ -1,0 +1,39 @@
+// Carries out one worker's file operations on one disk. This class uses the worker's ring and
+// thread; ThreadedDiskQueue keeps a hung disk from blocking them. Belongs to the worker's reactor.
+#pragma once
+
+#include <functional>
+
+#include "oss/loop/reactor.h"
+
+namespace trainfs::oss {
+
+class DiskQueue {
+ public:
+  explicit DiskQueue(Reactor& reactor) : reactor_(reactor) {}
+  virtual ~DiskQueue() = default;
+  DiskQueue(const DiskQueue&) = delete;
+
+  // As Reactor::operate().
+  template <typename Prepare>
+  Task<int> operate(const Prepare& prepare) {
+    io_uring_sqe entry{};
+    prepare(&entry);
+    return submit(entry);
+  }
+  // For system calls that a ring does not offer. `function` may run on another thread.
+  virtual Task<int> call(std::function<int()> function) { co_return function(); }
+  // After a read error: false if the whole disk fails, so the data may well be intact.
+  virtual Task<bool> isReadable() { co_return true; }
+
+ protected:
+  virtual Task<int> submit(io_uring_sqe entry) {
+    co_return co_await reactor_.operate([&](io_uring_sqe* sqe) { *sqe = entry; });
+  }
+  Reactor& reactor() { return reactor_; }
+
+ private:
+  Reactor& reactor_;
+};
+
+}  // namespace trainfs::oss
