@@ -37,7 +37,7 @@ struct Config {
   uint32_t workers = std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u);
   uint32_t connectionsMax = 0;
   uint32_t idleSeconds = WorkerConfig().idleTimeout.count();
-  uint32_t diskTimeoutSeconds = 0;
+  uint32_t diskTimeoutSeconds = 10;
   uint32_t spinMicroseconds = kSpinMicroseconds;
   std::string ioBackend = "auto";
   bool acceptOlderCopy = false;
