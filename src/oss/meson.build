@@ -3,7 +3,7 @@ oss_core_lib = static_library('oss_core',
   'data/connection.cc', 'data/data_worker.cc', 'data/frame_reader.cc', 'data/lender.cc', 'data/request.cc',
   'data/session_table.cc', 'data/statistics.cc',
   'loop/buffer_pool.cc', 'loop/cached_range.cc', 'loop/reactor.cc', 'loop/socket_writer.cc',
-  'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
+  'store/block_set.cc', 'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
   'store/object_store.cc', 'store/object_store_state.cc', 'store/object_store_sums.cc', 'store/object_store_sync.cc',
   'store/range_lock.cc', 'store/verifier_note.cc',
   'control/leftovers.cc', # not in one unity group with data/request.cc: each defines an Outcome
@@ -18,7 +18,7 @@ oss_core_lib = static_library('oss_core',
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_chain_lib = static_library('oss_chain',
   'chain/head.cc', 'chain/head_reconcile.cc', 'chain/head_resync.cc', 'chain/head_settle.cc', 'chain/marks.cc',
-  'chain/member.cc', 'chain/replicas.cc',
+  'chain/member.cc', 'chain/replicas.cc', 'chain/head_vote.cc',
   include_directories: includes, dependencies: base)
 oss_peer_lib = static_library('oss_peer',
   'peer/peer_client.cc', 'peer/peer_frame.cc', 'peer/peer_link.cc', 'peer/peer_reader.cc', 'peer/peer_server.cc',

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "trainfs/protocol/object_id.h"
 
@@ -145,6 +146,7 @@ void Disk::apply(const oss::IndexChange& change) {
   }
   if (change.kind == Kind::kRemove) {
     records.erase(change.object);
+    dirtyLists.erase(change.object);
     return;
   }
   if (change.kind == Kind::kMarkDirty && !records.contains(change.object)) return;
@@ -157,6 +159,8 @@ void Disk::apply(const oss::IndexChange& change) {
   }
   if (change.dropFirst == 0 && change.dropEnd > 0) stored.firstSums.clear();
   if (change.chunks.contains(0)) stored.firstSums = change.chunks.at(0);
+  const auto list = change.chunks.find(oss::kDirtyListChunk);
+  dirtyLists[change.object] = list == change.chunks.end() ? std::vector<uint64_t>() : list->second;
   stored = *oss::decodeRecord(oss::encodeRecord(stored));
 }
 
@@ -170,7 +174,8 @@ bool Disk::isInDoubt(const ObjectId& object, uint32_t cell) const {
   const auto& record = found->second.record;
   const uint64_t block = kBorders[cell] / kBlockBytes;
   return record.dirty &&
-         (record.changed.contains({block, block + 1}) || block >= oss::blocksOf(record.sizeBytes));
+         (oss::changedBlocks(record, dirtyLists.at(object)).contains({block, block + 1}) ||
+          block >= oss::blocksOf(record.sizeBytes));
 }
 
 bool Disk::isDurable(const ObjectId& object) const {
@@ -190,6 +195,12 @@ void Disk::tear(File& file) {
   file.flush();
 }
 
+const char* Disk::beginRun() {
+  const bool keptMemory = std::exchange(lastRunVerifier, verifier) == verifier;
+  if (stoppedInOrder) return "stop";
+  return keptMemory ? "kill" : "power cut";
+}
+
 void Disk::cutPower() {
   for (auto& [object, name] : names_) {
     name.file = anyOf(world_, name.earlier, name.file);
@@ -205,6 +216,7 @@ void Disk::cutPower() {
 void Disk::wipe() {
   names_.clear();
   records.clear();
+  dirtyLists.clear();
   marks.clear();
   verifier = world_.random() | 1;
   stoppedInOrder = true;

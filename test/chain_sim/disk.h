@@ -83,15 +83,19 @@ class Disk {
   bool isInDoubt(const ObjectId& object, uint32_t cell) const;
   bool isDurable(const ObjectId& object) const;
 
+  // Returns how the last run has ended: "stop", "kill" or "power cut".
+  const char* beginRun();
   void cutPower();
   void wipe();
 
   uint64_t verifier;
+  uint64_t lastRunVerifier = 0;
   bool stoppedInOrder = true;
   bool changed = false;  // since the invariants were checked
   Fill fill = Fill::kRoomy;
   uint64_t roomyBytes = kRoomyBytesMax;
   std::map<ObjectId, oss::StoredRecord> records;
+  std::map<ObjectId, std::vector<uint64_t>> dirtyLists;
   std::set<std::string> marks;
 
  private:

@@ -79,7 +79,7 @@ void Faults::end(Node& node, bool closesConnections) {
   if (!node.server) return;
   node.server.reset();
   cluster_.noteDoubt(node.disk);
-  world_.after(world_.faulty ? outage() : 1ms, [this, &node] { start(node); });
+  world_.after(world_.faulty ? outage() : restartAfter_, [this, &node] { start(node); });
   if (!closesConnections) return;
   cluster_.network->closeConnectionsOf(node.ost);
   world_.after(world_.latency(200us), [this, &node] {
@@ -174,6 +174,32 @@ void Faults::rot(Node& node) {
     object.rotted = true;
     return;
   }
+}
+
+// Of two copies that have both crashed, neither can prove a block that it was changing.
+void Faults::crashWithRot(Object& object) {
+  const auto path = cluster_.mdt->row(object.chain).path();
+  Node& head = cluster_.nodes[path.front()];
+  const auto file = head.disk.find(object.id);
+  if (object.rotted || !file || file->cells == 0) return;
+  const uint32_t cell = world_.between(0, file->cells - 1);
+  if (!head.disk.isInDoubt(object.id, cell)) return;
+  const bool all = path.size() > 2 && world_.chance(70), losesPower = all && world_.chance(50);
+  restartAfter_ = world_.oneOf<Duration>({1ms, 2 * cluster_.term});
+  for (const uint32_t ost : path) {
+    Node& node = cluster_.nodes[ost];
+    if (losesPower) {
+      node.disk.find(object.id)->flush();
+      node.disk.syncNames();
+      cutPower(node);
+    } else if (all || &node == &head) {
+      kill(node);
+    }
+  }
+  Node& victim = all ? cluster_.nodes[path[world_.between(0, path.size() - 1)]] : head;
+  world_.trace("FAULT: cell %u of object %u rots on OST %u", cell, object.number, victim.ost);
+  victim.disk.find(object.id)->values[cell] = kRotten;
+  object.rotted = true;
 }
 
 // An empty disk takes the OST's place, or the operator declares it lost.

@@ -19,6 +19,8 @@ class Faults {
   void inject(Node& node);
   void rot(Node& node);
   void endAll();
+  // For a whole chain at rest: a block that has lost its checksum in a crash is corrupt.
+  void crashWithRot(Object& object);
 
  private:
   enum class Kind : uint8_t {
@@ -50,6 +52,7 @@ class Faults {
   Cluster& cluster_;
   World& world_;
   std::vector<Kind> kinds_;
+  Duration restartAfter_ = 1ms;  // once the random faults have ended
   bool hasWiped_ = false;
 };
 

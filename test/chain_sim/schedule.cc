@@ -184,11 +184,21 @@ void Schedule::run() {
   advance(world_.upTo(world_.oneOf<Duration>({10ms, 3 * cluster_.term, 4 * cluster_.term})));
   faults_.endAll();
   heal();
+  if (world_.chance(30)) crashWithRot();
   for (Object& object : cluster_.objects)
     for (const auto& member : mdt_.row(object.chain).members)
       if (world_.failure.empty()) clients_.verify(object, cluster_.nodes[member.ost]);
   heal();
   if (world_.tracing) traceState();
+}
+
+// No other fault interferes, so nothing excuses a corrupt byte afterwards.
+void Schedule::crashWithRot() {
+  Object& object = cluster_.objects.front();
+  clients_.startChange(object, oss::PeerOp::kWrite);
+  advance(50ms);
+  if (clients_.idle()) faults_.crashWithRot(object);
+  heal();
 }
 
 // ---- invariants 1 to 4, on the disks ----

@@ -32,6 +32,7 @@ class Schedule {
   void rowChanged(const ChainRow& before, const ChainRow& after, bool forced);
   void diskChanged(Node& node);
   void advance(Duration time);
+  void crashWithRot();
   void heal();
   void checkReplicas();
   void checkEqual();

@@ -258,8 +258,12 @@ bool isCached(int file, FileRange range) {
   return false;
 }
 
+// `note` says how the last run has ended.
 ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot)
-    : note_(note), verifier_(boot) {}
+    : note_(note),
+      verifier_(boot),
+      foundUnclean_(note != "stop"),
+      lostUnsynced_(note == "power cut") {}
 ObjectIndex::~ObjectIndex() = default;
 
 void ObjectIndex::change(IndexChange change, Done done) {
@@ -281,7 +285,8 @@ Result<ObjectIndex::Found> ObjectIndex::Reader::find(const ObjectId& object) {
 }
 
 Result<std::vector<uint64_t>> ObjectIndex::Reader::sums(const ObjectId& object, uint64_t chunk) {
-  return std::vector<uint64_t>();
+  if (chunk != kDirtyListChunk) return std::vector<uint64_t>();
+  return chain_sim::Server::current().node.disk.dirtyLists.at(object);
 }
 
 Result<uint64_t> ObjectIndex::Reader::nextChunk(const ObjectId& object, uint64_t chunk) {

@@ -34,7 +34,7 @@ Server::Server(Cluster& owner, Node& machine)
       node(machine),
       verifier_(node.disk.verifier),
       incarnation_(++node.starts),
-      index_("", "", verifier_) {
+      index_("", node.disk.beginRun(), verifier_) {
   const uint32_t count = world.between(1, cluster.workersMax);
   for (uint32_t number = 0; number < count; ++number)
     workers_.emplace_back(*this, oss::WorkerShare{number, count});

@@ -99,6 +99,16 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<Status> settleEqual(ObjectId object, std::vector<size_t>& differing);
   Task<> endDoubt(Self self, ObjectId object);
 
+  // -- head_vote.cc --
+  using Witnesses = std::map<size_t, PeerReply>;  // checksums, by position
+  bool expectsWitness() const;
+  Task<> awaitWitness();
+  Task<Witnesses> askWitnesses(PeerRequest request);
+  Task<> vote(ObjectId object);
+  Task<uint64_t> voteOn(ObjectId object, BlockRange blocks, uint64_t& taken);
+  Task<bool> takeBlock(ObjectId object, uint64_t block, uint64_t sizeBytes, size_t position);
+  Task<> awaitVote(ObjectId object);
+
   // -- head_reconcile.cc --
   Task<Status> reconcile(Copy& copy);
   Task<Status> reconcileOnce(Copy& copy, bool& targetIsBroken);
@@ -124,6 +134,7 @@ class Head : public std::enable_shared_from_this<Head> {
 
   Member& member_;
   const ChainEpochPtr epoch_;
+  const Instant started_ = std::chrono::steady_clock::now();
   bool peered_ = false;
   std::set<ObjectId> openAtPeering_;  // on any member, for the resync
   std::unordered_map<ObjectId, std::weak_ptr<RangeLocks>> locks_;

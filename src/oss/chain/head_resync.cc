@@ -96,6 +96,7 @@ Task<> Head::resyncAll(const std::vector<ObjectId>& objects, uint64_t& stuck) {
 }
 
 Task<> Head::resyncOne(ObjectId object, uint64_t& stuck, Permits& parallel) {
+  co_await awaitVote(object);
   co_await member_.resyncing.acquire();
   bool done = true;
   for (size_t position = epoch_->serving; position < epoch_->path.size(); ++position) {

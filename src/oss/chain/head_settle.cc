@@ -1,4 +1,5 @@
 // Open objects: ending the doubt about them after peering, and settling them when they are idle.
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -11,6 +12,16 @@ namespace trainfs::oss {
 namespace {
 
 constexpr uint32_t kSettlingPerChainMax = 32;
+
+// Whether most of the serving members agree on a digest that the head does not have.
+bool isOutvoted(std::span<const PeerReply> serving) {
+  return std::ranges::any_of(serving, [&](const PeerReply& one) {
+    const size_t votes = std::ranges::count_if(serving, [&](const PeerReply& other) {
+      return other.error == 0 && other.value == one.value;
+    });
+    return one.value != serving[0].value && 2 * votes > serving.size();
+  });
+}
 
 }  // namespace
 
@@ -37,6 +48,8 @@ void Head::tick() {
 }
 
 void Head::startSettling() {
+  // Objects that no request needs wait for a witness as long as it takes.
+  if (member_.index.foundUnclean() && !epoch_->hasSyncing() && expectsWitness()) return;
   const auto now = std::chrono::steady_clock::now();
   while (peered_ && !epoch_->ended && settling_ < kSettlingPerChainMax && !queue_.empty()) {
     const ObjectId object = queue_.front();
@@ -98,6 +111,11 @@ Task<Status> Head::settleEqual(ObjectId object, std::vector<size_t>& differing) 
   if (epoch_->ended) co_return Errno(ESTALE);
   if (replies[0].error != 0)
     co_return Errno(co_await member_.giveUp(*epoch_, object, replies[0].error));
+  // All got the same changes, so a partly written block was corrupted before it had a checksum.
+  if (isOutvoted(std::span(replies).first(epoch_->serving))) {
+    ++member_.board.statistics.mismatches;
+    co_return Errno(co_await member_.giveUp(*epoch_, object, EBADMSG));
+  }
   for (size_t position = 1; position < replies.size(); ++position)
     if (replies[position].error != 0 || replies[position].value != replies[0].value)
       differing.push_back(position);
@@ -119,14 +137,20 @@ Task<> Head::endDoubt(Self self, ObjectId object) {
     if (!epoch_->ended) status = co_await member_.marks.open(epoch_->row.id, object);
   }
   if (!status) status = Errno(co_await member_.giveUp(*epoch_, object, status.error().code()));
+  if (status) co_await vote(object);
+  if (epoch_->ended) status = Errno(ESTALE);
   for (size_t position = 1; status && position < epoch_->serving; ++position) {
     Copy copy{.object = object, .position = position};
     status = co_await reconcile(copy);
   }
-  if (status && epoch_->serving > 1) {
+  if (status) {
+    // Also when it serves alone, so that no later vote takes back what clients read from now on.
+    // Its failure then does not stop reads.
     const PeerRequest sync{.op = PeerOp::kSync, .object = object};
-    if (const int error = (co_await ask(0, sync)).error) status = Errno(error);
+    const int error = (co_await ask(0, sync)).error;
+    if (error != 0 && epoch_->serving > 1) status = Errno(error);
   }
+  if (status) member_.store.setProven(object);
   Open& open = open_.at(object);
   open.reconciling = false;
   open.doubtful = !status;

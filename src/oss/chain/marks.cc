@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "trainfs/base/codec.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
 
@@ -30,6 +31,10 @@ std::string markKey(Mark mark, ChainId chain) {
 std::string markKey(Mark mark, ChainId chain, const ObjectId& object) {
   const auto id = encodeObjectId(object);
   return markKey(mark, chain).append(id.begin(), id.end());
+}
+
+std::string servedKey(ChainId chain, uint64_t ostVerifier, uint64_t chainVerifier) {
+  return markKey(Mark::kServed, chain) + Writer().put(ostVerifier).put(chainVerifier).take();
 }
 
 ObjectId objectOfMark(const std::string& key) {
@@ -100,6 +105,22 @@ Task<Status> ChainMarks::settle(ChainId chain, ObjectId object, bool exists, boo
   (exists ? change.addKeys : change.eraseKeys).push_back(markKey(Mark::kObject, chain, object));
   if (owed) change.addKeys.push_back(markKey(Mark::kOwed, chain, object));
   return commit(std::move(change));
+}
+
+Task<Status> ChainMarks::noteServed(ChainId chain, uint64_t chainVerifier) {
+  if (hasServed(chain, chainVerifier)) co_return Done{};
+  const std::string prefix = markKey(Mark::kServed, chain);
+  auto former = reader_.keys(prefix, prefix, kPageKeys);
+  if (!former) co_return former.error();
+  IndexChange change;
+  change.addKeys.push_back(servedKey(chain, index_.verifier(), chainVerifier));
+  change.eraseKeys = std::move(*former);
+  std::erase(change.eraseKeys, change.addKeys.front());
+  co_return co_await commit(std::move(change));
+}
+
+bool ChainMarks::hasServed(ChainId chain, uint64_t chainVerifier) {
+  return reader_.get(servedKey(chain, index_.verifier(), chainVerifier)).ok();
 }
 
 Task<Status> ChainMarks::erase(Mark mark, ChainId chain, std::span<const ObjectId> objects) {

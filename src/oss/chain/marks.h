@@ -18,6 +18,7 @@ enum class Mark : uint8_t {
   kObject = 'b',  // it belongs to the chain
   kOpen = 'o',    // its replicas may differ
   kOwed = 'w',    // an absent member may lack its last change, or its removal
+  kServed = 'v',  // of no object; see noteServed()
 };
 
 // One of several data workers. A list for it has only the objects that it owns.
@@ -45,6 +46,11 @@ class ChainMarks {
   Task<Status> open(ChainId chain, ObjectId object);
   Task<Status> settle(ChainId chain, ObjectId object, bool exists, bool owed);
   Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
+
+  // Records that the OST serves the chain, with its present verifier and this one of the chain.
+  Task<Status> noteServed(ChainId chain, uint64_t chainVerifier);
+  // Whether both verifiers are still those that were recorded.
+  bool hasServed(ChainId chain, uint64_t chainVerifier);
 
   // The chains with marks of any kind.
   static Result<std::vector<ChainId>> chains(ObjectIndex::Reader& reader);

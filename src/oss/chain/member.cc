@@ -197,6 +197,11 @@ Task<int> Member::giveUp(ChainEpoch& epoch, ObjectId object, int error) {
   co_return ESTALE;
 }
 
+Task<> Member::noteServing(ChainEpochPtr epoch) {
+  const LocalChange running(*epoch);
+  if (!epoch->ended) (void)co_await marks.noteServed(epoch->row.id, epoch->row.verifier);
+}
+
 Task<PeerReply> Member::applyHere(ChainEpoch& epoch, const PeerRequest& request) {
   PeerReply reply;
   Status status = Done{};
@@ -277,6 +282,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
     status = co_await store.resize(object, request.offsetBytes, untilFinished());
     if (status) status = co_await store.setMtime(object, request.mtime);
     if (status) status = statusOf(co_await store.sync(object));
+    if (status) store.setProven(object);
   } else if (differs || !lost) {
     status = co_await store.discard(object);
     if (status && lost) status = co_await store.markLost(object);
@@ -288,6 +294,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
 Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object) {
   const auto figures = co_await store.stat(object);
   if (!figures) co_return figures.error();
+  store.setProven(object);
   co_return co_await marks.settle(epoch.row.id, object, figures->exists, !epoch.row.allServe());
 }
 
@@ -309,6 +316,7 @@ Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
           request.object, {request.offsetBytes, request.offsetBytes + request.lengthBytes});
       if (!found) co_return found.error();
       reply.flags = presenceFlags(found->exists, found->lost);
+      if (marks.hasServed(request.chain, request.verifier)) reply.flags |= kPeerKeptWrites;
       reply.sizeBytes = found->sizeBytes;
       reply.value = found->nextBlock;
       reply.words = std::move(found->sums);

@@ -20,9 +20,10 @@ namespace trainfs::oss {
 inline constexpr uint64_t kWindowBlocks = kChunkBlocks / 4;
 
 struct ChainLimits {
-  std::chrono::milliseconds settleAfter{5000};  // without a change
-  std::chrono::milliseconds readyWait{1000};    // of a request for its chain; then EAGAIN
-  size_t openObjects = 16384;                   // per OST and worker; then new writes wait
+  std::chrono::milliseconds settleAfter{5000};   // without a change
+  std::chrono::milliseconds readyWait{1000};     // of a request for its chain; then EAGAIN
+  std::chrono::milliseconds witnessWait{10000};  // of unproven blocks for absent members
+  size_t openObjects = 16384;                    // per OST and worker; then new writes wait
 };
 
 // All references outlive the Member.
@@ -85,6 +86,8 @@ class Member : public MemberContext {
   // The replica cannot be used. Returns ESTALE if this OST leaves the chain to be resynced, and
   // `error` if it is the only serving member.
   Task<int> giveUp(ChainEpoch& epoch, ObjectId object, int error);
+  // Call this when the OST begins to serve an epoch. It lets later replies have kPeerKeptWrites.
+  Task<> noteServing(ChainEpochPtr epoch);
   // Stops changes in the epoch because a peer has.
   void end(ChainEpoch& epoch);
 

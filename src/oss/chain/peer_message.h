@@ -48,6 +48,8 @@ inline constexpr uint8_t kPeerSettles = 4;     // kFinish: and then kSettle
 // Also in replies.
 inline constexpr uint8_t kPeerExists = 8;  // kList replies: there are more pages
 inline constexpr uint8_t kPeerLost = 16;   // it exists, but no member has its data
+// Only in kChecksums replies: the member has lost no unsynced write since it last served the chain.
+inline constexpr uint8_t kPeerKeptWrites = 4;
 
 struct PeerRequest {
   PeerOp op = PeerOp::kProbe;

@@ -26,6 +26,7 @@ void Replicas::refresh() {
     if (chain.epoch == epoch) continue;
     chain = {epoch, epoch->isHead() ? std::make_shared<Head>(member_, epoch) : nullptr};
     if (chain.head) chain.head->start();
+    if (epoch->serves() && member_.share.number == 0) member_.start(member_.noteServing(epoch));
     if (epoch->isFormer || (epoch->serves() && epoch->row.allServe()))
       member_.start(cleanUp(epoch, epoch->isFormer));
   }
@@ -231,7 +232,7 @@ Task<Result<Head::Comparison>> Replicas::compare(ChainId chain, ObjectId object)
 Task<> Replicas::cleanUp(ChainEpochPtr epoch, bool isFormer) {
   for (Backoff backoff(member_.reactor); !epoch->isQuiet() && !epoch->ended;)
     co_await backoff.wait();
-  for (const Mark mark : {Mark::kOwed, Mark::kOpen, Mark::kObject}) {
+  for (const Mark mark : {Mark::kOwed, Mark::kServed, Mark::kOpen, Mark::kObject}) {
     for (std::optional<ObjectId> after = ObjectId{}; after && !epoch->ended;)
       if (!co_await erasePage(*epoch, mark, after))
         co_await sleepIn(member_.reactor, *epoch, std::chrono::seconds(10));

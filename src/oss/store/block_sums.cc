@@ -28,42 +28,34 @@ void BlockSums::load(uint64_t chunk, std::vector<uint64_t> sums, uint64_t sizeBy
   loaded.states.resize(count, State::kStored);
   loaded.changed = true;
   for (uint64_t i = 0; i < count; ++i)
-    if (isInDoubt(first + i)) loaded.states[i] = State::kUnknown;
+    if (doubted_.contains({first + i, first + i + 1})) loaded.states[i] = State::kUnknown;
 }
 
-void BlockSums::doubt(BlockRange changed, uint64_t knownEnd) {
-  changed_ = changed;
-  knownEnd_ = knownEnd;
+void BlockSums::doubt(BlockRange blocks) {
+  doubted_.add(blocks);
+  for (auto& [number, chunk] : chunks_) chunk.changed |= isPartInDoubt(number);
+}
+
+void BlockSums::invalidate(BlockRange blocks) {
+  doubt(blocks);
+  for (auto& [number, chunk] : chunks_) {
+    uint64_t end = std::min(blocks.end, (number + 1) * kChunkBlocks);
+    for (uint64_t block = std::max(blocks.first, number * kChunkBlocks); block < end; ++block)
+      put(block, 0, State::kUnknown);
+  }
 }
 
 void BlockSums::doubtAll() {
   chunks_.clear();
-  doubt({}, 0);
-}
-
-bool BlockSums::isInDoubt(uint64_t block) const {
-  return (changed_.first <= block && block < changed_.end) || block >= knownEnd_;
+  doubt({});
 }
 
 bool BlockSums::isPartInDoubt(uint64_t chunk) const {
-  uint64_t first = chunk * kChunkBlocks, end = first + kChunkBlocks;
-  return (changed_.first < end && first < changed_.end && !changed_.empty()) || end > knownEnd_;
+  return doubted_.overlaps({chunk * kChunkBlocks, (chunk + 1) * kChunkBlocks});
 }
 
-bool BlockSums::isWholeInDoubt(uint64_t chunk) const {
-  uint64_t first = chunk * kChunkBlocks, end = first + kChunkBlocks;
-  bool toTheEnd = changed_.end >= std::min(end, knownEnd_);
-  return (changed_.first <= first && toTheEnd) || first >= knownEnd_;
-}
-
-BlockRange BlockSums::wholeChunksInDoubt() const {
-  uint64_t first = (changed_.first + kChunkBlocks - 1) / kChunkBlocks;
-  return {first, changed_.end >= knownEnd_ ? ~uint64_t{0} : changed_.end / kChunkBlocks};
-}
-
-std::array<uint64_t, 3> BlockSums::edgesOfDoubt() const {
-  uint64_t last = changed_.empty() ? changed_.first : changed_.end - 1;
-  return {chunkOfBlock(changed_.first), chunkOfBlock(last), chunkOfBlock(knownEnd_)};
+uint64_t BlockSums::formerSum(uint64_t block) const {
+  return chunkAt(block).sums.at(block % kChunkBlocks);
 }
 
 const BlockSums::Chunk& BlockSums::chunkAt(uint64_t block) const {

@@ -9,28 +9,18 @@
 // server crashed. They are unknown when their chunk comes to memory.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
 
+#include "oss/store/block_set.h"
 #include "trainfs/types.h"
 
 namespace trainfs::oss {
 
 // So that a full chunk with its head fits into one page of LMDB.
 inline constexpr uint64_t kChunkBlocks = 504;
-
-struct BlockRange {
-  uint64_t first = 0;
-  uint64_t end = ~uint64_t{0};  // one past the last
-  bool empty() const { return first >= end; }
-  bool contains(BlockRange other) const {
-    return other.empty() || (first <= other.first && other.end <= end);
-  }
-  friend bool operator==(const BlockRange&, const BlockRange&) = default;
-};
 
 inline uint64_t blocksOf(uint64_t sizeBytes) {
   return sizeBytes / kBlockBytes + (sizeBytes % kBlockBytes != 0);
@@ -63,19 +53,17 @@ class BlockSums {
   // `sums`: as the index has them, of an object of `sizeBytes`.
   void load(uint64_t chunk, std::vector<uint64_t> sums, uint64_t sizeBytes);
 
-  // Before any chunk is here: these blocks are in doubt, and all from `knownEnd` on.
-  void doubt(BlockRange changed, uint64_t knownEnd);
+  // The index says nothing of these blocks. What is known of them here stays, and is stored again.
+  void doubt(BlockRange blocks);
+  // The same, but they become unknown here too. They are within the object's size.
+  void invalidate(BlockRange blocks);
   void doubtAll();  // also forgets what is here
-  void trustAll() { changed_ = {0, 0}, knownEnd_ = ~uint64_t{0}; }
-  bool inDoubt() const { return !changed_.empty() || knownEnd_ != ~uint64_t{0}; }
-  bool allInDoubt() const { return changed_ == BlockRange{}; }
-  // Some of a chunk, or all of it: then the index says nothing of it.
+  void trustAll() { doubted_ = {}; }
+  bool inDoubt() const { return !doubted_.empty(); }
+  bool allInDoubt() const { return doubted_.contains({}); }
   bool isPartInDoubt(uint64_t chunk) const;
-  bool isWholeInDoubt(uint64_t chunk) const;
-  // The chunks of which the index may have something that is to be forgotten.
-  BlockRange wholeChunksInDoubt() const;
-  // Chunks that are in doubt only in part are among these.
-  std::array<uint64_t, 3> edgesOfDoubt() const;
+  // What the index had for a block that is unknown because it is in doubt.
+  uint64_t formerSum(uint64_t block) const;
 
   // Nothing: unknown.
   std::optional<uint64_t> get(uint64_t block) const;
@@ -108,11 +96,9 @@ class BlockSums {
   Chunk& chunkAt(uint64_t block);
   void put(uint64_t block, uint64_t sum, State state);
   void grew(uint64_t oldSizeBytes, uint64_t newSizeBytes);
-  bool isInDoubt(uint64_t block) const;
 
   std::map<uint64_t, Chunk> chunks_;
-  BlockRange changed_{0, 0};          // in doubt
-  uint64_t knownEnd_ = ~uint64_t{0};  // and from here on
+  BlockSet doubted_;
 };
 
 }  // namespace trainfs::oss

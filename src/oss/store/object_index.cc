@@ -126,6 +126,7 @@ void ObjectIndex::open(uint64_t boot, bool olderCopy) {
     verifier_ = kept ? run.verifier : randomNumber();
     check(storeRun(transaction, {boot, verifier_, true}), "write the run record");
     loadStarts(transaction);
+    lostUnsynced_ = !kept;
   } catch (...) {
     mdb_txn_abort(transaction);
     throw;

@@ -85,6 +85,8 @@ class ObjectIndex {
 
   // The last server did not stop in order: it may have left objects that are not clean.
   bool foundUnclean() const { return foundUnclean_; }
+  // And what it had not synced may be gone, so the verifier is a new one.
+  bool lostUnsynced() const { return lostUnsynced_; }
   // Before an orderly end with nothing dirty left.
   void noteOrderlyStop();
 
@@ -156,7 +158,7 @@ class ObjectIndex {
   MDB_env* environment_ = nullptr;
   unsigned table_ = 0;
   uint64_t verifier_ = 0;
-  bool foundUnclean_ = false;
+  bool foundUnclean_ = false, lostUnsynced_ = false;
   std::atomic<bool> givenUp_{false}, disown_{false};
   uint64_t reservedEnd_ = 0;  // of the index's file
   std::mutex mutex_;          // guards what follows, but for wake_ and writer_

@@ -35,10 +35,26 @@ BlockRange decodeRange(uint64_t bits) {
 
 }  // namespace
 
-uint64_t unchangedBytes(const ObjectRecord& record) {
-  uint64_t blocks = blocksOf(record.sizeBytes);
-  if (!record.dirty || record.changed.end < blocks) return record.sizeBytes;
-  return std::min(record.sizeBytes, std::min(record.changed.first, blocks) * kBlockBytes);
+uint64_t unchangedBytes(const ObjectRecord& record, const BlockSet& changed) {
+  if (record.sizeBytes == 0) return 0;
+  BlockRange atEnd = changed.rangeAt(blocksOf(record.sizeBytes) - 1);
+  return atEnd.empty() ? record.sizeBytes : atEnd.first * kBlockBytes;
+}
+
+std::vector<uint64_t> encodeDirtyList(uint64_t version, const BlockSet& changed) {
+  static_assert(1 + 2 * BlockSet::kRangesMax <= kChunkBlocks);
+  if (changed == BlockSet(storedRange(changed.hull()))) return {};
+  std::vector<uint64_t> list{version};
+  for (auto [first, end] : changed.ranges()) list.insert(list.end(), {first, end});
+  return list;
+}
+
+BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& list) {
+  BlockSet listed;
+  for (size_t i = 1; i + 1 < list.size(); i += 2) listed.add({list[i], list[i + 1]});
+  bool belongs =
+      !list.empty() && list[0] == record.version && storedRange(listed.hull()) == record.changed;
+  return belongs ? listed : BlockSet(record.changed);
 }
 
 BlockRange storedRange(BlockRange changed) {

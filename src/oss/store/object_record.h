@@ -41,7 +41,15 @@ struct StoredStart {
 };
 
 // As long as the object's file has to be, whatever became of its changes.
-uint64_t unchangedBytes(const ObjectRecord& record);
+uint64_t unchangedBytes(const ObjectRecord& record, const BlockSet& changed);
+
+// A dirty record has one range, which covers all changed blocks. If these are fewer, the index lists
+// them in place of the sums of this chunk, which no object reaches.
+inline constexpr uint64_t kDirtyListChunk = uint64_t{1} << 62;
+// Empty if the range says it all. `version` is that of the record.
+std::vector<uint64_t> encodeDirtyList(uint64_t version, const BlockSet& changed);
+// The record's range, unless the list belongs to this record: older programs leave lists behind.
+BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& list);
 
 // As a record keeps it, and so may say of more blocks than were changed.
 BlockRange storedRange(BlockRange changed);

@@ -210,8 +210,8 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
                   objectIdHex(object.id), range.lengthBytes, range.offsetBytes,
                   strerror(status.error().code()));
   }
-  if (!sums)
-    object.sums.doubtAll();  // the bytes are there, and what is known may be of those before
+  if (!sums)  // the bytes are there, and what is known may be of those before
+    object.sums.invalidate({changed.first, std::min(changed.end, blocksOf(newSize))});
   else if (status)
     object.sums.wrote(range, pieceSums, oldSize, newSize);
   else
@@ -269,7 +269,7 @@ Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t fr
     return Done{};
   };
   if (auto status = ensureSums(); !status) {
-    object.sums.doubtAll();  // those of the chunks in between are gone already
+    doubtDropped(object, dropFirst, dropEnd);
     co_return status;
   }
   int result = co_await disk_->operate([&](io_uring_sqe* sqe) {
@@ -278,7 +278,8 @@ Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t fr
   });
   noteChanged(object);
   if (result < 0) {
-    object.sums.doubtAll();
+    doubtDropped(object, dropFirst, dropEnd);
+    if (result != -EOPNOTSUPP) object.sums.invalidate(blocksIn(range));
     spdlog::error("{}: object {}: cannot punch {} bytes at offset {}: {}", name_,
                   objectIdHex(object.id), range.lengthBytes, range.offsetBytes, strerror(-result));
     co_return Errno(-result);
@@ -287,7 +288,7 @@ Task<Status> ObjectStore::punchHeld(Object& object, FileRange range, uint64_t fr
   if (sums)
     object.sums.punched(range, object.sizeBytes);
   else
-    object.sums.doubtAll();
+    object.sums.invalidate(blocksIn(range));
   co_return sums;
 }
 
@@ -314,7 +315,7 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
   if (!status) co_return status;
   for (uint64_t edge : {lastBlock(std::min(sizeBytes, object.sizeBytes)), lastBlock(sizeBytes)}) {
     if (status = ensureChunks(object, edge, edge + 1); status) continue;
-    if (shrinks) object.sums.doubtAll();  // those beyond are gone already
+    doubtDropped(object, chunksOf(sizeBytes), dropEnd);
     co_return status;
   }
   noteChanged(object);
@@ -323,7 +324,7 @@ Task<Status> ObjectStore::truncateHeld(Object& object, uint64_t sizeBytes, Admis
       [fd = object.fd, sizeBytes] { return ftruncate(fd, sizeBytes) == 0 ? 0 : errno; });
   object.loading.release();
   if (error != 0) {
-    if (shrinks) object.sums.doubtAll();
+    if (shrinks) object.sums.invalidate({from / kBlockBytes, blocksOf(to)});
     spdlog::error("{}: object {}: cannot change its size from {} to {}: {}", name_,
                   objectIdHex(object.id), object.sizeBytes, sizeBytes, strerror(error));
     co_return Errno(error);

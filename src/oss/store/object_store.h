@@ -125,6 +125,11 @@ class ObjectStore {
   // What the blocks should hold; it reads only those without a checksum. EIO also if the disk has
   // lost writes of the object.
   Task<Result<Checksums>> checksums(ObjectId id, BlockRange blocks);
+  // The blocks whose checksums were computed from the disk after a crash, and differ from those of
+  // the last sync. They hold either later writes or corruption. A restart forgets them.
+  Task<BlockSet> unprovenBlocks(ObjectId id);
+  // Call this when the object has been compared with other replicas, and synced.
+  void setProven(const ObjectId& id) { unproven_.erase(id); }
   // EIO if a change of this range would fail because it keeps part of a corrupt block.
   Task<Status> checkEdges(ObjectId id, FileRange range);
   // Makes the object if need be.
@@ -172,7 +177,9 @@ class ObjectStore {
     bool failed = false;         // dirty, and its disk may have lost writes: neither changed nor
                                  // synced any more
     bool hasRecord = false;      // in the index
-    BlockRange marked{0, 0};     // there, as changed
+    bool recovered = false;      // dirty since an earlier server
+    BlockSet marked;             // in the index, as changed
+    uint32_t marks = 0;          // commits that have added to it
     uint64_t atRestBlocks = 0;   // there, with sums
     bool changedHere = false;    // since its last flush, by this process
     bool entryUnsynced = false;  // the file's name may not survive a power cut yet
@@ -251,7 +258,8 @@ class ObjectStore {
   Task<Status> beginChange(Object& object, Admission admission, BlockRange changed,
                            uint64_t dropFirst = 0, uint64_t dropEnd = 0);
   static BlockRange changedAtRest(const Object& object, BlockRange changed);
-  static BlockRange toMark(const Object& object, BlockRange changed);
+  static BlockSet toMark(const Object& object, BlockRange changed);
+  static void doubtDropped(Object& object, uint64_t dropFirst, uint64_t dropEnd);
   Status mayChange(const Object& object, Admission admission);
   void setDirty(Object& object);
   void noteChanged(Object& object);
@@ -321,6 +329,8 @@ class ObjectStore {
   std::list<Object*> states_;     // least recently used first
   std::list<Object*> openFiles_;  // likewise
   size_t chunksHeld_ = 0;
+  // Only of objects that were dirty when the server started, which `dirtyObjects` limits.
+  std::unordered_map<ObjectId, BlockSet> unproven_;
 
   std::list<Object*> dirty_;  // least recently changed first; not those being cleaned
   std::list<Object*> stuck_;  // dirty, too, but could not be made clean

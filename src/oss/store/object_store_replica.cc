@@ -38,6 +38,16 @@ Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRa
   co_return found;
 }
 
+// What cannot be read is left out: it has no checksum yet, so every use of it fails.
+Task<BlockSet> ObjectStore::unprovenBlocks(ObjectId id) {
+  const Pin object(*this, stateOf(id));
+  if (isLost(*object)) co_return BlockSet();
+  const Status loaded = co_await ensureLoaded(*object);
+  if (loaded && object->recovered) co_await sumAhead(*object);
+  const auto found = unproven_.find(id);
+  co_return found == unproven_.end() ? BlockSet() : found->second;
+}
+
 // Skips whole chunks that have neither data nor checksums. The file alone is not enough: a hole
 // that corruption has made must not pass for zeros.
 uint64_t ObjectStore::nextUsedBlock(const Object& object, uint64_t block) {
@@ -56,8 +66,12 @@ uint64_t ObjectStore::nextUsedBlock(const Object& object, uint64_t block) {
 Task<Status> ObjectStore::checkEdges(ObjectId id, FileRange range) {
   const Pin object(*this, stateOf(id));
   if (auto status = co_await ensureLoaded(*object); !status) co_return status;
-  if (object->missing() || !object->hasRecord) co_return Done{};
-  const uint64_t first = std::min(range.offsetBytes, object->sizeBytes) / kBlockBytes;
+  if (object->missing()) co_return Done{};
+  const uint64_t from = std::min(range.offsetBytes, object->sizeBytes), first = from / kBlockBytes;
+  // Writes that stream into a new object do not wait for each other here.
+  if (!object->hasRecord &&
+      (from == object->sizeBytes || (from | range.endBytes()) % kBlockBytes == 0))
+    co_return Done{};
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead,
                                                 {first, (range.endBytes() / kBlockBytes) + 1});
   if (object->missing()) co_return Done{};

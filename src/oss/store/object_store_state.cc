@@ -192,6 +192,12 @@ Task<Status> ObjectStore::load(Object& object) {
 Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
   auto found = reader_.find(object.id);
   if (!found && found.error() != Errno(ENOENT)) return found.error();
+  BlockSet changed;
+  if (found && found->record.dirty) {
+    auto list = reader_.sums(object.id, kDirtyListChunk);
+    if (!list) return list.error();
+    changed = changedBlocks(found->record, *list);
+  }
   object.hasRecord = found.ok();
   object.presence = Object::Presence::kHere;
   if (!found) {
@@ -200,15 +206,16 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
     return Done{};
   }
   auto& record = found->record;
-  uint64_t least = unchangedBytes(record);
+  uint64_t least = unchangedBytes(record, changed);
   if (record.dirty ? fileBytes < least : fileBytes != least)
     spdlog::error("{}: object {} should have {} bytes, but its file has {}", name_,
                   objectIdHex(object.id), least, fileBytes);
   object.version = record.version;
   object.atRestBlocks = blocksOf(record.sizeBytes);
   if (record.dirty) {
-    object.marked = record.changed;
-    object.sums.doubt(record.changed, object.atRestBlocks);
+    for (BlockRange range : changed.ranges()) object.sums.doubt(range);
+    object.sums.doubt({object.atRestBlocks});
+    object.marked = std::move(changed);
     foundDirty(object, std::max(fileBytes, least));
     return Done{};
   }
@@ -221,6 +228,7 @@ Status ObjectStore::loadRecord(Object& object, uint64_t fileBytes) {
 // what the file says.
 void ObjectStore::foundDirty(Object& object, uint64_t sizeBytes) {
   object.sizeBytes = sizeBytes;
+  object.recovered = true;
   // With a record, too: it may be that of an earlier object, whose name went and came again.
   object.entryUnsynced = true;
   setDirty(object);
@@ -290,7 +298,8 @@ Status ObjectStore::ensureChunks(Object& object, uint64_t firstBlock, uint64_t e
 
 // None where the index has nothing, or nothing that counts.
 Result<std::vector<uint64_t>> ObjectStore::storedSums(const Object& object, uint64_t chunk) {
-  if (!object.hasRecord || object.sums.isWholeInDoubt(chunk)) return std::vector<uint64_t>{};
+  if (!object.hasRecord || (object.sums.allInDoubt() && !object.recovered))
+    return std::vector<uint64_t>{};
   if (chunk != 0) return reader_.sums(object.id, chunk);
   auto found = reader_.find(object.id);
   if (!found) return found.error() == Errno(ENOENT) ? Errno(EIO) : found.error();

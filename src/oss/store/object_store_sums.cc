@@ -18,9 +18,13 @@ Status ObjectStore::findDoubtful(Object& object) {
   auto bringIn = [&](uint64_t chunk) {
     return ensureChunks(object, chunk * kChunkBlocks, chunk * kChunkBlocks + 1);
   };
-  for (uint64_t chunk : object.sums.edgesOfDoubt())
-    if (chunk < chunksOf(object.sizeBytes) && !object.sums.isWholeInDoubt(chunk))
+  for (uint64_t chunk = 0; object.hasRecord && chunk < chunksOf(object.sizeBytes);) {
+    if (object.sums.isPartInDoubt(chunk))
       if (auto status = bringIn(chunk); !status) return status;
+    auto next = reader_.nextChunk(object.id, chunk + 1);
+    if (!next) return next.error();
+    chunk = *next;
+  }
   for (uint64_t at = 0; at < object.sizeBytes;) {
     off_t data = lseek(object.fd, static_cast<off_t>(at), SEEK_DATA);
     if (data < 0 && errno == ENXIO) break;
@@ -69,7 +73,10 @@ Task<Status> ObjectStore::sumPiece(Object& object, uint64_t block) {
       // Somebody else may have summed it meanwhile, and let go of it.
       if (object.sums.nextUnknown(block + i) != block + i) continue;
       size_t at = i * kBlockBytes;
-      object.sums.set(block + i, blockSum(data + at, std::min<size_t>(kBlockBytes, want - at)));
+      uint64_t sum = blockSum(data + at, std::min<size_t>(kBlockBytes, want - at));
+      bool asSynced = block + i < object.atRestBlocks && sum == object.sums.formerSum(block + i);
+      if (object.recovered && !asSynced) unproven_[object.id].add({block + i, block + i + 1});
+      object.sums.set(block + i, sum);
     }
   });
 }
@@ -113,13 +120,16 @@ Status ObjectStore::compare(const Object& object, uint64_t block, uint64_t found
   return Errno(EIO);
 }
 
-// What is not stored yet was written a moment ago, by this process: there is nothing to compare
-// with a disk. So a block is read once per clean state of its object, however small its changes
-// are.
+// A change leaves the sum unknown, so a block is read once however small its changes are. A short
+// last block that this process has just written is not read at all, which spares most appends.
 Task<Status> ObjectStore::verifyBlock(Object& object, uint64_t block) {
-  if (!object.hasRecord) co_return Done{};
   if (auto status = ensureChunks(object, block, block + 1); !status) co_return status;
-  if (object.sums.stateOf(block) != BlockSums::State::kStored) co_return Done{};
+  auto state = object.sums.stateOf(block);
+  bool isShort = (block + 1) * kBlockBytes > object.sizeBytes;
+  if (state == BlockSums::State::kUnknown || (state == BlockSums::State::kFresh && isShort))
+    co_return Done{};
+  // A hole in a new object.
+  if (!object.hasRecord && state == BlockSums::State::kStored) co_return Done{};
   uint64_t known = *object.sums.get(block), begin = block * kBlockBytes;
   size_t bytes = std::min(kBlockBytes, object.sizeBytes - begin);
   uint64_t found = 0;

@@ -36,17 +36,33 @@ BlockRange ObjectStore::changedAtRest(const Object& object, BlockRange changed) 
   return {changed.first, std::min(changed.end, object.atRestBlocks)};
 }
 
-// The first mark is of what is changed. The next ones are of more, so that there are few of them,
-// wherever an object is changed.
-BlockRange ObjectStore::toMark(const Object& object, BlockRange changed) {
-  if (object.sums.allInDoubt()) return {};
+// A crash takes the sums of all marked blocks, so the first marks are exact. Each costs a commit,
+// so later ones cover ever more: ahead of a sequential writer, and around scattered writes.
+BlockSet ObjectStore::toMark(const Object& object, BlockRange changed) {
+  constexpr uint32_t kExactSequentialMarks = 4, kExactMarks = 16, kDoublingsMax = 48;
+  if (object.sums.allInDoubt() && !object.recovered) return BlockSet(BlockRange{});
   changed = changedAtRest(object, changed);
-  if (!object.dirty || object.marked.empty()) return changed;
-  if (changed.empty()) return object.marked;
-  BlockRange all{std::min(changed.first, object.marked.first),
-                 std::max(changed.end, object.marked.end)};
-  uint64_t more = all.end - all.first;
-  return {all.first - std::min(all.first, more), std::min(all.end + more, object.atRestBlocks)};
+  BlockSet marked = object.marked;
+  if (marked.contains(changed)) return marked;
+  auto aheadOf = [&](uint64_t block) -> uint64_t {
+    auto [first, end] = marked.rangeAt(block);
+    return std::min<uint64_t>(object.marks, end - first) < kExactSequentialMarks ? 0
+                                                                                 : 2 * (end - first);
+  };
+  uint64_t around = 0;
+  if (object.marks >= kExactMarks)
+    around = uint64_t{1} << std::min(object.marks - kExactMarks, kDoublingsMax);
+  uint64_t before = std::max(around, aheadOf(changed.end));
+  uint64_t after = std::max(around, changed.first == 0 ? 0 : aheadOf(changed.first - 1));
+  marked.add({changed.first - std::min(changed.first, before),
+              std::min(changed.end + after, object.atRestBlocks)});
+  return marked;
+}
+
+// The index has lost sums of bytes that stay as they are.
+void ObjectStore::doubtDropped(Object& object, uint64_t dropFirst, uint64_t dropEnd) {
+  object.sums.doubt(
+      {dropFirst * kChunkBlocks, std::min(dropEnd, chunksOf(object.sizeBytes)) * kChunkBlocks});
 }
 
 Task<Status> ObjectStore::beginChange(Object& object, Admission admission, BlockRange changed,
@@ -63,21 +79,23 @@ Task<Status> ObjectStore::beginChange(Object& object, Admission admission, Block
   co_await object.loading.acquire();
   Status status = Done{};
   if (needed()) {
-    BlockRange marked = storedRange(toMark(object, changed));
-    status = co_await commit({.kind = IndexChange::Kind::kMarkDirty,
-                              .object = object.id,
-                              .record = {.changed = marked},
-                              .dropFirst = dropFirst,
-                              .dropEnd = dropEnd});
-    if (status) object.marked = marked;
+    BlockSet marked = toMark(object, changed);
+    IndexChange change{.kind = IndexChange::Kind::kMarkDirty,
+                       .object = object.id,
+                       .record = {.changed = storedRange(marked.hull())},
+                       .dropFirst = dropFirst,
+                       .dropEnd = dropEnd};
+    change.chunks.emplace(kDirtyListChunk, encodeDirtyList(object.version, marked));
+    status = co_await commit(std::move(change));
+    if (status && marked != object.marked) ++object.marks;
+    if (status) object.marked = std::move(marked);
     if (status && !object.dirty) setDirty(object);
     if (object.dirty) noteChanged(object);
   }
   object.loading.release();
   if (!status) co_return status;
   status = mayChange(object, admission);
-  // The index has lost sums of bytes that stay as they are.
-  if (!status && dropEnd > dropFirst) object.sums.doubtAll();
+  if (!status) doubtDropped(object, dropFirst, dropEnd);
   // Not before: an object that stays clean would keep its descriptor for ever.
   if (status) object.changedHere = true;
   co_return status;
@@ -114,7 +132,9 @@ void ObjectStore::noteChanged(Object& object) {
 
 void ObjectStore::setClean(Object& object) {
   object.cleaningFailures = 0;
-  object.changedHere = false;
+  object.changedHere = object.recovered = false;
+  object.marked = {};
+  object.marks = 0;
   if (!object.dirty) return;
   putInto(nullptr, object);
   --(object.failed ? failedCount_ : dirtyCount_);
@@ -221,17 +241,16 @@ Task<Status> ObjectStore::makeClean(Object& object) {
                      .object = object.id,
                      .record = {false, object.version + 1, object.sizeBytes}};
   if (object.sums.inDoubt()) {
-    auto forgotten = object.sums.wholeChunksInDoubt();
-    change.dropFirst = forgotten.first;
-    change.dropEnd = forgotten.end;
+    change.dropFirst = chunksOf(object.sizeBytes);
+    change.dropEnd = ~uint64_t{0};
   }
+  if (object.hasRecord) change.chunks.emplace(kDirtyListChunk, std::vector<uint64_t>());
   for (auto& [number, chunk] : object.sums.chunks())
     if (chunk.changed) change.chunks.emplace(number, BlockSums::stored(chunk));
   if (auto status = co_await commit(std::move(change)); !status) co_return status;
   ++object.version;
   object.hasRecord = true;
   object.atRestBlocks = blocksOf(object.sizeBytes);
-  object.marked = {0, 0};
   object.sums.markStored();
   object.sums.trustAll();
   if (object.sums.chunks().size() > kChunksKeptMax) object.sums.clear();  // they are in the index
@@ -387,6 +406,7 @@ Task<Status> ObjectStore::destroyHeld(Object& object) {
   closeFile(object);
   setClean(object);
   object.sums = BlockSums();
+  unproven_.erase(object.id);
   object.presence = Object::Presence::kMissing;
   // Also when it was gone already: a server that was killed may not have come to this. What this
   // one has unlinked is durable, or it has given up.

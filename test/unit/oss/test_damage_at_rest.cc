@@ -164,6 +164,51 @@ TEST_CASE("damage beside what was being changed when the server was killed is da
   }
 }
 
+TEST_CASE("a crash does not hide corruption between the blocks that were being changed") {
+  DamagedObject object(kBlockBytes + 5);
+  auto& fixture = object.fixture;
+  for (int crashes = 0; crashes < 2; ++crashes) {
+    REQUIRE(fixture.write(object.id, 0, Bytes(10)) == 0);
+    REQUIRE(fixture.write(object.id, kSizeBytes, Bytes(10)) == 0);
+    fixture.reboot();
+  }
+  CHECK(fixture.wait(fixture.store().unprovenBlocks(object.id)).ranges() ==
+        std::vector<BlockRange>{{0, 1}, {3, 4}});
+  REQUIRE(fixture.sync(object.id) == 0);
+  object.requireKnown();
+}
+
+TEST_CASE("a truncation that is refused does not hide corruption before it") {
+  DamagedObject object(5);
+  auto& fixture = object.fixture;
+  REQUIRE(fixture.read(object.id, kBlockBytes, 1).error == 0);
+  auto ended = fixture.wait(fixture.store().truncate(object.id, kBlockBytes, fixture.admission()),
+                            [&] { fixture.lease().extendTo({}); });
+  REQUIRE(ended.errnoOrZero() == EAGAIN);
+  REQUIRE(fixture.sync(object.id) == 0);
+  object.requireKnown();
+}
+
+TEST_CASE("a partial write does not hide corruption of a block that is not synced yet") {
+  StoreFixture fixture;
+  auto id = objectNumber(1);
+  REQUIRE(fixture.write(id, 0, Bytes(2 * kBlockBytes)) == 0);
+  flipByte(fixture.onlyFile(), 5);
+  CHECK(fixture.write(id, 100, Bytes(10)) == EIO);
+}
+
+TEST_CASE("a list of dirty blocks counts only for the record that it was written with") {
+  BlockSet changed;
+  for (uint64_t i = 0; i < 300; ++i) changed.add({3 * i, 3 * i + 1});
+  CHECK(changed.ranges().size() == BlockSet::kRangesMax);
+  for (uint64_t i = 0; i < 300; ++i) REQUIRE(changed.contains({3 * i, 3 * i + 1}));
+  ObjectRecord record{.dirty = true, .version = 7, .changed = changed.hull()};
+  CHECK(changedBlocks(record, encodeDirtyList(7, changed)) == changed);
+  CHECK(changedBlocks(record, encodeDirtyList(6, changed)) == BlockSet(record.changed));
+  ++record.changed.end;
+  CHECK(changedBlocks(record, encodeDirtyList(7, changed)) == BlockSet(record.changed));
+}
+
 TEST_CASE("an object that is changed everywhere is marked a few times only") {
   constexpr uint64_t kBlocks = 2000;
   StoreFixture fixture;
