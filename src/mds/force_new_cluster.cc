@@ -7,6 +7,7 @@
 #include <optional>
 #include <stdexcept>
 
+#include "mds/chains/adoption.h"
 #include "mds/log/generation.h"
 #include "mds/namespace/namespace.h"
 #include "mds/raft/identity_keeper.h"
@@ -117,7 +118,8 @@ void report(const std::string& name, const NewGeneration& result) {
 }
 
 void recover(Startup& startup) {
-  const auto result = startGeneration(startup.journal, replicaOf(startup.mdt), systemTime());
+  const auto result =
+      startGeneration(startup.journal, replicaOf(startup.mdt), systemTime(), chains::suspended);
   report(targetName(startup.mdt.target), result);
   startup.record.forcedIn = 1;
   saveIdentityRecord(startup.storeDirectory(), startup.record);

@@ -16,7 +16,7 @@ void forgetData(ChainMember& member) {
 }
 
 bool hasLatestData(const ChainMember& member) {
-  return member.serves() || member.state == MemberState::kLast;
+  return member.serves() || member.state == MemberState::kLast || member.complete;
 }
 
 }  // namespace
@@ -86,6 +86,9 @@ std::optional<ChainRow> Adoption::decide(const Candidate& candidate, Moment now)
                           [&](auto& each) { return each.serves() && isCurrent(each); }))
     for (auto& member : row.members)
       if (member.getsChanges() && !isCurrent(member)) forgetData(member);
+  // It may be an older copy of its disk, so its resync compares all objects.
+  for (auto& member : row.members)
+    if (!member.serves() && !isCurrent(member)) member.isNew = true;
   if (row.head() == nullptr)
     for (auto& member : row.members)
       if (member.state == MemberState::kSyncing) member.state = MemberState::kOffline;

@@ -1,6 +1,6 @@
-// The chain table in a recovery checkpoint is out of date: members have moved or fallen behind
-// since. A recovered MDT0 therefore suspends every chain, and adopts the newest row that the OSTs
-// remember. See docs/design/recovery.md. Pure.
+// The chain table of a checkpoint or a surviving replica may be stale: members have moved or fallen
+// behind since. A recovered MDT0 therefore suspends every chain, and adopts the newest row that the
+// OSTs remember. See docs/design/recovery.md. Pure.
 #pragma once
 
 #include <chrono>

@@ -12,7 +12,7 @@
 #include "mds/namespace/inode_numbers.h"
 #include "mds/namespace/namespace.h"
 #include "mds/ops/state_machine.h"
-#include "trainfs/protocol/chain.h"
+#include "process/start_number.h"
 
 namespace trainfs::mds {
 namespace {
@@ -61,9 +61,8 @@ void applyWholeLog(Journal& journal) {
   checkpointAll(journal);
 }
 
-// A member may have missed changes since, and the others may no longer know which. So each member
-// counts as new: its next resync compares all objects. A corrupt row stays as it is.
-void invalidateChains(Txn& txn, uint64_t generation) {
+// A member may have missed changes since, so no row can be trusted. A corrupt row stays as it is.
+void invalidateChains(Txn& txn, uint64_t generation, SuspendChain suspend) {
   std::vector<ChainRow> rows;
   txn.scan(kChainsPrefix, kChainsPrefix, [&](std::string_view, std::string_view value) {
     if (auto row = decodeChainRow(value)) rows.push_back(std::move(*row));
@@ -72,8 +71,7 @@ void invalidateChains(Txn& txn, uint64_t generation) {
   for (auto& row : rows) {
     row.epoch = static_cast<uint32_t>(std::max(row.epoch + kEpochStepMin, generation));
     row.activated = false;
-    for (auto& member : row.members) member.isNew = true;
-    txn.put(chainKey(row.id), encodeChainRow(row));
+    txn.put(chainKey(row.id), encodeChainRow(suspend(row)));
   }
 }
 
@@ -87,10 +85,9 @@ size_t invalidatePeers(Txn& txn, uint64_t generation) {
     txn.put(sessionKey(session.id), encodeSession(session));
   }
   for (auto& ost : osts(txn)) {
-    ost.start = kUnknownOstStart;
+    ost.start = lowerBoundOfStart(ost.start);
     txn.put(ostKey(ost.index), encodeOst(ost));
   }
-  invalidateChains(txn, generation);
   return stale.size();
 }
 
@@ -109,7 +106,8 @@ Members latestMembers(Journal& journal) {
 // The order makes each step safe against a crash. The term comes first: the replica then never
 // rejoins its old group with entries that were not committed. The members come last: it cannot lead
 // before the rest is durable.
-NewGeneration startGeneration(Journal& journal, const Member& self, Time now) {
+NewGeneration startGeneration(Journal& journal, const Member& self, Time now,
+                              SuspendChain suspend) {
   NewGeneration result{.generation = nextGeneration(journal, now),
                        .lastIndex = journal.log().lastIndex(),
                        .formerMembers = latestMembers(journal)};
@@ -126,6 +124,7 @@ NewGeneration startGeneration(Journal& journal, const Member& self, Time now) {
     result.lastMutation = lastCommandTime(*txn);
     result.sessions = invalidatePeers(*txn, result.generation);
     skipLostNumbers(*txn, now);
+    invalidateChains(*txn, result.generation, suspend);
     setPosition(*txn, {barrier, term});
     txn->commit();
   }

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "mds/model/log_entry.h"
+#include "trainfs/protocol/chain.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -21,8 +22,8 @@ constexpr SessionId firstSessionOf(uint16_t mdt, uint64_t generation) {
   return {(uint64_t{mdt} << 48) | (generation << 16)};
 }
 
-// The `start` in the record of an OST that has not registered in this generation. No OST uses it.
-inline constexpr uint64_t kUnknownOstStart = 0;
+// Returns the row that stands for a chain until its members have reported the real one.
+using SuspendChain = ChainRow (*)(ChainRow);
 
 struct NewGeneration {
   uint64_t generation = 0;
@@ -38,6 +39,6 @@ Members latestMembers(Journal& journal);
 // Applies the whole log, and makes `self` the only replica. The journal must hold metadata and have
 // no writer. Durable when it returns; after a crash it can be run again. Throws kj::Exception if
 // the disk is full or fails.
-NewGeneration startGeneration(Journal& journal, const Member& self, Time now);
+NewGeneration startGeneration(Journal& journal, const Member& self, Time now, SuspendChain suspend);
 
 }  // namespace trainfs::mds

@@ -6,9 +6,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "mds/log/generation.h"
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
+#include "process/start_number.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -189,7 +189,7 @@ kj::Promise<void> ChainService::flush() {
 
 // ---- OSTs ----
 
-// After --force-new-cluster the MDT does not know the OST's start, and the OST is the newer one.
+// After --force-new-cluster the MDT may not know the OST's latest starts.
 bool ChainService::lacksData(const RegisterOstOp& op) const {
   if (op.start == 0 || op.ports.empty()) return false;  // it will be refused
   const auto view = parts_.store.snapshot();
@@ -197,8 +197,9 @@ bool ChainService::lacksData(const RegisterOstOp& op) const {
   if (!stored) return false;
   const auto known = decodeOst(*stored);
   if (known.uuid != op.uuid) return parts_.osts.config().isLost(known.index, known.uuid);
-  return op.olderCopy && known.start != kUnknownOstStart && known.start != op.start &&
-         known.start != op.acceptedStart;
+  if (isLowerBoundOfStart(known.start))
+    return op.olderCopy && isBeforeStart(known.start, op.acceptedStart, op.start);
+  return op.olderCopy && known.start != op.start && known.start != op.acceptedStart;
 }
 
 kj::Promise<Refusal> ChainService::prepare(RegisterOstOp op) {

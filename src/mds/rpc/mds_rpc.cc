@@ -32,6 +32,7 @@
 #include "mds/rpc/status_rpc.h"
 #include "mds/rpc/upgrade_rpc.h"
 #include "process/host_counters.h"
+#include "process/start_number.h"
 #include "protocol/hello.h"
 #include "tiers.capnp.h"
 #include "trainfs/base/logging.h"
@@ -47,10 +48,13 @@ constexpr capnp::MessageSize kHandshakeSize{64, 0};
 constexpr uint32_t kWaitingMax = 16;  // openSession and registerOst of one connection
 
 // After --force-new-cluster, the OST's latest starts may have been in the lost end of the log.
-bool isStartUnknown(Store& store, uint32_t ost) {
+bool mayBeNewerThanMdt(Store& store, rpc::OstRegistration::Reader ost) {
   auto view = store.snapshot();
-  auto bytes = view->get(ostKey(ost));
-  return bytes && decodeOst(*bytes).start == kUnknownOstStart;
+  auto bytes = view->get(ostKey(ost.getIndex()));
+  if (!bytes) return false;
+  const uint64_t known = decodeOst(*bytes).start;
+  return isLowerBoundOfStart(known) &&
+         !isBeforeStart(known, ost.getAcceptedStart(), ost.getStart());
 }
 
 class MdsRpc final : public rpc::Mds::Server {
@@ -398,7 +402,7 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
   const uint32_t index = context.getParams().getRequest().getIndex();
   auto params = context.getParams();
   std::optional<capnp::MallocMessageBuilder> copy;
-  if (isStartUnknown(core->store(), index)) {
+  if (mayBeNewerThanMdt(core->store(), params.getRequest())) {
     copy.emplace().setRoot(params);
     auto accepting = copy->getRoot<rpc::Mds::RegisterOstParams>();
     accepting.getRequest().setOlderCopy(true);

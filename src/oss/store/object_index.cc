@@ -13,6 +13,7 @@
 #include "base/file_extents.h"
 #include "base/small_file.h"
 #include "process/lmdb_file.h"
+#include "process/start_number.h"
 #include "trainfs/base/codec.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -185,7 +186,7 @@ void ObjectIndex::loadStarts(MDB_txn* transaction) {
     auto& start = starts_[mdt];
     start = {*stored, stored->accepted != stored->current};
     if (start.isLeftover) continue;
-    start.stored.current = randomNumber();
+    start.stored.current = nextStartNumber(stored->accepted, randomNumber());
     code = storeStart(transaction, mdt, start.stored);
     if (code != MDB_SUCCESS)
       throw std::runtime_error("object index " + directory_ +
@@ -206,7 +207,7 @@ StoredStart ObjectIndex::start(uint16_t mdt) {
 
 void ObjectIndex::beginStart(uint16_t mdt, Done done) {
   if (start(mdt).current != 0) return done(0);
-  storeNext(mdt, {.current = randomNumber()}, std::move(done));
+  storeNext(mdt, {.current = nextStartNumber(0, randomNumber())}, std::move(done));
 }
 
 void ObjectIndex::noteAccepted(uint16_t mdt, Done done) {
@@ -215,7 +216,7 @@ void ObjectIndex::noteAccepted(uint16_t mdt, Done done) {
     std::lock_guard lock(mutex_);
     auto& start = starts_[mdt];
     auto accepted = start.stored.current;
-    next = {accepted, start.isLeftover ? randomNumber() : accepted};
+    next = {accepted, start.isLeftover ? nextStartNumber(accepted, randomNumber()) : accepted};
   }
   storeNext(mdt, next, std::move(done));
 }

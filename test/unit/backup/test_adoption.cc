@@ -59,6 +59,13 @@ TEST_CASE_METHOD(Recovered, "members that are blank or an epoch behind do not se
   CHECK(adoptedAt(0s) == std::vector<uint32_t>{2});
 }
 
+TEST_CASE_METHOD(Recovered, "a member that served alone waits for those that could take over") {
+  ChainRow alone = rowOn({0, 1, 2}, 3);
+  for (const size_t position : {1, 2}) alone.members[position].state = MemberState::kOffline;
+  report(0, {alone});
+  CHECK(adoptedAt(100s).empty());
+}
+
 TEST_CASE_METHOD(Recovered, "a chain that is newer than the checkpoint is adopted") {
   for (const uint32_t ost : {3, 4, 5}) report(ost, {rowOn({3, 4, 5}, 1, 7)});
   CHECK(adoptedAt(0s) == std::vector<uint32_t>{3, 4, 5});
