@@ -25,7 +25,7 @@ struct OstRegistration {
   # on any of these OSTs fences all of them. 0: the MDS calls `fence` on this OST for each session.
   replaces @12 :Replaces;
   # Whether this target may take over the index from another. Before the MDS accepts that, it calls OssControl.recreate for all
-  # its objects on that OST, and replies EBUSY until it has finished. EADDRINUSE: the other target is serving. ENOTRECOVERABLE:
+  # its objects on that OST, and replies EBUSY until it has finished. EADDRINUSE: the other one is not lost. ENOTRECOVERABLE:
   # this target has been declared lost. EOPNOTSUPP: the feature level is too low.
   verifier @13 :UInt64;      # of the OST's unsynced writes (docs/formats/ost.md)
   chains @14 :List(UInt32);  # to MDT0: the chains of which the OST stores objects, at most `chainsPerOstMax`
@@ -93,7 +93,7 @@ struct ScrubStatus {
 enum Replaces {
   nothing @0;
   lostTarget @1;             # a target that has been declared lost
-  downTarget @2;             # also a target that is down: MDT0 then declares it lost
+  downTarget @2;             # the same, on a first attempt; an older MDT0 also gives up a target that is down
 }
 
 const sessionsPerCallMax :UInt32 = 4096;

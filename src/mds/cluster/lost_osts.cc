@@ -141,30 +141,26 @@ kj::Promise<Refusal> LostOsts::declareFound(uint32_t index) {
 
 kj::Promise<Refusal> LostOsts::prepareReplacement(Candidate candidate,
                                                   rpc::OssControl::Client control) {
-  if (!parts_.osts.isLost(candidate.index)) {
-    auto refusal = co_await displace(candidate);
-    if (refusal.error != 0) co_return refusal;
-  }
-  if (!parts_.osts.find(candidate.index)->diskFault.empty() && mayBeServing(candidate.index))
-    co_return Refusal{EBUSY, "waiting for the lease of the former target to expire"};
-  co_return co_await continueScan(std::move(candidate), kj::mv(control));
-}
-
-// Declares the present target lost, if the candidate may ask for that.
-kj::Promise<Refusal> LostOsts::displace(Candidate candidate) {
   const uint32_t index = candidate.index;
+  if (parts_.osts.isLost(index)) {
+    if (!parts_.osts.find(index)->diskFault.empty() && mayBeServing(index))
+      co_return Refusal{EBUSY, "waiting for the lease of the former target to expire"};
+    co_return co_await continueScan(std::move(candidate), kj::mv(control));
+  }
   if (mdt_ != 0) co_return Refusal{EBUSY, "waiting for the cluster configuration from MDT0000"};
+  // A mistyped index must not bar an intact disk for good, so only the operator gives one up.
   const bool serving = co_await responds(index);
-  if (serving || candidate.replaces != rpc::Replaces::DOWN_TARGET)
+  if (serving)
     co_return Refusal{
         EADDRINUSE,
         fmt::format("{} was serving when this replacement started; check --index, or stop the old "
                     "target and run 'tfs ost lost {}'",
                     nameOf(index), index)};
-  if (auto refusal = checkLevel(); refusal.error != 0) co_return refusal;
-  if (mayBeServing(index))
-    co_return Refusal{EBUSY, "waiting for the lease of the former target to expire"};
-  co_return co_await addToConfig(index);
+  co_return Refusal{
+      EADDRINUSE,
+      fmt::format("{} is down, but has not been declared lost; check --index or, if its disk is "
+                  "gone for good, run 'tfs ost lost {}'",
+                  nameOf(index), index)};
 }
 
 LostOsts::Batch LostOsts::nextBatch(uint32_t index, const std::string& fromKey) const {

@@ -37,7 +37,6 @@ class LostOsts {
   struct Candidate {
     uint32_t index = 0;
     std::string uuid;
-    rpc::Replaces replaces = rpc::Replaces::NOTHING;
   };
   // Works for about a second. No error: the candidate knows which objects are lost, and may
   // register. EBUSY: it has to call again. For other errors see OstRegistration.replaces.
@@ -63,7 +62,6 @@ class LostOsts {
   bool mayBeServing(uint32_t index) const;
   kj::Promise<bool> responds(uint32_t index);
   kj::Promise<Refusal> addToConfig(uint32_t index);
-  kj::Promise<Refusal> displace(Candidate candidate);
   Batch nextBatch(uint32_t index, const std::string& fromKey) const;
   kj::Promise<Refusal> continueScan(Candidate candidate, rpc::OssControl::Client control);
 

@@ -223,7 +223,7 @@ kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
     return Refusal{ENOTRECOVERABLE, refusalOf(ENOTRECOVERABLE, core, record)};
   const auto* known = core.osts.find(record.index);
   const auto replaces = params.getRequest().getReplaces();
-  // Only a target that MDT0 has never accepted asks to replace one that is down.
+  // Only a target that MDT0 has never accepted sends DOWN_TARGET.
   if (known == nullptr && core.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET)
     return Refusal{ENOENT, fmt::format("there is no {} to replace; check --index or, to add an "
                                        "OST, format without --replace",
@@ -232,7 +232,7 @@ kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
   if (replaces == rpc::Replaces::NOTHING) return Refusal{EEXIST, refusalOf(EEXIST, core, record)};
   if (record.uuid.empty() || record.ports.empty() || params.getRequest().getStart() == 0)
     return Refusal{EINVAL, refusalOf(EINVAL, core, record)};
-  return core.lostOsts.prepareReplacement({record.index, record.uuid, replaces},
+  return core.lostOsts.prepareReplacement({record.index, record.uuid},
                                           params.getControl());
 }
 

@@ -1,4 +1,4 @@
-# A lost OST gets no new files, --replace needs an existing index, a soft truncation times out on a hung OSS, and tfs
+# A lost OST gets no new files, --replace needs a lost OST, a soft truncation times out on a hung OSS, and tfs
 # does not take an empty file system for the mounted one.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -20,6 +20,17 @@ refused "Input/output error" truncate -s 1 "$mnt/first/old"
 halt KILL ost1
 until_true 60 in_log mds0 "OST0001 is down"
 
+# is_refused_as INDEX MESSAGE
+is_refused_as() {
+  mkdir "$WORK/typo$1"
+  mkfs.trainfs --fsname=trainfs --ost --replace "--index=$1" "--mgsnode=$(address mds0)" "$WORK/typo$1" >/dev/null
+  trainfs-oss --workers=1 --data-listen=127.0.0.1:0 "$WORK/typo$1" >"$cluster/log/typo.log" 2>&1 &
+  server_pids["typo"]=$!
+  until_true 60 in_log typo "$2"
+  halt TERM typo
+}
+is_refused_as 1 "OST0001 is down, but has not been declared lost"
+
 "$tfs" ost lost 1 "$mnt" >/dev/null
 head -c 300K /dev/urandom >"$WORK/data"
 for directory in first listed; do
@@ -29,12 +40,7 @@ done
 refused "not lost" "$tfs" setstripe -i 1 "$mnt/named"
 expect "trainfs-OST0000 was not declared lost, so nothing has changed." "$tfs" ost found 0 "$mnt"
 
-mkdir "$WORK/typo"
-mkfs.trainfs --fsname=trainfs --ost --replace --index=11 "--mgsnode=$(address mds0)" "$WORK/typo" >/dev/null
-trainfs-oss --workers=1 --data-listen=127.0.0.1:0 "$WORK/typo" >"$cluster/log/typo.log" 2>&1 &
-server_pids["typo"]=$!
-until_true 60 in_log typo "there is no trainfs-OST000b to replace"
-halt TERM typo
+is_refused_as 11 "there is no trainfs-OST000b to replace"
 
 halt TERM mds0
 mv "$cluster/mds0" "$WORK/mds0"

@@ -182,7 +182,7 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
                   : "it is not in contact with the MDS; " + whyUnreachable,
          replicated ? "reads and writes of its files with one copy wait; new files go to other OSTs"
                     : "reads and writes of its files wait; new files go to other OSTs",
-         fmt::format("on {}{}; if its disk is gone for good: tfs ost lost {} {}, or format a new "
+         fmt::format("on {}{}; if its disk is gone for good: tfs ost lost {} {}, then format a new "
                      "disk with {}",
                      node,
                      responds ? ", find the reason: journalctl -u 'trainfs-oss@*'"
