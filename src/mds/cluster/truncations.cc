@@ -1,10 +1,13 @@
 #include "mds/cluster/truncations.h"
 
 #include <map>
+#include <utility>
 
+#include "mds/namespace/inodes.h"
 #include "mds/namespace/namespace.h"
 #include "mds/ops/state_machine.h"
 #include "striping/layout.h"
+#include "striping/layout_record.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/object_id.h"
@@ -15,6 +18,36 @@ namespace {
 
 const SetAttrOp& setOf(const Command& command) {
   return std::get<SetAttrOp>(command.op);
+}
+
+// A lost OST may be found again. The bytes that it has kept would then appear when the file grows.
+// So the truncation fails, unless it empties the file, which then gives up its objects.
+bool leavesBytesOnLostOst(const Command& command, const View& view, const OstTable& osts) {
+  if (osts.config().lostTargets.empty()) return false;
+  const auto& set = setOf(command);
+  const auto node = loadNode(view, set.inode);
+  if (!node || !striping::decodeLayout(node->layoutRecord)) return false;
+  const auto layout = node->layout();
+  if (layout.isShared()) return false;
+  const auto writers = sessionsOf(view, Relation::kWriter, set.inode);
+  // As leaveLostOsts() in op_setattr.cc decides.
+  const bool empties = (set.mask & kSetSize) && set.sizeBytes == 0 &&
+                       std::ranges::all_of(writers, [&](SessionId writer) {
+                         return writer == command.session || writer == kMdsItself;
+                       });
+  bool leavesBytes = false;
+  for (const auto& [object, chain, exists] : striping::objectsOf(set.inode, layout, false)) {
+    if (!isChainLost(osts, chain)) continue;
+    if (!isReplicated(chain) && osts.config().isRemoved(chain.value)) continue;
+    if (!isReplicated(chain) && empties) return false;
+    leavesBytes |= exists || !writers.empty();  // a writer reports new objects late
+  }
+  if (leavesBytes)
+    spdlog::warn(
+        "inode {:#x}: cannot truncate the file, because part of it is on a lost OST; remove the "
+        "file, or wait until that OST is found or replaced",
+        set.inode.value);
+  return leavesBytes;
 }
 
 }  // namespace
@@ -66,6 +99,7 @@ kj::Promise<Outcome> Truncations::run(Command command) {
   InodeId inode = setOf(command).inode;
   KJ_REQUIRE(!has(inode), "a truncation of this inode is already in progress", inode.value);
   if (isRepeated(command, *store_.snapshot())) co_return co_await log_.append(kj::mv(command));
+  if (leavesBytesOnLostOst(command, *store_.snapshot(), osts_)) co_return Outcome{.error = EIO};
   auto entry = enter(inode);
   tasks_.add(begin(kj::mv(command), entry));
   // The client checks its soft timeout only between attempts.
@@ -96,13 +130,21 @@ kj::Promise<void> Truncations::carryOn(Command command, std::shared_ptr<UnderWay
 
 kj::Promise<Outcome> Truncations::cutAndApply(Command command) {
   const auto set = setOf(command);
-  if (int error = co_await cutObjects(set); error != 0) {
+  // cutObjects() skips the lost OSTs, so it has to run again when one of them is found.
+  auto lostChanged = [this, lost = osts_.config().lostTargets]() mutable {
+    return std::exchange(lost, osts_.config().lostTargets) != osts_.config().lostTargets;
+  };
+  int error = co_await cutObjects(set);
+  while (error == 0 && lostChanged()) error = co_await cutObjects(set);
+  if (error == 0 && leavesBytesOnLostOst(command, *store_.snapshot(), osts_)) error = EIO;
+  if (error != 0) {
     // Some objects may have been truncated, and disk caches must see a new ctime.
     co_await append({.session = kMdsItself, .op = SetAttrOp{.inode = set.inode}});
     command.op = EndTruncationOp{set.inode, static_cast<uint16_t>(error)};
   }
   for (;;) {
     auto outcome = co_await append(command);
+    if (outcome.error == 0 && lostChanged()) co_await cutObjects(set);
     if (!truncating(*store_.snapshot(), set.inode)) co_return outcome;
     if (outcome.error == ESTALE) {
       // The session is over, and nobody waits for the answer.
