@@ -31,19 +31,28 @@ uint64_t numbersByClock(Time time) {
          (time.nanoseconds * kInodesPerSecond / kNanosecondsPerSecond);
 }
 
+// However often the clock is wrong, a quarter of the numbers remains for inodes.
+uint64_t limitSkip(InodeId next, uint64_t count) {
+  constexpr uint64_t kEnd = kNumbersPerMdt / 4 * 3;
+  return std::min(count, kEnd - std::min(kEnd, next.value % kNumbersPerMdt));
+}
+
 }  // namespace
 
+// Numbers that a wrong clock has put ahead keep their lead, so time still separates two copies.
 InodeId leastInode(const View& view, Time now) {
-  const uint64_t next = nextInode(view).value;
-  return {std::max(next, (next / kNumbersPerMdt * kNumbersPerMdt) + numbersByClock(now))};
+  const InodeId next = nextInode(view);
+  const uint64_t counter = next.value % kNumbersPerMdt;
+  const uint64_t atLastCommand = numbersByClock(lastCommandTime(view));
+  const uint64_t from = atLastCommand == 0 ? counter : std::min(counter, atLastCommand);
+  return {next.value + limitSkip(next, std::max(numbersByClock(now), from) - from)};
 }
 
 // The step grows with the clock, so a second recovery from the same copy ends above the first.
 void skipLostNumbers(Txn& txn, Time now) {
   const InodeId next = nextInode(txn);
-  if (leastInode(txn, now) != next) return;
-  const uint64_t step = std::min(numbersByClock(now) + numbersByClock(lastCommandTime(txn)),
-                                 (kNumbersPerMdt - (next.value % kNumbersPerMdt)) / 2);
+  if (next.value % kNumbersPerMdt < numbersByClock(now) && lastCommandTime(txn) <= now) return;
+  const uint64_t step = limitSkip(next, numbersByClock(now) + numbersByClock(lastCommandTime(txn)));
   if (step != 0) useNumber(txn, {next.value + step});
 }
 

@@ -1,7 +1,6 @@
 #include "mds/namespace/inodes.h"
 
 #include <kj/debug.h>
-
 #include <sys/stat.h>
 
 #include <algorithm>
