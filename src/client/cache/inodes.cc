@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "striping/layout.h"
+#include "striping/size_rule.h"
 #include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::client {
@@ -61,13 +62,6 @@ void takeNewerLayout(Inode& inode, const Node& node) {
     inode.unsynced.clear();
   }
   inode.layout = withExisting(node.layout, inode.unreported.exists);
-}
-
-// Unless it is set, which is counted, a file only grows. The answer to a change is without what
-// others have written and not reported; that to a question has it, and may come before or after.
-uint64_t sizeKnowing(const Attributes& attributes, const Attributes& other) {
-  bool same = attributes.settings == other.settings;
-  return same ? std::max(attributes.sizeBytes, other.sizeBytes) : attributes.sizeBytes;
 }
 
 }  // namespace
@@ -174,14 +168,11 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
   if (node.estimated && inode.changedAt <= askedAt) return adoptEstimate(inode, node);
   if (inode.changedAt > askedAt) {
     // Even such a reply has a newer size if it counts more settings. Appends depend on that size.
-    if (!node.estimated && node.attributes.settings > inode.attributes.settings) {
-      inode.attributes.settings = node.attributes.settings;
-      inode.attributes.setAt = node.attributes.setAt;
-      inode.attributes.sizeBytes = node.attributes.sizeBytes;
-    }
-    inode.attributes.sizeBytes = sizeKnowing(inode.attributes, node.attributes);
+    if (!node.estimated) striping::takeLaterSize(inode.attributes, node.attributes);
     if (inode.known) return {inode.present(), !inode.overtaken(), inode.changedAt};
-    return {inode.withUnreported(node.attributes), false};
+    auto shown = node.attributes;  // it lacks what this client has reported since
+    striping::takeLaterSize(shown, inode.attributes);
+    return {inode.withUnreported(shown), false};
   }
   InodeId lentBy = inode.lease;
   if (directoriesRecalledAt_ > askedAt)
@@ -254,7 +245,7 @@ std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, 
 // Reads and writes in flight go on with the size and layout that they know.
 Inodes::Taken Inodes::adoptEstimate(Inode& inode, const Node& node) {
   auto shown = node.attributes;
-  shown.sizeBytes = sizeKnowing(shown, inode.attributes);
+  if (shown.settings == inode.attributes.settings) striping::takeLaterSize(shown, inode.attributes);
   const auto before = std::exchange(inode.attributes, node.attributes);
   inode.attributes.sizeBytes = before.sizeBytes;
   inode.attributes.settings = before.settings;
@@ -281,14 +272,15 @@ Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt
   inode.changedAt = tick();
   takeNewerLayout(inode, node);
   if (node.estimated) return adoptEstimate(inode, node);
-  // Answers to two changes may arrive the other way round; the MDS's clock tells.
-  // If that clock may have been set back, the order is unknown, and the reply is not cached.
-  const bool steppedBack = inode.known && isFarAhead(inode.attributes.ctime, node.attributes.ctime);
-  if (!inode.known || steppedBack || node.attributes.ctime >= inode.attributes.ctime) {
-    auto sizeBytes = sizeKnowing(node.attributes, inode.attributes);
-    adopt(inode, node);
-    inode.attributes.sizeBytes = sizeBytes;
-  }
+  // Replies to two mutations can arrive in either order. A writer's clock can set the ctime, so the
+  // count decides first. If the MDS's clock may have been set back, the reply is not cached.
+  const Attributes before = inode.attributes;
+  const bool steppedBack = inode.known && isFarAhead(before.ctime, node.attributes.ctime);
+  const bool isLater = std::tie(node.attributes.settings, node.attributes.ctime) >=
+                       std::tie(before.settings, before.ctime);
+  if (!inode.known || steppedBack || isLater) adopt(inode, node);
+  if (before.settings == node.attributes.settings)
+    inode.attributes.sizeBytes = std::max(before.sizeBytes, node.attributes.sizeBytes);
   bool recalled = std::max<Instant>(inode.recalledAt, directoriesRecalledAt_) > askedAt;
   recalled |= steppedBack;
   if (recalled) inode.known = inode.kept = false;

@@ -139,7 +139,10 @@ void FileIo::setAttributesNow(const InodePtr& inode, const Identity& identity, S
           // From here on the MDS's word counts; what it was not told yet is only which objects
           // exist.
           std::lock_guard lock(inode->mutex);
-          inode->unreported.noteSet(op.mask & kSetSize, outcome->node->attributes.settings);
+          if (op.mask & kSetSizeOrMtime)
+            inode->unreported.noteSet(op.mask & kSetSize, outcome->node->attributes.settings);
+          else  // growth is not counted, so a higher count is another client's
+            inode->unreported.mtime = {};
           if (op.mask & (kSetSize | kGrowSize)) inode->strayBytes = false;
         }
         if (op.mask & (kSetAtime | kSetAtimeNow)) {
@@ -157,6 +160,7 @@ void FileIo::cutIfNeeded(Inode& inode, SetAttrOp& op) {
   uint64_t present = inode.present().sizeBytes;
   inode.grownInOrder &= op.sizeBytes <= present;
   if (!inode.layout || (op.sizeBytes >= present && !inode.strayBytes)) return;
+  if ((op.mask & kGrowSize) && op.sizeBytes < present) return;  // another client has extended it
   op.keepBytes = std::min(op.sizeBytes, present);
   bool alone = coherence_.mayCache() && inode.isLent() && !inode.strayBytes;
   auto objects = striping::objectsOf(inode.id, *inode.layout, alone);

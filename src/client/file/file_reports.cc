@@ -82,7 +82,7 @@ void FileIo::sendReport(const InodePtr& inode, bool stillWriting, Measured measu
       // Not before: a server that starts anew is told of every writer whose last word it may
       // not have.
       if (!stillWriting) inode->toldWriting = false;
-      if (gone) {
+      if (gone || !outcome->node) {  // during a truncation the reply has no size
         inode->known = false;
         inode->changedAt = inodes_.tick();
       }

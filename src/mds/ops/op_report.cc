@@ -10,6 +10,7 @@
 #include "mds/namespace/quota.h"
 #include "mds/ops/op_run.h"
 #include "striping/layout_record.h"
+#include "striping/size_rule.h"
 
 namespace trainfs::mds {
 namespace {
@@ -46,10 +47,8 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
 
   auto& attributes = record->attributes;
   bool current = op.settings == attributes.settings;
-  // The size was set after some of this was written, or before, or is about to be: the objects,
-  // which are cut first, know.
-  bool elsewhere = !current || txn.get(truncationKey(op.inode));
-  bool overtaken = op.overtaken || (elsewhere && op.sizeBytes != 0);
+  const bool overtaken = striping::isStaleReport(op, attributes.settings,
+                                                 txn.get(truncationKey(op.inode)).has_value());
   bool timed = op.mtime != Time{} && (current || op.mtime > attributes.setAt);
   if (!overtaken) attributes.sizeBytes = std::max(attributes.sizeBytes, op.sizeBytes);
   if (current && !overtaken && op.usedBytes != 0) attributes.usedBytes = op.usedBytes;
