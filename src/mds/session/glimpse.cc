@@ -6,6 +6,7 @@
 #include "mds/net/wire.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
+#include "striping/size_rule.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::mds {
@@ -72,15 +73,12 @@ kj::Promise<std::optional<FileTruth>> Glimpse::askWriters(
     }
   }
   FileTruth truth{.byWriters = true};
+  striping::MergedWrites writes;
   try {
     for (auto& answer : co_await kj::joinPromisesFailFast(answers.finish())) {
       auto report = decode(answer.getReport());
       if (!report) co_return std::nullopt;
-      truth.overtaken |= report->overtaken;
-      truth.sizeBytes = std::max(truth.sizeBytes, report->sizeBytes);
-      truth.usedBytes = std::max(truth.usedBytes, report->usedBytes);
-      truth.mtime = std::max(truth.mtime, report->mtime);
-      truth.settings = std::max(truth.settings, report->settings);
+      writes.add(*report);
       if (!report->exists.empty() && report->generation != 0)
         truth.generation = std::min(truth.generation, report->generation);
       truth.exists.insert(truth.exists.end(), report->exists.begin(), report->exists.end());
@@ -88,6 +86,12 @@ kj::Promise<std::optional<FileTruth>> Glimpse::askWriters(
   } catch (const kj::Exception&) {
     co_return std::nullopt;  // the OSTs know, too
   }
+  const auto& merged = writes.report();
+  truth.sizeBytes = merged.sizeBytes;
+  truth.usedBytes = merged.usedBytes;
+  truth.mtime = merged.mtime;
+  truth.settings = merged.settings;
+  truth.overtaken = merged.overtaken;
   co_return truth;
 }
 
