@@ -6,9 +6,13 @@
 namespace trainfs::mds {
 
 kj::Promise<Outcome> OwnCommands::run(Operation op, SessionId session) {
+  return runBuilt([op = std::move(op)] { return op; }, session);
+}
+
+kj::Promise<Outcome> OwnCommands::runBuilt(std::function<Operation()> build, SessionId session) {
   for (;;) {
     runWhatWaits();
-    Command command{.session = session, .now = choices_.now(), .op = op};
+    Command command{.session = session, .now = choices_.now(), .op = build()};
     try {
       co_return co_await log_.append(std::move(command));
     } catch (kj::Exception& e) {

@@ -5,6 +5,7 @@
 #include <kj/timer.h>
 
 #include <cstdint>
+#include <functional>
 #include <set>
 
 #include "mds/base/condition.h"
@@ -31,6 +32,8 @@ class OwnCommands {
         tasks_(tasks) {}
 
   kj::Promise<Outcome> run(Operation op, SessionId session = kMdsItself);
+  // For a command that depends on what precedes it in the log: `build` runs at each attempt.
+  kj::Promise<Outcome> runBuilt(std::function<Operation()> build, SessionId session = kMdsItself);
   // All of them, kOwnCommandsAtOnce at a time. The outcomes do not matter.
   kj::Promise<void> runAll(std::vector<Operation> ops, SessionId session = kMdsItself);
 

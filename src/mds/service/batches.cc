@@ -213,6 +213,8 @@ kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> sessio
   // An earlier release would take away what the holders are about to get.
   parts_.commands.runWhatWaits();
   command.now = parts_.choices.now();
+  for (const auto& change : op.changes)
+    if (change.kind == Kind::kReport) parts_.recovery.noteReport(change.report);
   command.op = std::move(op);
   ++session->batchesInLog;
   KJ_DEFER(--session->batchesInLog);

@@ -264,11 +264,12 @@ std::shared_ptr<void> Operations::noteOwnerChange(const Operation& op) {
 int Operations::submit(const Session& session, ChangeRequest& request,
                        const LeaseService::Claim& claim, Submitted& submitted) {
   cutWhatOthersWrote(session, request.op);
-  if (auto* report = std::get_if<ReportOp>(&request.op);
-      report != nullptr && namesFormerObjects(*report, parts_))
-    report->exists.clear();
   if (auto* accessed = std::get_if<AccessedOp>(&request.op))
     limitAccessTimes(*accessed, parts_.choices.now());
+  if (auto* report = std::get_if<ReportOp>(&request.op)) {
+    if (namesFormerObjects(*report, parts_)) report->exists.clear();
+    parts_.recovery.noteReport(*report);
+  }
   submitted.grownBytes = growthToAnnounce(session, request.op);
   auto* create = std::get_if<CreateOp>(&request.op);
   submitted.reap = makesGarbage(request.op) ||

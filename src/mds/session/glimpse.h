@@ -24,7 +24,7 @@ struct FileTruth {
   uint64_t sizeBytes = 0;
   uint64_t usedBytes = 0;
   Time mtime;              // of the object written last; {0,0} without objects
-  uint64_t settings = 0;   // Attributes::settings as the newest writer knows it
+  uint64_t settings = 0;   // Attributes::settings under which the writers wrote
   bool byWriters = false;  // who say what they have not reported, instead of the objects
   bool overtaken = false;  // by a size that others have set: the objects know it, writers the time
   std::vector<std::pair<uint8_t, uint32_t>> exists;  // (component, stripe)

@@ -26,12 +26,18 @@ kj::Promise<void> SizeRecovery::takeOver(std::vector<InodeId> files) {
   if (files.empty()) co_return;
   std::vector<Operation> marks;
   for (auto inode : files) {
+    if (auto found = attempts_.find(inode); found != attempts_.end()) found->second.noteLostWriter();
     // The objects' times need not show that the data has changed, and disk caches must see it.
     marks.push_back(SetAttrOp{.inode = inode});
     marks.push_back(OpenWriteOp{inode});
   }
   co_await commands_.runAll(std::move(marks));
   kick();  // only now: run() may have looked before the marks were there
+}
+
+void SizeRecovery::noteReport(const ReportOp& report) {
+  if (auto found = attempts_.find(report.inode); found != attempts_.end())
+    found->second.noteReport(report, truncations_.has(report.inode));
 }
 
 void SizeRecovery::kick() {
@@ -65,6 +71,8 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
   if (truncations_.has(inode)) co_return false;
   auto node = loadNode(*store_.snapshot(), inode);
   if (node) {
+    attempts_.emplace(inode, node->attributes.settings);
+    KJ_DEFER(attempts_.erase(inode));
     FileTruth truth;
     try {
       truth = co_await glimpse_.ask(inode, node->layout(), glimpse_.patience());
@@ -76,18 +84,30 @@ kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
       spdlog::error(
           "inode {:#x}: cannot stat one of its objects; computing its size from the other objects",
           inode.value);
-    ReportOp report{.inode = inode,
-                    .sizeBytes = truth.sizeBytes,
-                    .usedBytes = truth.usedBytes,
-                    .settings = node->attributes.settings};
-    if (truth.mtime > node->attributes.setAt) report.mtime = truth.mtime;
-    report.exists = truth.exists;
-    auto outcome = co_await commands_.run(std::move(report));
+    auto outcome = co_await commands_.runBuilt([&] { return resultOf(*node, truth); });
     if (outcome.error == 0) co_return true;
+    if (outcome.error == ENOSPC) co_return false;
   }
   // Gone meanwhile: so goes the mark.
   co_await commands_.run(ReleaseOp{inode});
   co_return true;
+}
+
+// With `stillWriting` the mark stays, and the OSTs are asked again.
+ReportOp SizeRecovery::resultOf(const Node& asked, const FileTruth& truth) const {
+  const InodeId inode = asked.attributes.inode;
+  ReportOp report{.inode = inode, .stillWriting = true, .settings = asked.attributes.settings};
+  const auto layout = asked.layout();
+  const auto present = loadNode(*store_.snapshot(), inode);
+  if (truncations_.has(inode) || (present && present->layout().generation != layout.generation))
+    return report;
+  report.sizeBytes = truth.sizeBytes;
+  report.usedBytes = truth.usedBytes;
+  if (truth.mtime > asked.attributes.setAt) report.mtime = truth.mtime;
+  // Shared objects are all recorded, and a command that replaces them may be in the log.
+  if (!layout.isShared()) report.exists = truth.exists;
+  report.stillWriting = !attempts_.at(inode).isFinal(truth.sizeBytes);
+  return report;
 }
 
 }  // namespace trainfs::mds

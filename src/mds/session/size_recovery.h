@@ -5,10 +5,13 @@
 
 #include <kj/async.h>
 
+#include <unordered_map>
+
 #include "mds/cluster/own_commands.h"
 #include "mds/cluster/truncations.h"
 #include "mds/session/glimpse.h"
 #include "mds/store/store.h"
+#include "striping/size_rule.h"
 
 namespace trainfs::mds {
 
@@ -24,6 +27,8 @@ class SizeRecovery {
   kj::Promise<void> takeOver(SessionId session);
   kj::Promise<void> takeOver(std::vector<InodeId> files);
 
+  // Call it in the turn of the event loop in which a client's report enters the log.
+  void noteReport(const ReportOp& report);
   // There are files with the mark of kMdsItself.
   void kick();
 
@@ -33,6 +38,7 @@ class SizeRecovery {
 
  private:
   kj::Promise<bool> recover(InodeId inode);
+  ReportOp resultOf(const Node& asked, const FileTruth& truth) const;
 
   Store& store_;
   OwnCommands& commands_;
@@ -42,6 +48,7 @@ class SizeRecovery {
   const kj::Duration retryDelay_;
   bool pending_ = true;  // until run() has looked
   Condition work_;
+  std::unordered_map<InodeId, striping::RecoveryAttempt> attempts_;  // at most kRecoveriesAtOnce
 };
 
 }  // namespace trainfs::mds
