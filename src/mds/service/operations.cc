@@ -14,6 +14,7 @@
 #include "mds/service/certain_error.h"
 #include "mds/session/outdated.h"
 #include "mds/tiers/tier_service.h"
+#include "striping/layout.h"
 #include "striping/layout_text.h"
 #include "striping/pools.h"
 #include "trainfs/base/values.h"
@@ -58,6 +59,19 @@ bool changesDirectory(const Operation& op, const View& view) {
 bool cutsObjects(const Operation& op) {
   auto* set = std::get_if<SetAttrOp>(&op);
   return set != nullptr && (set->mask & kCutObjects) != 0;
+}
+
+// By the recorded size.
+bool hasObjectsBeyond(const Node& file, uint64_t sizeBytes) {
+  if (sizeBytes >= file.attributes.sizeBytes) return false;
+  const auto layout = file.layout();
+  const auto reachesBeyond = [&](const striping::PlacedObject& placed) {
+    const auto& object = placed.object;
+    return striping::objectSize(layout, object.component, object.stripe, sizeBytes) <
+           striping::objectSize(layout, object.component, object.stripe, file.attributes.sizeBytes);
+  };
+  return std::ranges::any_of(striping::objectsOf(file.attributes.inode, layout, true),
+                             reachesBeyond);
 }
 
 // The file whose size or objects it changes, so that it comes before a truncation or after it.
@@ -500,16 +514,25 @@ Status Operations::prepareLayout(ChangeRequest& request, const Session& session)
   return Done{};
 }
 
-// A client that was alone with a file, and just about to be asked for it, takes the objects to end
-// where the file did.
+// The client has chosen what to truncate by the size that it knew. Other clients may have written
+// since then: their data must go beyond a size that is set, and must stay everywhere else.
 void Operations::cutWhatOthersWrote(const Session& session, Operation& op) {
   auto* set = std::get_if<SetAttrOp>(&op);
-  if (set == nullptr || !(set->mask & kSetSize) || (set->mask & kCutObjects)) return;
+  if (set == nullptr || !(set->mask & (kSetSize | kGrowSize))) return;
+  const bool cuts = cutsObjects(op);
+  if (cuts && set->keepBytes > set->sizeBytes) return;  // apply() refuses it
   auto view = parts_.store.snapshot();
   auto node = loadNode(*view, set->inode);
-  if (!node || !writtenByOthers(*view, session.id, *node)) return;
-  set->mask |= kCutObjects;
+  if (!node || !S_ISREG(node->attributes.mode)) return;
+  const bool others = writtenByOthers(*view, session.id, *node);
+  const bool hasGrown = cuts ? node->attributes.sizeBytes > set->keepBytes
+                             : hasObjectsBeyond(*node, set->sizeBytes);
+  if (!others && !hasGrown) return;
   set->keepBytes = set->sizeBytes;
+  if (set->mask & kSetSize)
+    set->mask |= kCutObjects;
+  else
+    set->mask &= ~uint32_t{kCutObjects};
 }
 
 Result<Layout> Operations::newLayout(const Node& node, std::string_view text,

@@ -24,10 +24,12 @@ bool isSizeToBeAsked(const View& view, InodeId inode) {
 // Asks on behalf of several sessions.
 constexpr SessionId kNoAsker{UINT64_MAX};
 
-// The file has been moved since `node` was read.
-bool hasOtherObjects(const View& view, const Node& node) {
+// The file has been moved since `node` was read, or may have been truncated.
+bool isGlimpseStale(const View& view, const Node& node, bool wasAnyFileTruncated) {
   const auto present = loadNode(view, node.attributes.inode);
-  return present && present->layout().generation != node.layout().generation;
+  if (!present) return false;
+  return present->layout().generation != node.layout().generation ||
+         (wasAnyFileTruncated && present->attributes.settings != node.attributes.settings);
 }
 
 size_t countWriters(const View& view, InodeId inode, size_t most) {
@@ -334,6 +336,7 @@ kj::Promise<Status> Operations::settleAlone(SessionId asker, Node& node) {
   const InodeId inode = node.attributes.inode;
   auto& truncations = parts_.truncations;
   const auto deadline = truncations.deadline();
+  bool wasTruncated = false;  // by a truncation that began after this request
   for (int attempt = 0; attempt < kGlimpsesOfOneFile; ++attempt) {
     if (truncations.has(inode)) co_await awaitTruncation(node, deadline);
     auto told = co_await askWriters(asker, inode);
@@ -342,29 +345,40 @@ kj::Promise<Status> Operations::settleAlone(SessionId asker, Node& node) {
       auto present = loadNode(*view, inode);
       if (!present) co_return present.error();
       node = *std::move(present);
-      if (!writtenByOthers(*view, asker, node)) break;
+      if (!writtenByOthers(*view, asker, node)) co_return Done{};
       bool wrote = told && (told->sizeBytes != 0 || told->mtime != Time{});
       bool current = !wrote || told->settings == node.attributes.settings;
       if (told && !told->exists.empty() && told->generation < node.layout().generation)
         current = false;
       if (told && !told->overtaken && current && !isSizeToBeAsked(*view, inode)) {
         mergeTruth(node, *told);
-        break;
+        co_return Done{};
       }
+    }
+    if (truncations.has(inode)) {
+      wasTruncated = true;
+      continue;
     }
     auto begun = truncations.begun();
     auto truth = co_await parts_.glimpse.ask(inode, node.layout(), parts_.glimpse.patience());
     // The OSTs' clocks are others than the one that the writer will report by.
     if (told && told->mtime != Time{}) truth.mtime = told->mtime;
     mergeTruth(node, truth);
-    if (hasOtherObjects(*parts_.store.snapshot(), node)) {
-      if (attempt + 1 < kGlimpsesOfOneFile) continue;
-      kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the layout of a file keeps changing"));
-    }
+    // After a truncation, some objects may have shown the old size and some the new one.
+    wasTruncated |= truncations.has(inode);
+    if (truncations.has(inode) ||
+        isGlimpseStale(*parts_.store.snapshot(), node, truncations.begun() != begun))
+      continue;
     if (truth.error != 0) co_return Errno(EIO);
-    if (truncations.begun() == begun) break;
-    // Maybe of this file: then some objects may have told of before, and some of after.
+    co_return Done{};
   }
+  if (!wasTruncated)
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the layout or size of a file keeps changing"));
+  // The record then lacks only writes that are concurrent with this request.
+  co_await awaitTruncation(node, deadline);
+  auto recorded = loadNode(*parts_.store.snapshot(), inode);
+  if (!recorded) co_return recorded.error();
+  node = *std::move(recorded);
   co_return Done{};
 }
 
