@@ -76,7 +76,7 @@ Core::Core(const Parts& parts, ServerOptions given)
           [this](uint64_t session) { return sessions.find({session}) != nullptr; })),
       operations({store_, log_, choices, osts, commands, sessions, leases, names, glimpse,
                   truncations, recovery, reaper, mdts, promised, coordinator, participant,
-                  statistics, *pauses, *tiers}) {
+                  statistics, *pauses, *tiers, locks}) {
   osts.setMdts(mdts.addresses());
   takeParameters();
   osts.onChange([this] {

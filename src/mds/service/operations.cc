@@ -30,6 +30,9 @@ constexpr uint64_t kEndThisSession = 1;  // Outcome::value beside ESTALE, see st
 constexpr kj::Duration kPlanAnewDelayLeast = 2 * kj::MILLISECONDS,
                        kPlanAnewDelayMost = 100 * kj::MILLISECONDS;
 
+// Then the truncating client releases the inode and retries, in case the append depends on that.
+constexpr kj::Duration kAppendWaitMax = 500 * kj::MILLISECONDS;
+
 bool makesGarbage(const Operation& op) {
   return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op) ||
          std::holds_alternative<SetLayoutOp>(op);
@@ -197,7 +200,8 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
   reply.error = entries.empty() ? 0 : unloggedError(request, *session);
   if (reply.error != 0) co_return;
   LeaseService::Claim claim(parts_.leases, session->id);
-  for (;;) {
+  for (bool appendEnded = false;;) {
+    const bool isBetweenAppends = std::exchange(appendEnded, false);
     if (!isItsTurn(request.op, claim)) {
       if (co_await waitForTurn(request.op, claim)) continue;
       reply.error = EINPROGRESS;
@@ -208,9 +212,14 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
       co_await check->wait();
       continue;
     }
-    break;
+    if (reply.error != 0) co_return;
+    auto append = isBetweenAppends ? std::nullopt : awaitAppend(request, *session);
+    if (!append) break;
+    appendEnded = co_await *std::move(append);
+    if (appendEnded) continue;
+    reply.error = EINPROGRESS;
+    co_return;
   }
-  if (reply.error != 0) co_return;
   if (auto* set = std::get_if<SetAttrOp>(&request.op);
       set != nullptr && (set->mask & kSetSize) &&
       parts_.leases.openers().mayBeExecuted(set->inode, session->id) &&
@@ -420,6 +429,17 @@ kj::Promise<bool> Operations::waitForTurn(const Operation& op, LeaseService::Cla
   }
   claim.covers(std::move(outdated));
   co_return co_await parts_.leases.recall(claim, fileHeldBy(op));
+}
+
+// An append that has found the old end of the file would write there after the truncation.
+std::optional<kj::Promise<bool>> Operations::awaitAppend(const ChangeRequest& request,
+                                                         const Session& session) {
+  auto* set = std::get_if<SetAttrOp>(&request.op);
+  if (set == nullptr || !(set->mask & kSetSize)) return std::nullopt;
+  auto ended = parts_.locks.afterAppend(set->inode, session.id);
+  if (!ended || isRepeated(request, session)) return std::nullopt;
+  auto timeout = parts_.mdts.pause(kAppendWaitMax).then([] { return false; });
+  return ended->then([] { return true; }).exclusiveJoin(kj::mv(timeout));
 }
 
 bool Operations::isPromised(const Operation& op, const Outdated& outdated) const {

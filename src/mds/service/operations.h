@@ -22,6 +22,7 @@
 #include "mds/namespace/names.h"
 #include "mds/net/wire.h"
 #include "mds/session/lease_service.h"
+#include "mds/session/lock_service.h"
 #include "mds/session/names_in_flight.h"
 #include "mds/session/session_table.h"
 #include "mds/session/size_recovery.h"
@@ -110,6 +111,7 @@ class Operations {
     Statistics& statistics;
     WritePauses& pauses;
     TierService& tiers;
+    LockService& locks;
   };
   explicit Operations(const Parts& parts) : parts_(parts) {}
 
@@ -203,6 +205,8 @@ class Operations {
   bool isItsTurn(const Operation& op, LeaseService::Claim& claim);
   // Resolves when that may be so. False: see LeaseService::recall.
   kj::Promise<bool> waitForTurn(const Operation& op, LeaseService::Claim& claim);
+  // Set if a truncation has to wait for another client's append. False: that takes too long.
+  std::optional<kj::Promise<bool>> awaitAppend(const ChangeRequest& request, const Session& session);
   kj::Promise<Status> created(std::shared_ptr<Session> session, Outcome made, bool writing);
 
   Status admitHold(const Session& session, const HoldRequest& request);

@@ -2,6 +2,8 @@
 
 #include <kj/debug.h>
 
+#include <algorithm>
+
 namespace trainfs::mds {
 
 namespace {
@@ -74,6 +76,20 @@ void LockService::unlock(const Session& session, const FileLock& lock) {
 
 // ---- waits ----
 
+std::optional<LockRequest> LockService::appenderOf(InodeId file) const {
+  const FileLock whole{.inode = file, .kind = LockKind::kAppend, .mode = LockMode::kExclusive};
+  return table_.conflict({SessionId{}, whole});
+}
+
+std::optional<kj::Promise<void>> LockService::afterAppend(InodeId file, SessionId asker) {
+  const auto holder = appenderOf(file);
+  if (!holder || holder->session == asker) return std::nullopt;
+  std::erase_if(appendWaits_, [](AppendWait& wait) { return !wait.ended->isWaiting(); });
+  auto ended = kj::newPromiseAndFulfiller<void>();
+  appendWaits_.push_back({*holder, kj::mv(ended.fulfiller)});
+  return kj::mv(ended.promise);
+}
+
 LockTicket LockService::ticketOf(SessionId session, uint64_t number) {
   auto [entry, isNew] = tickets_[session].try_emplace(number, lastTicket_ + 1);
   if (isNew) waits_.emplace(++lastTicket_, Wait{.session = session, .number = number});
@@ -88,6 +104,13 @@ void LockService::forget(LockTicket ticket) {
 }
 
 void LockService::answerEnded() {
+  std::erase_if(appendWaits_, [this](AppendWait& wait) {
+    const auto holder = appenderOf(wait.holder.lock.inode);
+    const bool goesOn = holder && holder->session == wait.holder.session &&
+                        holder->lock.owner == wait.holder.lock.owner;
+    if (!goesOn) wait.ended->fulfill();
+    return !goesOn;
+  });
   for (auto [ticket, error] : table_.takeEnded()) {
     auto answer = kj::mv(waits_.at(ticket).answer);
     forget(ticket);
@@ -112,6 +135,8 @@ void LockService::drop(SessionId session) {
 }
 
 bool LockService::wantedFrom(const Session& session) const {
+  const auto isForIt = [&](const AppendWait& wait) { return wait.holder.session == session.id; };
+  if (std::ranges::any_of(appendWaits_, isForIt)) return true;
   return session.known ? table_.wantedFrom(session.id) : unsettled_ != 0;
 }
 

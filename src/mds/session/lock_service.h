@@ -34,6 +34,10 @@ class LockService {
   // Ends the wait. 0: it had been granted before.
   kj::Promise<int> giveUp(std::shared_ptr<Session> session, FileLock lock, uint64_t number);
 
+  // If another session is appending to the file: resolves when that append has ended, and before
+  // the next holder of the append lock can send a request.
+  std::optional<kj::Promise<void>> afterAppend(InodeId file, SessionId asker);
+
   // What a client had before the restart. False: somebody else has some of it.
   bool reclaim(const Session& session, const std::vector<FileLock>& locks);
   // The session has ended, and nothing of it is executed anywhere any more.
@@ -51,6 +55,12 @@ class LockService {
     kj::Own<kj::PromiseFulfiller<int>> answer;
   };
 
+  struct AppendWait {
+    LockRequest holder;
+    kj::Own<kj::PromiseFulfiller<void>> ended;
+  };
+
+  std::optional<LockRequest> appenderOf(InodeId file) const;
   LockTicket ticketOf(SessionId session, uint64_t number);
   void forget(LockTicket ticket);
   void answerEnded();
@@ -59,6 +69,7 @@ class LockService {
   LockTable table_;
   std::map<LockTicket, Wait> waits_;
   std::map<SessionId, std::map<uint64_t, LockTicket>> tickets_;  // by numbers
+  std::vector<AppendWait> appendWaits_;  // one for each request that waits
   LockTicket lastTicket_ = 0;
   uint32_t unsettled_ = 0;  // calls in settled()
 };
