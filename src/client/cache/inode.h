@@ -145,6 +145,7 @@ struct Inode {
   uint64_t allocatedHere = 0;  // at most, by this client's writes
   uint64_t measured = 0;    // the last of the changes after which the MDS was told allocated bytes
   bool strayBytes = false;  // a write failed that may have left bytes beyond the size
+  bool truncating = false;  // other clients may see the new size before this one has the reply
   bool cutUnknown = false;  // a truncation failed that may still be done
   Losses losses;            // an error at the next fsync or close
 
@@ -177,6 +178,8 @@ struct Inode {
   // Others have set the size since some of what was written here was sent: until that is reported,
   // nobody but the objects knows the size. mutex held.
   bool overtaken() const;
+  // present() needs no request while the lease lasts. mutex held.
+  bool hasValidSize() const { return known && kept && !truncating && !overtaken(); }
 };
 using InodePtr = std::shared_ptr<Inode>;
 

@@ -18,6 +18,20 @@ constexpr uint32_t kReportsPerQuestion = 3;
 // Each holds a request slot for as long as an OST hangs.
 constexpr uint32_t kCutsMax = 128;
 
+// Sets Inode::truncating until the answer. The caller has exclusive access.
+Answer<Inodes::Taken> whileTruncating(const InodePtr& inode, Answer<Inodes::Taken> answer) {
+  const std::lock_guard lock(inode->mutex);
+  inode->truncating = true;
+  return [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
+    {
+      const std::lock_guard again(inode->mutex);
+      inode->truncating = false;
+      if (!taken) inode->known = false;  // a part of it may have happened
+    }
+    answer(std::move(taken));
+  };
+}
+
 }  // namespace
 
 void FileIo::attributes(InodePtr inode, Answer<Inodes::Taken> answer) {
@@ -52,7 +66,7 @@ void FileIo::askAttributes(const InodePtr& inode, bool mayEstimate, uint32_t rep
   {
     std::unique_lock lock(inode->mutex);
     overtaken = reportsLeft != 0 && inode->overtaken();
-    if (!overtaken && inode->known && inode->kept && coherence_.mayCache()) {
+    if (inode->hasValidSize() && coherence_.mayCache()) {
       Inodes::Taken taken{inode->present(), true, inode->changedAt};
       lock.unlock();
       return answer(taken);
@@ -124,6 +138,7 @@ void FileIo::setAttributesNow(const InodePtr& inode, const Identity& identity, S
   if (cuts && (op.mask & kSetSize) && (cuts_ >= kCutsMax || needsDownOst(*inode)))
     return answer(Errno(EHOSTDOWN));
   cuts_ += cuts;
+  if (op.mask & kSetSize) answer = whileTruncating(inode, std::move(answer));
   mds_.execute(
       identity, op,
       [=, this, askedAt = inodes_.now(), answer = std::move(answer)](Result<Outcome> outcome) {

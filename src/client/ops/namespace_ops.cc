@@ -57,8 +57,7 @@ std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::stri
     const bool mustHoldOpen = call.isLastAttempt();
     auto& inode = *entry.inode;
     std::unique_lock lock(inode.mutex);
-    if (!inode.known || !inode.kept || inode.overtaken() ||
-        (mustHoldOpen && !S_ISDIR(inode.attributes.mode))) {
+    if (!inode.hasValidSize() || (mustHoldOpen && !S_ISDIR(inode.attributes.mode))) {
       lock.unlock();
       inodes.dropIfUnused(id);
       return std::nullopt;

@@ -103,6 +103,9 @@ void setattr(fuse_req_t req, fuse_ino_t id, struct stat* attr, int valid, fuse_f
                                           : nullptr;
   if (pages)
     request->locksPages(pages->hold(PageUse::Lock::Kind::kTruncation, {}, PageUse::Clock::now()));
+  // Other processes can see the new size before the kernel has this reply. This drops the kernel's
+  // attributes, and it caches none while it truncates.
+  if (valid & FUSE_SET_ATTR_SIZE) request->mount().invalidator().invalidateAcls(inode->id);
   ops::setAttributes(request, inode, decodeSetAttr(inode->id, *attr, valid),
                      [request, inode](Result<Inodes::Taken> taken) {
                        if (!taken) return request->error(taken.error().code());

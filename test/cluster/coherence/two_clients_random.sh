@@ -5,9 +5,8 @@
 cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
-# Size: a stat beside a truncation of the same mount may see the new size and then the old one, which the kernel keeps until
-# it has the answer. rename: see trainfs(7), of directories that another client has moved.
-known=(--without Size --late rename)
+# rename: see trainfs(7), of directories that another client has moved.
+known=(--late rename)
 trap 'for cluster in "$WORK"/{,all/,disk-cache/,on-mdt/,writeback/,async/,outage/}cluster; do minicluster down >/dev/null 2>&1 || true; done' EXIT
 two_clients() {
   TRAINFS_BUILD=$build python3 "$ROOT/test/long/two_clients.py" --seconds "${TRAINFS_TWO_CLIENTS_SECONDS:-$(by_form 2 10)}" --steps 2000 \
