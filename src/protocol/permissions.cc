@@ -90,4 +90,8 @@ bool permitsSomeNonRootUser(const InodePermissions& inode, uint8_t wanted) {
   return wellFormed && found;
 }
 
+bool isSetGroupIdWithoutExecute(uint32_t mode) {
+  return S_ISREG(mode) && (mode & (S_ISGID | S_IXGRP)) == S_ISGID;
+}
+
 }  // namespace trainfs

@@ -31,4 +31,7 @@ bool permits(const InodePermissions& inode, const Credentials& user, uint8_t wan
 // True if permits() holds for some user that is not user 0 and is not in group 0.
 bool permitsSomeNonRootUser(const InodePermissions& inode, uint8_t wanted);
 
+// True for a regular file whose set-group-ID bit stays when a member of its group modifies it.
+bool isSetGroupIdWithoutExecute(uint32_t mode);
+
 }  // namespace trainfs

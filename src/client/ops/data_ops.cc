@@ -13,6 +13,8 @@
 #include "client/file/file_flags.h"
 #include "client/heat/read_heat.h"
 #include "client/ops/attribute_ops.h"
+#include "client/ops/key_access.h"
+#include "protocol/permissions.h"
 
 namespace trainfs::client::ops {
 
@@ -98,9 +100,36 @@ void clearPrivileges(const CallPtr& call, const InodePtr& inode, Answer<Done> an
   std::unique_lock lock(inode->mutex);
   const bool privileged = (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
   lock.unlock();
-  if (call->identity().uid == 0 || !privileged) return answer(Done{});
+  const bool isRoot = call->identity().uid == 0 && !actsAsOtherUser(*call);
+  if (isRoot || !privileged) return answer(Done{});
   setAttributesAndInvalidate(call, inode, {.inode = inode->id, .mask = kKillPrivileges},
                              std::move(answer));
+}
+
+// A size report clears the other privileges, but it names no caller.
+bool writeClearsSetGroupId(CallContext& call, Inode& inode, const WriteMode& mode) {
+  std::unique_lock lock(inode.mutex);
+  if (!isSetGroupIdWithoutExecute(inode.attributes.mode)) return false;
+  const uint32_t gid = inode.attributes.gid;
+  lock.unlock();
+  if (actsAsOtherUser(call)) return true;  // the MDS decides
+  const Identity& caller = call.identity();
+  return mode.writer.killPrivileges &&
+         !Credentials{caller.uid, caller.gid, caller.groups}.isInGroup(gid);
+}
+
+Answer<size_t> afterClearingPrivileges(Client& client, const InodePtr& inode, Identity caller,
+                                       Answer<size_t> answer) {
+  return [&client, inode, caller = std::move(caller),
+          answer = std::move(answer)](Result<size_t> written) {
+    if (!written) return answer(written);
+    auto cleared = [&client, id = inode->id, answer, written](const Result<Inodes::Taken>& taken) {
+      if (!taken) return answer(taken.error());
+      client.upperCache().invalidateAttributes(id, [answer, written] { answer(written); });
+    };
+    client.files().setAttributes(inode, caller, {.inode = inode->id, .mask = kKillPrivileges},
+                                 std::move(cleared));
+  };
 }
 
 }  // namespace
@@ -175,6 +204,8 @@ void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& re
   if (request.mode.fromMapping)
     return client.mappedWrites().write(inode, request.offsetBytes, request.data, std::move(answer));
   if (request.mode.durable) answer = afterSync(client, handle, std::move(answer));
+  if (writeClearsSetGroupId(*call, *inode, request.mode))
+    answer = afterClearingPrivileges(client, inode, call->identity(), std::move(answer));
   const FileRange range{request.offsetBytes, request.data.size()};
   auto pending = std::make_shared<std::optional<PendingWrite>>();
   const auto start =

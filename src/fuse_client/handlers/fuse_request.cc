@@ -14,6 +14,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/listing_lease.h"
 #include "fuse_client/kernel/receive_loop.h"
+#include "protocol/permissions.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client {
@@ -104,10 +105,25 @@ std::vector<uint32_t> groupsOf(fuse_req_t request) {
   return groups;
 }
 
+// True if the caller's groups may decide whether this request clears a set-group-ID bit.
+bool mayClearSetGroupId(Inodes& inodes) {
+  using enum RequestKind;
+  const auto beginning = requestBeginning();
+  if (beginning.kind != kSetattr && beginning.kind != kWrite && beginning.kind != kFallocate)
+    return false;
+  const auto inode = inodes.findCached(inodes.ofNode(beginning.node));
+  if (!inode) return true;
+  const std::lock_guard lock(inode->mutex);
+  return isSetGroupIdWithoutExecute(inode->attributes.mode) ||
+         (beginning.kind == kSetattr && !(inode->known && inode->kept));
+}
+
 // Reading the groups is slow, so they are included only where the MDS checks a change against them.
-Identity callerOf(fuse_req_t request, const Client& client, const fuse_ctx& context) {
+Identity callerOf(fuse_req_t request, Client& client, const fuse_ctx& context) {
   Identity caller{.uid = context.uid, .gid = context.gid};
-  if (!client.key().needsGroups() || caller.uid == 0) return caller;
+  if (caller.uid == 0) return caller;
+  if (mayClearSetGroupId(client.inodes())) return {caller.uid, caller.gid, groupsOf(request)};
+  if (!client.key().needsGroups()) return caller;
   using enum RequestKind;
   const RequestKind kind = requestBeginning().kind;
   if (mayChangeLeasedEntry(kind) || kind == kMknod || kind == kMkdir || kind == kSymlink ||

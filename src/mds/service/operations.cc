@@ -5,8 +5,10 @@
 
 #include <algorithm>
 
+#include "mds/model/protection.h"
 #include "mds/namespace/directory.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/privileges.h"
 #include "mds/namespace/quota.h"
 #include "mds/net/session_access.h"
 #include "mds/ops/state_machine.h"
@@ -14,6 +16,7 @@
 #include "mds/service/certain_error.h"
 #include "mds/session/outdated.h"
 #include "mds/tiers/tier_service.h"
+#include "protocol/permissions.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
 #include "striping/pools.h"
@@ -213,6 +216,11 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
       continue;
     }
     if (reply.error != 0) co_return;
+    if (auto cleared = clearSetGroupId(request, *session)) {
+      reply.error = co_await *std::move(cleared);
+      if (reply.error != 0) co_return;
+      continue;
+    }
     auto append = isBetweenAppends ? std::nullopt : awaitAppend(request, *session);
     if (!append) break;
     appendEnded = co_await *std::move(append);
@@ -275,13 +283,41 @@ bool Operations::isDecided(ChangeCheck& check, ChangeRequest& request, const Ses
 
 std::shared_ptr<void> Operations::noteOwnerChange(const Operation& op) {
   auto* set = std::get_if<SetAttrOp>(&op);
-  if (set == nullptr || !(set->mask & (kSetUid | kSetGid | kSetFlags | kSetProject)))
-    return nullptr;
-  changingOwner_.insert(set->inode);
-  return {this, [this, inode = set->inode](void*) {
+  const InodeId inode = inodeChangedBy(op);
+  const bool setsOthers = set != nullptr && (set->mask & (kSetFlags | kSetProject));
+  if (inode == kNoInode || !(setsOthers || mayChangePaths(op))) return nullptr;
+  changingOwner_.insert(inode);
+  return {this, [this, inode](void*) {
             changingOwner_.erase(changingOwner_.find(inode));
             ownerChanged_.notify();
           }};
+}
+
+// As in Linux 6.2, a user outside the file's group clears the bit even without group execute
+// permission. This is a chmod of its own, which must not undo one that is still in the log.
+std::optional<kj::Promise<int>> Operations::clearSetGroupId(const ChangeRequest& request,
+                                                            const Session& session) {
+  auto* set = std::get_if<SetAttrOp>(&request.op);
+  // kGrowSize names no caller. The client clears privileges before it.
+  if (set == nullptr || !(set->mask & (kKillPrivileges | kSetUid | kSetGid)) ||
+      (set->mask & (kSetMode | kGrowSize)))
+    return std::nullopt;
+  const auto file = findInode(*parts_.store.snapshot(), set->inode);
+  if (!file || !isSetGroupIdWithoutExecute(file->attributes.mode) ||
+      maySetGroupId(request.identity, file->attributes.gid) || isRepeated(request, session))
+    return std::nullopt;
+  if (changingOwner_.contains(set->inode)) return ownerChanged_.wait().then([] { return 0; });
+  const SetAttrOp chmod{.inode = set->inode,
+                        .mask = kSetMode,
+                        .mode = file->attributes.mode & ALLPERMS & ~uint32_t{S_ISGID}};
+  if (!maySet(chmod, *file)) return std::nullopt;
+  Command command{.session = session.id,
+                  .identity = request.identity,
+                  .now = parts_.choices.now(),
+                  .op = chmod};
+  return parts_.log.append(std::move(command))
+      .attach(noteOwnerChange(chmod))
+      .then([](const Outcome& outcome) -> int { return outcome.error; });
 }
 
 int Operations::submit(const Session& session, ChangeRequest& request,

@@ -207,6 +207,10 @@ class Operations {
   kj::Promise<bool> waitForTurn(const Operation& op, LeaseService::Claim& claim);
   // Set if a truncation has to wait for another client's append. False: that takes too long.
   std::optional<kj::Promise<bool>> awaitAppend(const ChangeRequest& request, const Session& session);
+  // Set if the request has to clear a set-group-ID bit that apply() would leave. It resolves with
+  // an errno, or with 0 when the request is to be checked again.
+  std::optional<kj::Promise<int>> clearSetGroupId(const ChangeRequest& request,
+                                                  const Session& session);
   kj::Promise<Status> created(std::shared_ptr<Session> session, Outcome made, bool writing);
 
   Status admitHold(const Session& session, const HoldRequest& request);
@@ -256,7 +260,7 @@ class Operations {
   Parts parts_;
   std::unordered_map<InodeId, SizeRounds> sizeRounds_;
   uint64_t pathChanges_ = 0;
-  // Inodes with a change of owner, flags or project in the log, once for each change. What a
+  // Inodes with a change of owner, mode, flags or project in the log, once for each change. What a
   // restricted session may change about them is unknown until then.
   std::unordered_multiset<InodeId> changingOwner_;
   Condition ownerChanged_;
