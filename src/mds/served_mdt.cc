@@ -174,7 +174,7 @@ bool ServedMdt::serve(Journal& journal, kj::Promise<void> stop) {
                  .exclusiveJoin(copyWhenNeeded(replica, journal).then([] { return true; }))
                  .exclusiveJoin(tellRoles(replica).then([] { return false; }));
   bool again = end.wait(io_.waitScope);
-  if (!again) handOver(replica).wait(io_.waitScope);
+  if (!again) handOver(replica, others).wait(io_.waitScope);
   server.stop();  // the log makes durable and applies what it has, and goes
   return again;
 }
@@ -209,7 +209,7 @@ kj::Promise<void> ServedMdt::tellRoles(Replica& replica) {
 
 // The others would miss this one for a second or two before they elect another, and clients would
 // wait for that. Who leads next may need this one's vote, so it stays until it hears of it.
-kj::Promise<void> ServedMdt::handOver(Replica& replica) {
+kj::Promise<void> ServedMdt::handOver(Replica& replica, const ReplicaLinks& others) {
   auto& timer = network_.timer;
   const auto end = timer.now() + kHandOverMax;
   if (!replica.isServing() || !replica.handOver(0)) co_return;
@@ -219,7 +219,7 @@ kj::Promise<void> ServedMdt::handOver(Replica& replica) {
       spdlog::info("transferred leadership to the replica at {}", leader->address);
       co_return;
     }
-    if (timer.now() >= end) break;
+    if (timer.now() >= end || others.allAreDown()) break;
     co_await timer.afterDelay(kLookForLeader);
   }
   spdlog::info("no other replica took over as leader in time");

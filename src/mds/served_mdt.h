@@ -20,6 +20,8 @@
 
 namespace trainfs::mds {
 
+class ReplicaLinks;
+
 struct MdtConfig {
   std::string directory;
   Target target;
@@ -52,7 +54,7 @@ class ServedMdt {
   bool serve(Journal& journal, kj::Promise<void> stop);
   kj::Promise<void> copyWhenNeeded(Replica& replica, Journal& journal);
   kj::Promise<void> tellRoles(Replica& replica);
-  kj::Promise<void> handOver(Replica& replica);
+  kj::Promise<void> handOver(Replica& replica, const ReplicaLinks& others);
 
   kj::AsyncIoContext& io_;
   PreciseTimer timer_{io_.provider->getTimer(), kj::systemPreciseMonotonicClock()};

@@ -37,8 +37,9 @@ class ReplicaLinks::Link {
     more_.notify();
   }
 
+  bool isDown() const { return down_; }
+
   kj::Promise<void> run() {
-    bool told = false;
     for (;;) {
       while (waiting_.empty()) co_await more_.wait();
       bool reached = false;
@@ -46,11 +47,11 @@ class ReplicaLinks::Link {
         moved_ = false;
         auto connection = co_await connectToReplica(network_, identity_, to_);
         reached = true;
-        if (std::exchange(told, false))
+        if (std::exchange(down_, false))
           spdlog::info("the replica at {} is reachable again", to_.address);
         co_await deliver(*connection);
       } catch (const kj::Exception& exception) {
-        if (!std::exchange(told, true))
+        if (!std::exchange(down_, true))
           spdlog::warn("the replica at {} is unreachable: {}", to_.address, words(exception));
       }
       waiting_.clear();
@@ -103,7 +104,7 @@ class ReplicaLinks::Link {
   kj::Timer& timer_;
   const ReplicaIdentity& identity_;
   Member to_;
-  bool moved_ = false;
+  bool moved_ = false, down_ = false;
   std::deque<ReplicaLetter> waiting_;
   Condition more_;
 };
@@ -112,6 +113,12 @@ ReplicaLinks::ReplicaLinks(const Network& network, ReplicaIdentity identity)
     : network_(network), identity_(std::move(identity)), tasks_(*this) {}
 
 ReplicaLinks::~ReplicaLinks() noexcept(false) = default;
+
+bool ReplicaLinks::allAreDown() const {
+  for (const auto& [id, link] : links_)
+    if (!link->isDown()) return false;
+  return true;
+}
 
 void ReplicaLinks::send(const Member& to, ReplicaLetter letter) {
   auto& link = links_[to.id];

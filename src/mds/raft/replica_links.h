@@ -19,6 +19,8 @@ class ReplicaLinks final : public ReplicaPeers, private kj::TaskSet::ErrorHandle
   ~ReplicaLinks() noexcept(false) override;
 
   void send(const Member& to, ReplicaLetter letter) override;
+  // Whether the last connection to each of the other replicas has failed.
+  bool allAreDown() const;
 
  private:
   class Link;
