@@ -22,7 +22,7 @@ def describe(path):
 
 
 def differences(cluster, copies, without=()):
-    """Returns a line for each object that does not have exactly `copies` equal files."""
+    """Returns a line for each object that does not have exactly `copies` equal files. None allows any number."""
     objects = defaultdict(dict)
     for path in Path(cluster).glob("ost*/objects/*/*/*"):
         if (ost := path.parents[3].name) not in without:
@@ -32,7 +32,7 @@ def differences(cluster, copies, without=()):
     return [
         f"object {name}: " + ", ".join(f"{ost} {content}" for ost, content in sorted(replicas.items()))
         for name, replicas in sorted(objects.items())
-        if len(replicas) != copies or len(set(replicas.values())) != 1
+        if copies not in (None, len(replicas)) or len(set(replicas.values())) != 1
     ]
 
 

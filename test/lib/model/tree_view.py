@@ -32,6 +32,7 @@ _libc.mmap.restype = ctypes.c_ssize_t
 _libc.munmap.argtypes = [ctypes.c_void_p, ctypes.c_size_t]
 _libc.msync.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
 _scratch = os.memfd_create("mapped")
+os.register_at_fork(after_in_child=lambda: os.dup2(os.memfd_create("mapped"), _scratch, inheritable=False))
 
 
 def content(number, length):
@@ -41,6 +42,7 @@ def content(number, length):
 
 class View:
     mdts = 1  # more: directories are spread over so many
+    content = staticmethod(content)
 
     def __init__(self, top):
         self.top = os.open(top, os.O_RDONLY | os.O_DIRECTORY)
@@ -158,7 +160,7 @@ class View:
     def write_file(self, path, flags, number, length):
         fd = os.open(path, os.O_WRONLY | flags, 0o644)
         try:
-            return os.write(fd, content(number, length))
+            return os.write(fd, self.content(number, length))
         finally:
             os.close(fd)
 
@@ -186,7 +188,7 @@ class View:
 
     def write(self, slot, number, length):
         fd = self.handles[slot]
-        written = os.write(fd, content(number, length))
+        written = os.write(fd, self.content(number, length))
         if fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_APPEND:
             os.lseek(fd, 0, os.SEEK_END)  # with FUSE the kernel does not learn where the data went
         return written, self.position(slot)
@@ -204,7 +206,7 @@ class View:
         return os.pread(self.handles[slot], length, offset)
 
     def pwrite(self, slot, number, length, offset):
-        return os.pwrite(self.handles[slot], content(number, length), offset)
+        return os.pwrite(self.handles[slot], self.content(number, length), offset)
 
     def ftruncate(self, slot, size):
         os.ftruncate(self.handles[slot], size)
@@ -261,7 +263,7 @@ class View:
         return self.maps[slot].load(offset, length)
 
     def store(self, slot, offset, number, length):
-        return self.maps[slot].store(offset, content(number, length))
+        return self.maps[slot].store(offset, self.content(number, length))
 
 
 class Mapping:

@@ -1,0 +1,10 @@
+# A small run of tools/soak in which the kernel decrypts file data into the client's memory cache, and reclaims that memory.
+# Full only: soak.sh covers encryption without kernel TLS.
+# Kernel 6.12: it has kernel TLS, and can stream files into the memory cache.
+# shellcheck source=test/cluster/lib.sh
+. "$ROOT/test/cluster/lib.sh"
+[ -e /dev/fuse ] || skip "there is no /dev/fuse"
+unshare --net --mount true || skip "no network namespace can be made here"
+seeded
+"$ROOT/tools/soak" --build "$build" --dir "$WORK" --seed "$seed" --seconds $((10 * ${TRAINFS_TIME_FACTOR:-1})) --mds 1 --osts 3 \
+  --without clients,actions,faults --with encrypted-mount,writeback-mount,scan,snapshot,reclaim-memory

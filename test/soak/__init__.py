@@ -1,0 +1,18 @@
+"""The test of the whole system, which tools/soak runs.
+
+__main__        the command line, and the summary of many seeds
+plan            what a seed switches on
+run             one seed: the load, with threads for actions and faults
+final_checks    what must hold at the end
+known_failures  faults of trainfs that do not fail a run yet
+
+steps, actions, faults, disk_faults, clients    the kinds that a seed chooses from, one class each
+trees, slots, worker, views, manifest           the workloads and their models
+cluster, disks, network, machine                the cluster, and what it runs on
+"""
+
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / folder) for folder in ("test/lib/harness", "test/lib/model", "test/lib/preload", "python")]

@@ -1,0 +1,83 @@
+"""The clients that share the files: mounts with different options, and the library."""
+
+import os
+
+from tree_view import USER
+
+from . import machine
+from .base import Kind
+from .views import LibraryView, MountView, UserView
+
+SMALL_MEMORY_CACHE = "memory_cache=64M,stream_min=1M"
+
+
+class Client(Kind):
+    model_view = MountView
+    buffers = False  # whether it loses completed calls when it dies
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+
+
+class Mount(Client):
+    options = "nolocal_reads"
+
+    def __init__(self, cluster, name=None):
+        super().__init__(cluster)
+        self.name = name or self.name
+        self.path = cluster.dir.parent / self.name
+
+    def node(self):
+        """Its entry in the plan of minicluster."""
+        return {"kind": "client", "mount": str(self.path), "options": f"connect_timeout=60,{self.options}"}
+
+    def view(self, directory):
+        return self.model_view(self.path / directory)
+
+
+class DefaultMount(Mount):
+    share = 1
+
+
+class WritebackMount(Mount):
+    options = "nolocal_reads,async_dirops,writeback"
+    buffers = True
+
+
+class DiskCacheMount(Mount):
+    options = "nolocal_reads,cache_dir={home}.cache,cache_size=16M"
+
+
+class EncryptedMount(Mount):
+    options = f"nolocal_reads,encrypt,{SMALL_MEMORY_CACHE}"
+
+
+class UserMount(Mount):
+    """Has a key for a single user."""
+
+    model_view = UserView
+
+    def node(self):
+        key = self.cluster.key("user")
+        self.cluster.tfs("key", "create", "user", "--uid", USER, "--gid", USER, "-o", key)
+        self.options += f",key={key}"
+        return super().node()
+
+
+class LocalMount(Mount):
+    """Runs on the node of ost0, and makes short-circuit reads there."""
+
+    share = 0.3
+    options = f"node=node0,rack=rack0,{SMALL_MEMORY_CACHE}"
+
+    def node(self):
+        network = self.cluster.network
+        return super().node() | {"run_by": network.nodes["ost0"]["run_by"] if network else []}
+
+
+class Library(Client):
+    share = 0.8
+
+    def view(self, directory):
+        os.environ["TRAINFS_LIBRARY"] = str(machine.plain_library("src/library/libtrainfs.so.1"))
+        return LibraryView(self.cluster, directory)

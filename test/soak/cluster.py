@@ -1,0 +1,184 @@
+"""The cluster of one run: two MDTs on three MDSs, OSTs in three racks, keys, a manager and the mounts. Thread-safe."""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import struct
+import sys
+import tomllib
+from pathlib import Path
+
+import stepped_clocks
+
+from . import ROOT, machine
+from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
+from .disks import Disk
+from .network import Network
+
+MDTS, RACKS = 2, 3
+OST_LEASE_SECONDS = 5 * int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))
+MANAGER = "manager0"
+CRASH = re.compile(rb"(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: |the client .* was ended by SIG(?!KILL)")
+CRASH_BYTES_SHOWN = 4000
+
+
+class Cluster:
+    def __init__(self, directory, logs, plan):
+        self.dir, self.logs, self.plan = directory / "cluster", logs, plan
+        self.mdss = [f"mds{index}" for index in range(plan.mdss)]
+        self.osts = [f"ost{index}" for index in range(plan.osts)]
+        self.servers = self.mdss + self.osts
+        self.network, self.source = None, None
+        self.disks = {}  # by server: a list with the disk of each target
+        self.running = set()  # the nodes that must not exit
+        self.log_offsets = {}
+
+    def create(self):
+        nodes = self._plan_servers()
+        self.source = ",".join(f"{nodes[name]['host']}:{nodes[name]['port']}" for name in self.mdss) + ":/trainfs"
+        (self.dir / "log").symlink_to(self.logs)
+        (self.dir / "minicluster.json").write_text(json.dumps({"nodes": {}}))
+        self._add(nodes | {MANAGER: {"kind": "manager"}})
+        if self.plan.needs("disks"):
+            for name in self.servers:
+                self.disks[name] = [Disk(path, self.dir / f"disk-{path.name}") for path in self.targets(name)]
+        os.environ.update(TRAINFS_KEY=str(self.key("admin")), TRAINFS_KEY_DIR=str(self.dir / "no-keys"))
+        self.minicluster("up", "--auth", "--racks", RACKS, "--ost-term", OST_LEASE_SECONDS)
+        self.running |= {*self.servers, MANAGER}
+
+    def _plan_servers(self):
+        if self.plan.needs("network"):
+            self.network = Network(self.dir, len(self.mdss), len(self.osts))
+            nodes = self.network.nodes
+        else:
+            self.dir.mkdir()
+            ports = {name: 7200 + MDTS * number for number, name in enumerate(self.servers)}
+            nodes = {name: {"kind": name[:3], "host": "127.0.0.1", "port": port} for name, port in ports.items()}
+        for name in self.mdss:
+            nodes[name]["mdts"] = MDTS
+        for index, name in enumerate(self.osts):
+            nodes[name] |= {"index": index, "workers": 1}
+        return nodes
+
+    def _add(self, nodes):
+        """Adds to the plan of minicluster, whose command line has no options for namespaces and clocks."""
+        path = self.dir / "minicluster.json"
+        stored = json.loads(path.read_text())
+        for name, node in nodes.items():
+            prefix = list(node.get("run_by", []))
+            if self.plan.needs("clocks"):
+                self.set_clock(name, 0)
+                library = machine.plain_library(stepped_clocks.LIBRARY)
+                prefix += ["env", f"LD_PRELOAD={library}", f"TRAINFS_STEPPED_CLOCK={self.dir}/clock-{name}"]
+            stored["nodes"][name] = node | {"run_by": prefix}
+        path.write_text(json.dumps(stored))
+
+    def mount(self, mounts):
+        self._add({mount.name: mount.node() for mount in mounts})
+        self.start(*(mount.name for mount in mounts))
+
+    def targets(self, name):
+        further = range(1, MDTS) if name in self.mdss else ()
+        return [self.dir / name, *(self.dir / f"{name}.mdt{index}" for index in further)]
+
+    def objects(self, ost="ost*"):
+        return sorted(self.dir.glob(f"{ost}/objects/*/*/*"))
+
+    def key(self, name):
+        return self.dir / "keys" / f"{name}.key"
+
+    def minicluster(self, verb, *more):
+        return execute(sys.executable, ROOT / "tools/minicluster", verb, self.dir, *more)
+
+    def tfs(self, *arguments, **options):
+        """Runs a command that needs no mount."""
+        return execute("tfs", *arguments, self.source, **options)
+
+    def query(self, *arguments, **options):
+        return json.loads(self.tfs(*arguments, "--json", **options))
+
+    def insist(self, *arguments):
+        """Repeats a command until the cluster is able to carry it out."""
+
+        def problem():
+            try:
+                self.tfs(*arguments)
+            except CommandFailed as failure:
+                return str(failure)
+
+        wait_until_none(problem)
+
+    def await_health(self):
+        self.tfs("health", "--wait", TIMEOUT_SECONDS)
+
+    def pid(self, name):
+        """For a mount, this is the client and not its supervisor."""
+        return int(self.minicluster("pid", name)) if name.endswith("-mount") else self._started_pid(name)
+
+    def _started_pid(self, name):
+        return int((self.dir / "run" / name).read_text().split()[0])
+
+    def stop(self, name, verb="kill"):
+        self.running.discard(name)
+        self.minicluster(verb, name)
+
+    def start(self, *names):
+        """Several names must be all the nodes that are down."""
+        self.minicluster(*(("start", *names) if len(names) == 1 else ("up",)))
+        self.running.update(names)
+
+    def cut_power(self, *names):
+        """Ends the servers at one instant, and drops what they have not flushed."""
+        for name in names:
+            os.kill(self.pid(name), signal.SIGSTOP)
+        disks = [disk for name in names for disk in self.disks[name]]
+        for disk in disks:
+            disk.shut_down()
+        for name in names:
+            self.stop(name)
+        for disk in disks:
+            disk.unmount()
+            disk.mount()
+            uuid = tomllib.loads((disk.path / "trainfs-target.toml").read_text())["uuid"]
+            Path("/run/trainfs", uuid).unlink(missing_ok=True)  # A reboot empties /run.
+
+    def set_clock(self, name, ahead_seconds):
+        with open(os.open(self.dir / f"clock-{name}", os.O_WRONLY | os.O_CREAT), "wb") as clock:
+            clock.write(struct.pack("q", int(ahead_seconds * 1e9)))
+
+    def check_daemons(self):
+        """Fails if a daemon has exited by itself, or has logged a crash or a sanitizer's report."""
+        for path in self.logs.glob("*.log"):
+            with path.open("rb") as log:
+                offset = log.seek(self.log_offsets.get(path, 0))
+                text = log.read()
+            self.log_offsets[path] = offset + text.rfind(b"\n") + 1
+            if found := CRASH.search(text):
+                report = text[text.rfind(b"\n", 0, found.start()) + 1 :][:CRASH_BYTES_SHOWN]
+                raise Failure(f"{path.name}: {report.decode(errors='replace')}")
+        for name in list(self.running):
+            if (self.dir / "run" / f"{name}.end").exists() and name in self.running:
+                raise Failure(f"{name} has exited unexpectedly; see {name}.log")
+
+    def shut_down(self):
+        self.running.clear()
+        self.minicluster("down")
+
+    def destroy(self):
+        """Kills what is left. A process cannot die while it waits for a frozen disk."""
+        for disks in self.disks.values():
+            for disk in disks:
+                disk.thaw()
+        mark = os.fsencode(f"TRAINFS_MINICLUSTER={self.dir}")
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                ours = (process / "ns/mnt").readlink() == Path("/proc/self/ns/mnt").readlink()
+                # The abort helper ends by itself, after it has failed the calls that wait for its mount.
+                if ours and mark in (process / "environ").read_bytes().split(b"\0") and not _aborts(process):
+                    os.kill(int(process.name), signal.SIGKILL)
+
+
+def _aborts(process):
+    return (process / "comm").read_text() == "trainfs-abort\n"

@@ -1,0 +1,102 @@
+"""What must hold after the load. The checks run in the order of ALL."""
+
+import json
+import shutil
+import time
+
+import replicas
+
+from . import manifest, slots
+from .base import Failure, execute, wait_until_none
+from .clients import Mount
+
+FRESH_MOUNT = "fresh-mount"
+TIME_ERROR_SECONDS_MAX = 60
+
+
+def health_recovers(run):
+    run.cluster.await_health()
+
+
+def files_equal_the_model(run):
+    """On a mount with empty caches."""
+    run.cluster.mount([Mount(run.cluster, FRESH_MOUNT)])
+    top = run.dir / FRESH_MOUNT
+    for tree in (*run.trees, run.dataset):
+        _compare(top / tree.name, manifest.describe(tree.workload.model))
+    run.versions.check_file((top / slots.DIRECTORY / slots.FILE).read_bytes(), run.versions.acknowledged)
+    for mount in run.mounts:
+        execute("cmp", *(path / slots.DIRECTORY / slots.OVERLAPS for path in (top, mount.path)))
+
+
+def snapshots_and_clones_equal_the_model(run):
+    for path, wanted in run.copies.items():
+        _compare(run.dir / FRESH_MOUNT / path, wanted)
+
+
+def restored_backups_equal_the_model(run):
+    for policy, wanted in run.backups.items():
+        target = run.dir / FRESH_MOUNT / policy.stem
+        execute("tfs", "backup", "restore", "--policy", policy, "--class", "normal", "--to", target)
+        _compare(target, wanted)
+
+
+def new_times_are_right(run):
+    for mount in run.mounts:
+        for tree in run.trees:
+            path, began = mount.path / tree.name / f"time-{mount.name}", time.time()
+            path.write_text("data")
+            status = path.stat()
+            for found in (status.st_mtime, status.st_ctime):
+                if not began - TIME_ERROR_SECONDS_MAX < found < time.time() + TIME_ERROR_SECONDS_MAX:
+                    raise Failure(f"a time of the new file {path} is off by {found - began:.0f} s")
+
+
+def copies_are_equal(run):
+    """The OSSs destroy objects in the background. fsck counts the copies."""
+    wait_until_none(lambda: "\n".join(replicas.differences(run.cluster.dir, copies=None)))
+
+
+def fsck_is_clean(run):
+    execute("tfs", "fsck", run.dir / FRESH_MOUNT)
+
+
+def no_object_leaks(run):
+    for path in (run.dir / FRESH_MOUNT).iterdir():
+        if (path / ".snapshots").exists():
+            names = [each["name"] for each in json.loads(execute("tfs", "snapshot", "list", "--json", path))]
+            if names:
+                execute("tfs", "snapshot", "delete", path, *names)
+        if (path / ".snapshots").exists():  # tfs backup keeps its working directory there.
+            shutil.rmtree(path / ".snapshots")
+        shutil.rmtree(path)
+
+    def problem():
+        left = [f"{path.parents[3].name}/{path.name}" for path in run.cluster.objects()]
+        return left and f"{len(left)} objects of removed files are left: {' '.join(left[:10])}"
+
+    wait_until_none(problem)
+
+
+def daemons_shut_down_cleanly(run):
+    run.cluster.shut_down()
+    for name in run.cluster.mdss:
+        for target in run.cluster.targets(name):
+            execute("trainfs-mds", "--check", target)
+
+
+def _compare(top, wanted):
+    manifest.compare(top, manifest.describe(top), wanted)
+
+
+ALL = (
+    health_recovers,
+    files_equal_the_model,
+    snapshots_and_clones_equal_the_model,
+    restored_backups_equal_the_model,
+    new_times_are_right,
+    copies_are_equal,
+    fsck_is_clean,
+    no_object_leaks,
+    daemons_shut_down_cleanly,
+)

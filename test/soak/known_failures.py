@@ -1,0 +1,39 @@
+"""Faults of trainfs that are not fixed yet, each with one symptom. A run counts them and goes on.
+
+Delete an entry together with its fault. `tools/soak --strict` ignores the list.
+"""
+
+import re
+
+from tree_view import Refused
+
+from .base import Kind
+
+
+class KnownFailure(Kind):
+    spoils_tree = False  # whether the tree then differs from its model
+
+
+class SnapshotBreaksWritesWithUserKey(KnownFailure):
+    """A single-user key may not make the copy that the first change of a shared file needs."""
+
+    spoils_tree = True
+
+    @staticmethod
+    def matches(tree, client, call, wanted, found):
+        if not (tree.is_shared and client == "user-mount" and found == Refused("EIO")):
+            return False
+        log = tree.trace_path.with_name("user-mount.log").read_text()
+        inodes = re.findall(
+            r"inode (\w+): cannot copy the data that it shares with clones: (?:Operation not permitted|Permission denied)",
+            log,
+        )
+        return bool({int(inode, 16) for inode in inodes} & tree.inodes_in_use(client))
+
+
+class SnapshotsShowUpInListing(KnownFailure):
+    """A descriptor that was opened before the directory's first snapshot, or a client restart, lists .snapshots."""
+
+    @staticmethod
+    def matches(tree, client, call, wanted, found):
+        return call == ("list_open",) and found == wanted | {".snapshots"}

@@ -1,0 +1,87 @@
+"""The programs under test, and the namespaces that keep a run apart from the rest of the machine."""
+
+import ctypes
+import os
+import re
+import shutil
+import signal
+from pathlib import Path
+
+from . import ROOT
+from .base import Failure, execute
+
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+MNT_DETACH, PR_SET_PDEATHSIG = 2, 1
+SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
+RESTIC_CACHE = "/var/cache/trainfs/restic/bin"  # need_program in test/lib/harness/snapshots.sh fills it
+SANITIZER_OPTIONS = {
+    "ASAN_OPTIONS": "abort_on_error=1:verify_asan_link_order=0",  # The clock library is preloaded.
+    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
+    "TSAN_OPTIONS": f"halt_on_error=1:suppressions={ROOT}/test/tsan-suppressions.txt",
+    "LSAN_OPTIONS": f"suppressions={ROOT}/test/lsan-suppressions.txt",
+}
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+def use_build(build):
+    """Sets the environment. Programs that `build` lacks come from the checkout's own build."""
+    os.environ["TRAINFS_BUILD"] = str(build)
+    folders = [f"{top}/{folder}" for top in _builds() for folder in ("tools/tfs", "tools", "src/mds")]
+    os.environ["PATH"] = os.pathsep.join([*folders, RESTIC_CACHE, os.environ["PATH"], "/usr/sbin"])
+    for name, options in SANITIZER_OPTIONS.items():
+        os.environ[name] = f"{options}:{os.environ.get(name, '')}"
+
+
+def _builds():
+    return Path(os.environ["TRAINFS_BUILD"]), (ROOT / "build").resolve()
+
+
+def plain_library(name):
+    """A library that was built without sanitizers, so that any process can load it."""
+    for path in (top / name for top in _builds()):
+        if path.exists() and not re.search(rb"__[at]san_init", path.read_bytes()):
+            return path
+    raise Failure(f"{name} is not built; run: ninja -C build {name}")
+
+
+def has_restic():
+    return bool(shutil.which("restic")) and [*map(int, re.findall(r"\d+", execute("restic", "version")))] >= [0, 17]
+
+
+def end_with_parent(by=signal.SIGKILL):
+    libc.prctl(PR_SET_PDEATHSIG, int(by))
+
+
+def isolate(directory):
+    """Gives this process its own mounts, network and /run. They vanish with its last descendant."""
+    if libc.unshare(CLONE_NEWNS | CLONE_NEWNET):
+        raise Failure(f"cannot create namespaces: {os.strerror(ctypes.get_errno())}")
+    execute("mount", "--make-rprivate", "/")
+    # A copy of another test's mount would keep its client or its loop device in use.
+    for line in reversed(Path("/proc/self/mounts").read_text().splitlines()):
+        device, point, kind = line.split()[:3]
+        needed = any(path.is_relative_to(point) for path in (directory, ROOT, *_builds()))
+        if (kind == "fuse.trainfs" or device.startswith("/dev/loop")) and not needed:
+            libc.umount2(os.fsencode(point), MNT_DETACH)
+    mount_tmpfs(Path("/run"))
+    execute("ip", "link", "set", "lo", "up")
+
+
+def mount_tmpfs(path):
+    path.mkdir(exist_ok=True)
+    execute("mount", "--no-mtab", "-t", "tmpfs", "-o", "mode=755", "tmpfs", path)
+
+
+def reclaim_memory(pid, directory):
+    """Reclaims a process's anonymous pages and those of files below `directory`. Returns whether the kernel did."""
+    process, done = os.pidfd_open(pid), False
+    try:
+        for line in Path(f"/proc/{pid}/maps").read_text().splitlines():
+            addresses, access, _, _, inode = line.split()[:5]
+            if access.startswith("r") and (inode == "0" or str(directory) in line):
+                begin, end = (int(word, 16) for word in addresses.split("-"))
+                extent = (ctypes.c_size_t * 2)(begin, end - begin)
+                done |= libc.syscall(SYS_PROCESS_MADVISE, process, extent, ctypes.c_size_t(1), MADV_PAGEOUT, 0) > 0
+    finally:
+        os.close(process)
+    return done

@@ -1,0 +1,67 @@
+"""What a seed switches on."""
+
+import random
+
+from . import disk_faults, slots  # noqa: F401 (They define kinds.)
+from .actions import Action, MigrateToPool
+from .base import Failure
+from .clients import Client, Mount
+from .faults import Fault, KillManager
+from .steps import Step
+
+FAMILIES = {"clients": Client, "steps": Step, "actions": Action, "faults": Fault}
+KINDS = {kind.name: kind for family in FAMILIES.values() for kind in family.kinds()}
+MOUNTS_MIN = 3
+OSTS_NEEDED = {"spare-ost": 5, "pools": 6}
+
+
+def allowed_kinds(options):
+    """The kinds that the command line leaves to the seeds, or forces on them."""
+    return [
+        kind
+        for kind in KINDS.values()
+        if kind in options.forced
+        or (kind not in options.excluded and all(options.osts >= OSTS_NEEDED.get(need, 0) for need in kind.needs))
+    ]
+
+
+class Plan:
+    def __init__(self, seed, options):
+        self.seed, self.seconds, self.strict = seed, options.seconds, options.strict
+        self.osts, self.mdss = options.osts, options.mds
+        allowed = allowed_kinds(options)
+        # The load goes on until these have completed. Consecutive seeds thus cover all actions and faults.
+        self.required = set(options.forced)
+        for family in (Fault, Action):
+            if kinds := [kind for kind in allowed if issubclass(kind, family)]:
+                self.required.add(kinds[seed % len(kinds)])
+        self.kinds = self.required | {kind for kind in allowed if self.random(kind.name).random() < kind.share}
+        self._protect_single_copies(options.forced, allowed)
+        spare = [kind for kind in Mount.kinds() if kind in allowed and kind not in self.kinds]
+        self.random("mounts").shuffle(spare)
+        self.kinds.update(spare[: max(0, MOUNTS_MIN - len(self.enabled(Mount)))])
+
+    def _protect_single_copies(self, forced, allowed):
+        destructive = {kind for kind in Fault.kinds() if kind.destroys_data}
+        if MigrateToPool in forced and destructive & forced:
+            raise Failure(f"{MigrateToPool.name} cannot be combined with faults that destroy a copy")
+        if MigrateToPool in allowed and KillManager in self.required:  # The manager moves the single copies.
+            self.required.add(MigrateToPool)
+            self.kinds.add(MigrateToPool)
+        if MigrateToPool in self.kinds:
+            dropped = {MigrateToPool} if destructive & self.required and MigrateToPool not in forced else destructive
+            self.kinds -= dropped
+            self.required -= dropped
+
+    def random(self, purpose):
+        """Each purpose has its own sequence, so that switching one kind off leaves the other choices as they are."""
+        return random.Random(f"{self.seed} {purpose}")
+
+    def enabled(self, family):
+        return [kind for kind in family.kinds() if kind in self.kinds]
+
+    def needs(self, what):
+        return any(what in kind.needs for kind in self.kinds)
+
+    def __str__(self):
+        return " ".join(kind.name for family in (Client, Action, Fault) for kind in self.enabled(family))
