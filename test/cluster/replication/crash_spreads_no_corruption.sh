@@ -3,6 +3,8 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without mds-replicas manager layout # Only the OSSs take part, and each file must be one object.
+# shellcheck source=test/lib/harness/procedures.sh
+. "$ROOT/test/lib/harness/procedures.sh"
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 3
@@ -26,7 +28,7 @@ for offset in 300000 500100; do flip_bit "${copies[0]}" $offset; done
 minicluster start ost0
 await_healthy
 reads_back file
-fails_with "Input/output error" dd if="$mnt/single" of=/dev/null bs=1M iflag=direct
+refused "Input/output error" dd if="$mnt/single" of=/dev/null bs=1M iflag=direct
 rm "$mnt/single" "$WORK/model/single"
 until_true 60 test ! -e "$single"
 

@@ -2,6 +2,8 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without manager layout # The files have their own layouts, and must keep them.
+# shellcheck source=test/lib/harness/procedures.sh
+. "$ROOT/test/lib/harness/procedures.sh"
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 other=$WORK/other
@@ -15,9 +17,9 @@ sync "$other/shared"
 
 minicluster stop ost2
 "$tfs" ost lost 2 "$mnt"
-fails_with "Input/output error" truncate -s 1000 "$mnt/striped"
-fails_with "Input/output error" fallocate -p -o 64K -l 64K "$mnt/striped"
-fails_with "Input/output error" truncate -s 0 "$mnt/shared"
+refused "Input/output error" truncate -s 1000 "$mnt/striped"
+refused "Input/output error" fallocate -p -o 64K -l 64K "$mnt/striped"
+refused "Input/output error" truncate -s 0 "$mnt/shared"
 exec {writer}>&-
 for top in "$mnt" "$WORK/model"; do
   : >"$top/emptied"
