@@ -259,7 +259,8 @@ bool isCached(int file, FileRange range) {
 }
 
 // `note` says how the last run has ended.
-ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot)
+ObjectIndex::ObjectIndex(const std::string& directory, const std::string& note, uint64_t boot,
+                         bool olderCopy)
     : note_(note),
       verifier_(boot),
       foundUnclean_(note != "stop"),
