@@ -77,6 +77,22 @@ struct ThreeMembers {
   Client client;
 };
 
+// Returns a chain that has read with that fault on its nearest member. On a busy machine a read
+// can time out before the fault shows. Such an attempt proves nothing, so it is repeated.
+std::unique_ptr<ThreeMembers> afterFaultyReads(Fault fault, int reads) {
+  constexpr int kAttemptsMax = 20;
+  for (int attempt = 1;; ++attempt) {
+    auto chain = std::make_unique<ThreeMembers>();
+    // A known latency shortens the timeout.
+    if (fault == Fault::kSilent || fault == Fault::kHangInPayload) REQUIRE(chain->reads());
+    chain->oss[1].chooseFaults(faultAlways(fault));
+    for (int read = 0; read < reads; ++read) CHECK(chain->reads());
+    if (fault == Fault::kSilent || chain->moved(ReadMove::kSlow) == 0 || attempt == kAttemptsMax)
+      return chain;
+    chain->oss[1].thaw();
+  }
+}
+
 TEST_CASE("a read of a replica moves to the next copy, which later reads use at once") {
   const std::pair<Fault, ReadMove> cases[] = {
       {Fault::kIoError, ReadMove::kError},      {Fault::kSpoiltData, ReadMove::kChecksum},
@@ -84,13 +100,9 @@ TEST_CASE("a read of a replica moves to the next copy, which later reads use at 
       {Fault::kSilent, ReadMove::kSlow},        {Fault::kHangInPayload, ReadMove::kConnection}};
   for (auto [fault, reason] : cases) {
     INFO(static_cast<int>(fault));
-    ThreeMembers chain;
-    // A known latency shortens the timeout.
-    if (fault == Fault::kSilent || fault == Fault::kHangInPayload) REQUIRE(chain.reads());
-    chain.oss[1].chooseFaults(faultAlways(fault));
-    CHECK(chain.reads());
-    // On a busy machine, the read may time out before the fault shows.
-    CHECK(chain.moved(reason) + chain.moved(ReadMove::kSlow) >= 1);
+    const auto members = afterFaultyReads(fault, 1);
+    ThreeMembers& chain = *members;
+    CHECK(chain.moved(reason) >= 1);
     const uint64_t requests = chain.oss[1].requests();
     CHECK(chain.reads());
     CHECK(chain.oss[1].requests() == requests);
@@ -114,11 +126,7 @@ TEST_CASE("a read of a replica fails only if every serving member fails") {
 }
 
 TEST_CASE("a referral sends reads of the object to the head") {
-  ThreeMembers chain;
-  chain.oss[1].chooseFaults(faultAlways(Fault::kAskHead));
-  CHECK(chain.reads());
-  CHECK(chain.reads());
-  CHECK((chain.statistics.readsReferred == 1 || chain.moved(ReadMove::kSlow) > 0));
+  CHECK(afterFaultyReads(Fault::kAskHead, 2)->statistics.readsReferred == 1);
 }
 
 TEST_CASE("writes move from a stopped head to the new one") {
