@@ -7,7 +7,7 @@ ROOT=$(realpath "$(dirname "$0")/../..")
 WORK=$(mktemp -d -p /var/tmp rebalance-reader-XXXX)
 cd "$WORK" || exit
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It measures speeds.
 . "$ROOT/test/lib/harness/rebalancing.sh"
 mib=${1:-768}
 

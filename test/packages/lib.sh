@@ -1,7 +1,7 @@
 # What the tests of packages share: minimal Debian systems, and containers that run them. See test/cluster/lib.sh for the rest.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # These tests are about the packages.
 
 systems=${TRAINFS_TEST_SYSTEMS:-/var/cache/trainfs-test-systems}
 

@@ -1,7 +1,7 @@
 # minicluster down fails, and says which, when a node ended by itself or had to be killed, and not when a node was ended by
 # kill or stop, or a client by umount. status tells of all nodes, and so does the completion.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It expects the exact list of nodes.
 start_cluster 2
 pid() { awk '{print $1}' "$cluster/run/$1"; }
 complains() { # complains WORDS VERB...

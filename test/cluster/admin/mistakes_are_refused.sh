@@ -2,7 +2,7 @@
 # does not take an empty file system for the mounted one.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It damages or replaces the only copy of a target.
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
 mount_options=soft,soft_timeout=1

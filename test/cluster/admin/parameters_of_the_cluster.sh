@@ -1,6 +1,6 @@
 # What is set for the whole cluster holds at once, with every MDT, and over restarts.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It reads the log of the one server of each MDT.
 up_options=(--mdts 2)
 start_cluster 2 "$mnt" "$WORK/other"
 expect "auto-rebalance=0

@@ -1,6 +1,6 @@
 # OSTs and MDTs that are added while a client is at work are of use to it at once; the map says where OSTs are.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It names and counts the targets.
 start_cluster 1
 osts() { "$tfs" df -o --output=source "$mnt" | grep -c OST; }
 stripes() { "$tfs" getstripe -c "$1"; }

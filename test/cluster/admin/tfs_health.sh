@@ -2,7 +2,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It names and counts the targets.
 up_options=(--mds 3)
 start_cluster 2
 source=$(awk -v at="$mnt" '$2 == at {print $1}' /proc/mounts)

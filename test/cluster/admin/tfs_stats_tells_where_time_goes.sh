@@ -1,6 +1,6 @@
 # tfs stats of a mount, its OSTs and its MDT: they have counted the same, and no part of the time is more than the whole.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It names and counts the targets.
 mount_options=nolocal_reads
 start_cluster 2
 "$tfs" stats --json --server '*' "$mnt" >"$WORK/before"

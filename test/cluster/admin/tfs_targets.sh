@@ -1,7 +1,7 @@
 # A layout that names an OST that does not exist is refused, also as a directory's default; mdts and osts show addresses
 # that clients use.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It names and counts the targets.
 start_cluster 2
 mkdir "$mnt/dir"
 for options in "-i 9" "-o 0,9" "-E 1M -c 1 -E -1 -i 9"; do

@@ -3,7 +3,7 @@
 # Prometheus is answered.
 # Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It speaks to the port of each server without a handshake.
 up_options=(--metrics)
 start_cluster 2
 seeded

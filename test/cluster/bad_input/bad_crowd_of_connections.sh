@@ -3,7 +3,7 @@
 # scrape is answered beside a crowd.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It speaks to the port of each server without a handshake.
 ulimit -n 20000 2>/dev/null || ulimit -n "$(ulimit -Hn)"
 [ "$(ulimit -n)" -ge 8000 ] || skip "needs 8,000 descriptors, may have $(ulimit -n)"
 up_options=(--metrics)

@@ -1,7 +1,7 @@
 # Targets and names that do not fit together: each program says which, and what was right goes on.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It damages or replaces the only copy of a target.
 start_cluster 2
 echo here >"$mnt/file"; sync "$mnt/file"
 mkfs=$build/tools/mkfs.trainfs oss=$build/src/oss/trainfs-oss mds=$build/src/mds/trainfs-mds client=$build/src/fuse_client/trainfs-client

@@ -1,7 +1,7 @@
 # trainfs-mds --check is for stores that may be damaged: whatever is overwritten in one, it ends by itself and says what it found.
 # (It followed damaged pages with LMDB, and one time in six that was a crash.) TRAINFS_DAMAGED_STORES of them.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It damages or replaces the only copy of a target.
 start_cluster 1
 seeded
 (cd "$mnt" && mkdir d{1..5} && touch d{1..5}/{1..60} && setfattr -n user.long -v "$(seq 3000)" d{1..5})

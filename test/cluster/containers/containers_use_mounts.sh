@@ -2,7 +2,7 @@
 # container. unshare and setpriv stand in for the container runtimes.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 # shellcheck source=test/lib/containers/own_mounts.sh
 . "$ROOT/test/lib/containers/own_mounts.sh"
 chmod 755 "$WORK"

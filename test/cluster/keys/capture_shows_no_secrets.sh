@@ -2,7 +2,7 @@
 # with -o encrypt. Contents on the MDT travel in RPCs, so keys alone hide them. The encrypted case includes replication.
 # Duration: 6 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # Each case has its own shape.
 command -v tcpdump >/dev/null || skip "tcpdump is not installed"
 name=name-$RANDOM-$RANDOM large_text=large-$RANDOM-$RANDOM small_text=small-$RANDOM-$RANDOM
 large_bytes=$((2 << 20)) small_bytes=$((32 << 10))

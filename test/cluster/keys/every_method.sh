@@ -4,7 +4,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 # shellcheck source=test/lib/harness/keys.sh
 . "$ROOT/test/lib/harness/keys.sh"
 

@@ -2,7 +2,7 @@
 # Old kernel: Debian's kernels have TLS, and the test machine's may not.
 # Alone: it reads the kernel's counters of TLS sockets.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It switches kernel TLS at both ends of one connection.
 [ -e /proc/net/tls_stat ] || skip "this kernel has no TLS"
 # With one data worker and one object, the client has exactly one bulk connection.
 mount_options=encrypt,nolocal_reads,data_workers=1 up_options=(--auth)

@@ -3,7 +3,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts without keys, and hands them to each node.
 # shellcheck source=test/lib/harness/keys.sh
 . "$ROOT/test/lib/harness/keys.sh"
 up_options=(--mds 3 --mdts 2)

@@ -1,7 +1,7 @@
 # Keys from mkfs to revocation: what `tfs key` issues, what it refuses, and the way back in without an admin key.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 # shellcheck source=test/lib/harness/keys.sh
 . "$ROOT/test/lib/harness/keys.sh"
 mkfs=$build/tools/mkfs.trainfs

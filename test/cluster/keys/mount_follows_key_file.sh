@@ -2,7 +2,7 @@
 # instead of hanging, until there is a new key.
 # Duration: 16 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts without keys, and hands them to each node.
 start_cluster --manager 2
 source=$(mds_address):/trainfs
 keys=$cluster/keys

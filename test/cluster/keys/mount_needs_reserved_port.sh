@@ -1,6 +1,6 @@
 # Without keys, the root of a rootless container cannot mount, unless the parameter reserved-port is off.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It is about a file system without keys.
 rootless=(setpriv --reuid=65534 --regid=65534 --clear-groups unshare -Urm)
 "${rootless[@]}" true || skip "there are no unprivileged user namespaces"
 [ "$(cat /proc/sys/net/ipv4/ip_unprivileged_port_start)" -ge 1024 ] || skip "every user may use reserved ports"

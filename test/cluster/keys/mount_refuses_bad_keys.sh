@@ -1,6 +1,6 @@
 # A mount with an unusable key fails at once, with one line that says why. One with a good key shows the key to nobody.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 # shellcheck source=test/lib/harness/keys.sh
 . "$ROOT/test/lib/harness/keys.sh"
 chmod 755 "$WORK"

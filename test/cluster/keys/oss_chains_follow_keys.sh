@@ -2,7 +2,7 @@
 # member leaves its chain, and the replicas are equal. The full form also rotates the server key, and resyncs an OST.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts without keys, and hands them to each node.
 . "$ROOT/test/lib/harness/replication.sh"
 mount_options=nolocal_reads up_options=(--ost-term 10) # No lease must end on a busy machine.
 start_racks 3

@@ -2,7 +2,7 @@
 # The data of another mount is not, which shows that the capture would find it.
 # Full only: it starts a cluster with three copies, and waits for a resync.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 . "$ROOT/test/lib/harness/replication.sh"
 command -v tcpdump >/dev/null || skip "tcpdump is not installed"
 mount_options=nolocal_reads,encrypt up_options=(--auth)

@@ -2,7 +2,7 @@
 # arrives. Connections that never finish their handshakes then take no place from a mount.
 # Duration: 4 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 . "$ROOT/test/lib/harness/own_oss.sh"
 mount_options=nolocal_reads,data_workers=1 up_options=(--auth)
 start_cluster 1

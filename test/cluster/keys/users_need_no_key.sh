@@ -1,7 +1,7 @@
 # On a file system that requires keys, a user who has none can still use tfs, because the mount queries the MDS.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It decides which program gets which key.
 # shellcheck source=test/lib/harness/as_user.sh
 . "$ROOT/test/lib/harness/as_user.sh"
 up_options=(--auth --mds 3 --mdts 2 --racks 2)

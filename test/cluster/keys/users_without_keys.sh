@@ -1,7 +1,7 @@
 # On a file system without keys, only root sees the quotas of others, and names cannot control a terminal or forge a log line.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It is about a file system without keys.
 # shellcheck source=test/lib/harness/as_user.sh
 . "$ROOT/test/lib/harness/as_user.sh"
 mnt=$WORK/$'mount\e[2J'

@@ -3,7 +3,7 @@
 # The full form has a reader meanwhile, and repeats this with two copies of each file, and with a failover of the MDS.
 # Duration: 15 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # Each case has its own shape.
 . "$ROOT/test/lib/harness/rebalancing.sh"
 
 list_objects() { find "$cluster"/ost*/objects -type f -printf '%s %p\n' | sort; }

@@ -3,7 +3,7 @@
 # The full form adds a hung manager, files that may not move, and a drain that is stuck.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts at feature level 4, on small OSTs.
 . "$ROOT/test/lib/harness/rebalancing.sh"
 refused() { # WORDS COMMAND...
   local said

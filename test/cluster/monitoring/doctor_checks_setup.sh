@@ -1,7 +1,7 @@
 # tfs doctor reports clocks that are off and servers that are down, gets the load of the servers, and bundles no secret.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It names and counts the targets.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/replication.sh"
 . "$ROOT/test/lib/harness/as_user.sh"

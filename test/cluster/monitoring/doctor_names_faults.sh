@@ -3,7 +3,7 @@
 # Alone: a diagnosis depends on latencies
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It measures speeds.
 . "$ROOT/test/lib/harness/upgrades.sh"
 in_own_network "$0"
 . "$ROOT/test/lib/harness/monitoring.sh"

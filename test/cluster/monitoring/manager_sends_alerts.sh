@@ -1,7 +1,7 @@
 # Each change of health reaches a webhook and a command once, also with a standby, after a refusal, and without an MDS.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts its own managers, and expects the findings of its own shape.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/keys.sh"
 start_cluster 2

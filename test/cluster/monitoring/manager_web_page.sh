@@ -1,7 +1,7 @@
 # The web page is read-only, keeps names as text, and needs a token beyond loopback. The metrics know what tfs health knows.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts its own managers, and expects the findings of its own shape.
 . "$ROOT/test/lib/harness/upgrades.sh"
 in_own_network "$0"
 # shellcheck source=test/lib/harness/monitoring.sh

@@ -3,7 +3,7 @@
 # Alone: it compares latencies
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It measures speeds.
 . "$ROOT/test/lib/harness/monitoring.sh"
 other=$WORK/other
 mount_options=nolocal_reads

@@ -3,7 +3,7 @@
 # Full only: it needs Chromium
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts its own managers, and expects the findings of its own shape.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/replication.sh"
 "$ROOT/tools/deps" --browser

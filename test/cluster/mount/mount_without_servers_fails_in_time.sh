@@ -1,6 +1,6 @@
 # A mount that cannot reach its servers ends in bounded time and says why.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # No other server may stand in for one that is down.
 mkdir "$mnt"
 if timeout 60 "$build/src/fuse_client/trainfs-client" 127.0.0.1:1:/trainfs "$mnt" 2>"$WORK/error"; then fail "it mounted"; fi
 grep -q "within 10 seconds" "$WORK/error" || fail "it did not time out: $(cat "$WORK/error")"

@@ -3,7 +3,7 @@
 # and without.
 # Duration: 35 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # No other server may stand in for one that is down.
 . "$ROOT/test/lib/harness/side_by_side.sh"
 
 top=$WORK bound=45

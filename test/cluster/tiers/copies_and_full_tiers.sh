@@ -2,7 +2,7 @@
 # is full, and a tier above the high watermark is evicted down to the low one.
 # Full only: it waits for several passes of the manager.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts at feature level 4, on small OSTs.
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m trainfs-hot "$cluster/ost0" || skip "no tmpfs can be mounted"
 after_stop+=("umount -l $cluster/ost0")

@@ -3,7 +3,7 @@
 # the test takes the place of the kubelet and the sidecars.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # The driver gets one MDS address, and keys only from secrets.
 chmod 755 "$WORK"
 
 go() { "$ROOT/deploy/go" -C "$ROOT/deploy/csi" "$@"; }
