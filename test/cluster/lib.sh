@@ -10,6 +10,7 @@ tfs=$build/tools/tfs/tfs
 export PYTHONPATH=$ROOT/test/lib/harness:$ROOT/test/lib/model:$ROOT/test/lib/preload:$ROOT/test/lib/workloads
 # A bare `minicluster up` makes the smallest cluster. start_cluster adds the properties below.
 export TRAINFS_DEFAULT_LAYOUT=plain TRAINFS_MANAGER=no
+export TRAINFS_WEB_LISTEN=off # The web page has a fixed port, and takes up to two seconds to stop.
 
 fail() { echo "FAILED: $*" >&2; exit 1; }
 # skip REASON ends the script; skip_part REASON says that it goes on without one of its checks. tools/test reports both.
@@ -33,13 +34,18 @@ cluster_without() {
   done
   export TRAINFS_TEST_WITHOUT="${TRAINFS_TEST_WITHOUT:-} $*"
 }
+# The same for the short form alone. Replicas and copies double the CPU time of a script that sends many requests.
+short_form_without() { [ "$TRAINFS_FORM" = full ] || cluster_without "$@"; }
 cluster_has() { [[ ! " ${TRAINFS_TEST_WITHOUT:-} " =~ \ (all|$1)\  ]]; } # PROPERTY
 
-# After `up --auth`, tfs has the admin key. The names `mds` and `ost` stand for all nodes of that kind.
+# After `up --auth`, tfs has the admin key. The names `mds` and `ost` stand for all nodes of that kind, and `start mds`
+# waits for a leader.
 minicluster() {
   [[ $1 != up || " $* " != *" --auth "* ]] || export TRAINFS_KEY=$cluster/keys/admin.key
-  "$ROOT/tools/minicluster" "$1" "$cluster" "${@:2}"
+  "$ROOT/tools/minicluster" "$1" "$cluster" "${@:2}" || return
+  [ "$*" != "start mds" ] || until_true 60 has_elected "$(cluster_source)"
 }
+has_elected() { grep -q ' leader ' <("$tfs" mds status "$1" 2>/dev/null); } # SOURCE
 
 # make_key NAME [OPTION...]: prints the path of a new key, with those options of `tfs key create`.
 make_key() {
@@ -87,6 +93,8 @@ start_cluster() {
   if cluster_has network; then export TRAINFS_MOUNT_OPTIONS=nolocal_reads${TRAINFS_MOUNT_OPTIONS:+,$TRAINFS_MOUNT_OPTIONS}; fi
   [ -e "$cluster" ] || keep_in_memory "$cluster"
   minicluster up --osts "$osts" "${mounts[@]}" -o "$mount_options" "${shape[@]}" "${up_options[@]}" >/dev/null
+  # A command that runs as another user would fail on that key, and never reach the check that it is meant to test.
+  if cluster_has keys && [[ " ${up_options[*]} " != *" --auth "* ]]; then unset TRAINFS_KEY; fi
   # A further MDT is ready before it has registered with MDT0.
   local further=("$cluster"/mdt[0-9]*)
   [ ! -e "${further[0]}" ] || until_true 60 active_mdts "${1:-$mnt}" $((${#further[@]} + 1))
@@ -105,6 +113,18 @@ release_memory() {
   [ "$2" = 0 ] || [ "$2" = 77 ] || cp -ax "$1" "$1.kept" || true
   umount -l "$1"
   [ ! -e "$1.kept" ] || mv -T "$1.kept" "$1"
+}
+
+# prepare_runs: for a script whose programs start their own clusters, each in $runs/NAME/cluster. They end with the script.
+prepare_runs() {
+  runs=$WORK/runs
+  trap end_runs EXIT
+  keep_in_memory "$runs"
+}
+end_runs() {
+  local status=$?
+  for cluster in "$runs"/*/cluster; do [ ! -e "$cluster/run" ] || minicluster down >/dev/null 2>&1 || true; done
+  release_memory "$runs" $status
 }
 
 # both_transports FUNCTION: runs it with FUSE over io_uring, where the kernel has that, and with the classic device;

@@ -23,9 +23,6 @@ object_count() { replicas_of "$1" | wc -l; }
 # fsck_is_clean: also finds no leaked object.
 fsck_is_clean() { "$tfs" fsck "$mnt" >"$WORK/fsck" 2>&1 || fail "tfs fsck: $(cat "$WORK/fsck")"; }
 
-# An OSS with chains takes two seconds for a clean shutdown, so the short forms skip that.
-kill_osts() {
-  local ost
-  for ost in "$cluster"/ost*; do minicluster kill "${ost##*/}" >/dev/null; done
-}
+# An OSS that serves metrics takes up to two seconds for a clean shutdown, so the short forms skip that.
+kill_osts() { minicluster kill ost; }
 [ "$TRAINFS_FORM" = full ] || at_exit+=(kill_osts)
