@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 USER = 3001
+SHORT_EPOCH_FILES = 60
 
 
 def build(mount, classes):
@@ -74,8 +75,9 @@ def main(writer, classes, *readers):
     for reader in readers:
         assert epoch(reader, files)["mds.questions"] > 0
         check_warm(reader, files, forget=False)
-        # The client keeps a forgotten directory for 5 s, so this epoch has to be short.
-        check_warm(reader, files[:30] + files[-30:], forget=True)
+        # The client keeps a forgotten directory for 5 s, so each of these epochs has to be short.
+        for first in range(0, len(files), SHORT_EPOCH_FILES):
+            check_warm(reader, [files[0], *files[first : first + SHORT_EPOCH_FILES]], forget=True)  # with a symlink
 
 
 if __name__ == "__main__":
