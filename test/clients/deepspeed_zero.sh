@@ -1,7 +1,6 @@
 # DeepSpeed's ZeRO on 2 ranks: it saves, then its node dies, ranks and mount; on another mount it goes on from there.
 # Full only: it installs 1.5 GB of packages from PyPI.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 . "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages
 start_cluster 4 "$WORK/a" "$WORK/b"

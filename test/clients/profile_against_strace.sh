@@ -2,7 +2,6 @@
 # Full only: it trains under strace
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 . "$ROOT/test/lib/harness/monitoring.sh"
 /usr/bin/python3 -c 'import torch, tqdm' || skip "PyTorch is not installed"
 start_cluster 4

@@ -1,7 +1,6 @@
 # torch.save and torch.load(mmap=True), and a distributed checkpoint that 4 ranks on two mounts write together.
 # Full only: it installs 1.5 GB of packages from PyPI.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 . "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages
 start_cluster 4 "$WORK/a" "$WORK/b"

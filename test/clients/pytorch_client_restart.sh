@@ -3,11 +3,9 @@
 # The short form has three restarts and one kill. The full form runs again as on a kernel that cannot resend requests.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 /usr/bin/python3 -c 'import importlib.util, sys; sys.exit(not importlib.util.find_spec("torch"))' ||
   skip "there is no python3-torch"
 a=$WORK/a b=$WORK/b bind=$WORK/bind
-mount_options=nolocal_reads
 start_cluster 2 "$a" "$b"
 "$tfs" setstripe -c 2 -S 64K "$a"
 mkdir "$a/data" "$bind"

@@ -5,12 +5,11 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without keys # It enables them under the job.
 [ "$TRAINFS_FORM" = short ] || /usr/bin/python3 -c "import torch, tqdm" 2>/dev/null ||
   skip "there is no python3-torch or python3-tqdm"
 
-up_options=(--mds 3 --mdts 2 --racks 2)
-mount_options=nolocal_reads
+up_options=(--mdts 2)
 start_cluster 2
 keys=$cluster/keys
 export TRAINFS_KEY_DIR=$keys/admin.d
@@ -20,7 +19,7 @@ sessions() { "$tfs" clients --json "$mnt" | grep -E '"(id|session|epoch)"' | sor
 
 job=()
 at_exit+=("touch $WORK/0.stop $WORK/1.stop")
-"$tfs" setstripe --copies 2 -c 2 -S 64K "$mnt"
+"$tfs" setstripe -c 2 -S 64K "$mnt"
 for mdt in 0 1; do
   "$tfs" mkdir -i $mdt "$mnt/checkpoints$mdt"
   python3 "$ROOT/test/lib/workloads/steady_load.py" "$mnt/checkpoints$mdt" "$WORK/$mdt.stop" &

@@ -2,7 +2,6 @@
 # tar shards with WebDataset; written on one mount, read on another.
 # Full only: it installs 1.5 GB of packages from PyPI.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 . "$ROOT/test/lib/harness/python_packages.sh"
 need_python_packages
 start_cluster 4 "$WORK/a" "$WORK/b"

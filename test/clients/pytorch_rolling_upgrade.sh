@@ -4,7 +4,7 @@
 # Release: 896d7b4
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # The first release creates the cluster.
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
 /usr/bin/python3 -c "import torch, tqdm" 2>/dev/null || skip "there is no python3-torch or python3-tqdm"

@@ -2,9 +2,7 @@
 # torch.load; it goes on through the death of an OST and of every MDS.
 # Duration: 30 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 /usr/bin/python3 -c "import torch, tqdm" 2>/dev/null || skip "there is no python3-torch or python3-tqdm"
-up_options=(--mds 3)
 start_cluster 4
 mkdir "$mnt/corpus"
 "$tfs" setstripe -c -1 -S 64K "$mnt/corpus"

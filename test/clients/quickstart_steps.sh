@@ -4,7 +4,6 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 [ -d /usr/lib/python3/dist-packages/torch ] || skip "python3-torch is not installed"
 start_cluster 2
 mkdir "$mnt/corpus"

@@ -2,7 +2,7 @@
 # io_uring and without. REAL_PROGRAMS_SCALE (1) makes them work more.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 . "$ROOT/test/lib/harness/programs.sh"
 missing=$(programs_missing)
 [ -z "$missing" ] || skip "there is no" $missing

@@ -1,7 +1,6 @@
 # A source tree in the shape of a kernel's is built with make -j. Then there is nothing to do, from another mount
 # neither, and a header that changes on that one is noticed here. TRAINFS_SOURCE_FILES is how many sources.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 for program in make gcc; do command -v $program >/dev/null || skip "there is no $program"; done
 start_cluster 4 "$WORK/a" "$WORK/b"
 here=$WORK/a/tree there=$WORK/b/tree

@@ -2,7 +2,7 @@
 # synced survives, the rest is gone with its objects, and the evicted client reports the loss at fsync.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # Its workload stops the only MDS.
 evicted=$WORK/evicted killed=$WORK/killed other=$WORK/other
 mount_options=async_dirops,writeback
 start_cluster 1 "$evicted" "$killed" "$other"

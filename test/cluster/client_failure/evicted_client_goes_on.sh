@@ -1,7 +1,6 @@
 # A client that may cache is stopped (SIGSTOP) past its term while another one mounts and changes things. Woken, it says
 # EIO where its own changes were lost, shows what the other did, and goes on.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync -f "$a"
@@ -32,7 +31,7 @@ at_exit+=("kill -CONT $client")
 
 minicluster up --mount "$b" >/dev/null
 echo new >"$b/shared"  # is done once the stopped one, which keeps the file, is evicted
-grep -q "is evicted" "$cluster/log/mds0.log" || fail "$(cat "$cluster/log/mds0.log")"
+grep -q "is evicted" <(mds_log) || fail "$(mds_log)"
 rm "$b/dir/gone"; echo made >"$b/dir/made"
 # What had reached the OSTs is in the file.
 expect 10000 stat -c %s "$b/mine"

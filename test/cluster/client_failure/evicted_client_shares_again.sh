@@ -1,7 +1,6 @@
 # A client is evicted with files open, and goes on with them in a new session. Meanwhile another one has begun to keep what the
 # first one writes, and to write what it kept: each sees what the other does. (Both took themselves to be alone with the file.)
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 echo old | tee "$a/written" >"$a/read"

@@ -2,7 +2,6 @@
 # and is not alone afterwards forgets all that it and its kernel remember: names that are gone, names that were absent,
 # sizes, modes, data.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync -f "$a"
@@ -10,8 +9,8 @@ cat "$a/shared" "$a/dir/gone" >/dev/null; stat "$a/dir/made" 2>/dev/null && fail
 client=$(minicluster pid client0)
 kill -STOP "$client"
 at_exit+=("kill -CONT $client")
-minicluster kill mds0
-minicluster start mds0 >/dev/null
+minicluster kill mds
+minicluster start mds >/dev/null
 minicluster up --mount "$b" >/dev/null  # returns once the stopped one is evicted
 echo newer >"$b/shared"; rm "$b/dir/gone"; echo made >"$b/dir/made"; chmod 600 "$b/shared"
 kill -CONT "$client"

@@ -1,7 +1,7 @@
 # 200 processes are blocked in flock and fcntl locks on the mount: others read and write as if they were not there,
 # killed ones go at once, and the last ones get the lock. With FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 
 top=$WORK
 cat >"$top/waiter.py" <<'PYTHON'

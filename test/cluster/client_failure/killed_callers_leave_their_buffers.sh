@@ -1,7 +1,7 @@
 # Callers are killed while an OST stands still with their reads and writes, and their buffers serve others meanwhile.
 # Nobody gets another one's data, and nothing of it is written.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Callers must wait for one OST, and not for the other.
 
 megabytes_of() { head -c "$2M" /dev/zero | tr '\0' "$1"; }
 only() { tr -d "$1" <"$2" >rest; [ ! -s rest ] || fail "$2 has more than '$1'"; }

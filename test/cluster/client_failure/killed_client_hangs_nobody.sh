@@ -1,7 +1,6 @@
 # A killed client's mount fails at once for its users, also while something keeps the client's connection to the kernel: a
 # thread of it may wait there for a directory that a user is changing, who waits for the client. Here another process keeps it.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1
 cat >keep.py <<'PYTHON'
 import ctypes, os, signal, sys

@@ -1,6 +1,5 @@
 # Bytes of a writer that was killed while their OST was away do not come over what others wrote, and synced, later.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 
 writer=$WORK/write.py
 cat >"$writer" <<'PYTHON'
@@ -27,14 +26,14 @@ body() {
     done
     exec 5>"$WORK/killed.go" 6>"$WORK/later.go"
     for who in killed later; do until_true 60 grep -q open "$WORK/$who.said"; done
-    minicluster kill ost0
+    minicluster kill ost
     echo >&5
     until_true 60 in_write $killed
     kill -KILL $killed
     wait $killed || true
     echo >&6
     until_true 60 in_write $later
-    minicluster start ost0 >/dev/null
+    minicluster start ost >/dev/null
     wait $later
     expect synced tail -n 1 "$WORK/later.said"
     exec 5>&- 6>&-

@@ -2,7 +2,7 @@
 # signals, deaths and closes do; and what is written under a lock is seen by whoever gets it next.
 # Duration: 17 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 . "$ROOT/test/lib/harness/side_by_side.sh"
 
 rounds=${ROUNDS:-$(by_form 200 1500)} # of each process, under each kind of lock

@@ -2,7 +2,6 @@
 # is unmounted go at once. A client that was silent too long and comes back learns that it has lost its own.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 

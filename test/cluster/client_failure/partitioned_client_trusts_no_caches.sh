@@ -2,7 +2,7 @@
 # caches or its kernel's after that: neither names nor sizes nor pages of an open file. Back again, it sees what is new.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # The forwarder must be the only way to an MDS.
 a=$WORK/a b=$WORK/b client=$build/src/fuse_client/trainfs-client
 start_cluster 2 "$b"
 "$tfs" set_param reserved-port=0 "$b" # The forwarder connects from any port.

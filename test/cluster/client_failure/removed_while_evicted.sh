@@ -1,7 +1,6 @@
 # A client is stopped (SIGSTOP) past its term with a file open, a write under way; another one unlinks the file. Woken, it
 # says EIO for that file, and no object of it comes to life again.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 
@@ -27,19 +26,19 @@ writer=$!
 exec 3>"$WORK/go"
 until_true 60 grep -q before "$WORK/said"
 client=$(minicluster pid client0)
-oss=$(awk '{print $1}' "$cluster/run/ost0") other=$(awk '{print $1}' "$cluster/run/ost1")
+osses=$(minicluster pid ost)
 
 # The write is under way when the client stops. It may be carried out before the session is over, or not.
-at_exit+=("kill -CONT $client $oss $other")
-kill -STOP "$oss" "$other"
+at_exit+=("kill -CONT $client $osses")
+kill -STOP $osses
 echo >&3
 until_true 60 grep -q asks "$WORK/said"
 kill -STOP "$client"
-kill -CONT "$oss" "$other"
+kill -CONT $osses
 
 minicluster up --mount "$b" >/dev/null
 rm "$b/file"  # is done once the stopped one, which keeps the file, is evicted
-grep -q "is evicted" "$cluster/log/mds0.log" || fail "$(cat "$cluster/log/mds0.log")"
+grep -q "is evicted" <(mds_log) || fail "$(mds_log)"
 until_true 30 no_objects
 
 kill -CONT "$client"

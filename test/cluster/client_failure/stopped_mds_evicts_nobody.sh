@@ -1,7 +1,7 @@
 # Time in which the MDS is stopped does not count against a client that has a recall to answer.
 # Full only: it waits for longer than a lease duration.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # The MDS that was stopped must still lead afterwards.
 other=$WORK/other
 start_cluster 1 "$mnt" "$other"
 [ ! -e "$mnt/new" ] || fail "it exists already"

@@ -1,7 +1,7 @@
 # Who removes a directory while another client puts another one in its place removes that one: the first stays what it is,
 # also for him.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 up_options=(--mdts 2)
 start_cluster 1 "$WORK/a" "$WORK/b"
 timeout 400 python3 "$ROOT/test/lib/workloads/exchanged_directories.py" "$WORK/a" "$WORK/b"

@@ -2,7 +2,6 @@
 # and a reader sees what had been answered before. The first mount begins alone; then servers are killed under way. With
 # FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 records=${RECORDS:-$(by_form 200 800)} # of each process
 cat >"$WORK/append.py" <<'PYTHON'
 """append.py FILE PROCESS RECORDS: appends, and prints how many have been answered now and then."""
@@ -53,7 +52,8 @@ append_all() {
 }
 kill_servers() {
   local node
-  for node in mds0 ost0 mds0 ost1; do
+  for node in leader ost0 leader ost1; do
+    [ $node != leader ] || node=$(mnt=$(cluster_source) await_leader)
     minicluster kill $node
     minicluster start $node
   done

@@ -2,7 +2,7 @@
 # queued changes survive a crash of the MDS. Below its feature level the option does nothing.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas keys # It starts below the feature level of keys, and its workload stops the only MDS.
 a=$WORK/a b=$WORK/b
 mount_options=async_dirops,writeback
 up_options=(--mdts 2 --feature-level 3)

@@ -1,7 +1,6 @@
 # Entries, attributes, ACLs and symlinks that the client caches itself, and entries that the kernel caches under a
 # lease, show every change by either mount at once.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 command -v setfacl >/dev/null || skip "setfacl is not installed"
 seeded
 chmod 755 "$WORK"

@@ -1,7 +1,6 @@
 # A file that was opened, and mapped, when its client was alone shows what another client writes, each time.
 # (Such a handle filled the page cache again after the recall, and read from it for ever.)
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 head -c 300000 /dev/zero | tr '\0' 0 >"$a/file"

@@ -1,7 +1,7 @@
 # Many mounts change one directory or one file at the same moment, as the ranks of a checkpoint do. All succeed and see each
 # other's changes, none is evicted, and the number of recalls per mount does not grow with the number of mounts.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 nodes=$(by_form 12 128)
 up_options=(--mdts 2 --metrics)
 start_cluster 1

@@ -1,6 +1,5 @@
 # A second mount that only exists does not cost the first its caches; what it changes is seen at once all the same.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 # How often the MDS was asked for something by the first mount.

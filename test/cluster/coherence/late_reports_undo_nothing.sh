@@ -1,7 +1,6 @@
 # What one mount has written and not yet reported does not undo what another one has set meanwhile: a size, a time. And
 # what it writes after that, without having heard of it, is there for everybody.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 
 all() {
   local a=$WORK/a b=$WORK/b
@@ -86,7 +85,7 @@ PYTHON
   head -c 1000000 /dev/zero >&8
   truncate -s 77 "$b/alone"
   umount "$b"
-  restart mds0
+  restart mds
   expect 77 stat -c %s "$a/alone"
   exec 8>&-
   minicluster remount "$a"

@@ -1,7 +1,6 @@
 # A file that was written a moment ago has a layout that cannot be replaced, though the MDS has not been told yet that
 # there is data.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 m=$WORK/mount
 start_cluster 2 "$m"
 cat >"$WORK/try.py" <<'PYTHON'

@@ -1,7 +1,6 @@
 # One name is made and removed all the time by processes of two mounts, as lock files are: whoever opens it gets a file or, unless
 # he would make one, ENOENT. (Some opens in a hundred were refused with ESTALE.) What was removed is gone afterwards.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 cat >take.py <<'PYTHON'

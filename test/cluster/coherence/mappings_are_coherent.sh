@@ -2,7 +2,6 @@
 # Old kernel: before Linux 6.6 only handles that use the page cache can be mapped.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 seeded
 body() {
   start_cluster 2 "$WORK/a" "$WORK/b"

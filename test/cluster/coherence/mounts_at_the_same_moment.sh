@@ -1,7 +1,7 @@
 # Two clients that mount at the same moment: each learns that it is not alone, whatever order it hears it in.
 # (A recall that was delivered before the answer to the mount was forgotten when that answer came.)
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 for round in $(seq "$(by_form 3 12)"); do

@@ -1,7 +1,7 @@
 # What is mounted on a directory stays there while another client works on the same tree: the kernel forgets the names that are
 # changed, and no others. With lookupcache=none it keeps none.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 
 tops=()
 put_on_top() { # DIRECTORY

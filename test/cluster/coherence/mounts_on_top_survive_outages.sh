@@ -3,7 +3,6 @@
 # Duration: 30 s
 # Old kernel: it revalidates entries differently.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 mkdir -p "$a"/job/{cache,volume} "$WORK/disk"
@@ -53,12 +52,12 @@ kill_in_request() {
 mkdir -p "$a/full/of/things"
 chown 1 "$b/job" # recalls the entry
 stat "$a" >/dev/null
-freeze mds0
+freeze mds
 kill_in_request stat "$a/job"
 thaw
 still_there "a process was killed in a lookup"
 stat "$a/full" >/dev/null
-freeze mds0
+freeze mds
 kill_in_request mv -T "$a/job" "$a/full" # will fail with ENOTEMPTY
 lease_expired() { grep -q "MDS lease not renewed" "$cluster/log/client0.log"; }
 until_true 60 lease_expired

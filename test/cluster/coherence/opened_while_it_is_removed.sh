@@ -1,7 +1,6 @@
 # A process opens a file while another one of the same mount is removing it: he gets no file, or one that lasts. (He got it from the
 # caches, the MDS kept it for nobody, and it was gone under his hands.)
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1
 echo data >"$mnt/file"
 minicluster remount "$mnt"
@@ -9,7 +8,7 @@ stat "$mnt/file" "$mnt" >/dev/null
 waits() { [ "$(cat "/proc/$1/wchan")" = request_wait_answer ]; }
 
 cd "$WORK"
-freeze mds0
+freeze mds
 unlink "$mnt/file" &
 remover=$!
 until_true 30 waits $remover

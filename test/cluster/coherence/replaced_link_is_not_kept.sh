@@ -2,7 +2,7 @@
 # still sees. (Its kernel kept the pages, by the delegation of a directory that did not name the file any more.) Also if the answer
 # to the rename is lost, and the second one cannot say what was replaced.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas keys # A proxy before the only MDS reads the requests.
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$b"
 "$tfs" set_param reserved-port=0 "$b" # The proxy connects from any port.

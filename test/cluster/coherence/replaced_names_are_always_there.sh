@@ -2,7 +2,6 @@
 # or another, always gets an old one or a new one, whole. (Some opens in a hundred were refused with ESTALE.) What was
 # replaced is gone afterwards.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 cat >replace.py <<'PYTHON'

@@ -1,7 +1,6 @@
 # A program that runs on one node cannot be written or truncated on another, and the other way round.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 
@@ -22,7 +21,7 @@ program=$!
 at_exit+=("kill $program")
 until_true 30 runs $program
 is_protected
-restart mds0
+restart mds
 is_protected
 
 # A reader on the same node does not keep the file busy.

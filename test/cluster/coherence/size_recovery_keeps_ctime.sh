@@ -2,10 +2,9 @@
 # That is no modification, so the ctime stays.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1 "$WORK/a" "$WORK/b"
 
-recoveries() { grep -c "recovering the sizes" "$cluster/log/mds0.log" || true; }
+recoveries() { grep -c "recovering the sizes" <(mds_log) || true; }
 more_recoveries_than() { [ "$(recoveries)" -gt "$1" ]; }
 
 # overtake NAME: sets $ctime to the value that the last write gave the file.

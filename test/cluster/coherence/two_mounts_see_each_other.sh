@@ -1,7 +1,6 @@
 # Two mounts of one file system: a completed change on one is seen on the other, and nothing is torn.
 # Old kernel: kernels without FUSE epochs cache differently.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 

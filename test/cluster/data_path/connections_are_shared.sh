@@ -2,7 +2,7 @@
 # without loss of data. An OSS closes a connection that is idle, and the mount connects again.
 # Duration: 12 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It starts at feature level 0.
 . "$ROOT/test/lib/harness/own_oss.sh"
 up_options=(--mdts 2 --feature-level 0)
 mount_options=nolocal_reads,data_workers=1

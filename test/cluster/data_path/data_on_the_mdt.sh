@@ -1,7 +1,6 @@
 # Files that are on the MDT (tfs setstripe -L mdt): what is written there is there for all, on no OST, and durable at once; those who
 # read a directory get it with the names.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 until_true 20 caching "$a"
@@ -14,8 +13,8 @@ for i in range(600):
         file.write(random.Random(i).randbytes(10 + 20 * i))
 PYTHON
 [ "$(counter "$a" ost.write)" = 0 ] || fail "an OST was written to"
-minicluster kill mds0
-minicluster start mds0
+minicluster kill mds
+minicluster start mds
 mkdir "$a/resumed" # Each mount reconnects after a random delay.
 until_true 60 caching "$b"
 

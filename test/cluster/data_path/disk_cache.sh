@@ -2,7 +2,6 @@
 # cache files cost only a fetch, and users have limited rights.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 mount_options='noatime,nolocal_reads,cache_dir={home}.cache,cache_size=32M'
 start_cluster 2 "$WORK/a" "$WORK/b"
 cache=$cluster/client0.cache/trainfs-cache

@@ -3,7 +3,6 @@
 # Full only: it waits for the cache's timeouts and for an eviction.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 . "$ROOT/test/lib/harness/xfs.sh"
 mount_xfs "$WORK/disk" 400M
 start_cluster 2
@@ -28,7 +27,7 @@ echo "-- a writer whose clock is an hour behind"
 new_file file 100000
 python3 -c 'import struct, sys; sys.stdout.buffer.write(struct.pack("q", -3600 * 10**9))' >clock
 LD_PRELOAD=$build/test/libstepped_clock.so TRAINFS_STEPPED_CLOCK=$WORK/clock \
-  "$build/src/fuse_client/trainfs-client" -f "$(mds_address):/trainfs" "$WORK/late" 2>late.log &
+  "$build/src/fuse_client/trainfs-client" -f "$(cluster_source)" "$WORK/late" 2>late.log &
 writer=$!
 at_exit+=("umount -ql $WORK/late")
 until_true 30 mountpoint -q late

@@ -2,7 +2,6 @@
 # data that has changed.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 seeded
 
 mount_options=nolocal_reads,memory_cache=512M,stream_min=16M

@@ -1,7 +1,7 @@
 # Pools: files go to the OSTs of the pool that their layout names, whichever MDT places them; a pool that is not there is
 # refused to setstripe, and none to files that ask for it later.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies layout keys # It reads the one OST of a file from getstripe, and checks the rule for root without keys.
 up_options=(--mdts 2)
 start_cluster 4
 
@@ -48,7 +48,7 @@ touch "$mnt/there/g"
 expect 1 osts_of "$mnt/there/g"
 
 # After a restart as well, and also while nobody serves the pool: the first write waits.
-restart mds0 mdt1
+restart mds mdt1
 minicluster stop ost1
 writers=()
 for dir in fast there; do

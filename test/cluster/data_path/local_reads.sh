@@ -1,6 +1,6 @@
 # What OSTs of this machine have is read without their OSSes, and always as it is now. -o nolocal_reads switches that off.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies network tmpfs # Short-circuit reads need a disk, and must end with the OSS of the only copy.
 a=$WORK/a b=$WORK/b data=$WORK/data
 mount_options=local_reads
 start_cluster 2 "$a" "$b"

@@ -1,7 +1,7 @@
 # Who looks up one name after another is answered from pages that were fetched meanwhile, and never with what others have
 # changed since.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 seeded

@@ -1,7 +1,7 @@
 # With -o ro,passthrough the kernel reads files by itself that are one object of an OST on this machine. Whatever others
 # do meanwhile, who reads sees the file as it is, and nobody an error.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies layout network tmpfs # The kernel reads only a file that is one object on a local disk.
 a=$WORK/a b=$WORK/b data=$WORK/data
 start_cluster 2 "$b"
 mkdir "$a"

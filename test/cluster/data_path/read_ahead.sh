@@ -2,7 +2,7 @@
 # cause none; and nobody is given what was changed since.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 seeded
 
 body() {

@@ -2,7 +2,7 @@
 # tfs check. Once one mount is idle, the OSS closes its connection and the other one continues.
 # Duration: 8 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Both mounts must depend on one OSS.
 . "$ROOT/test/lib/harness/own_oss.sh"
 mount_options=nolocal_reads,data_workers=1
 start_cluster 1 "$mnt" "$WORK/second"

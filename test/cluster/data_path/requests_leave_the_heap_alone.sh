@@ -1,6 +1,6 @@
 # Once a mount is warm, opening, reading, writing and closing neither call for memory nor touch new pages.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 counted=$WORK/counted_heap.so
 gcc -O -shared -fPIC "$ROOT/test/lib/preload/counted_heap.c" -o "$counted"
 

@@ -1,7 +1,6 @@
 # What a reader need not ask for reaches neither the client nor the MDS, and is right all the same when another mount
 # changes it.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 mount_options=lookupcache=all
 start_cluster 1 "$WORK/a" "$WORK/b"
 until_true 20 caching b

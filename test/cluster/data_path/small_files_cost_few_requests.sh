@@ -2,7 +2,7 @@
 # half of a shuffled epoch is fetched in batches. Another mount's changes are visible at once in each case.
 # Old kernel: leases stand in for FUSE epochs.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Replicas refer the reads of new files to their heads, one by one.
 seeded
 export TRAINFS_HIDE_EPOCHS=1
 

@@ -1,6 +1,5 @@
 # Reading gigabytes leaves little in memory, whichever way they come: through an OST's descriptors, or over the network.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 for way in local_reads nolocal_reads; do
   echo "-- $way"

@@ -1,6 +1,7 @@
 # MIB mebibytes of random data striped -c 4 -S 1M: equal when read back, also cold, and a quarter of it on each OST.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
+cluster_without copies # It measures the share of each OST.
 start_cluster 4
 mib=${MIB:-$(by_form 128 1024)}
 objects() { du -s --block-size=1M --apparent-size "$cluster/$1/objects" | cut -f1; }

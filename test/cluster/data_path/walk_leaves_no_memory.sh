@@ -2,7 +2,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 start_cluster 1
 python3 - "$mnt" <<'PYTHON'
 import concurrent.futures, os, sys

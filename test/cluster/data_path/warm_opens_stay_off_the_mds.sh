@@ -2,7 +2,6 @@
 # several MDTs, and after the kernel has forgotten the inodes.
 # Old kernel: the client's entry table stands in for the kernel's.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 command -v setfacl >/dev/null || skip "setfacl is not installed"
 chmod 755 "$WORK"
 up_options=(--mdts 2)

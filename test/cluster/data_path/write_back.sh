@@ -2,7 +2,6 @@
 # stands still, or the MDS has forgotten it. What an evicted client had held is lost, with an error, and does not come later.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 mount_options=writeback
 start_cluster 2 "$a" "$b"
@@ -56,7 +55,7 @@ done
 
 for mds in goes_on restarts; do
   freeze_with $mds
-  [ $mds = goes_on ] || restart mds0
+  [ $mds = goes_on ] || restart mds
   ! timeout 2.5 cat "$b/log" || fail "read without what is held"
   thaw
   expect "$written" cat "$b/log"
@@ -64,7 +63,7 @@ done
 
 freeze_with lost
 expect "$stored" cat "$b/log"
-grep -q "other clients are waiting for its writes" "$cluster/log/mds0.log" || fail "the writer was not evicted"
+grep -q "other clients are waiting for its writes" <(mds_log) || fail "the writer was not evicted"
 printf newer >>"$b/log"
 thaw
 tell fsync EIO

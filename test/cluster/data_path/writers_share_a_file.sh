@@ -1,7 +1,7 @@
 # Processes that write their parts of one file, as the ranks of a checkpoint do, do not wait for each other: not even for
 # one whose OST stands still.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Only one writer may depend on the OST that hangs.
 
 is_sent() { [ "$(counter a ost.requests)" -gt "$1" ]; }
 

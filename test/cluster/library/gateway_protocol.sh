@@ -2,7 +2,6 @@
 # Duration: 8 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
 # A second address of this node stands for another host.
@@ -13,10 +12,9 @@ fi
 ip link set lo up
 ip address add 10.99.0.1/32 dev lo
 ip address add 10.98.0.1/32 dev lo
-up_options=(--racks 3)
 start_cluster 3
 install -d -m 1777 "$mnt/served"
-source=$(mds_address):/trainfs/served
+source=$(cluster_source)/served
 
 expect 2 sh -c "'$build/src/gateway/trainfs-gateway' --source=$source --default-user=root 2>/dev/null; echo \$?"
 start_gateway "$source" --listen='*:9871' --trust-users-from=10.98.0.0/16 --allow-root --metrics-listen=127.0.0.1:9872

@@ -1,10 +1,8 @@
 # A process that is not root needs a key for libtrainfs, and gets no more than the key allows.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
-up_options=(--auth)
 start_cluster 2
 mkdir -p "$mnt/home/own" "$mnt/data"
 chown 2001:3001 "$mnt/home/own"
@@ -16,7 +14,7 @@ cp "$mnt/data/public" public
 as_user_with() { # KEY CODE
   local key=
   [ -z "$1" ] || install -m 600 -o 2001 "$1" "${key:=$WORK/user.key}"
-  TRAINFS_KEY=$key /usr/bin/python3 -c "
+  TRAINFS_KEY=$key TRAINFS_KEY_DIR=$WORK/no-keys /usr/bin/python3 -c "
 import errno, multiprocessing.popen_fork, os, trainfs, trainfs._native
 trainfs._native.library()
 public = open('public', 'rb').read()

@@ -2,10 +2,8 @@
 # Duration: 12 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
-up_options=(--racks 3)
 start_cluster 3
 seeded
 TRAINFS_SEED=$seed MDS=$(mds_address) MNT=$mnt CLUSTER=$cluster /usr/bin/python3 "$ROOT/test/cluster/library/like_a_mount.py"
@@ -27,5 +25,5 @@ read -ra flags < <(PKG_CONFIG_PATH=prefix/lib/pkgconfig pkg-config --cflags --li
 gcc -std=c99 -pedantic -Wall -Werror example.c "${flags[@]}" -o example
 echo "read without a mount" >"$mnt/greeting"
 export LD_LIBRARY_PATH=$WORK/prefix/lib
-expect "read without a mount" ./example "$(mds_address):/trainfs" /greeting
-expect "/missing: No such file or directory" ./example "$(mds_address):/trainfs" /missing
+expect "read without a mount" ./example "$(cluster_source)" /greeting
+expect "/missing: No such file or directory" ./example "$(cluster_source)" /missing

@@ -2,7 +2,7 @@
 # Duration: 10 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
 start_cluster 1

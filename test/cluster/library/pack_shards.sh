@@ -2,8 +2,6 @@
 # Duration: 10 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
-up_options=(--racks 3)
 start_cluster 6
 "$tfs" set_param copies=1 "$mnt" >/dev/null
 

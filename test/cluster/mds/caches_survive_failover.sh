@@ -1,9 +1,7 @@
 # What a client keeps it reclaims of each new leader: it reads on without asking anybody, and still sees at once what another one
 # changes. (The first change after a failover had all clients forget everything.)
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 other=$WORK/other
-up_options=(--mds 3)
 start_cluster 2 "$mnt" "$other"
 mkdir "$other"/{dataset,listed,missed,read,shared}
 for i in $(seq 50); do echo "sample $i" >"$other/dataset/$i"; done

@@ -1,7 +1,7 @@
 # Three MDTs: a directory's names are on one or on several, and move to others while programs work in it and an MDT is killed.
 # Everything answered is there, and tfs fsck finds nothing.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 up_options=(--mdts 3)
 other=$WORK/other
 chmod 755 "$WORK"

@@ -2,7 +2,7 @@
 # Full only: it needs strace, and starts the server twice for each flush
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # It interrupts the flushes of one of two replicas.
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
 command -v strace >/dev/null || skip "strace is not installed"

@@ -3,7 +3,7 @@
 # that one which has never talked to MDT0 may lead.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # It replaces the only MDS.
 up_options=(--mdts 2)
 start_cluster 1
 seq 200000 >"$mnt/file"

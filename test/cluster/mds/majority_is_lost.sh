@@ -3,10 +3,10 @@
 # Duration: 25 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It stops and starts the only OST.
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
-up_options=(--mds 3 --mdts 2)
+up_options=(--mdts 2)
 start_cluster 1 "$mnt" "$WORK/late"
 survivor=$(address mds0)
 force=(trainfs-mds --force-new-cluster "--listen=$survivor" "$cluster/mds0")

@@ -3,8 +3,6 @@
 # closes no connection, is given up as soon as another one leads, not when it has said nothing for half a client's term, 5 s.
 # Alone: it measures time, which other tests' disk flushes would add to.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
-up_options=(--mds 3)
 start_cluster 2
 
 # Makes files with that content until there is a file `enough`, then prints the longest time that one took, in milliseconds.

@@ -2,8 +2,6 @@
 # was used again before it had the rest, and so it was given everything once more, for as long as there was work.)
 # Duration: 30 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
-up_options=(--mds 3)
 start_cluster 1
 
 write_much() { # FIRST LAST: 60 kB of metadata each; the log keeps 32 MiB

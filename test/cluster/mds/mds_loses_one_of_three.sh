@@ -1,8 +1,6 @@
 # Three MDSs: the one that leads is killed, stopped, frozen and asked to hand over while programs work. Nobody gets an
 # error, everything answered is there, and all three agree in the end.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
-up_options=(--mds 3)
 start_cluster 2
 
 agree() {

@@ -1,8 +1,6 @@
 # Copies of the metadata: one that was away for longer than the log goes back is filled anew, one is removed, another takes its
 # place, also when the first of all is gone, and what cannot be a copy is refused with a reason.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
-up_options=(--mds 3)
 start_cluster 1
 
 address() { minicluster status --json | python3 -c '
@@ -33,7 +31,7 @@ until_true 60 filled
 grep -q "copying the metadata" "$cluster/log/mds2.log" || fail "mds2 got by without a copy"
 
 # Who does not lead any more sends its clients away at once.
-told() { grep -cE "lost the connection to the MDS: (the connection was closed|Peer disconnected|.*Connection reset by peer)" "$cluster/log/client0.log" || true; }
+told() { grep -cE "reconnecting to the MDS: (the connection was closed|Peer disconnected|.*Connection reset by peer)" "$cluster/log/client0.log" || true; }
 before=$(told)
 "$tfs" mds transfer "$mnt"
 is_told() { [ "$(told)" -gt "$before" ]; }

@@ -1,7 +1,6 @@
 # Processes on two mounts move files and directories between three MDTs, in all directions, while these are killed in turn:
 # tfs fsck finds nothing. TRAINFS_STORM_SECONDS for all of it.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 up_options=(--mdts 3)
 start_cluster 1 "$mnt" "$WORK/other"
 seeded
@@ -48,7 +47,7 @@ assert changes > 0, "every call failed"
 PYTHON
 storm=$! kills=0
 while kill -0 $storm 2>/dev/null; do
-  node=$([ $((kills % 3)) = 0 ] && echo mds0 || echo mdt$((kills % 3)))
+  node=$([ $((kills % 3)) = 0 ] && await_leader || echo mdt$((kills % 3)))
   minicluster kill "$node"
   minicluster start "$node"
   kills=$((kills + 1))

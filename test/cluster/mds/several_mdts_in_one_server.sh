@@ -2,8 +2,7 @@
 # programs work in directories of both MDTs. Nobody gets an error, everything answered is there, and tfs fsck finds nothing.
 # Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
-up_options=(--mds 3 --mdts-per-mds 2 --metrics)
+up_options=(--mdts-per-mds 2 --metrics)
 start_cluster 1
 "$tfs" mkdir -i 0 "$mnt/first"
 "$tfs" mkdir -i 1 "$mnt/second"

@@ -3,10 +3,10 @@
 # Duration: 15 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without keys copies # Keys would refuse the stranger before its UUID does, and it stops the only OST.
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
-up_options=(--mds 3 --mdts 2)
+up_options=(--mdts 2)
 start_cluster 1
 client=$build/src/fuse_client/trainfs-client
 first=$(address mds0) second=$(address mds1) stranger=$(address mds2)

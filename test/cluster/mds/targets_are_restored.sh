@@ -2,7 +2,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas copies # The backups must be the only other copies.
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
 up_options=(--mdts 2)

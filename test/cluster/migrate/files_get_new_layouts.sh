@@ -2,7 +2,6 @@
 # users with the right to do so can move a file.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
 start_racks 4

@@ -1,7 +1,6 @@
 # tfs mirror adds and removes copies, finds copies that are corrupt or away, and waits for them.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
 start_racks 3

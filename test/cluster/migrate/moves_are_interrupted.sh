@@ -1,7 +1,6 @@
 # A move that is interrupted, whose tfs is killed or whose mount ends leaves the file as it was, and no object behind.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
 

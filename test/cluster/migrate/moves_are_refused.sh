@@ -2,7 +2,7 @@
 # free if each file returns its old space.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without keys copies # It starts below the feature level of keys, and fills one of two OSTs.
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
 mkdir -p "$cluster/ost1"

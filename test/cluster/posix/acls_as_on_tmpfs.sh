@@ -1,7 +1,6 @@
 # POSIX ACLs do on a mount what they do on a local file system, for the kernel's checks, for programs that carry them
 # along, and between two mounts at once; and a tree without any costs no questions for them.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 for program in getfacl setfacl tar rsync; do
   command -v $program >/dev/null || skip "$program is not installed"
 done
@@ -112,7 +111,7 @@ expect 640 stat -c %a "$a/inner/made"
 
 # -- ACLs outlive the server --
 getfacl -R "$a/programs" >"$WORK/before" 2>/dev/null
-restart mds0
+restart mds
 getfacl -R "$a/programs" >"$WORK/after" 2>/dev/null
 diff "$WORK/before" "$WORK/after" || fail "other ACLs after a restart"
 

@@ -1,7 +1,6 @@
 # What fallocate makes longer is so for everybody once it has answered, and stays so when the client dies; what the layout
 # cannot hold is EFBIG.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 exec 8>"$a/allocated" 7<>"$a/zeroed"
@@ -32,8 +31,8 @@ expect 7000000 stat -c %s "$b/allocated"
 
 # While no OST says how much there is, nothing is too much.
 touch "$b/later"
-for name in ost0 ost1 mds0; do minicluster kill $name; done
-minicluster start mds0
+for name in ost mds; do minicluster kill $name; done
+minicluster start mds
 timeout 60 fallocate -l 8000000 "$b/later" || fail "refused while no OST is there"
-for name in ost0 ost1; do minicluster start $name; done
+minicluster start ost
 expect 8000000 stat -c %s "$b/later"

@@ -1,6 +1,5 @@
 # Names at and beyond their limits, in bytes, whatever the characters are.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1
 python3 - "$mnt" <<'PYTHON' || fail "see above"
 import errno, os, sys

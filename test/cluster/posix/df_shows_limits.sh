@@ -1,7 +1,7 @@
 # df shows a project's quota below its directory, and df -i counts only the files that the OSTs can hold.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # df divides by the number of copies, and tfs df does not.
 start_cluster 1 "$mnt" "$WORK/other"
 shown() { df --output="$1" -B1M "$2" | tail -n 1 | xargs; }
 

@@ -1,7 +1,6 @@
 # What a program asks of a file and a directory, on a real mount: data, size, blocks, times, names, links, attributes.
 # Old kernel: what FUSE passes on to the client depends on the kernel.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 3
 "$tfs" setstripe -c 3 -S 64K "$mnt"
 seeded

@@ -1,7 +1,6 @@
 # What open_by_handle_at(2) finds after the kernel has forgotten everything, as an NFS server needs it.
 # Of a directory the kernel asks for its way up to the root.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 [ "$(id -u)" = 0 ] || skip "file handles are root's"
 start_cluster 1
 

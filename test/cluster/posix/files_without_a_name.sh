@@ -1,7 +1,6 @@
 # O_TMPFILE: a file without a name takes data, gets its name by linkat, and goes with its last handle or its client; not
 # with the servers. What is linked is there for good.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 
@@ -99,12 +98,12 @@ exec 3>"$WORK/go"
 said() { grep -q "$1" "$WORK/said"; }
 until_true 30 said made
 expect "" ls "$b"
-for name in $(servers); do minicluster kill "$name"; minicluster start "$name"; done
+for name in mds ost; do minicluster kill "$name"; minicluster start "$name"; done
 echo >&3
 until_true 60 said linked
 expect "200000 1" stat -c "%s %h" "$b/kept"
-for name in $(servers); do minicluster kill "$name"; done
-for name in $(servers); do minicluster start "$name"; done
+for name in mds ost; do minicluster kill "$name"; done
+for name in mds ost; do minicluster start "$name"; done
 expect "200000 1" stat -c "%s %h" "$b/kept"
 # The client dies: what was linked stays, what was not goes when its session is over.
 minicluster kill client0

@@ -1,7 +1,6 @@
 # What a file takes is right on every mount after its last close, and counts for quotas, however often it was synced
 # before: holes that were filled, and what was punched.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 chmod 755 "$WORK"
 start_cluster 2 "$a" "$b"

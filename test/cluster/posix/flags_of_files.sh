@@ -1,6 +1,6 @@
 # chattr(1) and lsattr(1): `i` and `a` forbid on a mount what they forbid on a local file system, and on every mount.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 for program in chattr lsattr; do command -v $program >/dev/null || skip "$program is not installed"; done
 a=$WORK/a b=$WORK/b local=$WORK/local
 start_cluster 2 "$a" "$b"
@@ -25,7 +25,7 @@ chattr +a "$a/dir"
 expect idA flags "$b/file"
 expect a flags "$b/dir"
 ! echo more 2>/dev/null >>"$b/file" || fail "an immutable file was changed"
-restart mds0
+restart mds
 expect idA flags "$a/file"
 ! rm -f "$b/file" 2>/dev/null || fail "an immutable file was removed"
 touch "$b/dir/new"

@@ -1,6 +1,5 @@
 # A hole of many terabytes in a file over two OSTs is punched without a list of its chunks.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 2
 timeout 60 python3 - "$mnt/file" <<'PYTHON'
 import ctypes, os, sys

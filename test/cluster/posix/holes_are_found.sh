@@ -1,6 +1,5 @@
 # lseek finds data and holes of striped files where a local file system has them, and copies stay sparse.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b local=$WORK/local
 start_cluster 3 "$a" "$b"
 mkdir "$local"

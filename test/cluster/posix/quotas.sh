@@ -1,7 +1,6 @@
 # tfs quota, setquota, project: what users, groups and projects use is counted, limits hold on every mount, for writers
 # as well as for names, also over a kill of the MDS; root is exempt.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b
 chmod 755 "$WORK"
 start_cluster 2 "$a" "$b"
@@ -33,8 +32,8 @@ is_counted() { kib=$(usage -u $user | cut -d' ' -f1) && [ "$kib" -ge 18432 ]; }
 until_true 60 is_counted
 [ "$kib" -le 21504 ] || fail "$kib KiB are used of 20480"
 refused as_user dd if=/dev/zero of="$b/home/other" bs=1M count=4 status=none
-minicluster kill mds0
-minicluster start mds0
+minicluster kill mds
+minicluster start mds
 refused as_user dd if=/dev/zero of="$b/home/other" bs=1M count=4 status=none
 as_user dd if=/dev/zero of="$a/home/one" bs=1M count=3 conv=notrunc status=none # overwriting takes nothing
 dd if=/dev/zero of="$a/home/one" bs=1M count=30 status=none

@@ -1,6 +1,6 @@
 # Calls that programs seldom make, and limits, alone and while another client is at work.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 a=$WORK/a b=$WORK/b
 start_cluster 3 "$a" "$b"
 "$tfs" setstripe -c 3 -S 64K "$a"

@@ -1,7 +1,6 @@
 # A user who may write another user's set-ID file can change its data, which clears the bits. Nothing else clears them.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1
 python3 - "$mnt" <<'PYTHON'
 import os, sys

@@ -1,7 +1,6 @@
 # A time that was set stays, though the writer's periodic report of its own mtime falls into the same moment.
 # (Two files in five thousand lost the time that `cp -a` had given them.)
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1
 python3 - "$mnt" "$(by_form 6 11)" <<'PYTHON'
 import os, sys, time

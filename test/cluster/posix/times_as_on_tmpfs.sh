@@ -1,6 +1,5 @@
 # Each call changes those times that it changes on a local file system; access times are kept as `relatime` has it.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 a=$WORK/a b=$WORK/b local=$WORK/local
 start_cluster 2 "$a" "$b"
 mkdir "$local"

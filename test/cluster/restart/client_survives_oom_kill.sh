@@ -2,7 +2,6 @@
 # Full only: it needs a memory cgroup of its own, and makes the kernel log an OOM kill.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 start_cluster 1
@@ -28,7 +27,7 @@ in_group() (
 
 there=$WORK/there
 mkdir "$there"
-in_group choom -n 100 -- "$build/src/fuse_client/trainfs-client" -o "log_file=$WORK/log" "$(mds_address):/trainfs" "$there"
+in_group choom -n 100 -- "$build/src/fuse_client/trainfs-client" -o "log_file=$WORK/log" "$(cluster_source)" "$there"
 at_exit+=("umount -ql $there")
 supervisor=$(mount_detail "$there" supervisor_pid)
 at_exit=("kill $supervisor" "${at_exit[@]}") # An open file would keep it in the cgroup.

@@ -3,12 +3,12 @@
 # Release: 896d7b4
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/upgrades.sh
 . "$ROOT/test/lib/harness/upgrades.sh"
 [ "$TRAINFS_FORM" = short ] || need_release 896d7b4
+[ "$TRAINFS_FORM" = short ] || cluster_without all # The first release must mount it.
 
 [ "$TRAINFS_FORM" = short ] || up_options=(--feature-level 0) # for its client
 start_cluster 1
@@ -16,7 +16,7 @@ there=$WORK/there program="$WORK/in stall/trainfs-client"
 mkdir "$there" "${program%/*}"
 install_as_client() { install "$1" "$program.new" && mv "$program.new" "$program"; }
 install_as_client "$build/src/fuse_client/trainfs-client"
-"$program" -o log_file=log "$(mds_address):/trainfs" there # relative paths, which a successor must still find
+"$program" -o log_file=log "$(cluster_source)" there # relative paths, which a successor must still find
 at_exit+=("umount -ql $there")
 exec 5>"$there/file"
 written=
@@ -88,7 +88,7 @@ expect "$written" cat "$mnt/file"
 if [ "$TRAINFS_FORM" = full ]; then
   echo "-- a mount of the first release"
   mkdir old
-  "$old_build/src/fuse_client/trainfs-client" "$(mds_address):/trainfs" old
+  "$old_build/src/fuse_client/trainfs-client" "$(cluster_source)" old
   at_exit+=("umount -ql $WORK/old")
   restart_fails old unsupported "from a release that cannot be restarted" --replaced
   expect "$written" cat old/file

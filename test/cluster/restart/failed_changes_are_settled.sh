@@ -2,7 +2,6 @@
 # check its outcome, and it overtakes no later write.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 a=$WORK/a b=$WORK/b
@@ -41,7 +40,7 @@ for round in $(seq "$(by_form 1 5)"); do
     callers+=($!)
   done
   for change in grow shrink chmod; do until_true 60 grep -q ready "$change$round.said"; done
-  freeze mds0
+  freeze mds
   exec 5>&-
   for pid in "${callers[@]}"; do until_true 60 is_blocked "$pid"; done
   crash_client "$a"

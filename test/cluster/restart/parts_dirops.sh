@@ -2,7 +2,7 @@
 # its holds. A planned restart does not wait for a stream of them to end.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # The MDS that hangs must execute or lose the batch in its socket.
 other=$WORK/other
 mount_options=async_dirops,uring=off
 start_cluster 1 "$mnt" "$other"

@@ -2,7 +2,7 @@
 # nothing that a killed client has overwritten.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It sets the mtime of the only copy.
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 other=$WORK/other

@@ -1,7 +1,7 @@
 # A write of a killed client that the network delays does not overwrite a later write of its successor.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without all # Each case has its own shape, with a relay before every OSS.
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 # shellcheck source=test/lib/harness/side_by_side.sh

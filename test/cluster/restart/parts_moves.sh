@@ -1,7 +1,6 @@
 # A successor ends the move of a killed client. A planned restart waits for the moves in progress, but not for later ones.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
 # shellcheck source=test/lib/harness/restart.sh

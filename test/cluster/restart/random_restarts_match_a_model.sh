@@ -3,7 +3,6 @@
 # Old kernel: it really cannot resend them.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/side_by_side.sh
 . "$ROOT/test/lib/harness/side_by_side.sh"
 seeded
@@ -12,8 +11,8 @@ check() { # VARIANT
   local a=$WORK/a b=$WORK/b restarts crashes layout=(-c 2 -S 64K)
   restarts=$(by_form 2 12) crashes=$(by_form 2 16)
   case $1 in
-    copies) up_options=(--racks 2) layout=(--copies 2 -c 1) ;;
-    keys) up_options=(--auth --mds 3) mount_options=nolocal_reads ;;
+    copies) layout=(--copies 2 -c 1) ;;
+    single) cluster_without all ;; # One copy and short-circuit reads take other paths.
     progressive) layout=(-E 64K -L mdt -E -1 -c 2 -S 64K) ;;
     buffers) mount_options=writeback,async_dirops crashes=0 ;; # A crash loses them.
   esac
@@ -23,7 +22,7 @@ check() { # VARIANT
   python3 -m restart_model "$a" "$b" "$seed" "$restarts" "$crashes"
   evicted_nobody
 }
-for variant in $(by_form striped "striped copies keys progressive buffers"); do
+for variant in $(by_form striped "striped copies single progressive buffers"); do
   side_by_side check "$variant"
   seed=$((seed + 1)) # Its parity chooses the kind of lock.
 done

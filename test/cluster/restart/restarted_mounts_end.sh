@@ -1,7 +1,6 @@
 # After restarts and crashes, an unmount or a signal ends the mount as before, and leaves no process and no session.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 start_cluster 1
@@ -16,9 +15,9 @@ serves() { mount_detail "$there" client_pid >/dev/null 2>&1; }
 for end in umount TERM $(by_form "" "INT TERM-to-client") KILL; do
   echo "-- $end"
   if [ "$end" = umount ]; then
-    "$build/tools/mount.trainfs" "$(mds_address):/trainfs" "$there" -o "log_file=$WORK/log"
+    "$build/tools/mount.trainfs" "$(cluster_source)" "$there" -o "log_file=$WORK/log"
   else
-    "$build/src/fuse_client/trainfs-client" -f "$(mds_address):/trainfs" "$there" 2>>log &
+    "$build/src/fuse_client/trainfs-client" -f "$(cluster_source)" "$there" 2>>log &
     until_true 60 serves
   fi
   restart_client "$there"

@@ -3,7 +3,7 @@
 # Full only: it waits for timeouts.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Callers must wait for one OST, and not for the other.
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/side_by_side.sh
@@ -57,7 +57,7 @@ without_mds() {
   cp "$data" "$mnt/file"
   exec 5<"$mnt/file"
   flock 5
-  minicluster kill mds0 5<&-
+  minicluster kill mds 5<&-
   crash_client "$mnt"
   cmp "$data" - <&5 &
   reader=$!
@@ -65,7 +65,7 @@ without_mds() {
   # The new client has no attributes of the root, and the kernel needs them to open it.
   restart_fails "$mnt" unresponsive "the MDS may be down" --timeout 1
   crash_client "$mnt"
-  minicluster start mds0 5<&-
+  minicluster start mds 5<&-
   wait $reader || fail "the reader has failed"
   expect 0 mount_detail "$mnt" restarts
   restart_client "$mnt"

@@ -4,7 +4,6 @@
 # shellcheck disable=SC2317 # The functions are called by name.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 # shellcheck source=test/lib/harness/side_by_side.sh
@@ -45,13 +44,13 @@ page_cache() {
 }
 
 restricted_key() {
-  up_options=(--auth --mdts 2)
+  up_options=(--mdts 2)
   start_cluster 1
   "$tfs" mkdir -i 1 "$mnt/team"
   mkdir "$mnt/team/sub" limited
   cp "$data" "$mnt/team/sub/file"
   cp "$(make_key team --path /team --read-only)" team.key
-  "$build/src/fuse_client/trainfs-client" -o key=team.key,log_file=log "$(mds_address):/trainfs/team/sub" limited
+  "$build/src/fuse_client/trainfs-client" -o key=team.key,log_file=log "$(cluster_source)/team/sub" limited
   at_exit+=("umount -ql $WORK/limited")
   exec 5<limited/file
   for how in restart crash; do
@@ -91,6 +90,7 @@ remount_and_metrics() {
 }
 
 passthrough() {
+  cluster_without copies layout network tmpfs # The kernel reads only a file that is one object on a local disk.
   start_cluster 1
   mkdir direct
   cp "$data" "$mnt/file"

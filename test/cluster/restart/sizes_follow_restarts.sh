@@ -3,7 +3,6 @@
 # Old kernel: the rules for attribute versions differ between kernels
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 a=$WORK/a b=$WORK/b

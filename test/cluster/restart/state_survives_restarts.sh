@@ -3,20 +3,18 @@
 # Old kernel: it cannot resend requests, and caches entries differently.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 
 check() { # VARIANT
   local a=$WORK/a b=$WORK/b hows=(restart crash)
   [ "$TRAINFS_FORM" = short ] || hows+=(restart+restart crash+restart+crash)
   case $1 in
     no-resend) export TRAINFS_HIDE_RESEND=1 TRAINFS_HIDE_EPOCHS=1 ;;
-    keys) up_options=(--auth --mds 3) mount_options=encrypt,nolocal_reads ;;
+    encrypt) mount_options=encrypt ;;
     mdts) up_options=(--mdts 2) ;;
-    copies) up_options=(--racks 2 --default-layout progressive) ;;
+    single) cluster_without all ;; # One copy and short-circuit reads take other paths.
     lookupcache=*) mount_options=$1 ;;
   esac
   start_cluster 2 "$a" "$b"
-  [ "$1" != copies ] || "$tfs" setstripe --copies 2 -c 1 "$a"
   if [ "$1" = mdts ]; then
     "$tfs" mkdir -c 2 "$a/striped"
     "$tfs" mkdir -i 1 "$a/striped/remote"
@@ -33,6 +31,6 @@ check() { # VARIANT
 
 # shellcheck source=test/lib/harness/side_by_side.sh
 . "$ROOT/test/lib/harness/side_by_side.sh"
-for variant in $(by_form plain "plain no-resend keys mdts copies lookupcache=all lookupcache=none"); do
+for variant in $(by_form plain "plain no-resend encrypt mdts single lookupcache=all lookupcache=none"); do
   side_by_side check "$variant"
 done

@@ -2,7 +2,6 @@
 # others, and each gets a clear message.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/containers/own_mounts.sh
 . "$ROOT/test/lib/containers/own_mounts.sh" # or --all would restart the clients of other tests
 # shellcheck source=test/lib/harness/restart.sh

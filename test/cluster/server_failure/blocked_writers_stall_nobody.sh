@@ -3,7 +3,8 @@
 # what was answered is right. With FUSE over io_uring and without; an OST that was killed, and one that hangs.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
+cluster_without copies # Callers must wait for one OST, and not for the other.
 
 top=$WORK writers=640
 cat >"$top/writer.py" <<'PYTHON'

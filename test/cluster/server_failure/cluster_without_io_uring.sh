@@ -2,7 +2,7 @@
 # through kills and restarts. Options select epoll where io_uring is allowed.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies tmpfs # The copy must wait for the killed OSS, and short-circuit reads need a disk.
 a=$WORK/a b=$WORK/b
 filtered() { python3 "$ROOT/test/lib/preload/without_io_uring.py" "$@"; }
 minicluster() { filtered "$ROOT/tools/minicluster" "$1" "$cluster" "${@:2}"; }
@@ -40,7 +40,7 @@ fallocate --punch-hole -o 1M -l 2M "$a/file2"
 cmp -i 1M:0 -n 2M "$b/file2" /dev/zero
 
 # Clean shutdowns, a killed client, and short-circuit reads over the Unix socket.
-restart ost0 mds0
+restart ost0 mds
 if [ "$TRAINFS_FORM" = full ]; then # The removals below then wait for the lease of the killed client.
   minicluster kill client1
   minicluster start client1
@@ -52,7 +52,7 @@ expect "no: the data workers use epoll: selected by an option" feature "$WORK/lo
 cmp "$WORK/data" "$WORK/local/file1"
 umount "$WORK/local"
 
-! filtered "$build/src/fuse_client/trainfs-client" -o uring=on "$(mds_address):/trainfs" "$WORK/local" 2>"$WORK/said" ||
+! filtered "$build/src/fuse_client/trainfs-client" -o uring=on "$(cluster_source)" "$WORK/local" 2>"$WORK/said" ||
   fail "uring=on mounted"
 grep -q "FUSE over io_uring is not available: $refusal" "$WORK/said" || fail "$(cat "$WORK/said")"
 

@@ -1,6 +1,5 @@
 # A tree of many small files is the same after a copy, a remount, and a restart of every server.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 4
 source=$WORK/doc
 mkdir "$source"
@@ -11,7 +10,7 @@ cp -a "$source" "$mnt/"
 diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs"
 minicluster remount "$mnt"
 diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs after a remount"
-restart $(servers)
+restart mds ost
 diff -r --no-dereference "$source" "$mnt/doc" || fail "the copy differs after a restart of the servers"
 
 # Names, types, modes, owners, times and link targets, too.

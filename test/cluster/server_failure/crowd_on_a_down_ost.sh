@@ -2,7 +2,7 @@
 # files go on. A dead writer's file has an estimated size. A forced unmount ends all waiters.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Callers must wait for one OST, and not for the other.
 a=$WORK/a b=$WORK/b dead=$WORK/dead
 count=300
 mount_options=nolocal_reads
@@ -65,7 +65,7 @@ done
 # A recall of the file that they are reading.
 timeout 50 mv "$b/down/large" "$b/down/moved"
 kill -0 $crowd || fail "the readers did not wait"
-! grep "is evicted" "$cluster/log/mds0.log" | grep -v "$dead" || fail "a live client was evicted"
+! grep "is evicted" <(mds_log) | grep -v "$dead" || fail "a live client was evicted"
 
 timeout 50 umount -f "$a" 2>/dev/null || true # It is busy until the waiters have their errors.
 wait $crowd

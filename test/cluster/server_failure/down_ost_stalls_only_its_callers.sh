@@ -3,7 +3,7 @@
 # Duration: 40 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Callers must wait for one OST, and not for the other.
 
 down_ost() { # MOUNT FAULT MODE
   echo "-- $* ($SECONDS s)"

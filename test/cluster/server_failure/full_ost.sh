@@ -2,7 +2,7 @@
 # deleting makes room again.
 # What was acknowledged is compared after a remount and a restart of the OSS.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # New files must avoid the full OST; full_member.sh has copies.
 [ "$(id -u)" = 0 ] || skip "mounting a small file system takes root"
 . "$ROOT/test/lib/harness/xfs.sh"
 on_xfs() { [ "${OST_FILE_SYSTEM:-}" = xfs ]; }

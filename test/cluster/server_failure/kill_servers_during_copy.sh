@@ -1,7 +1,6 @@
 # kill -9 of a server at random points of a copy: the copy goes on, and what was answered or fsynced is there.
 # Old kernel: io_uring ends and retries socket operations differently.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 4
 seeded
 rounds=$(by_form 5 10) files=$(by_form 50 250)
@@ -32,10 +31,11 @@ with open(answered, "w", buffering=1) as log:
             log.write(there.removeprefix(target) + "/" + name + "\n")
 PYTHON
 
-names=($(servers))
+names=(leader ost{0..3})
 for round in $(seq "$rounds"); do
   victim=${names[RANDOM % ${#names[@]}]}
   [ "$round" -le 5 ] && victim=${names[round - 1]}  # each of them at least once
+  [ "$victim" != leader ] || victim=$(await_leader)
   : >"$WORK/answered"
   python3 "$WORK/copy.py" "$WORK/source" "$mnt/round$round" "$WORK/answered" &
   copy=$!
@@ -49,8 +49,8 @@ for round in $(seq "$rounds"); do
 done
 
 # Everything at once, then cold.
-for name in "${names[@]}"; do minicluster kill "$name"; done
-for name in "${names[@]}"; do minicluster start "$name"; done
+for name in mds ost; do minicluster kill "$name"; done
+for name in mds ost; do minicluster start "$name"; done
 minicluster remount "$mnt"
 for round in $(seq "$rounds"); do
   diff -r "$WORK/source" "$mnt/round$round" || fail "round $round differs after all servers were killed"

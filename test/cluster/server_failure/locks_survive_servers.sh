@@ -1,7 +1,6 @@
 # The MDS is stopped or killed while locks are held and waited for: afterwards who had one has it, nobody got in between,
 # and who waited gets it next. Waiters can be killed while it is away.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 
 cat >"$WORK/survive.py" <<'PYTHON'
 import os, subprocess, sys
@@ -11,7 +10,7 @@ a, b = (f"{mount}/file" for mount in mounts)
 KINDS = "record ex 10 5", "ofd ex 20 5", "flock ex"
 
 def minicluster(verb):
-    subprocess.run([tool, verb, cluster, "mds0"], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([tool, verb, cluster, "mds"], check=True, stdout=subprocess.DEVNULL)
 
 for ending in "stop", "kill":
     holders = {kind: Locker(a) for kind in KINDS}

@@ -1,7 +1,7 @@
 # An object whose file is gone is EIO for who reads the file it belongs to, while another mount writes that file, too: nobody
 # asks its OST for ever, and when the writer dies, the question of the size comes to an end.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # The lost object must be the only copy.
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 echo sound >"$a/sound"

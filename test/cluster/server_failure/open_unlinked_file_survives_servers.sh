@@ -1,7 +1,6 @@
 # A file that is unlinked while open stays readable and writable, also after every server was killed; its objects
 # go when it is closed, or when its client is gone.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 2
 objects() { find "$cluster"/ost*/objects -type f | wc -l; }
 none() { [ "$(objects)" = 0 ]; }
@@ -11,7 +10,7 @@ head -c 300000 /dev/urandom >&7
 cp "$mnt/file" "$WORK/copy"
 rm "$mnt/file"
 [ ! -e "$mnt/file" ] || fail "the name is still there"
-for name in $(servers); do minicluster kill "$name"; minicluster start "$name"; done
+for name in mds ost; do minicluster kill "$name"; minicluster start "$name"; done
 cmp "$WORK/copy" /proc/self/fd/7 || fail "the content changed"
 echo more >&7
 [ "$(stat -Lc '%s %h' /proc/self/fd/7)" = "300005 0" ] || fail "$(stat -Lc '%s %h' /proc/self/fd/7)"

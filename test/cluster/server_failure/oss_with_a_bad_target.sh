@@ -1,7 +1,7 @@
 # An OSS serves its good targets although others are missing or corrupt, and names those in its log.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It adds its own OSTs, and a file must depend on one of them.
 # shellcheck source=test/lib/harness/own_oss.sh
 . "$ROOT/test/lib/harness/own_oss.sh"
 start_cluster 1

@@ -1,7 +1,7 @@
 # The OSTs of one OSS share one MDS connection and one fence call. A clean unmount needs no fence.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas copies # It counts the connections of its own OSS to one MDS.
 start_cluster 1 "$mnt" "$WORK/other"
 count=20 # more than the MDS lets one connection register at a time
 targets=()

@@ -2,7 +2,6 @@
 # mount beside it waits and then goes on.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 soft=$WORK/soft
 start_cluster 2
 minicluster up --mount "$soft" -o soft,soft_timeout=3 >/dev/null
@@ -15,12 +14,12 @@ gives_up() { # gives_up COMMAND...: fails with EIO, after the time-out and soon 
   [[ $said == *"Input/output error"* ]] || fail "$*: $said"
   [ $((SECONDS - begun)) -ge 2 ] && [ $((SECONDS - begun)) -le 20 ] || fail "$* took $((SECONDS - begun)) s"
 }
-minicluster kill mds0
+minicluster kill mds
 gives_up stat "$soft/data"
 gives_up mkdir "$soft/dir"
 timeout 60 cat "$mnt/data" >"$WORK/copy" &  # hard
 hard=$!
-minicluster start mds0
+minicluster start mds
 wait $hard
 expect "$sum" bash -c "md5sum <'$WORK/copy'"
 # Reconnecting, or a flush on a busy disk, can itself take longer than the timeout.
@@ -28,10 +27,10 @@ expect_soon "$sum" bash -c "timeout 60 md5sum <'$soft/data'"
 until_true 60 mkdir -p "$soft/dir"
 
 cp "$mnt/data" "$mnt/unread"; sync -f "$mnt"
-minicluster kill ost0; minicluster kill ost1
+minicluster kill ost
 gives_up cat "$soft/unread"
 gives_up dd if=/dev/zero "of=$soft/data" bs=1M count=1 conv=notrunc,fsync
-minicluster start ost0; minicluster start ost1
+minicluster start ost
 until_true 60 dd if=/dev/zero of="$soft/dir/file" bs=100000 count=1 status=none
 expect 100000 stat -c %s "$mnt/dir/file"
 until_true 60 timeout 60 md5sum "$soft/data" >/dev/null

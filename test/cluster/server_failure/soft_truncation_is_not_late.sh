@@ -1,6 +1,6 @@
 # A truncation that a soft mount has given up happens when the MDS is back; what was written after its EIO is there then.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # The MDS that hangs must execute the request afterwards.
 # Alone, and so with caches: else it is a question that fails, and the truncation is never sent.
 mount_options=soft,soft_timeout=3
 start_cluster 2

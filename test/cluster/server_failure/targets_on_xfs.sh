@@ -1,7 +1,7 @@
 # Targets on XFS: speculative preallocation is not charged to files, and full targets keep their reserves through a restart.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas copies # Each server must start on its own full disk.
 # shellcheck source=test/lib/harness/xfs.sh
 . "$ROOT/test/lib/harness/xfs.sh"
 mount_xfs "$cluster/mds0" 400M

@@ -1,7 +1,7 @@
 # A file over two OSTs is truncated while one of them is away; then its client is killed, or the MDS, or both, and the OST
 # comes back. Whoever asks sees the file as it was or as it is to be, never the old size with zeros.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # One stripe must be cut while the other is unavailable.
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 "$tfs" setstripe -c 2 -S 64k "$a"
@@ -40,8 +40,8 @@ rm "$b"/*
 
 echo "-- the MDS is killed"
 truncate_without_ost mds
-minicluster kill mds0
-minicluster start mds0
+minicluster kill mds
+minicluster start mds
 rest mds
 wait $truncating || fail "the truncation failed"
 rm "$b"/*
@@ -57,8 +57,8 @@ echo "-- both are"
 minicluster start client0
 truncate_without_ost both
 minicluster kill client0
-minicluster kill mds0
-minicluster start mds0
+minicluster kill mds
+minicluster start mds
 rest both
 wait $truncating && fail "truncated by nobody"
 exit 0

@@ -1,7 +1,7 @@
 # kill -9 of an OSS with objects that were written and not synced: they are there, are summed anew and not reported as
 # damaged; and the fsync after it succeeds, because the machine's memory still has them.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Another copy would hide what the OSS has lost.
 start_cluster 1
 seeded
 python3 - "$mnt" "$WORK" "$seed" <<'PYTHON'

@@ -3,7 +3,7 @@
 # Duration: 90 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without tmpfs # It removes the directory of the cluster.
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 . "$ROOT/test/lib/harness/upgrades.sh"

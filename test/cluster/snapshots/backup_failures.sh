@@ -4,7 +4,7 @@
 # Duration: 60 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without manager # It starts its own, with a backup policy.
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 . "$ROOT/test/lib/harness/monitoring.sh"

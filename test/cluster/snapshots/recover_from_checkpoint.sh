@@ -4,13 +4,11 @@
 # Duration: 90 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 . "$ROOT/test/lib/harness/procedures.sh"
 need_program restic restic
-up_options=(--mds 3)
-start_racks --manager 6
+start_racks 6
 "$tfs" set_param copies=3 "$mnt"
 "$tfs" setquota -u 1234 -I 777 "$mnt"
 mkdir -p nas "$WORK/backup" "$mnt/single"

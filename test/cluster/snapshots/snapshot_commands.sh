@@ -1,7 +1,6 @@
 # tfs snapshot: what a snapshot shows and refuses, diff and restore, permissions and quotas, and consistency under a writer.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 start_cluster 2

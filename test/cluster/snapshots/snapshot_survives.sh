@@ -5,11 +5,11 @@
 # Duration: 300 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas copies tmpfs # It measures the space of one MDT against one copy of 5 GiB.
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 up_options=(--ost-term 5)
-start_cluster --manager 4
+start_cluster 4
 data=$mnt/data
 python3 -m trees fill "$data" "$(by_form 2000 20000)" $(($(by_form 200 5120) << 20))
 sync

@@ -1,10 +1,8 @@
 # A mount with a restricted key reads clones whose source is gone or out of reach, and writes shared files. It makes none.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
-up_options=(--auth)
 start_cluster 2
 install -d -o 1234 "$mnt/team"
 head -c 200000 /dev/urandom >original
