@@ -1,5 +1,4 @@
 import os
-import pickle
 import subprocess
 import tarfile
 import uuid
@@ -8,7 +7,6 @@ from pathlib import Path
 import fsspec
 import hdfs
 import pytest
-from fsspec.tests import abstract
 
 import trainfs.datasets
 
@@ -19,69 +17,6 @@ URL = f"trainfs://{MDS}/trainfs"
 @pytest.fixture
 def name():
     return uuid.uuid4().hex
-
-
-class WithServerInPath(abstract.AbstractFixtures):
-    @pytest.fixture
-    def fs(self):
-        return fsspec.filesystem("trainfs")
-
-    @pytest.fixture
-    def fs_path(self, name):
-        (MNT / name).mkdir()
-        return f"{MDS}/trainfs/{name}"
-
-
-class WithServerInOptions(abstract.AbstractFixtures):
-    @pytest.fixture
-    def fs(self):
-        return fsspec.filesystem("trainfs", host=MDS, fsname="trainfs")
-
-    @pytest.fixture
-    def fs_path(self, name):
-        (MNT / name).mkdir()
-        return f"/{name}"
-
-
-class Suite(
-    abstract.AbstractCopyTests,
-    abstract.AbstractGetTests,
-    abstract.AbstractPutTests,
-    abstract.AbstractOpenTests,
-    abstract.AbstractPipeTests,
-):
-    pass
-
-
-class TestServerInPath(Suite, WithServerInPath):
-    pass
-
-
-class TestServerInOptions(Suite, WithServerInOptions):
-    pass
-
-
-def test_fsspec_batches_transactions_and_links(name):
-    fs, root = fsspec.url_to_fs(f"{URL}/{name}")
-    fs.pipe({f"{root}/a": b"0123456789", f"{root}/d/b": b"b"})
-    assert pickle.loads(pickle.dumps(fs)).cat([f"{root}/a", f"{root}/d/b"]) == {
-        f"{root}/a": b"0123456789",
-        f"{root}/d/b": b"b",
-    }
-    assert fs.cat_ranges([f"{root}/a"] * 2, [1, 8], [3, 20]) == [b"12", b"89"]
-    assert fs.cat_file(f"{root}/a", -3, -1) == b"78"
-    with fs.transaction:
-        with fs.open(f"{root}/a", "w") as file:
-            file.write("new")
-        assert (MNT / name / "a").read_text() == "0123456789"
-    with fs.open(f"{root}/a", "ab") as file:
-        file.write(b"er")
-    fs.mv(f"{root}/a", f"{root}/d/a")
-    (MNT / name / "e").mkdir()
-    (MNT / name / "e/link").symlink_to("../d")
-    fs.rm(f"{root}/e", recursive=True)
-    assert fs.find(root) == [f"{root}/d/a", f"{root}/d/b"]
-    assert (MNT / name / "d/a").read_text() == "newer"
 
 
 def test_pandas_pyarrow_and_datasets(name):
@@ -188,7 +123,7 @@ def test_an_outage_does_not_look_like_missing_files():
     fs = fsspec.filesystem("trainfs", host=MDS, fsname="trainfs", soft=True, soft_timeout=1)
     volume, _ = fs.resolve("/")
     minicluster = [Path(os.environ["ROOT"], "tools/minicluster")]
-    subprocess.run([*minicluster, "kill", os.environ["CLUSTER"], "mds0"], check=True)
+    subprocess.run([*minicluster, "kill", os.environ["CLUSTER"], "mds"], check=True)
     try:
         calls = [fs.exists, fs.isfile, fs.isdir, fs.find, lambda path: fs.glob(f"{path}/*")]
         calls += [lambda path: list(fs.walk(path)), lambda path: list(volume.walk(path))]
@@ -196,4 +131,4 @@ def test_an_outage_does_not_look_like_missing_files():
             with pytest.raises(OSError, match="Input/output error"):
                 call("/unknown")
     finally:
-        subprocess.run([*minicluster, "start", os.environ["CLUSTER"], "mds0"], check=True)
+        subprocess.run([*minicluster, "start", os.environ["CLUSTER"], "mds"], check=True)

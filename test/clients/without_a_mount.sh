@@ -1,9 +1,8 @@
-# Unmodified packages from PyPI: fsspec's own test suite, pandas, PyArrow and Hugging Face datasets on trainfs://, the
+# Unmodified packages from PyPI: pandas, PyArrow and Hugging Face datasets on trainfs://, the
 # clients hdfs and fsspec on the WebHDFS gateway, and webdataset on packed shards.
 # Full only: it installs 1.5 GB of packages from PyPI.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
 # shellcheck source=test/lib/harness/python_packages.sh
@@ -11,7 +10,7 @@ cluster_without all
 need_python_packages
 start_cluster 3
 chmod 1777 "$mnt"
-start_gateway "$(mds_address):/trainfs" --listen=127.0.0.1:0
+start_gateway "$(cluster_source)" --listen=127.0.0.1:0
 
 # The installed package has the library in it, and registers itself with fsspec.
 cp -r "$ROOT/python" source

@@ -1,9 +1,8 @@
 # The scrubber repairs corrupt blocks and missing object files, on a head and on other members. It reports a corrupt
 # single copy. tfs fsck accepts replicas.
-# Full only: it waits for objects to settle, and for several scrubs.
+# Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 3
@@ -20,7 +19,7 @@ echo "-- replicas are repaired"
 flip_bit "$(replicas_of "$mnt/corrupt_head" ost0)" 70000
 flip_bit "$(replicas_of "$mnt/corrupt_member" ost1)" 1048575
 rm "$(replicas_of "$mnt/missing_head" ost0)" "$(replicas_of "$mnt/missing_member" ost2)"
-restart ost0 ost2 # an OSS may still have the removed file open
+restart ost # an OSS may still have the removed file open
 await_healthy
 "$tfs" scrub start --wait "$mnt"
 await_equal_replicas 3

@@ -25,6 +25,24 @@ need_python_packages() {
   python=$environment/bin/python
 }
 
+# need_small_packages NAME...: the same with only those packages of the list, which is quick enough for the fast run.
+need_small_packages() {
+  local wanted environment lock
+  wanted=$(IFS='|' && grep -E "^($*)==" "$packages")
+  environment=$environments-small/$({ /usr/bin/python3 -VV; echo "$wanted"; } | sha256sum | cut -c 1-12)
+  mkdir -p "$environment"
+  exec {lock}>"$environment.lock"
+  flock "$lock"
+  if [ ! -e "$environment/complete" ]; then
+    /usr/bin/python3 -m venv --clear "$environment" || skip "there is no python3-venv"
+    pip_install "$environment" --compile $wanted >"$environment/log" 2>&1 ||
+      skip "pip cannot install $*: $(tail -n 1 "$environment/log")"
+    touch "$environment/complete"
+  fi
+  exec {lock}>&-
+  python=$environment/bin/python
+}
+
 make_environment() { # DIRECTORY, with the lock held: one that is not complete was left by a run that was killed
   local each
   find "$environments" -mindepth 1 -maxdepth 1 -type d | while read -r each; do
