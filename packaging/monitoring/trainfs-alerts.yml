@@ -61,6 +61,13 @@ groups:
         annotations:
           summary: "{{ $labels.mdt }} on {{ $labels.instance }} has only {{ $value | humanizePercentage }} of its space left"
           description: "Enlarge its disk, or remove files."
+      - alert: TrainfsDiskFailed
+        expr: trainfs_ost_disk_failed == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.ost }} on {{ $labels.instance }} has failed"
+          description: "Run `tfs health` for the error and the remedy."
       - alert: TrainfsOstErrors
         expr: sum by (ost) (increase(trainfs_oss_request_errors_total[10m])) > 0
         for: 5m

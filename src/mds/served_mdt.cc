@@ -79,12 +79,13 @@ kj::Promise<void> yieldWhileDiskFails(Replica& replica, ReplicaId self, kj::Time
   DiskMonitor monitor(directory + "/mdt", kDiskTimeout);
   for (std::string logged;;) {
     co_await timer.afterDelay(DiskMonitor::kPollInterval.count() * kj::MILLISECONDS);
-    const std::string fault = monitor.poll(replica.appliedIndex()).fault;
+    const DiskVerdict verdict = monitor.poll(replica.appliedIndex());
+    const std::string& fault = verdict.fault;
     if (std::exchange(logged, fault) != fault)
       spdlog::warn("the disk of {} {}{}", directory, fault.empty() ? "works again" : "has failed: ",
                    fault);
     const auto leader = replica.leader();
-    if (!fault.empty() && leader && leader->id == self && replica.handOver(0))
+    if (verdict.failsNow && leader && leader->id == self && replica.handOver(0))
       spdlog::warn("asking another replica to lead, because this one's disk has failed");
   }
 }

@@ -283,12 +283,12 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
   std::vector<std::unique_ptr<Leftovers>> leftovers;
   for (auto& ost : osts)
     if (ost->unclean) leftovers.push_back(std::make_unique<Leftovers>(*ost, workers));
+  DiskWatch disks(osts, workers, std::chrono::seconds(config.diskTimeoutSeconds));
   bool startOver = false;
   auto appeared = late.appeared(io.provider->getTimer(), osts).then([&](std::string directory) {
     spdlog::info("{} has appeared; restarting to serve it too", directory);
-    startOver = true;
+    return disks.untilNoneHangs(io.provider->getTimer()).then([&] { startOver = true; });
   });
-  DiskWatch disks(osts, workers, std::chrono::seconds(config.diskTimeoutSeconds));
   // A disk that keeps failing must not keep the other OSTs restarting.
   const auto reopenAfter = (isFirstRun || osts.size() == 1 ? 0 : 60) * kj::SECONDS;
   auto recovered = disks.run(io.provider->getTimer(), reopenAfter).then([&] {

@@ -44,6 +44,7 @@ void DiskJudge::Direction::step(Duration elapsed, const ProbeSample& sample,
 
 void DiskJudge::Direction::addTo(DiskVerdict& verdict, const char* name) const {
   if (!failed_) return;
+  verdict.failsNow |= passing_ == Duration::zero();
   (error_ == 0 ? verdict.hangs : verdict.returnsErrors) = true;
   if (!verdict.fault.empty()) verdict.fault += "; ";
   verdict.fault += name;

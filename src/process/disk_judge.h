@@ -21,6 +21,7 @@ struct DiskVerdict {
   bool readable = true;
   bool hangs = false;
   bool returnsErrors = false;
+  bool failsNow = false;  // false while a failed disk passes its tests
 };
 
 class DiskJudge {

@@ -31,11 +31,19 @@ kj::Promise<void> DiskWatch::run(kj::Timer& timer, kj::Duration reopenAfter) {
   }
 }
 
+kj::Promise<void> DiskWatch::untilNoneHangs(kj::Timer& timer) const {
+  while (std::ranges::any_of(disks_, [](const Disk& disk) { return disk.verdict.hangs; }))
+    co_await timer.afterDelay(1 * kj::SECONDS);
+}
+
 void DiskWatch::examine(Disk& disk) {
   disk.verdict = disk.monitor->poll(disk.ost.disk.flushes);
   const bool hadErrors = disk.verdict.returnsErrors || disk.ost.index->givenUp();
   if (hadErrors && !std::exchange(disk.needsReopening, true)) disk.ost.index->distrustPageCache();
   disk.passedPolls = disk.needsReopening && disk.verdict.fault.empty() ? disk.passedPolls + 1 : 0;
+  // An older MDT0 never asks for this, and admits the OST again. A chain's only server stays.
+  if (disk.needsReopening)
+    for (const auto& epoch : disk.ost.chains.epochs()) disk.ost.chains.resign(*epoch);
 }
 
 void DiskWatch::poll() {
@@ -96,7 +104,8 @@ void DiskWatch::publish(Ost& ost, std::string fault, bool withdrawn) {
   ost.chains.setDiskFailed(failed);
   // Changes that are waiting must neither start later nor go on waiting for other members.
   for (const auto& epoch : ost.chains.epochs())
-    if (failed && epoch->getsChanges()) ost.chains.report(*epoch, ChainReport::Kind::kInterrupted);
+    if (failed && epoch->getsChanges() && epoch->path.size() > 1)
+      ost.chains.report(*epoch, ChainReport::Kind::kInterrupted);
   state.changed.notify();
 }
 

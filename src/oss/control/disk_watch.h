@@ -28,6 +28,8 @@ class DiskWatch {
   // Resolves when the server must open its targets again, because a disk has recovered from errors.
   // That does not happen before `reopenAfter` has passed.
   kj::Promise<void> run(kj::Timer& timer, kj::Duration reopenAfter);
+  // Resolves when no disk hangs. A restart would wait for such a disk, with all OSTs stopped.
+  kj::Promise<void> untilNoneHangs(kj::Timer& timer) const;
 
  private:
   struct Disk {

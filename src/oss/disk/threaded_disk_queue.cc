@@ -1,14 +1,19 @@
 #include "oss/disk/threaded_disk_queue.h"
 
 #include <fcntl.h>
+#include <sys/uio.h>
 
 #include <system_error>
 #include <utility>
 
 #include "base/ring_backend.h"
 #include "process/disk_monitor.h"
+#include "trainfs/base/io_backend.h"
 
 namespace trainfs::oss {
+
+ThreadedDiskQueue::ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing)
+    : DiskQueue(reactor), ost_(ost), ownsRing_(ownsRing), hasIoUring_(whyEpollBackend().empty()) {}
 
 Task<int> ThreadedDiskQueue::call(std::function<int()> function) {
   co_return co_await runIn(writers_, DiskThreads::entryFor(function));
@@ -21,6 +26,11 @@ Task<bool> ThreadedDiskQueue::isReadable() {
 
 Task<int> ThreadedDiskQueue::submit(io_uring_sqe entry) {
   Pool* pool = poolFor(entry);
+  if (pool != nullptr && entry.opcode == IORING_OP_READ) {
+    const iovec buffer{pointerIn<void>(entry.addr), entry.len};
+    const ssize_t cached = preadv2(entry.fd, &buffer, 1, static_cast<off_t>(entry.off), RWF_NOWAIT);
+    if (cached >= 0) co_return static_cast<int>(cached);
+  }
   auto operation = pool != nullptr ? runIn(*pool, entry) : DiskQueue::submit(entry);
   const int result = co_await operation;
   if (entry.opcode == IORING_OP_FSYNC) ++ost_.disk.flushes;
@@ -29,7 +39,8 @@ Task<int> ThreadedDiskQueue::submit(io_uring_sqe entry) {
 
 // Null: the ring. An io_uring needs no thread to read.
 ThreadedDiskQueue::Pool* ThreadedDiskQueue::poolFor(const io_uring_sqe& entry) {
-  if (ownsRing_ || entry.opcode == IORING_OP_READ) return nullptr;
+  if (ownsRing_) return nullptr;
+  if (entry.opcode == IORING_OP_READ) return hasIoUring_ ? nullptr : &readers_;
   if (entry.opcode == IORING_OP_FSYNC) return &flushers_;
   const bool opens = entry.opcode == IORING_OP_OPENAT && (entry.open_flags & O_CREAT) == 0;
   return opens ? &readers_ : &writers_;

@@ -15,8 +15,7 @@ namespace trainfs::oss {
 class ThreadedDiskQueue final : public DiskQueue {
  public:
   // `ownsRing`: the worker has no other disk, so only call() needs a thread.
-  ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing)
-      : DiskQueue(reactor), ost_(ost), ownsRing_(ownsRing) {}
+  ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing);
 
   Task<int> call(std::function<int()> function) override;
   Task<bool> isReadable() override;
@@ -29,7 +28,7 @@ class ThreadedDiskQueue final : public DiskQueue {
   Task<int> runIn(Pool& pool, io_uring_sqe entry);
 
   Ost& ost_;
-  const bool ownsRing_;
+  const bool ownsRing_, hasIoUring_;
   // Apart, so that slow flushes do not delay writes, and hung writes do not delay readers.
   Pool readers_, writers_, flushers_;
 };

@@ -170,7 +170,9 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
              "works, and replicated files are rebuilt on other OSTs if it does not; if the "
              "disk is beyond repair: {}tfs ost lost {} {}",
              node,
-             ost.active ? fmt::format("tfs ost drain {} {}, and then ", ost.index, source_) : "",
+             ost.active
+                 ? fmt::format("tfs ost drain {} {}; when that is done: ", ost.index, source_)
+                 : "",
              ost.index, source_)});
     return;
   }
