@@ -22,12 +22,15 @@ struct StorageClocks {
   std::optional<int64_t> leader;
 };
 
-// One OST for each OSS. The OSTs of an OSS share its address.
+// One OST for each OSS. The OSTs of an OSS share its address and ports.
 std::vector<const TargetStatus*> oneOstPerOss(const ClusterStatus& status) {
-  std::set<std::string> addresses;
+  std::map<uint32_t, uint16_t> firstPorts;
+  for (const auto& each : status.dataPorts) firstPorts.emplace(each.ost, each.port);
+  std::set<std::pair<std::string, uint16_t>> servers;
   std::vector<const TargetStatus*> osts;
   for (const auto& ost : status.osts)
-    if (ost.active && addresses.insert(ost.address).second) osts.push_back(&ost);
+    if (ost.active && servers.emplace(ost.address, firstPorts[ost.index]).second)
+      osts.push_back(&ost);
   return osts;
 }
 
