@@ -53,7 +53,6 @@ replace_ost1() {
   "$tfs" setstripe -i 1 -c 1 "$mnt/lost"
   echo lost >"$mnt/lost"
   minicluster kill ost1
-  "$tfs" ost lost 1 "$mnt"
   "$build/tools/mkfs.trainfs" --fsname=trainfs --ost --replace --reformat --index=1 --mgsnode="$(mds_address)" "$cluster/ost1"
   minicluster start ost1
   until_true 60 mdt1_has_replacement

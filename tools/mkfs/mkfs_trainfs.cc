@@ -143,7 +143,7 @@ Request parse(int argc, char** argv) {
   options.add("replica", request.replica,
               "with --mdt: format an empty replica of an existing MDT, for 'tfs mds add'");
   options.add("replace", request.replace,
-              "with --ost: take over the index of an OST, after 'tfs ost lost'");
+              "with --ost: take over the index of an OST whose disk is lost");
   options.add("index", index, "target index (default for an MDT: 0)", 0, UINT16_MAX);
   options.add("mgsnode,--mgsnid", mgsNodes,
               "address of the MGS, HOST[:PORT][,...] or HOST@tcp[:...]; may be repeated",

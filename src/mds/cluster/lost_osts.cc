@@ -148,7 +148,6 @@ kj::Promise<Refusal> LostOsts::prepareReplacement(Candidate candidate,
     co_return co_await continueScan(std::move(candidate), kj::mv(control));
   }
   if (mdt_ != 0) co_return Refusal{EBUSY, "waiting for the cluster configuration from MDT0000"};
-  // A mistyped index must not bar an intact disk for good, so only the operator gives one up.
   const bool serving = co_await responds(index);
   if (serving)
     co_return Refusal{

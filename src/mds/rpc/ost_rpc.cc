@@ -216,6 +216,22 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
   std::shared_ptr<Core> core_;
 };
 
+// A new disk must not displace one that is only down, for example after a mistyped --index. So the
+// old disk must have failed, or its OSS must now run without it.
+bool isDiskGone(const Ost& old, const OstRecord& replacement) {
+  return !old.diskFault.empty() || (nodeOf(old.record) == nodeOf(replacement) &&
+                                    old.record.ports.front() == replacement.ports.front());
+}
+
+// EBUSY makes the replacement register again.
+kj::Promise<Refusal> giveUpForReplacement(Core& core, const Ost& old) {
+  if (old.diskFault.empty() && (old.active || old.leaseUntil > core.timer().now()))
+    return Refusal{EBUSY, "waiting for the lease of the former target to expire"};
+  return core.lostOsts.declareLost(old.record.index).then([](Refusal refusal) {
+    return refusal.error != 0 ? refusal : Refusal{EBUSY, "the former target is now declared lost"};
+  });
+}
+
 // No error: the target may register, as far as lost targets and replacements are concerned.
 kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
                            rpc::Mds::RegisterOstParams::Reader params) {
@@ -232,8 +248,10 @@ kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
   if (replaces == rpc::Replaces::NOTHING) return Refusal{EEXIST, refusalOf(EEXIST, core, record)};
   if (record.uuid.empty() || record.ports.empty() || params.getRequest().getStart() == 0)
     return Refusal{EINVAL, refusalOf(EINVAL, core, record)};
-  return core.lostOsts.prepareReplacement({record.index, record.uuid},
-                                          params.getControl());
+  if (core.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET && !known->lost &&
+      isDiskGone(*known, record))
+    return giveUpForReplacement(core, *known);
+  return core.lostOsts.prepareReplacement({record.index, record.uuid}, params.getControl());
 }
 
 // The OST is in the store. From here on its lease counts, and calls of its earlier registrations

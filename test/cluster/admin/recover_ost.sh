@@ -124,7 +124,7 @@ striped mnt/first/emptied
 crash ost3
 rm -r ost3
 mkdir ost3
-procedure "Replace an OST's disk" 1,5
+procedure "Replace an OST's disk" 1,4
 fails_with "second/written) is lost on trainfs-OST0003" tfs fsck "$mnt"
 cmp <(block data 2) <(block mnt/second/written 2)
 is_lost mnt/second/written 1
@@ -139,7 +139,7 @@ cp data mnt/first/overwritten
 systemctl
 is_lost mnt/second/written 3
 for file in short emptied overwritten; do cmp <(block data 3) <(block "mnt/first/$file" 3); done
-procedure "Replace an OST's disk" '6,$'
+procedure "Replace an OST's disk" '5,$'
 tfs health "$mnt"
 
 start_ost old
