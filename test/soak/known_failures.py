@@ -9,6 +9,8 @@ from tree_view import Refused
 
 from .base import Kind
 
+REFUSED_COPY = re.compile(r"inode (\w+): cannot copy the data that it shares .*(?:not permitted|Permission denied)")
+
 
 class KnownFailure(Kind):
     spoils_tree = False  # whether the tree then differs from its model
@@ -24,10 +26,7 @@ class SnapshotBreaksWritesWithUserKey(KnownFailure):
         if not (tree.is_shared and client == "user-mount" and found == Refused("EIO")):
             return False
         log = tree.trace_path.with_name("user-mount.log").read_text()
-        inodes = re.findall(
-            r"inode (\w+): cannot copy the data that it shares with clones: (?:Operation not permitted|Permission denied)",
-            log,
-        )
+        inodes = REFUSED_COPY.findall(log)
         return bool({int(inode, 16) for inode in inodes} & tree.inodes_in_use(client))
 
 
