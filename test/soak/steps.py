@@ -20,8 +20,9 @@ LOG_BYTES, SHARD_BYTES, SPARSE_BYTES = 1_000_000, 1_500_000, 62 << 20
 class Picker:
     """Draws arguments. Most steps meet in one file, which changes now and then."""
 
-    def __init__(self, random):
+    def __init__(self, random, with_set_id):
         self.random, self.choice = random, random.choice
+        self.modes = (0o666, 0o666, 0o666, 0o644) + (0o4777, 0o2777) * with_set_id
         self.focus, self.writes = FILES[0], 0
 
     def path(self):
@@ -34,6 +35,9 @@ class Picker:
 
     def directory(self):
         return self.choice(DIRECTORIES)
+
+    def mode(self):
+        return self.choice(self.modes)
 
     def handle(self):
         return self.choice((0, 0, *range(HANDLES)))
@@ -238,7 +242,7 @@ class Rmdir(TreeStep):
 
 
 class Chmod(TreeStep):
-    arguments = "path", (0o666, 0o666, 0o666, 0o644, 0o4777, 0o2777)
+    arguments = "path", "mode"
 
 
 class Chown(TreeStep):

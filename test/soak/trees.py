@@ -30,6 +30,9 @@ def difference(wanted, found):
             f"{len(found)} bytes, should be {len(wanted)}; "
             f"from byte {at} on {found[at : at + 32]}, should be {wanted[at : at + 32]}"
         )
+    if isinstance(wanted, Attributes) and isinstance(found, Attributes):
+        fields = zip(Attributes._fields, found, wanted, strict=True)
+        return "; ".join(f"{name} {value}, should be {right}" for name, value, right in fields if value != right)
     return f"{short(found)}, should be {short(wanted)}"
 
 
@@ -46,7 +49,9 @@ class Tree(Workload):
         self.top, self.model = self.clients[ROOT_CLIENT].path / name, run.dir / "model" / name
         self.steps = [kind() for kind in run.plan.enabled(self.family)]
         self.known_failures = [] if run.plan.strict else KnownFailure.kinds()
-        self.pick, self.client = steps.Picker(self.random), ROOT_CLIENT
+        # With a single-user key, the MDS clears set-ID bits earlier than Linux does; see docs/posix.md.
+        self.pick = steps.Picker(self.random, with_set_id="user-mount" not in self.clients)
+        self.client = ROOT_CLIENT
         self.views, self.models = {}, {}  # by the name of a client
         self.inodes = {}  # by the inode number in the model
         self.is_shared = False  # whether a snapshot, clone or backup has been made of these files
