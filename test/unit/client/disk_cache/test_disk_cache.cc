@@ -111,6 +111,67 @@ TEST_CASE_METHOD(DiskCacheFixture, "the disk cache is not used for a file that m
   CHECK(cached(0, 1) == "b");
 }
 
+TEST_CASE_METHOD(DiskCacheFixture, "the disk cache is not used after a server has lost data",
+                 "[disk_cache]") {
+  cached(0, kSizeBytes);
+  awaitStored(kSizeBytes);
+  fillObject('b');
+  auto& ost = map.osts[0];
+  const DataTags::Chains itsChain{ost.index};
+  ost = {.index = ost.index};  // as a new leader reports it
+  CHECK(tags.update(map).empty());
+  CHECK(tags.unavailable() == itsChain);
+  inodes.recall({{Kept::kData, kFile}});
+  CHECK(cached(0, 1) == "a");
+  SECTION("the MDT was restored") {
+    ++map.generation;
+    tags.update(map);
+  }
+  SECTION("the OST returns with another tag") {
+    ost = {.index = ost.index, .active = true, .dataTag = 2};
+    CHECK(inodes.filesOn(tags.update(map)) == std::vector{kFile});
+    CHECK(inodes.filesOn({999}).empty());
+  }
+  SECTION("the OST is lost") {
+    ost.lost = true;
+    CHECK(tags.update(map) == itsChain);
+  }
+  CHECK(cached(0, 1) == "b");
+}
+
+TEST_CASE_METHOD(DiskCacheFixture, "with older programs, cached data ends with the delegation",
+                 "[disk_cache]") {
+  if (GENERATE(false, true))
+    map.featureLevel = 0;
+  else
+    map.osts[0].dataTag = 0;
+  CHECK(tags.update(map).empty());
+  cached(0, kSizeBytes);
+  awaitStored(kSizeBytes);
+  fillObject('b');
+  CHECK(cached(0, 1) == "a");
+  inodes.recall({{Kept::kData, kFile}});
+  CHECK(cached(0, 1) == "b");
+}
+
+TEST_CASE_METHOD(FileFixture, "a file stays open for writing while a failed write can still arrive",
+                 "[disk_cache]") {
+  data.soft = true;
+  openToWrite();
+  data.error = EIO;
+  const std::string text = "late";
+  files.write(inode, 0, std::as_bytes(std::span(text)), {}, [](Result<size_t>) {});
+  REQUIRE(script.answer("write"));
+  files.close(inode, true);
+  script.answerAll();
+  CHECK(inode->toldWriting);
+  REQUIRE(data.fence);
+  std::exchange(data.fence, nullptr)();
+  script.answerAll();
+  CHECK(!inode->toldWriting);
+  CHECK(!data.fence);
+}
+
 TEST_CASE_METHOD(DiskCacheFixture, "the disk cache does not store what was read across a recall",
                  "[disk_cache]") {
   begin(0, GENERATE(100, 4096));

@@ -161,7 +161,13 @@ class FakeData final : public DataClient {
   size_t syncedObjects = 0, readPieces = 0;
   uint64_t verifier = 1;  // of every object
   int withdrawals = 0;
+  bool soft = false;
+  std::function<void()> fence;  // completes the last one
 
+  bool timesOutChanges() const override { return soft; }
+  void fencePredecessor(std::vector<ObjectRef>, std::function<void()> done) override {
+    fence = std::move(done);
+  }
   void setMap(ClusterMap) override {}
   size_t localOsts() const override { return 0; }
   bool isLocal(ChainId) const override { return false; }
