@@ -25,7 +25,7 @@ all_read() { # VERSION FILE
 is_unreadable() { [[ $(cat "$1" 2>&1 >/dev/null) == *"Input/output error"* ]]; }
 none_reads() { for mount in "${mounts[@]}"; do until_true 30 is_unreadable "$mount/$1"; done; }
 is_on_disk() { "$tfs" warmup --json "disk/$1" | grep '"fetched_bytes": *0\b' >/dev/null; }
-stays_on_disk() { until_true 60 caching disk && is_on_disk "$1" || fail "$1 was fetched again"; }
+stays_on_disk() { until_true 60 caching disk; is_on_disk "$1" || fail "$1 was fetched again"; }
 save() { minicluster stop "$1"; cp -a "$cluster/$1" "$cluster/copy-of-$1"; minicluster start "$1"; await_healthy; }
 put_back() { rm -r "${cluster:?}/$1"; cp -a "$cluster/copy-of-$1" "$cluster/$1"; }
 
