@@ -31,8 +31,8 @@ class SnapshotBreaksWritesWithUserKey(KnownFailure):
 
 
 class SnapshotsShowUpInListing(KnownFailure):
-    """A descriptor that was opened before the directory's first snapshot, or a client restart, lists .snapshots."""
+    """An open or working directory lists .snapshots after its first snapshot, or after a client restart."""
 
     @staticmethod
     def matches(tree, client, call, wanted, found):
-        return call == ("list_open",) and found == wanted | {".snapshots"}
+        return call in (("list_open",), ("list", ".")) and found == wanted | {".snapshots"}
