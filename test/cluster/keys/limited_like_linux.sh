@@ -114,6 +114,14 @@ compare() { # NAME UID GID KEY_OPTION...
   grep -q "not permitted" <(ln "$name/closed/public" "$name/open/stolen" 2>&1) || fail "a foreign file was linked"
   grep -q "not permitted" <(chattr +i "$name/open/mine" 2>&1) || fail "a file was made immutable"
   grep -q "not permitted" <(setfattr -n security.x -v 1 "$name/open/mine" 2>&1) || fail "security.x was set"
+  local change group
+  for change in "truncate -s 1" "fallocate -l 8192" "tee -a"; do
+    for group in 0 "$3"; do
+      install -m 2666 -g "$group" /dev/null "$mnt/$name/open/setgid"
+      $change "$name/open/setgid" <<<data >/dev/null
+      expect "$((group == 0 ? 666 : 2666))" stat -c %a "$name/open/setgid"
+    done
+  done
 }
 
 compare alice 1000 1000 --uid 1000 --gid 1000

@@ -11,13 +11,13 @@ with open("source", "wb") as file:
 source = os.open("source", os.O_RDONLY)
 
 
-def as_other_user(mode, call):
+def as_other_user(mode, call, groups=()):
     """Returns the errno of the call and the mode afterwards."""
     name = f"file{len(os.listdir())}"
     os.mknod(name)
     os.chmod(name, mode)
     if (child := os.fork()) == 0:
-        os.setgroups([])
+        os.setgroups(groups)
         os.setgid(65534)
         os.setuid(65534)
         try:
@@ -38,4 +38,14 @@ for mode in 0o4777, 0o2777:
     assert as_other_user(mode, lambda name: os.sendfile(writer(name), source, 0, 100)) == (0, 0o777)
     assert as_other_user(mode, lambda name: os.chown(name, -1, -1)) == (1, mode)
     assert as_other_user(mode, lambda name: os.fchown(writer(name), -1, -1))[1] == mode
+
+# Without group execute permission, members of the group keep the set-group-ID bit.
+for change in (
+    lambda name: os.write(writer(name), b"data"),
+    lambda name: os.ftruncate(writer(name), 1),
+    lambda name: os.truncate(name, 0),
+    lambda name: os.posix_fallocate(writer(name), 0, 8192),
+):
+    assert as_other_user(0o2666, change) == (0, 0o666)
+    assert as_other_user(0o6666, change, groups=[0]) == (0, 0o2666)
 PYTHON
