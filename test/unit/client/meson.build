@@ -18,7 +18,7 @@ test('client',
     'mds/test_held_leases.cc', 'mds/test_mds_client.cc', 'mds/test_mds_inbox.cc', 'mds/test_mds_session.cc',
     'mds/test_mds_wire.cc', 'test_entry_table.cc', 'test_abandoned_changes.cc', 'test_pending_writes.cc',
     'test_epoch_tracker.cc', 'test_grant_table.cc',
-    'disk_cache/test_disk_cache.cc', 'disk_cache/test_entry_store.cc',
+    'disk_cache/test_disk_cache.cc', 'disk_cache/test_entry_store.cc', 'test_size_model.cc',
     cpp_pch: 'fakes/file_io_fixture.h', include_directories: include_directories('../..'),
     dependencies: [client_core_dep, catch2], override_options: test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 120)

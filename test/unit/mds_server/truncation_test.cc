@@ -1,7 +1,9 @@
 // Truncations that cut objects: one step for whoever asks, done once, and to the end.
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
 #include "fixture.h"
+#include "protocol/lock_wire.h"
 #include "trainfs/protocol/changes.h"
 
 using namespace trainfs;
@@ -242,4 +244,86 @@ TEST_CASE("a truncation that is refused touches no object") {
   CHECK(t.ost.notes->truncations == 0);
   CHECK(!t.underWay());
   CHECK(t.recorded().settings == 0);
+}
+
+TEST_CASE("a size recovery is repeated after a stale report that it may have missed") {
+  Truncated t;
+  REQUIRE(t.b.truncate(t.file, 0) == 0);
+  const auto writeAndReport = [&](uint16_t sizeBytes) {
+    t.ost.notes->objects[t.object] = sizeBytes;
+    auto request = KJ_ASSERT_NONNULL(t.a.session).executeRequest();
+    request.setSlot(kSlot + sizeBytes);
+    request.setSequence(1);
+    auto report = request.initOp().initReport();
+    report.setInode(t.file.value);
+    report.setSizeBytes(sizeBytes);
+    report.setStillWriting(true);
+    auto reply = request.send().ignoreResult();
+    CHECK(!t.answered(reply));
+    return reply;
+  };
+  t.ost.notes->answersStats = false;
+  auto first = writeAndReport(10);
+  auto second = writeAndReport(20);
+  t.ost.notes->answersStats = true;
+  t.ost.notes->release();
+  t.fixture.until([&] { return writersOf(*t.fixture.store.snapshot(), t.file).size() == 1; });
+  CHECK(t.recorded().sizeBytes == 20);
+}
+
+TEST_CASE("a truncation removes data that its client did not know of") {
+  Truncated t;
+  REQUIRE(t.a.report(t.file, 1000, false) == 0);
+  REQUIRE(t.b.truncate(t.file, 10) == 0);
+  CHECK(t.ost.notes->objects[t.object] == 10);
+}
+
+TEST_CASE("a client that extends a file over a failed write keeps the data of others") {
+  Truncated t;
+  const uint32_t how = GENERATE(kSetSize, kGrowSize);
+  const bool stillWriting = GENERATE(true, false);
+  REQUIRE(t.a.report(t.file, 1000, stillWriting) == 0);
+  auto reply = t.b.execute([&](rpc::Operation::Builder op) {
+    auto set = op.initSetattr();
+    set.setInode(t.file.value);
+    set.setMask(how | kCutObjects);
+    set.setSizeBytes(2000);
+    set.setKeepBytes(10);
+  });
+  CHECK(reply.getReply().getError() == 0);
+  CHECK(t.ost.notes->objects[t.object] >= 1000);
+  CHECK(t.recorded().sizeBytes == 2000);
+}
+
+TEST_CASE("a truncation waits for the append in flight of another client, and for no later one") {
+  Truncated t;
+  auto& session = KJ_ASSERT_NONNULL(t.a.session);
+  const auto turn = [&](uint64_t owner) {
+    return FileLock{t.file, LockKind::kAppend, owner, {}, LockMode::kExclusive};
+  };
+  const auto take = [&](uint64_t owner) {
+    auto request = session.lockRequest();
+    encodeLock(turn(owner), request.initLock());
+    request.setWait(owner);
+    return request.send().ignoreResult();
+  };
+  auto first = take(1);
+  REQUIRE(t.answered(first));
+  auto second = take(2);
+  auto own = t.truncating(t.a, 500);
+  CHECK(t.answer(own) == 0);
+  auto cut = t.truncating(t.b, 0);
+  CHECK(!t.answered(cut));
+  SECTION("the append ends") {
+    auto request = session.unlockRequest();
+    encodeLock(turn(1), request.initLock());
+    request.send().wait(t.fixture.io.waitScope);
+    CHECK(t.answer(cut) == 0);
+    CHECK(t.answered(second));
+  }
+  SECTION("the append takes too long") {
+    t.fixture.advance(1 * kj::SECONDS);
+    CHECK(t.answer(cut) == EINPROGRESS);
+    CHECK(t.recorded().sizeBytes == 500);
+  }
 }
