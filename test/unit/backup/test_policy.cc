@@ -64,6 +64,13 @@ TEST_CASE("the newest backup never expires") {
   CHECK(expiredAmong({}, 5, 1000).empty());
 }
 
+TEST_CASE("a clock jump ages a backup by at most one gap") {
+  using Times = std::vector<int64_t>;
+  CHECK(withoutClockJumps({100, 110, 120}, 20, 125) == Times{100, 110, 120});
+  CHECK(withoutClockJumps({100, 110, 9000}, 20, 9000) == Times{8970, 8980, 9000});
+  CHECK(withoutClockJumps({100, 9000, 120}, 20, 120) == Times{100, 120, 120});
+}
+
 TEST_CASE("the status of a backup is stored in parameters") {
   trainfs::ClusterConfig config;
   for (const auto& [name, value] : parametersOf({"critical", "nas", 1, 0, 3})) {
