@@ -61,7 +61,7 @@ fi
 mdt_is_ahead 1 || fail "the time went back at a level that older replicas support"
 
 echo "-- the upgrade repairs the store"
-"$tfs" mds transfer "$mnt"
+until_true 60 "$tfs" mds transfer "$mnt"
 until_true 60 "$tfs" upgrade "$mnt"
 until_true 60 mdt_is_ahead 0
 touch "$mnt/directory/new"
