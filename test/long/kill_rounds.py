@@ -27,6 +27,7 @@ import time
 ROOT = os.path.realpath(os.environ["ROOT"])
 sys.path[:0] = [f"{ROOT}/test/lib/{folder}"
                 for folder in ("harness", "model", "preload")]
+import shapes  # noqa: E402
 from tree_view import CLIENT_IS_DEAD  # noqa: E402
 
 PROGRAMS = ("git", "sqlite", "build", "tar", "rsync", "fio")
@@ -221,10 +222,12 @@ class Rounds:
         with open(f"{os.environ['TRAINFS_BUILD']}/src/oss/trainfs-oss", "rb") as program:
             if not re.search(rf"block \{{\}}: ({CORRUPTION})".encode(), program.read()):
                 raise Wrong("CORRUPTION does not match the message that the OSS logs for a corrupt block")
-        self.minicluster("up", "--osts", str(self.args.osts), "--mount", self.mount, "-o", self.args.options)
+        shapes.use_keys(self.dir)
+        self.minicluster("up", "--mds", str(shapes.MDSS), "--osts", str(self.args.osts), "--mount", self.mount,
+                         *shapes.up_options(self.args.options))
         subprocess.run([f"{os.environ['TRAINFS_BUILD']}/tools/tfs/tfs", "setstripe", "-c", "-1", "-S", "64K", self.mount],
                        check=True)
-        self.victims = [line.split()[0] for line in self.minicluster("status").splitlines()]
+        self.victims = [line.split()[0] for line in self.minicluster("status").splitlines() if not line.startswith("manager")]
         if self.args.victims:
             self.victims = [name for name in self.victims if name.startswith(tuple(self.args.victims.split(",")))]
         for number in range(self.args.rounds):
@@ -247,6 +250,8 @@ class Rounds:
         kinds = sorted({name.rstrip("0123456789") for name in self.victims})
         pool = [name for name in self.victims if number >= len(kinds) or name.startswith(kinds[number])]
         victim = self.random.choice(pool)
+        if victim.startswith("mds"):
+            victim = shapes.leader(self.dir, subprocess.getoutput) or victim
         programs = self.random.sample(PROGRAMS, self.args.programs)
         after, down = self.random.uniform(*KILL_AFTER_SECONDS), self.random.uniform(*DOWN_SECONDS)
         print(f"round {number}: kill {victim} after {after:.2f} s for {down:.2f} s; {' '.join(programs)}", flush=True)

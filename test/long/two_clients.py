@@ -178,7 +178,7 @@ def main():
     add_options(parser)
     args = parser.parse_args()
     if args.outage:
-        args.layout = f"-S 64K -o 0-{args.osts - 2}"
+        args.layout = f"--copies 1 -S 64K -o 0-{args.osts - 2}"
     args.dir = os.path.realpath(args.dir)
     View.mdts = args.mdts
     print(f"starts with --seed {args.seed}", flush=True)

@@ -1,7 +1,7 @@
 # Who is killed while the server it waits for is away goes at once, whatever it waits for; and what lives on goes on
 # once the server is back. With FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
 
 waiters=()
 waiter() { "$@" >/dev/null 2>&1 & waiters+=($!); }
@@ -28,8 +28,7 @@ body() {
   cp "$WORK/data" "$mnt/other"
   minicluster remount "$mnt"
   for signal in TERM KILL; do
-    minicluster kill ost0
-    minicluster kill ost1
+    minicluster kill ost
     stat "$mnt"/* >/dev/null
     for part in 1 2 3; do
       waiter dd if="$mnt/data" bs=1M iflag=direct
@@ -38,13 +37,12 @@ body() {
       waiter dd if="$WORK/data" of="$mnt/small$part" bs=3000 oflag=append conv=notrunc
     done
     kill_waiters $signal
-    minicluster start ost0
-    minicluster start ost1
+    minicluster start ost
     cmp "$WORK/data" "$mnt/data" || fail "data changed"
 
     # No cache can answer for a directory that this mount has neither created nor looked into.
     mkdir "$WORK/other/unseen$signal"
-    minicluster kill mds0
+    minicluster kill mds
     waiter mkdir "$mnt/dir"
     waiter touch "$mnt/touched"
     waiter mv "$mnt/data" "$mnt/moved"
@@ -52,7 +50,7 @@ body() {
     waiter stat "$mnt/unseen$signal/nowhere"
     waiter ls -f "$mnt/unseen$signal"
     kill_waiters $signal
-    minicluster start mds0
+    minicluster start mds
     # What was under way when its caller was killed happened or not, but one of the two.
     until_true 20 stat "$mnt" >/dev/null
     [ -e "$mnt/data" ] || mv "$mnt/moved" "$mnt/data"

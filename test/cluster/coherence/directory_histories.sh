@@ -3,15 +3,14 @@
 # TRAINFS_HISTORIES_SECONDS for all of it.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
-trap 'for each in replicas mdts all none async; do cluster=$WORK/$each/cluster; minicluster down >/dev/null 2>&1 || true; done' EXIT
+prepare_runs
 seconds=${TRAINFS_HISTORIES_SECONDS:-$(by_form 13 300)}
 
 histories() { # histories NAME SECONDS OPTION...
-  mkdir "$WORK/$1"
-  TRAINFS_BUILD=$build python3 "$ROOT/test/long/directory_histories.py" --seed "$seed" --seconds "$2" "${@:3}" "$WORK/$1"
+  mkdir "$runs/$1"
+  TRAINFS_BUILD=$build python3 "$ROOT/test/long/directory_histories.py" --seed "$seed" --seconds "$2" "${@:3}" "$runs/$1"
 }
 
 cut=(--cut mds)
@@ -19,7 +18,7 @@ if ! { ip netns add "trainfs-$$" && ip netns delete "trainfs-$$"; }; then
   skip_part "network namespaces cannot be created, so no server is partitioned"
   cut=()
 fi
-histories replicas $((seconds * 3 / 5)) --mds 3 --kill mds,client --pause mds --clock mds,client "${cut[@]}"
+histories replicas $((seconds * 3 / 5)) --kill mds,client --pause mds --clock mds,client "${cut[@]}"
 histories mdts $((seconds * 2 / 5)) --mdts 3 --kill mds,mdt
 if [ "$TRAINFS_FORM" = full ]; then
   histories async $((seconds / 5)) --mdts 2 --kill mds,mdt -o async_dirops,writeback

@@ -2,27 +2,28 @@
 # servers and clients are killed. The short form of test/long/two_clients.py: TRAINFS_TWO_CLIENTS_SECONDS for each turn.
 # Duration: 35 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without tmpfs # Short-circuit reads need a disk.
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
 # rename: see trainfs(7), of directories that another client has moved.
 known=(--late rename)
-trap 'for cluster in "$WORK"/{,all/,disk-cache/,on-mdt/,writeback/,async/,outage/}cluster; do minicluster down >/dev/null 2>&1 || true; done' EXIT
+prepare_runs
 two_clients() {
   TRAINFS_BUILD=$build python3 "$ROOT/test/long/two_clients.py" --seconds "${TRAINFS_TWO_CLIENTS_SECONDS:-$(by_form 2 10)}" --steps 2000 \
     --seed "$seed" "${known[@]}" "$@"
 }
-two_clients "$WORK"
-two_clients --kill mds,ost,client "$WORK"
-mkdir "$WORK/all"
-two_clients -o lookupcache=all "$WORK/all"
-mkdir "$WORK/on-mdt"
-two_clients --layout "-E 64K -L mdt -E -1 -c -1 -S 64K" --kill mds,ost,client "$WORK/on-mdt"
-mkdir "$WORK/writeback"
-two_clients -o writeback --kill mds,ost "$WORK/writeback"
-mkdir "$WORK/async"
-two_clients -o async_dirops,writeback --kill mds,ost "$WORK/async"
-mkdir "$WORK/disk-cache"
-two_clients -o 'cache_dir={home}.cache,cache_size=16M' --kill mds,ost,client "$WORK/disk-cache"
-mkdir "$WORK/outage"
-two_clients --outage "$(by_form 2 30)" "$WORK/outage"
+two_clients "$runs/plain"
+two_clients --kill mds,ost,client "$runs/plain"
+short_form_without all # Six more clusters need much CPU time.
+mkdir "$runs/all"
+two_clients -o lookupcache=all,local_reads "$runs/all"
+mkdir "$runs/on-mdt"
+two_clients --layout "-E 64K -L mdt -E -1 -c -1 -S 64K" --kill mds,ost,client "$runs/on-mdt"
+mkdir "$runs/writeback"
+two_clients -o writeback --kill mds,ost "$runs/writeback"
+mkdir "$runs/async"
+two_clients -o async_dirops,writeback --kill mds,ost "$runs/async"
+mkdir "$runs/disk-cache"
+two_clients -o 'cache_dir={home}.cache,cache_size=16M' --kill mds,ost,client "$runs/disk-cache"
+mkdir "$runs/outage"
+two_clients --outage "$(by_form 2 30)" "$runs/outage"

@@ -1,7 +1,8 @@
 # Large files are read past the page cache, until they are seen to be mapped, read in small pieces, or wanted twice from afar
 # without a memory cache; -o stream= says otherwise. What is overwritten while it goes from an OST's page cache to the network is no error.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # It needs much CPU time.
+cluster_without tmpfs # Short-circuit reads need a disk.
 seeded
 
 cat >"$WORK/ways.py" <<'PYTHON'
@@ -84,11 +85,11 @@ def overwritten(writes):
 exec(sys.argv[2])
 PYTHON
 ways() { python3 "$WORK/../ways.py" "$seed" "$1"; }
-reads_locally() { grep -q "local_reads.*yes.*2 OSTs" <("$tfs" features a); }
+reads_locally() { grep -q "local_reads.*yes.*3 OSTs" <("$tfs" features a); }
 
 body() {
   mount_options+=,local_reads
-  start_cluster 2 "$WORK/a" "$WORK/b"
+  start_cluster 3 "$WORK/a" "$WORK/b"
   grep -q "direct_io_allow_mmap *yes" <("$tfs" features a) || skip "the kernel cannot map what goes past its cache"
   until_true 20 caching a
   until_true 20 reads_locally

@@ -2,7 +2,6 @@
 # The short form of test/long/kill_rounds.py: TRAINFS_KILL_ROUNDS (3) rounds.
 # Duration: 40 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 . "$ROOT/test/lib/harness/programs.sh"
 missing=$(programs_missing)
 [ -z "$missing" ] || skip "there is no" $missing
@@ -10,7 +9,6 @@ missing=$(programs_missing)
 seeded
 modes=(on off)
 [ -e /sys/module/fuse/parameters/enable_uring ] || { skip_part "the kernel has no FUSE over io_uring"; modes=(off off); }
-at_exit+=("minicluster down")
-trap 'for undo in "${at_exit[@]}"; do $undo >/dev/null 2>&1 || true; done' EXIT
+prepare_runs
 TRAINFS_BUILD=$build python3 "$ROOT/test/long/kill_rounds.py" --rounds "${TRAINFS_KILL_ROUNDS:-3}" --seed "$seed" --programs 1 \
-  -o "uring=${modes[seed % 2]}" "$WORK"
+  -o "uring=${modes[seed % 2]}" "$runs/rounds"

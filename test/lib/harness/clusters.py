@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 
+import shapes
 from networks import WAYS, Networks
 from stepped_clocks import SteppedClocks
 
@@ -29,11 +30,12 @@ class Cluster:
 
     def __init__(self, args, mounts="ab"):
         self.dir, self.mounts = f"{args.dir}/cluster", [f"{args.dir}/{name}" for name in mounts]
+        shapes.use_keys(self.dir)
         self.shell = subprocess.Popen(["/bin/sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd="/")
         self.turn = threading.Lock()
         self.networks = Networks(self.dir, args.mds, args.mdts, args.osts, self.do) if args.cut else None
-        self.minicluster("up", "--mds", str(args.mds), "--mdts", str(args.mdts), "--osts", str(args.osts), "-o", args.options,
-                         *(word for mount in self.mounts for word in ("--mount", mount)))
+        self.minicluster("up", "--mds", str(args.mds), "--mdts", str(args.mdts), "--osts", str(args.osts),
+                         *shapes.up_options(args.options), *(word for mount in self.mounts for word in ("--mount", mount)))
         if args.clock:
             self.minicluster("down")
             self.clocks = SteppedClocks(self.dir)
@@ -110,6 +112,8 @@ class Killer:
         try:
             while self.kills == 0 or not self.stopping.is_set():
                 blow, name = random.choice(self.servers)
+                if name.startswith("mds") and self.kills % 3 != 2:  # Clients notice little of a follower's fault.
+                    name = shapes.leader(self.cluster.dir, self.cluster.run) or name
                 blow(name)
                 self.kills += 1
                 self.stopping.wait(random.uniform(*KILL_EVERY_SECONDS))
@@ -148,8 +152,8 @@ def add_options(parser):
     parser.add_argument("--pause", type=names, default=[], metavar="LIST", help="of mds, mdt, ost")
     parser.add_argument("--cut", type=names, default=[], metavar="LIST", help="of mds, mdt, ost; as root")
     parser.add_argument("--clock", type=names, default=[], metavar="LIST", help="of mds, mdt, ost, client")
-    parser.add_argument("--mds", type=int, default=1)
+    parser.add_argument("--mds", type=int, default=shapes.MDSS)
     parser.add_argument("--mdts", type=int, default=1, help="more: directories are spread over them")
-    parser.add_argument("--osts", type=int, default=2)
+    parser.add_argument("--osts", type=int, default=shapes.OSTS)
     parser.add_argument("--layout", default="-c -1 -S 64K", metavar="OPTIONS", help="of tfs setstripe, for all files")
     parser.add_argument("-o", dest="options", default="", help="mount options")

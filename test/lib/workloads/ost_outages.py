@@ -69,7 +69,7 @@ def outage():
 
 
 os.makedirs(f"{MOUNTS[0]}/outage", exist_ok=True)
-run(TFS, "setstripe", "-o", OST, f"{MOUNTS[0]}/outage")
+run(TFS, "setstripe", "--copies", "1", "-o", OST, f"{MOUNTS[0]}/outage")
 outage()
 while not select.select([sys.stdin], [], [], 1)[0]:
     outage()
