@@ -16,7 +16,8 @@ results_show mount "samples == clients and handshakes >= clients"
 results_show oss-read "bytes_verified > 0 and handshakes >= clients"
 
 loadgen --clients 2 --osts 1 --scenario mount --repeat 3 || fail "$(cat "$WORK/results")"
-results_show mount "leader_cpu_seconds_min <= leader_cpu_seconds <= leader_cpu_seconds_max"
+# The CPU clock counts nanoseconds, so three runs have three values, and only the median lies between the others.
+results_show mount "0 < leader_cpu_seconds_min < leader_cpu_seconds < leader_cpu_seconds_max"
 
 rejects() { # MESSAGE OPTION...
   local status=0
