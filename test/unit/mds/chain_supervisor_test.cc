@@ -114,6 +114,43 @@ TEST_CASE("a draining OST leaves its chains, which never have fewer copies", "[c
   CHECK(cluster.allHealthyIn(3));
 }
 
+TEST_CASE("a registered OST with a failed disk is dropped and rebuilt", "[chains]") {
+  Supervised cluster("aabbcc");
+  cluster.facts[0].diskFailed = true;
+  cluster.heal();
+  CHECK(cluster.states() == "OSS");
+  cluster.pass(10min);
+  cluster.heal();
+  CHECK(cluster.supervisor.table().chainsOf(0).empty());
+  CHECK(cluster.allHealthyIn(3));
+}
+
+TEST_CASE("failed disks serve until a healthy one has a complete copy", "[chains]") {
+  Supervised cluster("abc");
+  const auto setFailed = [&](size_t position, bool failed) {
+    cluster.facts[cluster.row().members[position].ost].diskFailed = failed;
+  };
+  SECTION("all fail at once") {
+    for (const size_t position : {0, 1, 2}) setFailed(position, true);
+    cluster.heal();
+    CHECK(cluster.states() == "SSS");
+  }
+  SECTION("one fails after the other") {
+    for (const size_t position : {0, 1, 2}) {
+      setFailed(position, true);
+      cluster.heal();
+    }
+    CHECK(cluster.states() == "OOS");
+  }
+  setFailed(1, false);
+  cluster.heal();
+  CHECK(cluster.states() == "OSO");
+  setFailed(0, false);
+  setFailed(2, false);
+  cluster.heal();
+  CHECK(cluster.allHealthyIn(3));
+}
+
 TEST_CASE("a requested member move keeps the copies apart", "[chains]") {
   Supervised cluster("aabbcc");
   const uint32_t from = cluster.row().members[1].ost;

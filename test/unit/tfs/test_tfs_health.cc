@@ -53,6 +53,11 @@ TEST_CASE("each unhealthy condition makes exactly one finding") {
     osts[0].freeFiles = 5;
     expect("inodes_low", Severity::kDegraded);
   }
+  SECTION("a failed disk") {
+    osts[1].diskFault = "/srv/ost1: writes hang";
+    osts[1].scrub.corrupt = 3;
+    CHECK(expect("disk_failed", Severity::kDegraded).cause.ends_with(osts[1].diskFault));
+  }
   SECTION("a firewall") {
     unreachable[1] = "oss1:7180: timed out";
     expect("ost_unreachable", Severity::kDegraded);
