@@ -2,7 +2,7 @@
 # Duration: 20 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without tmpfs # Short-circuit reads need a disk.
 # shellcheck source=test/lib/harness/library.sh
 . "$ROOT/test/lib/harness/library.sh"
 python=/usr/bin/python3
@@ -12,7 +12,6 @@ if [ "$TRAINFS_FORM" = full ]; then # with a recent PyTorch
   need_python_packages
 fi
 "$python" -c 'import importlib.util as each; assert each.find_spec("torch")' || skip "there is no python3-torch"
-up_options=(--racks 3)
 start_cluster 3
 seeded
 TRAINFS_SEED=$seed MDS=$(mds_address) MNT=$mnt "$python" "$ROOT/test/clients/pytorch_datasets.py"

@@ -2,7 +2,6 @@
 # Full only: it writes 3,200 objects.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 start_cluster 1
 options=()
 for end in $(seq 31); do options+=(-E "$((end * 64))K" -S 64K); done

@@ -3,7 +3,6 @@
 # Full only: three_copies is the short form.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 up_options=(--mdts 2)

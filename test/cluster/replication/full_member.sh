@@ -2,7 +2,6 @@
 # Full only: it writes 1.5 GB.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 mkdir -p "$cluster/ost2"

@@ -3,11 +3,10 @@
 # Duration: 90 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 need_fio
-up_options=(--mds 3 --ost-term 10)
+up_options=(--ost-term 10)
 start_racks 3
 put 5M before
 start_load verified_writes

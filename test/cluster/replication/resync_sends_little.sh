@@ -2,7 +2,6 @@
 # Full only: it writes 900 MB; three_copies checks that a resync happens.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 seeded

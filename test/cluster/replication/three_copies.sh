@@ -2,7 +2,6 @@
 # when it returns. A read repairs a corrupt block.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 mount_options=node=node0,rack=rack0,nolocal_reads
