@@ -64,7 +64,11 @@ Verdict checkMove(Inquiry& inquiry, InodeId inode, uint64_t token) {
   if (findMove(inquiry.view(), inode, principal.session()->id, token)) return {};
   InodeFacts file;
   auto verdict = inquiry.findHere(inode, file);
-  if (verdict.isAllowed()) verdict = inquiry.reachByName(file);
+  if (!verdict.isAllowed()) return verdict;
+  // A write to a shared file moves it first, also after an unlink, and retries on ESTALE.
+  const bool isOpen = principal.openAccess(inquiry.view(), inode).has_value();
+  if (!isOpen || file.attributes.links != 0) verdict = inquiry.reachByName(file);
+  if (isOpen && verdict.isRefused()) return kNoPermission;
   if (!verdict.isAllowed() || !S_ISREG(file.attributes.mode)) return verdict;
   if (!principal.caller().owns(file.attributes)) return kNotTheOwner;
   return inquiry.grantableByMode(file) == kGrantBoth ? Verdict{} : kNoPermission;
