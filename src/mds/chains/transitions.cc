@@ -44,6 +44,21 @@ void removeMember(ChainRow& row, uint32_t ost) {
   row.former.push_back(ost);
 }
 
+// Leaving members stay until the chain is whole, which a full row would prevent for good. One that
+// is offline goes early if two members that stay are serving.
+bool makeRoomInRow(ChainRow& row) {
+  const auto stays = [](const ChainMember& member) { return member.serves() && !member.leaving; };
+  if (std::ranges::count_if(row.members, stays) < 2) return false;
+  for (const bool complete : {false, true}) {
+    for (const auto& member : row.members) {
+      if (!member.leaving || member.state != kOffline || member.complete != complete) continue;
+      removeMember(row, member.ost);
+      return true;
+    }
+  }
+  return false;
+}
+
 bool activate(ChainRow& row) {
   if (row.activated) return false;
   row.activated = true;
@@ -166,7 +181,10 @@ bool beginMove(ChainRow& row, uint32_t from, uint32_t to) {
   auto* old = row.find(from);
   if (old == nullptr || old->leaving || row.find(to) != nullptr) return false;
   const bool holdsNothing = old->isNew && !old->complete && row.head() != nullptr;
-  if (!holdsNothing && row.members.size() == kChainMembersMax) return false;
+  if (!holdsNothing && row.members.size() == kChainMembersMax) {
+    if (old->state != kOffline || !makeRoomInRow(row)) return false;
+    old = row.find(from);
+  }
   old->leaving = true;
   // The new member takes the old one's position, and so the role of head that placement counts on.
   row.members.insert(row.members.begin() + (old - row.members.data()) + 1,

@@ -151,6 +151,19 @@ TEST_CASE("failed disks serve until a healthy one has a complete copy", "[chains
   CHECK(cluster.allHealthyIn(3));
 }
 
+TEST_CASE("a chain is rebuilt from a failed disk that has its last copy", "[chains]") {
+  Supervised cluster("aaabbbccc");
+  const auto members = cluster.row().members;
+  for (const auto& member : members) {
+    cluster.facts[member.ost].diskFailed = true;
+    cluster.heal();
+  }
+  cluster.pass(10min);
+  cluster.heal();
+  CHECK(cluster.states() == "SSS");
+  for (const auto& member : members) CHECK(cluster.row().find(member.ost) == nullptr);
+}
+
 TEST_CASE("a requested member move keeps the copies apart", "[chains]") {
   Supervised cluster("aabbcc");
   const uint32_t from = cluster.row().members[1].ost;
