@@ -58,7 +58,9 @@ class OstScan {
         if (table_.config().isDraining(ost)) step_.heldDirectories.insert(reservation.directory);
     } else if (key.starts_with(kMovesPrefix)) {
       addPending(decodeMove(inodeIn(key), value).target);
-    } else if (key.starts_with(garbagePrefix()) || key.starts_with(kReplacedPrefix)) {
+    } else if (key.starts_with(garbagePrefix())) {
+      if (const auto layout = striping::decodeLayout(value)) addGarbage(*layout);
+    } else if (key.starts_with(kReplacedPrefix)) {
       if (const auto layout = striping::decodeLayout(value)) addPending(*layout);
     } else if (const auto record = decodeInode(inodeOfKey(key), value); record.isRegular()) {
       const auto layout = decodeLayoutOf(record);
@@ -84,6 +86,13 @@ class OstScan {
     auto named = ostsOf(layout);
     for (const uint32_t ost : named) ++step_.found.osts[ost].pending;
     return named;
+  }
+
+  // A failed disk cannot delete objects, so a drain does not wait for that.
+  void addGarbage(const Layout& layout) {
+    for (const uint32_t ost : ostsOf(layout))
+      if (const Ost* known = table_.find(ost); known == nullptr || known->diskFault.empty())
+        ++step_.found.osts[ost].pending;
   }
 
   bool hasMemberHere(ChainId chain) const {
