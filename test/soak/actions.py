@@ -18,8 +18,8 @@ LAYOUTS = (
     ["-c 3 -S 256K"],
     ["-E 128K -c 1 -S 64K", "-E 1M -c 2 -S 128K", "-E -1 -c 3 -S 1M"],
 )
-# What `tfs migrate` reports about a path that the load has removed or replaced.
-VANISHED = re.compile(r"No such file|Stale file handle|Too many levels of symbolic links")
+# What `tfs migrate` reports about a file that the load removes, replaces or truncates, or that another move has.
+LOST_RACE = re.compile(r"No such file|Stale file handle|levels of symbolic links|keeps being truncated|moved already")
 
 
 class Incomplete(Exception):
@@ -136,11 +136,11 @@ class Migration(FileAction):
         dataset_file = f"{self.run.dataset.name}/{self.random.choice(steps.LOGS + steps.SHARDS)}"
         return self.mount / self.random.choice((self.tree.name, self.tree.name, slots.DIRECTORY, dataset_file))
 
-    def migrate(self, *arguments):
+    def migrate(self, *arguments, **options):
         try:
-            self.tfs("migrate", *arguments)
+            self.tfs("migrate", *arguments, **options)
         except CommandFailed as failure:
-            if failure.output and all(VANISHED.search(line) for line in failure.output.splitlines()):
+            if failure.output and all(LOST_RACE.search(line) for line in failure.output.splitlines()):
                 raise Incomplete from failure
             raise
 
@@ -165,7 +165,7 @@ class KillMigration(Migration):
     def perform(self):
         killer = "timeout", "--foreground", "--signal=KILL", round(self.random.uniform(0.1, 1), 2)
         path = self.mount / slots.DIRECTORY / slots.FILE
-        self.tfs("migrate", "--force", "-b", "-W", "2M", *self.layout(), path, prefix=killer, statuses=(0, 124, 137))
+        self.migrate("-q", "--force", "-b", "-W", "2M", *self.layout(), path, prefix=killer, statuses=(0, 124, 137))
 
 
 class MigrateDirectory(Migration):

@@ -48,6 +48,12 @@ def has_restic():
     return bool(shutil.which("restic")) and [*map(int, re.findall(r"\d+", execute("restic", "version")))] >= [0, 17]
 
 
+def kernel_tls_sockets():
+    """How many sockets of this network namespace have received through kernel TLS."""
+    path = Path("/proc/net/tls_stat")
+    return int(re.search(r"TlsRxSw\s+(\d+)", path.read_text())[1]) if path.exists() else 0
+
+
 def end_with_parent(by=signal.SIGKILL):
     libc.prctl(PR_SET_PDEATHSIG, int(by))
 

@@ -163,7 +163,7 @@ class Run:
         wait_until_none(self._missing_steps)
         if self.errors:
             return
-        self.say("the load ends")
+        self.say(f"the load ends; sockets with kernel TLS: {machine.kernel_tls_sockets()}")
         self.call_workers("pause", 1)
         self.call_workers("finish")
         self.counts = sum(self.call_workers("completed"), self.counts)

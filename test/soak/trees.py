@@ -48,6 +48,7 @@ class Tree(Workload):
         self.clients = {client.name: client for client in run.clients}
         self.top, self.model = self.clients[ROOT_CLIENT].path / name, run.dir / "model" / name
         self.steps = [kind() for kind in run.plan.enabled(self.family)]
+        self.required = run.plan.required
         self.known_failures = [] if run.plan.strict else KnownFailure.kinds()
         # With a single-user key, the MDS clears set-ID bits earlier than Linux does; see docs/posix.md.
         self.pick = steps.Picker(self.random, with_set_id="user-mount" not in self.clients)
@@ -86,7 +87,7 @@ class Tree(Workload):
             return
         if self.random.random() < 0.6:
             self.client = self.random.choice(list(self.clients))
-        (step,) = self.random.choices(self.steps, [step.weight for step in self.steps])
+        (step,) = self.random.choices(self.steps, [self._weight(step) for step in self.steps])
         calls = step.calls(self.pick)
         if self.client == self.absent or not all(hasattr(self.views[self.client], call[0]) for call in calls):
             return
@@ -98,6 +99,10 @@ class Tree(Workload):
             return
         if not isinstance(outcomes[-1], Refused):
             self.counts.update((step.name, self.client))
+
+    def _weight(self, step):
+        """Rare steps are frequent until they have completed once, so that a slow or short run has them too."""
+        return step.weight if self.counts[step.name] else max(step.weight, 20 if type(step) in self.required else 3)
 
     def perform(self, client, call):
         wanted = self.models[client].do(call)

@@ -6,5 +6,7 @@
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 unshare --net --mount true || skip "no network namespace can be made here"
 seeded
-"$ROOT/tools/soak" --build "$build" --dir "$WORK" --seed "$seed" --seconds $((10 * ${TRAINFS_TIME_FACTOR:-1})) --mds 1 --osts 3 \
-  --without clients,actions,faults --with encrypted-mount,writeback-mount,scan,snapshot,reclaim-memory
+mkdir -p "$cluster/log" # An emulated machine saves this directory after a failure.
+"$ROOT/tools/soak" --build "$build" --dir "$cluster/log" --seed "$seed" --seconds $((10 * ${TRAINFS_TIME_FACTOR:-1})) --mds 1 --osts 3 \
+  --without clients,actions,faults --with encrypted-mount,writeback-mount,scan,snapshot,reclaim-memory --verbose | tee report
+[ ! -e /proc/net/tls_stat ] || grep -q "sockets with kernel TLS: [1-9]" report || fail "no connection has used kernel TLS"
