@@ -24,7 +24,7 @@ from pathlib import Path
 from . import ROOT, machine
 from .base import Failure
 from .known_failures import KnownFailure
-from .plan import FAMILIES, KINDS, OSTS_NEEDED, Plan, allowed_kinds
+from .plan import FAMILIES, KINDS, Plan, allowed_kinds
 from .run import Run
 
 COVERING_SEEDS = 20
@@ -61,7 +61,7 @@ def parse():
     add("--seed", type=numbers, metavar="S[,S...]", help="run these seeds (default: a fresh one)")
     add("--seeds", type=int, default=1, metavar="N", help="run N consecutive seeds from there")
     add("--seconds", type=float, default=60, metavar="N", help="the least duration of each load (default: 60)")
-    add("--osts", type=int, default=6, choices=range(3, 33), metavar="N", help="number of OSTs (default: 6)")
+    add("--osts", type=int, default=6, choices=range(1, 33), metavar="N", help="number of OSTs (default: 6)")
     add("--mds", type=int, default=3, choices=(1, 3, 5), help="number of MDSs (default: 3)")
     add("--with", dest="forced", help="switch these on, and go on until each has completed", **a_list)
     add("--without", dest="excluded", help="switch these off, unless --with names them", **a_list)
@@ -86,8 +86,8 @@ def problem_with(options):
     if basic := [kind.name for kind in options.excluded if kind.share == 1]:
         return f"every seed needs {basic[0]}"
     for kind in options.forced:
-        if options.osts < (least := max((OSTS_NEEDED.get(need, 0) for need in kind.needs), default=0)):
-            return f"{kind.name} needs at least {least} OSTs"
+        if options.osts < kind.osts_min:
+            return f"{kind.name} needs at least {kind.osts_min} OSTs"
     if not (options.build / "src/oss/trainfs-oss").exists():
         return f"{options.build} has no programs; run tools/build"
     if not options.dir.is_dir():

@@ -128,6 +128,8 @@ class Backup(FileAction):
 
 
 class Migration(FileAction):
+    osts_min = 3
+
     def layout(self, *placement):
         placement = placement or ("--copies", self.random.choice((2, 3, 3)))
         return [word for component in self.random.choice(LAYOUTS) for word in (*component.split(), *placement)]
@@ -155,6 +157,7 @@ class MigrateToPool(Migration):
 
     share = 0.3
     needs = ("pools",)
+    osts_min = 6
 
     def perform(self):
         placement = "--pool", self.random.choice(("fast", "slow")), "--copies", self.random.choice((1, 1, 2))
@@ -199,7 +202,7 @@ class ClusterAction(Action):
 
 class Drain(ClusterAction):
     share = 0.4
-    needs = ("spare-ost",)
+    osts_min = 5
 
     def perform(self):
         index = self.random.randrange(len(self.cluster.osts))
@@ -213,16 +216,23 @@ class Drain(ClusterAction):
 
 class Rebalance(ClusterAction):
     share = 0.4
-    needs = ("disks", "spare-ost")
+    needs = ("disks",)
+    osts_min = 5
 
     def perform(self):
-        with self.run.claim(self.cluster.osts, self.random) as ost, self.cluster.disks[ost][0].filled(24 << 20):
+        with self.run.claim(self.cluster.osts, self.random) as ost, self.cluster.disks[ost][0].filled(128 << 20):
             self.say(f"{ost} is fuller than the others")
             time.sleep(3)  # The OSS reports its space.
-            self.cluster.tfs("rebalance", "--threshold", 1, "--no-wait")
-            self.await_job(lambda: self.job()["state"] != "running")
-        if not (job := self.job())["files_moved"] + job["replicas_moved"]:
+            try:
+                self.cluster.tfs("rebalance", "--threshold", 1, "--no-wait")
+                self.await_job(lambda: (job := self.job())["state"] != "running" or self.moves(job) >= 3)
+            finally:
+                self.cluster.insist("rebalance", "--cancel", statuses=(0, errno.ESRCH))
+        if not self.moves(self.job()):
             raise Incomplete
+
+    def moves(self, job):
+        return job["files_moved"] + job["replicas_moved"]
 
     def job(self):
         return self.cluster.query("rebalance", "--status")["job"]

@@ -6,8 +6,9 @@ import subprocess
 import time
 from datetime import datetime
 
+TIME_FACTOR = int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))  # more under emulation
 # For any call, command or recovery. Only a hang exceeds it, even on a busy machine.
-TIMEOUT_SECONDS = 150 * int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))
+TIMEOUT_SECONDS = 150 * TIME_FACTOR
 
 
 class Failure(Exception):
@@ -24,7 +25,8 @@ class Kind:
     """A client, step, action or fault. The class KillOst has the name kill-ost."""
 
     share = 0.6  # of the seeds that switch it on
-    needs = ()  # "disks", "network", "restic" or "spare-ost"
+    needs = ()  # "disks", "network", "clocks", "pools" or "restic"
+    osts_min = 1
 
     def __init_subclass__(cls):
         cls.name = re.sub(r"(?<=.)(?=[A-Z])", "-", cls.__name__).lower()

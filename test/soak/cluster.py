@@ -13,12 +13,12 @@ from pathlib import Path
 import stepped_clocks
 
 from . import ROOT, machine
-from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
+from .base import TIME_FACTOR, TIMEOUT_SECONDS, CommandFailed, Failure, execute, wait_until_none
 from .disks import Disk
 from .network import Network
 
 MDTS, RACKS = 2, 3
-OST_LEASE_SECONDS = 5 * int(os.environ.get("TRAINFS_TIME_FACTOR", "1"))
+OST_LEASE_SECONDS = 5 * TIME_FACTOR
 MANAGER = "manager0"
 CRASH = re.compile(rb"(?:ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: |the client .* was ended by SIG(?!KILL)")
 CRASH_BYTES_SHOWN = 4000
@@ -99,12 +99,12 @@ class Cluster:
     def query(self, *arguments, **options):
         return json.loads(self.tfs(*arguments, "--json", **options))
 
-    def insist(self, *arguments):
+    def insist(self, *arguments, **options):
         """Repeats a command until the cluster is able to carry it out."""
 
         def problem():
             try:
-                self.tfs(*arguments)
+                self.tfs(*arguments, **options)
             except CommandFailed as failure:
                 return str(failure)
 

@@ -20,6 +20,7 @@ SPACE_REPORT_SECONDS = 5  # All MDTs then know the free space of an OST.
 class DiskFault(Fault):
     share = 0.3
     needs = ("disks",)
+    osts_min = 3
     alone = True
     destroys_data = True
 
@@ -63,7 +64,7 @@ class SitePowerCut(DiskFault):
 class BrokenDisk(DiskFault):
     """The OSS keeps running. Health must name the disk, and its copies must be rebuilt, before it is repaired."""
 
-    needs = ("disks", "spare-ost")
+    osts_min = 5  # one to rebuild on, while another drains
 
     def perform(self):
         with self.claim(self.cluster.osts) as ost:

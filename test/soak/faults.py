@@ -117,6 +117,8 @@ class Partition(Fault):
 
 
 class PartitionOss(Partition):
+    osts_min = 2
+
     def perform(self):
         with self.claim(self.cluster.osts) as name:
             peers = [ost for ost in self.cluster.osts if ost != name]

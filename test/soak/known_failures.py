@@ -35,4 +35,5 @@ class SnapshotsShowUpInListing(KnownFailure):
 
     @staticmethod
     def matches(tree, client, call, wanted, found):
-        return call in (("list_open",), ("list", ".")) and found == wanted | {".snapshots"}
+        entry = {("list_open",): ".snapshots", ("list", "."): (".snapshots", "directory")}.get(call)
+        return entry is not None and found == wanted | {entry}

@@ -12,7 +12,6 @@ from .steps import Step
 FAMILIES = {"clients": Client, "steps": Step, "actions": Action, "faults": Fault}
 KINDS = {kind.name: kind for family in FAMILIES.values() for kind in family.kinds()}
 MOUNTS_MIN = 3
-OSTS_NEEDED = {"spare-ost": 5, "pools": 6}
 
 
 def allowed_kinds(options):
@@ -20,8 +19,7 @@ def allowed_kinds(options):
     return [
         kind
         for kind in KINDS.values()
-        if kind in options.forced
-        or (kind not in options.excluded and all(options.osts >= OSTS_NEEDED.get(need, 0) for need in kind.needs))
+        if kind in options.forced or (kind not in options.excluded and options.osts >= kind.osts_min)
     ]
 
 

@@ -153,6 +153,7 @@ class Run:
 
     def _load_and_check(self):
         self.call_workers("completed")
+        self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
         threads = [self._spawn(self._act, family) for family in (FileAction, ClusterAction)]

@@ -3,7 +3,6 @@
 import contextlib
 import errno
 import fcntl
-import functools
 import os
 import stat
 
@@ -12,18 +11,14 @@ from tree_view import NOTHING_OPEN, Refused, View, attributes, kind, set_range_l
 
 from .cluster import MDTS
 
-WRITE_BYTES_MAX = 2 << 20
+WRITE_BYTES_MAX = 1536 << 10
 RECORD_BYTES = 16
-
-
-@functools.cache
-def _records():
-    return b"".join(b"#######@%07x." % offset for offset in range(0, WRITE_BYTES_MAX, RECORD_BYTES))
+RECORDS = b"".join(b"#######@%07x." % offset for offset in range(0, WRITE_BYTES_MAX, RECORD_BYTES))
 
 
 def content(tag, length):
     """Each 16 bytes name the write and their offset in it, so wrong bytes show where they come from."""
-    return _records()[: length + RECORD_BYTES].replace(b"#######", b"%07d" % (tag % 10**7))[:length]
+    return RECORDS[: length + RECORD_BYTES].replace(b"#######", b"%07d" % (tag % 10**7))[:length]
 
 
 class MountView(View):

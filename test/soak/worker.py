@@ -13,7 +13,7 @@ import traceback
 from collections import Counter, deque
 
 from . import machine
-from .base import TIMEOUT_SECONDS, Failure, timestamp
+from .base import TIME_FACTOR, TIMEOUT_SECONDS, Failure, timestamp
 
 STEPS_SHOWN = 25
 
@@ -26,7 +26,7 @@ class Workload:
     def __init__(self, name, run):
         self.name, self.random = name, run.plan.random(name)
         self.trace_path = run.cluster.logs / f"{name}.steps"
-        self.counts, self.pauses = Counter(), 0
+        self.counts, self.pauses = Counter(), 1  # until the load begins
         self.allowed_errors = {}  # by the name of a client
         self.absent = None  # the name of a mount that is being killed
 
@@ -86,7 +86,7 @@ class Worker:
             self.workload.begin()
             while True:
                 self.busy_since.value = time.monotonic()
-                if self.other_end.poll(1 if self.workload.pauses else self.workload.rest_seconds):
+                if self.other_end.poll(1 if self.workload.pauses else self.workload.rest_seconds * TIME_FACTOR):
                     method, arguments = self.other_end.recv()
                     self.workload.note(f"-- {method}{arguments}"[:200])
                     self.other_end.send(getattr(self.workload, method)(*arguments))
