@@ -4,6 +4,7 @@ import json
 import multiprocessing
 import os
 import random
+import shutil
 import socket
 import subprocess
 import threading
@@ -91,6 +92,16 @@ class Loaders(unittest.TestCase):
         self.assertEqual(numbers(third), [])
         third.set_epoch(4)
         self.assertEqual(len(numbers(third)), 50)
+
+    def test_it_resumes_from_the_states_of_a_release(self):
+        top = Path("stored")
+        shutil.unpack_archive(Path(__file__).parents[1] / "samples/7139e2c-loader.tar.xz", top)
+        states = json.loads((top / "states.json").read_text())
+        for name, dataset in ("files", FileDataset(top / "files")), ("shards", ShardDataset(top / "shards")):
+            for stored in states[name]:
+                loader = DataLoader(dataset, stored["batch_size"], sampler=Sampler(dataset, **stored["sampler"]))
+                loader.load_state_dict(stored["state"])
+                self.assertEqual([key for batch in loader for key in batch["__key__"]], stored["rest"])
 
     def test_it_prefetches_ten_batches_on_four_streams(self):
         dataset = FileDataset(MNT / "loose")
