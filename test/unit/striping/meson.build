@@ -3,5 +3,5 @@ test('striping',
     'test_placement.cc', 'test_pools.cc', 'test_properties.cc', 'test_copies.cc',
     cpp_pch: '../../lib/cpp/pch.h',
     include_directories: include_directories('../..'),
-    dependencies: [striping, catch2], override_options: test_options),
+    dependencies: [striping, catch2, dependencies['spdlog']], override_options: test_options),
   suite: ['unit', 'memory'])
