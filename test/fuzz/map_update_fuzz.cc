@@ -10,6 +10,7 @@
 std::vector<std::string> trainfs::fuzz::seeds() {
   MapChanges delta;
   delta.up = {1, 2};
+  delta.upTags = {7, 8};
   delta.down = {3};
   delta.featureLevel = 1;
   MapChanges whole;
@@ -31,6 +32,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   trainfs::fuzz::mayRefuse([&] { changes = trainfs::decodeMapChanges(kj::arrayPtr(data, size)); });
   if (!changes) return 0;
   for (auto& ost : changes->osts) require(ost.ports.size() <= trainfs::kOstPortsMax);
+  require(changes->upTags.empty() || changes->upTags.size() == changes->up.size());
   require(!changes->mdts || changes->mdts->size() <= trainfs::kMdtsMax);
   // Empty list elements take no space in the input, so the encoding can exceed the size limit.
   trainfs::fuzz::mayRefuse(

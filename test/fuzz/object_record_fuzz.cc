@@ -11,6 +11,19 @@ using namespace trainfs;
 using namespace trainfs::oss;
 using fuzz::require;
 
+namespace {
+
+// Whatever the list says, the changed blocks are within the record's range.
+void checkDirtyList(const std::vector<uint64_t>& list) {
+  const ObjectRecord record{.dirty = true, .version = 1, .sizeBytes = 1 << 20, .changed = {3, 16}};
+  const BlockSet changed = changedBlocks(record, list);
+  require(record.changed.contains(changed.hull()));
+  require(unchangedBytes(record, changed) < record.sizeBytes);
+  require(changedBlocks(record, encodeDirtyList(record.version, changed)) == changed);
+}
+
+}  // namespace
+
 std::vector<std::string> fuzz::seeds() {
   StoredRecord clean{.record = {.version = 3, .sizeBytes = 70000}, .firstSums = {1, 2}};
   StoredRecord dirty{.record = {.dirty = true, .version = 1}, .firstSums = {}};
@@ -21,6 +34,7 @@ std::vector<std::string> fuzz::seeds() {
           encodeRecord(dirty),
           encodeRecord(partly),
           encodeSums({1, 2, 3}),
+          encodeSums({1, 3, 5, 9, 16}),
           encodeRun({.boot = 5, .verifier = 6, .serving = true}),
           encodeStart({.accepted = 7, .current = 8}),
           encodeIdentity({.uuid = "0f8fad5b", .generations = {{0, 1}, {3, 2}}}),
@@ -32,7 +46,10 @@ std::vector<std::string> fuzz::seeds() {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   auto bytes = fuzz::text(data, size);
   if (auto stored = decodeRecord(bytes)) require(encodeRecord(*stored) == bytes);
-  if (auto sums = decodeSums(bytes)) require(encodeSums(*sums) == bytes);
+  if (auto sums = decodeSums(bytes)) {
+    require(encodeSums(*sums) == bytes);
+    checkDirtyList(*sums);
+  }
   if (auto run = decodeRun(bytes)) require(encodeRun(*run) == bytes);
   if (auto start = decodeStart(bytes)) require(encodeStart(*start) == bytes);
   if (auto identity = decodeIdentity(bytes)) require(encodeIdentity(*identity) == bytes);
