@@ -217,10 +217,12 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
 };
 
 // A new disk must not displace one that is only down, for example after a mistyped --index. So the
-// old disk must have failed, or its OSS must now run without it.
+// old disk must have failed, or its OSS must now run without it. A failed disk that still serves
+// reads may have the only copies of files, which a drain can save.
 bool isDiskGone(const Ost& old, const OstRecord& replacement) {
-  return !old.diskFault.empty() || (nodeOf(old.record) == nodeOf(replacement) &&
-                                    old.record.ports.front() == replacement.ports.front());
+  if (!old.diskFault.empty() && !old.active) return true;
+  return nodeOf(old.record) == nodeOf(replacement) &&
+         old.record.ports.front() == replacement.ports.front();
 }
 
 // EBUSY makes the replacement register again.
