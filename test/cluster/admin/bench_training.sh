@@ -32,6 +32,7 @@ with open(sys.argv[1], "w") as file:
     json.dump(results, file)
 END
 cp "$ROOT/docs/performance.md" "$WORK/page.md"
+printf '<!-- %s bench:floors -->\n' begin end >>"$WORK/page.md" # The manual's page has no verdicts.
 bench --show "$WORK/results" --page "$WORK/page.md" || fail "$(cat "$WORK/err")"
 for file in "$WORK/out" "$WORK/page.md"; do
   has '^\| numpy_load_140mb +\| +1.3 \| +1.25 \| +missed \|$' "$file"

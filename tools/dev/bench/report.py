@@ -8,7 +8,7 @@ import floors
 import key_cost
 import rows
 import tables
-from lineup import BASELINES, NETWORK, NO_EPOCHS, OVER_NETWORK, is_ours
+from lineup import ASYNC, ASYNC_NO_EPOCHS, BASELINES, NETWORK, NO_EPOCHS, OVER_NETWORK, is_ours
 from saved import Results
 from tables import BEST, comparison, merit, paragraphs, peers
 
@@ -37,11 +37,20 @@ def introduced(introduction: str, *texts: str) -> str:
 
 def training_section(results: Results) -> str:
     systems = [NETWORK, NO_EPOCHS, *peers(results)]
+    mean = floors.training_mean(results, NETWORK)
     return introduced(
         "## Training workloads\n\n"
         "The client reads over the network. Each result covers two epochs, and the first starts with a cold client.",
         comparison(results, rows.TRAINING, systems, [(NETWORK, BEST)]),
+        f"The geometric mean of the ratios is {tables.format_ratio(mean)}." if mean else "",
         tables.epochs(results, systems),
+    )
+
+
+def async_section(results: Results) -> str:
+    return introduced(
+        "## Client with `async_dirops,writeback`",
+        comparison(results, floors.ASYNC_FLOORS, [], [(ASYNC, BEST), (ASYNC_NO_EPOCHS, BEST)]),
     )
 
 
@@ -50,6 +59,7 @@ def floors_section(results: Results) -> str:
         "## Floors\n\nA floor is the lowest ratio to the best peer that the project accepts.",
         floors.default_floors(results),
         introduced("With `-o async_dirops,writeback`:", floors.async_floors(results)),
+        floors.fetch_limits(results),
     )
 
 
@@ -59,7 +69,6 @@ def counts_section(results: Results) -> str:
         "These counts describe the client's behavior rather than the machine's speed. "
         "Two values are the first and the second epoch.",
         tables.counts(results, NETWORK),
-        floors.fetch_limits(results),
     )
 
 
@@ -109,6 +118,7 @@ REQUIRED_BLOCKS: dict[str, Generator] = {
 # These have their own headings, and stay empty if their rows were not measured. A page need not have them.
 OPTIONAL_BLOCKS: dict[str, Generator] = {
     "training": training_section,
+    "async": async_section,
     "floors": floors_section,
     "counts": counts_section,
 }
