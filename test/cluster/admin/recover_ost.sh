@@ -25,10 +25,10 @@ systemctl() {
   serves_both_mdts ost3
 }
 
-# procedure HEADING [FIRST,LAST]: runs these lines of the first code block below the heading.
+# procedure HEADING [FIRST,LAST]: runs these lines of the section's code blocks, counted across the blocks.
 procedure() {
   local commands
-  commands=$(awk -v heading="## $1" '$0 == heading { found = 1 } found && /^```$/ { exit } inside { print }
+  commands=$(awk -v heading="## $1" '/^## / { found = $0 == heading } /^```$/ { inside = 0 } inside { print }
     found && /^```sh$/ { inside = 1 }' "$ROOT/docs/recover-ost.md" | sed -n "${2:-1,\$}p" |
     sed "s|/root/|$WORK/|g; s|/mnt/trainfs|$mnt|g; s|/data/|$WORK/|g; s|=mds1|=127.0.0.1|")
   [ -n "$commands" ] || fail "the manual has no procedure '$1'"
