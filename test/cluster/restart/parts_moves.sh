@@ -39,7 +39,7 @@ leaves_nothing
 
 if [ "$TRAINFS_FORM" = full ]; then
   echo "-- the end of the move waits for its OST, and the file's writers do not"
-  start_slow_move --block
+  start_slow_move --block -o 0,1
   freeze ost1
   crash_client "$mnt"
   was_cancelled
