@@ -2,6 +2,7 @@
 # clocks are set: one order explains what each was told. The short form of test/long/directory_histories.py:
 # TRAINFS_HISTORIES_SECONDS for all of it.
 # Duration: 25 s
+# Sanitized: it races mutations with elections and with transactions between MDTs.
 . "$ROOT/test/cluster/lib.sh"
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 seeded
