@@ -1,7 +1,7 @@
 # tfs changelog: a follower sees what other processes do, in lfs' format; records stay until they are cleared, over
 # restarts and kills of the MDS; users come and go.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # The deployed shape would slow the fast run down.
 start_cluster 2
 log() { "$tfs" changelog "$mnt" "$@"; }
 kinds() { log "$@" | awk '{printf "%s ", $2}'; }
@@ -42,8 +42,8 @@ assert change["type"] == "RENME" and change["source_name"] == "g" and change["ta
 
 # Another user has seen nothing; both are there after a kill, and the records of what was answered before it.
 second=$("$tfs" changelog_register -n "$mnt")
-minicluster kill mds0
-minicluster start mds0
+minicluster kill mds
+minicluster start mds
 mkdir "$mnt/after"
 expect "cl1-indexer 0 cl2 14 " sh -c "'$tfs' changelog --users '$mnt' | awk 'NR > 2 {printf \"%s %s \", \$1, \$2}'"
 expect 15 sh -c "'$tfs' changelog '$mnt' | wc -l"

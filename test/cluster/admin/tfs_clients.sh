@@ -1,7 +1,8 @@
 # tfs clients lists each mount once, and evicts exactly the one that is named.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without keys # It checks that only root may evict without them.
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 a=$WORK/a b=$WORK/b host=$(hostname)
 start_cluster 1 "$a" "$b"
 
@@ -25,7 +26,7 @@ expect 2 exit_status "$tfs" clients evict "not-$host" "$a"
 expect 22 exit_status "$tfs" clients evict "$host" "$a"
 cp "$tfs" "$WORK/tfs"
 chmod a+x "$WORK"
-expect 1 exit_status setpriv --reuid=65534 ./tfs clients evict "$evicted" "$(mds_address):/trainfs"
+expect 1 exit_status setpriv --reuid=65534 ./tfs clients evict "$evicted" "$(cluster_source)"
 expect 1 exit_status flock -n "$b/lock" true
 
 "$tfs" clients evict "$host:$a" "$a" "$b"

@@ -1,7 +1,8 @@
 # tfs find against find: the same files for the tests that both have, and by layout what getstripe says.
 # Duration: 20 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies layout # It reads the one OST of each stripe from the plain output of getstripe.
+short_form_without all # It needs much CPU time.
 mount_options='cache_dir={home}.cache,cache_size=16M'
 start_cluster 3
 tree=$mnt/tree

@@ -2,7 +2,8 @@
 # if that is wanted; an OST that is away is named.
 # Duration: 10 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It removes the only copy of an object.
+short_form_without mds-replicas manager # More servers would slow the fast run down.
 mnt=$WORK/mnt
 start_cluster 2 "$mnt"
 "$tfs" setstripe -c 2 -S 64K "$mnt"

@@ -1,6 +1,6 @@
 # tfs features and tfs stats: the mount's own word, also while the MDS is away.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 start_cluster 1
 field() { python3 -c 'import json,sys
 value = json.load(sys.stdin)
@@ -60,10 +60,10 @@ timeout 0.5 "$tfs" stats --interval 4295 --count 2 "$mnt" >/dev/null || code=$?
 [ $code = 124 ] || fail "an interval of more than an hour is over at once: $code"
 
 # The servers are not needed.
-minicluster kill mds0
+minicluster kill mds
 timeout 60 "$tfs" stats "$mnt" >/dev/null || fail "no statistics without the MDS"
 timeout 60 "$tfs" features "$mnt" >/dev/null || fail "no features without the MDS"
-minicluster start mds0
+minicluster start mds
 touch "$mnt/after"
 [ "$(stats mds connections)" -ge 2 ] || fail "the new connection was not counted"
 expect 0 bash -c '"$1" stats /proc >/dev/null 2>&1 && echo yes || echo 0' - "$tfs"

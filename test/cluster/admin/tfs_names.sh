@@ -1,7 +1,7 @@
 # tfs path2fid and fid2path: every hard link's path, through link, rename and unlink, and after a restart of the MDS.
 # Alone: fid2path by file system name needs the only trainfs mount of the machine.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 start_cluster 1
 paths() { "$tfs" fid2path "$mnt" "$1" | sort | tr '\n' ' '; }
 
@@ -17,7 +17,7 @@ expect "$mnt/a/b/f $mnt/a/two words $mnt/g " paths "$fid"
 rm "$mnt/a/b/f"
 mv "$mnt/a" "$mnt/A"
 expect "$mnt/A/two words $mnt/g " paths "$fid"
-restart mds0
+restart mds
 expect "$mnt/A/two words $mnt/g " paths "$fid"
 expect "$mnt/A/b" "$tfs" fid2path "$mnt/A" "$("$tfs" path2fid "$mnt/A/b")"
 # By the file system's name: of several clusters on one machine that is any.

@@ -1,7 +1,8 @@
 # A bit that flips on an OST's disk is EIO for its block only, with a log line that names object, block and both sums; an
 # object that is gone is EIO, never zeros.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Another copy would hide the damage.
+short_form_without all # Short-circuit reads must find the damage too.
 start_cluster 1
 seeded
 "$tfs" setstripe -c 1 "$mnt/flipped"

@@ -2,7 +2,9 @@
 # unless they would let it write.
 # Duration: 3 s
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # Reads must go back to the OSS that was killed.
+cluster_without tmpfs # Short-circuit reads need a disk.
+short_form_without mds-replicas manager # More servers would slow the fast run down.
 mount_options=encrypt,nolocal_reads up_options=(--auth)
 start_cluster 2
 mkdir "$mnt/team"
@@ -52,7 +54,7 @@ is_right "$mnt/team/copy"
 # Root in a container could open a passed descriptor again for writing, so a read-only key gets none there.
 reader=$(make_key reader --path /team --read-only) limited=$WORK/on-host contained=$WORK/contained
 mkdir "$limited" "$contained"
-unshare --pid --fork "$build/src/fuse_client/trainfs-client" -f -o "key=$reader,local_reads" "$(mds_address):/trainfs" "$contained" 2>contained.log &
+unshare --pid --fork "$build/src/fuse_client/trainfs-client" -f -o "key=$reader,local_reads" "$(cluster_source)" "$contained" 2>contained.log &
 at_exit+=("umount -ql $contained")
 until_true 30 test -e "$contained/file"
 mount_by_hand "key=$reader,local_reads" "$limited"

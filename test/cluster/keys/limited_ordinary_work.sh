@@ -1,6 +1,6 @@
 # Ordinary work succeeds with each kind of restricted key, on two MDTs and across a restart, and is never refused.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 chmod 755 "$WORK"
 up_options=(--auth --mdts 2)
 start_cluster 1
@@ -80,7 +80,7 @@ for kind in "${kinds[@]}"; do
   chmod 600 "$mnt/teams/$kind/far/taken"
   mv "$mnt/teams/$kind/far/taken" "$mnt/teams/taken-$kind"
 done
-restart mdt1 mds0
+restart mdt1 mds
 for kind in "${kinds[@]}"; do
   for file in near/unlinked far/unlinked far/taken; do
     cmp source/deep/data - <&"${readers[$kind/$file]}"
@@ -129,7 +129,7 @@ while not os.path.exists(sys.argv[2]):
 PYTHON
 "${alice[@]}" python3 churn.py user "$WORK/stop" &
 churn=$!
-for server in mds0 mdt1 mds0 mdt1; do
+for server in mds mdt1 mds mdt1; do
   until_true 60 test -e "$mnt/teams/user/far/churn"
   minicluster kill $server
   minicluster start $server
@@ -140,6 +140,6 @@ wait $churn || fail "a call failed"
 echo "-- a key whose directory is on MDT1 works while MDT0 is down"
 minicluster mount "$WORK/island" -o "key=$(make_key island --path /teams/user/far --uid 1000 --gid 1000)" >/dev/null
 ls island >/dev/null
-freeze mds0
+freeze mds
 timeout 20 mkdir -p island/a/b || fail "the check waited for MDT0"
 thaw

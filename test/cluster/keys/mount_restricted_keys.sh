@@ -1,10 +1,10 @@
 # What applications see through mounts whose keys are limited to a directory, read-only, root-squashing or for one user.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 chmod 755 "$WORK"
 up_options=(--auth --mdts 2)
 start_cluster 1
-source=$(mds_address):/trainfs
+source=$(cluster_source)
 client=$build/src/fuse_client/trainfs-client
 
 mount_with() { # KEY DIRECTORY [OPTIONS [SUBDIRECTORY]]

@@ -3,7 +3,8 @@
 # Duration: 6 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without tmpfs # Short-circuit reads need a disk.
+short_form_without all # The deployed shape would slow the fast run down.
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 4 # node0 and node3 are in rack0

@@ -3,7 +3,7 @@
 # Duration: 5 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # The deployed shape would slow the fast run down.
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 for ost in "$cluster"/ost{0,1,2,3}; do

@@ -1,7 +1,8 @@
 # Command lines of lfs do what they say: setdirstripe, getname, --yaml, --copy, migrate -0, and find.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies layout # It expects the default layout of Lustre.
+short_form_without mds-replicas manager # More servers would slow the fast run down.
 up_options=(--mdts 2)
 start_cluster 2
 cd "$mnt"

@@ -1,7 +1,8 @@
 # tfs profile reports exactly the I/O of its command, for a user without a key, and of a job.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It expects all OSTs on the client's node.
+short_form_without mds-replicas manager # More servers would slow the fast run down.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/as_user.sh"
 other=$WORK/other name='<img src=x onerror=alert(1)>'

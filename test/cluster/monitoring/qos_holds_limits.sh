@@ -2,7 +2,7 @@
 # Only lower bounds on time are checked; elsewhere a request would wait for hours if the behaviour were wrong.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # The deployed shape would slow the fast run down.
 . "$ROOT/test/lib/harness/side_by_side.sh"
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/restart.sh"
@@ -60,7 +60,7 @@ check_nothing_else_waits() {
 check_commands() {
   "$tfs" qos set --client 'gpu??' --ops 2.5k "$mnt"
   "$tfs" qos set --job careful --bytes none "$mnt"
-  restart mds0
+  restart mds
   require "[tuple(r.values()) for r in j] == [(2 << 20, 'big*', None, 'job'), (None, 'careful', 200, 'job'),
     (65536, '0', None, 'user'), (None, 'gpu??', 2500, 'client')]" "$tfs" qos list --json "$mnt"
   refused 4 "not bits" "$tfs" qos set --job a --bytes 100Mb "$mnt"

@@ -2,7 +2,8 @@
 # Old kernel: the caller of a request, and write-back of mappings, depend on it
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies manager # It expects exactly two OSTs and two clients.
+short_form_without all # The deployed shape would slow the fast run down.
 . "$ROOT/test/lib/harness/monitoring.sh"
 . "$ROOT/test/lib/harness/as_user.sh"
 other=$WORK/other mib=1048576

@@ -1,6 +1,6 @@
 # Who asks how long the figures of a mount are, as getfattr(1) does, gets them although they have grown since.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 start_cluster 1
 python3 - "$mnt" <<'PYTHON'
 import ctypes, os, sys

@@ -1,7 +1,7 @@
 # HOST:/trainfs/DIRECTORY mounts that directory: what is below it, shared with other mounts; its root is its own
 # parent; what is missing or no directory is refused in words, and in time.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 start_cluster 2
 mds=$(mds_address)
 helper=$build/tools/mount.trainfs

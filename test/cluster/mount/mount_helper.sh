@@ -2,11 +2,11 @@
 # way of the next mount; unprivileged users can use the mount.
 # Alone: it puts the helper into /sbin, for a while.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 . "$ROOT/test/lib/harness/mount.sh"
 start_cluster 2
 install_helper
-source=$(mds_address):/trainfs
+source=$(cluster_source)
 there=$WORK/there
 mkdir "$there"
 export PATH=$build/src/fuse_client:$PATH

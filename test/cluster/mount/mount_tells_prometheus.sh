@@ -1,11 +1,11 @@
 # A mount with metrics_listen answers Prometheus with what it has done; without, nothing listens. An address that cannot
 # be had fails the mount.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 start_cluster 2
 there=$WORK/there client=$build/src/fuse_client/trainfs-client
 mkdir "$there"
-"$client" -o "metrics_listen=localhost:0,log_file=$WORK/log" "$(mds_address):/trainfs" "$there"
+"$client" -o "metrics_listen=localhost:0,log_file=$WORK/log" "$(cluster_source)" "$there"
 at_exit+=("umount -q $there")
 port=$(sed -n 's/.*serving metrics on port //p' "$WORK/log")
 [ -n "$port" ] || fail "$(cat "$WORK/log")"
@@ -50,7 +50,7 @@ expect "$asked" metric trainfs_client_mds_call_seconds_count 'kind="question"'
 umount "$mnt"
 
 mkdir "$WORK/second"
-said=$("$client" -o "metrics_listen=localhost:$port" "$(mds_address):/trainfs" "$WORK/second" 2>&1) &&
+said=$("$client" -o "metrics_listen=localhost:$port" "$(cluster_source)" "$WORK/second" 2>&1) &&
   fail "two mounts listen on one port"
 [[ $said == *"localhost:$port"* ]] || fail "$said"
 mountpoint -q "$WORK/second" && fail "mounted all the same"

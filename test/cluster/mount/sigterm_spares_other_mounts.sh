@@ -1,7 +1,7 @@
 # A client that gets SIGTERM while in use never unmounts what was mounted at its path after it.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 start_cluster 1
 is_mounted() { grep -qF " $1 fuse.trainfs " /proc/mounts; }
 is_unmounted() { ! is_mounted "$1"; }
@@ -11,7 +11,7 @@ clients=()
 for name in after_signal after_lazy_unmount on_top; do
   place=$WORK/$name
   mkdir "$place"
-  "$build/src/fuse_client/trainfs-client" -f "$(mds_address):/trainfs" "$place" 2>"$WORK/$name.log" &
+  "$build/src/fuse_client/trainfs-client" -f "$(cluster_source)" "$place" 2>"$WORK/$name.log" &
   client=$!
   clients+=("$client")
   at_exit+=("umount -qlc $place" "umount -qlc $place")

@@ -2,7 +2,7 @@
 # Duration: 3 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+short_form_without all # The deployed shape would slow the fast run down.
 up_options=(--racks 3 --default-layout progressive)
 start_cluster 3
 # The first file of a new cluster is created before there are any chains.

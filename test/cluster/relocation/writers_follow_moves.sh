@@ -3,7 +3,8 @@
 # Duration: 6 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It follows a move by the objects on its target OST.
+short_form_without mds-replicas manager # More servers would slow the fast run down.
 # shellcheck source=test/lib/harness/migration.sh
 . "$ROOT/test/lib/harness/migration.sh"
 other=$WORK/other

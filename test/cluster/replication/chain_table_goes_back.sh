@@ -2,7 +2,8 @@
 # serve, even if it is the first to register. An even older copy of an OST is refused.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without mds-replicas # It restores the only replica from a copy.
+short_form_without all # The deployed shape would slow the fast run down.
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 start_racks 3

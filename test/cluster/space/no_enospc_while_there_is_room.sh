@@ -2,7 +2,9 @@
 # and a drain that cannot fit is refused.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies # It fills small OSTs one by one.
+cluster_without manager # It would move files off the full tier.
+short_form_without all # The deployed shape would slow the fast run down.
 for index in 0 1 2 3; do
   mkdir -p "$cluster/ost$index"
   mount -t tmpfs -o size=128m trainfs-small "$cluster/ost$index" || skip "no tmpfs can be mounted"

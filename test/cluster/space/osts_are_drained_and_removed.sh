@@ -1,7 +1,8 @@
 # An OST with replicas and with single copies of two MDTs is drained, removed and deleted, and all data reads back.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without manager # It starts one halfway.
+short_form_without all # The deployed shape would slow the fast run down.
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
 up_options=(--racks 3 --ost-term 5 --mdts 2 --default-layout progressive)
@@ -71,7 +72,7 @@ refused 2 "has been removed" drain 3
 refused 2 "there is no" found 3
 
 for round in $(seq "$(by_form 1 2)"); do
-  [ "$round" = 1 ] || restart mds0 mdt1
+  [ "$round" = 1 ] || restart mds mdt1
   await_healthy
   for command in osts df health "check all" "pool list fast"; do
     # shellcheck disable=SC2086 # several words

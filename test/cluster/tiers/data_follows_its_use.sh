@@ -1,7 +1,9 @@
 # With small pools and a shortened clock, the dataset in use ends on the hot tier and last week's on the cold one, although the
 # hot tier cannot hold both. No file moves twice, which the layout generations show.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies layout # Each tier has one OST, and each file one component.
+cluster_without mds-replicas # A failover may lose recent heat, and a restart must not.
+short_form_without all # The deployed shape would slow the fast run down.
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m trainfs-hot "$cluster/ost0" || skip "no tmpfs can be mounted"
 after_stop+=("umount -l $cluster/ost0")

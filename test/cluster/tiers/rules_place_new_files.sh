@@ -1,6 +1,9 @@
 # Without a manager, on two MDTs: the rules and pins place new files, a bad rule file changes nothing, and reads are counted.
 . "$ROOT/test/cluster/lib.sh"
-cluster_without all
+cluster_without copies manager # Each tier has one OST, and no file may move.
+cluster_without layout # It lists the components that a size rule creates.
+cluster_without keys # It checks that only root may load rules without them.
+short_form_without all # The deployed shape would slow the fast run down.
 up_options=(--mdts 2)
 start_cluster 3
 
