@@ -34,8 +34,8 @@ std::string refusalOf(int error, const Core& core, const OstRecord& record) {
            " and the MDT are out of sync: one of them is an older copy. If it is this OST, start "
            "its newest copy instead or, if that is lost, start this one with --accept-older-copy. "
            "If it is the MDT (likely if the MDS also refuses other OSTs), leave the OSTs as they "
-           "are and serve the newest copy of the MDT or, if that is lost, start all OSSes with "
-           "--accept-older-copy";
+           "are and serve the newest copy of the MDT or, if that is lost, start the older copy "
+           "with trainfs-mds --force-new-cluster";
   return "malformed registration";
 }
 
