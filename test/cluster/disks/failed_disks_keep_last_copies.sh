@@ -5,6 +5,8 @@
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/faults/disks.sh
 . "$ROOT/test/lib/faults/disks.sh"
+# shellcheck source=test/lib/harness/procedures.sh
+. "$ROOT/test/lib/harness/procedures.sh"
 give_disks ost0 ost1 ost2
 start_racks 3
 "$tfs" setstripe -i 1 --copies 1 "$mnt/old1"
@@ -54,6 +56,15 @@ for name in ost0 ost2; do
 done
 make_read_only ost1
 await_fault ost1 "writes fail: Read-only file system"
+all_reads_back
+
+echo "-- a mistyped replacement on another OSS does not displace it"
+mkdir "$WORK/typo"
+mkfs.trainfs --fsname=trainfs --ost --replace --index=1 "--mgsnode=$(address mds0)" "$WORK/typo" >/dev/null
+trainfs-oss --workers=1 --data-listen=127.0.0.1:0 "--key=$cluster/keys/server.key" "$WORK/typo" >"$cluster/log/typo.log" 2>&1 &
+server_pids["typo"]=$!
+until_true 60 in_log typo "OST0001 was serving when this replacement started"
+halt TERM typo
 all_reads_back
 
 echo "-- its data moves to new disks"
