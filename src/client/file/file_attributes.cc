@@ -138,7 +138,7 @@ void FileIo::setAttributesNow(const InodePtr& inode, const Identity& identity, S
   if (cuts && (op.mask & kSetSize) && (cuts_ >= kCutsMax || needsDownOst(*inode)))
     return answer(Errno(EHOSTDOWN));
   cuts_ += cuts;
-  if (op.mask & kSetSize) answer = whileTruncating(inode, std::move(answer));
+  if (op.mask & (kSetSize | kGrowSize)) answer = whileTruncating(inode, std::move(answer));
   mds_.execute(
       identity, op,
       [=, this, askedAt = inodes_.now(), answer = std::move(answer)](Result<Outcome> outcome) {

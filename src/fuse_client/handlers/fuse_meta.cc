@@ -60,11 +60,14 @@ void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
+  if (file == nullptr) {
+    return client.files().attributesForStat(inode,
+                                            request->replyToStat(inode, &Request::attributes));
+  }
   auto reply = [request, inode](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
     request->attributes(*inode, *taken);
   };
-  if (file == nullptr) return client.files().attributesForStat(inode, std::move(reply));
   client.files().attributesForStat(inode, [&client, inode, reply](Result<Inodes::Taken> taken) {
     if (taken && taken->estimated) return client.files().attributes(inode, reply);
     reply(std::move(taken));
@@ -99,6 +102,9 @@ void setattr(fuse_req_t req, fuse_ino_t id, struct stat* attr, int valid, fuse_f
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
+  const Resizes::Call call{inode->id, request->caller(), request->receivedAt()};
+  const bool mayExtend = (valid & FUSE_SET_ATTR_SIZE) != 0 && attr->st_size != 0;
+  if (mayExtend) request->mount().resizes().begin(call);
   auto pages = valid & FUSE_SET_ATTR_SIZE ? request->mount().invalidator().pages().find(inode->id)
                                           : nullptr;
   if (pages)
@@ -107,9 +113,13 @@ void setattr(fuse_req_t req, fuse_ino_t id, struct stat* attr, int valid, fuse_f
   // attributes, and it caches none while it truncates.
   if (valid & FUSE_SET_ATTR_SIZE) request->mount().invalidator().invalidateAcls(inode->id);
   ops::setAttributes(request, inode, decodeSetAttr(inode->id, *attr, valid),
-                     [request, inode](Result<Inodes::Taken> taken) {
-                       if (!taken) return request->error(taken.error().code());
-                       request->attributes(*inode, *taken);
+                     [request, inode, call, mayExtend](Result<Inodes::Taken> taken) {
+                       if (taken)
+                         request->attributes(*inode, *taken);
+                       else
+                         request->error(taken.error().code());
+                       if (mayExtend)
+                         request->mount().resizes().replied(call, Resizes::Clock::now());
                      });
 }
 

@@ -59,6 +59,7 @@ void FuseMount::start() {
   client_.start(invalidator_, [this, peakInodes = size_t{0}]() mutable {
     secondTries_.dropOld();
     relay_.dropOld();
+    resizes_.dropOld(Resizes::Clock::now());
     recordServers();
     if (client_.key().needsGrants()) updateHandleRecords(*this, false);
     trimHeap(client_.inodes().figures().known, peakInodes);

@@ -26,6 +26,7 @@
 #include "fuse_client/move/move_jobs.h"
 #include "fuse_client/relay/relay.h"
 #include "fuse_client/restart/request_journal.h"
+#include "fuse_client/sizes/resizes.h"
 #include "fuse_client/throttle/throttle.h"
 
 namespace trainfs::client {
@@ -55,6 +56,7 @@ class FuseMount {
   RequestJournal& journal() { return journal_; }
   HandleTable& handles() { return handles_; }
   InheritedSizes& inheritedSizes() { return inheritedSizes_; }
+  Resizes& resizes() { return resizes_; }
   Invalidator& invalidator() { return invalidator_; }
   BufferPool& buffers() { return *buffers_; }
   Places& transfers() { return *transfers_; }
@@ -87,6 +89,7 @@ class FuseMount {
   RequestJournal journal_{records_};
   // Before the client, because destroying the client ends the requests that it still holds.
   InFlight inFlight_;
+  Resizes resizes_{progressOf};
   Client client_;
   HandleTable handles_{records_.file()};
   InheritedSizes inheritedSizes_{client_.inheritedCaches(), client_.alarms()};

@@ -382,8 +382,7 @@ bool Request::opened(const fuse_file_info& file) {
   return claim() && fuse_reply_open(request_, &file) == 0;
 }
 
-bool Request::correctsSizeFirst(Inode& inode, const Inodes::Taken& taken,
-                                void (Request::*again)(Inode&, const Inodes::Taken&)) {
+bool Request::correctsSizeFirst(Inode& inode, const Inodes::Taken& taken, AttributesReply again) {
   if (kind_ != RequestKind::kGetattr || taken.estimated || std::exchange(isSizeCorrected_, true))
     return false;
   auto& sizes = mount_.inheritedSizes();
@@ -415,6 +414,21 @@ void Request::attributesWithBirth(Inode& inode, const Inodes::Taken& taken) {
   inode.shownSizeBytes = taken.attributes.sizeBytes;
   Coherence::Answering answering(client().coherence());
   fuse_reply_statx(request_, 0, &attributes, attributesTimeout(inode, taken, answering));
+}
+
+Answer<Inodes::Taken> Request::replyToStat(InodePtr inode, AttributesReply reply) {
+  return [this, self = shared_from_this(), inode = std::move(inode),
+          reply](Result<Inodes::Taken> taken) {
+    if (!taken) return error(taken.error().code());
+    if (taken->estimated ||
+        mount_.resizes().mayReply({inode->id, caller_, begunAt_}, Resizes::Clock::now()))
+      return (this->*reply)(*inode, *taken);
+    taken->current = false;  // a recall may come meanwhile
+    constexpr std::chrono::nanoseconds kPauseMin = std::chrono::microseconds(250);
+    constexpr std::chrono::nanoseconds kPauseMax = std::chrono::milliseconds(10);
+    client().alarms().after(std::clamp(age() / 8, kPauseMin, kPauseMax),
+                            [again = replyToStat(inode, reply), taken] { again(taken); });
+  };
 }
 
 void Request::link(const std::string& target) {

@@ -116,6 +116,9 @@ class Request final : public CallContext,
   bool opened(const fuse_file_info& file);
   void attributes(Inode& inode, const Inodes::Taken& taken);
   void attributesWithBirth(Inode& inode, const Inodes::Taken& taken);  // statx
+  // Returns an answer that replies to a stat with one of those two, once Resizes allows it.
+  using AttributesReply = void (Request::*)(Inode&, const Inodes::Taken&);
+  Answer<Inodes::Taken> replyToStat(InodePtr inode, AttributesReply reply);
   void link(const std::string& target);
   bool bytes(std::span<const std::byte> data);  // false: the caller is gone
   void read(std::span<const iovec> parts);
@@ -137,8 +140,7 @@ class Request final : public CallContext,
   NameLeases::Clock::duration leaseDuration(const ops::Entry& found) const;
   void replyWithEntry(const ops::Entry& found, bool mayLease);
   // See InheritedSizes. True: it runs `again` later.
-  bool correctsSizeFirst(Inode& inode, const Inodes::Taken& taken,
-                         void (Request::*again)(Inode&, const Inodes::Taken&));
+  bool correctsSizeFirst(Inode& inode, const Inodes::Taken& taken, AttributesReply again);
   void noEntry(const ToldName& name);
   int errorThatKeepsMounts(int code) const;
   void log(int error, std::chrono::nanoseconds took) const;

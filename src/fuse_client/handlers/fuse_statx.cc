@@ -14,10 +14,8 @@ void statx(fuse_req_t req, fuse_ino_t id, int, int, fuse_file_info*) {
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
-  client.files().attributesForStat(inode, [request, inode](Result<Inodes::Taken> taken) {
-    if (!taken) return request->error(taken.error().code());
-    request->attributesWithBirth(*inode, *taken);
-  });
+  client.files().attributesForStat(inode,
+                                   request->replyToStat(inode, &Request::attributesWithBirth));
 }
 
 }  // namespace
