@@ -61,7 +61,7 @@ struct Cluster {
   Network* network = nullptr;
   Duration term{};  // of leases
   uint32_t workersMax = 1;
-  uint64_t rebuildBytesPerSecond = 0;
+  uint64_t rebuildBytesPerSecond = 0, rebuildAfterSeconds = 0;
   oss::ChainLimits chainLimits;
   oss::ObjectStoreLimits storeLimits;
   std::vector<Object> objects;

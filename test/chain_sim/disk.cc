@@ -144,6 +144,7 @@ void Disk::apply(const oss::IndexChange& change) {
     for (const auto& key : change.eraseKeys) marks.erase(key);
     return;
   }
+  if (change.dropEnd > oss::kUnprovenListChunk) unprovenLists.erase(change.object);
   if (change.kind == Kind::kRemove) {
     records.erase(change.object);
     dirtyLists.erase(change.object);
@@ -161,6 +162,8 @@ void Disk::apply(const oss::IndexChange& change) {
   if (change.chunks.contains(0)) stored.firstSums = change.chunks.at(0);
   const auto list = change.chunks.find(oss::kDirtyListChunk);
   dirtyLists[change.object] = list == change.chunks.end() ? std::vector<uint64_t>() : list->second;
+  if (change.chunks.contains(oss::kUnprovenListChunk))
+    unprovenLists[change.object] = change.chunks.at(oss::kUnprovenListChunk);
   stored = *oss::decodeRecord(oss::encodeRecord(stored));
 }
 
@@ -217,6 +220,7 @@ void Disk::wipe() {
   names_.clear();
   records.clear();
   dirtyLists.clear();
+  unprovenLists.clear();
   marks.clear();
   verifier = world_.random() | 1;
   stoppedInOrder = true;

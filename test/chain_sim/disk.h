@@ -95,7 +95,7 @@ class Disk {
   Fill fill = Fill::kRoomy;
   uint64_t roomyBytes = kRoomyBytesMax;
   std::map<ObjectId, oss::StoredRecord> records;
-  std::map<ObjectId, std::vector<uint64_t>> dirtyLists;
+  std::map<ObjectId, std::vector<uint64_t>> dirtyLists, unprovenLists;
   std::set<std::string> marks;
 
  private:

@@ -13,7 +13,7 @@ Faults::Faults(Cluster& cluster) : cluster_(cluster), world_(cluster.world) {
 }
 
 void Faults::start(Node& node) {
-  if (node.server || node.lost) return;
+  if (node.server || node.lost || world_.now() < downUntil_) return;
   node.server = std::make_shared<Server>(cluster_, node);
   node.server->start();
 }
@@ -185,9 +185,24 @@ void Faults::crashWithRot(Object& object) {
   const uint32_t cell = world_.between(0, file->cells - 1);
   if (!head.disk.isInDoubt(object.id, cell)) return;
   const bool all = path.size() > 2 && world_.chance(70), losesPower = all && world_.chance(50);
-  restartAfter_ = world_.oneOf<Duration>({1ms, 2 * cluster_.term});
-  for (const uint32_t ost : path) {
-    Node& node = cluster_.nodes[ost];
+  const auto soon = world_.oneOf<Duration>({1ms, 2 * cluster_.term});
+  downUntil_ = world_.now() + soon;
+  // After a power cut, the head waits only briefly for votes on a block that was never synced.
+  const auto stored = head.disk.records.find(object.id);
+  const bool wasSynced =
+      stored != head.disk.records.end() &&
+      kBorders[cell] / kBlockBytes < oss::blocksOf(stored->second.record.sizeBytes);
+  // A rebuild ends the wait too.
+  const bool rebuilds = cluster_.rebuildAfterSeconds < 600 && cluster_.nodes.size() > path.size();
+  // Some members return long after the others, which may crash again meanwhile.
+  const uint32_t lateMembers =
+      all && !rebuilds && (wasSynced || !losesPower) ? world_.between(0, 2) : 0;
+  const uint32_t rotation = world_.between(0, path.size() - 1);
+  const bool crashesAgain = lateMembers > 0 && world_.chance(50);
+  for (size_t i = 0; i < path.size(); ++i) {
+    Node& node = cluster_.nodes[path[(i + rotation) % path.size()]];
+    restartAfter_ = soon + (i < lateMembers ? 60s : 0s);
+    if (crashesAgain && i >= lateMembers) world_.after(soon + 40s, [this, &node] { kill(node); });
     if (losesPower) {
       node.disk.find(object.id)->flush();
       node.disk.syncNames();

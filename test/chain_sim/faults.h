@@ -53,6 +53,7 @@ class Faults {
   World& world_;
   std::vector<Kind> kinds_;
   Duration restartAfter_ = 1ms;  // once the random faults have ended
+  Duration downUntil_{};         // timers of earlier outages start no server before this
   bool hasWiped_ = false;
 };
 

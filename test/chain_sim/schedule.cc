@@ -93,7 +93,8 @@ void Schedule::createChains(uint32_t copies) {
   for (uint32_t number = 1; number <= objects; ++number)
     cluster_.objects.push_back(
         {.number = number, .id = {.inode = {number}}, .chain = rows[(number - 1) % chains].id});
-  mdt_.start(std::move(rows), world_.oneOf<uint64_t>({1, 6, 600}));
+  cluster_.rebuildAfterSeconds = world_.oneOf<uint64_t>({1, 6, 600});
+  mdt_.start(std::move(rows), cluster_.rebuildAfterSeconds);
 }
 
 void Schedule::tick() {

@@ -286,6 +286,8 @@ Result<ObjectIndex::Found> ObjectIndex::Reader::find(const ObjectId& object) {
 }
 
 Result<std::vector<uint64_t>> ObjectIndex::Reader::sums(const ObjectId& object, uint64_t chunk) {
+  if (chunk == kUnprovenListChunk)
+    return chain_sim::Server::current().node.disk.unprovenLists[object];
   if (chunk != kDirtyListChunk) return std::vector<uint64_t>();
   return chain_sim::Server::current().node.disk.dirtyLists.at(object);
 }

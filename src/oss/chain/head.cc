@@ -144,7 +144,7 @@ Task<Status> Head::prepare(ObjectId object, bool changes) {
     const auto found = open_.find(object);
     Open* doubtful = found != open_.end() && found->second.doubtful ? &found->second : nullptr;
     if (peered_ && doubtful == nullptr && (!changes || takesChanges(object))) co_return Done{};
-    if (peered_ && doubtful != nullptr && !doubtful->reconciling) {
+    if (peered_ && doubtful != nullptr && !doubtful->reconciling && !staysTied(*doubtful)) {
       if (doubtful->error != 0) co_return Errno(std::exchange(doubtful->error, 0));
       member_.start(endDoubt(shared_from_this(), object));
     }

@@ -64,8 +64,10 @@ class Head : public std::enable_shared_from_this<Head> {
   struct Open {
     Instant changed;
     std::optional<std::list<ObjectId>::iterator> inQueue;  // none: being settled
+    bool postponed = false;    // the last attempt to settle it needed an absent member
     bool doubtful = false;     // the serving members may differ, apart from changes in flight
     bool reconciling = false;  // a task is ending that doubt
+    bool tied = false;         // the last such task needed the vote of an absent member
     int error = 0;             // why the last such task could not
   };
   // One object being made equal on one other member.
@@ -100,13 +102,18 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<> endDoubt(Self self, ObjectId object);
 
   // -- head_vote.cc --
-  using Witnesses = std::map<size_t, PeerReply>;  // checksums, by position
+  struct Ballot;
+  struct Vote;
   bool expectsWitness() const;
+  bool expectsTieBreaker() const;
+  bool staysTied(const Open& open) const { return open.tied && expectsTieBreaker(); }
   Task<> awaitWitness();
-  Task<Witnesses> askWitnesses(PeerRequest request);
-  Task<> vote(ObjectId object);
-  Task<uint64_t> voteOn(ObjectId object, BlockRange blocks, uint64_t& taken);
+  Task<std::vector<Ballot>> askMembers(PeerRequest request);
+  Task<Status> vote(ObjectId object);
+  Task<uint64_t> voteOn(Vote& vote, BlockRange blocks);
+  Task<> decide(Vote& vote, size_t index);
   Task<bool> takeBlock(ObjectId object, uint64_t block, uint64_t sizeBytes, size_t position);
+  Task<bool> hasUnproven(ObjectId object);
   Task<> awaitVote(ObjectId object);
 
   // -- head_reconcile.cc --

@@ -12,6 +12,7 @@ namespace trainfs::oss {
 namespace {
 
 constexpr uint32_t kSettlingPerChainMax = 32;
+constexpr std::chrono::seconds kPostponeFor{1};
 
 // Whether most of the serving members agree on a digest that the head does not have.
 bool isOutvoted(std::span<const PeerReply> serving) {
@@ -48,14 +49,13 @@ void Head::tick() {
 }
 
 void Head::startSettling() {
-  // Objects that no request needs wait for a witness as long as it takes.
-  if (member_.index.foundUnclean() && !epoch_->hasSyncing() && expectsWitness()) return;
   const auto now = std::chrono::steady_clock::now();
   while (peered_ && !epoch_->ended && settling_ < kSettlingPerChainMax && !queue_.empty()) {
     const ObjectId object = queue_.front();
     Open& open = open_.at(object);
     const bool crowded = member_.openObjects >= member_.limits.openObjects / 2 && open.error == 0;
     if (!crowded && now - open.changed < member_.limits.settleAfter) break;
+    if (open.postponed && now - open.changed < kPostponeFor) break;
     queue_.pop_front();
     open.inQueue.reset();
     ++settling_;
@@ -80,9 +80,14 @@ Task<> Head::settleInBackground(Self self, ObjectId object) {
 }
 
 Task<Status> Head::settle(ObjectId object) {
-  if (open_.at(object).reconciling) co_return Errno(EAGAIN);
-  if (open_.at(object).doubtful) co_await endDoubt(shared_from_this(), object);
-  if (open_.at(object).doubtful) co_return Errno(EIO);
+  Open& open = open_.at(object);
+  open.postponed = staysTied(open);
+  // Objects that no request needs wait for a witness as long as it takes.
+  if (open.doubtful && !epoch_->hasSyncing() && expectsWitness())
+    open.postponed = co_await hasUnproven(object);
+  if (open.reconciling || open.postponed) co_return Errno(EAGAIN);
+  if (open.doubtful) co_await endDoubt(shared_from_this(), object);
+  if (open.doubtful) co_return Errno(open.tied ? EAGAIN : EIO);
   std::vector<size_t> differing;
   if (auto status = co_await settleEqual(object, differing); !status || differing.empty())
     co_return status;
@@ -137,7 +142,11 @@ Task<> Head::endDoubt(Self self, ObjectId object) {
     if (!epoch_->ended) status = co_await member_.marks.open(epoch_->row.id, object);
   }
   if (!status) status = Errno(co_await member_.giveUp(*epoch_, object, status.error().code()));
-  if (status) co_await vote(object);
+  bool tied = false;
+  if (status) {
+    status = co_await vote(object);
+    tied = !status;
+  }
   if (epoch_->ended) status = Errno(ESTALE);
   for (size_t position = 1; status && position < epoch_->serving; ++position) {
     Copy copy{.object = object, .position = position};
@@ -147,14 +156,15 @@ Task<> Head::endDoubt(Self self, ObjectId object) {
     // Also when it serves alone, so that no later vote takes back what clients read from now on.
     // Its failure then does not stop reads.
     const PeerRequest sync{.op = PeerOp::kSync, .object = object};
-    const int error = (co_await ask(0, sync)).error;
+    int error = (co_await ask(0, sync)).error;
+    if (error == 0) error = (co_await member_.store.setProven(object)).errnoOrZero();
     if (error != 0 && epoch_->serving > 1) status = Errno(error);
   }
-  if (status) member_.store.setProven(object);
   Open& open = open_.at(object);
   open.reconciling = false;
   open.doubtful = !status;
-  open.error = status.errnoOrZero();
+  open.tied = tied;
+  open.error = tied ? 0 : status.errnoOrZero();
 }
 
 }  // namespace trainfs::oss

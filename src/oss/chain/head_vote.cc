@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <string>
+#include <vector>
 
 #include "oss/chain/head.h"
 #include "trainfs/base/logging.h"
@@ -17,14 +19,44 @@ bool hasMissedNoChange(const ChainMember& member) {
   return member.complete && !member.isNew;
 }
 
-// How many of the members have this checksum at that index of their reply.
-size_t votesFor(const std::map<size_t, PeerReply>& witnesses, size_t index, uint64_t checksum) {
-  return std::ranges::count_if(witnesses, [&](const auto& witness) {
-    return index < witness.second.words.size() && witness.second.words[index] == checksum;
-  });
+PeerRequest checksumsRequest(ObjectId object, BlockRange blocks) {
+  return {.op = PeerOp::kChecksums,
+          .flags = kPeerReconciles,
+          .object = object,
+          .offsetBytes = blocks.first,
+          .lengthBytes = blocks.end - blocks.first};
 }
 
 }  // namespace
+
+// The checksums that another member has for a window of blocks.
+struct Head::Ballot {
+  size_t position = 0;
+  bool keptWrites = false;
+  bool isWitness = false;  // otherwise it may be stale, and can only break a tie
+  std::vector<uint64_t> checksums;
+
+  bool has(size_t index, uint64_t checksum) const {
+    return index < checksums.size() && checksums[index] == checksum;
+  }
+};
+
+// The vote on one object.
+struct Head::Vote {
+  ObjectId object;
+  uint64_t syncedBlocks = 0;
+  uint64_t taken = 0, undecided = 0;  // blocks
+  bool tied = false;
+  // The current window.
+  uint64_t firstBlock = 0;
+  PeerReply own;
+  std::vector<Ballot> ballots;
+
+  size_t votesFor(size_t index, uint64_t checksum) const {
+    return std::ranges::count_if(ballots,
+                                 [&](const Ballot& ballot) { return ballot.has(index, checksum); });
+  }
+};
 
 // After a crash of all members, one serves alone at first and the others follow.
 bool Head::expectsWitness() const {
@@ -32,6 +64,18 @@ bool Head::expectsWitness() const {
          std::ranges::any_of(epoch_->row.members, [](const ChainMember& member) {
            return hasMissedNoChange(member) && !member.getsChanges();
          });
+}
+
+// A new member means that a rebuild has begun. If two members serve, a write to any other object
+// ends the completeness of the third, which can still have the block.
+bool Head::expectsTieBreaker() const {
+  return std::chrono::steady_clock::now() < started_ + member_.limits.tieWait && !hasNewMember() &&
+         std::ranges::any_of(
+             epoch_->row.members,
+             [&](const ChainMember& member) {
+               return !member.getsChanges() && !member.isNew &&
+                      (member.complete || epoch_->serving > 1);
+             });
 }
 
 // The return of a member ends the epoch.
@@ -43,58 +87,92 @@ Task<> Head::awaitWitness() {
 }
 
 // The head may take blocks only from a member that has every write that the chain still promises.
-// If the head itself has lost unsynced writes, the chain has a new verifier and promises none.
-Task<Head::Witnesses> Head::askWitnesses(PeerRequest request) {
-  Witnesses witnesses;
+// With a new verifier, the chain promises no unsynced write from before.
+Task<std::vector<Head::Ballot>> Head::askMembers(PeerRequest request) {
+  std::vector<Ballot> ballots;
   for (size_t position = 1; position < epoch_->path.size(); ++position) {
-    const bool serves = position < epoch_->serving;
-    if (!serves && !hasMissedNoChange(*epoch_->row.find(epoch_->path[position]))) continue;
+    const ChainMember& member = *epoch_->row.find(epoch_->path[position]);
+    if (member.isNew) continue;
     auto reply = co_await ask(position, request);
-    const bool keptWrites = serves || (reply.flags & kPeerKeptWrites) != 0;
-    if (reply.error == 0 && (keptWrites || member_.index.lostUnsynced()))
-      witnesses.emplace(position, std::move(reply));
+    if (reply.error != 0) continue;
+    const bool keptWrites = member.serves() || (reply.flags & kPeerKeptWrites) != 0;
+    const bool newVerifier =
+        member_.index.lostUnsynced() || (reply.flags & kPeerServedEarlier) != 0;
+    ballots.push_back(
+        {.position = position,
+         .keptWrites = keptWrites,
+         .isWitness = member.serves() || (member.complete && (keptWrites || newVerifier)),
+         .checksums = std::move(reply.words)});
   }
-  co_return witnesses;
+  co_return ballots;
 }
 
-// The object is doubtful, so no request reads or changes it meanwhile.
-Task<> Head::vote(ObjectId object) {
-  const BlockSet unproven = co_await member_.store.unprovenBlocks(object);
-  uint64_t taken = 0;
-  for (const BlockRange range : unproven.ranges())
-    for (uint64_t first = range.first; first < range.end && !epoch_->ended;)
-      first = co_await voteOn(object, {first, std::min(range.end, first + kWindowBlocks)}, taken);
-  if (taken > 0)
-    spdlog::warn("{}: chain {}: object {}: replaced {} blocks that no other copy confirms",
-                 member_.name, chainName(epoch_->row.id), objectIdHex(object), taken);
+// The object is doubtful, so no request reads or changes it meanwhile. EAGAIN: the vote is tied.
+Task<Status> Head::vote(ObjectId object) {
+  const Unproven unproven = co_await member_.store.unproven(object);
+  Vote vote{.object = object, .syncedBlocks = unproven.syncedBlocks};
+  for (const BlockRange range : unproven.blocks.ranges())
+    for (uint64_t first = range.first; first < range.end && !epoch_->ended && !vote.tied;)
+      first = co_await voteOn(vote, {first, std::min(range.end, first + kWindowBlocks)});
+  const auto warn = [&](const std::string& text) {
+    spdlog::warn("{}: chain {}: object {}: {}", member_.name, chainName(epoch_->row.id),
+                 objectIdHex(object), text);
+  };
+  if (vote.taken > 0)
+    warn("replaced " + std::to_string(vote.taken) + " blocks that no other copy confirms");
+  if (vote.tied) {
+    warn(
+        "two copies differ after a crash; waiting for the third. Start its OST, or declare it "
+        "lost");
+    co_return Errno(EAGAIN);
+  }
+  if (vote.undecided > 0 && !epoch_->ended)
+    warn("no majority for " + std::to_string(vote.undecided) + " blocks; keeping the head's data");
+  co_return Done{};
 }
 
 // Returns the next block that may have data. The reconciliation deals with errors.
-Task<uint64_t> Head::voteOn(ObjectId object, BlockRange blocks, uint64_t& taken) {
+Task<uint64_t> Head::voteOn(Vote& vote, BlockRange blocks) {
   // Only a window that ends with its chunk lets the store skip holes.
   blocks.end = std::min(blocks.end, (chunkOfBlock(blocks.first) + 1) * kChunkBlocks);
-  const PeerRequest request{.op = PeerOp::kChecksums,
-                            .flags = kPeerReconciles,
-                            .object = object,
-                            .offsetBytes = blocks.first,
-                            .lengthBytes = blocks.end - blocks.first};
-  const auto own = co_await ask(0, request);
-  if (own.error != 0) co_return ObjectStore::kNoBlock;
-  const Witnesses witnesses = co_await askWitnesses(request);
-  for (size_t i = 0; i < own.words.size() && !epoch_->ended; ++i) {
-    if (votesFor(witnesses, i, own.words[i]) > 0) continue;
-    // Another member's block is either proven, or no worse than the head's.
-    std::multimap<size_t, size_t, std::greater<>> byVotes;
-    for (const auto& [position, reply] : witnesses)
-      if (i < reply.words.size()) byVotes.emplace(votesFor(witnesses, i, reply.words[i]), position);
-    if (byVotes.empty() || byVotes.begin()->first < 2) co_await awaitWitness();
-    for (const auto& candidate : byVotes) {
-      if (!co_await takeBlock(object, blocks.first + i, own.sizeBytes, candidate.second)) continue;
-      ++taken;
-      break;
-    }
+  const PeerRequest request = checksumsRequest(vote.object, blocks);
+  vote.firstBlock = blocks.first;
+  vote.own = co_await ask(0, request);
+  if (vote.own.error != 0) co_return ObjectStore::kNoBlock;
+  vote.ballots = co_await askMembers(request);
+  for (size_t i = 0; i < vote.own.words.size() && !epoch_->ended && !vote.tied; ++i) {
+    const bool confirmed = std::ranges::any_of(vote.ballots, [&](const Ballot& ballot) {
+      return ballot.isWitness && ballot.has(i, vote.own.words[i]);
+    });
+    if (!confirmed) co_await decide(vote, i);
   }
-  co_return own.value;
+  co_return vote.own.value;
+}
+
+// For a block that no witness confirms. A witness's own version may be the corrupt one, so the head
+// takes it only if a second member has it too, or if it is proven.
+Task<> Head::decide(Vote& vote, size_t index) {
+  const uint64_t block = vote.firstBlock + index;
+  const PeerRequest request = checksumsRequest(vote.object, {block, block + 1});
+  bool disputed = false, hasPromisedData = block < vote.syncedBlocks;
+  for (const Ballot& ballot : vote.ballots) {
+    if (!ballot.isWitness || index >= ballot.checksums.size()) continue;
+    disputed = true;
+    hasPromisedData |= ballot.keptWrites;
+    if (vote.votesFor(index, ballot.checksums[index]) < 2) {
+      const auto reply = co_await ask(ballot.position, request);
+      if (reply.error != 0 || (reply.flags & kPeerProven) == 0) continue;
+      co_await awaitWitness();
+    }
+    if (!co_await takeBlock(vote.object, block, vote.own.sizeBytes, ballot.position)) continue;
+    ++vote.taken;
+    co_return;
+  }
+  if (disputed && vote.votesFor(index, vote.own.words[index]) == 0) {
+    ++vote.undecided;
+    vote.tied = hasPromisedData && !epoch_->ended && expectsTieBreaker();
+  }
+  if (!vote.tied) co_await awaitWitness();
 }
 
 // The object keeps its size, which may differ from the other member's by a change in flight.
@@ -115,11 +193,15 @@ Task<bool> Head::takeBlock(ObjectId object, uint64_t block, uint64_t sizeBytes, 
   co_return (co_await ask(0, write)).error == 0;
 }
 
+Task<bool> Head::hasUnproven(ObjectId object) {
+  const Unproven unproven = co_await member_.store.unproven(object);
+  co_return !unproven.blocks.empty();
+}
+
 // A resync must not overwrite the witnesses before the vote.
 Task<> Head::awaitVote(ObjectId object) {
   if (!open_.contains(object)) co_return;
-  const BlockSet unproven = co_await member_.store.unprovenBlocks(object);
-  for (bool waits = !unproven.empty(); waits;)
+  for (bool waits = co_await hasUnproven(object); waits;)
     waits = (co_await prepare(object, false)).errnoOrZero() == EAGAIN;
 }
 

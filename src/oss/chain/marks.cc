@@ -123,6 +123,12 @@ bool ChainMarks::hasServed(ChainId chain, uint64_t chainVerifier) {
   return reader_.get(servedKey(chain, index_.verifier(), chainVerifier)).ok();
 }
 
+bool ChainMarks::hasServedEarlier(ChainId chain, uint64_t chainVerifier) {
+  const std::string prefix = markKey(Mark::kServed, chain);
+  const auto keys = reader_.keys(prefix, prefix, 2);
+  return keys && keys->size() == 1 && !keys->front().ends_with(Writer().put(chainVerifier).take());
+}
+
 Task<Status> ChainMarks::erase(Mark mark, ChainId chain, std::span<const ObjectId> objects) {
   if (objects.empty()) co_return Done{};
   IndexChange change{.object = objects.front()};

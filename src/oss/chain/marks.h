@@ -51,6 +51,8 @@ class ChainMarks {
   Task<Status> noteServed(ChainId chain, uint64_t chainVerifier);
   // Whether both verifiers are still those that were recorded.
   bool hasServed(ChainId chain, uint64_t chainVerifier);
+  // Whether another verifier of the chain was recorded.
+  bool hasServedEarlier(ChainId chain, uint64_t chainVerifier);
 
   // The chains with marks of any kind.
   static Result<std::vector<ChainId>> chains(ObjectIndex::Reader& reader);

@@ -234,6 +234,10 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
   if (request.op == PeerOp::kSettle) co_return co_await settle(epoch, object);
   if ((request.flags & kPeerResyncs) != 0 && request.data.size() > roomBytes())
     co_return Errno(ENOSPC);
+  // A member that reports kPeerServedEarlier must have acknowledged nothing under this verifier.
+  if (epoch.serves())
+    if (auto status = co_await marks.noteServed(epoch.row.id, epoch.row.verifier); !status)
+      co_return status;
   if (auto status = co_await marks.open(epoch.row.id, object); !status) co_return status;
   if (epoch.ended) co_return Errno(ESTALE);
   const Admission admission(epoch.ended);
@@ -282,7 +286,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
     status = co_await store.resize(object, request.offsetBytes, untilFinished());
     if (status) status = co_await store.setMtime(object, request.mtime);
     if (status) status = statusOf(co_await store.sync(object));
-    if (status) store.setProven(object);
+    if (status) status = co_await store.setProven(object);
   } else if (differs || !lost) {
     status = co_await store.discard(object);
     if (status && lost) status = co_await store.markLost(object);
@@ -294,7 +298,7 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
 Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object) {
   const auto figures = co_await store.stat(object);
   if (!figures) co_return figures.error();
-  store.setProven(object);
+  if (auto status = co_await store.setProven(object); !status) co_return status;
   co_return co_await marks.settle(epoch.row.id, object, figures->exists, !epoch.row.allServe());
 }
 
@@ -311,17 +315,8 @@ Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
     }
     case PeerOp::kDigest:
       co_return co_await digest(request.object, reply);
-    case PeerOp::kChecksums: {
-      auto found = co_await store.checksums(
-          request.object, {request.offsetBytes, request.offsetBytes + request.lengthBytes});
-      if (!found) co_return found.error();
-      reply.flags = presenceFlags(found->exists, found->lost);
-      if (marks.hasServed(request.chain, request.verifier)) reply.flags |= kPeerKeptWrites;
-      reply.sizeBytes = found->sizeBytes;
-      reply.value = found->nextBlock;
-      reply.words = std::move(found->sums);
-      co_return Done{};
-    }
+    case PeerOp::kChecksums:
+      co_return co_await checksums(request, reply);
     case PeerOp::kFetch:
       co_return co_await fetch(request.object, request.offsetBytes, reply);
     case PeerOp::kList:
@@ -329,6 +324,23 @@ Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
     default:
       co_return Done{};
   }
+}
+
+Task<Status> Member::checksums(const PeerRequest& request, PeerReply& reply) {
+  const BlockRange blocks{request.offsetBytes, request.offsetBytes + request.lengthBytes};
+  auto found = co_await store.checksums(request.object, blocks);
+  if (!found) co_return found.error();
+  reply.flags = presenceFlags(found->exists, found->lost);
+  if (marks.hasServed(request.chain, request.verifier)) reply.flags |= kPeerKeptWrites;
+  if (marks.hasServedEarlier(request.chain, request.verifier)) reply.flags |= kPeerServedEarlier;
+  if (request.lengthBytes == 1) {
+    const Unproven unproven = co_await store.unproven(request.object);
+    if (!unproven.blocks.overlaps(blocks)) reply.flags |= kPeerProven;
+  }
+  reply.sizeBytes = found->sizeBytes;
+  reply.value = found->nextBlock;
+  reply.words = std::move(found->sums);
+  co_return Done{};
 }
 
 // Blocks of zeros are left out, so holes and written zeros give the same digest.

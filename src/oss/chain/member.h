@@ -23,7 +23,8 @@ struct ChainLimits {
   std::chrono::milliseconds settleAfter{5000};   // without a change
   std::chrono::milliseconds readyWait{1000};     // of a request for its chain; then EAGAIN
   std::chrono::milliseconds witnessWait{10000};  // of unproven blocks for absent members
-  size_t openObjects = 16384;                    // per OST and worker; then new writes wait
+  std::chrono::minutes tieWait{10};  // of blocks on which two members disagree, for a third
+  size_t openObjects = 16384;        // per OST and worker; then new writes wait
 };
 
 // All references outlive the Member.
@@ -115,6 +116,7 @@ class Member : public MemberContext {
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> settle(ChainEpoch& epoch, ObjectId object);
   Task<Status> inspect(const PeerRequest& request, PeerReply& reply);
+  Task<Status> checksums(const PeerRequest& request, PeerReply& reply);
   Task<Status> digest(ObjectId object, PeerReply& reply);
   Task<Status> fetch(ObjectId object, uint64_t block, PeerReply& reply);
   Status list(const PeerRequest& request, PeerReply& reply);

@@ -50,6 +50,10 @@ inline constexpr uint8_t kPeerExists = 8;  // kList replies: there are more page
 inline constexpr uint8_t kPeerLost = 16;   // it exists, but no member has its data
 // Only in kChecksums replies: the member has lost no unsynced write since it last served the chain.
 inline constexpr uint8_t kPeerKeptWrites = 4;
+// Likewise: the chain has got a new verifier since the member last served it.
+inline constexpr uint8_t kPeerServedEarlier = 2;
+// Only in kChecksums replies for a single block: it is not unproven.
+inline constexpr uint8_t kPeerProven = 1;
 
 struct PeerRequest {
   PeerOp op = PeerOp::kProbe;

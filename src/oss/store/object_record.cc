@@ -57,6 +57,21 @@ BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& 
   return belongs ? listed : BlockSet(record.changed);
 }
 
+std::vector<uint64_t> encodeUnprovenList(uint64_t version, const Unproven& unproven) {
+  static_assert(2 + 2 * BlockSet::kRangesMax <= kChunkBlocks);
+  if (unproven.blocks.empty()) return {};
+  std::vector<uint64_t> list{version, unproven.syncedBlocks};
+  for (auto [first, end] : unproven.blocks.ranges()) list.insert(list.end(), {first, end});
+  return list;
+}
+
+Unproven decodeUnprovenList(uint64_t version, const std::vector<uint64_t>& list) {
+  if (list.size() < 2 || list[0] < version) return {};
+  Unproven unproven{.syncedBlocks = list[1]};
+  for (size_t i = 2; i + 1 < list.size(); i += 2) unproven.blocks.add({list[i], list[i + 1]});
+  return unproven;
+}
+
 BlockRange storedRange(BlockRange changed) {
   return decodeRange(encodeRange(changed));
 }

@@ -51,6 +51,19 @@ std::vector<uint64_t> encodeDirtyList(uint64_t version, const BlockSet& changed)
 // The record's range, unless the list belongs to this record: older programs leave lists behind.
 BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& list);
 
+// The blocks whose checksums were computed from the disk after a crash, and differ from those of
+// the sync before it. They hold either later writes or corruption.
+struct Unproven {
+  BlockSet blocks;
+  uint64_t syncedBlocks = 0;  // the object's length at that sync
+};
+// The index lists them in place of the checksums of this chunk.
+inline constexpr uint64_t kUnprovenListChunk = kDirtyListChunk + 1;
+// Empty if there are no blocks. `version` is that of the record.
+std::vector<uint64_t> encodeUnprovenList(uint64_t version, const Unproven& unproven);
+// No blocks if the list is of an earlier version: older programs leave lists behind.
+Unproven decodeUnprovenList(uint64_t version, const std::vector<uint64_t>& list);
+
 // As a record keeps it, and so may say of more blocks than were changed.
 BlockRange storedRange(BlockRange changed);
 

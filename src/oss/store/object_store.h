@@ -125,11 +125,10 @@ class ObjectStore {
   // What the blocks should hold; it reads only those without a checksum. EIO also if the disk has
   // lost writes of the object.
   Task<Result<Checksums>> checksums(ObjectId id, BlockRange blocks);
-  // The blocks whose checksums were computed from the disk after a crash, and differ from those of
-  // the last sync. They hold either later writes or corruption. A restart forgets them.
-  Task<BlockSet> unprovenBlocks(ObjectId id);
-  // Call this when the object has been compared with other replicas, and synced.
-  void setProven(const ObjectId& id) { unproven_.erase(id); }
+  // Blocks stay unproven through syncs and restarts, until setProven().
+  Task<Unproven> unproven(ObjectId id);
+  // Call this when the object has been compared with other replicas. It is durable.
+  Task<Status> setProven(ObjectId id);
   // EIO if a change of this range would fail because it keeps part of a corrupt block.
   Task<Status> checkEdges(ObjectId id, FileRange range);
   // Makes the object if need be.
@@ -293,6 +292,7 @@ class ObjectStore {
 
   // -- object_store_sums.cc: sums made from files, and checked with them --
   Status findDoubtful(Object& object);
+  Unproven knownUnproven(const Object& object);
   template <typename Use>
   Task<Status> readPiece(Object& object, uint64_t offsetBytes, size_t bytes, Use use);
   Task<Status> sumPiece(Object& object, uint64_t block);
@@ -329,7 +329,7 @@ class ObjectStore {
   std::list<Object*> states_;     // least recently used first
   std::list<Object*> openFiles_;  // likewise
   size_t chunksHeld_ = 0;
-  // Only of objects that were dirty when the server started, which `dirtyObjects` limits.
+  // Those that are not in the index yet. Only dirty objects have any, which `dirtyObjects` limits.
   std::unordered_map<ObjectId, BlockSet> unproven_;
 
   std::list<Object*> dirty_;  // least recently changed first; not those being cleaned

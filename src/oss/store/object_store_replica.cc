@@ -39,13 +39,41 @@ Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRa
 }
 
 // What cannot be read is left out: it has no checksum yet, so every use of it fails.
-Task<BlockSet> ObjectStore::unprovenBlocks(ObjectId id) {
+Task<Unproven> ObjectStore::unproven(ObjectId id) {
   const Pin object(*this, stateOf(id));
-  if (isLost(*object)) co_return BlockSet();
+  if (isLost(*object)) co_return Unproven();
   const Status loaded = co_await ensureLoaded(*object);
   if (loaded && object->recovered) co_await sumAhead(*object);
-  const auto found = unproven_.find(id);
-  co_return found == unproven_.end() ? BlockSet() : found->second;
+  co_return knownUnproven(*object);
+}
+
+// If the stored list is unreadable, no block is proven.
+Unproven ObjectStore::knownUnproven(const Object& object) {
+  Unproven known;
+  if (object.hasRecord) {
+    const auto list = reader_.sums(object.id, kUnprovenListChunk);
+    if (!list) return {.blocks = BlockSet(BlockRange{}), .syncedBlocks = object.atRestBlocks};
+    known = decodeUnprovenList(object.version, *list);
+    if (known.blocks.empty()) known.syncedBlocks = object.atRestBlocks;
+  }
+  if (const auto found = unproven_.find(object.id); found != unproven_.end())
+    for (const BlockRange range : found->second.ranges()) known.blocks.add(range);
+  return known;
+}
+
+Task<Status> ObjectStore::setProven(ObjectId id) {
+  const Pin object(*this, stateOf(id));
+  if (isLost(*object)) co_return Done{};
+  if (auto status = co_await ensureLoaded(*object); !status) co_return status;
+  if (knownUnproven(*object).blocks.empty()) co_return Done{};
+  const auto hold = co_await object->locks.take(RangeLocks::Mode::kChange, {});
+  if (object->missing()) co_return Done{};
+  if (auto status = co_await makeClean(*object); !status) co_return status;
+  IndexChange change{.kind = IndexChange::Kind::kClean,
+                     .object = id,
+                     .record = {.version = object->version, .sizeBytes = object->sizeBytes}};
+  change.chunks.emplace(kUnprovenListChunk, std::vector<uint64_t>());
+  co_return co_await commit(std::move(change));
 }
 
 // Skips whole chunks that have neither data nor checksums. The file alone is not enough: a hole

@@ -86,6 +86,9 @@ Task<Status> ObjectStore::beginChange(Object& object, Admission admission, Block
                        .dropFirst = dropFirst,
                        .dropEnd = dropEnd};
     change.chunks.emplace(kDirtyListChunk, encodeDirtyList(object.version, marked));
+    if (dropEnd > kUnprovenListChunk)
+      change.chunks.emplace(kUnprovenListChunk,
+                            encodeUnprovenList(object.version, knownUnproven(object)));
     status = co_await commit(std::move(change));
     if (status && marked != object.marked) ++object.marks;
     if (status) object.marked = std::move(marked);
@@ -245,10 +248,14 @@ Task<Status> ObjectStore::makeClean(Object& object) {
     change.dropEnd = ~uint64_t{0};
   }
   if (object.hasRecord) change.chunks.emplace(kDirtyListChunk, std::vector<uint64_t>());
+  // In the same commit, because the new checksums hide which blocks have changed.
+  if (auto list = encodeUnprovenList(object.version + 1, knownUnproven(object)); !list.empty())
+    change.chunks.emplace(kUnprovenListChunk, std::move(list));
   for (auto& [number, chunk] : object.sums.chunks())
     if (chunk.changed) change.chunks.emplace(number, BlockSums::stored(chunk));
   if (auto status = co_await commit(std::move(change)); !status) co_return status;
   ++object.version;
+  unproven_.erase(object.id);
   object.hasRecord = true;
   object.atRestBlocks = blocksOf(object.sizeBytes);
   object.sums.markStored();

@@ -42,3 +42,36 @@ reads_back file
 "$tfs" scrub start --wait "$mnt"
 await_equal_replicas 3
 all_reads_back
+
+# The simulator covers ties in the short form.
+[ "$TRAINFS_FORM" = full ] || exit 0
+count_ties() { awk '/waiting for the third/ { ++n } END { print n + 0 }' "$cluster"/log/ost[01].log; }
+has_more_ties() { [ "$(count_ties)" -gt "$1" ]; }
+start_two_and_await_tie() {
+  local before
+  before=$(count_ties)
+  for number in 0 1; do minicluster start ost$number; done
+  until_true 90 has_more_ties "$before"
+}
+crash_with_two_corrupt_copies() {
+  write_unsynced file
+  minicluster kill ost
+  for number in 0 1; do flip_bit "${copies[number]}" $((number * 499000 + 100)); done
+}
+
+echo "-- two copies that differ wait for the third, also through a restart"
+crash_with_two_corrupt_copies
+start_two_and_await_tie
+for number in 0 1; do minicluster stop ost$number; done
+for number in 0 1; do minicluster start ost$number; done
+minicluster start ost2
+await_healthy
+await_equal_replicas 3
+all_reads_back
+
+echo "-- the wait ends when the third is declared lost"
+crash_with_two_corrupt_copies
+start_two_and_await_tie
+"$tfs" ost lost 2 "$mnt"
+timeout 120 dd if="$WORK/model/file" of="$mnt/file" bs=1M conv=notrunc,fsync status=none
+reads_back file

@@ -172,10 +172,32 @@ TEST_CASE("a crash does not hide corruption between the blocks that were being c
     REQUIRE(fixture.write(object.id, kSizeBytes, Bytes(10)) == 0);
     fixture.reboot();
   }
-  CHECK(fixture.wait(fixture.store().unprovenBlocks(object.id)).ranges() ==
+  CHECK(fixture.wait(fixture.store().unproven(object.id)).blocks.ranges() ==
         std::vector<BlockRange>{{0, 1}, {3, 4}});
   REQUIRE(fixture.sync(object.id) == 0);
   object.requireKnown();
+}
+
+TEST_CASE("blocks stay unproven through syncs, truncations and restarts") {
+  StoreFixture fixture;
+  auto id = objectNumber(1);
+  REQUIRE(fixture.write(id, 0, Bytes(3 * kBlockBytes)) == 0);
+  REQUIRE(fixture.sync(id) == 0);
+  REQUIRE(fixture.write(id, 0, Bytes(10)) == 0);
+  flipByte(fixture.onlyFile(), 100);
+  for (uint64_t blocks : {2, 1}) {
+    fixture.reboot();
+    REQUIRE(fixture.sync(id) == 0);
+    REQUIRE(fixture.wait(fixture.store().truncate(id, blocks * kBlockBytes, fixture.admission())));
+  }
+  fixture.reboot();
+  auto unproven = fixture.wait(fixture.store().unproven(id));
+  CHECK(unproven.blocks == BlockSet(BlockRange{0, 1}));
+  CHECK(unproven.syncedBlocks == 3);
+  CHECK(decodeUnprovenList(8, encodeUnprovenList(7, unproven)).blocks.empty());
+  REQUIRE(fixture.wait(fixture.store().setProven(id)));
+  fixture.reboot();
+  CHECK(fixture.wait(fixture.store().unproven(id)).blocks.empty());
 }
 
 TEST_CASE("a truncation that is refused does not hide corruption before it") {
