@@ -26,7 +26,9 @@ Task<bool> ThreadedDiskQueue::isReadable() {
 
 Task<int> ThreadedDiskQueue::submit(io_uring_sqe entry) {
   Pool* pool = poolFor(entry);
-  if (pool != nullptr && entry.opcode == IORING_OP_READ) {
+  // A direct read waits for the disk even with RWF_NOWAIT.
+  if (pool != nullptr && entry.opcode == IORING_OP_READ &&
+      (fcntl(entry.fd, F_GETFL) & O_DIRECT) == 0) {
     const iovec buffer{pointerIn<void>(entry.addr), entry.len};
     const ssize_t cached = preadv2(entry.fd, &buffer, 1, static_cast<off_t>(entry.off), RWF_NOWAIT);
     if (cached >= 0) co_return static_cast<int>(cached);
