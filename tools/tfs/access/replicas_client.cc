@@ -67,6 +67,20 @@ const ReplicaState* leaderOf(const ReplicasAnswer& there) {
   return leader == there.replicas.end() ? nullptr : &*leader;
 }
 
+// A replica that has just won an election refuses requests until it has applied its log. Leaves all
+// errors to the request that follows.
+void awaitServing(const Mount& mount, const ReplicaState& leader) {
+  (void)kj::runCatchingExceptions([&] {
+    auto io = kj::setupAsyncIo();
+    const auto& timer = io.provider->getTimer();
+    for (const auto deadline = timer.now() + kWorkPatience; timer.now() < deadline;) {
+      MdsConnection connection(io, leader.reachedAt, mount, AskAs::kRoot, kReplicaPatience);
+      if (connection.leads()) return;
+      connection.pause();
+    }
+  });
+}
+
 // Asks the one that leads, which the others know.
 ReplicaChange change(const Mount& mount,
                      const std::function<ReplicaChange(MdsConnection&)>& question) {
@@ -74,6 +88,7 @@ ReplicaChange change(const Mount& mount,
   if (!there.error.empty()) return {errnoOfFailure(there.error), there.error};
   auto* leader = leaderOf(there);
   if (leader == nullptr) return {EAGAIN, kNoLeader};
+  awaitServing(mount, *leader);
   try {
     auto io = kj::setupAsyncIo();
     MdsConnection connection(io, leader->reachedAt, mount, AskAs::kRoot, kWorkPatience);
@@ -194,7 +209,9 @@ namespace {
 std::string followLeader(const Mount& mount, const ReplicasAnswer& there, const Findings& tell,
                          auto ask) {
   auto* leader = leaderOf(there);
-  return leader == nullptr ? kNoLeader : follow(mount, *leader, tell, ask);
+  if (leader == nullptr) return kNoLeader;
+  awaitServing(mount, *leader);
+  return follow(mount, *leader, tell, ask);
 }
 
 }  // namespace
