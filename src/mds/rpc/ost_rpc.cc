@@ -6,6 +6,7 @@
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/cluster_map.h"
+#include "trainfs/protocol/disk_fault.h"
 
 namespace trainfs::mds {
 namespace {
@@ -220,7 +221,7 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
 // old disk must have failed, or its OSS must now run without it. A failed disk that still serves
 // reads may have the only copies of files, which a drain can save.
 bool isDiskGone(const Ost& old, const OstRecord& replacement) {
-  if (!old.diskFault.empty() && !old.active) return true;
+  if (isOwnDiskFault(old.diskFault) && !old.active) return true;
   return nodeOf(old.record) == nodeOf(replacement) &&
          old.record.ports.front() == replacement.ports.front();
 }

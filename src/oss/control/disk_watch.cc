@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/disk_fault.h"
 
 namespace trainfs::oss {
 
@@ -56,7 +57,7 @@ void DiskWatch::poll() {
     if (!disk.verdict.fault.empty())
       publish(ost, ost.directory + ": " + disk.verdict.fault, blocked || !disk.verdict.readable);
     else if (blocked)
-      publish(ost, "its server is blocked by the hung disk of " + hung->ost.name, true);
+      publish(ost, std::string(kBlockedByOtherDisk) + hung->ost.name, true);
     else if (disk.needsReopening)
       publish(ost, ost.directory + ": it has returned errors, and its server must reopen it",
               ost.disk.withdrawn);

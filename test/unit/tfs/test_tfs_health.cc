@@ -58,6 +58,11 @@ TEST_CASE("each unhealthy condition makes exactly one finding") {
     osts[1].scrub.corrupt = 3;
     CHECK(expect("disk_failed", Severity::kDegraded).cause.ends_with(osts[1].diskFault));
   }
+  SECTION("a working disk beside a hung one") {
+    osts[1].active = false;
+    osts[1].diskFault = "its server is blocked by the hung disk of trainfs-OST0000";
+    CHECK(expect("ost_down", Severity::kDegraded).remedy.find("lost") == std::string::npos);
+  }
   SECTION("a firewall") {
     unreachable[1] = "oss1:7180: timed out";
     expect("ost_unreachable", Severity::kDegraded);

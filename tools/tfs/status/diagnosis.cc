@@ -9,6 +9,7 @@
 #include "tfs/cli/plain_text.h"
 #include "tfs/status/replication.h"
 #include "trainfs/base/host_port.h"
+#include "trainfs/protocol/disk_fault.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -158,6 +159,13 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
                         "reads and writes of its files fail with EIO; new files go to other OSTs",
                         fmt::format("remove or restore its files: {}; to use a new disk: {}",
                                     findFiles, replace)});
+    return;
+  }
+  if (ost.diskFault.starts_with(kBlockedByOtherDisk)) {
+    findings.push_back(
+        {kDegraded, "ost_down", name, ost.diskFault,
+         "its own disk works; reads and writes of files without another copy wait",
+         fmt::format("on {}, repair the hung disk, or restart the OSS without it", node)});
     return;
   }
   if (!ost.diskFault.empty()) {
