@@ -1,12 +1,9 @@
 #include "mds/cluster/cluster_map.h"
 
-#include <openssl/sha.h>
-
 #include <algorithm>
-#include <array>
-#include <cstring>
 #include <utility>
 
+#include "mds/base/data_tag.h"
 #include "mds/namespace/cluster_config.h"
 #include "trainfs/base/logging.h"
 
@@ -18,17 +15,6 @@ namespace {
 // serves, and nothing waits for it.
 bool isGone(const ClusterConfig& config, const OstRecord& record) {
   return config.isLost(record.index, record.uuid) || config.isRemoved(record.index);
-}
-
-// A one-way hash, because the members of a chain use its verifier as a secret.
-uint64_t dataTagOf(uint64_t verifier) {
-  if (verifier == 0) return 0;
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
-  if (!SHA256(reinterpret_cast<const unsigned char*>(&verifier), sizeof verifier, digest.data()))
-    return 0;
-  uint64_t tag = 0;
-  std::memcpy(&tag, digest.data(), sizeof tag);
-  return tag;
 }
 
 OstAddress addressInMap(const OstRecord& record, bool active, bool lost) {
@@ -212,7 +198,7 @@ void OstTable::setFeatureLevel(FeatureLevel level) {
 
 void OstTable::setChains(std::vector<ChainRow> rows) {
   for (auto& row : rows) {
-    const uint64_t tag = dataTagOf(row.verifier);
+    const uint64_t tag = row.verifier;  // MDT0 has replaced the secret by its data tag
     row = publicRow(std::move(row));
     row.verifier = tag;
   }

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "mds/base/data_tag.h"
 #include "mds/model/keys.h"
 #include "mds/model/records.h"
 #include "process/start_number.h"
@@ -178,6 +179,7 @@ kj::Promise<void> ChainService::storeChanges() {
 
 void ChainService::publish(std::vector<ChainRow> rows) {
   updates_.setRows(rows);
+  for (auto& row : rows) row.verifier = dataTagOf(row.verifier);
   parts_.osts.setChains(std::move(rows));
 }
 
