@@ -273,7 +273,13 @@ TEST_CASE("a size recovery is repeated after a stale report that it may have mis
 
 TEST_CASE("a truncation removes data that its client did not know of") {
   Truncated t;
-  REQUIRE(t.a.report(t.file, 1000, false) == 0);
+  auto closed = t.a.execute([&](rpc::Operation::Builder op) {
+    auto report = op.initReport();
+    report.setInode(t.file.value);
+    report.setSizeBytes(1000);
+    report.initExists(1);  // the first object
+  });
+  REQUIRE(closed.getReply().getError() == 0);
   REQUIRE(t.b.truncate(t.file, 10) == 0);
   CHECK(t.ost.notes->objects[t.object] == 10);
 }
