@@ -281,6 +281,7 @@ def python3_being_this_one():
         os.chmod(directory, 0o755)  # some run as other users
         os.symlink(sys.executable, os.path.join(directory, "python3"))
         os.environ["PATH"] = directory + os.pathsep + os.environ["PATH"]
+        os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # Otherwise each of them compiles the harness again.
         yield
 
 
