@@ -28,6 +28,8 @@ reports() { grep -qE -- "$1" "$work/output" || fail "the output lacks: $1"; }
 # Continues in a new copy of the clean tree.
 fresh() { cd "$(mktemp -d -p "$work")" && cp -a "$work/clean/." .; }
 
+"$root/tools/deps" --lint >/dev/null
+
 # The clean tree has one new file of each language. Each one uses an exempt file that is full of faults.
 mkdir -p "$work/clean/tools/dev"
 cd "$work/clean"
@@ -161,10 +163,20 @@ echo tools/added.py >>tools/dev/lint/baseline.txt
 lint 1
 reports 'baseline.txt: .*never change'
 
+echo "a script is checked again when a file that it sources has changed"
+fresh
+put tools/inner.sh 'export value=1'
+put tools/outer.sh '. tools/inner.sh'
+put tools/user.sh '. tools/outer.sh' "echo \"\$value\""
+lint 0 tools/user.sh
+put tools/inner.sh 'export other=1'
+lint 1 tools/user.sh
+reports 'value is referenced but not assigned'
+
 echo "a missing linter is an error"
 fresh
 mkdir "$work/bin"
-for program in bash dirname realpath git clang{,-format,-tidy,-scan-deps}-19; do
+for program in bash dirname realpath git clang{,-format,-scan-deps}-19 clang-tidy-22; do
   ln -s "$(command -v "$program")" "$work/bin/"
 done
 PATH=$work/bin tools/lint --build "$build" >"$work/output" 2>&1 && fail "lint passed without shellcheck"

@@ -15,7 +15,7 @@ from compilation import COMPILER, SCANNER, Compilation
 from tree import ROOT, SOURCE_SUFFIXES, Language, LintError, digest, first_line, language
 
 CLANG_FORMAT = "clang-format-19"
-CLANG_TIDY = "clang-tidy-19"
+CLANG_TIDY = "clang-tidy-22"
 SHELLCHECK = "shellcheck"
 DIAGNOSTIC = re.compile(r"^(?=.+:\d+:\d+: (?:warning|error): )", re.MULTILINE)
 
@@ -48,9 +48,23 @@ def identity(program: str) -> list[str]:
 def install_debian_packages() -> None:
     programs = (CLANG_FORMAT, CLANG_TIDY, SCANNER, COMPILER, SHELLCHECK)
     if not all(map(shutil.which, programs)):
-        subprocess.run([ROOT / "tools/deps"], check=False)
+        subprocess.run([ROOT / "tools/deps", "--lint"], check=False)
     if missing := [program for program in programs if not shutil.which(program)]:
-        raise LintError(f"not installed: {', '.join(missing)}; run tools/deps as root")
+        raise LintError(f"not installed: {', '.join(missing)}; run tools/deps --lint as root")
+
+
+def sourced_scripts(scripts: list[str]) -> dict[str, list[str]]:
+    """Maps each script to itself and to all scripts that it may source, judged by their file names."""
+    direct = {}
+    for path in scripts:
+        arguments = re.findall(r"(?:(?<![\w.])\.|\bsource)[ \t=](.*)", (ROOT / path).read_text(errors="replace"))
+        names = set(re.findall(r"[\w.+-]+", " ".join(arguments)))
+        direct[path] = [each for each in scripts if os.path.basename(each) in names]
+    reached = {path: [path] for path in scripts}
+    for found in reached.values():
+        for path in found:  # It grows meanwhile.
+            found.extend([each for each in direct[path] if each not in found])
+    return reached
 
 
 class Linters:
@@ -93,12 +107,13 @@ class Linters:
         return self.run_jobs(jobs, run)
 
     def shellcheck(self, paths: list[str]) -> list[str]:
-        # A script can source any other one.
-        inputs = cache.key(identity(SHELLCHECK), digest(".shellcheckrc"), self.digests(Language.SHELL))
+        inputs = cache.key(identity(SHELLCHECK), digest(".shellcheckrc"))
+        sourced = sourced_scripts(self.all_in(Language.SHELL))
         jobs = []
         for path in paths:
             dialect = [] if first_line(path).startswith((b"#!", b"# shellcheck shell=")) else ["--shell=bash"]
-            jobs.append(Job([SHELLCHECK, "--format=gcc", *dialect, path], cache.key(inputs, path)))
+            contents = [(each, digest(each)) for each in sourced[path]]
+            jobs.append(Job([SHELLCHECK, "--format=gcc", *dialect, path], cache.key(inputs, contents)))
         return self.run_jobs(jobs, run)
 
     def clang_tidy(self, paths: list[str], compilation: Compilation) -> list[str]:
