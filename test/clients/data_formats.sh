@@ -1,5 +1,6 @@
 # Formats that training data comes in, by their libraries, on two mounts: HDF5, zarr, LMDB, mapped arrays.
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 for module in h5py zarr lmdb; do
   /usr/bin/python3 -c "import $module" 2>/dev/null || skip "there is no python3-$module"
 done

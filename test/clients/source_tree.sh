@@ -1,6 +1,7 @@
 # A source tree in the shape of a kernel's is built with make -j. Then there is nothing to do, from another mount
 # neither, and a header that changes on that one is noticed here. TRAINFS_SOURCE_FILES is how many sources.
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 for program in make gcc; do command -v $program >/dev/null || skip "there is no $program"; done
 start_cluster 4 "$WORK/a" "$WORK/b"
 here=$WORK/a/tree there=$WORK/b/tree

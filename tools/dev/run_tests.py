@@ -350,6 +350,7 @@ def main():
     print(f"replay this run with TRAINFS_SEED={seed}", flush=True)
     os.environ["TRAINFS_FORM"] = "full" if args.full else "short"
     os.environ.update(TRAINFS_MANAGER="no", TRAINFS_DEFAULT_LAYOUT="plain")
+    os.environ["OPENBLAS_NUM_THREADS"] = "1"  # Its threads spin while they wait for a CPU that another test has.
     os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     in_ci = os.environ.get("CI") == "true"

@@ -2,6 +2,7 @@
 # and a reader sees what had been answered before. The first mount begins alone; then servers are killed under way. With
 # FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 records=${RECORDS:-$(by_form 200 800)} # of each process
 cat >"$WORK/append.py" <<'PYTHON'
 """append.py FILE PROCESS RECORDS: appends, and prints how many have been answered now and then."""

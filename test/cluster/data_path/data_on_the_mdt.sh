@@ -1,6 +1,7 @@
 # Files that are on the MDT (tfs setstripe -L mdt): what is written there is there for all, on no OST, and durable at once; those who
 # read a directory get it with the names.
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 until_true 20 caching "$a"

@@ -1,6 +1,7 @@
 # Many reads under way at once, none from a cache: each gets its own bytes. (A read's buffer once went back to the
 # pool before the read was over, and the next request used it, too.)
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 seeded
 start_cluster 4
 "$tfs" setstripe -c 4 -S 64K "$mnt"

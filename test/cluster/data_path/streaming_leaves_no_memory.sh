@@ -1,5 +1,6 @@
 # Reading gigabytes leaves little in memory, whichever way they come: through an OST's descriptors, or over the network.
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 for way in local_reads nolocal_reads; do
   echo "-- $way"

@@ -1,6 +1,7 @@
 # O_TMPFILE: a file without a name takes data, gets its name by linkat, and goes with its last handle or its client; not
 # with the servers. What is linked is there for good.
 . "$ROOT/test/cluster/lib.sh"
+short_form_without mds-replicas copies manager # More servers would slow the fast run down.
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 

@@ -1,5 +1,6 @@
 # Targets that earlier releases wrote (test/samples), cleanly stopped and crashed, open with all their contents, and
-# can be upgraded. Without arguments this runs itself for each sample.
+# can be upgraded. Without arguments this runs itself for each sample. The short form takes every crashed one,
+# and the clean ones of the releases and of the newest level.
 # Duration: 30 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -24,6 +25,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level8}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
