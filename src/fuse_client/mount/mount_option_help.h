@@ -43,7 +43,7 @@ inline constexpr const char* kMountOptionHelp =
     "  writeback              buffer small writes; they are lost if the client crashes\n"
     "                         before close or fsync\n"
     "  async_dirops           create and unlink files without waiting for the MDS; the\n"
-    "                         latest ones are lost if the client crashes before fsync\n"
+    "                         latest ones are lost if the node crashes before fsync\n"
     "  root_quota             apply quotas on space to writes by root too\n"
     "  threads=N              threads that serve FUSE requests (default: by CPU count)\n"
     "  data_workers=N         threads that transfer data to and from OSTs (default: 2)\n"
