@@ -192,6 +192,7 @@ void MemoryCache::drop(File& file) {
   std::unordered_set<Slot*> slots;
   for (const auto& [end, entry] : file.entries_) slots.insert(entry.slot);
   entries_ -= file.entries_.size();
+  // NOLINTNEXTLINE(bugprone-nondeterministic-pointer-iteration-order): free slots are all alike
   for (Slot* slot : slots) {
     std::erase_if(slot->entries, [&](const auto& entry) { return entry.first == &file; });
     if (slot->entries.empty() && !slot->segment->isPinned()) retire(*slot);

@@ -72,8 +72,7 @@ void checkAsFollower() {
   std::vector<LogEntry> entries;
   for (const char* name : {"first", "second"}) {
     entries.push_back(sampleEntry(name));
-    raft_message message{};
-    message.type = RAFT_APPEND_ENTRIES;
+    raft_message message{.type = RAFT_APPEND_ENTRIES};
     message.append_entries = {.term = kFirstPosition.term,
                               .prev_log_index = kFirstPosition.index,
                               .prev_log_term = kFirstPosition.term,

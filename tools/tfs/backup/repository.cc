@@ -31,6 +31,7 @@ const std::string& resticProgram() {
     unsigned major = 0;
     unsigned minor = 0;
     if (found.empty() ||
+        // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): no version overflows
         std::sscanf(Subprocess(found, {"restic", "version"}).wait().output.c_str(), "restic %u.%u",
                     &major, &minor) != 2 ||
         (major == 0 && minor < 17))

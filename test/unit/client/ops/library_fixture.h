@@ -55,7 +55,7 @@ class Servers {
     setenv("TEST_DIRECTORY", directory_.path().c_str(), 1);
     auto command = R"("$TEST_MINICLUSTER" )" + verb + R"( "$TEST_DIRECTORY/cluster" )" + options +
                    R"( >"$TEST_DIRECTORY/output")";
-    return std::system(command.c_str());
+    return std::system(command.c_str());  // NOLINT(bugprone-command-processor): fixed text
   }
 
   trainfs::test::TempDir directory_;
