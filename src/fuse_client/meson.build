@@ -28,7 +28,7 @@ trainfs_client = executable('trainfs-client',
   'handlers/listing_lease.cc',
   'handlers/fuse_cache.cc', 'handlers/fuse_move.cc', 'move/move_work.cc',
   'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'restart/child_process.cc', 'restart/supervisor.cc', 'mount_handover.cc',
-  'mount_takeover.cc', 'serving_process.cc',
+  'mount_takeover.cc', 'serving_process.cc', 'names/moved_directories.cc',
   cpp_pch: '../pch/with_rpc.h',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

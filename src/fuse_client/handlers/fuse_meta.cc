@@ -9,6 +9,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/kernel/thread_progress.h"
 
 namespace trainfs::client {
 
@@ -27,11 +28,92 @@ void failLookup(Request& request, ToldDirectories::Name name, int error) {
   request.error(error);
 }
 
+// A lookup of a directory that another client has moved. The kernel only tries the locks that it
+// needs to move its entry, and fails with ESTALE if one is held. So the reply waits for them.
+class MoveWait {
+ public:
+  MoveWait(RequestPtr lookup, MovedDirectories::Move move)
+      : lookup_(std::move(lookup)), move_(move) {}
+
+  bool isBlocked() {
+    if (lookup_->answered() || lookup_->age() > kWaitMax) return false;
+    for (const auto& each : lookup_->mount().inFlight().all()) {
+      const auto other = each.lock();
+      if (!other || other == lookup_ || !mayHoldLock(*other)) continue;
+      holder_ = other->caller();
+      cpuTime_.reset();
+      return true;
+    }
+    if (holder_ == 0 && lookup_->age() < kNewHoldersTime)
+      holder_ = lookup_->mount().movedDirectories().renamer().exchange(0);
+    return isHolderApplyingReply();
+  }
+
+  void whenFree(const std::function<void()>& next) const {
+    const auto pause = std::chrono::microseconds(250) + lookup_->age() / 16;
+    lookup_->client().alarms().after(pause, [wait = *this, next]() mutable {
+      if (wait.isBlocked()) return wait.whenFree(next);
+      next();
+    });
+  }
+
+ private:
+  static constexpr std::chrono::seconds kWaitMax{5};
+  // Later requests are ignored, so that a stream of them cannot hold the lookup up.
+  static constexpr std::chrono::milliseconds kNewHoldersTime{100};
+  // A rename looks its names up under its locks. Those lookups look like any others.
+  static constexpr std::chrono::milliseconds kLookupsTime{20};
+  static constexpr std::chrono::milliseconds kApplyCpuTime{2};
+
+  bool mayHoldLock(const Request& other) const {
+    if (other.isLookup()) return move_.mayBeRetry && lookup_->age() < kLookupsTime;
+    return other.receivedAt() < lookup_->receivedAt() + kNewHoldersTime &&
+           other.blocksMoveFrom(lookup_->client().inodes().nodeOf(move_.oldParent));
+  }
+
+  bool isHolderApplyingReply() {
+    if (holder_ == 0) return false;
+    const auto progress = progressOf(holder_);
+    if (progress.state != ThreadProgress::State::kRunnable) return false;
+    if (!cpuTime_) cpuTime_ = progress.cpuTime;
+    return progress.cpuTime - *cpuTime_ < kApplyCpuTime;
+  }
+
+  RequestPtr lookup_;
+  MovedDirectories::Move move_;
+  int holder_ = 0;
+  std::optional<std::chrono::nanoseconds> cpuTime_;  // of the holder, after its reply
+};
+
+void lookUpName(const RequestPtr& request, InodeId directory, const char* name);
+
+// True: the lookup starts again later, because its result can change during the wait.
+bool waitsForMove(const RequestPtr& request, const ops::Entry& found) {
+  const ToldName& name = found.name;
+  if (!found.inode || !S_ISDIR(found.taken.attributes.mode) || name.name == "." ||
+      name.name == "..")
+    return false;
+  auto& moved = request->mount().movedDirectories();
+  const MovedDirectories::Entry entry{name.directory, found.inode->id};
+  const auto move = moved.find(entry, request->receivedAt());
+  if (!move) return false;
+  MoveWait wait(request, *move);
+  if (!wait.isBlocked()) {
+    if (!request->answered()) moved.replied(entry, MovedDirectories::Clock::now());
+    return false;
+  }
+  wait.whenFree([request, name, entry] {
+    request->client().inodes().dropIfUnused(entry.directory);
+    if (!request->answered()) lookUpName(request, name.directory, name.name.c_str());
+  });
+  return true;
+}
+
 void lookUpName(const RequestPtr& request, InodeId directory, const char* name) {
   ops::lookup(request, directory, name,
               [request, directory, name = std::string(name)](const Result<ops::Entry>& entry) {
                 if (!entry) return failLookup(*request, {directory, name}, entry.error().code());
-                request->entry(entry);
+                if (!waitsForMove(request, *entry)) request->entry(entry);
               });
 }
 
@@ -162,6 +244,7 @@ void symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const char* 
 
 void link(fuse_req_t req, fuse_ino_t id, fuse_ino_t newParent, const char* name) {
   auto request = Request::begin(req);
+  request->setNewParent(newParent);
   LinkOp op{.inode = inodeOf(req, id), .parent = inodeOf(req, newParent), .name = name};
   ops::link(request, op, [request](const Result<ops::Entry>& entry) { request->entry(entry); });
 }
@@ -212,9 +295,19 @@ void finishRename(const RequestPtr& request, const RenameOp& op) {
   leases.afterExpiry(undelegated, [request] { request->error(0); });
 }
 
+// In a rename by this mount, the kernel moves its entry itself.
+void noteOwnMove(FuseMount& mount, ToldDirectories::Name name) {
+  const InodeId directory = mount.toldDirectories().find(name);
+  if (directory == kNoInode) return;
+  mount.movedDirectories().forget(directory);
+  mount.movedDirectories().add({name.parent, directory});
+}
+
 void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newParent,
             const char* newName, unsigned flags) {
   auto request = Request::begin(req);
+  request->setNewParent(newParent);
+  if (newParent != parent) request->mount().movedDirectories().renamer() = request->caller();
   if (flags & ~(RENAME_NOREPLACE | RENAME_EXCHANGE | RENAME_WHITEOUT))
     return request->error(EINVAL);
   RenameOp op{.parent = inodeOf(req, parent),
@@ -231,6 +324,8 @@ void rename(fuse_req_t req, fuse_ino_t parent, const char* name, fuse_ino_t newP
     if (status) told.renamed({op.parent, op.name}, {op.newParent, op.newName}, op.exchange);
     if (status.errnoOrZero() == ESTALE) told.forget({op.newParent, op.newName});
     if (!status) return request->error(status.error().code());
+    noteOwnMove(request->mount(), {op.newParent, op.newName});
+    if (op.exchange) noteOwnMove(request->mount(), {op.parent, op.name});
     finishRename(request, op);
   });
 }

@@ -24,6 +24,7 @@
 #include "fuse_client/mount/mount_control.h"
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/move/move_jobs.h"
+#include "fuse_client/names/moved_directories.h"
 #include "fuse_client/relay/relay.h"
 #include "fuse_client/restart/request_journal.h"
 #include "fuse_client/sizes/resizes.h"
@@ -65,6 +66,7 @@ class FuseMount {
   Passthrough& passthrough() { return passthrough_; }
   SecondTries& secondTries() { return secondTries_; }
   ToldDirectories& toldDirectories() { return toldDirectories_; }
+  MovedDirectories& movedDirectories() { return movedDirectories_; }
   WantedMdts& wantedMdts() { return wantedMdts_; }
   Streaming& streaming() { return streaming_; }
   KernelFeatures& kernelFeatures() { return kernelFeatures_; }
@@ -90,6 +92,7 @@ class FuseMount {
   // Before the client, because destroying the client ends the requests that it still holds.
   InFlight inFlight_;
   Resizes resizes_{progressOf};
+  MovedDirectories movedDirectories_;
   Client client_;
   HandleTable handles_{records_.file()};
   InheritedSizes inheritedSizes_{client_.inheritedCaches(), client_.alarms()};

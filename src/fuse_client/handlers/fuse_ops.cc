@@ -100,15 +100,20 @@ void init(void* userdata, fuse_conn_info* connection) {
   features.maxReadaheadBytes = connection->max_readahead;
 }
 
+void dropLookups(FuseMount& mount, InodeId inode, uint64_t lookups) {
+  auto& inodes = mount.client().inodes();
+  inodes.forget(inode, lookups);
+  if (!inodes.isLookedUp(inode)) mount.movedDirectories().forget(inode);
+}
+
 void forget(fuse_req_t req, fuse_ino_t node, uint64_t lookups) {
-  mountOf(req).client().inodes().forget(inodeOf(req, node), lookups);
+  dropLookups(mountOf(req), inodeOf(req, node), lookups);
   fuse_reply_none(req);
 }
 
 void forgetMulti(fuse_req_t req, size_t count, fuse_forget_data* forgets) {
-  auto& inodes = mountOf(req).client().inodes();
   for (size_t i = 0; i < count; ++i)
-    inodes.forget(inodeOf(req, forgets[i].ino), forgets[i].nlookup);
+    dropLookups(mountOf(req), inodeOf(req, forgets[i].ino), forgets[i].nlookup);
   fuse_reply_none(req);
 }
 

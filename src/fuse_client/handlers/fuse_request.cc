@@ -226,6 +226,14 @@ Identity Request::identityWithGroups() {
   return {.uid = identity().uid, .gid = identity().gid, .groups = *groups_};
 }
 
+bool Request::blocksMoveFrom(fuse_ino_t directory) const {
+  using enum RequestKind;
+  if (kind_ == kRename && newParent_ != node_) return true;
+  const bool creates = kind_ == kMknod || kind_ == kMkdir || kind_ == kSymlink || kind_ == kCreate;
+  return (creates || mayChangeLeasedEntry(kind_)) &&
+         (node_ == directory || newParent_ == directory);
+}
+
 bool Request::isLastAttempt() {
   return mount_.secondTries().has(caller_);
 }
@@ -289,6 +297,8 @@ fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& ta
   auto what = S_ISDIR(entry.attr.st_mode) ? NameOf::kDirectory : NameOf::kOther;
   mount.toldDirectories().tell({name.directory, name.name},
                                what == NameOf::kDirectory ? inode.id : kNoInode);
+  if (what == NameOf::kDirectory && name.name != "." && name.name != "..")
+    mount.movedDirectories().add({name.directory, inode.id});
   entry.entry_timeout = nameTimeout(mount.client(), name, what, answering);
   entry.attr_timeout = attributesTimeout(inode, taken, answering);
   return entry;

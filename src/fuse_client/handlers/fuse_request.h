@@ -87,6 +87,11 @@ class Request final : public CallContext,
     fills_ = true;
     readsAhead_ = severalPages;
   }
+  // For a link or a rename. In the handler.
+  void setNewParent(fuse_ino_t node) { newParent_ = node; }
+  // True if its caller holds a lock that the kernel needs to move an entry out of the directory.
+  bool blocksMoveFrom(fuse_ino_t directory) const;
+  bool isLookup() const { return kind_ == RequestKind::kLookup; }
   bool isFlush() const { return kind_ == RequestKind::kFlush; }
   bool fillsPages() const { return fills_; }
   bool readsAhead() const { return readsAhead_; }
@@ -153,7 +158,7 @@ class Request final : public CallContext,
   std::optional<std::vector<uint32_t>> groups_;  // of the caller, once asked for
   bool interruptible_ = false;
   RequestKind kind_ = RequestKind::kOther;
-  fuse_ino_t node_ = 0;
+  fuse_ino_t node_ = 0, newParent_ = 0;
   RequestCharge charge_;
   std::function<void()> end_;
   Seen seen_;  // the watch's thread

@@ -49,6 +49,13 @@ bool ToldDirectories::isDirectory(Name name) {
   return told.name == hash ? told.inode != kNoInode : displaced_.contains(hash);
 }
 
+InodeId ToldDirectories::find(Name name) {
+  const auto hash = hashOf(name);
+  const std::lock_guard lock(mutex_);
+  const auto& told = told_[hash % kPlaces];
+  return told.name == hash ? told.inode : kNoInode;
+}
+
 std::optional<InodeId> ToldDirectories::meant(Name name) {
   auto hash = hashOf(name);
   std::lock_guard lock(mutex_);

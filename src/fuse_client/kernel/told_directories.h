@@ -34,6 +34,7 @@ class ToldDirectories {
   void forget(Name name);
   void renamed(Name from, Name to, bool exchange);
   bool isDirectory(Name name);  // false: not known
+  InodeId find(Name name);      // kNoInode: not known
   // For who removes the name. kNoInode: any, as it is not known. Nothing, and only once: another
   // caller's lookup was told something new, and this one may still mean the old one; so he is to
   // look it up again (ESTALE).

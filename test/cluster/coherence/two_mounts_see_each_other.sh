@@ -92,6 +92,9 @@ assert seen == 4097, f"{seen} bytes"
 PYTHON
 python3 "$WORK/exchange.py" "$a" "$b" || fail "what was exchanged is out of date"
 
+# The new path of a moved directory works while another call holds a lock that the kernel needs to move its entry.
+python3 "$ROOT/test/lib/workloads/moved_while_locked.py" "$a" "$b" "$(minicluster pid client0)"
+
 # One mount goes; the other is alone again and goes on.
 umount "$b"
 echo alone >"$a/alone"
