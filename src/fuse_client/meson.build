@@ -7,7 +7,7 @@ fuse_support_lib = static_library('fuse_support',
   'kernel/name_leases.cc', 'kernel/thread_progress.cc', 'kernel/page_invalidator.cc', 'kernel/page_use.cc',
   'move/move_jobs.cc', 'move/move_rights.cc', 'relay/relay.cc',
   'restart/channel.cc', 'restart/mount_records.cc', 'restart/request_class.cc', 'restart/request_journal.cc',
-  'restart/restart_reply.cc', 'throttle/throttle.cc', 'sizes/resizes.cc',
+  'restart/restart_reply.cc', 'throttle/throttle.cc', 'sizes/resizes.cc', 'sizes/size_refresh.cc',
   cpp_pch: '../pch/with_rpc.h',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_core_dep, metrics])

@@ -53,17 +53,25 @@ struct KernelRead {
   ops::ReadRequest read;
   std::shared_ptr<PageUse> pages;
   std::weak_ptr<PageUse::Lock> fill;  // the request holds it
+  bool hasRefreshedSize = false;
 };
+
+void startRead(KernelRead&& started);
+
+void repeatRead(KernelRead&& started, TransferPtr transfer) {
+  if (!transfer) return started.request->error(EINTR);
+  transfer->rewind();
+  started.read.transfer = std::move(transfer);
+  startRead(std::move(started));
+}
 
 // A short read corrects a size that is too large in the kernel, but only the first to finish among
 // those in flight. So a read-ahead that lies beyond the end of the file fails, as does one that the
 // kernel may ignore (InheritedSizes). The kernel asks again for the pages that it needs. A read of
 // one page may be its last attempt, and never fails. True: the read gets an error.
-bool failsForStaleSize(const KernelRead& started, const ReadAhead::Parts& parts) {
+bool failsForStaleSize(const KernelRead& started, size_t bytes) {
   const auto& request = started.request;
   auto& sizes = request->mount().inheritedSizes();
-  size_t bytes = 0;
-  for (const auto& part : parts) bytes += part.iov_len;
   if (!request->readsAhead() || bytes == started.read.buffer.size()) return false;
   if (sizes.mayBeTooLarge(*started.file.inode, request->receivedAt())) {
     sizes.afterTakeover([request] { request->error(ENODATA); });
@@ -71,6 +79,31 @@ bool failsForStaleSize(const KernelRead& started, const ReadAhead::Parts& parts)
   }
   if (bytes == 0) request->error(ENODATA);
   return bytes == 0;
+}
+
+// The kernel's size may be too large if the file was truncated while open, and it is too large if
+// the kernel reads a page beyond the end. True: the read is repeated once that is corrected.
+bool refreshesSizeFirst(KernelRead& started, size_t bytes,
+                        const std::weak_ptr<Transfer>& transfer) {
+  const size_t missing = started.read.buffer.size() - bytes;
+  if (missing == 0 || started.hasRefreshedSize) return false;
+  auto& inode = *started.file.inode;
+  const uint32_t settings = settingsOf(inode);
+  if (missing < pageBytes() && started.pages->isSizeCurrent(settings)) return false;
+  auto& mount = started.request->mount();
+  // An empty reply does not show where the file ends.
+  const SizeRefresh::File file{.device = mount.records().mount().device,
+                               .node = mount.client().inodes().nodeOf(inode.id),
+                               .endBytes = bytes == 0 ? 0 : started.read.offsetBytes + bytes};
+  started.hasRefreshedSize = true;
+  auto held = transfer.lock();
+  if (held) held->rewind();  // so that it can be withdrawn meanwhile
+  auto repeat = [started = std::move(started), settings, held](bool done) mutable {
+    if (done) started.pages->noteSizeIsCurrent(settings);
+    if (!started.request->answered()) repeatRead(std::move(started), std::move(held));
+  };
+  mount.sizeRefresh().start(file, std::move(repeat));
+  return true;
 }
 
 void startRead(KernelRead&& started) {
@@ -89,14 +122,14 @@ void startRead(KernelRead&& started) {
       fill.reset();
       return request.error(parts.error().code());
     }
-    if (fill && failsForStaleSize(started, *parts)) return;
+    size_t bytes = 0;
+    for (const auto& part : *parts) bytes += part.iov_len;
+    if (fill && (failsForStaleSize(started, bytes) || refreshesSizeFirst(started, bytes, transfer)))
+      return;
     const bool current = !fill || started.pages->finishFill(*fill, PageUse::Clock::now());
     fill.reset();
     if (current) return request.read(*parts);
-    started.read.transfer = transfer.lock();
-    if (!started.read.transfer) return request.error(EINTR);
-    started.read.transfer->rewind();
-    startRead(std::move(started));
+    repeatRead(std::move(started), transfer.lock());
   };
   ops::read(request, file, std::move(read), std::move(reply));
 }

@@ -80,6 +80,7 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
     file.keep_cache = way.file == 0 && (!first || (alone && handle->file.mappable));
     handle->pages->opened(handle->dirtiesPages(), first && file.keep_cache == 0);
     auto record = recordOf(*request, *handle, file);
+    if (first) handle->pages->noteSizeIsCurrent(settingsOf(*inode));
     mount.handles().add(file.fh, {std::move(record), std::move(handle)});
     if (created ? request->created(*created, file, answering) : request->opened(file)) return;
   }
@@ -140,6 +141,11 @@ void closeHandle(FuseMount& mount, uint64_t number) {
   mount.invalidator().pages().close(handle.file.inode->id);
   mount.passthrough().leave(*handle.file.inode);
   ops::close(mount.client(), handle.file);
+}
+
+uint32_t settingsOf(Inode& inode) {
+  const std::lock_guard lock(inode.mutex);
+  return static_cast<uint32_t>(inode.attributes.settings);
 }
 
 }  // namespace trainfs::client

@@ -22,4 +22,7 @@ void closeHandle(FuseMount& mount, uint64_t number);
 // Records the present grants, and with `marks` also which errors each handle has reported.
 void updateHandleRecords(FuseMount& mount, bool marks);
 
+// The low bits of Attributes::settings, which every truncation raises.
+uint32_t settingsOf(Inode& inode);
+
 }  // namespace trainfs::client

@@ -41,6 +41,7 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
                      const MountOptions& options, MountRecords& records)
     : records_(records),
       client_(mds, data),
+      sizeRefresh_(options.mountPoint, client_.alarms()),
       buffers_(std::make_shared<BufferPool>(kRequestBytesMax + kHeaderBytes)),
       relay_({[this](ToolQuery query, Answer<std::string> answer) {
                 client_.mds().query(query, std::move(answer));

@@ -28,6 +28,7 @@
 #include "fuse_client/relay/relay.h"
 #include "fuse_client/restart/request_journal.h"
 #include "fuse_client/sizes/resizes.h"
+#include "fuse_client/sizes/size_refresh.h"
 #include "fuse_client/throttle/throttle.h"
 
 namespace trainfs::client {
@@ -58,6 +59,7 @@ class FuseMount {
   HandleTable& handles() { return handles_; }
   InheritedSizes& inheritedSizes() { return inheritedSizes_; }
   Resizes& resizes() { return resizes_; }
+  SizeRefresh& sizeRefresh() { return sizeRefresh_; }
   Invalidator& invalidator() { return invalidator_; }
   BufferPool& buffers() { return *buffers_; }
   Places& transfers() { return *transfers_; }
@@ -96,6 +98,7 @@ class FuseMount {
   Client client_;
   HandleTable handles_{records_.file()};
   InheritedSizes inheritedSizes_{client_.inheritedCaches(), client_.alarms()};
+  SizeRefresh sizeRefresh_;
   Invalidator invalidator_{client_.inodes(), client_.statistics()};
   const std::shared_ptr<BufferPool> buffers_;
   const std::shared_ptr<Places> transfers_ = std::make_shared<Places>(kTransfersMax);

@@ -3,6 +3,7 @@
 // steers by it. docs/design/mappings.md has the reasons. Thread-safe; no I/O.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <list>
@@ -59,6 +60,9 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   // The kernel repeats a failed read-ahead page by page. That must not take another timeout.
   void noteTimeout(FileRange range, Clock::time_point now);
   bool hasJustTimedOut(FileRange range, Clock::time_point now);
+  // The kernel's size takes account of the truncations up to this Attributes::settings.
+  void noteSizeIsCurrent(uint32_t settings) { sizeSettings_ = settings; }
+  bool isSizeCurrent(uint32_t settings) const { return sizeSettings_ == settings; }
 
   // ---- writes ----
   struct Write {
@@ -89,6 +93,8 @@ class PageUse : public std::enable_shared_from_this<PageUse> {
   std::vector<FileRange> withoutSkipped(FileRange range, Clock::time_point now);
   bool hasStuckDirtyPages(Clock::time_point now) const;
   bool isBusy(FileRange range) const;
+
+  std::atomic<int64_t> sizeSettings_{-1};  // unknown after a restart
 
   std::mutex mutex_;
   std::list<Lock> locks_;
