@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "client/ops/data_ops.h"
@@ -52,8 +53,8 @@ struct KernelRead {
   ops::FileHandle file;
   ops::ReadRequest read;
   std::shared_ptr<PageUse> pages;
-  std::weak_ptr<PageUse::Lock> fill;  // the request holds it
-  bool hasRefreshedSize = false;
+  std::weak_ptr<PageUse::Lock> fill;     // the request holds it
+  std::optional<uint32_t> refreshedFor;  // settingsOf() at its last refresh of the size
 };
 
 void startRead(KernelRead&& started);
@@ -86,16 +87,19 @@ bool failsForStaleSize(const KernelRead& started, size_t bytes) {
 bool refreshesSizeFirst(KernelRead& started, size_t bytes,
                         const std::weak_ptr<Transfer>& transfer) {
   const size_t missing = started.read.buffer.size() - bytes;
-  if (missing == 0 || started.hasRefreshedSize) return false;
+  if (missing == 0) return false;
   auto& inode = *started.file.inode;
   const uint32_t settings = settingsOf(inode);
+  if (started.refreshedFor &&
+      (started.refreshedFor == settings || started.request->age() >= SizeRefresh::kTimeout))
+    return false;
   if (missing < pageBytes() && started.pages->isSizeCurrent(settings)) return false;
   auto& mount = started.request->mount();
   // An empty reply does not show where the file ends.
   const SizeRefresh::File file{.device = mount.records().mount().device,
                                .node = mount.client().inodes().nodeOf(inode.id),
                                .endBytes = bytes == 0 ? 0 : started.read.offsetBytes + bytes};
-  started.hasRefreshedSize = true;
+  started.refreshedFor = settings;
   auto held = transfer.lock();
   if (held) held->rewind();  // so that it can be withdrawn meanwhile
   auto repeat = [started = std::move(started), settings, held](bool done) mutable {

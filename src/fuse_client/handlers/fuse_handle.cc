@@ -59,6 +59,14 @@ Recorded<HandleRecord> recordOf(Request& request, const KernelHandle& handle,
            .settings = static_cast<uint32_t>(inode.attributes.settings)}};
 }
 
+// Another client can truncate the file between its lookup and its open.
+void noteSizeUnlessShrunk(Inode& inode, PageUse& pages) {
+  const std::lock_guard lock(inode.mutex);
+  const uint64_t shown = inode.shownSizeBytes;
+  if (shown == UINT64_MAX || shown <= inode.present().sizeBytes)
+    pages.noteSizeIsCurrent(static_cast<uint32_t>(inode.attributes.settings));
+}
+
 void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
                      const ops::Entry* created, const ObjectFile& object) {
   auto& mount = request->mount();
@@ -80,7 +88,7 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
     file.keep_cache = way.file == 0 && (!first || (alone && handle->file.mappable));
     handle->pages->opened(handle->dirtiesPages(), first && file.keep_cache == 0);
     auto record = recordOf(*request, *handle, file);
-    if (first) handle->pages->noteSizeIsCurrent(settingsOf(*inode));
+    if (first) noteSizeUnlessShrunk(*inode, *handle->pages);
     mount.handles().add(file.fh, {std::move(record), std::move(handle)});
     if (created ? request->created(*created, file, answering) : request->opened(file)) return;
   }

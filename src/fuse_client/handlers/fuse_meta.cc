@@ -2,6 +2,9 @@
 #include <spdlog/spdlog.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
+
+#include <csignal>
 
 #include "client/ops/attribute_ops.h"
 #include "client/ops/key_access.h"
@@ -138,13 +141,18 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
 }
 
 // With a handle, the kernel asks on behalf of a read or a seek, which must not end at an estimate.
+// So does a thread of this process (SizeRefresh).
 void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
   if (file == nullptr) {
-    return client.files().attributesForStat(inode,
-                                            request->replyToStat(inode, &Request::attributes));
+    return client.files().attributesForStat(inode, [request, inode](Result<Inodes::Taken> taken) {
+      auto reply = request->replyToStat(inode, &Request::attributes);
+      if (taken && taken->estimated && tgkill(getpid(), request->caller(), 0) == 0)
+        return request->client().files().attributes(inode, std::move(reply));
+      reply(std::move(taken));
+    });
   }
   auto reply = [request, inode](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());

@@ -1,6 +1,7 @@
 #include "fuse_client/sizes/size_refresh.h"
 
 #include <fcntl.h>
+#include <linux/close_range.h>
 #include <sched.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -13,8 +14,6 @@
 #include <optional>
 #include <system_error>
 #include <thread>
-
-#include "trainfs/base/descriptor.h"
 
 namespace trainfs::client {
 
@@ -36,18 +35,20 @@ struct RunningRefresh {
 };
 
 // The thread's own working directory names the mount. Unlike an open directory, that needs no
-// rights of the mount's key.
-Descriptor openByNode(const std::string& mountPoint, const SizeRefresh::File& file) {
+// rights of the mount's key. The thread also gets an empty descriptor table, which ends with it.
+// Otherwise, blocked in a killed client, it would keep open the FUSE device that it waits for.
+int openByNode(const std::string& mountPoint, const SizeRefresh::File& file) {
   struct statx root = {};
-  if (unshare(CLONE_FS) != 0 || chdir(mountPoint.c_str()) != 0 ||
+  if (close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE) != 0 || unshare(CLONE_FS) != 0 ||
+      chdir(mountPoint.c_str()) != 0 ||
       statx(AT_FDCWD, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &root) != 0 ||
       makedev(root.stx_dev_major, root.stx_dev_minor) != file.device)
-    return Descriptor();
+    return -1;
   // A struct file_handle as FUSE encodes it: length, FILEID_INO64_GEN, node ID and generation.
   std::array<uint32_t, 5> handle{12, 0x81, static_cast<uint32_t>(file.node >> 32),
                                  static_cast<uint32_t>(file.node), 0};
-  return Descriptor(open_by_handle_at(AT_FDCWD, reinterpret_cast<file_handle*>(handle.data()),
-                                      O_PATH | O_CLOEXEC));
+  return open_by_handle_at(AT_FDCWD, reinterpret_cast<file_handle*>(handle.data()),
+                           O_PATH | O_CLOEXEC);
 }
 
 std::optional<uint64_t> sizeByStatx(int fd, int sync) {
@@ -78,10 +79,10 @@ bool lowerKernelSize(int fd, uint64_t endBytes, const RunningRefresh& refresh,
 
 void runRefresh(const std::string& mountPoint, SizeRefresh::File file, RunningRefresh& refresh) {
   using enum RunningRefresh::State;
-  const Descriptor fd = openByNode(mountPoint, file);
+  const int fd = openByNode(mountPoint, file);
   std::future<std::optional<uint64_t>> stat;
   try {
-    refresh.state = fd && lowerKernelSize(*fd, file.endBytes, refresh, stat) ? kDone : kFailed;
+    refresh.state = fd >= 0 && lowerKernelSize(fd, file.endBytes, refresh, stat) ? kDone : kFailed;
   } catch (const std::system_error&) {
     refresh.state = kFailed;  // no thread
   }
