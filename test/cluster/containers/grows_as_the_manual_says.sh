@@ -96,8 +96,8 @@ while read -r prompt command; do
   IFS=, read -ra where <<<"${prompt%\#}"
   for node in "${where[@]}"; do
     echo "$node# $command"
-    on "$node" "$command" >"$WORK/output" || fail "$node# $command: $(cat "$WORK/output")"
-    cat "$WORK/output"
+    on "$node" "$command" >"$WORK/printed" || fail "$node# $command: $(cat "$WORK/printed")"
+    cat "$WORK/printed"
   done
   case $command in
     'trainfs-minicluster up'*)
@@ -106,7 +106,7 @@ while read -r prompt command; do
       on node1 "mkdir /mnt/again; mount -t trainfs 127.0.0.1:/trainfs /mnt/again; ls /mnt/again/first; umount /mnt/again"
       ;;
     'mount '*) intact "$node" ;;
-    'tfs find'*) expect '' cat "$WORK/output" ;;
+    'tfs find'*) expect '' cat "$WORK/printed" ;;
   esac
   commands=$((commands + 1))
 done < <(grep -E '^[a-z][a-z0-9,]*# ' "$ROOT/docs/growing.md")
