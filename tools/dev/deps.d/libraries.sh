@@ -79,12 +79,14 @@ build_libfuse() {
   DESTDIR=$WORK/stage-libfuse meson install -C build --no-rebuild
 }
 
-# No TLS and no gzip: trainfs uses neither of KJ's. Its own tests are long, and not built.
+# No TLS and no gzip: trainfs uses neither of KJ's. Its own tests are long, and not built. Only the four libraries that
+# the programs link are optimized; the rest is the schema compiler, or unused.
 build_capnproto() {
   unpack capnproto
   ./configure --prefix="$PREFIX" --libdir="$PREFIX/lib" --enable-silent-rules \
     --disable-shared --enable-static --with-pic --without-openssl --without-zlib \
-    CC=clang-19 CXX=clang++-19 CFLAGS='-O2 -g' CXXFLAGS='-std=c++20 -O2 -g'
+    CC=clang-19 CXX=clang++-19 CFLAGS='-O2' CXXFLAGS='-std=c++20'
+  make -j "$JOBS" CXXFLAGS='-std=c++20 -O2 -gline-tables-only' libkj.la libkj-async.la libcapnp.la libcapnp-rpc.la
   make -j "$JOBS"
   make install DESTDIR="$WORK/stage-capnproto"
 }
