@@ -134,6 +134,7 @@ fuse_lowlevel_ops fuseOps() {
   ops.forget = forget;
   ops.forget_multi = forgetMulti;
   ops.statfs = statfs;
+  addLookupOps(ops);
   addMetaOps(ops);
   addXattrOps(ops);
   addDirOps(ops);
@@ -142,7 +143,6 @@ fuse_lowlevel_ops fuseOps() {
   addCreateOps(ops);
   addSpaceOps(ops);
   addLockOps(ops);
-  addStatxOps(ops);
   addIoctlOps(ops);
   countRequests(ops);
   return ops;

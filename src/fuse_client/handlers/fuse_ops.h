@@ -10,6 +10,7 @@ namespace trainfs::client {
 fuse_lowlevel_ops fuseOps();
 
 // The parts of the table, one per file.
+void addLookupOps(fuse_lowlevel_ops& ops);
 void addMetaOps(fuse_lowlevel_ops& ops);  // names and attributes
 void addXattrOps(fuse_lowlevel_ops& ops);
 void addDirOps(fuse_lowlevel_ops& ops);
@@ -18,7 +19,6 @@ void addDataOps(fuse_lowlevel_ops& ops);
 void addCreateOps(fuse_lowlevel_ops& ops);
 void addSpaceOps(fuse_lowlevel_ops& ops);  // holes
 void addLockOps(fuse_lowlevel_ops& ops);
-void addStatxOps(fuse_lowlevel_ops& ops);
 void addIoctlOps(fuse_lowlevel_ops& ops);
 
 // An ioctl(2) that may be for the mount itself; answers it, ENOTTY for others.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 #include <string>
 
 namespace trainfs::client {
@@ -20,6 +21,21 @@ struct ThreadProgress {
 };
 
 ThreadProgress progressOf(int thread);
+
+// Follows one thread that a reply has woken. Applying the reply takes little CPU time, so the
+// thread has done so once it sleeps again or has run for longer than that.
+class ReplyWatch {
+ public:
+  bool isApplying(const ThreadProgress& progress) {
+    constexpr std::chrono::milliseconds kCpuTimeMax{2};
+    if (progress.state != ThreadProgress::State::kRunnable) return false;
+    if (!firstCpuTime_) firstCpuTime_ = progress.cpuTime;
+    return progress.cpuTime - *firstCpuTime_ < kCpuTimeMax;
+  }
+
+ private:
+  std::optional<std::chrono::nanoseconds> firstCpuTime_;
+};
 
 // Returns why progressOf() cannot be trusted in this process, or an empty string.
 std::string whyNoThreadProgress();

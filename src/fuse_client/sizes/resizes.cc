@@ -33,7 +33,7 @@ bool Resizes::mayReply(const Call& stat, Clock::time_point now) {
   const bool hasReturned = stat.thread != 0 && stat.thread == file.awaited;
   if (!hasReturned && !(file.repliedAt && hasMovedOn(file))) return false;
   if (!file.appliedAt) file.appliedAt = now;
-  file.cpuTime.reset();
+  file.watch = {};
   // One more delay lets a resize arrive that was waiting for the inode's lock.
   if (!hasReturned && std::exchange(file.awaited, 0) != 0) return false;
   // These replies leave one at a time: any of them can be the permission check of a truncation.
@@ -41,14 +41,8 @@ bool Resizes::mayReply(const Call& stat, Clock::time_point now) {
   return true;
 }
 
-// The reply has woken the thread, and applying it takes little CPU time.
 bool Resizes::hasMovedOn(File& file) const {
-  constexpr std::chrono::milliseconds kCpuTimeMax{2};
-  if (file.awaited == 0) return true;
-  const auto progress = progress_(file.awaited);
-  if (progress.state != ThreadProgress::State::kRunnable) return true;
-  if (!file.cpuTime) file.cpuTime = progress.cpuTime;
-  return progress.cpuTime - *file.cpuTime >= kCpuTimeMax;
+  return file.awaited == 0 || !file.watch.isApplying(progress_(file.awaited));
 }
 
 void Resizes::dropOld(Clock::time_point now) {

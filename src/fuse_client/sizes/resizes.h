@@ -46,8 +46,8 @@ class Resizes {
   struct File {
     Clock::time_point previousAt, receivedAt;
     std::optional<Clock::time_point> repliedAt, appliedAt, firstDelayAt;
-    int awaited = 0;  // the thread that may not have applied its reply yet
-    std::optional<std::chrono::nanoseconds> cpuTime;  // of that thread, after the reply
+    int awaited = 0;   // the thread that may not have applied its reply yet
+    ReplyWatch watch;  // of that thread
   };
 
   bool hasMovedOn(File& file) const;
