@@ -93,6 +93,7 @@ class Disk {
   bool stoppedInOrder = true;
   bool changed = false;  // since the invariants were checked
   Fill fill = Fill::kRoomy;
+  uint32_t failingReads = 0, failingWrites = 0;  // so many of the next ones return EIO
   uint64_t roomyBytes = kRoomyBytesMax;
   std::map<ObjectId, oss::StoredRecord> records;
   std::map<ObjectId, std::vector<uint64_t>> dirtyLists, unprovenLists;

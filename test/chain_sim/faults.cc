@@ -215,6 +215,10 @@ void Faults::crashWithRot(Object& object) {
   world_.trace("FAULT: cell %u of object %u rots on OST %u", cell, object.number, victim.ost);
   victim.disk.find(object.id)->values[cell] = kRotten;
   object.rotted = true;
+  // A disk that corrupts data may return errors too.
+  if (all && lateMembers == 0 && world_.chance(40))
+    (world_.chance(50) ? victim.disk.failingReads : victim.disk.failingWrites) =
+        world_.between(1, 3);
 }
 
 // An empty disk takes the OST's place, or the operator declares it lost.

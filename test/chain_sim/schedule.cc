@@ -199,7 +199,11 @@ void Schedule::crashWithRot() {
   clients_.startChange(object, oss::PeerOp::kWrite);
   advance(50ms);
   if (clients_.idle()) faults_.crashWithRot(object);
+  // The MDS goes on removing files while the chain recovers.
+  if (Object& other = cluster_.objects.back(); &other != &object && world_.chance(50))
+    clients_.startChange(other, oss::PeerOp::kDestroy);
   heal();
+  for (Node& node : cluster_.nodes) node.disk.failingReads = node.disk.failingWrites = 0;
 }
 
 // ---- invariants 1 to 4, on the disks ----

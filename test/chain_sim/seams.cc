@@ -72,6 +72,13 @@ int Server::execute(const Operation& operation) {
   }
   const auto& [file, isLeafDirectory] = openFiles_.at(operation.descriptor - kFirstDescriptor);
   const uint32_t first = cellsBefore(operation.offset);
+  const bool reads = operation.code == IORING_OP_READ;
+  if (uint32_t& failing = reads ? node.disk.failingReads : node.disk.failingWrites;
+      failing > 0 && (reads || operation.code == IORING_OP_WRITE)) {
+    --failing;
+    world.trace("FAULT: OST %u gets EIO for a %s", node.ost, reads ? "read" : "write");
+    return -EIO;
+  }
   switch (operation.code) {
     case IORING_OP_READ: {
       const uint32_t end = std::min(file->cells, cellsBefore(operation.offset + operation.length));

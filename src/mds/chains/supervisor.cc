@@ -264,6 +264,7 @@ bool Supervisor::findHead(ChainRow& row, ChainNotes& notes, Instant now) {
 }
 
 // A leaving member waits while others catch up: each of its failures would restart their resync.
+// But a head that serves alone may need a complete one to vote on its unproven blocks.
 bool Supervisor::admitMembers(ChainRow& row, const ChainNotes& notes, Instant now) {
   if (row.head() == nullptr || !stateOf(row.head()->ost).isUp()) return false;
   // A resync could cost the member that is about to take over its completeness.
@@ -273,9 +274,10 @@ bool Supervisor::admitMembers(ChainRow& row, const ChainNotes& notes, Instant no
   };
   bool changed = false;
   for (const bool leaving : {false, true}) {
-    if (leaving && std::ranges::any_of(row.members, catchesUp)) break;
+    const bool waits = leaving && std::ranges::any_of(row.members, catchesUp);
     for (const auto& member : row.members) {
       if (member.leaving != leaving || member.getsChanges()) continue;
+      if (waits && !(member.complete && row.serving() == 1)) continue;
       const auto resigned = notes.resignations.find(member.ost);
       if (resigned != notes.resignations.end() &&
           now < resigned->second.times.back() + resigned->second.backOff)

@@ -105,7 +105,10 @@ Task<> Head::run(Self self) {
   if (epoch_->ended) co_return;
   peered_ = true;
   const auto open = std::exchange(openAtPeering_, {});
-  if (epoch_->hasSyncing()) co_await resync({open.begin(), open.end()});
+  if (!epoch_->hasSyncing()) co_return;
+  if (epoch_->serving == 1)
+    member_.start(awaitVotes(shared_from_this(), {open.begin(), open.end()}));
+  co_await resync({open.begin(), open.end()});
 }
 
 // A member answers only when its changes of earlier epochs have finished.
@@ -127,7 +130,7 @@ Task<Status> Head::peer() {
 
 bool Head::takesChanges(const ObjectId& object) {
   if (!epoch_->row.allServe() && !epoch_->activated) {
-    member_.board.report(*epoch_, ChainReport::Kind::kActivate);
+    requestActivation();
     return false;
   }
   // Another chain may be stuck with many open objects, so each chain can always have a few.
@@ -205,9 +208,12 @@ Task<Result<bool>> Head::change(PeerRequest request, Admission caller) {
   // An unreadable object can keep members from finishing their resync, so it must be removable.
   const bool destroys = request.op == PeerOp::kDestroy;
   if (!epoch_->row.isWritable() && !(destroys && epoch_->hasSyncing())) co_return Errno(EAGAIN);
+  std::shared_ptr<void> withoutVotes;
   if (auto status = co_await prepare(object, true); !status) {
-    if (status.error() != Errno(EIO) || !destroys) co_return status.error();
+    const bool isStuck = status.error() == Errno(EIO) || status.error() == Errno(ENOSPC);
+    if (!isStuck || !destroys) co_return status.error();
     if (auto active = co_await activate(); !active) co_return active.error();
+    withoutVotes = co_await excludeVotes(object);
   }
   if (writes)
     if (auto status = co_await checkRoom(request); !status) co_return status.error();

@@ -74,7 +74,8 @@ class Head : public std::enable_shared_from_this<Head> {
   struct Copy {
     ObjectId object;
     size_t position = 0;
-    uint8_t flags = 0;  // of its requests
+    uint8_t flags = 0;        // of its requests
+    bool voteFailed = false;  // the head's unproven blocks are still undecided
     uint64_t sentBytes = 0;
     std::chrono::microseconds pause{0};  // that the rebuild rate demands
   };
@@ -112,9 +113,12 @@ class Head : public std::enable_shared_from_this<Head> {
   Task<Status> vote(ObjectId object);
   Task<uint64_t> voteOn(Vote& vote, BlockRange blocks);
   Task<> decide(Vote& vote, size_t index);
-  Task<bool> takeBlock(ObjectId object, uint64_t block, uint64_t sizeBytes, size_t position);
+  Task<bool> takeBlock(Vote& vote, uint64_t block, size_t position);
   Task<bool> hasUnproven(ObjectId object);
-  Task<> awaitVote(ObjectId object);
+  Task<Status> awaitVote(ObjectId object);
+  Task<> awaitVotes(Self self, std::vector<ObjectId> objects);
+  Task<std::shared_ptr<void>> excludeVotes(ObjectId object);
+  void requestActivation();
 
   // -- head_reconcile.cc --
   Task<Status> reconcile(Copy& copy);

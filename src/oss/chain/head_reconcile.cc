@@ -66,7 +66,7 @@ Task<PeerReply> Head::ownChecksums(const Copy& copy, uint64_t first, uint64_t co
 Task<Status> Head::activate() {
   for (Backoff backoff(member_.reactor); !epoch_->row.allServe() && !epoch_->activated;) {
     if (epoch_->ended) co_return Errno(ESTALE);
-    member_.board.report(*epoch_, ChainReport::Kind::kActivate);
+    requestActivation();
     co_await backoff.wait();
   }
   co_return Done{};
@@ -142,6 +142,7 @@ Task<Result<uint64_t>> Head::reconcileWindow(Copy& copy, uint64_t first, bool& t
     co_await send(copy, discard);
     co_return Errno(ESTALE);
   }
+  if (copy.voteFailed && theirs.exists() && !theirs.lost()) co_return Errno(EAGAIN);
   if (theirs.lost()) theirs.error = EIO;
   if (first == 0 && theirs.error == 0 && theirs.sizeBytes > own.sizeBytes) {
     const PeerRequest cut{.op = PeerOp::kCut, .offsetBytes = own.sizeBytes};

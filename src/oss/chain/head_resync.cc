@@ -96,11 +96,12 @@ Task<> Head::resyncAll(const std::vector<ObjectId>& objects, uint64_t& stuck) {
 }
 
 Task<> Head::resyncOne(ObjectId object, uint64_t& stuck, Permits& parallel) {
-  co_await awaitVote(object);
+  const bool voteFailed = !co_await awaitVote(object);
   co_await member_.resyncing.acquire();
   bool done = true;
   for (size_t position = epoch_->serving; position < epoch_->path.size(); ++position) {
-    Copy copy{.object = object, .position = position, .flags = kPeerResyncs};
+    Copy copy{
+        .object = object, .position = position, .flags = kPeerResyncs, .voteFailed = voteFailed};
     done = !epoch_->ended && (co_await reconcile(copy)).ok() && done;
   }
   member_.resyncing.release();

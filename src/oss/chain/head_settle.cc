@@ -87,7 +87,7 @@ Task<Status> Head::settle(ObjectId object) {
     open.postponed = co_await hasUnproven(object);
   if (open.reconciling || open.postponed) co_return Errno(EAGAIN);
   if (open.doubtful) co_await endDoubt(shared_from_this(), object);
-  if (open.doubtful) co_return Errno(open.tied ? EAGAIN : EIO);
+  if (open.doubtful) co_return Errno(open.tied ? EAGAIN : open.error);
   std::vector<size_t> differing;
   if (auto status = co_await settleEqual(object, differing); !status || differing.empty())
     co_return status;
@@ -145,7 +145,9 @@ Task<> Head::endDoubt(Self self, ObjectId object) {
   bool tied = false;
   if (status) {
     status = co_await vote(object);
-    tied = !status;
+    tied = status.errnoOrZero() == EAGAIN;
+    if (!status && !tied)
+      status = Errno(co_await member_.giveUp(*epoch_, object, status.error().code()));
   }
   if (epoch_->ended) status = Errno(ESTALE);
   for (size_t position = 1; status && position < epoch_->serving; ++position) {

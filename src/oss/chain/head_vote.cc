@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "oss/chain/head.h"
@@ -47,11 +49,13 @@ struct Head::Vote {
   uint64_t syncedBlocks = 0;
   uint64_t taken = 0, undecided = 0;  // blocks
   bool tied = false;
+  int error = 0;  // why the head could not read or write its own copy
   // The current window.
   uint64_t firstBlock = 0;
   PeerReply own;
   std::vector<Ballot> ballots;
 
+  bool hasStopped() const { return tied || error != 0; }
   size_t votesFor(size_t index, uint64_t checksum) const {
     return std::ranges::count_if(ballots,
                                  [&](const Ballot& ballot) { return ballot.has(index, checksum); });
@@ -108,11 +112,14 @@ Task<std::vector<Head::Ballot>> Head::askMembers(PeerRequest request) {
 }
 
 // The object is doubtful, so no request reads or changes it meanwhile. EAGAIN: the vote is tied.
+// EIO, ENOSPC: the head's disk has failed it, and another member may have the right data.
 Task<Status> Head::vote(ObjectId object) {
   const Unproven unproven = co_await member_.store.unproven(object);
-  Vote vote{.object = object, .syncedBlocks = unproven.syncedBlocks};
+  Vote vote{.object = object,
+            .syncedBlocks = unproven.syncedBlocks,
+            .error = unproven.isPartial ? EIO : 0};
   for (const BlockRange range : unproven.blocks.ranges())
-    for (uint64_t first = range.first; first < range.end && !epoch_->ended && !vote.tied;)
+    for (uint64_t first = range.first; first < range.end && !epoch_->ended && !vote.hasStopped();)
       first = co_await voteOn(vote, {first, std::min(range.end, first + kWindowBlocks)});
   const auto warn = [&](const std::string& text) {
     spdlog::warn("{}: chain {}: object {}: {}", member_.name, chainName(epoch_->row.id),
@@ -126,21 +133,26 @@ Task<Status> Head::vote(ObjectId object) {
         "lost");
     co_return Errno(EAGAIN);
   }
+  if (vote.error != 0 && std::ranges::any_of(epoch_->row.members, [&](const ChainMember& member) {
+        return member.ost != epoch_->path.front() && hasMissedNoChange(member);
+      }))
+    co_return Errno(vote.error == ENOSPC ? ENOSPC : EIO);
   if (vote.undecided > 0 && !epoch_->ended)
     warn("no majority for " + std::to_string(vote.undecided) + " blocks; keeping the head's data");
   co_return Done{};
 }
 
-// Returns the next block that may have data. The reconciliation deals with errors.
+// Returns the next block that may have data.
 Task<uint64_t> Head::voteOn(Vote& vote, BlockRange blocks) {
   // Only a window that ends with its chunk lets the store skip holes.
   blocks.end = std::min(blocks.end, (chunkOfBlock(blocks.first) + 1) * kChunkBlocks);
   const PeerRequest request = checksumsRequest(vote.object, blocks);
   vote.firstBlock = blocks.first;
   vote.own = co_await ask(0, request);
-  if (vote.own.error != 0) co_return ObjectStore::kNoBlock;
+  vote.error = vote.own.error;
+  if (vote.error != 0) co_return ObjectStore::kNoBlock;
   vote.ballots = co_await askMembers(request);
-  for (size_t i = 0; i < vote.own.words.size() && !epoch_->ended && !vote.tied; ++i) {
+  for (size_t i = 0; i < vote.own.words.size() && !epoch_->ended && !vote.hasStopped(); ++i) {
     const bool confirmed = std::ranges::any_of(vote.ballots, [&](const Ballot& ballot) {
       return ballot.isWitness && ballot.has(i, vote.own.words[i]);
     });
@@ -154,55 +166,86 @@ Task<uint64_t> Head::voteOn(Vote& vote, BlockRange blocks) {
 Task<> Head::decide(Vote& vote, size_t index) {
   const uint64_t block = vote.firstBlock + index;
   const PeerRequest request = checksumsRequest(vote.object, {block, block + 1});
-  bool disputed = false, hasPromisedData = block < vote.syncedBlocks;
+  // After a power cut, copies usually differ in the blocks that were never synced.
+  bool disputed = false, isSuspicious = block < vote.syncedBlocks || !member_.index.lostUnsynced();
   for (const Ballot& ballot : vote.ballots) {
     if (!ballot.isWitness || index >= ballot.checksums.size()) continue;
     disputed = true;
-    hasPromisedData |= ballot.keptWrites;
+    isSuspicious |= ballot.keptWrites;
     if (vote.votesFor(index, ballot.checksums[index]) < 2) {
       const auto reply = co_await ask(ballot.position, request);
       if (reply.error != 0 || (reply.flags & kPeerProven) == 0) continue;
       co_await awaitWitness();
     }
-    if (!co_await takeBlock(vote.object, block, vote.own.sizeBytes, ballot.position)) continue;
-    ++vote.taken;
-    co_return;
+    if (co_await takeBlock(vote, block, ballot.position)) co_return;
   }
   if (disputed && vote.votesFor(index, vote.own.words[index]) == 0) {
     ++vote.undecided;
-    vote.tied = hasPromisedData && !epoch_->ended && expectsTieBreaker();
+    vote.tied = isSuspicious && !epoch_->ended && expectsTieBreaker();
   }
   if (!vote.tied) co_await awaitWitness();
 }
 
-// The object keeps its size, which may differ from the other member's by a change in flight.
-Task<bool> Head::takeBlock(ObjectId object, uint64_t block, uint64_t sizeBytes, size_t position) {
-  const PeerRequest fetch{.op = PeerOp::kFetch, .object = object, .offsetBytes = block};
+// False: the member has not sent the block. The object keeps its size, which may differ from the
+// other member's by a change in flight.
+Task<bool> Head::takeBlock(Vote& vote, uint64_t block, size_t position) {
+  const PeerRequest fetch{.op = PeerOp::kFetch, .object = vote.object, .offsetBytes = block};
   const auto theirs = co_await ask(position, fetch);
   if (theirs.error != 0 || theirs.data.empty()) co_return false;
-  const uint64_t offsetBytes = block * kBlockBytes;
-  const auto data =
-      std::span(theirs.data).first(std::min<uint64_t>(theirs.data.size(), sizeBytes - offsetBytes));
+  const uint64_t offsetBytes = block * kBlockBytes, restBytes = vote.own.sizeBytes - offsetBytes;
+  const auto data = std::span(theirs.data).first(std::min<uint64_t>(theirs.data.size(), restBytes));
   const std::array<uint64_t, 1> checksum{blockSum(data.data(), data.size())};
   const PeerRequest write{.op = PeerOp::kWrite,
-                          .object = object,
+                          .object = vote.object,
                           .offsetBytes = offsetBytes,
                           .lengthBytes = data.size(),
                           .words = checksum,
                           .data = data};
-  co_return (co_await ask(0, write)).error == 0;
+  vote.error = (co_await ask(0, write)).error;
+  if (vote.error == 0) ++vote.taken;
+  co_return true;
 }
 
 Task<bool> Head::hasUnproven(ObjectId object) {
   const Unproven unproven = co_await member_.store.unproven(object);
-  co_return !unproven.blocks.empty();
+  co_return unproven.isPartial || !unproven.blocks.empty();
 }
 
 // A resync must not overwrite the witnesses before the vote.
-Task<> Head::awaitVote(ObjectId object) {
-  if (!open_.contains(object)) co_return;
-  for (bool waits = co_await hasUnproven(object); waits;)
-    waits = (co_await prepare(object, false)).errnoOrZero() == EAGAIN;
+Task<Status> Head::awaitVote(ObjectId object) {
+  if (!open_.contains(object) || !co_await hasUnproven(object)) co_return Done{};
+  for (;;)
+    if (auto status = co_await prepare(object, false); status.errnoOrZero() != EAGAIN)
+      co_return status;
+}
+
+// It goes on after a vote that has failed, because the removal of that object needs an activation.
+Task<> Head::awaitVotes(Self self, std::vector<ObjectId> objects) {
+  for (const ObjectId& object : objects)
+    if (!epoch_->ended) (void)co_await awaitVote(object);
+  ++epoch_->workersVoted;
+}
+
+// For the removal of an object whose vote has failed: a further vote could write it again. No vote
+// starts while the result lives.
+Task<std::shared_ptr<void>> Head::excludeVotes(ObjectId object) {
+  for (Backoff backoff(member_.reactor); !epoch_->ended; co_await backoff.wait()) {
+    const auto found = open_.find(object);
+    if (found == open_.end() || !found->second.doubtful) break;
+    if (std::exchange(found->second.reconciling, true)) continue;
+    co_return std::shared_ptr<void>(nullptr, [&open = found->second](void*) {
+      open.reconciling = false;
+      open.error = 0;
+    });
+  }
+  co_return nullptr;
+}
+
+// An activation makes the syncing members incomplete. A head that serves alone would then have no
+// witness, so all workers vote first.
+void Head::requestActivation() {
+  if (epoch_->serving > 1 || !epoch_->hasSyncing() || epoch_->workersVoted == member_.share.count)
+    member_.board.report(*epoch_, ChainReport::Kind::kActivate);
 }
 
 }  // namespace trainfs::oss

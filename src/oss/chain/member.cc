@@ -235,9 +235,11 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
   if ((request.flags & kPeerResyncs) != 0 && request.data.size() > roomBytes())
     co_return Errno(ENOSPC);
   // A member that reports kPeerServedEarlier must have acknowledged nothing under this verifier.
-  if (epoch.serves())
+  if (epoch.serves() && !epoch.isServingNoted) {
     if (auto status = co_await marks.noteServed(epoch.row.id, epoch.row.verifier); !status)
       co_return status;
+    epoch.isServingNoted = true;
+  }
   if (auto status = co_await marks.open(epoch.row.id, object); !status) co_return status;
   if (epoch.ended) co_return Errno(ESTALE);
   const Admission admission(epoch.ended);

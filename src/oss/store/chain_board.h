@@ -52,10 +52,12 @@ struct ChainEpoch {
   const Count running = std::make_shared<std::atomic<uint32_t>>(0);  // local changes
   const std::vector<Count> earlier;  // of the earlier epochs that had some running
 
+  std::atomic<bool> isServingNoted{false};  // ChainMarks::noteServed() has succeeded
+
   // The head's resync, summed over the workers.
   const Instant begun = std::chrono::steady_clock::now();
   std::atomic<Instant> lastProgress{begun};
-  std::atomic<uint32_t> workersResynced{0};
+  std::atomic<uint32_t> workersVoted{0}, workersResynced{0};
   std::atomic<uint64_t> objectsDone{0}, objectsTotal{0}, objectsStuck{0}, bytesSent{0};
 };
 using ChainEpochPtr = std::shared_ptr<ChainEpoch>;

@@ -56,6 +56,7 @@ BlockSet changedBlocks(const ObjectRecord& record, const std::vector<uint64_t>& 
 struct Unproven {
   BlockSet blocks;
   uint64_t syncedBlocks = 0;  // the object's length at that sync
+  bool isPartial = false;     // an I/O error may hide further blocks; not stored
 };
 // The index lists them in place of the checksums of this chunk.
 inline constexpr uint64_t kUnprovenListChunk = kDirtyListChunk + 1;

@@ -297,7 +297,7 @@ class ObjectStore {
   Task<Status> readPiece(Object& object, uint64_t offsetBytes, size_t bytes, Use use);
   Task<Status> sumPiece(Object& object, uint64_t block);
   Task<Result<uint64_t>> paddedChecksum(ObjectId id, uint64_t block);
-  Task<> sumAhead(Object& object);
+  Task<Status> sumAhead(Object& object);
   Task<Status> sumUnknown(Object& object);
   Status compare(const Object& object, uint64_t block, uint64_t found, uint64_t known) const;
   Task<Status> verifyBlock(Object& object, uint64_t block);

@@ -38,13 +38,14 @@ Task<Result<ObjectStore::Checksums>> ObjectStore::checksums(ObjectId id, BlockRa
   co_return found;
 }
 
-// What cannot be read is left out: it has no checksum yet, so every use of it fails.
 Task<Unproven> ObjectStore::unproven(ObjectId id) {
   const Pin object(*this, stateOf(id));
   if (isLost(*object)) co_return Unproven();
-  const Status loaded = co_await ensureLoaded(*object);
-  if (loaded && object->recovered) co_await sumAhead(*object);
-  co_return knownUnproven(*object);
+  Status examined = co_await ensureLoaded(*object);
+  if (examined && object->recovered) examined = co_await sumAhead(*object);
+  Unproven found = knownUnproven(*object);
+  found.isPartial = !examined;
+  co_return found;
 }
 
 // If the stored list is unreadable, no block is proven.

@@ -83,16 +83,18 @@ Task<Status> ObjectStore::sumPiece(Object& object, uint64_t block) {
 
 // Before a sync excludes changes, so that it does not do so for as long as it takes to read a large
 // object. Goes over the object once: what changes behind it, and what fails, is the sync's.
-Task<> ObjectStore::sumAhead(Object& object) {
-  if (object.sums.inDoubt() && !findDoubtful(object)) co_return;
+Task<Status> ObjectStore::sumAhead(Object& object) {
+  if (object.sums.inDoubt())
+    if (auto status = findDoubtful(object); !status) co_return status;
   for (auto block = object.sums.nextUnknown(0); block;
        block = object.sums.nextUnknown(*block + 1)) {
     auto hold =
         co_await object.locks.take(RangeLocks::Mode::kRead, {*block, *block + kPieceBlocks});
-    if (object.missing()) co_return;  // destroyed meanwhile
+    if (object.missing()) break;  // destroyed meanwhile
     if (object.sums.nextUnknown(*block) != *block) continue;
-    if (!co_await sumPiece(object, *block)) co_return;
+    if (auto status = co_await sumPiece(object, *block); !status) co_return status;
   }
+  co_return Done{};
 }
 
 // Goes round: a read beside may bring in a chunk of an object in doubt, with unknown sums, behind

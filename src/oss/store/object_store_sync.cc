@@ -178,7 +178,7 @@ Task<Status> ObjectStore::syncRound(Object& object) {
   }
   auto round = std::make_shared<Round>(reactor_);
   object.nextSync = round;
-  if (object.dirty && !object.failed) co_await sumAhead(object);
+  if (object.dirty && !object.failed) (void)co_await sumAhead(object);
   auto hold = co_await object.locks.take(Mode::kSync, {});
   object.nextSync = nullptr;
   round->status = co_await makeClean(object);
