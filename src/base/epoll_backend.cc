@@ -103,14 +103,6 @@ class EpollBackend final : public RingBackend {
     return std::nullopt;
   }
 
-  // The result is short if only the beginning of the range is cached.
-  static std::optional<int> readFromPageCache(const io_uring_sqe& entry) {
-    const iovec buffer{pointerIn<void>(entry.addr), entry.len};
-    const ssize_t bytes = preadv2(entry.fd, &buffer, 1, static_cast<off_t>(entry.off), RWF_NOWAIT);
-    if (bytes < 0) return std::nullopt;
-    return static_cast<int>(bytes);
-  }
-
   std::optional<int> startTimer(const io_uring_sqe& entry) {
     if (entry.off != 0 || entry.timeout_flags != 0) return -EINVAL;
     const auto* delay = pointerIn<__kernel_timespec>(entry.addr);

@@ -2,13 +2,16 @@
 // Ring, and only the thread of that Ring calls it.
 #pragma once
 
+#include <fcntl.h>
 #include <sys/types.h>
+#include <sys/uio.h>
 
 #include <bit>
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "trainfs/base/ring.h"
@@ -48,6 +51,17 @@ T* pointerIn(uint64_t field) {
 // The return value of a system call in the form of a CQE's result.
 inline int resultOrErrno(ssize_t result) {
   return result < 0 ? -errno : static_cast<int>(result);
+}
+
+// Carries out a read if that needs no disk. The result is short if only the beginning of the range
+// is cached.
+inline std::optional<int> readFromPageCache(const io_uring_sqe& entry) {
+  // A direct read waits for the disk even with RWF_NOWAIT.
+  if ((fcntl(entry.fd, F_GETFL) & O_DIRECT) != 0) return std::nullopt;
+  const iovec buffer{pointerIn<void>(entry.addr), entry.len};
+  const ssize_t bytes = preadv2(entry.fd, &buffer, 1, static_cast<off_t>(entry.off), RWF_NOWAIT);
+  if (bytes < 0) return std::nullopt;
+  return static_cast<int>(bytes);
 }
 
 // Returns null and sets `whyNot` if this process cannot use io_uring.

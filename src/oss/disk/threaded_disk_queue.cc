@@ -1,7 +1,6 @@
 #include "oss/disk/threaded_disk_queue.h"
 
 #include <fcntl.h>
-#include <sys/uio.h>
 
 #include <system_error>
 #include <utility>
@@ -26,13 +25,8 @@ Task<bool> ThreadedDiskQueue::isReadable() {
 
 Task<int> ThreadedDiskQueue::submit(io_uring_sqe entry) {
   Pool* pool = poolFor(entry);
-  // A direct read waits for the disk even with RWF_NOWAIT.
-  if (pool != nullptr && entry.opcode == IORING_OP_READ &&
-      (fcntl(entry.fd, F_GETFL) & O_DIRECT) == 0) {
-    const iovec buffer{pointerIn<void>(entry.addr), entry.len};
-    const ssize_t cached = preadv2(entry.fd, &buffer, 1, static_cast<off_t>(entry.off), RWF_NOWAIT);
-    if (cached >= 0) co_return static_cast<int>(cached);
-  }
+  if (pool != nullptr && entry.opcode == IORING_OP_READ)
+    if (const auto bytes = readFromPageCache(entry)) co_return *bytes;
   auto operation = pool != nullptr ? runIn(*pool, entry) : DiskQueue::submit(entry);
   const int result = co_await operation;
   if (entry.opcode == IORING_OP_FSYNC) ++ost_.disk.flushes;
