@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <stdexcept>
 #include <thread>
 
@@ -19,6 +20,7 @@
 #include "process/target_devices.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/io_backend.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
@@ -42,6 +44,12 @@ struct Config {
   std::string ioBackend = "auto";
   bool acceptOlderCopy = false;
   std::vector<std::string> directories;
+};
+
+// What outlasts a reopening of the targets.
+struct EarlierRuns {
+  std::set<std::string> targets;  // that were opened, as named in Config::directories
+  DiskWatch::Monitors monitors;
 };
 
 // They are shown in lists, between blanks.
@@ -151,14 +159,17 @@ std::unique_ptr<Ost> tryOpenOst(const TargetDevices& devices, const std::string&
 }
 
 std::vector<std::unique_ptr<Ost>> openOsts(const Config& config, const TargetDevices& devices,
-                                           std::vector<TargetLock>& locks) {
+                                           std::vector<TargetLock>& locks,
+                                           std::set<std::string>& opened) {
   const bool several = config.directories.size() > 1;
   std::vector<std::unique_ptr<Ost>> osts;
   for (const auto& name : config.directories) {
     TargetLock lock;
-    auto ost = several ? tryOpenOst(devices, name, lock, config.acceptOlderCopy)
-                       : openOst(devices.directoryOf(name), lock, config.acceptOlderCopy);
+    const bool olderCopy = config.acceptOlderCopy && !opened.contains(name);
+    auto ost = several ? tryOpenOst(devices, name, lock, olderCopy)
+                       : openOst(devices.directoryOf(name), lock, olderCopy);
     if (!ost) continue;
+    opened.insert(name);
     for (const auto& other : osts) {
       if (other->target.fsname != ost->target.fsname)
         throw std::runtime_error(other->name + " and " + ost->name +
@@ -240,17 +251,19 @@ std::string describe(const std::vector<std::unique_ptr<Ost>>& osts, const DataPo
 
 // Returns the exit status, or nothing if the server must start over to open its targets again.
 std::optional<int> serve(ServerProcess& process, const Config& config, TargetDevices& devices,
-                         bool isFirstRun) {
+                         EarlierRuns& earlier) {
   const LateTargets late(config.directories, devices);
   std::vector<TargetLock> locks;
-  auto osts = openOsts(config, devices, locks);
+  const size_t openedBefore = earlier.targets.size();
+  auto osts = openOsts(config, devices, locks, earlier.targets);
+  const bool acceptOlderCopy = config.acceptOlderCopy && earlier.targets.size() > openedBefore;
   const auto keyring = std::make_shared<auth::Keyring>(
       auth::Keyring::Options{osts[0]->target.fsname, config.keyFile, auth::Keyring::Use::kServer});
   auto ports = openPorts(config);
   auto io = kj::setupAsyncIo();
 
   SessionTable sessions;
-  Control::Config controlConfig{.acceptOlderCopy = config.acceptOlderCopy,
+  Control::Config controlConfig{.acceptOlderCopy = acceptOlderCopy,
                                 .node = config.node.empty() ? ownHostName() : config.node,
                                 .rack = config.rack,
                                 .keyring = keyring,
@@ -283,14 +296,14 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
   std::vector<std::unique_ptr<Leftovers>> leftovers;
   for (auto& ost : osts)
     if (ost->unclean) leftovers.push_back(std::make_unique<Leftovers>(*ost, workers));
-  DiskWatch disks(osts, workers, std::chrono::seconds(config.diskTimeoutSeconds));
+  DiskWatch disks(osts, workers, earlier.monitors, std::chrono::seconds(config.diskTimeoutSeconds));
   bool startOver = false;
   auto appeared = late.appeared(io.provider->getTimer(), osts).then([&](std::string directory) {
     spdlog::info("{} has appeared; restarting to serve it too", directory);
     return disks.untilNoneHangs(io.provider->getTimer()).then([&] { startOver = true; });
   });
   // A disk that keeps failing must not keep the other OSTs restarting.
-  const auto reopenAfter = (isFirstRun || osts.size() == 1 ? 0 : 60) * kj::SECONDS;
+  const auto reopenAfter = (openedBefore == 0 || osts.size() == 1 ? 0 : 60) * kj::SECONDS;
   auto recovered = disks.run(io.provider->getTimer(), reopenAfter).then([&] {
     spdlog::warn("a disk works again after errors; restarting to reopen it");
     startOver = true;
@@ -319,8 +332,8 @@ int run(ServerProcess& process, const Config& config) {
   TargetDevices devices(config.directories, TargetDevices::AtExit::kUnmount);
   devices.mountAll(config.directories.size() > 1 ? TargetDevices::Wait::kUntilTimeout
                                                  : TargetDevices::Wait::kUntilDone);
-  for (bool isFirstRun = true;; isFirstRun = false)
-    if (auto status = serve(process, config, devices, isFirstRun)) return *status;
+  for (EarlierRuns earlier;;)
+    if (auto status = serve(process, config, devices, earlier)) return *status;
 }
 
 }  // namespace

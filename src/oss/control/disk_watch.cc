@@ -17,11 +17,17 @@ constexpr uint32_t kPollsBeforeReopening = std::chrono::seconds(4) / DiskMonitor
 }  // namespace
 
 DiskWatch::DiskWatch(std::span<const std::unique_ptr<Ost>> osts, Workers workers,
-                     std::chrono::seconds timeout)
+                     Monitors& monitors, std::chrono::seconds timeout)
     : workers_(workers) {
   if (timeout.count() == 0) return;
-  for (const auto& ost : osts)
-    disks_.push_back({*ost, std::make_unique<DiskMonitor>(ost->directory + "/index", timeout)});
+  std::erase_if(monitors, [&](const auto& monitor) {
+    return std::ranges::none_of(osts,
+                                [&](const auto& ost) { return ost->directory == monitor.first; });
+  });
+  for (const auto& ost : osts) {
+    const auto monitor = monitors.try_emplace(ost->directory, ost->directory + "/index", timeout);
+    disks_.push_back({*ost, monitor.first->second});
+  }
 }
 
 kj::Promise<void> DiskWatch::run(kj::Timer& timer, kj::Duration reopenAfter) {
@@ -38,7 +44,7 @@ kj::Promise<void> DiskWatch::untilNoneHangs(kj::Timer& timer) const {
 }
 
 void DiskWatch::examine(Disk& disk) {
-  disk.verdict = disk.monitor->poll(disk.ost.disk.flushes);
+  disk.verdict = disk.monitor.poll(disk.ost.disk.flushes);
   const bool hadErrors = disk.verdict.returnsErrors || disk.ost.index->givenUp();
   if (hadErrors && !std::exchange(disk.needsReopening, true)) disk.ost.index->distrustPageCache();
   disk.passedPolls = disk.needsReopening && disk.verdict.fault.empty() ? disk.passedPolls + 1 : 0;

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -21,8 +22,11 @@ class DiskWatch {
  public:
   using Workers = std::span<const std::unique_ptr<WorkerThread>>;
 
-  // With a timeout of 0 it does nothing.
-  DiskWatch(std::span<const std::unique_ptr<Ost>> osts, Workers workers,
+  // By target directory. They outlast a reopening, so that a disk's relapses still count.
+  using Monitors = std::map<std::string, DiskMonitor>;
+
+  // Adds and removes monitors to match `osts`. With a timeout of 0 it does nothing.
+  DiskWatch(std::span<const std::unique_ptr<Ost>> osts, Workers workers, Monitors& monitors,
             std::chrono::seconds timeout);
 
   // Resolves when the server must open its targets again, because a disk has recovered from errors.
@@ -34,7 +38,7 @@ class DiskWatch {
  private:
   struct Disk {
     Ost& ost;
-    std::unique_ptr<DiskMonitor> monitor;
+    DiskMonitor& monitor;
     DiskVerdict verdict = {};
     // What the process knows of the target may differ from what the disk has kept.
     bool needsReopening = false;

@@ -46,6 +46,20 @@ await_healthy
 "$tfs" scrub start --wait "$mnt"
 all_reads_back
 
+echo "-- each relapse doubles its probation"
+reopenings() { grep -c "restarting to reopen" "$cluster/log/ost1.log"; }
+has_reopened() { [ "$(reopenings)" -gt "$1" ]; }
+for probation in 6 12; do
+  before=$(reopenings)
+  unplug_disk ost1
+  await_fault ost1 "reads fail: Input/output error"
+  plugged=$SECONDS
+  plug_disk ost1
+  until_true 90 has_reopened "$before"
+  [ $((SECONDS - plugged)) -ge $probation ] || fail "the disk is back before $probation s"
+  await_healthy
+done
+
 echo "-- the last disk is read-only"
 await_settled
 restart ost1 # It must open the objects on the read-only disk.

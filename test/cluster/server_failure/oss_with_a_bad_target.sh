@@ -9,7 +9,7 @@ mkdir "$WORK/unformatted" "$WORK/corrupt"
 "$build/tools/mkfs.trainfs" --fsname=trainfs --ost --index=1 --mgsnode="$(mds_address)" "$WORK/corrupt" >/dev/null
 head -c 65536 /dev/zero | tr '\0' x >"$WORK/corrupt/index/data.mdb"
 
-start_oss 2 "$WORK/missing" "$WORK/unformatted" "$WORK/corrupt"
+start_oss 2 --accept-older-copy "$WORK/missing" "$WORK/unformatted" "$WORK/corrupt"
 for name in missing unformatted corrupt; do
   grep -qF "not serving $WORK/$name:" <(logged error "$cluster/log/own.log") || fail "the log does not name $name"
 done
@@ -17,9 +17,14 @@ done
 echo served | dd of="$mnt/file" conv=fsync status=none
 expect served cat "$mnt/file"
 
-# A disk that comes late is served without a restart by hand.
+# A disk that comes late is served without a restart by hand. The others do not count as older copies again, so
+# their unsynced writes stay valid.
+exec 5>"$mnt/file"
+echo unsynced >&5
 "$build/tools/mkfs.trainfs" --fsname=trainfs --ost --index=3 --mgsnode="$(mds_address)" "$WORK/unformatted" >/dev/null
 until_true 60 checked 3 'entry["active"]'
+python3 -c 'import os; os.fsync(5)'
+exec 5>&-
 echo again | dd of="$mnt/file" conv=fsync status=none
 expect again cat "$mnt/file"
 
