@@ -17,6 +17,7 @@
 #include "fuse_client/mount_handover.h"
 #include "fuse_client/mount_takeover.h"
 #include "fuse_client/restart/restart_reply.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
 
@@ -33,12 +34,6 @@ constexpr std::chrono::seconds kFinishTimeout{30};  // for the MDS, once nothing
 constexpr std::chrono::seconds kEndTimeout{1};      // for the MDS, when there is nothing to report
 constexpr std::chrono::milliseconds kSessionLookEvery{100};
 constexpr std::chrono::milliseconds kMetricsRetry{250}, kNoTimeout{-1};
-
-std::string hostName() {
-  std::array<char, 256> name{'?'};
-  gethostname(name.data(), name.size() - 1);
-  return name.data();
-}
 
 // True: one of them became readable within `timeout`.
 bool waitFor(std::initializer_list<int> descriptors, std::chrono::milliseconds timeout) {
@@ -102,11 +97,11 @@ ServingProcess::ServingProcess(MountOptions options, SupervisorLink supervisor)
 
 void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
   setDefaultIoBackend(options_.ioBackend);
-  const std::string node = options_.node.empty() ? hostName() : options_.node;
+  const std::string node = options_.node.empty() ? ownHostName() : options_.node;
   fuse_ = std::make_unique<FuseMount>(
       MdsClientOptions{.servers = options_.servers,
                        .fsname = options_.fsname,
-                       .clientName = hostName() + ":" + options_.mountPoint,
+                       .clientName = ownHostName() + ":" + options_.mountPoint,
                        .readOnly = options_.readOnly,
                        .writesBack = options_.writesBack,
                        .soft = options_.soft,

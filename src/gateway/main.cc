@@ -6,6 +6,7 @@
 #include "gateway/server.h"
 #include "library/base/options.h"
 #include "trainfs/base/config.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/metrics.h"
 #include "trainfs/process/server_process.h"

@@ -18,6 +18,7 @@
 #include "manager/space/rebalance_policy.h"
 #include "manager/tiering/tiering_policy.h"
 #include "trainfs/base/config.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/metrics.h"
 #include "trainfs/process/server_process.h"

@@ -18,6 +18,7 @@
 #include "process/disk_monitor.h"
 #include "process/host_counters.h"
 #include "trainfs/base/exception_words.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/process/mgs_nodes.h"

@@ -14,12 +14,6 @@
 
 namespace trainfs {
 
-std::string ownHostName() {
-  char name[HOST_NAME_MAX + 1] = "";
-  KJ_SYSCALL(gethostname(name, sizeof name));
-  return name;
-}
-
 void ServerProcess::KjLog::logMessage(kj::LogSeverity, const char* file, int line, int,
                                       kj::String&& text) {
   spdlog::warn("{}:{}: {}", file, line, text.cStr());

@@ -14,9 +14,6 @@
 
 namespace trainfs {
 
-// Of this machine, as gethostname(2) has it.
-std::string ownHostName();
-
 class ServerProcess {
  public:
   // Takes over SIGTERM, SIGINT, SIGHUP and SIGUSR2 for the event loop, and kj's log; raises the

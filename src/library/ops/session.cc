@@ -14,6 +14,7 @@
 
 #include "auth/keyring.h"
 #include "library/base/process.h"
+#include "trainfs/base/host_name.h"
 
 namespace trainfs::library {
 namespace {
@@ -28,12 +29,6 @@ struct OpenSessions {
 std::shared_ptr<OpenSessions> openSessions() {
   static auto* const sessions = new PerProcess<OpenSessions>;
   return *sessions->get([] { return std::make_shared<OpenSessions>(); });
-}
-
-std::string ownNodeName() {
-  std::array<char, 256> name{'?'};
-  gethostname(name.data(), name.size() - 1);
-  return name.data();
 }
 
 int protectionSetting(const std::string& name) {
@@ -58,12 +53,12 @@ client::MdsClientOptions mdsOptions(const Options& options, const std::string& u
                                     const std::shared_ptr<auth::Keyring>& keyring) {
   return {.servers = options.source.servers,
           .fsname = options.source.fsname,
-          .clientName = ownNodeName() + ":" + program_invocation_short_name + "[" +
+          .clientName = ownHostName() + ":" + program_invocation_short_name + "[" +
                         std::to_string(getpid()) + "]",
           .readOnly = options.readOnly || isReadOnlyKey(*keyring),
           .soft = options.soft,
           .softTimeout = std::chrono::seconds(options.softTimeoutSeconds),
-          .node = options.node.empty() ? ownNodeName() : options.node,
+          .node = options.node.empty() ? ownHostName() : options.node,
           .rack = options.rack,
           .keyring = keyring,
           .uuid = uuid};
@@ -75,7 +70,7 @@ client::DataClientOptions dataOptions(const Options& options) {
           .soft = options.soft,
           .softTimeout = std::chrono::seconds(options.softTimeoutSeconds),
           .connectionsMax = connectionLimit(),
-          .node = options.node.empty() ? ownNodeName() : options.node,
+          .node = options.node.empty() ? ownHostName() : options.node,
           .rack = options.rack,
           .encrypt = options.encrypt};
 }

@@ -5,6 +5,7 @@
 #include <exception>
 
 #include "client/client.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/server_process.h"
 

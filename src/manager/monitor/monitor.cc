@@ -15,6 +15,7 @@
 #include "tfs/access/key_choice.h"
 #include "tfs/activity/activity_client.h"
 #include "tfs/rebalance/manager_client.h"
+#include "tfs/status/clock_health.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -26,6 +27,7 @@ namespace {
 constexpr const char* kDefaultWebListen = "127.0.0.1:7170";
 constexpr size_t kWebhooksMax = 8;
 constexpr std::chrono::seconds kProbeEvery{60};
+constexpr std::chrono::minutes kClocksEvery{10};
 constexpr Milliseconds kFinishWait{300};
 
 bool isWebOff(const std::string& at) {
@@ -191,10 +193,20 @@ class Monitor::Impl {
     return unreachable_ = tfs::probeOsts(ports);
   }
 
+  // A reading makes every OSS sample its host's counters for a minute.
+  std::vector<tfs::HealthFinding> checkClocks(const tfs::Mount& mount,
+                                              const tfs::ClusterSurvey& survey) {
+    if (Clock::now() < nextClockCheck_ || !survey.status.error.empty()) return skews_;
+    skews_ = tfs::diagnoseClocks(tfs::readClocks(mount, survey));
+    nextClockCheck_ = Clock::now() + (skews_.empty() ? kClocksEvery : kProbeEvery);
+    return skews_;
+  }
+
   Milliseconds checkHealth() {
     const tfs::Mount mount = present();
-    HealthSnapshot health{
-        .report = tfs::examineHealth(mount, [this](const auto& status) { return probe(status); })};
+    HealthSnapshot health{.report = tfs::examineHealth(
+                              mount, [this](const auto& status) { return probe(status); },
+                              [&](const auto& survey) { return checkClocks(mount, survey); })};
     if (health.report.survey.status.error.empty())
       if (auto reply = tfs::askManager(mount); reply.error == 0)
         health.managers = std::move(reply.status);
@@ -230,6 +242,8 @@ class Monitor::Impl {
   // Of the two loops.
   std::map<uint32_t, std::string> unreachable_;
   Clock::time_point nextProbe_;
+  std::vector<tfs::HealthFinding> skews_;
+  Clock::time_point nextClockCheck_ = Clock::now() + kProbeEvery;
   std::optional<activity::View> lastView_;
   std::vector<std::future<void>> loops_;
 };

@@ -91,6 +91,7 @@ class OstTable {
   // other than 0 learns a row some time after MDT0 has stored it.
   const ChainRow* chain(ChainId id) const { return history_.findChain(id); }
   // Adds or replaces these rows in one new version of the map. Ignores what is not public.
+  // It publishes `verifier` as it is, so the caller must have replaced the secret by its data tag.
   void setChains(std::vector<ChainRow> rows);
   // After that chain's row has changed. For an unknown chain: after any change of the map.
   kj::Promise<void> chainChanged(ChainId id);

@@ -1,5 +1,6 @@
 #include "mds/service/clock_vote.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <set>
 #include <string>
@@ -8,6 +9,7 @@
 
 #include "mds/cluster/ost_figures.h"
 #include "process/host_counters.h"
+#include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
@@ -19,22 +21,12 @@ constexpr kj::Duration kClockVotersTimeout = 3 * kj::SECONDS;
 constexpr kj::Duration kClockVoteInterval = 1 * kj::SECONDS;
 constexpr std::chrono::seconds kClockReadingAgeMax{2};
 
-std::vector<uint32_t> chooseClockVoters(const OstTable& osts) {
-  std::set<std::string> nodes;
-  std::vector<uint32_t> voters;
-  for (const auto& [index, ost] : osts.all()) {
-    const auto& node = ost.record.node.empty() ? ost.record.host : ost.record.node;
-    if (ost.active && nodes.insert(node).second) voters.push_back(index);
-    if (voters.size() == kClockVotersMax) break;
-  }
-  return voters;
-}
-
 // Returns false if no node has voted.
 kj::Promise<bool> holdClockVote(LeaderClock& clock, OstTable& osts, kj::Timer& timer,
                                 const ServerOptions& options) {
   const auto askedAt = std::chrono::steady_clock::now();
-  const auto replies = co_await figuresOf(osts, timer, chooseClockVoters(osts));
+  const auto voters = chooseClockVoters(osts.all(), ownHostName());
+  const auto replies = co_await figuresOf(osts, timer, voters);
   // An older OSS reports no time, and counts as agreeing with this node.
   const int64_t ownMs = options.wallClock().seconds * 1000;
   std::vector<int64_t> timesMs;
@@ -57,11 +49,29 @@ void logRejectedClock(LeaderClock::Duration ahead, bool hasVotes) {
 
 }  // namespace
 
+std::vector<uint32_t> chooseClockVoters(const std::map<uint32_t, Ost>& osts,
+                                        const std::string& ownNode) {
+  const auto nodeOf = [](const Ost& ost) -> const std::string& {
+    return ost.record.node.empty() ? ost.record.host : ost.record.node;
+  };
+  const auto isElsewhere = [&](const auto& each) {
+    return !each.second.lost && nodeOf(each.second) != ownNode;
+  };
+  std::set<std::string> nodes;
+  if (std::ranges::any_of(osts, isElsewhere)) nodes.insert(ownNode);
+  std::vector<uint32_t> voters;
+  for (const auto& [index, ost] : osts) {
+    if (ost.active && nodes.insert(nodeOf(ost)).second) voters.push_back(index);
+    if (voters.size() == kClockVotersMax) break;
+  }
+  return voters;
+}
+
 kj::Promise<void> runClockVotes(LeaderClock& clock, OstTable& osts, kj::Timer& timer,
                                 const ServerOptions& options) {
   for (;;) {
     while (!clock.awaitsVote()) co_await clock.changed();
-    // The first OST to register may be on this node, and share its clock.
+    // The first OST to register may have a wrong clock too.
     if (osts.settling())
       co_await osts.placementChanged().exclusiveJoin(timer.afterDelay(kClockVotersTimeout));
     std::optional<bool> logged;

@@ -3,6 +3,7 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "mds/base/leader_clock.h"
+#include "mds/service/clock_vote.h"
 #include "tfs/status/clock_health.h"
 
 namespace trainfs {
@@ -53,6 +54,21 @@ TEST_CASE("a confirmed step forward counts for expiry only after a day", "[clock
   CHECK(leader.clock.forExpiry().seconds == kTrueSeconds);
   leader.elapsed = 86400;
   CHECK(leader.clock.forExpiry() == leader.clock.now());
+}
+
+TEST_CASE("an OSS on the leader's node does not confirm its clock", "[clock]") {
+  std::map<uint32_t, mds::Ost> osts;
+  const auto add = [&](uint32_t index, const char* node, bool active) {
+    osts[index].record.node = node;
+    osts[index].active = active;
+  };
+  add(0, "own", true);
+  CHECK(mds::chooseClockVoters(osts, "own") == std::vector<uint32_t>{0});
+  add(1, "down", false);
+  CHECK(mds::chooseClockVoters(osts, "own").empty());
+  add(2, "other", true);
+  add(3, "other", true);
+  CHECK(mds::chooseClockVoters(osts, "own") == std::vector<uint32_t>{2});
 }
 
 TEST_CASE("health blames the minority of the clocks", "[clock]") {

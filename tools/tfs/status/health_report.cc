@@ -13,7 +13,7 @@
 
 namespace trainfs::tfs {
 
-HealthReport examineHealth(const Mount& mount, const OstProbe& probe) {
+HealthReport examineHealth(const Mount& mount, const OstProbe& probe, const ClockCheck& clocks) {
   HealthReport report{.survey = surveyCluster(mount)};
   const auto& status = report.survey.status;
   report.findings =
@@ -22,7 +22,8 @@ HealthReport examineHealth(const Mount& mount, const OstProbe& probe) {
   report.findings.insert(
       std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
       backups.begin(), backups.end());
-  for (auto& skew : diagnoseClocks(readClocks(mount, report.survey)))
+  for (auto& skew :
+       clocks ? clocks(report.survey) : diagnoseClocks(readClocks(mount, report.survey)))
     report.findings.insert(
         std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
         std::move(skew));

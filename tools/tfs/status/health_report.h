@@ -21,9 +21,12 @@ struct HealthReport {
   int state() const { return findings.empty() ? 0 : static_cast<int>(findings[0].severity); }
 };
 
-// It takes a bounded time. `probe` replaces probeOsts() of all OSTs.
+// It takes a bounded time. `probe` replaces probeOsts() of all OSTs, and `clocks` replaces
+// diagnoseClocks() of new readings.
 using OstProbe = std::function<std::map<uint32_t, std::string>(const ClusterStatus&)>;
-HealthReport examineHealth(const Mount& mount, const OstProbe& probe = nullptr);
+using ClockCheck = std::function<std::vector<HealthFinding>(const ClusterSurvey&)>;
+HealthReport examineHealth(const Mount& mount, const OstProbe& probe = nullptr,
+                           const ClockCheck& clocks = nullptr);
 
 nlohmann::json findingsJson(const std::vector<HealthFinding>& findings);
 nlohmann::json healthJson(const Mount& mount, const HealthReport& report);
