@@ -9,6 +9,8 @@
 namespace trainfs::backup {
 namespace {
 
+constexpr uint64_t kHour = 3600, kDay = 24 * kHour;
+
 // A pattern that matches a directory matches all below it.
 bool matchesPath(const std::string& pattern, const std::string& path) {
   constexpr int kFlags = FNM_PATHNAME | FNM_LEADING_DIR;
@@ -46,7 +48,6 @@ const BackupClass* Policy::classOf(const std::string& path) const {
 }
 
 Policy defaultPolicy() {
-  constexpr uint64_t kHour = 3600, kDay = 24 * kHour;
   Policy policy;
   policy.classes = {
       {"critical",
@@ -59,6 +60,11 @@ Policy defaultPolicy() {
       {"normal", {}, 7 * kDay, 3 * kDay}};
   policy.checkpoint = {kCheckpointClass, {}, kHour, 7 * kDay};
   return policy;
+}
+
+int64_t countedGapSeconds(const BackupClass& of) {
+  return static_cast<int64_t>(
+      std::max<uint64_t>(2 * of.everySeconds, std::min<uint64_t>(kDay, of.keepSeconds / 4)));
 }
 
 std::vector<int64_t> withoutClockJumps(std::vector<int64_t> times, int64_t gapSecondsMax,

@@ -52,6 +52,9 @@ struct ParsedPolicy {
 };
 ParsedPolicy parsePolicy(std::string_view text);
 
+// The most that the gap between two backups adds to the age of the older ones.
+int64_t countedGapSeconds(const BackupClass& of);
+
 // `times` are those of backups in the order in which they were made. Returns the times for
 // expiredAmong(): each interval counts as 0 to `gapSecondsMax`, so a clock jump ages no backup
 // more.

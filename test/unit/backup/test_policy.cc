@@ -71,6 +71,16 @@ TEST_CASE("a clock jump ages a backup by at most one gap") {
   CHECK(withoutClockJumps({100, 9000, 120}, 20, 120) == Times{100, 120, 120});
 }
 
+TEST_CASE("a clock jump leaves most backups of a class that keeps them for a day") {
+  constexpr int64_t kHourSeconds = 3600, kNow = 10'000 * kHourSeconds;
+  const BackupClass hourly{.everySeconds = kHourSeconds, .keepSeconds = 24 * kHourSeconds};
+  std::vector<int64_t> times;
+  for (int64_t hour = 0; hour < 24; ++hour) times.push_back(hour * kHourSeconds);
+  times.push_back(kNow);
+  times = withoutClockJumps(times, countedGapSeconds(hourly), kNow);
+  CHECK(expiredAmong(times, hourly.keepSeconds, kNow).size() == 6);
+}
+
 TEST_CASE("the status of a backup is stored in parameters") {
   trainfs::ClusterConfig config;
   for (const auto& [name, value] : parametersOf({"critical", "nas", 1, 0, 3})) {

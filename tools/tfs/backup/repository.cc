@@ -225,9 +225,7 @@ void Repository::expire(const backup::BackupClass& of, int64_t now) {
     ids.push_back(backup.id);
     times.push_back(backup.seconds);
   }
-  constexpr int64_t kDaySeconds = 86400;
-  times = backup::withoutClockJumps(std::move(times),
-                                    std::max<int64_t>(2 * of.everySeconds, kDaySeconds), now);
+  times = backup::withoutClockJumps(std::move(times), backup::countedGapSeconds(of), now);
   for (const size_t i : backup::expiredAmong(times, of.keepSeconds, now)) expired.push_back(ids[i]);
   if (expired.empty()) return;
   run({"unlock"});  // only the locks of processes that have died
