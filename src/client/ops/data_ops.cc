@@ -112,7 +112,11 @@ bool writeClearsSetGroupId(CallContext& call, Inode& inode, const WriteMode& mod
   if (!isSetGroupIdWithoutExecute(inode.attributes.mode)) return false;
   const uint32_t gid = inode.attributes.gid;
   lock.unlock();
-  if (actsAsOtherUser(call)) return true;  // the MDS decides
+  if (actsAsOtherUser(call)) {
+    const auto key = call.client().key().get();
+    return !key || !key->user ||
+           !Credentials{key->user->uid, key->user->gid, key->user->groups}.isInGroup(gid);
+  }
   const Identity& caller = call.identity();
   return mode.writer.killPrivileges &&
          !Credentials{caller.uid, caller.gid, caller.groups}.isInGroup(gid);

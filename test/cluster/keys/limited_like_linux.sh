@@ -122,6 +122,10 @@ compare() { # NAME UID GID KEY_OPTION...
       expect "$((group == 0 ? 666 : 2666))" stat -c %a "$name/open/setgid"
     done
   done
+  local before
+  before=$(counter "$name" mds.setattr)
+  echo data >>"$name/open/setgid"
+  expect "$before" counter "$name" mds.setattr # A member of the group keeps the bit without a request.
 }
 
 compare alice 1000 1000 --uid 1000 --gid 1000
