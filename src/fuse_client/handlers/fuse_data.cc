@@ -87,7 +87,7 @@ bool failsForStaleSize(const KernelRead& started, size_t bytes) {
 bool refreshesSizeFirst(KernelRead& started, size_t bytes,
                         const std::weak_ptr<Transfer>& transfer) {
   const size_t missing = started.read.buffer.size() - bytes;
-  if (missing == 0) return false;
+  if (missing == 0 || started.request->mount().sizeRefresh().isDenied()) return false;
   auto& inode = *started.file.inode;
   const uint32_t settings = settingsOf(inode);
   if (started.refreshedFor &&

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/close_range.h>
 #include <sched.h>
+#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -10,6 +11,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <future>
 #include <optional>
 #include <system_error>
@@ -17,11 +19,9 @@
 
 namespace trainfs::client {
 
-namespace {
-
 // The threads use nothing else of the client, because they can block beyond its end.
 struct RunningRefresh {
-  enum class State : uint8_t { kRunning, kDone, kFailed };
+  enum class State : uint8_t { kRunning, kDone, kFailed, kDenied };
 
   Alarms::Clock::duration age() const { return Alarms::Clock::now() - startedAt; }
   bool hasTimedOut() const { return age() >= SizeRefresh::kTimeout; }
@@ -33,6 +33,8 @@ struct RunningRefresh {
   const Alarms::Clock::time_point startedAt = Alarms::Clock::now();
   std::atomic<State> state{State::kRunning};
 };
+
+namespace {
 
 // The thread's own working directory names the mount. Unlike an open directory, that needs no
 // rights of the mount's key. The thread also gets an empty descriptor table, which ends with it.
@@ -80,22 +82,16 @@ bool lowerKernelSize(int fd, uint64_t endBytes, const RunningRefresh& refresh,
 void runRefresh(const std::string& mountPoint, SizeRefresh::File file, RunningRefresh& refresh) {
   using enum RunningRefresh::State;
   const int fd = openByNode(mountPoint, file);
+  if (fd < 0 && errno == EPERM) {
+    refresh.state = kDenied;
+    return;
+  }
   std::future<std::optional<uint64_t>> stat;
   try {
     refresh.state = fd >= 0 && lowerKernelSize(fd, file.endBytes, refresh, stat) ? kDone : kFailed;
   } catch (const std::system_error&) {
     refresh.state = kFailed;  // no thread
   }
-}
-
-void awaitRefresh(Alarms& alarms, const std::shared_ptr<RunningRefresh>& refresh,
-                  std::function<void(bool)> done) {
-  alarms.after(refresh->pause(), [&alarms, refresh, done = std::move(done)]() mutable {
-    const auto state = refresh->state.load();
-    if (state == RunningRefresh::State::kRunning && !refresh->hasTimedOut())
-      return awaitRefresh(alarms, refresh, std::move(done));
-    done(state == RunningRefresh::State::kDone);
-  });
 }
 
 }  // namespace
@@ -112,7 +108,21 @@ void SizeRefresh::start(File file, std::function<void(bool)> done) {
   } catch (const std::system_error&) {
     refresh->state = RunningRefresh::State::kFailed;
   }
-  awaitRefresh(alarms_, refresh, std::move(done));
+  await(refresh, std::move(done));
+}
+
+void SizeRefresh::await(const std::shared_ptr<RunningRefresh>& refresh,
+                        std::function<void(bool)> done) {
+  alarms_.after(refresh->pause(), [this, refresh, done = std::move(done)]() mutable {
+    using enum RunningRefresh::State;
+    const auto state = refresh->state.load();
+    if (state == kRunning && !refresh->hasTimedOut()) return await(refresh, std::move(done));
+    if (state == kDenied && !isDenied_.exchange(true))
+      spdlog::warn(
+          "this client may not open files by handle, so a read can return zeros beyond the end of "
+          "a file that another node has truncated; run it with CAP_DAC_READ_SEARCH");
+    done(state == kDone);
+  });
 }
 
 }  // namespace trainfs::client

@@ -7,6 +7,7 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -17,6 +18,8 @@
 #include "client/base/alarms.h"
 
 namespace trainfs::client {
+
+struct RunningRefresh;
 
 class SizeRefresh {
  public:
@@ -36,7 +39,13 @@ class SizeRefresh {
   // handle, which needs CAP_DAC_READ_SEARCH and the mount at its original place.
   void start(File file, std::function<void(bool)> done);
 
+  // True once a refresh has lacked that capability. Further ones would fail too.
+  bool isDenied() const { return isDenied_; }
+
  private:
+  void await(const std::shared_ptr<RunningRefresh>& refresh, std::function<void(bool)> done);
+
+  std::atomic<bool> isDenied_{false};
   const std::shared_ptr<const std::string> mountPoint_;  // each running refresh has a reference
   Alarms& alarms_;
 };
