@@ -72,7 +72,8 @@ bool Handover::finishesBy(Clock::time_point deadline) {
       flushForHandover(mount_.client());
       nextFlush = Clock::now() + kFlushEvery;
     }
-    return unfinished().empty();
+    // Access times are no reason to refuse a restart, but one in flight would cost the caches.
+    return unfinished().empty() && !mount_.client().accessTimes().isTelling();
   });
 }
 

@@ -63,6 +63,11 @@ void AccessTimes::tell() {
   tellMore();
 }
 
+bool AccessTimes::isTelling() {
+  const std::lock_guard lock(mutex_);
+  return telling_;
+}
+
 // One change after another, so that they do not add up while there is no MDS.
 void AccessTimes::tellMore() {
   std::vector<InodePtr> some;

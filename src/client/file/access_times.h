@@ -26,6 +26,8 @@ class AccessTimes {
   void read(const InodePtr& inode, int openFlags = 0);
   // Tells the MDS what it has not been told. Now and then.
   void tell();
+  // True from tell() until the MDS has replied.
+  bool isTelling();
 
  private:
   bool isKept(uint32_t mode, uint32_t flags, int openFlags) const;

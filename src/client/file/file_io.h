@@ -152,6 +152,8 @@ class FileIo {
 
   // See ClientCallback.pauseWrites in mds.capnp.
   void pauseWrites(const InodePtr& inode, bool sync, std::function<void(bool)> done);
+  // The files that wait for a fence after a failed change. Each has one ChangeRecord for that.
+  size_t lateFences() const { return lateFences_; }
   // The session was evicted, so files may have been moved without pausing this client. Call it
   // before DataClient::setSession.
   void doubtLayouts(uint16_t mdt);
@@ -292,6 +294,7 @@ class FileIo {
   Outstanding& recalls_;
   Alarms& alarms_;
   std::atomic<uint32_t> cuts_{0};  // truncations in flight that need OSTs
+  std::atomic<size_t> lateFences_{0};
   std::atomic<uint32_t> removals_{0};  // under way
   QuotaRooms rooms_;
   WriteBack writeBack_{data_};

@@ -22,7 +22,9 @@ bool FileIo::staysOpenForLateChanges(const InodePtr& inode) {
   inodes_.addHandle(inode, true);
   auto record =
       shareRecord(inode->records, ChangeRecord{inode->id, ChangeRecord::Stage::kInFlight});
+  ++lateFences_;
   data_.fencePredecessor(std::move(objects), [this, inode, record = std::move(record)] {
+    --lateFences_;
     inodes_.forgetData(inode->id);
     tellPages(inode, [this, inode, record](Status) { close(inode, true); });
   });

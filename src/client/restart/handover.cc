@@ -30,8 +30,11 @@ std::string unfinishedWork(Client& client) {
     return "files are being moved or verified by 'tfs migrate' or 'tfs mirror'";
   if (const size_t count = records.count(RecordKind::kBusySlot); count != 0)
     return fmt::format("changes are waiting for an MDS ({} in all)", count);
-  if (const size_t count = records.count(RecordKind::kChange); count != 0)
-    return fmt::format("writes or size reports are waiting for a server ({} in all)", count);
+  // The successor repeats the fences, which wait for as long as an OST is down.
+  const size_t changes = records.count(RecordKind::kChange), fences = client.files().lateFences();
+  if (changes > fences)
+    return fmt::format("writes or size reports are waiting for a server ({} in all)",
+                       changes - fences);
   if (records.count(RecordKind::kHold) != 0)
     return "asynchronous creates and unlinks are waiting for an MDS";
   return {};
@@ -39,13 +42,14 @@ std::string unfinishedWork(Client& client) {
 
 // A recall in progress has already taken the leases of its inodes, so the successor invalidates
 // them. The same goes for files on a chain that is down: the successor could not tell whether that
-// has returned with other data.
+// has returned with other data. After a mutation in flight, it drops all caches.
 bool handOver(Client& client) {
   client.mds().freeze();
   for (const InodeId file : client.inodes().filesOn(client.dataTags().unavailable()))
     client.inodes().forgetRemoved(file);
   client.inodes().recordLeases();
-  return client.coherence().mayCache() && client.inheritedCaches().isEmpty();
+  return client.coherence().mayCache() && client.inheritedCaches().isEmpty() &&
+         client.records()->count(RecordKind::kBusySlot) == 0;
 }
 
 }  // namespace trainfs::client

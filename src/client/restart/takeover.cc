@@ -165,6 +165,7 @@ Takeover::Writer& Takeover::writerOf(const InodePtr& inode) {
   inode->layoutGuard.doubt();
   inode->grownInOrder = false;
   inode->strayBytes = true;
+  inode->noteFailedChange();  // a write that has timed out can still reach its OST
   inode->toldOpen = inode->toldWriting = true;
   return *writer;
 }

@@ -7,6 +7,8 @@
 cluster_without mds-replicas manager # A restored MDT has one replica, and no file may move.
 # shellcheck source=test/lib/harness/replication.sh
 . "$ROOT/test/lib/harness/replication.sh"
+# shellcheck source=test/lib/harness/restart.sh
+. "$ROOT/test/lib/harness/restart.sh"
 mount_options=noatime
 start_racks 3
 minicluster up --mount "$WORK/disk" -o 'noatime,cache_dir={home}.cache,cache_size=32M' >/dev/null
@@ -77,6 +79,7 @@ write_softly() { dd if="$1" of=soft/elsewhere bs=4k count=1 conv=notrunc status=
 until_true 60 write_softly old
 freeze ost1
 if write_softly new; then fail "a stopped OSS has taken a write"; fi
+restart_client soft # The new client takes the fence over.
 thaw
 until_true 60 "$tfs" warmup disk/elsewhere >/dev/null
 dd if=mnt/elsewhere of=outcome bs=1M iflag=direct status=none

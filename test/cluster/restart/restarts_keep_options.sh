@@ -33,7 +33,10 @@ page_cache() {
   cmp "$data" "$mnt/open"
   cmp "$data" "$mnt/closed"
   [ "$(counter "$mnt" bytes.read)" -ge $((2 << 20)) ] || fail "the counter does not count these reads"
-  for _ in 1 2; do
+  for round in $(seq "$(by_form 2 20)"); do
+    # Each restart has an access time to send first.
+    echo unread >"$mnt/$round"
+    expect unread cat "$mnt/$round"
     restart_client "$mnt" --json >result
     grep -q '"kept_caches": true' result || fail "$(cat result)"
     cmp "$data" "$mnt/open"
