@@ -130,6 +130,7 @@ expect "2 2 2 2 2 2" spread "$mnt"/replicated/from-storage/shard-*.tar
 expect "2 2 2 2 2 2" spread "$mnt"/replicated/from-client/shard-*.tar
 
 echo "-- aligned shards on tiers"
+minicluster stop manager0 # Its moves of the files above would take turns in the pools between the shards.
 ost=0
 for pool in nvme ssd hdd; do
   "$tfs" pool new $pool "$mnt" >/dev/null
