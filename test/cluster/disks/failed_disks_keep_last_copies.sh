@@ -1,6 +1,6 @@
 # Disks that are full, hang together, fail for a while or turn read-only lose no data, and the last copies stay readable.
 # Full only: it waits for the detection and the recovery of each fault.
-# Duration: 90 s
+# Duration: 130 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 # shellcheck source=test/lib/faults/disks.sh
@@ -52,7 +52,7 @@ has_reopened() { [ "$(reopenings)" -gt "$1" ]; }
 for probation in 6 12; do
   before=$(reopenings)
   unplug_disk ost1
-  await_fault ost1 "reads fail: Input/output error"
+  await_fault ost1 "writes fail: Input/output error" # Reads and writes each have a probation.
   plugged=$SECONDS
   plug_disk ost1
   until_true 90 has_reopened "$before"
