@@ -43,6 +43,7 @@ expect node3,node0,node2,node1 locate --score data # 4.5, 3, 3 and 2 MiB
 expect node3,node0 locate --score --top 2 data
 expect "[('gpu1', 0.25), ('node1', 0.2)]" json '[(each["node"], each["score"]) for each in it["nodes"]]' \
   --score --nodes node1,rack0/gpu1 data
+chmod 755 "$WORK" # With keys, tfs asks through the mount point.
 cp "$tfs" "$WORK/tfs"
 expect node1 setpriv --reuid=3001 --regid=3001 --clear-groups "$WORK/tfs" locate --score data/on1
 
