@@ -15,7 +15,8 @@ MNT_DETACH, PR_SET_PDEATHSIG = 2, 1
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
 RESTIC_CACHE = "/var/cache/trainfs/restic/bin"  # need_program in test/lib/harness/snapshots.sh fills it
 SANITIZER_OPTIONS = {
-    "ASAN_OPTIONS": "abort_on_error=1:verify_asan_link_order=0",  # The clock library is preloaded.
+    # The clock library is preloaded, and kj needs its exception callback on the real stack.
+    "ASAN_OPTIONS": "abort_on_error=1:verify_asan_link_order=0:detect_stack_use_after_return=0",
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
     "TSAN_OPTIONS": f"halt_on_error=1:suppressions={ROOT}/test/tsan-suppressions.txt",
     "LSAN_OPTIONS": f"suppressions={ROOT}/test/lsan-suppressions.txt",

@@ -39,6 +39,8 @@ def prepare(test: Test, root: Path, work: Path) -> list[str]:
         "TRAINFS_SANITIZER": test.sanitizer,
         "TRAINFS_TIME_FACTOR": str(TIME_FACTOR),
     }
+    # kj checks that a server's exception callback is on the real stack.
+    variables["ASAN_OPTIONS"] += ":detect_stack_use_after_return=0"
     return ["env", *(f"{name}={value}" for name, value in variables.items())]
 
 
