@@ -12,6 +12,11 @@ from .base import Kind
 REFUSED_COPY = re.compile(r"inode (\w+): cannot copy the data that it shares .*(?:not permitted|Permission denied)")
 
 
+def is_short_write(call, wanted, found):
+    is_write = call[0] in ("write", "pwrite", "write_file", "copy")
+    return is_write and isinstance(found, int) and isinstance(wanted, int) and found < wanted
+
+
 class KnownFailure(Kind):
     spoils_tree = False  # whether the tree then differs from its model
 
@@ -23,7 +28,9 @@ class SnapshotBreaksWritesWithUserKey(KnownFailure):
 
     @staticmethod
     def matches(tree, client, call, wanted, found):
-        if not (tree.is_shared and client == "user-mount" and found == Refused("EIO")):
+        # A write that fails after its first part returns the length of that part.
+        failed = found == Refused("EIO") or is_short_write(call, wanted, found)
+        if not (tree.is_shared and client == "user-mount" and failed):
             return False
         log = tree.trace_path.with_name("user-mount.log").read_text()
         inodes = REFUSED_COPY.findall(log)

@@ -14,7 +14,7 @@ from tree_view import Attributes, Refused, want_mdt_for
 from . import manifest, steps
 from .base import Failure
 from .cluster import MDTS
-from .known_failures import KnownFailure
+from .known_failures import KnownFailure, is_short_write
 from .worker import Workload
 
 ROOT_CLIENT = "default-mount"
@@ -137,8 +137,7 @@ class Tree(Workload):
 
     def _judge(self, client, call, wanted, found):
         if errors := self.allowed_errors.get(client):
-            is_short = call[0] in ("write", "pwrite", "write_file", "copy") and type(found) is type(wanted)
-            if found.error in errors if isinstance(found, Refused) else is_short and found < wanted:
+            if found.error in errors if isinstance(found, Refused) else is_short_write(call, wanted, found):
                 self.note(f"-- allowed: {found}")
                 raise Spoiled
         for known in self.known_failures:
