@@ -1,10 +1,12 @@
 #include "client/file/file_io.h"
 
 #include <linux/fs.h>
+#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <cstring>
+#include <system_error>
 #include <thread>
 
 #include "client/base/realtime.h"
@@ -281,9 +283,15 @@ void FileIo::writeNow(const InodePtr& inode, uint64_t offset, std::span<const st
                     hold = std::move(hold)](Status status) mutable {
       if (!status) return answer(status.error());
       if (onMdt == data.size()) return answer(onMdt);
-      writeNow(
-          inode, offset + onMdt, data.subspan(onMdt), writer, std::move(hold),
-          [=](Result<size_t> rest) { answer(onMdt + (rest ? *rest : 0)); }, transfer);
+      auto ended = [id = inode->id, onMdt, answer](Result<size_t> rest) {
+        // The caller sees a short write, and no error.
+        if (!rest)
+          spdlog::info("inode {:#x}: a write has ended after its part on the MDT: {}", id.value,
+                       std::generic_category().message(rest.error().code()));
+        answer(onMdt + (rest ? *rest : 0));
+      };
+      writeNow(inode, offset + onMdt, data.subspan(onMdt), writer, std::move(hold),
+               std::move(ended), transfer);
     };
     return writeOnMdt(inode, std::move(op), writer, std::move(written));
   }
