@@ -109,14 +109,19 @@ def working_process(pid: int) -> int:
 
 
 def marked_processes(directory: str) -> list[int]:
-    """Returns every process that was started for the cluster in `directory`, whatever its parent is now."""
+    """Returns every process that was started for the cluster in `directory`, whatever its parent is now.
+
+    A container can have another cluster at the same path.
+    """
     mark = os.fsencode(f"{MARK}={directory}")
     found = []
     for entry in os.listdir("/proc"):
         if not entry.isdigit() or int(entry) == os.getpid():
             continue
         with contextlib.suppress(OSError), open(f"/proc/{entry}/environ", "rb") as file:
-            if mark in file.read().split(b"\0") and start_time(int(entry)) is not None:
+            if mark not in file.read().split(b"\0") or start_time(int(entry)) is None:
+                continue
+            if os.path.samefile(directory, f"/proc/{entry}/root{directory}"):
                 found.append(int(entry))
     return found
 

@@ -61,3 +61,16 @@ with module.ports_elsewhere("/nowhere") as taken:
 sys.exit(f"port {port} was given away")
 EOF
 minicluster start ost0
+
+# `down` ends the strays of this cluster, but not those of a container's cluster at the same path.
+TRAINFS_MINICLUSTER=$cluster sleep 600 &
+stray=$!
+# shellcheck disable=SC2016 # for the inner shell
+TRAINFS_MINICLUSTER=$cluster unshare --mount sh -c 'mount -t tmpfs other "$0" && exec sleep 600' "$cluster" &
+other=$!
+at_exit+=("kill $other")
+until_true 60 grep -qx sleep "/proc/$stray/comm"
+until_true 60 grep -qx sleep "/proc/$other/comm"
+minicluster down
+! wait $stray || fail "the stray was not killed"
+grep -q '^State:.S' "/proc/$other/status" || fail "down has killed the process of another cluster"
