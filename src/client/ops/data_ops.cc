@@ -114,8 +114,7 @@ bool writeClearsSetGroupId(CallContext& call, Inode& inode, const WriteMode& mod
   lock.unlock();
   if (actsAsOtherUser(call)) {
     const auto key = call.client().key().get();
-    return !key || !key->user ||
-           !Credentials{key->user->uid, key->user->gid, key->user->groups}.isInGroup(gid);
+    return !key || !credentialsUnder(*key).isInGroup(gid);
   }
   const Identity& caller = call.identity();
   return mode.writer.killPrivileges &&

@@ -54,8 +54,7 @@ class KeyCheck final : public std::enable_shared_from_this<KeyCheck> {
 
   void decide(const Attributes& attributes, std::string_view acl) {
     const auto& user = key_->user;
-    const Credentials credentials = user ? Credentials{user->uid, user->gid, user->groups}
-                                         : Credentials{auth::kNobody, auth::kNobody, {}};
+    const Credentials credentials = credentialsUnder(*key_);
     if (!permits({attributes.mode, attributes.uid, attributes.gid, acl}, credentials, wanted_))
       return answer_(Errno(EACCES));
     auto& inodes = call_->client().inodes();
@@ -79,6 +78,11 @@ class KeyCheck final : public std::enable_shared_from_this<KeyCheck> {
 };
 
 }  // namespace
+
+Credentials credentialsUnder(const auth::KeyInfo& key) {
+  if (!key.user) return {auth::kNobody, auth::kNobody, {}};
+  return {key.user->uid, key.user->gid, key.user->groups};
+}
 
 void checkKeyAccess(const CallPtr& call, InodeId id, uint8_t wanted, Answer<Done> answer) {
   auto key = call->client().key().get();

@@ -17,8 +17,12 @@ inline bool actsAsOtherUser(const CallContext& call) {
   return key.hasPermissionsChecked() && (!key.needsGroups() || call.identity().uid == 0);
 }
 
-// For a call for which that is true. `wanted`: kMayRead and so on. The kernel shares its cached
-// entries between users, so a squashed root also needs search permission on the directories above.
+// The identity that the key imposes on such a call. It refers to the key's groups.
+Credentials credentialsUnder(const auth::KeyInfo& key);
+
+// For a call for which actsAsOtherUser() is true. `wanted`: kMayRead and so on. The kernel shares
+// its cached entries between users, so a squashed root also needs search permission on the
+// directories above.
 void checkKeyAccess(const CallPtr& call, InodeId id, uint8_t wanted, Answer<Done> answer);
 
 // What open(2) needs with these flags.
