@@ -10,6 +10,8 @@ missing=$(programs_missing)
 seeded
 modes=(on off)
 [ -e /sys/module/fuse/parameters/enable_uring ] || { skip_part "the kernel has no FUSE over io_uring"; modes=(off off); }
+# The kernel passes the buffers of its rings between threads, which ThreadSanitizer cannot see.
+[ "${TRAINFS_SANITIZER:-}" != tsan ] || modes=(off off)
 prepare_runs
 TRAINFS_BUILD=$build python3 "$ROOT/test/long/kill_rounds.py" --rounds "${TRAINFS_KILL_ROUNDS:-3}" --seed "$seed" --programs 1 \
   -o "uring=${modes[seed % 2]}" "$runs/rounds"
