@@ -136,10 +136,10 @@ class Tree(Workload):
         return {os.stat(file, follow_symlinks=isinstance(file, int)).st_ino for file in files}
 
     def _judge(self, client, call, wanted, found):
-        if errors := self.allowed_errors.get(client):
-            if found.error in errors if isinstance(found, Refused) else is_short_write(call, wanted, found):
-                self.note(f"-- allowed: {found}")
-                raise Spoiled
+        errors = self.allowed_errors.get(client)
+        if errors and (found.error in errors if isinstance(found, Refused) else is_short_write(call, wanted, found)):
+            self.note(f"-- allowed: {found}")
+            raise Spoiled
         for known in self.known_failures:
             if known.matches(self, client, call, wanted, found):
                 self.counts[known.name] += 1
