@@ -14,7 +14,8 @@ REFUSED_COPY = re.compile(r"inode (\w+): cannot copy the data that it shares .*(
 
 def is_short_write(call, wanted, found):
     is_write = call[0] in ("write", "pwrite", "write_file", "copy")
-    return is_write and isinstance(found, int) and isinstance(wanted, int) and found < wanted
+    # `write` returns its length together with the file position.
+    return is_write and type(found) is type(wanted) and not isinstance(found, Refused) and found < wanted
 
 
 class KnownFailure(Kind):
