@@ -30,6 +30,7 @@ goes_on() { # WORD
 }
 is_refused() { # TEXT
   local before
+  until_true 60 has_one_client "$there"
   before=$(processes_of "$there")
   restart_fails "$there" failed "$1"
   expect_soon "$before" processes_of "$there"

@@ -23,6 +23,7 @@ for end in umount TERM $(by_form "" "INT TERM-to-client") KILL; do
   restart_client "$there"
   if [ "$end" = umount ] || [ "$TRAINFS_FORM" = full ]; then crash_client "$there"; fi
   expect 1 sessions
+  until_true 60 has_one_client "$there"
   mapfile -t processes < <(processes_of "$there")
   supervisor=${processes[0]}
   expect "trainfs-abort trainfs-client trainfs-super" bash -c "ps -o comm= -p '${processes[*]}' | sort | xargs"

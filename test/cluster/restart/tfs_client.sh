@@ -50,6 +50,7 @@ said=$("$tfs" client restart "$spaced")
 [[ $said == "$spaced: restarted after a pause of "*" ms; version $(mount_detail "$spaced" client_version)" ]] || fail "$said"
 
 echo "-- status"
+for each in "$mnt" "$spaced"; do until_true 60 has_one_client "$each"; done # minicluster pid prints the oldest
 "$tfs" client status --json "$mnt" >result
 expect "$(minicluster pid client0) $(mount_detail "$mnt" supervisor_pid) 2 0 True same" \
   fields client_pid supervisor_pid restarts crashes restartable installed_program <result

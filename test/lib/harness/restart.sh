@@ -41,6 +41,9 @@ processes_of() {
   pgrep -P "$supervisor"
 }
 
+# has_one_client MOUNT: false while a predecessor is still exiting, which it can be after its successor has taken over.
+has_one_client() { [ "$(pgrep -c -x -P "$(mount_detail "$1" supervisor_pid)" trainfs-client)" = 1 ]; }
+
 # have_exited PID...: a zombie counts as exited, because the machine's init may not collect it.
 have_exited() {
   local pid
