@@ -11,6 +11,7 @@ until_true 20 caching a
 python3 - "$seed" <<'PYTHON'
 import contextlib, mmap, os, random, sys, zipfile
 from concurrent.futures import ThreadPoolExecutor
+from raw import until
 MIB = 1 << 20
 choice = random.Random(int(sys.argv[1]))
 data = choice.randbytes(MIB + 1) * 17
@@ -22,12 +23,20 @@ def make(name, content=data):
         file.write(content)
         os.fsync(file.fileno())
     path = f"a/{name}/file"
-    os.stat(path)
+    until(lambda: is_cached(path), 60, "the MDS has the writer's close, and lets the reader cache the file")
     return path
 
-def fetched():
+def is_cached(path):
+    before = statistic("timer", "mds.questions")
+    os.stat(path)
+    return statistic("timer", "mds.questions") == before
+
+def statistic(kind, name):
     lines = (line.split() for line in os.getxattr("a", "system.trainfs.stats").decode().splitlines())
-    return next(int(line[2]) for line in lines if line[:2] == ["counter", "bytes.fetched"])
+    return next(int(line[2]) for line in lines if line[:2] == [kind, name])
+
+def fetched():
+    return statistic("counter", "bytes.fetched")
 
 @contextlib.contextmanager
 def fetches(what, least, most):
