@@ -66,4 +66,5 @@ write_files "$a/last" 50
 minicluster remount "$a"
 expect "$(seq 50)" sort -n "$b/last"/*
 evicted_nobody
+until_true 60 "$tfs" check all "$b" # fsck needs all OSTs and MDT1 to have registered with the restarted MDS.
 "$tfs" fsck "$b"

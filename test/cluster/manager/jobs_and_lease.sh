@@ -41,7 +41,8 @@ until_true 60 is_balanced 0 1 2>/dev/null
 expect_soon "done" manager_status job state
 until_true 30 is_idle
 
-# A job outlives its manager.
+# A job outlives its manager. At the default rate it could end before the manager is stopped.
+"$tfs" set_param move-rate=1 "$mnt" >/dev/null
 "$tfs" rebalance --no-wait --threshold 1 "$mnt" >/dev/null
 refused "other options" "$tfs" rebalance --threshold 2 "$mnt"
 minicluster stop manager0

@@ -26,8 +26,8 @@ fails_with "already formatted" minicluster up --feature-level 1
 minicluster stop ost1
 minicluster stop mdt1
 follower=mds0
-until_true 60 leads
-[ "$(leader)" != mds0 ] || follower=mds1
+leading=$(await_leader)
+[ "$leading" != mds0 ] || follower=mds1
 minicluster stop $follower
 until_true 60 status_names "is unreachable"
 status=0
