@@ -56,7 +56,13 @@ done
 wait $storm
 echo "$kills kills"
 
-# MDT0 may not have heard of the others yet.
+# The last kill can come after the last change. tfs fsck needs a leader of MDT0 that serves, and it reports each OST that has
+# not registered with an MDT again. tfs health covers only the registrations with MDT0.
+"$tfs" health --wait 120 "$mnt" >"$WORK/health" 2>&1 || fail "not healthy: $(cat "$WORK/health")"
+has_all_osts() { "$tfs" scrub status "$1:/trainfs" >"$WORK/osts" && ! grep -q ' down ' "$WORK/osts"; } # ADDRESS
+mdt_addresses=$(minicluster status | awk '$1 ~ /^mdt/ { print $NF }')
+for address in $mdt_addresses; do until_true 60 has_all_osts "$address"; done
+
 checks() {
   code=0
   "$tfs" fsck "$mnt" >"$WORK/found" 2>&1 || code=$?
