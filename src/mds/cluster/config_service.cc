@@ -6,11 +6,12 @@
 #include <cstring>
 
 #include "protocol/config_wire.h"
+#include "trainfs/base/logging.h"
 
 namespace trainfs::mds {
 namespace {
 
-constexpr kj::Duration kFollowersMax = 2 * kj::SECONDS;
+constexpr kj::Duration kFollowersMax = 5 * kj::SECONDS;
 
 }  // namespace
 
@@ -37,8 +38,13 @@ kj::Promise<Refusal> ConfigService::change(Make make) {
 kj::Promise<void> ConfigService::othersHave(uint64_t version) {
   const auto deadline = timer_.now() + kFollowersMax;
   auto isBehind = [&](auto& follower) { return follower.second < version; };
-  while (timer_.now() < deadline && std::ranges::any_of(followers_, isBehind))
+  while (followers_.size() < mdts_.countMayServe() || std::ranges::any_of(followers_, isBehind)) {
+    if (timer_.now() >= deadline) {
+      spdlog::warn("an MDT has not confirmed the new configuration; it gets it when it reconnects");
+      break;
+    }
     co_await followersChanged_.wait().exclusiveJoin(timer_.atTime(deadline));
+  }
 }
 
 void ConfigService::followed(const void* follower, uint64_t version) {

@@ -10,6 +10,7 @@
 #include "mds.capnp.h"
 #include "mds/base/condition.h"
 #include "mds/cluster/cluster_map.h"
+#include "mds/cluster/mdt_table.h"
 #include "mds/cluster/own_commands.h"
 #include "mds/namespace/cluster_config.h"
 
@@ -17,13 +18,14 @@ namespace trainfs::mds {
 
 class ConfigService {
  public:
-  ConfigService(Store& store, OwnCommands& commands, OstTable& osts, kj::Timer& timer)
-      : store_(store), commands_(commands), osts_(osts), timer_(timer) {}
+  ConfigService(Store& store, OwnCommands& commands, OstTable& osts, const MdtTable& mdts,
+                kj::Timer& timer)
+      : store_(store), commands_(commands), osts_(osts), mdts_(mdts), timer_(timer) {}
 
   // ---- of MDT0 ----
 
-  // Resolves when the MDTs that follow have it, too, as far as they answer soon. `make` may be
-  // called several times, as other changes come in between.
+  // Resolves when every MDT that may be serving has the change, or 5 s after it was stored. `make`
+  // may be called several times, as other changes come in between.
   using Make = std::function<Refusal(ClusterConfig&)>;
   kj::Promise<Refusal> change(Make make);
 
@@ -43,6 +45,7 @@ class ConfigService {
   Store& store_;
   OwnCommands& commands_;
   OstTable& osts_;
+  const MdtTable& mdts_;
   kj::Timer& timer_;
   std::map<const void*, uint64_t> followers_;
   Condition followersChanged_;

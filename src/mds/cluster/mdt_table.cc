@@ -187,6 +187,11 @@ kj::Promise<void> MdtTable::othersLearned() {
     co_await timer_.afterDelay(kLearnedPause);
 }
 
+size_t MdtTable::countMayServe() const {
+  if (timer_.now() - startedAt_ <= options_.ostTerm) return others_.size();
+  return std::ranges::count_if(others_, [](auto& entry) { return entry.second.status.active; });
+}
+
 void MdtTable::expire() {
   for (auto& [index, mdt] : others_) {
     if (!mdt.status.active || timer_.now() - mdt.heardAt <= options_.ostTerm) continue;
@@ -211,6 +216,7 @@ kj::Promise<void> MdtTable::keepRegistered() {
         spdlog::warn("cannot reach MDT0000 at {}: {}; retrying", node, words(exception));
     }
     others_[0].status.active = false;
+    if ((attempt + 1) % nodes.size() != 0) continue;  // the next one may lead
     co_await timer_.afterDelay(options_.retryDelay);
   }
 }

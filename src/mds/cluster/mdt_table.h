@@ -73,6 +73,8 @@ class MdtTable {
   // Resolves when those that serve have asked again, and so know the servers that this MDT has now;
   // or after some seconds. Of the others: at once.
   kj::Promise<void> othersLearned();
+  // How many of the others are not known to be down. They may not have found a new leader yet.
+  size_t countMayServe() const;
 
   // Runs as long as the server does.
   kj::Promise<void> run();
@@ -93,6 +95,7 @@ class MdtTable {
   const std::function<std::vector<std::string>()> servers_;
   const std::string fsname_;
   const uint16_t mdt_;
+  const kj::TimePoint startedAt_ = timer_.now();
   std::map<uint16_t, Mdt> others_;
   std::string rootLayout_;  // as MDT0 has told
   uint16_t last_ = 0;       // that had its turn

@@ -41,7 +41,7 @@ Core::Core(const Parts& parts, ServerOptions given)
       ended(store_, commands, reaper, timer_, options),
       changelog(store_, commands, choices, timer_, options),
       mdts(parts.network, store_, commands, options, parts.servers),
-      config(store_, commands, osts, timer_),
+      config(store_, commands, osts, mdts, timer_),
       lostOsts({store_, osts, config, timer_, options}),
       chainService({store_, commands, osts, timer_, options, statistics}),
       levels({parts.network, store_, commands, osts, sessions, mdts}),

@@ -47,6 +47,19 @@ expect "1 3" osts_of "$mnt/there/f"
 touch "$mnt/there/g"
 expect 1 osts_of "$mnt/there/g"
 
+# Also if it has yet to find the new leader of MDT0.
+lacks_ost2() { "$tfs" pool list flash "$mnt" >members && ! grep -q OST0002 members; }
+"$tfs" pool add flash OST0002 "$mnt"
+freeze mdt1
+restart mds
+"$tfs" pool remove flash OST0002 "$mnt" &
+removal=$!
+until_true 60 lacks_ost2
+thaw
+wait $removal
+echo x >"$mnt/there/h"
+expect 1 osts_of "$mnt/there/h"
+
 # After a restart as well, and also while nobody serves the pool: the first write waits.
 restart mds mdt1
 minicluster stop ost1

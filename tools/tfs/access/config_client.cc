@@ -23,7 +23,7 @@ ConfigAnswer askKeeper(const Mount& mount, const Ask& ask) {
                     : "this server does not serve MDT0000, which stores the cluster configuration"};
       return;
     }
-    auto response = connection.call(ask(opened.getKeeper()));
+    auto response = connection.callWithPatience(ask(opened.getKeeper()));
     answer = {response.getError(), response.getMessage().cStr()};
   };
   auto error = askServers(mount, question, AskAs::kRoot);

@@ -45,7 +45,7 @@ ManagerReply startRebalance(const Mount& mount, const std::string& pool, uint8_t
     auto request = service.startRebalanceRequest();
     request.setPool(pool);
     request.setThresholdPercent(thresholdPercent);
-    auto response = connection.call(request);
+    auto response = connection.callWithPatience(request);
     return ManagerReply{response.getError(),
                         response.getMessage().cStr(),
                         {.rebalance = decodeRebalanceJob(response.getJob())}};
@@ -57,7 +57,7 @@ ManagerReply cancelRebalance(const Mount& mount, uint64_t job) {
     const RebalanceJob cancelled{.id = job, .state = RebalanceJob::State::kCancelled};
     auto request = service.endRebalanceRequest();
     encodeRebalanceJob(cancelled, request.initJob());
-    auto response = connection.call(request);
+    auto response = connection.callWithPatience(request);
     return ManagerReply{
         response.getError(), response.getMessage().cStr(), {.rebalance = cancelled}};
   });
