@@ -206,9 +206,12 @@ kj::Promise<void> Participant::settle(TransactionId transaction, bool decided) {
   if (found == promises_.end()) co_return;  // done before
   auto promise = found->second;
   SettleOp settle{.transaction = transaction, .decided = decided};
-  settle.holders = holdersOf(promise->parts, services_.sessions);
   if (decided) settle.copies = co_await copies(promise->parts);
-  co_await services_.commands.run(std::move(settle));
+  // Sessions may resume until the command is in the log.
+  co_await services_.commands.runBuilt([&] {
+    settle.holders = holdersOf(promise->parts, services_.sessions);
+    return settle;
+  });
   leave(transaction);
   if (decided) services_.reaper.kick();
 }

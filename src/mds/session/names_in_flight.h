@@ -64,6 +64,7 @@ class NamesInFlight {
 
   Hold hold() { return Hold(state_); }
   bool doomed(InodeId inode) const { return state_->doomed.contains(inode); }
+  bool anyDoomed() const { return !state_->doomed.empty(); }
   // Resolves when the inode, which is doomed now, has stopped being so.
   kj::Promise<void> changed(InodeId inode) { return state_->doomed.at(inode).released.wait(); }
 

@@ -218,6 +218,9 @@ kj::Promise<void> SessionService::reconcile(std::shared_ptr<Session> session) {
 
 kj::Promise<void> SessionService::reconcileNow(std::shared_ptr<Session> session) {
   co_await parts_.commands.settled();
+  // A removal in the log may list the session as a holder of a file that it does not have open.
+  // This command changes nothing. After it, the store has those orphans.
+  if (parts_.names.anyDoomed()) co_await parts_.commands.run(ReapedOp{kNoInode, 0});
   std::vector<InodeId> written, dropped;
   std::vector<Operation> changes;
   {

@@ -72,7 +72,8 @@ struct Cluster {
   }
   InodeId number(uint64_t index) const { return {first.value + index}; }
 
-  auto send(Client& client, uint64_t sequence, const std::vector<BatchedChange>& changes) {
+  static auto sending(Client& client, uint64_t sequence,
+                      const std::vector<BatchedChange>& changes) {
     auto request = KJ_ASSERT_NONNULL(client.session).executeBatchRequest();
     request.setSequence(sequence);
     auto list = request.initChanges(changes.size());
@@ -89,7 +90,10 @@ struct Cluster {
       out.initReport().setInode(change.inode.value);
       out.getReport().setSizeBytes(change.report.sizeBytes);
     }
-    return request.send().wait(fixture.io.waitScope);
+    return request.send();
+  }
+  auto send(Client& client, uint64_t sequence, const std::vector<BatchedChange>& changes) {
+    return sending(client, sequence, changes).wait(fixture.io.waitScope);
   }
   int batch(const std::vector<BatchedChange>& changes) {
     return send(a, ++batches, changes).getError();
@@ -314,4 +318,26 @@ TEST_CASE("a full store refuses holds, and delays batches instead of failing the
   cluster.fixture.storage->setRoom(Room::kReserve);
   CHECK(cluster.send(cluster.a, 1, changes).getError() == 0);
   CHECK(cluster.a.list() == Names{"f"});
+}
+
+TEST_CASE("a client that resumes while a batched unlink is in the log does not keep the file") {
+  Cluster cluster;
+  auto& fixture = cluster.fixture;
+  const InodeId file = cluster.a.create("f");
+  REQUIRE(cluster.hold(cluster.a, 0) == 0);
+  fixture.restart();
+  cluster.a.resume({});
+  fixture.settle();
+
+  fixture.storage->close();
+  auto batch = Cluster::sending(cluster.a, 1, {unlinkOf(file, "f"), holdEnd()});
+  fixture.settle();  // b has not resumed, so it may have the file open
+  auto resumed = cluster.b.opening(cluster.b.id);
+  fixture.settle();
+  fixture.storage->open();
+
+  REQUIRE(batch.wait(fixture.io.waitScope).getError() == 0);
+  resumed.wait(fixture.io.waitScope);
+  REQUIRE(cluster.b.error == 0);
+  CHECK_FALSE(findInode(*fixture.store.snapshot(), file));
 }
