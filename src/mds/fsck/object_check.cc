@@ -109,6 +109,11 @@ ObjectCheck::ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& tim
 kj::Promise<ObjectCheck::Found> ObjectCheck::next() {
   Found found;
   auto enough = timer_.now() + kTime;
+  // After a failover, an OST that has yet to find the new leader is not down.
+  const auto isAwaited = [](const auto& entry) { return entry.second.awaited; };
+  while (std::ranges::any_of(osts_.all(), isAwaited) && timer_.now() < enough)
+    co_await osts_.changed().exclusiveJoin(timer_.atTime(enough));
+  found.objects = seen_;
   while (!found.end && found.problems.size() < kProblemsMax && timer_.now() < enough)
     co_await goOn(found);
   co_return found;

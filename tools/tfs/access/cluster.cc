@@ -227,15 +227,17 @@ int evictSession(const Mount& mdt, uint64_t session, std::string& reason) {
   return error;
 }
 
-std::vector<Mount> eachMdt(const Mount& mount) {
+MdtList askMdts(const Mount& mount) {
+  const auto status = askCluster(mount);
+  if (!status.error.empty()) return {.error = status.error};
   std::vector<Mount> all{mount};
-  for (auto& mdt : askCluster(mount).mdts) {
+  for (const auto& mdt : status.mdts) {
     if (mdt.index == 0) continue;
     all.push_back(mount);
     all.back().mdt = mdt.index;
     all.back().servers = mdt.replicas.empty() ? parseServers(mdt.address) : mdt.replicas;
   }
-  return all;
+  return {.mdts = std::move(all)};
 }
 
 }  // namespace trainfs::tfs

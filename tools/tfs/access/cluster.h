@@ -97,7 +97,11 @@ struct ClusterStatus {
 ClusterStatus askCluster(const Mount& mount);
 
 // Each MDT by itself: MDT0 as it is mounted, and the others with their own servers.
-std::vector<Mount> eachMdt(const Mount& mount);
+struct MdtList {
+  std::string error;  // why MDT0 has not named them; the list is then empty
+  std::vector<Mount> mdts;
+};
+MdtList askMdts(const Mount& mount);
 
 // One answer for each: empty if it accepts connections, else why not.
 std::vector<std::string> probe(const std::vector<DataPort>& ports);

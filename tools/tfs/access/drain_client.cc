@@ -78,7 +78,9 @@ ConfigAnswer scanMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCen
 OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uint64_t configVersion,
                       const std::function<void()>& onStep) {
   OstCensus census{.configVersion = configVersion};
-  for (const Mount& mdt : eachMdt(mount)) {
+  const auto [error, mdts] = askMdts(mount);
+  if (!error.empty()) census.answer = {errnoOfFailure(error), "cannot query the MDS: " + error};
+  for (const Mount& mdt : mdts) {
     census.answer = scanMdt(mdt, osts, census, onStep);
     if (census.answer.code == 0) continue;
     if (census.answer.code == ENOTCONN || census.answer.code == EAGAIN)

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 
 #include "auth/rpc_link.h"
 #include "auth/rpc_stream.h"
@@ -19,6 +20,7 @@ namespace trainfs::tfs {
 namespace {
 
 constexpr kj::Duration kPause = 200 * kj::MILLISECONDS;
+constexpr std::chrono::seconds kElectionMax{15};
 constexpr size_t kServersMax = 16;
 constexpr kj::Duration kLookUpMax = 8 * kj::SECONDS;
 
@@ -55,6 +57,40 @@ bool isBetterWithoutKey(const KeyChoice& choice) {
   return choice.keyring && !choice.named &&
          choice.keyring->credential()->key.role != auth::Role::kAdmin &&
          choice.keyring->policy()->mode == auth::Mode::kOptional && mayBindReservedPort();
+}
+
+struct Round {
+  bool answered = false, reached = false, reachedLeader = false;
+  size_t members = 1, electors = 0;  // all replicas, and those that responded and are not empty
+  std::string errors, denial;
+};
+
+Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& question, AskAs who) {
+  const auto patience =
+      kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
+  Round round;
+  auto servers = mount.servers;
+  for (size_t i = 0; i < servers.size() && !round.answered; ++i) {
+    const auto server = servers[i];
+    try {
+      MdsConnection connection(io, server, mount, who, patience);
+      learn(servers, connection.servers());
+      round.reached = true;
+      if (connection.appliedIndex() != 0) ++round.electors;
+      round.reachedLeader |= connection.leads();
+      round.members = std::max(round.members, connection.servers().size());
+      question(connection, server);
+      round.answered = true;
+    } catch (const kj::Exception& exception) {
+      // One replica may not have its key yet, so a denial does not end the search.
+      if (auto reason = auth::accessDenial(exception); !reason.empty())
+        round.denial = nameOf(server) + ": " + reason;
+      else
+        round.errors +=
+            (round.errors.empty() ? "" : "; ") + nameOf(server) + ": " + words(exception);
+    }
+  }
+  return round;
 }
 
 }  // namespace
@@ -135,9 +171,12 @@ void MdsConnection::pause() {
   deadline_ = timer_.now() + patience_;
 }
 
-std::string askServers(const Mount& mount,
-                       const std::function<void(MdsConnection&, const MdsAddress&)>& question,
-                       AskAs who) {
+void MdsConnection::requireLeader() const {
+  if (!leads())
+    kj::throwFatalException(KJ_EXCEPTION(FAILED, "this replica is not the leader of the MDT"));
+}
+
+std::string askServers(const Mount& mount, const Question& question, AskAs who, Retry retry) {
   if (mount.servers.empty() && mount.source.find(":/") != std::string::npos)
     return "MDT0000 has just started and does not know the address of another MDT yet; try again";
   if (mount.servers.empty())
@@ -146,27 +185,23 @@ std::string askServers(const Mount& mount,
   auto io = kj::setupAsyncIo();
   if (auto errors = resolveAny(io, mount.servers); !errors.empty()) return errors;
   if (auto conflict = identifySource(io, mount); !conflict.empty()) return conflict;
-  auto patience = kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
-  std::string errors, denial;
-  auto servers = mount.servers;
-  for (size_t i = 0; i < servers.size(); ++i) {
-    auto server = servers[i];
-    try {
-      MdsConnection connection(io, server, mount, who, patience);
-      learn(servers, connection.servers());
-      question(connection, server);
-      return {};
-    } catch (const kj::Exception& exception) {
-      // One replica may not have its key yet, so a denial does not end the search.
-      if (auto reason = auth::accessDenial(exception); !reason.empty())
-        denial = nameOf(server) + ": " + reason;
-      else
-        errors += (errors.empty() ? "" : "; ") + nameOf(server) + ": " + words(exception);
+  const auto deadline = std::chrono::steady_clock::now() + kElectionMax;
+  for (bool everReached = false;;) {
+    const Round round = askEach(io, mount, question, who);
+    if (round.answered) return {};
+    everReached |= round.reached;
+    const bool isElecting = round.electors * 2 > round.members && !round.reachedLeader;
+    // A replica that has not yet learned of the keys may refuse while the others elect a leader.
+    const bool isUp = round.denial.empty() ? everReached : round.reached;
+    if ((retry == Retry::kIdempotent ? isUp : isElecting && round.denial.empty()) &&
+        std::chrono::steady_clock::now() < deadline) {
+      io.provider->getTimer().afterDelay(kPause).wait(io.waitScope);
+      continue;
     }
+    if (round.denial.empty()) return round.errors;
+    return round.errors + (round.errors.empty() ? "" : "; ") + round.denial + "; " +
+           keyAdvice(mount, who == AskAs::kRoot);
   }
-  if (denial.empty()) return errors;
-  return errors + (errors.empty() ? "" : "; ") + denial + "; " +
-         keyAdvice(mount, who == AskAs::kRoot);
 }
 
 std::string nameOf(const MdsAddress& server) {

@@ -42,6 +42,7 @@ class MdsConnection {
   rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
   uint16_t mdtIndex() const { return mdtIndex_; }
   bool leads() const { return term_ != 0; }
+  void requireLeader() const;
   // See `hello` in mds.capnp.
   uint64_t term() const { return term_; }
   uint64_t appliedIndex() const { return appliedIndex_; }
@@ -89,12 +90,18 @@ class MdsConnection {
   std::vector<MdsAddress> servers_;
 };
 
+// When askServers() starts again after every server has failed. It does so for at most 15 s.
+enum class Retry {
+  kDuringElection,  // enough replicas respond to elect a leader, and no leader has got the request
+  kIdempotent,      // a replica has responded
+};
+
 // Asks the servers of the mount, and those of which they tell, one after another until one has
 // answered: an exception of `question` is no answer. Returns nothing then; else why nobody has, for
 // a person to read.
-std::string askServers(const Mount& mount,
-                       const std::function<void(MdsConnection&, const MdsAddress&)>& question,
-                       AskAs who = AskAs::kAnybody);
+using Question = std::function<void(MdsConnection&, const MdsAddress&)>;
+std::string askServers(const Mount& mount, const Question& question, AskAs who = AskAs::kAnybody,
+                       Retry retry = Retry::kDuringElection);
 
 // HOST:PORT, an IPv6 address in brackets.
 std::string nameOf(const MdsAddress& server);

@@ -67,28 +67,22 @@ const ReplicaState* leaderOf(const ReplicasAnswer& there) {
   return leader == there.replicas.end() ? nullptr : &*leader;
 }
 
-// A replica that has just won an election refuses requests until it has applied its log. Leaves all
-// errors to the request that follows.
-void awaitServing(const Mount& mount, const ReplicaState& leader) {
-  (void)kj::runCatchingExceptions([&] {
-    auto io = kj::setupAsyncIo();
-    const auto& timer = io.provider->getTimer();
-    for (const auto deadline = timer.now() + kWorkPatience; timer.now() < deadline;) {
-      MdsConnection connection(io, leader.reachedAt, mount, AskAs::kRoot, kReplicaPatience);
-      if (connection.leads()) return;
-      connection.pause();
-    }
-  });
+// The replicas after a running election, when its winner has applied its log and takes requests.
+ReplicasAnswer askAfterElection(const Mount& mount) {
+  const auto serves = [](MdsConnection& connection, const MdsAddress&) {
+    connection.requireLeader();
+  };
+  askServers(mount, serves, AskAs::kRoot);  // The next call reports the errors.
+  return askReplicas(mount);
 }
 
 // Asks the one that leads, which the others know.
 ReplicaChange change(const Mount& mount,
                      const std::function<ReplicaChange(MdsConnection&)>& question) {
-  auto there = askReplicas(mount);
+  auto there = askAfterElection(mount);
   if (!there.error.empty()) return {errnoOfFailure(there.error), there.error};
   auto* leader = leaderOf(there);
   if (leader == nullptr) return {EAGAIN, kNoLeader};
-  awaitServing(mount, *leader);
   try {
     auto io = kj::setupAsyncIo();
     MdsConnection connection(io, leader->reachedAt, mount, AskAs::kRoot, kWorkPatience);
@@ -206,48 +200,42 @@ std::string checkCopy(const Mount& mount, const ReplicaState& replica, const Fin
 
 namespace {
 
-std::string followLeader(const Mount& mount, const ReplicasAnswer& there, const Findings& tell,
-                         auto ask) {
+std::string followLeader(const Mount& mount, const Findings& tell, auto ask) {
+  const auto there = askAfterElection(mount);
+  if (!there.error.empty()) return there.error;
   auto* leader = leaderOf(there);
   if (leader == nullptr) return kNoLeader;
-  awaitServing(mount, *leader);
   return follow(mount, *leader, tell, ask);
 }
 
 }  // namespace
 
-std::string mendCopies(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
-  return followLeader(mount, there, tell,
-                      [](rpc::Mds::Client mds) { return mds.mendStoreRequest(); });
+std::string mendCopies(const Mount& mount, const Findings& tell) {
+  return followLeader(mount, tell, [](rpc::Mds::Client mds) { return mds.mendStoreRequest(); });
 }
 
-std::string checkObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
-  return followLeader(mount, there, tell,
-                      [](rpc::Mds::Client mds) { return mds.checkObjectsRequest(); });
+std::string checkObjects(const Mount& mount, const Findings& tell) {
+  return followLeader(mount, tell, [](rpc::Mds::Client mds) { return mds.checkObjectsRequest(); });
 }
 
-std::string mendNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
-  return followLeader(mount, there, tell,
-                      [](rpc::Mds::Client mds) { return mds.mendNamesRequest(); });
+std::string mendNames(const Mount& mount, const Findings& tell) {
+  return followLeader(mount, tell, [](rpc::Mds::Client mds) { return mds.mendNamesRequest(); });
 }
 
-std::string mendObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
-  return followLeader(mount, there, tell,
-                      [](rpc::Mds::Client mds) { return mds.mendObjectsRequest(); });
+std::string mendObjects(const Mount& mount, const Findings& tell) {
+  return followLeader(mount, tell, [](rpc::Mds::Client mds) { return mds.mendObjectsRequest(); });
 }
 
-std::string compareObjects(const Mount& mount, const ReplicasAnswer& there, bool discard,
-                           const Findings& tell) {
-  return followLeader(mount, there, tell, [discard](rpc::Mds::Client mds) {
+std::string compareObjects(const Mount& mount, bool discard, const Findings& tell) {
+  return followLeader(mount, tell, [discard](rpc::Mds::Client mds) {
     auto request = mds.compareObjectsRequest();
     request.setDiscard(discard);
     return request;
   });
 }
 
-std::string checkNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell) {
-  return followLeader(mount, there, tell,
-                      [](rpc::Mds::Client mds) { return mds.checkNamesRequest(); });
+std::string checkNames(const Mount& mount, const Findings& tell) {
+  return followLeader(mount, tell, [](rpc::Mds::Client mds) { return mds.checkNamesRequest(); });
 }
 
 }  // namespace trainfs::tfs

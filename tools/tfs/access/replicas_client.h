@@ -42,17 +42,16 @@ using Findings = std::function<void(const std::vector<std::string>& problems, ui
 // Has a replica check its copy of the metadata. Returns nothing, or why it did not end.
 std::string checkCopy(const Mount& mount, const ReplicaState& replica, const Findings& tell);
 // The same by the one that leads, which has all copies put right what it can.
-std::string mendCopies(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
+std::string mendCopies(const Mount& mount, const Findings& tell);
 // Of the objects of all files.
-std::string checkObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
+std::string checkObjects(const Mount& mount, const Findings& tell);
 // Has those removed that are no file's.
-std::string mendObjects(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
+std::string mendObjects(const Mount& mount, const Findings& tell);
 // Of names and inodes that this MDT and another one have.
-std::string checkNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
+std::string checkNames(const Mount& mount, const Findings& tell);
 // The same, and has it put right.
-std::string mendNames(const Mount& mount, const ReplicasAnswer& there, const Findings& tell);
+std::string mendNames(const Mount& mount, const Findings& tell);
 // Of an MDT that was recovered from a checkpoint; see Mds.compareObjects.
-std::string compareObjects(const Mount& mount, const ReplicasAnswer& there, bool discard,
-                           const Findings& tell);
+std::string compareObjects(const Mount& mount, bool discard, const Findings& tell);
 
 }  // namespace trainfs::tfs

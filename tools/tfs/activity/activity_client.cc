@@ -67,7 +67,7 @@ void fillMissingPaths(const Mount& mount, std::vector<activity::FileUse>& files)
     return file.path.empty() && file.inode.birthMdt() != 0;
   };
   if (std::ranges::none_of(files, isMissing)) return;
-  for (const Mount& mdt : eachMdt(mount)) {
+  for (const Mount& mdt : askMdts(mount).mdts) {
     std::vector<activity::FileUse*> wanted;
     for (auto& file : files)
       if (isMissing(file) && file.inode.birthMdt() == mdt.mdt) wanted.push_back(&file);

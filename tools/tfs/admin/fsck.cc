@@ -61,8 +61,7 @@ int follow(Checked checked, const std::function<std::string(const Findings&)>& c
   return problems.empty() ? 0 : EUCLEAN;
 }
 
-using Mender = std::string (*)(const Mount& mount, const ReplicasAnswer& there,
-                               const Findings& tell);
+using Mender = std::string (*)(const Mount& mount, const Findings& tell);
 
 // Tells what it puts right; what is left is found by the checks afterwards. EUCLEAN: something was.
 int repairMdt(const Mount& mount, const char* things, Mender mend, nlohmann::json* all) {
@@ -72,8 +71,7 @@ int repairMdt(const Mount& mount, const char* things, Mender mend, nlohmann::jso
   auto label = targetLabel(mount.fsname, "MDT", there.mdt);
   nlohmann::json told = {{"fsname", mount.fsname}, {"mdt", label}, {"repair", true}};
   return follow(
-      {label + " (repair)", things, told}, [&](auto& tell) { return mend(mount, there, tell); },
-      all);
+      {label + " (repair)", things, told}, [&](auto& tell) { return mend(mount, tell); }, all);
 }
 
 // Returns 0, or the first error that kept it from looking.
@@ -120,16 +118,19 @@ int checkMdt(const Mount& mount, bool several, nlohmann::json* all) {
         all));
   }
   told.erase("address");
-  note(follow(
-      {label, "objects", told}, [&](auto& tell) { return checkObjects(mount, there, tell); }, all));
+  note(follow({label, "objects", told}, [&](auto& tell) { return checkObjects(mount, tell); }, all));
   if (several)
-    note(follow(
-        {label, "names", told}, [&](auto& tell) { return checkNames(mount, there, tell); }, all));
+    note(follow({label, "names", told}, [&](auto& tell) { return checkNames(mount, tell); }, all));
   return code;
 }
 
 int checkAll(const Mount& mount, bool repair, nlohmann::json* all) {
-  auto mdts = eachMdt(mount);
+  const auto [error, mdts] = askMdts(mount);
+  if (!error.empty()) {
+    // The copies of MDT0 can be checked without a leader, to choose one for a recovery.
+    if (askReplicas(mount).error.empty()) checkMdt(mount, false, all);
+    return failure(kName, mount.source + ": " + error, errnoOfFailure(error));
+  }
   int code = repair ? repairAll(mdts, all) : 0;
   for (auto& mdt : mdts) {
     int one = checkMdt(mdt, mdts.size() > 1, all);

@@ -1,9 +1,7 @@
 #include "tfs/admin/upgrade_client.h"
 
 #include <cerrno>
-#include <chrono>
 #include <functional>
-#include <thread>
 
 #include "tfs/access/key_choice.h"
 #include "tfs/access/mds_connection.h"
@@ -11,32 +9,16 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr std::chrono::seconds kElectionWaitMax{15};
-constexpr std::chrono::milliseconds kElectionPoll{250};
-
-// Runs the request on the leader of the MDT. Waits for an election if some replica is up.
-void askLeader(MdtLevels& mdt,
-               const std::function<void(MdsConnection&, const MdsAddress&)>& request) {
-  const auto deadline = std::chrono::steady_clock::now() + kElectionWaitMax;
+void askLeader(MdtLevels& mdt, const Question& request) {
+  const auto ask = [&](MdsConnection& connection, const MdsAddress& server) {
+    connection.requireLeader();
+    request(connection, server);
+  };
   mdt.error = 0;
-  for (bool reached = false;;) {
-    const auto errors = askServers(
-        mdt.source,
-        [&](MdsConnection& connection, const MdsAddress& server) {
-          reached = true;
-          // NOLINTNEXTLINE(bugprone-suspicious-semicolon): the macro ends in a loop
-          KJ_REQUIRE(connection.leads(), "this replica is not the leader of the MDT");
-          request(connection, server);
-        },
-        AskAs::kRoot);
-    if (errors.empty()) return;
-    if (!reached || isDenial(errors) || std::chrono::steady_clock::now() >= deadline) {
-      mdt.error = errnoOfFailure(errors);
-      mdt.message = errors;
-      return;
-    }
-    std::this_thread::sleep_for(kElectionPoll);
-  }
+  const auto errors = askServers(mdt.source, ask, AskAs::kRoot, Retry::kIdempotent);
+  if (errors.empty()) return;
+  mdt.error = errnoOfFailure(errors);
+  mdt.message = errors;
 }
 
 rpc::UpgradeStep wireStep(UpgradeStep step) {

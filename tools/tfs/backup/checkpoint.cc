@@ -118,10 +118,8 @@ std::string dumpNameOf(uint32_t mdt) {
 }
 
 std::unique_ptr<BackupSource> takeCheckpoint(const Mount& mount, const backup::BackupClass& of) {
-  // Without MDT0's reply, eachMdt() would not know the others.
-  auto mdts = eachMdt(mount);
-  if (const auto status = askCluster(mount); status.mdts.size() != mdts.size())
-    throw Failure(EAGAIN, "cannot query the MDS for its MDTs: " + status.error);
+  auto [error, mdts] = askMdts(mount);
+  if (!error.empty()) throw Failure(EAGAIN, "cannot query the MDS for its MDTs: " + error);
   return std::make_unique<Checkpoint>(std::move(mdts), of);
 }
 

@@ -74,8 +74,7 @@ int collect(const Mount& mdt, bool discards, Differences& differences) {
       known = {known.objects + 1, known.bytes + bytes, std::move(path)};
     }
   };
-  const auto there = askReplicas(mdt);
-  const auto wrong = there.error.empty() ? compareObjects(mdt, there, discards, take) : there.error;
+  const auto wrong = compareObjects(mdt, discards, take);
   return wrong.empty() ? code : failure(kName, mdt.source + ": " + wrong, errnoOfFailure(wrong));
 }
 
@@ -83,7 +82,9 @@ int report(const Mount& mount, const BackupRequest& request) {
   const bool discards = request.verb == "discard";
   Differences differences;
   int code = 0;
-  for (const auto& mdt : eachMdt(mount))
+  const auto [wrong, mdts] = askMdts(mount);
+  if (!wrong.empty()) return failure(kName, mount.source + ": " + wrong, errnoOfFailure(wrong));
+  for (const auto& mdt : mdts)
     if (const int error = collect(mdt, discards, differences); code == 0) code = error;
   auto all = nlohmann::json::array();
   std::map<std::string, uint64_t> counts;

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <functional>
-#include <thread>
 #include <tuple>
 
 #include "auth/certificates.h"
@@ -16,9 +14,6 @@
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr std::chrono::seconds kElectionWaitMax{15};
-constexpr std::chrono::milliseconds kElectionPoll{200};
 
 using Service = rpc::KeyService::Client;
 
@@ -37,9 +32,7 @@ std::string_view bytesOf(capnp::Data::Reader data) {
 // `call` runs again if its connection is lost.
 void withService(const Mount& mount, const std::function<void(MdsConnection&, Service)>& call) {
   int error = 0;
-  bool reached = false;
   const auto open = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
-    reached = true;
     if (connection.highestLevel() < kLevelKeys && connection.leads()) {
       error = EOPNOTSUPP;
       return;
@@ -48,17 +41,9 @@ void withService(const Mount& mount, const std::function<void(MdsConnection&, Se
     error = opened.getError();
     if (error == 0) call(connection, opened.getService().castAs<rpc::KeyService>());
   };
-  const auto deadline = std::chrono::steady_clock::now() + kElectionWaitMax;
-  for (bool everReached = false;; reached = false) {
-    const auto errors = askServers(mount, open, AskAs::kRoot);
-    if (errors.empty()) break;
-    everReached |= reached;
-    // A replica that has not yet learned of the keys may refuse while the others elect a leader.
-    const bool isFinal = isDenial(errors) ? !reached : !everReached;
-    if (isFinal || std::chrono::steady_clock::now() >= deadline)
-      throw KeyFailure(errnoOfFailure(errors), "cannot query the MDS: " + errors);
-    std::this_thread::sleep_for(kElectionPoll);
-  }
+  if (const auto errors = askServers(mount, open, AskAs::kRoot, Retry::kIdempotent);
+      !errors.empty())
+    throw KeyFailure(errnoOfFailure(errors), "cannot query the MDS: " + errors);
   if (error != 0) throwNoService(mount, error);
 }
 

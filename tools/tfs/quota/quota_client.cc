@@ -123,8 +123,10 @@ void add(std::vector<Quota>& sums, const std::vector<Quota>& more) {
 
 // Until one refuses.
 QuotaAnswer setOnAll(const Mount& mount, const std::function<int(MdsConnection&)>& set) {
+  const auto [error, mdts] = askMdts(mount);
   QuotaAnswer answer;
-  for (auto& mdt : eachMdt(mount)) {
+  answer.error = error;
+  for (const auto& mdt : mdts) {
     answer.error = askServers(
         mdt, [&](MdsConnection& connection, const MdsAddress&) { answer.code = set(connection); },
         AskAs::kRoot);
@@ -136,8 +138,10 @@ QuotaAnswer setOnAll(const Mount& mount, const std::function<int(MdsConnection&)
 }  // namespace
 
 QuotaAnswer readQuotas(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last) {
+  const auto [error, mdts] = askMdts(mount);
   QuotaAnswer sum;
-  for (auto& mdt : eachMdt(mount)) {
+  sum.error = error;
+  for (const auto& mdt : mdts) {
     auto answer = readMdt(mdt, kind, first, last);
     if (!answer.error.empty() || answer.code != 0) return answer;
     sum.graceBytesSeconds = answer.graceBytesSeconds;

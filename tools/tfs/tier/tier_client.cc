@@ -91,7 +91,9 @@ ConfigAnswer loadTierRules(const Mount& mount, const tiering::RuleFile& file) {
 ConfigAnswer surveyTiers(const Mount& mount, TierOverview& overview) {
   Progress progress;
   bool isFirst = true;
-  for (const Mount& mdt : eachMdt(mount)) {
+  const auto [error, mdts] = askMdts(mount);
+  if (!error.empty()) return {errnoOfFailure(error), "cannot query the MDS: " + error};
+  for (const Mount& mdt : mdts) {
     auto answer = askTiers(mdt, [&](MdsConnection& connection, Service& service) {
       const auto reply = connection.call(service.stateRequest());
       if (isFirst) overview.state = tiering::decodeState(reply.getState());
@@ -122,7 +124,9 @@ ConfigAnswer planMoves(const Mount& mount, tiering::Planner& planner, uint64_t p
     pathsMax -= named;
     for (const PlannedMove& move : moves) visit(move);
   };
-  for (const Mount& mdt : eachMdt(mount))
+  const auto [error, mdts] = askMdts(mount);
+  if (!error.empty()) return {errnoOfFailure(error), "cannot query the MDS: " + error};
+  for (const Mount& mdt : mdts)
     if (auto answer = scanMdt(mdt, planPage); answer.code != 0) return answer;
   return {};
 }
