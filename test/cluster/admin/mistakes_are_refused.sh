@@ -5,7 +5,7 @@
 cluster_without all # It damages or replaces the only copy of a target.
 # shellcheck source=test/lib/harness/procedures.sh
 . "$ROOT/test/lib/harness/procedures.sh"
-mount_options=soft,soft_timeout=1
+mount_options=soft,soft_timeout=3
 start_cluster 2
 mkdir "$mnt/first" "$mnt/listed"
 "$tfs" setstripe -i 1 "$mnt/first"

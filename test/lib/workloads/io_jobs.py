@@ -81,7 +81,9 @@ def through_mapping(path, size):
     with open(path, "w+b") as file:
         file.truncate(int(size))
         with mmap.mmap(file.fileno(), 0) as mapping:
-            mapping.write(b"x" * int(size))
+            # One store to each page. The kernel may write a page back between two stores, and then writes it twice.
+            for offset in range(0, int(size), mmap.PAGESIZE):
+                mapping[offset] = ord("x")
             mapping.flush()
 
 
