@@ -100,7 +100,7 @@ void fillMetrics(MetricsPage& page, const std::string& mdt, const Statistics& st
           statistics.handshakesDropped.value());
   counter("trainfs_mds_access_denied_total", "Number of requests that the caller may not make.",
           statistics.accessDenied.value());
-  gauge("trainfs_mds_osts", "Number of OSTs in the cluster map.", number(statistics.osts));
+  gauge("trainfs_mds_osts", "Number of OSTs that are not lost.", number(statistics.osts));
   gauge("trainfs_mds_osts_serving", "Number of OSTs that are up.", number(statistics.ostsServing));
   fillChainMetrics(page, mdt, statistics);
   gauge("trainfs_mdt_capacity_bytes", "Size of the MDT's file system.",
