@@ -19,6 +19,8 @@ mount -t sysfs sysfs sys
 mount -t fusectl fusectl sys/fs/fuse/connections
 mount -t devtmpfs devtmpfs dev
 mkdir -m 1777 dev/shm
+mkdir dev/pts
+mount -t devpts devpts dev/pts
 chmod 666 dev/fuse
 ln -s /proc/self/fd dev/fd
 ln -s fd/0 dev/stdin

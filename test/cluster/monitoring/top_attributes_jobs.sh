@@ -22,7 +22,9 @@ second=$!
 SLURM_JOB_ID=wrong RUN_NAME='<script> é' dd if="$mnt/data" of="$mnt/copy" iflag=direct bs=64k count=48 status=none
 wait $first $second
 
-SLURM_JOB_ID=mapper python3 -m io_jobs through_mapping "$mnt/mapped" $mib
+dirtied=$(SLURM_JOB_ID=mapper python3 -m io_jobs through_mapping "$mnt/mapped" $mib)
+[ "$dirtied" -ge $mib ] || fail "the kernel counted $dirtied dirty bytes"
+echo "the mapping dirtied $dirtied bytes"
 KUBERNETES_SERVICE_HOST=10.0.0.1 HOSTNAME=trainer-0 read_part "$mnt"
 SLURM_JOB_ID=$'\e[2J\xff' read_part "$mnt"
 as_user dd if=/dev/zero of="$other/mine" bs=1M count=2 status=none
@@ -32,7 +34,7 @@ expect $((12 * mib)) job_total 101 read_bytes
 expect $((5 * mib)) job_total 102 write_bytes
 expect $((3 * mib)) job_total '<script> é' read_bytes
 expect $((3 * mib)) job_total '<script> é' write_bytes
-expect $mib job_total mapper write_bytes
+expect "$dirtied" job_total mapper write_bytes
 expect_soon $((8 * mib)) job_total setup write_bytes # The shell opened the file, and head wrote it.
 # The mapping has read its file too.
 expect_soon $((18 * mib)) pick "j['total']['read_bytes']" totals "$mnt"

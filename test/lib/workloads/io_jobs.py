@@ -77,14 +77,20 @@ def operations(directory, count):
             assert file.read() == data
 
 
+def dirtied_bytes():
+    with open("/proc/self/io") as counters:
+        return next(int(line.split()[1]) for line in counters if line.startswith("write_bytes:"))
+
+
 def through_mapping(path, size):
+    """Prints how many bytes of pages became dirty. A page counts twice if the kernel writes it back during its fault."""
+    before = dirtied_bytes()
     with open(path, "w+b") as file:
         file.truncate(int(size))
         with mmap.mmap(file.fileno(), 0) as mapping:
-            # One store to each page. The kernel may write a page back between two stores, and then writes it twice.
-            for offset in range(0, int(size), mmap.PAGESIZE):
-                mapping[offset] = ord("x")
+            mapping.write(b"x" * int(size))
             mapping.flush()
+    print(dirtied_bytes() - before)
 
 
 def latency(kind, path, seconds):
