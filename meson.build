@@ -16,7 +16,8 @@ project('trainfs', 'cpp',
 how_to_get = 'run tools/deps as root (Debian 12 and 13), or give the place of their .pc files with -Dpkg_config_path=DIR'
 
 cxx = meson.get_compiler('cpp')
-add_project_arguments('-fno-omit-frame-pointer', '-Wno-unused-parameter', '-Wno-missing-field-initializers', language: 'cpp')
+add_project_arguments('-fno-omit-frame-pointer', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
+  '-Werror=thread-safety', language: 'cpp')
 # Objects do not contain the path of the checkout, so that several checkouts share one compiler cache.
 add_project_arguments('-ffile-prefix-map=@0@/='.format(meson.project_source_root()), language: 'cpp')
 if cxx.get_id() == 'clang' # so that ccache knows a precompiled header again

@@ -6,14 +6,14 @@
 #include <string_view>
 #include <vector>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/output/plain_text.h"
 #include "base/version.h"
-#include "tfs/access/key_choice.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/cache/cache_commands.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/lfs_gaps.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/client/client_commands.h"
 #include "tfs/doctor/doctor.h"
 #include "tfs/keys/key_commands.h"

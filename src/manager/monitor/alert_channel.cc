@@ -6,10 +6,10 @@
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
+#include "admin/output/json_text.h"
+#include "admin/output/table.h"
 #include "base/escape.h"
 #include "process/subprocess.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/table.h"
 #include "tfs/status/health_report.h"
 #include "trainfs/base/values.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "admin/cluster/file_systems.h"
 #include "base/escape.h"
-#include "tfs/access/file_systems.h"
 #include "tfs/status/replication.h"
 #include "trainfs/base/host_port.h"
 

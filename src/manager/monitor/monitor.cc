@@ -4,6 +4,8 @@
 #include <future>
 #include <set>
 
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
 #include "auth/keyring.h"
 #include "manager/core/counters.h"
 #include "manager/monitor/alert_channel.h"
@@ -11,8 +13,6 @@
 #include "manager/monitor/status_page.h"
 #include "manager/monitor/web_access.h"
 #include "manager/monitor/web_server.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
 #include "tfs/activity/activity_client.h"
 #include "tfs/rebalance/manager_client.h"
 #include "tfs/status/clock_health.h"

@@ -8,12 +8,12 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "admin/cluster/file_systems.h"
+#include "admin/output/html.h"
+#include "admin/output/json_text.h"
+#include "admin/output/sizes.h"
+#include "admin/output/table.h"
 #include "striping/fill_groups.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/html.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/sizes.h"
-#include "tfs/cli/table.h"
 #include "tfs/rebalance/rebalance_format.h"
 #include "tfs/status/replication.h"
 #include "trainfs/base/host_port.h"

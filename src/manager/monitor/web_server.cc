@@ -5,8 +5,8 @@
 
 #include <exception>
 
+#include "admin/output/html.h"
 #include "manager/monitor/web_access.h"
-#include "tfs/cli/html.h"
 #include "trainfs/process/metrics.h"
 
 namespace trainfs::manager {

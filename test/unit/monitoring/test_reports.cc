@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
+#include "admin/output/html.h"
 #include "tfs/activity/profile_report.h"
-#include "tfs/cli/html.h"
 
 namespace {
 

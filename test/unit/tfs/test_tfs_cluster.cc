@@ -9,8 +9,8 @@
 #include <future>
 #include <thread>
 
+#include "admin/cluster/cluster.h"
 #include "mds.capnp.h"
-#include "tfs/access/cluster.h"
 
 using namespace trainfs;
 using namespace trainfs::tfs;

@@ -12,8 +12,8 @@
 #include <set>
 #include <sstream>
 
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/progress.h"
+#include "admin/output/json_text.h"
+#include "admin/output/progress.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/find/find_format.h"
 #include "tfs/find/find_query.h"

@@ -1,7 +1,7 @@
 // The rules of tfs health for conditions that are slow to produce with real servers.
 #include <catch2/catch_test_macros.hpp>
 
-#include "tfs/cli/plain_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/status/diagnosis.h"
 
 namespace trainfs::tfs::health_test {

@@ -1,7 +1,7 @@
 // FIDs, and the texts by which a mount tells of itself.
 #include <catch2/catch_test_macros.hpp>
 
-#include "tfs/access/mount_attributes.h"
+#include "admin/mounts/mount_attributes.h"
 #include "tfs/layout/fid.h"
 
 using namespace trainfs;

@@ -1,11 +1,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <sstream>
 
+#include "admin/mounts/mounts.h"
+#include "admin/output/sizes.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
-#include "tfs/access/mounts.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/layout/getstripe_options.h"
 #include "tfs/layout/setstripe_options.h"
 

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "tfs/cli/durations.h"
+#include "admin/output/durations.h"
 #include "tfs/quota/project_options.h"
 #include "tfs/quota/quota_format.h"
 #include "tfs/quota/setquota_options.h"

@@ -4,9 +4,9 @@
 #include <cerrno>
 
 #include "activity/wire.h"
-#include "tfs/access/cluster.h"
-#include "tfs/access/mds_connection.h"
-#include "tfs/access/relay_client.h"
+#include "admin/cluster/cluster.h"
+#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/relay_client.h"
 #include "tfs/layout/fid.h"
 #include "tiers.capnp.h"
 #include "trainfs/base/exception_words.h"

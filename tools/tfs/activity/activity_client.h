@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "activity/records.h"
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
 

@@ -12,15 +12,15 @@
 #include <random>
 #include <thread>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
 #include "tfs/activity/activity_client.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/activity/profile_report.h"
 #include "tfs/activity/profiled_command.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs::tfs {

@@ -1,9 +1,9 @@
 // The report of `tfs profile` as one HTML page with plots.
 #include <spdlog/fmt/fmt.h>
 
+#include "admin/output/html.h"
+#include "admin/output/sizes.h"
 #include "tfs/activity/profile_report.h"
-#include "tfs/cli/html.h"
-#include "tfs/cli/sizes.h"
 
 namespace trainfs::tfs {
 namespace {

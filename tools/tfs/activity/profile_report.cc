@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "tfs/layout/fid.h"
 
 namespace trainfs::tfs {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "admin/output/table.h"
 #include "tfs/activity/profile_record.h"
-#include "tfs/cli/table.h"
 
 namespace trainfs::tfs {
 

@@ -9,13 +9,13 @@
 #include <nlohmann/json.hpp>
 
 #include "activity/records.h"
-#include "tfs/access/config_client.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
+#include "admin/cluster/config_client.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/table.h"
 #include "tfs/activity/activity_commands.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/table.h"
 #include "tfs/quota/quota_owner.h"
 #include "trainfs/base/values.h"
 

@@ -7,14 +7,14 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/activity/activity_client.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/activity/top_rows.h"
 #include "tfs/activity/top_screen.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -7,11 +7,11 @@
 #include <nlohmann/json.hpp>
 #include <tuple>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
+#include "admin/output/table.h"
 #include "tfs/activity/activity_client.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
-#include "tfs/cli/table.h"
 #include "tfs/layout/fid.h"
 #include "tfs/quota/quota_owner.h"
 

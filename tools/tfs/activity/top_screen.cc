@@ -11,7 +11,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "tfs/cli/table.h"
+#include "admin/output/table.h"
 
 namespace trainfs::tfs {
 namespace {

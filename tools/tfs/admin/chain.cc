@@ -8,13 +8,13 @@
 #include <iostream>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/access/ost_admin_client.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/ost_admin_client.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/cli/plain_text.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -10,14 +10,14 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mount_attributes.h"
-#include "tfs/access/mounts.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/mounts/mounts.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/admin/changelog_format.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "tfs/access/mds_connection.h"
+#include "admin/cluster/mds_connection.h"
 
 namespace trainfs::tfs {
 namespace {

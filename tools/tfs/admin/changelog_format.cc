@@ -6,7 +6,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/json_text.h"
+#include "admin/output/json_text.h"
 #include "tfs/layout/fid.h"
 
 namespace trainfs::tfs {

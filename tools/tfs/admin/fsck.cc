@@ -4,13 +4,13 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/replicas_client.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/replicas_client.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -6,13 +6,13 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/replicas_client.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "base/server_list.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/replicas_client.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {

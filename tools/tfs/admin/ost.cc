@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/ost_admin_client.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/ost_admin_client.h"
+#include "admin/output/plain_text.h"
 #include "tfs/admin/ost_drain.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/cli/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {

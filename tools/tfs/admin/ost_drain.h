@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
 

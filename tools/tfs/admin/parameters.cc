@@ -4,12 +4,12 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/config_client.h"
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/config_client.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -4,10 +4,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/config_client.h"
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/config_client.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/json_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/base/values.h"
 

@@ -8,16 +8,16 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/access/mount_attributes.h"
-#include "tfs/access/ost_admin_client.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/ost_admin_client.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/layout/fid.h"
 #include "trainfs/protocol/object_id.h"
 

@@ -10,11 +10,11 @@
 #include <thread>
 #include <utility>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/admin/upgrade_client.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/status/level_names.h"
 
 namespace trainfs::tfs {

@@ -3,8 +3,8 @@
 #include <cerrno>
 #include <functional>
 
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -3,14 +3,14 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
+#include "admin/output/table.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_run.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
-#include "tfs/cli/table.h"
 #include "tfs/snapshot/entries.h"
 
 namespace trainfs::tfs {

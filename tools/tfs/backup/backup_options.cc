@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <ctime>
 
+#include "admin/output/plain_text.h"
 #include "base/small_file.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/snapshot/entries.h"
 #include "trainfs/base/values.h"
 

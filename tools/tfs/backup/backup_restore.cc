@@ -10,13 +10,13 @@
 #include <map>
 #include <thread>
 
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "backup/manifest.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
 #include "tfs/backup/backup_run.h"
 #include "tfs/backup/backup_source.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/move/mount_job.h"
 #include "tfs/snapshot/snapshot_directory.h"
 #include "tfs/snapshot/work_queue.h"

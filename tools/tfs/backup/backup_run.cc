@@ -8,13 +8,13 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/cluster.h"
+#include "admin/cluster/config_client.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "backup/status.h"
-#include "tfs/access/cluster.h"
-#include "tfs/access/config_client.h"
 #include "tfs/backup/backup_source.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/snapshot/snapshot_directory.h"
 #include "tfs/status/clock_health.h"
 #include "trainfs/protocol/changes.h"

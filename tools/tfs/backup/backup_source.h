@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <memory>
 
+#include "admin/mounts/mounts.h"
 #include "backup/policy.h"
-#include "tfs/access/mounts.h"
 #include "tfs/backup/repository.h"
 #include "tfs/snapshot/entries.h"
 

@@ -6,9 +6,9 @@
 #include <ctime>
 #include <fstream>
 
+#include "admin/cluster/cluster.h"
+#include "admin/cluster/mds_connection.h"
 #include "backup/store_dump.h"
-#include "tfs/access/cluster.h"
-#include "tfs/access/mds_connection.h"
 #include "tfs/backup/backup_source.h"
 #include "tfs/status/clock_health.h"
 

@@ -6,10 +6,10 @@
 #include <fstream>
 #include <unordered_map>
 
+#include "admin/output/plain_text.h"
 #include "backup/manifest.h"
 #include "tfs/backup/backup_source.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/snapshot/tree_clone.h"
 
 namespace trainfs::tfs {

@@ -1,2 +1,2 @@
-tfs_backup_sources = files('backup.cc', 'backup_options.cc', 'backup_restore.cc', 'backup_run.cc', 'checkpoint.cc',
+tfs_sources += files('backup.cc', 'backup_options.cc', 'backup_restore.cc', 'backup_run.cc', 'checkpoint.cc',
   'file_backup.cc', 'recover.cc', 'repository.cc')

@@ -4,14 +4,14 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/replicas_client.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/replicas_client.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
 #include "tfs/backup/backup_source.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/layout/fid.h"
 #include "trainfs/process/target.h"
 

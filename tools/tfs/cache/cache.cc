@@ -5,13 +5,13 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "tfs/cache/cache_commands.h"
 #include "tfs/cache/cache_job.h"
 #include "tfs/cache/cache_status.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "tfs/access/mount_attributes.h"
+#include "admin/mounts/mount_attributes.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -6,11 +6,11 @@
 #include <cstring>
 #include <optional>
 
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "tfs/cache/cache_commands.h"
 #include "tfs/cache/cache_job.h"
 #include "tfs/cache/cache_status.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

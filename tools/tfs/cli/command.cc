@@ -2,9 +2,9 @@
 
 #include <cstdio>
 
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
 #include "tfs/cli/lfs_gaps.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
 
 namespace trainfs::tfs {
 

@@ -3,7 +3,7 @@
 #include <charconv>
 #include <string_view>
 
-#include "tfs/cli/plain_text.h"
+#include "admin/output/plain_text.h"
 #include "trainfs/base/values.h"
 #include "trainfs/types.h"
 

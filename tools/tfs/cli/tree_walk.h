@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "tfs/cli/progress.h"
+#include "admin/output/progress.h"
 
 namespace trainfs::tfs {
 

@@ -1,7 +1,7 @@
 // The command line of tfs client.
 #include <cstdio>
 
-#include "tfs/cli/durations.h"
+#include "admin/output/durations.h"
 #include "tfs/client/client_commands.h"
 
 namespace trainfs::tfs {

@@ -3,8 +3,8 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/client/client_commands.h"
 #include "tfs/client/local_mounts.h"
 

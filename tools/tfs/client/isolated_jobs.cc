@@ -13,7 +13,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
-#include "tfs/cli/json_text.h"
+#include "admin/output/json_text.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs::tfs {

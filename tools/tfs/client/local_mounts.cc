@@ -10,8 +10,8 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "admin/output/durations.h"
 #include "base/small_file.h"
-#include "tfs/cli/durations.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs::tfs {

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/mount_attributes.h"
+#include "admin/mounts/mount_attributes.h"
 #include "tfs/client/isolated_jobs.h"
 
 namespace trainfs::tfs {

@@ -6,10 +6,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "protocol/restart_control.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/client/client_commands.h"
 #include "tfs/client/local_mounts.h"
 #include "trainfs/base/descriptor.h"

@@ -3,10 +3,10 @@
 
 #include <algorithm>
 
-#include "tfs/access/chains.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
-#include "tfs/cli/table.h"
+#include "admin/cluster/chains.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
+#include "admin/output/table.h"
 #include "tfs/doctor/examination.h"
 
 namespace trainfs::tfs {

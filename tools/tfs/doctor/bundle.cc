@@ -13,11 +13,11 @@
 #include <sstream>
 #include <vector>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/output/progress.h"
 #include "auth/keyring.h"
 #include "base/small_file.h"
 #include "process/subprocess.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/cli/progress.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

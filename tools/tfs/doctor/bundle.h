@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
 

@@ -9,12 +9,12 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/table.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/table.h"
 #include "tfs/doctor/bundle.h"
 #include "tfs/doctor/examination.h"
 

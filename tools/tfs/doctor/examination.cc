@@ -7,9 +7,9 @@
 #include <map>
 #include <tuple>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/plain_text.h"
 #include "tfs/status/clock_health.h"
 
 namespace trainfs::tfs {

@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "tfs/cli/table.h"
+#include "admin/output/table.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

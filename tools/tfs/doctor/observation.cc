@@ -5,9 +5,9 @@
 #include <thread>
 #include <utility>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/progress.h"
 #include "tfs/activity/activity_client.h"
-#include "tfs/cli/progress.h"
 #include "tfs/rebalance/manager_client.h"
 #include "tfs/status/health_report.h"
 #include "tfs/status/server_stats.h"

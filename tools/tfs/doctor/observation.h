@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "activity/records.h"
+#include "admin/cluster/survey.h"
 #include "protocol/manager_status.h"
-#include "tfs/access/survey.h"
 #include "tfs/doctor/host_load.h"
 #include "tfs/status/diagnosis.h"
 #include "tfs/status/stats_text.h"

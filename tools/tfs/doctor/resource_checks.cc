@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <set>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/table.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/table.h"
 #include "tfs/doctor/examination.h"
 
 namespace trainfs::tfs {

@@ -6,11 +6,11 @@
 #include <cstdlib>
 #include <set>
 
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/sizes.h"
+#include "admin/output/table.h"
 #include "striping/fill_groups.h"
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/sizes.h"
-#include "tfs/cli/table.h"
 #include "tfs/doctor/examination.h"
 #include "trainfs/base/host_port.h"
 

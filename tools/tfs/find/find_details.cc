@@ -8,7 +8,7 @@
 #include <map>
 #include <memory>
 
-#include "tfs/cli/sizes.h"
+#include "admin/output/sizes.h"
 #include "tfs/quota/quota_owner.h"
 #include "trainfs/base/values.h"
 

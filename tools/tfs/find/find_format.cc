@@ -3,7 +3,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/json_text.h"
+#include "admin/output/json_text.h"
 #include "tfs/layout/fid.h"
 
 namespace trainfs::tfs {

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <utility>
 
-#include "tfs/access/chains.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/cluster/chains.h"
+#include "admin/output/plain_text.h"
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
 #include "tfs/layout/layout_format.h"

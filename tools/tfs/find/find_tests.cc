@@ -10,9 +10,9 @@
 #include <cstdlib>
 #include <map>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/sizes.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/sizes.h"
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
 #include "trainfs/base/values.h"

@@ -5,11 +5,11 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/mount_attributes.h"
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/mounts/mounts.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/layout/fid.h"
 
 namespace trainfs::tfs {

@@ -6,12 +6,12 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "auth/key_file.h"
 #include "mds/keys/first_keys.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/keys/auth_survey.h"
 #include "tfs/keys/key_client.h"
 #include "tfs/keys/key_commands.h"

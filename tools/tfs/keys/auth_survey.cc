@@ -8,10 +8,10 @@
 #include <set>
 #include <thread>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
+#include "admin/output/plain_text.h"
 #include "tfs/keys/key_client.h"
 #include "trainfs/base/exception_words.h"
 

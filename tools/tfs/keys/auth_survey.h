@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "admin/mounts/mounts.h"
 #include "auth/policy.h"
-#include "tfs/access/mounts.h"
 
 namespace trainfs::tfs {
 

@@ -6,9 +6,9 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "auth/key_file.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/keys/key_client.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"

@@ -2,7 +2,7 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "tfs/access/key_choice.h"
+#include "admin/cluster/key_choice.h"
 #include "tfs/keys/auth_survey.h"
 #include "tfs/keys/key_client.h"
 #include "tfs/keys/key_commands.h"

@@ -5,11 +5,11 @@
 #include <functional>
 #include <tuple>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
 #include "auth/certificates.h"
 #include "auth/key_file.h"
 #include "keys.capnp.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::tfs {

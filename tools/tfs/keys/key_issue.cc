@@ -9,10 +9,10 @@
 #include <cstring>
 #include <ctime>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/plain_text.h"
 #include "auth/key_file.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mount_attributes.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/keys/auth_survey.h"
 #include "tfs/keys/key_client.h"
 #include "tfs/keys/key_commands.h"

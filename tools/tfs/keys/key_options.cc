@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
 #include "tfs/keys/key_client.h"
 
 namespace trainfs::tfs {

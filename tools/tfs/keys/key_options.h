@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 #include "tfs/cli/command.h"
 
 namespace trainfs::tfs {

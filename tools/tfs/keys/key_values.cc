@@ -14,8 +14,8 @@
 #include <filesystem>
 #include <sstream>
 
+#include "admin/output/durations.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/durations.h"
 #include "tfs/keys/key_client.h"
 #include "trainfs/base/values.h"
 

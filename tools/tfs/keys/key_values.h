@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
+#include "admin/mounts/mounts.h"
 #include "auth/key_info.h"
-#include "tfs/access/mounts.h"
 
 namespace trainfs::tfs {
 

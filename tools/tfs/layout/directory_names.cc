@@ -7,10 +7,10 @@
 #include <charconv>
 #include <cstring>
 
+#include "admin/cluster/cluster.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/mounts/mounts.h"
 #include "striping/directory_stripes.h"
-#include "tfs/access/cluster.h"
-#include "tfs/access/mount_attributes.h"
-#include "tfs/access/mounts.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -7,10 +7,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "striping/directory_stripes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/layout/directory_names.h"
 #include "tfs/layout/fid.h"

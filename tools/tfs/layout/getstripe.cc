@@ -8,11 +8,11 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/cluster_cache.h"
-#include "tfs/access/mount_attributes.h"
+#include "admin/cluster/cluster_cache.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/layout/getstripe_options.h"
 #include "tfs/layout/layout_xattr.h"

@@ -2,8 +2,8 @@
 
 #include <cstdlib>
 
+#include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/sizes.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

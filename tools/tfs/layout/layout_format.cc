@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/chains.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "striping/layout.h"
-#include "tfs/access/chains.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {

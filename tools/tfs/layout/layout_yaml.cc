@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "admin/output/sizes.h"
 #include "striping/layout.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/input_text.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/layout/yaml_tree.h"
 #include "trainfs/base/values.h"
 

@@ -6,8 +6,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/layout/directory_names.h"
 #include "tfs/move/migrate_data.h"

@@ -13,8 +13,8 @@
 #include <optional>
 #include <random>
 
-#include "tfs/access/cluster.h"
-#include "tfs/access/mount_attributes.h"
+#include "admin/cluster/cluster.h"
+#include "admin/mounts/mount_attributes.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/directory_names.h"
 #include "trainfs/protocol/ioctls.h"

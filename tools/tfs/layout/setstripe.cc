@@ -9,10 +9,10 @@
 #include <cstring>
 #include <filesystem>
 
+#include "admin/cluster/chains.h"
+#include "admin/mounts/mount_attributes.h"
 #include "striping/layout.h"
 #include "striping/pools.h"
-#include "tfs/access/chains.h"
-#include "tfs/access/mount_attributes.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/layout_xattr.h"
 #include "tfs/layout/layout_yaml.h"

@@ -5,9 +5,9 @@
 #include <optional>
 #include <utility>
 
+#include "admin/output/sizes.h"
 #include "striping/layout.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/sizes.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -7,10 +7,10 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "striping/layout.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
 
 namespace trainfs::tfs {
 namespace {

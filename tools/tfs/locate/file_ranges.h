@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/chains.h"
+#include "admin/cluster/chains.h"
 
 namespace trainfs::tfs {
 

@@ -12,7 +12,7 @@
 #include <optional>
 #include <unordered_map>
 
-#include "tfs/cli/plain_text.h"
+#include "admin/output/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {

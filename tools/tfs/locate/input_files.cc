@@ -15,8 +15,8 @@
 #include <thread>
 #include <utility>
 
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/layout/layout_xattr.h"
 

@@ -9,8 +9,8 @@
 #include <functional>
 #include <optional>
 
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/locate/input_files.h"
 #include "tfs/locate/node_reports.h"
 

@@ -1,2 +1,2 @@
-tfs_locate_sources = files('assignment.cc', 'file_ranges.cc', 'hostlist.cc', 'input_files.cc', 'locate.cc',
-  'node_reports.cc', 'node_set.cc')
+tfs_sources += files('assignment.cc', 'file_ranges.cc', 'hostlist.cc', 'input_files.cc', 'locate.cc', 'node_reports.cc',
+  'node_set.cc')

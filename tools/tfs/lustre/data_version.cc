@@ -17,8 +17,8 @@
 #include <span>
 #include <vector>
 
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/lustre/lustre_commands.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"

@@ -10,9 +10,9 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/mount_attributes.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/lustre/lustre_commands.h"
 
 namespace trainfs::tfs {

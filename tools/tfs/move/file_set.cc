@@ -9,10 +9,10 @@
 #include <unordered_map>
 #include <utility>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/mount_attributes.h"
+#include "admin/cluster/chains.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/layout/layout_xattr.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/cluster.h"
+#include "admin/cluster/cluster.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"
 

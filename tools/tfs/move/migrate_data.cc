@@ -7,10 +7,10 @@
 #include <sstream>
 #include <string>
 
-#include "tfs/access/mount_attributes.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/input_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/layout/layout_xattr.h"
 #include "tfs/layout/layout_yaml.h"
 #include "tfs/move/migrate_options.h"

@@ -11,12 +11,12 @@
 #include <thread>
 #include <utility>
 
+#include "admin/cluster/chains.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
 #include "striping/layout_text.h"
 #include "striping/pools.h"
-#include "tfs/access/chains.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/layout/layout_xattr.h"
 #include "tfs/move/file_set.h"
 #include "tfs/move/migration_report.h"

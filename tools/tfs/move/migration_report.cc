@@ -4,9 +4,9 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/sizes.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/sizes.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "admin/output/durations.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/move/migrate_options.h"
 #include "tfs/move/mount_job.h"
 #include "tfs/move/replica_checks.h"

@@ -8,12 +8,12 @@
 #include <thread>
 #include <utility>
 
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
 #include "tfs/layout/layout_xattr.h"
 #include "tfs/move/file_set.h"
 #include "tfs/move/mount_job.h"

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "admin/cluster/chains.h"
+#include "admin/output/sizes.h"
 #include "protocol/space_reserve.h"
 #include "striping/layout.h"
-#include "tfs/access/chains.h"
-#include "tfs/cli/sizes.h"
 
 namespace trainfs::tfs {
 namespace {

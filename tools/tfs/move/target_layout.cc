@@ -4,10 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
 #include "striping/layout.h"
 #include "striping/pools.h"
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tfs/access/cluster.h"
+#include "admin/cluster/cluster.h"
 #include "trainfs/types.h"
 
 namespace trainfs::tfs {

@@ -4,9 +4,9 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 #include "tfs/pack/files.h"
 #include "tfs/pack/pack_commands.h"
 #include "tfs/pack/pack_job.h"

@@ -9,7 +9,7 @@
 #include <map>
 #include <set>
 
-#include "tfs/cli/plain_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/pack/pack_commands.h"
 #include "tfs/pack/shard_reader.h"
 #include "tfs/pack/shard_writer.h"

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <set>
 
+#include "admin/cluster/chains.h"
+#include "admin/cluster/cluster.h"
 #include "striping/layout.h"
-#include "tfs/access/chains.h"
-#include "tfs/access/cluster.h"
 #include "tfs/layout/layout_xattr.h"
 #include "tfs/pack/files.h"
 

@@ -7,10 +7,10 @@
 #include <future>
 #include <vector>
 
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/pack/files.h"
 #include "trainfs/base/values.h"
 

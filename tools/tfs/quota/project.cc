@@ -10,10 +10,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/quota/project_options.h"
 

@@ -8,11 +8,11 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/quota/quota_client.h"
 #include "tfs/quota/quota_format.h"
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <functional>
 
-#include "tfs/access/cluster.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
-#include "tfs/access/relay_client.h"
+#include "admin/cluster/cluster.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/relay_client.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/reserved_port.h"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 #include "tfs/quota/quota_owner.h"
 
 namespace trainfs::tfs {

@@ -4,8 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
 
 namespace trainfs::tfs {
 namespace {

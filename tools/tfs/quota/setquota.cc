@@ -3,8 +3,8 @@
 #include <cstdio>
 #include <cstring>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
 #include "tfs/cli/command.h"
 #include "tfs/quota/quota_client.h"
 #include "tfs/quota/setquota_options.h"

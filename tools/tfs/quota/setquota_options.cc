@@ -2,9 +2,9 @@
 
 #include <string_view>
 
+#include "admin/output/durations.h"
+#include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/sizes.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -3,9 +3,9 @@
 #include <cerrno>
 #include <functional>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
 #include "protocol/manager_wire.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
 
 namespace trainfs::tfs {
 namespace {

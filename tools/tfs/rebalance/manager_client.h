@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "admin/mounts/mounts.h"
 #include "protocol/manager_status.h"
-#include "tfs/access/mounts.h"
 
 namespace trainfs::tfs {
 

@@ -6,12 +6,12 @@
 #include <thread>
 #include <vector>
 
+#include "admin/cluster/file_systems.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
 #include "striping/pools.h"
-#include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/rebalance/manager_client.h"
 #include "tfs/rebalance/rebalance_format.h"
 #include "trainfs/base/values.h"

@@ -12,10 +12,10 @@
 #include <memory>
 #include <random>
 
+#include "admin/mounts/mounts.h"
+#include "admin/output/plain_text.h"
 #include "striping/layout_text.h"
-#include "tfs/access/mounts.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/snapshot/work_queue.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/ioctls.h"

@@ -6,11 +6,11 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
+#include "admin/output/table.h"
 #include "backup/manifest.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/sizes.h"
-#include "tfs/cli/table.h"
 #include "tfs/snapshot/snapshot_commands.h"
 #include "tfs/snapshot/snapshot_directory.h"
 #include "tfs/snapshot/tree_clone.h"

@@ -7,7 +7,7 @@
 #include <array>
 #include <cstdio>
 
-#include "tfs/cli/plain_text.h"
+#include "admin/output/plain_text.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {

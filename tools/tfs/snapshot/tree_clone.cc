@@ -10,7 +10,7 @@
 #include <mutex>
 #include <utility>
 
-#include "tfs/cli/progress.h"
+#include "admin/output/progress.h"
 #include "tfs/snapshot/work_queue.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/ioctls.h"

@@ -1,7 +1,7 @@
 #include "tfs/status/backup_health.h"
 
+#include "admin/output/json_text.h"
 #include "backup/status.h"
-#include "tfs/cli/json_text.h"
 
 namespace trainfs::tfs {
 

@@ -7,9 +7,9 @@
 #include <optional>
 #include <set>
 
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
 #include "process/host_counters.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
 #include "trainfs/protocol/clock_skew.h"
 
 namespace trainfs::tfs {

@@ -6,10 +6,10 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+#include "admin/cluster/file_systems.h"
+#include "admin/output/json_text.h"
 #include "striping/pools.h"
-#include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/status/df_format.h"
 #include "trainfs/base/values.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/cluster.h"
+#include "admin/cluster/cluster.h"
 
 namespace trainfs::tfs {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <set>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/cli/plain_text.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/plain_text.h"
 #include "tfs/status/replication.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/protocol/disk_fault.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/survey.h"
+#include "admin/cluster/survey.h"
 
 namespace trainfs::tfs {
 

@@ -6,11 +6,11 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "admin/mounts/mount_attributes.h"
+#include "admin/mounts/mounts.h"
+#include "admin/output/json_text.h"
 #include "base/small_file.h"
-#include "tfs/access/mount_attributes.h"
-#include "tfs/access/mounts.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/status/level_names.h"
 #include "trainfs/base/io_backend.h"
 

@@ -7,13 +7,13 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/durations.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
 #include "tfs/status/health_report.h"
 #include "tfs/status/replication.h"
 

@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
 #include "tfs/status/backup_health.h"
 #include "tfs/status/clock_health.h"
 #include "tfs/status/key_health.h"

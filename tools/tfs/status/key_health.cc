@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <ctime>
 
-#include "tfs/access/key_choice.h"
+#include "admin/cluster/key_choice.h"
 #include "tfs/keys/key_client.h"
 
 namespace trainfs::tfs {

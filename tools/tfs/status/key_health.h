@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "tfs/access/cluster.h"
+#include "admin/cluster/cluster.h"
 #include "tfs/status/diagnosis.h"
 
 namespace trainfs::tfs {

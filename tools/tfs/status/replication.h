@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/chains.h"
+#include "admin/cluster/chains.h"
 #include "tfs/status/diagnosis.h"
 
 namespace trainfs::tfs {

@@ -6,10 +6,10 @@
 #include <cerrno>
 #include <cstring>
 
-#include "tfs/access/cluster.h"
-#include "tfs/access/file_systems.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
+#include "admin/cluster/cluster.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
 

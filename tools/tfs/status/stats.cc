@@ -6,10 +6,10 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "tfs/access/file_systems.h"
-#include "tfs/access/mount_attributes.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/mounts/mount_attributes.h"
+#include "admin/output/json_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
 #include "tfs/status/server_stats.h"
 #include "tfs/status/stats_format.h"
 #include "tfs/status/stats_text.h"

@@ -4,12 +4,12 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "admin/cluster/chains.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "base/small_file.h"
-#include "tfs/access/chains.h"
-#include "tfs/access/file_systems.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/tier/tier_client.h"
 #include "tfs/tier/tier_commands.h"
 #include "trainfs/base/values.h"

@@ -4,10 +4,10 @@
 #include <cerrno>
 #include <chrono>
 
-#include "tfs/access/cluster.h"
-#include "tfs/access/key_choice.h"
-#include "tfs/access/mds_connection.h"
-#include "tfs/cli/progress.h"
+#include "admin/cluster/cluster.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/cluster/mds_connection.h"
+#include "admin/output/progress.h"
 #include "tiering/tier_wire.h"
 
 namespace trainfs::tfs {

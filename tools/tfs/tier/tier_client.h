@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/config_client.h"
+#include "admin/cluster/config_client.h"
 #include "tiering/policy.h"
 #include "tiering/rule_file.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/mounts.h"
+#include "admin/mounts/mounts.h"
 #include "trainfs/protocol/cluster_config.h"
 
 namespace trainfs::tfs {

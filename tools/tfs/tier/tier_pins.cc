@@ -10,9 +10,9 @@
 #include <cstring>
 #include <filesystem>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/plain_text.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/tier/tier_commands.h"
 #include "tiering/rules.h"

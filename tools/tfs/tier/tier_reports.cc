@@ -5,12 +5,12 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/file_systems.h"
+#include "admin/cluster/file_systems.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
+#include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/json_text.h"
-#include "tfs/cli/plain_text.h"
-#include "tfs/cli/progress.h"
-#include "tfs/cli/sizes.h"
 #include "tfs/layout/fid.h"
 #include "tfs/rebalance/manager_client.h"
 #include "tfs/tier/tier_client.h"

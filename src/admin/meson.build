@@ -1,0 +1,4 @@
+admin_sources = []
+subdir('output')
+subdir('mounts')
+subdir('cluster')

@@ -1,0 +1,1 @@
+admin_sources += files('mount_attributes.cc', 'mounts.cc')

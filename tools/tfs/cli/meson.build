@@ -1,0 +1,1 @@
+tfs_sources += files('command.cc', 'input_text.cc', 'lfs_gaps.cc', 'ost_names.cc', 'tree_walk.cc')

@@ -1,0 +1,1 @@
+tfs_sources += files('data_version.cc', 'getname.cc')
