@@ -12,6 +12,7 @@
 #include <filesystem>
 
 #include "auth/tls_context.h"
+#include "base/small_file.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs::auth {
@@ -122,15 +123,6 @@ struct TemporaryKeyFile {
   Descriptor file;
 };
 
-bool writeWholeKey(int file, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t bytes = write(file, text.data(), text.size());
-    if (bytes < 0 && errno != EINTR) return false;
-    if (bytes > 0) text.remove_prefix(bytes);
-  }
-  return true;
-}
-
 // Not every file system has both ways.
 bool publishIfAbsent(TemporaryKeyFile& temporary, const std::string& path) {
   if (renameat2(AT_FDCWD, temporary.path.c_str(), AT_FDCWD, path.c_str(), RENAME_NOREPLACE) != 0)
@@ -209,7 +201,7 @@ void saveKeyFile(const std::string& path, std::string_view text, IfExists ifExis
   {
     TemporaryKeyFile temporary(directory);
     if (!temporary.file || fchmod(*temporary.file, S_IRUSR | S_IWUSR) != 0 ||
-        !writeWholeKey(*temporary.file, text))
+        !writeAll(*temporary.file, text))
       failForKeyFile("write", path);
     if (ifExists == IfExists::kReplace) {
       replaceKeyFile(temporary, path);

@@ -44,20 +44,6 @@ bool isFsname(const std::string& text) {
          });
 }
 
-class Fd {
- public:
-  explicit Fd(int fd) : fd_(fd) {}
-  ~Fd() {
-    if (fd_ >= 0) close(fd_);
-  }
-  Fd(const Fd&) = delete;
-  Fd& operator=(const Fd&) = delete;
-  operator int() const { return fd_; }
-
- private:
-  int fd_;
-};
-
 // Takes keys out of the table one by one, so that what is left is what nobody knows.
 class KeyReader {
  public:
@@ -164,16 +150,6 @@ std::string checkNodes(const std::string& key, const std::vector<std::string>& n
   return "";
 }
 
-bool writeAll(int fd, std::string_view bytes) {
-  while (!bytes.empty()) {
-    ssize_t wrote = write(fd, bytes.data(), bytes.size());
-    if (wrote < 0 && errno == EINTR) continue;
-    if (wrote < 0) return false;
-    bytes.remove_prefix(wrote);
-  }
-  return true;
-}
-
 }  // namespace
 
 std::string targetName(const Target& target) {
@@ -252,17 +228,9 @@ std::string loadTarget(const std::string& directory, Target& target) {
 }
 
 std::string saveTarget(const std::string& directory, const Target& target) {
-  std::string path = directory + "/" + kTargetFile, draft = directory + "/" + kTargetDraftFile;
+  std::string path = directory + "/" + kTargetFile;
   if (auto wrong = checkTarget(target); !wrong.empty()) return path + ": " + wrong;
-  {
-    Fd fd(open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
-    if (fd < 0) return draft + ": " + errnoText();
-    if (!writeAll(fd, encodeTarget(target)) || fsync(fd) != 0) return draft + ": " + errnoText();
-  }
-  if (rename(draft.c_str(), path.c_str()) != 0) return path + ": " + errnoText();
-  Fd parent(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (parent < 0 || fsync(parent) != 0) return directory + ": " + errnoText();
-  return "";
+  return replaceFile(path, encodeTarget(target), 0644) ? "" : path + ": " + errnoText();
 }
 
 TargetLock::~TargetLock() {

@@ -1,7 +1,6 @@
 #include "device_format.h"
 
 #include <fcntl.h>
-#include <mntent.h>
 #include <spdlog/fmt/fmt.h>
 #include <spdlog/fmt/ranges.h>
 #include <sys/ioctl.h>
@@ -14,6 +13,7 @@
 #include <iterator>
 #include <sstream>
 
+#include "base/mountinfo.h"
 #include "process/device_mounts.h"
 #include "process/subprocess.h"
 #include "trainfs/base/values.h"
@@ -46,13 +46,9 @@ Descriptor openFileSystemType(const std::string& type) {
 
 std::string describeUse(const BlockDevice& device) {
   std::string directory;
-  if (FILE* table = setmntent("/proc/self/mounts", "re")) {
-    while (const mntent* line = getmntent(table)) {
-      const auto source =
-          line->mnt_fsname[0] == '/' ? findBlockDevice(line->mnt_fsname) : std::nullopt;
-      if (source && source->number == device.number) directory = line->mnt_dir;
-    }
-    endmntent(table);
+  for (const MountLine& line : readMountLines()) {
+    const auto source = line.source.starts_with('/') ? findBlockDevice(line.source) : std::nullopt;
+    if (source && source->number == device.number) directory = line.mountPoint;
   }
   if (directory.starts_with(kDeviceMountsDirectory))
     return "is mounted for a trainfs server; stop the server, and if the device is then still "

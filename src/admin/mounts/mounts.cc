@@ -2,30 +2,12 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include "base/server_list.h"
 #include "trainfs/base/config.h"
 
 namespace trainfs::tfs {
 namespace {
-
-// mountinfo writes space, tab, newline and backslash as \ooo.
-std::string unescape(const std::string& text) {
-  std::string plain;
-  for (size_t i = 0; i < text.size(); i++) {
-    bool escape = text[i] == '\\' && i + 3 < text.size() &&
-                  text.find_first_not_of("01234567", i + 1) >= i + 4;
-    if (escape) {
-      plain += static_cast<char>(std::stoi(text.substr(i + 1, 3), nullptr, 8));
-      i += 3;
-    } else {
-      plain += text[i];
-    }
-  }
-  return plain;
-}
 
 void parseSource(Mount& mount) {
   size_t colon = mount.source.find(":/");
@@ -60,34 +42,21 @@ bool isBelow(const std::string& path, const std::string& top) {
   return path.size() == top.size() || top.back() == '/' || path[top.size()] == '/';
 }
 
-// ID PARENT MAJOR:MINOR ROOT POINT OPTIONS [OPTIONAL...] - TYPE SOURCE OPTIONS; see proc(5).
-std::vector<Mount> parseMountinfo(const std::string& text) {
+std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines) {
   std::vector<Mount> mounts;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    std::istringstream words(line);
-    std::string word, root, point, type, source;
-    for (int i = 0; i < 4; i++) words >> root;
-    words >> point;
-    while (words >> word && word != "-") {
-    }
-    if (!(words >> type >> source) || (type != "trainfs" && type != "fuse.trainfs")) continue;
-    Mount mount;
-    mount.point = unescape(point);
-    mount.root = unescape(root);
-    mount.source = unescape(source);
-    parseSource(mount);
+  for (const MountLine& line : lines) {
+    if (line.type != "trainfs" && line.type != "fuse.trainfs") continue;
+    Mount mount = mountFrom(line.source);
+    mount.point = line.mountPoint;
+    mount.root = line.root;
     std::erase_if(mounts, [&](const Mount& other) { return other.point == mount.point; });
     mounts.push_back(std::move(mount));
   }
   return mounts;
 }
 
-std::vector<Mount> trainfsMounts() {
-  std::ifstream file("/proc/self/mountinfo");
-  std::ostringstream text;
-  text << file.rdbuf();
-  return parseMountinfo(text.str());
+std::vector<Mount> parseMountinfo(const std::string& text) {
+  return trainfsMounts(parseMountLines(text));
 }
 
 Mount mountFrom(const std::string& source) {

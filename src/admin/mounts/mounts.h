@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "base/mountinfo.h"
+
 namespace trainfs::tfs {
 
 struct MdsAddress {
@@ -32,7 +34,7 @@ std::vector<MdsAddress> parseServers(const std::string& text);
 
 // Those of type trainfs or fuse.trainfs; one per mount point, the last mounted there.
 std::vector<Mount> parseMountinfo(const std::string& text);
-std::vector<Mount> trainfsMounts();
+std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines = readMountLines());
 // One that is not there: what `source` would mount.
 Mount mountFrom(const std::string& source);
 

@@ -12,6 +12,7 @@
 #include <cstring>
 #include <thread>
 
+#include "base/small_file.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::client::disk {
@@ -24,7 +25,6 @@ constexpr const char* kRootName = "trainfs-cache";
 constexpr const char* kEntriesName = "entries";
 constexpr const char* kDiscardedName = "discarded";
 constexpr const char* kStateName = "state";
-constexpr const char* kNewStateName = "state.new";
 constexpr int kOpenDirectory = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
 
 constexpr uint64_t kShardBytes = 128 * kMiB;
@@ -167,14 +167,7 @@ Status CacheDirectory::discardEntries(const std::string& directory, const char* 
 }
 
 Status CacheDirectory::save(const SavedState& state) {
-  const auto bytes = encodeState(state);
-  const Descriptor file(
-      openat(*root_, kNewStateName, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (!file) return Errno(errno);
-  const ssize_t written = write(*file, bytes.data(), bytes.size());
-  if (written != static_cast<ssize_t>(bytes.size())) return Errno(written < 0 ? errno : ENOSPC);
-  if (fdatasync(*file) != 0 || renameat(*root_, kNewStateName, *root_, kStateName) != 0)
-    return Errno(errno);
+  if (!replaceFile(kStateName, encodeState(state), 0600, *root_)) return Errno(errno);
   return Done{};
 }
 

@@ -5,48 +5,19 @@
 #include <cstdlib>
 #include <fstream>
 #include <functional>
-#include <sstream>
 
 namespace trainfs::client {
 
 namespace {
 
-std::string plain(const std::string& text) {  // mountinfo writes white space as \ooo
-  std::string result;
-  for (size_t i = 0; i < text.size(); ++i) {
-    bool escape = text[i] == '\\' && i + 3 < text.size() &&
-                  text.find_first_not_of("01234567", i + 1) >= i + 4;
-    result += escape ? static_cast<char>(std::stoi(text.substr(i + 1, 3), nullptr, 8)) : text[i];
-    if (escape) i += 3;
-  }
-  return result;
-}
-
 std::optional<MountLine> lastThat(const std::function<bool(const MountLine&)>& fits) {
-  std::ifstream mounts("/proc/self/mountinfo");
   std::optional<MountLine> found;
-  MountLine each;
-  for (std::string line; std::getline(mounts, line);)
-    if (parseMountLine(line, each) && fits(each)) found = each;
+  for (const MountLine& each : readMountLines())
+    if (fits(each)) found = each;
   return found;
 }
 
 }  // namespace
-
-// ID PARENT MAJOR:MINOR ROOT POINT OPTIONS [OPTIONAL...] - TYPE SOURCE OPTIONS; see proc(5).
-bool parseMountLine(const std::string& line, MountLine& result) {
-  std::istringstream words(line);
-  std::string word;
-  words >> result.id;
-  for (int i = 0; i < 3; ++i) words >> word;
-  words >> result.mountPoint >> result.options;
-  while (words >> word && word != "-") {
-  }
-  words >> result.type >> result.source >> result.superOptions;
-  result.mountPoint = plain(result.mountPoint);
-  result.source = plain(result.source);
-  return !words.fail();
-}
 
 std::optional<MountLine> mountAt(const std::string& mountPoint) {
   return lastThat([&](const MountLine& mount) { return mount.mountPoint == mountPoint; });

@@ -4,15 +4,11 @@
 #include <optional>
 #include <string>
 
+#include "base/mountinfo.h"
+
 namespace trainfs::client {
 
 inline constexpr const char* kMountType = "fuse.trainfs";
-
-// A line of it, taken apart.
-struct MountLine {
-  std::string id, mountPoint, options, type, source, superOptions;
-};
-bool parseMountLine(const std::string& line, MountLine& result);
 
 // What is mounted there, on top of whatever else.
 std::optional<MountLine> mountAt(const std::string& mountPoint);

@@ -7,8 +7,8 @@
 #include <xxhash.h>
 
 #include <cerrno>
-#include <cstdio>
 
+#include "base/small_file.h"
 #include "mds/base/durable_files.h"
 #include "trainfs/base/codec.h"
 #include "trainfs/types.h"
@@ -83,14 +83,8 @@ std::optional<IdentityRecord> loadIdentityRecord(const std::string& directory) {
 
 void saveIdentityRecord(const std::string& directory, IdentityRecord record) {
   if (record.forcedIn != 0) record.forcedIn = stampOf(directory);
-  const auto path = identityPathIn(directory), draft = path + ".new";
-  int fd = -1;
-  KJ_SYSCALL(fd = open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600), draft);
-  const kj::AutoCloseFd file(fd);
-  writeAt(file, 0, encodeIdentityRecord(record), draft);
-  syncData(file, draft);
-  KJ_SYSCALL(rename(draft.c_str(), path.c_str()), draft);
-  syncDirectory(directory);
+  const auto path = identityPathIn(directory);
+  if (!replaceFile(path, encodeIdentityRecord(record))) KJ_FAIL_SYSCALL("replace", errno, path);
 }
 
 }  // namespace trainfs::mds

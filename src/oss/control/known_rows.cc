@@ -1,17 +1,14 @@
 #include "oss/control/known_rows.h"
 
-#include <fcntl.h>
 #include <xxhash.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <utility>
 
 #include "base/small_file.h"
 #include "trainfs/base/codec.h"
-#include "trainfs/base/descriptor.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::oss {
@@ -19,18 +16,6 @@ namespace {
 
 constexpr uint8_t kKnownRowsVersion = 1;
 constexpr size_t kKnownRowsMax = 16384, kKnownRowsBytesMax = 16 * kMiB;
-
-bool replaceFile(const std::string& path, const std::string& bytes) {
-  const std::string draft = path + ".new";
-  const Descriptor file(open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!file) return false;
-  errno = ENOSPC;  // the cause of a short write
-  if (write(*file, bytes.data(), bytes.size()) != std::ssize(bytes) || fsync(*file) != 0 ||
-      std::rename(draft.c_str(), path.c_str()) != 0)
-    return false;
-  const Descriptor directory(open(path.substr(0, path.rfind('/')).c_str(), O_RDONLY | O_CLOEXEC));
-  return directory && fsync(*directory) == 0;
-}
 
 }  // namespace
 

@@ -1,17 +1,14 @@
 #include "oss/control/scrub_record.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <cstdio>
 #include <utility>
 
 #include "base/small_file.h"
 #include "trainfs/base/codec.h"
-#include "trainfs/base/descriptor.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
@@ -95,16 +92,8 @@ ScrubRecord loadScrubRecord(const std::string& path) {
   return {};
 }
 
-// The directory is not synced: after a power cut, the previous record is good enough.
 Status saveScrubRecord(const std::string& path, const ScrubRecord& record) {
-  const std::string draft = path + ".new";
-  const std::string bytes = encodeScrubRecord(record);
-  const Descriptor file(open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!file) return Errno(errno);
-  errno = ENOSPC;  // the cause of a short write, which sets no errno
-  if (write(*file, bytes.data(), bytes.size()) != std::ssize(bytes) || fsync(*file) != 0 ||
-      std::rename(draft.c_str(), path.c_str()) != 0)
-    return Errno(errno);
+  if (!replaceFile(path, encodeScrubRecord(record))) return Errno(errno);
   return Done{};
 }
 

@@ -1,17 +1,14 @@
 #include "oss/store/affiliation.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <stdexcept>
 #include <utility>
 
 #include "base/small_file.h"
 #include "trainfs/base/codec.h"
-#include "trainfs/base/descriptor.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs::oss {
@@ -93,27 +90,14 @@ std::string Affiliation::remember(uint16_t mdt, const std::string& uuid, uint64_
 std::string Affiliation::stopDisplacing() {
   if (replaces_ != Replaces::kDownTarget) return {};
   replaces_ = Replaces::kLostTarget;
-  return renameDurably(directory_ + "/" + kReplaceDownFile, directory_ + "/" + kReplaceLostFile);
+  const std::string path = directory_ + "/" + kReplaceLostFile;
+  return renameDurably(directory_ + "/" + kReplaceDownFile, path) ? "" : errorAt(path);
 }
 
 std::string Affiliation::save(const StoredIdentity& identity) const {
   if (directory_.empty()) return {};
   const std::string path = directory_ + "/" + kIdentityFile;
-  const std::string draft = path + ".new";
-  const std::string bytes = encodeIdentity(identity);
-  const Descriptor file(open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!file) return errorAt(draft);
-  errno = ENOSPC;  // the cause of a short write, which sets no errno
-  if (write(*file, bytes.data(), bytes.size()) != std::ssize(bytes) || fsync(*file) != 0)
-    return errorAt(draft);
-  return renameDurably(draft, path);
-}
-
-std::string Affiliation::renameDurably(const std::string& from, const std::string& to) const {
-  if (std::rename(from.c_str(), to.c_str()) != 0) return errorAt(to);
-  const std::string parent = directory_ + "/index";
-  const Descriptor directory(open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return directory && fsync(*directory) == 0 ? "" : errorAt(parent);
+  return replaceFile(path, encodeIdentity(identity)) ? "" : errorAt(path);
 }
 
 }  // namespace trainfs::oss

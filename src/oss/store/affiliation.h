@@ -42,7 +42,6 @@ class Affiliation {
   std::string stopDisplacing();
 
  private:
-  std::string renameDurably(const std::string& from, const std::string& to) const;
   std::string save(const StoredIdentity& identity) const;
 
   std::string directory_;
