@@ -20,7 +20,8 @@
   test --jobs N          how many unit tests and scripts run at once (default: 4; 2 with --full)
   test -o OPTIONS        run only the scripts, and add these options to their mounts: -o uring=on,nolocal_reads
 
-lint is tools/lint. unit/ are the tests of the meson suite `unit`, mostly Catch2 programs. fuzz/ are libFuzzer programs.
+lint is tools/lint. Without --full or CI=true, it runs clang-tidy only on the files that you have changed.
+unit/ are the tests of the meson suite `unit`, mostly Catch2 programs. fuzz/ are libFuzzer programs.
 cluster/ are the scripts below test/cluster, with real daemons and mounts. clients/ are the scripts in test/clients,
 with real applications. packages/ install the packages, the tarball and a clone in minimal Debian systems.
 
@@ -196,6 +197,18 @@ def run_command(build_name, command, timeout):
     return Result(passed=int(code == 0), failed=int(code != 0), output=output)
 
 
+def in_ci() -> bool:
+    return os.environ.get("CI") == "true"
+
+
+def run_lint(everything: bool) -> Result:
+    """Lint reports its progress on standard error, which stays the terminal."""
+    command = ["tools/lint"] if everything else ["tools/lint", "--changed"]
+    done = subprocess.run(command, cwd=ROOT, timeout=LINT_SECONDS, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          text=True, errors="replace")
+    return Result(passed=int(done.returncode == 0), failed=int(done.returncode != 0), output=done.stdout)
+
+
 # ---- all of it ----
 
 class Runner:
@@ -257,8 +270,8 @@ class Runner:
     def run(self, test):
         if test.script:
             return self.scripts.run(test)
-        if test.kind == "lint":  # `env` turns a missing program into a failed test.
-            return run_command(test.build, ["env", "-C", ROOT, "tools/lint"], max(self.args.timeout, LINT_SECONDS))
+        if test.kind == "lint":
+            return run_lint(everything=self.args.full or in_ci())
         if test.stem not in self.meson[test.kind]:
             return Result(failed=1, output=f"{test.build} has no meson test '{test.stem}' in the suite '{test.kind}'")
         command = self.meson[test.kind][test.stem]["cmd"]
@@ -353,8 +366,7 @@ def main():
     os.environ["OPENBLAS_NUM_THREADS"] = "1"  # Its threads spin while they wait for a CPU that another test has.
     os.environ["TRAINFS_MOUNT_OPTIONS"] = args.mount_options
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    in_ci = os.environ.get("CI") == "true"
-    tally = Tally(read_expected_skips(Path(ROOT, "test/expected_skips.txt")) if in_ci else None)
+    tally = Tally(read_expected_skips(Path(ROOT, "test/expected_skips.txt")) if in_ci() else None)
     with python3_being_this_one():
         run_all(expected, args, tally)
     print(tally.summary())

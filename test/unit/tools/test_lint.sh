@@ -71,6 +71,22 @@ sed -i /small_file/d tools/dev/lint/exempt.txt
 lint 1 src/base/new.cc
 reports 'src/base/small_file.h:.*readability-identifier-naming'
 
+echo "--changed runs clang-tidy only on what differs from the upstream branch"
+fresh
+put src/base/old.cc 'int* pointer = 0;'
+commit() { git add -A && git -c user.name=test -c user.email=test@localhost commit -qm test; }
+commit
+git branch -q upstream
+git branch -qu upstream
+lint 0 --changed
+put src/base/committed.cc 'int* pointer = 0;'
+commit
+put src/base/untracked.cc 'int* pointer = 0;'
+lint 1 --changed
+reports 'committed.cc:.*modernize-use-nullptr'
+reports 'untracked.cc:.*modernize-use-nullptr'
+! grep -q old.cc "$work/output" || fail "an unchanged file was checked"
+
 echo "every linter reports, also in tests, lone headers and scripts without a suffix"
 fresh
 put src/base/format.cc 'int  spaces();'

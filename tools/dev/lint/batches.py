@@ -4,10 +4,10 @@ import os
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 import cache
+from progress import run_parallel
 from tree import ROOT
 
 # Fewer sources than this are checked one by one, which also shows that each includes what it needs.
@@ -63,8 +63,7 @@ def check_in_batches(
     alone = [unit for unit in units if unit not in pending]
     findings: list[str] = []
     while len(pending) >= SOURCES_MIN:
-        with ThreadPoolExecutor(jobs) as pool:
-            results = list(pool.map(check, make_batches(pending)))
+        results = run_parallel("batches for clang-tidy", check, make_batches(pending), jobs)
         findings += [text for found, _ in results for text in found]
         before, pending = len(pending), [unit for _, rest in results for unit in rest]
         if len(pending) > before // 2:

@@ -5,13 +5,13 @@ import re
 import shutil
 import subprocess
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
 import cache
 from batches import Unit, check_in_batches
 from compilation import COMPILER, SCANNER, Compilation
+from progress import run_parallel
 from tree import ROOT, SOURCE_SUFFIXES, Language, LintError, digest, first_line, language
 
 CLANG_FORMAT = "clang-format-19"
@@ -158,11 +158,13 @@ class Linters:
             return findings
 
         pending = [job for job in jobs if not (job.cache_key and cache.is_clean(job.cache_key))]
-        if pending:
-            print(f"{Path(pending[0].command[0]).name}: {len(pending)} to check", flush=True)
-        with ThreadPoolExecutor(self.jobs) as pool:
-            # Several sources can report the same finding in a header.
-            return list(dict.fromkeys(finding for findings in pool.map(run_job, pending) for finding in findings))
+        if not pending:
+            return []
+        program = Path(pending[0].command[0]).name
+        print(f"{program}: {len(pending)} to check", flush=True)
+        results = run_parallel(program, run_job, pending, self.jobs)
+        # Several sources can report the same finding in a header.
+        return list(dict.fromkeys(finding for findings in results for finding in findings))
 
     def all_in(self, wanted: Language) -> list[str]:
         return [path for path in self.files if language(path) is wanted]

@@ -22,7 +22,7 @@ import go_linters
 from compilation import Compilation, prepare_default_build
 from layers import Rules
 from linters import Linters
-from tree import ROOT, Language, LintError, language, list_files
+from tree import ROOT, Language, LintError, changed_files, language, list_files
 
 ENVIRONMENT = """environment:
   TRAINFS_LINT_CACHE  directory for ruff, mypy and cached clean results, shared
@@ -35,6 +35,11 @@ def parse_arguments() -> argparse.Namespace:
     )
     parser.add_argument("paths", nargs="*", type=Path, metavar="PATH", help="files or folders to check (default: all)")
     parser.add_argument("--fix", action="store_true", help="format C++, Go and Python files first")
+    parser.add_argument(
+        "--changed",
+        action="store_true",
+        help="run clang-tidy only on files that differ from the upstream branch, or from HEAD if there is none",
+    )
     parser.add_argument(
         "--build",
         type=Path,
@@ -86,6 +91,8 @@ def check(arguments: argparse.Namespace) -> Iterator[str]:
         yield from linters.shellcheck(shell)
     if go:
         yield from go_linters.analyze(go, linters)
+    if arguments.changed and (changed := changed_files()) is not None:
+        cpp = [path for path in cpp if path in changed]
     if cpp:
         yield from linters.clang_tidy(cpp, Compilation(arguments.build or prepare_default_build()))
 

@@ -48,6 +48,20 @@ def list_files() -> list[str]:
     return sorted({path for path in paths if (ROOT / path).is_file()})
 
 
+def changed_files() -> set[str] | None:
+    """Returns the files that differ from the upstream branch, or from HEAD if there is none. None: git cannot tell."""
+
+    def git(*arguments: str) -> str | None:
+        done = subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False)
+        return done.stdout if done.returncode == 0 else None
+
+    if not (ROOT / ".git").exists():
+        return None
+    base = (git("merge-base", "HEAD", "@{upstream}") or "HEAD").strip()
+    changed, new = git("diff", "-z", "--name-only", base, "--"), git("ls-files", "-z", "--others", "--exclude-standard")
+    return None if changed is None or new is None else set((changed + new).split("\0"))
+
+
 def _walk() -> list[str]:
     """Lists an unpacked tarball, without build directories and caches."""
     paths = []
