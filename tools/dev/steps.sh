@@ -2,6 +2,9 @@
 # How deps and build speak and run what takes long. For those that source it: LOG is the file that the output of
 # steps goes to.
 
+# With huge pages for its heap, clang needs about 7% less time.
+export GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1}
+
 say() { printf '%s\n' "$*"; }
 die() {
   printf 'tools/%s: %s\n' "${0##*/}" "$*" >&2

@@ -79,16 +79,16 @@ build_libfuse() {
   DESTDIR=$WORK/stage-libfuse meson install -C build --no-rebuild
 }
 
-# No TLS and no gzip: trainfs uses neither of KJ's. Its own tests are long, and not built. Only the four libraries that
-# the programs link are optimized; the rest is the schema compiler, or unused.
+# Builds only the four libraries that the programs link, and the schema compiler, which needs no optimization.
 build_capnproto() {
+  local libraries=(libkj.la libkj-async.la libcapnp.la libcapnp-rpc.la)
   unpack capnproto
   ./configure --prefix="$PREFIX" --libdir="$PREFIX/lib" --enable-silent-rules \
     --disable-shared --enable-static --with-pic --without-openssl --without-zlib \
     CC=clang-19 CXX=clang++-19 CFLAGS='-O2' CXXFLAGS='-std=c++20'
-  make -j "$JOBS" CXXFLAGS='-std=c++20 -O2 -gline-tables-only' libkj.la libkj-async.la libcapnp.la libcapnp-rpc.la
-  make -j "$JOBS"
-  make install DESTDIR="$WORK/stage-capnproto"
+  make -j "$JOBS" CXXFLAGS='-std=c++20 -O2 -gline-tables-only' "${libraries[@]}"
+  make -j "$JOBS" install DESTDIR="$WORK/stage-capnproto" lib_LTLIBRARIES="${libraries[*]}" BUILT_SOURCES= \
+    bin_PROGRAMS='capnp capnpc-c++' pkgconfig_DATA="$(echo pkgconfig/{kj,kj-async,capnp,capnp-rpc}.pc)"
 }
 
 # Into a directory of that name, which it enters; with our patch, where there is one.
