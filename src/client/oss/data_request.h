@@ -17,8 +17,8 @@
 namespace trainfs::client {
 
 class ChainRoute;
-class OssChannel;
 class OstHealth;
+struct ChannelState;
 
 using Instant = std::chrono::steady_clock::time_point;
 
@@ -90,14 +90,14 @@ struct ReplicaState {
   bool stays = false;         // the next attempt goes to the same member
 };
 
-// How far a request is with getting its grants; see oss_grants.cc.
+// How far a request is with getting its grants; see GrantWait.
 enum class GrantStep : uint8_t { kUnchecked, kDenied, kFetching, kFetched };
 
 struct Request {
   Request* next = nullptr;
   Request* previous = nullptr;
   Operation* operation = nullptr;
-  OssChannel* channel = nullptr;  // while one has it
+  ChannelState* channel = nullptr;  // while one has it
   BulkOp op = BulkOp::kRead;
   uint16_t mdt = 0;  // that has the file: it is sent in the session with that one
   ChainId chain;
@@ -121,6 +121,7 @@ struct Request {
   bool isChange() const {
     return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kSync;
   }
+  bool modifiesObjects() const { return op == BulkOp::kWrite || op == BulkOp::kPunch; }
   // A fence is never sent. It only waits until its channel is open; see RequestRouter::fence().
   bool isFence() const { return op == BulkOp::kHello; }
   bool canBeLeftOut() const { return !sent && operation->isUnwanted(); }

@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "client/oss/oss_connection.h"
+#include "client/oss/connection/oss_connection.h"
 #include "client/oss/request_router.h"
 
 namespace trainfs::client {
@@ -233,7 +233,7 @@ void DataWorker::failParked(Concerned concerned, int error) {
 void DataWorker::leaveOutUnwanted() {
   failParked([](const Request& request) { return request.canBeLeftOut(); }, EINTR);
   for (const ConnectionPtr& connection : connections_)
-    if (connection->load() > 0) connection->leaveOutUnwanted();
+    if (connection->mux().load() > 0) connection->leaveOutUnwanted();
 }
 
 void DataWorker::expire(Instant startedBefore) {
@@ -244,7 +244,7 @@ void DataWorker::expire(Instant startedBefore) {
   };
   failParked(late, EIO);
   for (const ConnectionPtr& connection : connections_)
-    if (connection->load() > 0) connection->expire(late);
+    if (connection->mux().load() > 0) connection->expire(late);
 }
 
 milliseconds DataWorker::untilNextTimer() const {
@@ -319,7 +319,7 @@ bool DataWorker::failLeftovers() {
   }
   for (Operation* operation : inbox.operations) conclude(operation);
   for (auto& [request, delay] : inbox.parked) finish(request, ESHUTDOWN);
-  for (const ConnectionPtr& connection : inbox.connections) connection->failAll();
+  for (const ConnectionPtr& connection : inbox.connections) connection->mux().failAll();
   return true;
 }
 

@@ -3,7 +3,7 @@
 //
 // A worker is woken from another thread only for what is rare: a connection to be made or broken, a
 // socket that was full, an answer that overtook the return of its own send. Ordinary requests never
-// wake it, see OssConnection.
+// wake it, see ChannelMux.
 #pragma once
 
 #include <atomic>

@@ -40,7 +40,6 @@ class ReplyBuffer {
   // Takes up to to.size() bytes of payload out, or drops up to `bytes`. Returns how many.
   size_t take(std::span<std::byte> to);
   size_t skip(size_t bytes);
-  void clear() { begin_ = end_ = 0; }
 
  private:
   std::vector<std::byte> bytes_;

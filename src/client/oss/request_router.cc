@@ -6,8 +6,8 @@
 #include <cerrno>
 #include <random>
 
+#include "client/oss/connection/oss_connection.h"
 #include "client/oss/data_worker.h"
-#include "client/oss/oss_connection.h"
 #include "protocol/identify.h"
 #include "trainfs/protocol/feature_level.h"
 
@@ -137,7 +137,7 @@ void RequestRouter::retarget(Endpoint& endpoint) {
 
 std::shared_ptr<OssConnection> RequestRouter::connectionTo(const OssAddress& address,
                                                            DataWorker& worker,
-                                                           const OssChannel::Key& key) {
+                                                           const ChannelKey& key) {
   auto create = [&](const std::string& server, uint32_t window) {
     auto name = fmt::format("{} at {}:{} lane {}", server, address.host, address.tcpPort, key.lane);
     return std::make_shared<OssConnection>(worker, *this, address, std::move(name), window,
@@ -364,7 +364,7 @@ OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) 
   auto& channel = endpoint.channels[at];
   if (!channel)
     channel = std::make_unique<OssChannel>(*this, workerOfLane(lane),
-                                           OssChannel::Key{request.mdt, request.ost, lane},
+                                           ChannelKey{request.mdt, request.ost, lane},
                                            targetOf(endpoint, request.port));
   return channel.get();
 }

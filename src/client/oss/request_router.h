@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "client/oss/address_resolver.h"
+#include "client/oss/connection/oss_channel.h"
 #include "client/oss/data_request.h"
-#include "client/oss/oss_channel.h"
 #include "client/oss/replica_table.h"
 #include "client/transport/bulk_keys.h"
+#include "trainfs/base/name_resolver.h"
 #include "trainfs/protocol/cluster_map.h"
 
 namespace trainfs::client {
@@ -86,7 +86,7 @@ class RequestRouter {
   void staleSession(Session session);
   // The connection that a channel is to use: a shared one, or else a new one of its own.
   std::shared_ptr<OssConnection> connectionTo(const OssAddress& address, DataWorker& worker,
-                                              const OssChannel::Key& key);
+                                              const ChannelKey& key);
   // Starts the probes that are due for the links of this address, which must have some.
   void probeLinks(const OssAddress& address, Instant now);
   // An OSS has this many links up.
@@ -98,7 +98,7 @@ class RequestRouter {
   // A write or punch was sent, and its reply will not be received.
   void changeUnanswered() { changeUnanswered_ = true; }
   void changeDone() { --changes_; }
-  AddressResolver& resolver() { return resolver_; }
+  NameResolver& resolver() { return resolver_; }
   void operationDone() { operations_.fetch_sub(1, std::memory_order_relaxed); }
 
  private:
@@ -166,7 +166,7 @@ class RequestRouter {
   std::atomic<bool> anyRemoved_{false}, sessionEnds_{false};
 
   // Last: its thread calls into connections.
-  AddressResolver resolver_;
+  NameResolver resolver_;
 };
 
 }  // namespace trainfs::client

@@ -10,6 +10,8 @@ namespace trainfs::client {
 namespace {
 
 constexpr size_t kCipherBatchBytes = 16 * auth::TlsSession::kRecordBytesMax;
+// After so many batches of ciphertext, the thread's other connections get their turn.
+constexpr int kCipherBatchesPerTurn = 4;
 
 // Allocated on a thread's first use.
 class CipherBatch {
@@ -65,6 +67,25 @@ std::span<const std::byte> EncryptedStream::receiveReady() const {
   thread_local CipherBatch batch;
   const ssize_t received = recv(socket_, batch.bytes().data(), kCipherBatchBytes, MSG_DONTWAIT);
   return batch.bytes().first(received > 0 ? received : 0);
+}
+
+void EncryptedStream::filled(size_t bytes) {
+  undecrypted_ = inbox().first(bytes);
+  batches_ = 0;
+}
+
+size_t EncryptedStream::decrypt(std::span<std::byte> target, bool expectsMore) {
+  while (!failed_) {
+    const auto progress = tls_->decrypt(undecrypted_, target);
+    undecrypted_ = undecrypted_.subspan(progress.consumed);
+    failed_ = progress.failed;
+    if (progress.produced > 0 || failed_) return progress.produced;
+    if (!undecrypted_.empty()) continue;
+    if (!expectsMore || batches_++ == kCipherBatchesPerTurn) break;
+    undecrypted_ = receiveReady();
+    if (undecrypted_.empty()) break;
+  }
+  return 0;
 }
 
 }  // namespace trainfs::client

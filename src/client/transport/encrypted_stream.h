@@ -29,14 +29,21 @@ class EncryptedStream {
 
   // The target of a receive that has to wait.
   std::span<std::byte> inbox() { return inbox_; }
-  // A batch of ciphertext that has already arrived, valid until this thread's next call. Empty if
-  // there is none or the socket has ended; a waiting receive then reports the end.
-  std::span<const std::byte> receiveReady() const;
+  // The inbox has received that many bytes. Call decrypt() until it returns 0, before this thread
+  // decrypts another stream.
+  void filled(size_t bytes);
+  // Returns the number of bytes put into `target`. With `expectsMore`, it also takes ciphertext
+  // that has arrived since, without waiting.
+  size_t decrypt(std::span<std::byte> target, bool expectsMore);
+  bool hasFailed() const { return failed_; }
   auth::TlsSession& tls() { return *tls_; }
 
  private:
   // Returns the rest that the socket did not take. errno then has the reason.
   std::span<const std::byte> transmit(std::span<const std::byte> ciphertext) const;
+  // A batch of ciphertext that has already arrived, valid until this thread's next call. Empty if
+  // there is none or the socket has ended; a waiting receive then reports the end.
+  std::span<const std::byte> receiveReady() const;
 
   const int socket_;
   const std::unique_ptr<auth::TlsSession> tls_;
@@ -44,6 +51,9 @@ class EncryptedStream {
   size_t unsentOffset_ = 0;
   size_t unsentPlainBytes_ = 0;  // of the batch that `unsent_` ends
   std::array<std::byte, auth::TlsSession::kRecordBytesMax> inbox_;
+  std::span<const std::byte> undecrypted_;
+  int batches_ = 0;  // since filled()
+  bool failed_ = false;
 };
 
 }  // namespace trainfs::client
