@@ -11,12 +11,12 @@
 #include <string>
 #include <vector>
 
-#include "client/mds/given_up_changes.h"
-#include "client/mds/map_receiver.h"
 #include "client/mds/mds_call.h"
 #include "client/mds/mds_client.h"
-#include "client/mds/mds_servers.h"
 #include "client/mds/mds_slots.h"
+#include "client/mds/session/given_up_changes.h"
+#include "client/mds/session/map_receiver.h"
+#include "client/mds/session/mds_servers.h"
 #include "client/records/records.h"
 
 namespace trainfs::client {

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/mds/map_receiver.h"
 #include "client/mds/mds_session.h"
+#include "client/mds/session/map_receiver.h"
 #include "lib/cpp/seed.h"
 #include "mds/cluster/map_history.h"
 

@@ -1,4 +1,4 @@
-#include "client/mds/given_up_changes.h"
+#include "client/mds/session/given_up_changes.h"
 
 #include <algorithm>
 #include <utility>

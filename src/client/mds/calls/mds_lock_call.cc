@@ -1,4 +1,4 @@
-#include "client/mds/mds_lock_call.h"
+#include "client/mds/calls/mds_lock_call.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "client/mds/mds_servers.h"
+#include "client/mds/session/mds_servers.h"
 
 #include <kj/debug.h>
 #include <spdlog/fmt/fmt.h>

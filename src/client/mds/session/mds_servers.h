@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "auth/keyring.h"
-#include "client/mds/mds_connection.h"
+#include "client/mds/session/mds_connection.h"
 #include "protocol/identity_choice.h"
 #include "protocol/refusal_log.h"
 #include "trainfs/base/host_port.h"

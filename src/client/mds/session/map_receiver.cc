@@ -1,4 +1,4 @@
-#include "client/mds/map_receiver.h"
+#include "client/mds/session/map_receiver.h"
 
 #include <kj/debug.h>
 

@@ -1,4 +1,4 @@
-#include "client/mds/mds_releases.h"
+#include "client/mds/calls/mds_releases.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "client/mds/mds_grants.h"
+#include "client/mds/calls/mds_grants.h"
 
 #include <cerrno>
 #include <utility>
