@@ -79,13 +79,16 @@ std::unique_ptr<MdsCall> makeQuestion(MdsCallKind kind, Ask ask, Decode decode, 
                                                     std::move(answer));
 }
 
-// A question that tells nothing but the inode.
-template <typename Params, typename Results>
-auto about(InodeId inode, capnp::Request<Params, Results> (rpc::Session::Client::*question)(
-                              kj::Maybe<capnp::MessageSize>)) {
-  return [=](rpc::Session::Client& session) {
+// A question about an inode. `fill` sets the other fields of the request.
+template <typename Params, typename Results, typename Fill = std::identity>
+auto about(InodeId inode,
+           capnp::Request<Params, Results> (rpc::Session::Client::*question)(
+               kj::Maybe<capnp::MessageSize>),
+           Fill fill = {}) {
+  return [=, fill = std::move(fill)](rpc::Session::Client& session) {
     auto request = (session.*question)(nullptr);
     request.setInode(inode.value);
+    (void)fill(request);
     return request.send();
   };
 }

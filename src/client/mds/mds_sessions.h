@@ -16,8 +16,7 @@ class MdsSessions {
               kj::AsyncIoContext& io, MdsSession::FirstSession onFirst);
 
   void submit(std::unique_ptr<MdsCall> call) { of(call->mdt).submit(std::move(call)); }
-  MdsSlots::Slot holdSlot(uint16_t mdt, uint16_t slot) { return of(mdt).slots().takeExactly(slot); }
-  void noteUnsettled(uint16_t mdt) { of(mdt).noteUnsettled(); }
+  CallRunner& calls(uint16_t mdt) { return of(mdt).calls(); }
   void check();             // renew all now
   kj::Promise<void> end(bool settled);  // see MdsSession
   // Of MDT0: those that it has told of, then those of the mount.

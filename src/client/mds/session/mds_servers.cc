@@ -7,8 +7,10 @@
 #include <algorithm>
 
 #include "auth/rpc_link.h"
+#include "auth/rpc_stream.h"
 #include "client/mds/mds_wire.h"
 #include "protocol/hello.h"
+#include "trainfs/base/exception_words.h"
 #include "trainfs/base/jitter.h"
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/protocol/connect.h"
@@ -28,7 +30,76 @@ ServerIdentity identityOf(const MdsConnection& connection) {
   return {hostPortText(connection.server), connection.identity, connection.members};
 }
 
+// Whether a denial is about this client's key, or its lack of one; the handshake then names the
+// file. Otherwise the server has no valid key, which a running mount treats like an outage.
+bool blamesClient(const kj::Exception& denial, auth::Keyring* keyring) {
+  const auto own = keyring != nullptr ? keyring->credential() : nullptr;
+  return !own || (denial.getType() == kj::Exception::Type::FAILED &&
+                  auth::accessDenial(denial).find(own->origin) != std::string::npos);
+}
+
 }  // namespace
+
+kj::Promise<kj::Own<MdsConnection>> MdsServers::findLeader(Open open, OnFailure onFailure,
+                                                           bool isMounting) {
+  for (auto& server : given_) NameCache::shared()->prefetch(server.host);
+  auto delay = kRetryDelayMin;
+  bool told = false;
+  const auto begun = timer_.now();
+  for (;;) {
+    NoSession failure{.wrongServers = true};
+    bool answered = false;
+    // A single replica may have an old policy or a bad key, so most of them have to agree.
+    int denials = 0, followers = 0;
+    std::string denial;
+    // A server that drops a handshake looks like one without a key, but not for long.
+    const bool isEarly = timer_.now() - begun < kRetryDelayMax;
+    bool quiet = false;
+    for (auto& server : candidates()) {
+      const auto name = fmt::format("{}:{}: ", server.host, server.port);
+      std::string reason;
+      bool leads = false;
+      try {
+        auto connection = co_await contact(server);
+        answered = true;
+        if (!connection->wrong.empty()) {
+          reason = "unusable MDS: " + connection->wrong;
+        } else if (connection->term == 0 && hasReplicas()) {
+          reason = "this replica is not the leader of the MDT";
+          failure.wrongServers = false;
+          ++followers;
+          // During an election all clients ask all replicas again and again, and a new connection
+          // costs many times as much as a request.
+          parked_.push_back(kj::mv(connection));
+        } else {
+          leads = true;
+          co_await open(*connection);
+          co_return kj::mv(connection);
+        }
+      } catch (const kj::Exception& exception) {
+        reason = auth::accessDenial(exception);
+        quiet |= isEarly && !reason.empty();
+        if (reason.empty()) {
+          reason = words(exception);
+        } else if (leads || blamesClient(exception, keyring_.get()) || (isMounting && !isEarly)) {
+          ++denials;
+          failure.denied |= leads;
+          if (denial.empty() || leads) denial = name + reason;
+        }
+        failure.wrongServers = false;
+      }
+      failure.reasons.append(failure.reasons.empty() ? "" : "; ").append(name).append(reason);
+    }
+    failure.denied |= denials > followers;
+    if (failure.denied) failure.reasons = denial;
+    onFailure(failure);
+    if (!failure.denied && !quiet && !std::exchange(told, true))
+      spdlog::warn("no MDS session yet, retrying: {}", failure.reasons);
+    answered &= !failure.denied;
+    co_await pause(delay);
+    delay = kj::min(delay * 2, answered ? kElectionDelayMax : kRetryDelayMax);
+  }
+}
 
 std::vector<HostPort> MdsServers::candidates() const {
   std::vector<HostPort> all;
@@ -66,10 +137,6 @@ kj::Promise<kj::Own<MdsConnection>> MdsServers::contact(HostPort server) {
   admit(*connection);
   failed.cancel();
   co_return kj::mv(connection);
-}
-
-void MdsServers::prefetchNames() const {
-  for (auto& server : given_) NameCache::shared()->prefetch(server.host);
 }
 
 kj::Promise<kj::Own<kj::AsyncIoStream>> MdsServers::dial(HostPort server) {

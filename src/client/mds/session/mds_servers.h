@@ -1,5 +1,5 @@
-// The servers of one MDT as a client knows them: in which order to try them, how to connect, and
-// whether one has replaced a silent leader. Owned by an MdsSession, on the MDS thread.
+// The servers of one MDT as a client knows them: how to find the leader and connect to it, and
+// whether another has replaced a silent leader. Owned by an MdsSession, on the MDS thread.
 #pragma once
 
 #include <kj/async-io.h>
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "auth/keyring.h"
+#include "client/mds/mds_client.h"
 #include "client/mds/session/mds_connection.h"
 #include "protocol/identity_choice.h"
 #include "protocol/refusal_log.h"
@@ -26,6 +27,9 @@ class MdsServers {
  public:
   // For each server and each step of connecting.
   static constexpr kj::Duration kConnectTimeout = 3 * kj::SECONDS;
+  // The range of delays between attempts to connect, or to send a request.
+  static constexpr kj::Duration kRetryDelayMin = 50 * kj::MILLISECONDS;
+  static constexpr kj::Duration kRetryDelayMax = 1 * kj::SECONDS;
   // The longest pause between attempts while servers reply but none leads.
   static constexpr kj::Duration kElectionDelayMax = 200 * kj::MILLISECONDS;
 
@@ -54,14 +58,14 @@ class MdsServers {
   // The newly found leader, then the given servers, then those that a server has named. The one
   // that was unreachable most recently comes last.
   std::vector<HostPort> candidates() const;
-  // Starts to resolve the names of the given servers.
-  void prefetchNames() const;
 
   // Throws if the server is unreachable. Sets `wrong` if it replies but is unusable.
   kj::Promise<kj::Own<MdsConnection>> contact(HostPort server);
-  // Keeps the connection to a follower for the next contact(). During an election all clients ask
-  // all replicas again and again, and a new connection costs many times as much as a request.
-  void park(kj::Own<MdsConnection> connection) { parked_.push_back(kj::mv(connection)); }
+  // Tries the candidates in rounds, until `open` succeeds on the connection to a leader. Each round
+  // without success goes to `onFailure`. `isMounting`: the mount has never had a session.
+  using Open = std::function<kj::Promise<void>(MdsConnection&)>;
+  using OnFailure = std::function<void(const NoSession&)>;
+  kj::Promise<kj::Own<MdsConnection>> findLeader(Open open, OnFailure onFailure, bool isMounting);
 
   void learnPolicy(MdsConnection& connection, const std::string& policy);
 
@@ -98,7 +102,7 @@ class MdsServers {
   FileSystemId identity_;
   RefusalLog refusals_;
   std::optional<HostPort> leader_, unreachable_;
-  std::vector<kj::Own<MdsConnection>> parked_;  // at most one for each server
+  std::vector<kj::Own<MdsConnection>> parked_;  // to followers, at most one for each
   kj::Duration spread_ = 0 * kj::SECONDS;
 };
 

@@ -1,0 +1,44 @@
+// Passes the cluster maps of one session to the client, in order and with wildcard hosts replaced.
+// Owned by an MdsSession, on the MDS thread.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/mds/mds_client.h"
+#include "client/mds/session/map_receiver.h"
+#include "client/mds/session/session_link.h"
+
+namespace trainfs::client {
+
+class MapFeed {
+ public:
+  MapFeed(const SessionLink& link, MdsEvents& events) : link_(link), events_(events) {}
+
+  // Gets the MDTs of each map, before the client gets the map.
+  using OnMdts = std::function<void(const std::vector<MdtAddress>& mdts)>;
+  void onMdts(OnMdts call) { onMdts_ = std::move(call); }
+
+  // For the request that opens a session on this connection.
+  uint64_t digestFor(const MdsConnection& connection) const;
+  // The map in the reply to it. Throws if that is malformed.
+  ClusterMap decode(rpc::SessionOpened::Reader opened);
+  // Delivers that map, and then an update that has overtaken it.
+  void start(MdsConnection& connection, ClusterMap map);
+
+  void takeMap(MdsConnection& connection, rpc::ClusterMap::Reader map);
+  kj::Promise<void> takeUpdate(MdsConnection& connection, rpc::MapUpdate::Reader update);
+
+ private:
+  void deliver(MdsConnection& connection, ClusterMap map);
+
+  const SessionLink& link_;
+  MdsEvents& events_;
+  OnMdts onMdts_ = [](auto&) {};
+  MapReceiver receiver_{link_.mdt};
+  std::string wildcardHost_;  // what replaced wildcard hosts of OSTs; empty: there were none
+};
+
+}  // namespace trainfs::client

@@ -1,0 +1,59 @@
+// Renews the lease of one session, and tells the client until when it may trust its caches. It
+// keeps that time in the session's record, for a successor. Owned by an MdsSession, on the MDS
+// thread.
+#pragma once
+
+#include <cstdint>
+
+#include "client/mds/mds_client.h"
+#include "client/mds/session/mds_servers.h"
+#include "client/mds/session/session_link.h"
+#include "client/records/records.h"
+
+namespace trainfs::client {
+
+class SessionRenewal {
+ public:
+  SessionRenewal(SessionLink& link, MdsServers& servers, const MdsClientOptions& options,
+                 MdsEvents& events, kj::Timer& timer)
+      : link_(link), servers_(servers), options_(options), events_(events), timer_(timer) {}
+
+  // Takes over the lease of an earlier process.
+  void inherit(Recorded<MdsSessionRecord> record);
+  // The MDS has opened or resumed the session, in reply to a request of the time `sent`.
+  void start(const MdsSessionRecord& session, kj::Duration term, BootClock::time_point sent);
+  // The MDS has confirmed the session in reply to a request of that time.
+  void extend(BootClock::time_point sent);
+  // The client has dropped its caches, so it needs no notice of the end of the lease.
+  void cancelLapse() { lapse_ = nullptr; }
+  kj::Duration term() const { return term_; }
+
+  // Resolves when the MDS refuses a renewal. Throws when the connection is lost.
+  kj::Promise<void> renewUntilRefused(MdsConnection& connection);
+  void renewNow();
+
+  // Call these around a request that does not wait for other clients. If no such request gets a
+  // reply for a while, an early renewal checks that the server still leads.
+  void awaitReply();
+  void noteReply();
+
+ private:
+  kj::Promise<void> lapseAt(BootClock::time_point until);
+  kj::Promise<void> watchSilence();
+
+  SessionLink& link_;
+  MdsServers& servers_;
+  const MdsClientOptions& options_;
+  MdsEvents& events_;
+  kj::Timer& timer_;
+  kj::Duration term_ = 10 * kj::SECONDS;
+  kj::Own<kj::PromiseFulfiller<void>> renewNow_;
+  kj::Promise<void> lapse_ = nullptr;
+  Recorded<MdsSessionRecord> record_;
+  uint32_t awaited_ = 0;                                     // replies
+  kj::TimePoint silentSince_ = kj::origin<kj::TimePoint>();  // while some are awaited
+  bool watchesSilence_ = false;
+  kj::TaskSet tasks_{link_};
+};
+
+}  // namespace trainfs::client
