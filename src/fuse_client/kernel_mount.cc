@@ -152,7 +152,6 @@ void KernelMount::attach(int device) {
     mount_.journal().disable();
   }
   mount_.invalidator().setSession(session_);
-  mount_.passthrough().setDevice(device);
 }
 
 void KernelMount::serve(std::vector<RequestRecord> repeated) {
@@ -359,8 +358,7 @@ std::string KernelMount::describe() const {
           "\n";
   text += "restartable: " +
           (features.whyNoRestart.empty() ? "yes" : "no: " + features.whyNoRestart) + "\n";
-  auto whyNoPassthrough = mount_.passthrough().whyNot();
-  text += "passthrough: " + (whyNoPassthrough.empty() ? "yes" : "no: " + whyNoPassthrough) + "\n";
+  text += std::string("passthrough: no: ") + kWhyNoPassthrough + "\n";
   return text;
 }
 

@@ -30,7 +30,6 @@ void inheritFile(FuseMount& mount, Takeover& takeover, HandleTable::Entry& entry
   handle.pages = mount.invalidator().pages().open(record.inode, isFirst);
   handle.pages->opened(handle.dirtiesPages(), false);
   if (handle.file.mappable) mount.inheritedSizes().add(record.inode, record.settings);
-  mount.passthrough().inherit(*handle.file.inode, record.backingFile);
   const std::lock_guard lock(handle.file.inode->mutex);
   handle.file.inode->attributes.flags |= record.inodeFlags;
 }
@@ -68,6 +67,17 @@ void addServers(std::string_view list, std::vector<HostPort>& servers) {
 }
 
 }  // namespace
+
+// The kernel fails an open that does not name the backing file of the inode's other handles, and
+// the features of a mount cannot be renegotiated.
+void checkInheritable(const RecordFile& records) {
+  constexpr uint32_t kPassthroughFlag = 1U << 5;  // FUSE_PASSTHROUGH, in flags2
+  for (const void* record : records.peek(MountRecord::kKind, sizeof(MountRecord)))
+    if ((static_cast<const MountRecord*>(record)->initFlags2 & kPassthroughFlag) != 0)
+      throw std::runtime_error(
+          "the mount uses FUSE passthrough, which this program does not support; unmount to "
+          "switch to it");
+}
 
 void recordOptions(MountRecords& records, const MountOptions& options) {
   std::string list = optionList(options) + (options.readOnly ? ",ro" : "");

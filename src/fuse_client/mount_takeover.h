@@ -9,6 +9,9 @@
 
 namespace trainfs::client {
 
+// Throws std::runtime_error if this program cannot serve the mount. It never touches the mount.
+void checkInheritable(const RecordFile& records);
+
 // Call it after each remount.
 void recordOptions(MountRecords& records, const MountOptions& options);
 // Completes the options of the command line from the predecessor's records, which may still change.

@@ -230,6 +230,7 @@ void ServingProcess::takeOver() {
     supervisor_.lifeline->hold();
     auto descriptors = MountDescriptors::from(*message);
     auto records = RecordFile::open(std::move(descriptors.records));
+    checkInheritable(*records);
     inheritOptions(*records, options_);
     if (!options_.logFile.empty()) logTo(options_.logFile);
     Daemon::detach(options_.foreground, options_.logFile);

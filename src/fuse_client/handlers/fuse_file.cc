@@ -14,10 +14,7 @@ void open(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto request = Request::begin(req);
   auto reply = [request, info = *file](Result<ops::FileHandle> opened) {
     if (!opened) return request->error(opened.error().code());
-    if (opened->writing) return giveHandle(request, std::move(*opened), info);
-    request->mount().passthrough().borrow(opened->inode, info.flags, [=](const ObjectFile& object) {
-      giveHandle(request, *opened, info, nullptr, object);
-    });
+    giveHandle(request, std::move(*opened), info);
   };
   const InodeId inode = inodeOf(req, id);
   if (!ops::actsAsOtherUser(*request))

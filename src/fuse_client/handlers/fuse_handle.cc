@@ -28,10 +28,8 @@ void chooseCacheMode(FuseMount& mount, KernelHandle& handle, int flags, bool alo
 // A process that closes a file loses its record locks of it, and only a flush tells of that: what
 // is opened once there are such locks is flushed. Readers of mounts without any are spared the
 // request.
-void setCacheMode(fuse_file_info& file, const KernelHandle& handle, Passthrough::Way way,
-                  bool recordLocks) {
-  bool direct = !handle.cached && !way.reads;
-  file.backing_id = way.file;
+void setCacheMode(fuse_file_info& file, const KernelHandle& handle, bool recordLocks) {
+  bool direct = !handle.cached;
   file.direct_io = direct;
   file.parallel_direct_writes = direct;
   file.noflush = !handle.file.writing && !recordLocks;
@@ -51,7 +49,6 @@ Recorded<HandleRecord> recordOf(Request& request, const KernelHandle& handle,
            .grant = grant,
            .openFlags = file.flags,
            .inodeFlags = inode.attributes.flags,
-           .backingFile = file.backing_id,
            .cached = handle.cached,
            .streamed = handle.streamed,
            .retained = handle.retained,
@@ -68,7 +65,7 @@ void noteSizeUnlessShrunk(Inode& inode, PageUse& pages) {
 }
 
 void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
-                     const ops::Entry* created, const ObjectFile& object) {
+                     const ops::Entry* created) {
   auto& mount = request->mount();
   auto& client = request->client();
   const auto inode = opened.inode;
@@ -81,11 +78,10 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
     Coherence::Answering answering(client.coherence());
     bool recordLocks = client.locks().hadRecordLocks();
     bool alone = client.files().isAlone(inode);
-    auto way = mount.passthrough().enter(*inode, alone ? object : nullptr);
-    if (way.file == 0) chooseCacheMode(mount, *handle, file.flags, alone);
-    setCacheMode(file, *handle, way, recordLocks);
+    chooseCacheMode(mount, *handle, file.flags, alone);
+    setCacheMode(file, *handle, recordLocks);
     // Dropping the pages of other handles would wait for their reads, uninterruptibly.
-    file.keep_cache = way.file == 0 && (!first || (alone && handle->file.mappable));
+    file.keep_cache = !first || (alone && handle->file.mappable);
     handle->pages->opened(handle->dirtiesPages(), first && file.keep_cache == 0);
     auto record = recordOf(*request, *handle, file);
     if (first) noteSizeUnlessShrunk(*inode, *handle->pages);
@@ -105,18 +101,14 @@ uint64_t unseenSize(Inode& inode) {
 }  // namespace
 
 void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
-                const ops::Entry* created, const ObjectFile& object) {
+                const ops::Entry* created) {
   auto& mount = request->mount();
-  if (opened.writing && mount.passthrough().isInUse()) {  // made writable past mount.trainfs(8)
-    ops::close(request->client(), opened);
-    return request->error(EROFS);
-  }
   // The file may have grown since the lookup, and a mapping would not ask.
   const uint64_t sizeBytes = created == nullptr && opened.mappable ? unseenSize(*opened.inode) : 0;
-  if (sizeBytes == 0) return replyWithHandle(request, std::move(opened), file, created, object);
+  if (sizeBytes == 0) return replyWithHandle(request, std::move(opened), file, created);
   opened.inode->shownSizeBytes = sizeBytes;
   mount.invalidator().extend(opened.inode->id, sizeBytes,
-                             [=] { replyWithHandle(request, opened, file, nullptr, object); });
+                             [=] { replyWithHandle(request, opened, file, nullptr); });
 }
 
 KernelHandle* handleOf(Request& request, const fuse_file_info* file) {
@@ -147,7 +139,6 @@ void closeHandle(FuseMount& mount, uint64_t number) {
   if (handle.hasMoveJob) mount.moveJobs().release(&handle);
   handle.pages->closed(handle.dirtiesPages());
   mount.invalidator().pages().close(handle.file.inode->id);
-  mount.passthrough().leave(*handle.file.inode);
   ops::close(mount.client(), handle.file);
 }
 

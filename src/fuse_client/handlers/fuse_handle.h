@@ -14,9 +14,9 @@ inline const void* lockHandleOf(uint64_t number) {
 }
 
 // Replies with an open file, or closes it if the caller is gone. `created`: its directory entry, in
-// a reply to a create. `object`: see Passthrough::borrow.
+// a reply to a create.
 void giveHandle(const RequestPtr& request, ops::FileHandle opened, fuse_file_info file,
-                const ops::Entry* created = nullptr, const ObjectFile& object = {});
+                const ops::Entry* created = nullptr);
 void closeHandle(FuseMount& mount, uint64_t number);
 
 // Records the present grants, and with `marks` also which errors each handle has reported.

@@ -51,7 +51,6 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
                  [](int thread) { return callerState(thread).killed; }}),
       locking_(options.locking) {
   client_.activity().setHooks({[this] { return facts(); }, [this] { throttle_.startAll(); }});
-  if (options.passthrough) passthrough_.want();
   client_.inodes().entries().setLimit(options.entryCache);
   follow(options);
 }

@@ -12,7 +12,6 @@
 #include "client/move/unsharer.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/handlers/interrupt_watch.h"
-#include "fuse_client/kernel/fuse_passthrough.h"
 #include "fuse_client/kernel/handle_table.h"
 #include "fuse_client/kernel/inherited_sizes.h"
 #include "fuse_client/kernel/invalidator.h"
@@ -65,7 +64,6 @@ class FuseMount {
   Places& transfers() { return *transfers_; }
   InFlight& inFlight() { return inFlight_; }
   InterruptWatch& interrupts() { return interrupts_; }
-  Passthrough& passthrough() { return passthrough_; }
   SecondTries& secondTries() { return secondTries_; }
   ToldDirectories& toldDirectories() { return toldDirectories_; }
   MovedDirectories& movedDirectories() { return movedDirectories_; }
@@ -103,7 +101,6 @@ class FuseMount {
   const std::shared_ptr<BufferPool> buffers_;
   const std::shared_ptr<Places> transfers_ = std::make_shared<Places>(kTransfersMax);
   InterruptWatch interrupts_{inFlight_};
-  Passthrough passthrough_{client_.data(), client_.files()};
   SecondTries secondTries_{client_.files()};
   ToldDirectories toldDirectories_;
   WantedMdts wantedMdts_;

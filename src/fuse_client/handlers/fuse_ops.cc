@@ -80,7 +80,6 @@ void init(void* userdata, fuse_conn_info* connection) {
     else
       want(wanted);
   }
-  mount.passthrough().init(connection);
   connection->max_write = kRequestBytesMax;
   connection->max_readahead = std::min(connection->max_readahead, kReadaheadBytes);
   connection->max_background = kBackgroundMax;

@@ -110,11 +110,7 @@ std::string features(FuseMount& mount) {
     line(text, "data_io_uring", "yes", "the data workers use io_uring");
   else
     line(text, "data_io_uring", "no", "the data workers use epoll: " + whyNot);
-  if (auto whyNot = mount.passthrough().whyNot(); whyNot.empty())
-    line(text, "passthrough", "yes",
-         "for files of at least 1 MiB that are stored in one object on a local OST");
-  else
-    line(text, "passthrough", "no", whyNot);
+  line(text, "passthrough", "no", kWhyNoPassthrough);
   describeEntryCaches(text, mount);
   for (auto& name : kernel.inUse) line(text, name, "yes", "");
   for (auto& name : kernel.missing)

@@ -10,6 +10,8 @@
 
 namespace trainfs::client {
 
+inline constexpr const char* kWhyNoPassthrough = "not used, because local_reads is faster";
+
 struct KernelFeatures {
   // A new mount already serves while KernelMount::settle() fills in the rest.
   Outstanding probes;

@@ -64,7 +64,7 @@ struct HandleRecord {
   uint64_t grant = 0;
   int32_t openFlags = 0;
   uint32_t inodeFlags = 0;
-  int32_t backingFile = 0;  // see Passage
+  int32_t backingFile = 0;  // always 0; see checkInheritable()
   bool isDirectory = false;
   bool cached = false, streamed = false, retained = false;  // see KernelHandle
   bool appendOnly = false;

@@ -1,6 +1,6 @@
-# A new client has the options of its predecessor: a restricted key, a subdirectory, a remount, the metrics port and
-# passthrough. A planned restart keeps the page cache. With -o writeback, a crash turns buffered writes into EIO.
-# The short form leaves out the key, the subdirectory and passthrough.
+# A new client has the options of its predecessor: a restricted key, a subdirectory, a remount and the metrics port.
+# A planned restart keeps the page cache. With -o writeback, a crash turns buffered writes into EIO.
+# The short form leaves out the key and the subdirectory.
 # shellcheck disable=SC2317 # The functions are called by name.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -92,29 +92,6 @@ remount_and_metrics() {
   touch "$mnt/new"
 }
 
-passthrough() {
-  cluster_without copies layout network tmpfs # The kernel reads only a file that is one object on a local disk.
-  start_cluster 1
-  mkdir direct
-  cp "$data" "$mnt/file"
-  mount_by_hand ro,passthrough "$WORK/direct"
-  passes() {
-    local before
-    before=$(counter direct bytes.read)
-    exec 5<direct/file
-    holds_data 5 && [ "$(counter direct bytes.read)" = "$before" ]
-  }
-  passes_or_cannot() { passes || grep -q '^ *passthrough *no' <("$tfs" features direct); }
-  until_true 60 passes_or_cannot
-  for how in restart crash; do
-    replace_client $how direct
-    holds_data 5
-    cmp "$data" direct/file
-  done
-  exec 5<&-
-  cmp "$data" direct/file
-}
-
 write_back() {
   mount_options=writeback
   start_cluster 1
@@ -159,5 +136,5 @@ PYTHON
 }
 
 run() { "$1"; }
-read -ra cases <<<"page_cache remount_and_metrics write_back $(by_form "" "restricted_key passthrough")"
+read -ra cases <<<"page_cache remount_and_metrics write_back $(by_form "" "restricted_key")"
 side_by_side run "${cases[@]}"

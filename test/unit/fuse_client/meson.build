@@ -1,6 +1,6 @@
 test('fuse_client',
   executable('test_fuse_client',
-    'test_block_pool.cc', 'test_mount_options.cc', 'test_passage.cc', 'test_second_tries.cc', 'test_told_directories.cc',
+    'test_block_pool.cc', 'test_mount_options.cc', 'test_second_tries.cc', 'test_told_directories.cc',
     'test_name_leases.cc', 'test_page_invalidator.cc', 'test_move_jobs.cc', 'test_relay.cc',
     'test_restart_records.cc',
     cpp_pch: '../../lib/cpp/pch.h',

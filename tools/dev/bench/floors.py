@@ -64,7 +64,6 @@ class Target(NamedTuple):
 COLD_READS = ("seq_read_1_cold_client", "seq_read_4_cold_client")
 TARGETS = (
     *(Target("trainfs", row, 2) for row in COLD_READS),
-    *(Target("trainfs-passthrough", row, 10) for row in COLD_READS),
     *(Target(NETWORK, row, 1.5) for row in COLD_READS),
     Target("trainfs", "rand_read_128k_x4", 2.5),
     Target("trainfs", "rand_read_4k_qd1", 3),

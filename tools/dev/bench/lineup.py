@@ -15,7 +15,6 @@ from systems import (
     CountedTrainfs,
     EncryptedTrainfs,
     Local,
-    Passthrough,
     Replicated,
     ReplicatedTrainfs,
     System,
@@ -68,7 +67,6 @@ def client_accepts(options: str) -> bool:
 def unreplicated(variants: list[str]) -> dict[str, Factory]:
     systems: dict[str, Factory] = {
         "trainfs": Trainfs,
-        "trainfs-passthrough": Passthrough,
         NETWORK: partial(CountedTrainfs, options="nolocal_reads"),
         NO_EPOCHS: partial(CountedTrainfs, options="nolocal_reads", hide_epochs=True),
         ASYNC: partial(AsyncTrainfs, options=f"nolocal_reads,{ASYNC_OPTIONS}"),

@@ -24,8 +24,6 @@ trainfs-no-epochs
              trainfs-network with TRAINFS_HIDE_EPOCHS=1: the client caches names as it does before Linux 6.16
 trainfs-async, trainfs-async-no-epochs
              those two with -o async_dirops,writeback; only the rows that create or remove many files are measured
-trainfs-passthrough
-             trainfs with -o ro,passthrough; only the cold sequential reads are measured
 glusterfs, moosefs, cephfs, juicefs
              measured if installed, with their services stopped. Debian packages: glusterfs-server; moosefs-master,
              -chunkserver, -client; ceph-mon, -mgr, -osd, -mds, ceph-fuse. juicefs is not in Debian, and needs

@@ -105,21 +105,6 @@ class AsyncTrainfs(CountedTrainfs):
     rows = DIRECTORY_OPERATIONS
 
 
-class Passthrough(Trainfs):
-    """The mount is read-only, so a second mount writes the data."""
-
-    rows = ("seq_read_1_cold_client", "seq_read_4_cold_client")
-
-    def __init__(self, name: str, directory: Path) -> None:
-        super().__init__(name, directory, "ro,passthrough,local_reads")
-
-    def mount_writer(self, log: TextIO) -> str:
-        writer = Trainfs(self.name, self.directory)
-        writer.mount += "-writing"
-        writer.up(log)
-        return writer.mount
-
-
 class Local(System):
     def up(self, log: TextIO) -> None:
         os.makedirs(self.mount)

@@ -13,7 +13,7 @@ from typing import Any, TextIO
 import rows
 from commands import BENCH, ROOT, BenchError, run
 from saved import Row
-from systems import Passthrough, System
+from systems import System
 
 MIB = 1 << 20
 GIB = 1 << 30
@@ -58,10 +58,7 @@ class Run:
     def measure(self) -> dict[str, Row]:
         try:
             self.system.up(self.plan.log)
-            if isinstance(self.system, Passthrough):
-                results = self.passthrough(self.system)
-            else:
-                results = self.fsbench() | self.access_patterns() | self.shared_file() | self.training()
+            results = self.fsbench() | self.access_patterns() | self.shared_file() | self.training()
         finally:
             self.system.down(self.plan.log)
         return {row: results[row] for row in self.wanted if row in results}
@@ -86,15 +83,6 @@ class Run:
         with tempfile.NamedTemporaryFile() as file:
             run([*command, work, *options, "--json", file.name], self.plan.log)
             return dict(json.load(file)["rows"])
-
-    def passthrough(self, system: Passthrough) -> dict[str, Row]:
-        size = write_large(system.mount_writer(self.plan.log), 2 * self.plan.scale)
-        results = {}
-        for readers in (1, 4):
-            if (row := f"seq_read_{readers}_cold_client") in self.wanted:
-                part = size // readers
-                results[row] = self.cold_read(bs="1M", numjobs=readers, size=part, offset_increment=part)
-        return results
 
     def access_patterns(self) -> dict[str, Row]:
         """Each read starts with a cold client, and gives no advice to the kernel."""
