@@ -151,10 +151,6 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
   return {};
 }
 
-bool Client::admitName(const ToldName& name, NameOf what, const Coherence::Answering& answering) {
-  return upper_->cachesNames() && answering.mayCache() && inodes_.names().add(name, what);
-}
-
 bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,
                               const Coherence::Answering& answering) {
   if (!taken.current || !answering.mayCache()) return false;
@@ -434,8 +430,6 @@ void Client::reportNowAndThen() {
     readAhead_.dropOld();
     inodes_.dropIdle();
     if (records_ != nullptr) records_->trim();
-    if (auto crowded = inodes_.names().crowded(); crowded != kNoInode)
-      upper_->invalidate({.names = {{crowded}}}, [] {});
     lock.lock();
   }
 }

@@ -99,10 +99,7 @@ class Client final : private MdsEvents {
   // empty string.
   std::string chooseRoot(const std::vector<std::string>& path, std::chrono::seconds patience);
 
-  // Whether the upper cache may store a directory entry, positive or negative. If so, the entry is
-  // registered for recalls. Hold `answering` until the upper cache has the entry.
-  bool admitName(const ToldName& name, NameOf what, const Coherence::Answering& answering);
-  // The same for attributes.
+  // Whether the upper cache may store these attributes. Hold `answering` until it has them.
   static bool admitsAttributes(Inode& inode, const Inodes::Taken& taken,
                                const Coherence::Answering& answering);
 

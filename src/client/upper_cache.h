@@ -20,8 +20,7 @@ class UpperCache {
   virtual ~UpperCache() = default;
 
   // Drops the listed attributes, pages and directory entries, then calls `done`. Dirty pages are
-  // written back first. An empty name means a whole directory: KeptNames::take() returns its
-  // entries and unregisters them.
+  // written back first. An empty name means a whole directory.
   virtual void invalidate(Inodes::Stale stale, std::function<void()> done) = 0;
   virtual void invalidateAll(std::function<void()> done) = 0;
   // Drops the inode's pages and attributes soon. Nothing waits for it.
@@ -30,11 +29,9 @@ class UpperCache {
   virtual void extend(InodeId inode, uint64_t sizeBytes, std::function<void()> done) { done(); }
   // Drops the inode's ACLs at once, including one that a reply in flight is about to deliver.
   virtual void invalidateAcls(InodeId inode) = 0;
-  // From now on, every cached directory entry is looked up again before its next use.
-  virtual void expireNames() = 0;
-  // True if it stores entries until they are recalled. It must then pass every entry that it
-  // receives to Client::admitName().
-  virtual bool cachesNames() const = 0;
+  // The client calls neither of these.
+  virtual void expireNames() {}
+  virtual bool cachesNames() const { return false; }
 
   void invalidateAttributes(InodeId inode, std::function<void()> done) {
     invalidate({.attributes = {inode}}, std::move(done));

@@ -131,8 +131,8 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, MountDes
     const fuse_buf buffer{.size = request.size(), .mem = request.data()};
     fuse_session_process_buf(session_, &buffer);
   });
-  mount_.invalidator().inheritSingleNames(record.forgetsSingleNames != 0);
-  chooseLookupCache(false);
+  dropUnleasedNames();
+  chooseLookupCache();
   settleDevice(record.device);
 }
 
@@ -231,9 +231,8 @@ void KernelMount::settle() {
   // The kernel's rings end with the process that has registered them.
   if (uring_ && mount_.kernelFeatures().offersUring)
     mount_.kernelFeatures().whyNoRestart = "the mount uses FUSE over io_uring (option uring)";
-  chooseLookupCache(true);
+  chooseLookupCache();
   mount_.records().mount().device = root.st_dev;
-  mount_.records().mount().forgetsSingleNames = mount_.invalidator().forgetsSingleNames();
   settleDevice(root.st_dev);
   mount_.kernelFeatures().probes.settled();
 }
@@ -252,31 +251,24 @@ std::string KernelMount::prepareAbort() {
   return {};
 }
 
-// Without epochs, lookupcache=all falls back to leases.
-void KernelMount::chooseLookupCache(bool mayProbe) {
-  auto& features = mount_.kernelFeatures();
-  if (options_.lookupCache == LookupCache::kNone) {
-    features.whyNoNames = features.whyNoNameLeases = "-o lookupcache=none";
-    return;
-  }
-  if (options_.lookupCache == LookupCache::kLease) {
-    features.whyNoNames = "off by default, because they detach mounts on top (-o lookupcache=all)";
-  } else if (mount_.invalidator().probeEpochs()) {
-    features.whyNoNameLeases = "not needed with -o lookupcache=all";
-    if (mayProbe) probeSingleNames();
-    return;
-  } else {
-    features.whyNoNames = "the kernel does not support FUSE epochs (needs Linux 6.16)";
-  }
-  features.whyNoNameLeases = whyNoThreadProgress();
-  if (features.whyNoNameLeases.empty()) mount_.invalidator().leases().start();
+// With lookupcache=all, a client of an older release lets the kernel cache entries without a
+// timeout. No recall would reach those.
+void KernelMount::dropUnleasedNames() {
+  auto& records = mount_.records();
+  const auto predecessor = std::to_string(records.file().generation() - 1);
+  if (options_.lookupCache == LookupCache::kAll &&
+      records.text(TextRecord::Topic::kLeasesOnly) != predecessor)
+    mount_.invalidator().dropInheritedNames();
 }
 
-void KernelMount::probeSingleNames() {
-  const std::string absent = ".trainfs-nobody-has-this-name";
-  struct stat none;
-  (void)!stat((mountPoint_ + "/" + absent).c_str(), &none);
-  mount_.invalidator().probeSingleNames(absent);
+void KernelMount::chooseLookupCache() {
+  auto& records = mount_.records();
+  if (options_.lookupCache == LookupCache::kAll)
+    records.setText(TextRecord::Topic::kLeasesOnly, std::to_string(records.file().generation()));
+  auto& whyNot = mount_.kernelFeatures().whyNoNameLeases;
+  whyNot =
+      options_.lookupCache == LookupCache::kNone ? "-o lookupcache=none" : whyNoThreadProgress();
+  if (whyNot.empty()) mount_.invalidator().leases().start();
 }
 
 // What was asked for the kernel may still refuse, and libfuse goes on without a word: see how
@@ -347,9 +339,7 @@ std::string KernelMount::describe() const {
                                            : "kernel default: " + features.whyNoReadahead) +
           "\n";
   text += "directory entries in the kernel: " +
-          (features.whyNoNames.empty()        ? "all"
-           : features.whyNoNameLeases.empty() ? "leased"
-                                              : "none: " + features.whyNoNameLeases) +
+          (features.whyNoNameLeases.empty() ? "leased" : "none: " + features.whyNoNameLeases) +
           "\n";
   text += "io_uring: " +
           (features.whyNoUring.empty()

@@ -56,8 +56,8 @@ class KernelMount {
   void attach(int device);
   void settleDevice(dev_t device);
   void settleUring();
-  void chooseLookupCache(bool mayProbe);
-  void probeSingleNames();
+  void dropUnleasedNames();
+  void chooseLookupCache();
   void noUring(const std::string& reason);
 
   FuseMount& mount_;

@@ -119,7 +119,7 @@ void Handover::leave(const Channel& supervisor) {
     return journal.pending(RequestClass::kRepeatable).empty() &&
            journal.pending(RequestClass::kFlush).empty();
   });
-  const bool keepsCaches = handOver(mount_.client()) && !mount_.invalidator().cachesNames();
+  const bool keepsCaches = handOver(mount_.client());
   updateHandleRecords(mount_, journal.pending(RequestClass::kFlush).empty());
   MountRecord& record = mount_.records().mount();
   record.hasNameLeases = mount_.invalidator().leases().isAnyValid() ? 1 : 0;

@@ -389,11 +389,8 @@ Inodes::Stale Inodes::recall(const std::vector<Recall>& recalls) {
   return stale;
 }
 
-// The table comes first: a lookup that has still found the entry there is older than the second
-// stamp, so the kernel may not cache its result.
 void Inodes::recallNames(InodeId directory, const std::string& name, Stale& stale) {
   entries_.recall({directory, name}, tick());
-  names_.recalled(directory, name, tick());
   stale.names.push_back({directory, name});
 }
 
@@ -570,7 +567,6 @@ void Inodes::dropIfUnused(InodeId id) {
   }
   dropped = std::move(found->second);
   shard.inodes.erase(found);
-  names_.drop(id);
 }
 
 void Inodes::dropIdle() {

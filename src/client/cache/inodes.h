@@ -23,10 +23,10 @@
 #include "client/base/mount_key.h"
 #include "client/cache/compact_inode.h"
 #include "client/cache/delegations.h"
+#include "client/cache/entry_names.h"
 #include "client/cache/entry_table.h"
 #include "client/cache/forgotten.h"
 #include "client/cache/inode.h"
-#include "client/cache/kept_names.h"
 #include "client/cache/shared_values.h"
 #include "client/mds/mds_client.h"
 #include "trainfs/types.h"
@@ -66,7 +66,6 @@ class Inodes {
   void dropIdle();
   void dropData();  // that nobody has read yet: see Node
   const Forgotten& forgotten() const { return forgotten_; }
-  KeptNames& names() { return names_; }
   EntryTable& entries() { return entries_; }
   SharedValues& sharedValues() { return sharedValues_; }
   // EntryTable::put() and endChange(), which also keep the inode's state cached for the entry.
@@ -229,7 +228,6 @@ class Inodes {
   std::array<Shard, kShards> shards_;
   Forgotten forgotten_;
   Delegations delegations_;
-  KeptNames names_;
   SharedValues sharedValues_;
   EntryTable entries_{[this](InodeId id) { leaveTable(id); }};
   std::function<void(InodeId)> unkept_ = [](InodeId) {};

@@ -250,7 +250,7 @@ void DirectoryReader::copyEntries(DirectorySink& sink, Position position) const 
     }
     auto inode = inodes.obtain(node.attributes.inode);
     auto taken = inodes.take(*inode, node, page_.askedAt);
-    ToldName name{directory_->id, entry.name, page_.content.keepNames, page_.askedAt};
+    ToldName name{directory_->id, entry.name};
     if (!sink.addEntry({inode, taken, std::move(name)}, entry.cookie)) return;
     inodes.setParent(*inode, directory_->id);
   }

@@ -71,11 +71,8 @@ Subjects neededFor(const Subjects& changed) {
 // Caches must not answer for what may change at any moment.
 void abandon(Client& client, const Subjects& changed) {
   client.abandonedChanges().add(changed);
-  if (changed.empty()) return;
-  if (changed.front().part == Subject::Part::kData)
+  if (!changed.empty() && changed.front().part == Subject::Part::kData)
     client.inodes().forgetState(changed.front().inode);
-  else
-    client.upperCache().expireNames();
 }
 
 }  // namespace
@@ -110,20 +107,19 @@ void startMutation(const CallPtr& call, Subjects changed, Answer<InDoubt> start)
 
 void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcome> answer) {
   auto& client = call->client();
-  auto changing = std::make_shared<KeptNames::Changing>(client.inodes().names(), directoriesOf(op));
   auto changed = subjectsOf(client.inodes(), op);
-  auto send = [call, &client, changing, identity = std::move(identity), op = std::move(op),
+  auto send = [call, &client, identity = std::move(identity), op = std::move(op),
                answer = std::move(answer)](const Result<InDoubt>& started) mutable {
     if (!started) return answer(started.error());
     const Instant askedAt = client.inodes().now();
     auto local = LocalChange::plan(client, identity, op);
     auto entries = std::make_shared<EntryChange>(client.inodes(), op);
-    auto replied = [call, &client, changing, entries, askedAt, answer = std::move(answer),
-                    inDoubt = *started](Result<Outcome> outcome) {
+    auto replied = [call, &client, directories = directoriesOf(op), entries, askedAt,
+                    answer = std::move(answer), inDoubt = *started](Result<Outcome> outcome) {
       // A caller that gave up has released the kernel's lock on the directory, so the upper cache
       // may have looked the name up before the mutation took effect.
       bool late = call->hasGivenUp() && outcome.ok();
-      updateDirectories(client.inodes(), changing->directories(), outcome, askedAt);
+      updateDirectories(client.inodes(), directories, outcome, askedAt);
       entries->finish(outcome ? &*outcome : nullptr);
       answer(std::move(outcome));
       if (late) client.forgetLateMutation();

@@ -46,7 +46,6 @@ using LookupPtr = std::shared_ptr<Lookup>;
 std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::string& name) {
   auto& client = call.client();
   auto& inodes = client.inodes();
-  const Instant askedAt = inodes.now();
   if (!client.coherence().mayCache()) return std::nullopt;
   const auto found = inodes.entries().find({directory, name});
   if (!found) return std::nullopt;
@@ -67,7 +66,7 @@ std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::stri
     entry.taken = {inode.present(), true, inode.changedAt};
   }
   ++client.statistics().namesFromTable;
-  entry.name = {directory, std::move(name), !found->target.foreign, askedAt};
+  entry.name = {directory, std::move(name)};
   return entry;
 }
 
@@ -75,7 +74,7 @@ void startLookup(const LookupPtr& lookup);
 
 void finishLookup(const LookupPtr& lookup, const Result<LookedUp>& reply, Instant askedAt) {
   if (!reply) return lookup->answer(reply.error());
-  ToldName name{lookup->directory, lookup->name, reply->keepName, askedAt};
+  ToldName name{lookup->directory, lookup->name};
   const auto& node = reply->node;
   auto& client = lookup->call->client();
   const EntryName entry{lookup->directory, lookup->name};
@@ -172,25 +171,9 @@ void invalidateReplaced(Client& client, const RenameOp& op, const Outcome& outco
   client.upperCache().invalidateAll([] {});
 }
 
-// The upper cache moves its entry along with the rename, so the new name has to be registered for
-// recalls. Returns false if it cannot be.
-bool registerMovedNames(Client& client, const RenameOp& op, const Outcome& outcome,
-                        Instant askedAt) {
-  // The kernel sends such a rename when two lookups of one name found two files, because another
-  // client replaced the first. It then has two entries of that name and would drop one at a time.
-  if (op.parent == op.newParent && op.name == op.newName) return false;
-  auto add = [&](InodeId directory, const std::string& name) {
-    // The type is not known here, and kDirectory is safe for both.
-    return client.inodes().names().add({directory, name, outcome.keepName, askedAt},
-                                       NameOf::kDirectory);
-  };
-  return add(op.newParent, op.newName) && (!op.exchange || add(op.parent, op.name));
-}
-
 void updateCachesAfterRename(Client& client, const RenameOp& op, const Outcome& outcome,
                              Instant askedAt) {
   auto& inodes = client.inodes();
-  auto& upper = client.upperCache();
   auto moveTo = [&](const std::optional<Node>& node, InodeId directory) {
     if (!node) return;
     auto moved = inodes.obtain(node->attributes.inode);
@@ -200,10 +183,9 @@ void updateCachesAfterRename(Client& client, const RenameOp& op, const Outcome& 
   moveTo(outcome.node, op.newParent);
   moveTo(outcome.exchanged, op.parent);
   inodes.forgetRemoved(outcome.removed);
-  if (outcome.removed != kNoInode) upper.invalidatePagesLater(outcome.removed);
+  if (outcome.removed != kNoInode) client.upperCache().invalidatePagesLater(outcome.removed);
   if (op.exchange && !outcome.exchanged) inodes.forgetAll();
   if (!op.exchange && !op.noReplace) invalidateReplaced(client, op, outcome);
-  if (upper.cachesNames() && !registerMovedNames(client, op, outcome, askedAt)) upper.expireNames();
 }
 
 // Runs a mutation that may remove the entry `name` of `parent`. The MDS keeps the inode as an
@@ -251,15 +233,15 @@ void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Ent
 
 void makeNode(const CallPtr& call, CreateOp op, Answer<Entry> answer) {
   auto& client = call->client();
-  ToldName name{.directory = op.parent, .name = op.name, .askedAt = client.inodes().now()};
-  auto replied = [&client, name, answer = std::move(answer)](Result<Outcome> outcome) mutable {
+  ToldName name{op.parent, op.name};
+  auto replied = [&client, name, askedAt = client.inodes().now(),
+                  answer = std::move(answer)](Result<Outcome> outcome) mutable {
     if (!outcome) return answer(outcome.error());
     auto& inodes = client.inodes();
     auto inode = inodes.obtain(outcome->node->attributes.inode);
-    auto taken = inodes.takeChange(*inode, *outcome->node, name.askedAt);
+    auto taken = inodes.takeChange(*inode, *outcome->node, askedAt);
     inodes.setParent(*inode, name.directory);
-    if (outcome->keepNames) inodes.entries().putEmpty(inode->id, name.askedAt);
-    name.keep = outcome->keepName;
+    if (outcome->keepNames) inodes.entries().putEmpty(inode->id, askedAt);
     answer(Entry{std::move(inode), taken, std::move(name)});
   };
   executeCreate(call, std::move(op), std::move(replied));
@@ -272,7 +254,7 @@ void link(const CallPtr& call, const LinkOp& op, Answer<Entry> answer) {
     if (!outcome) return answer(outcome.error());
     if (!outcome->node) return answer(Errno(EIO));
     auto inode = client.inodes().obtain(outcome->node->attributes.inode);
-    ToldName name{op.parent, op.name, outcome->keepName, askedAt};
+    ToldName name{op.parent, op.name};
     auto taken = client.inodes().takeChange(*inode, *outcome->node, askedAt);
     if (taken.current) return answer(Entry{inode, taken, name});
     answerWithNewest(client, inode, name, answer);

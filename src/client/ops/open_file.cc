@@ -83,8 +83,7 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Ou
     inode->createdLocally = outcome.local;
     if (!outcome.local) client.files().noteRoom(*inode, node.room);
   }
-  return {finishHandle(countUse(inode, flags)),
-          {inode, taken, {op.parent, op.name, outcome.keepName, askedAt}}};
+  return {finishHandle(countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }
 
 struct Creation {

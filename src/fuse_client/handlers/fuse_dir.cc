@@ -67,9 +67,6 @@ class DirReply final : public ops::DirectorySink {
                std::min(bytesMax, mount_.buffers().bufferBytes())) {}
 
   bool addEntry(ops::Entry entry, uint64_t cookie) override {
-    // The kernel stores these entries under the epoch in which the caller next runs, which may be a
-    // later one. So a new epoch alone would not invalidate them.
-    entry.name.keep &= mount_.invalidator().forgetsSingleNames();
     auto param = entryOf(mount_, *entry.inode, entry.taken, entry.name, answering_);
     if (const auto leased = lease_.add({entry.name.directory, entry.name.name}, entry.inode->id))
       param.entry_timeout = std::chrono::duration<double>(*leased).count();

@@ -259,7 +259,7 @@ void Request::error(int code) {
 int Request::errorThatKeepsMounts(int code) const {
   using enum RequestKind;
   const bool removes = kind_ == kUnlink || kind_ == kRmdir || kind_ == kRename;
-  const bool keeps = kind_ == kLookup || (removes && !mount_.invalidator().cachesNames());
+  const bool keeps = kind_ == kLookup || removes;
   return code == EINTR && keeps ? ENOMEM : code;
 }
 
@@ -279,12 +279,6 @@ double attributesTimeout(Inode& inode, const Inodes::Taken& taken,
   return Client::admitsAttributes(inode, taken, answering) ? Coherence::kForeverSeconds : 0.0;
 }
 
-double nameTimeout(Client& client, const ToldName& name, NameOf what,
-                   const Coherence::Answering& answering) {
-  if (!client.admitName(name, what, answering)) return 0.0;
-  return what == NameOf::kDirectory ? kDirectoryNameSeconds : Coherence::kForeverSeconds;
-}
-
 }  // namespace
 
 fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& taken,
@@ -294,12 +288,10 @@ fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& ta
   entry.generation = 0;  // numbers are never reused
   entry.attr = toStat(taken.attributes);
   inode.shownSizeBytes = taken.attributes.sizeBytes;
-  auto what = S_ISDIR(entry.attr.st_mode) ? NameOf::kDirectory : NameOf::kOther;
-  mount.toldDirectories().tell({name.directory, name.name},
-                               what == NameOf::kDirectory ? inode.id : kNoInode);
-  if (what == NameOf::kDirectory && name.name != "." && name.name != "..")
+  const bool isDirectory = S_ISDIR(entry.attr.st_mode);
+  mount.toldDirectories().tell({name.directory, name.name}, isDirectory ? inode.id : kNoInode);
+  if (isDirectory && name.name != "." && name.name != "..")
     mount.movedDirectories().add({name.directory, inode.id});
-  entry.entry_timeout = nameTimeout(mount.client(), name, what, answering);
   entry.attr_timeout = attributesTimeout(inode, taken, answering);
   return entry;
 }
@@ -368,12 +360,7 @@ void Request::replyWithEntry(const ops::Entry& found, bool mayLease) {
 void Request::noEntry(const ToldName& name) {
   if (!claim()) return;
   mount_.toldDirectories().tell({name.directory, name.name}, kNoInode);
-  Coherence::Answering answering(client().coherence());
-  fuse_entry_param entry{.entry_timeout = nameTimeout(client(), name, NameOf::kOther, answering)};
-  if (entry.entry_timeout != 0.0)
-    fuse_reply_entry(request_, &entry);
-  else
-    fuse_reply_err(request_, ENOENT);
+  fuse_reply_err(request_, ENOENT);
 }
 
 bool Request::created(const ops::Entry& entry, const fuse_file_info& file,

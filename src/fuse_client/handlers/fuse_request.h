@@ -175,7 +175,7 @@ using RequestPtr = std::shared_ptr<Request>;
 
 struct stat toStat(const Attributes& attributes);
 
-// A name and its inode, with how long the kernel may keep either.
+// A name and its inode, with how long the kernel may cache the attributes.
 fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& taken,
                          const ToldName& name, const Coherence::Answering& answering);
 

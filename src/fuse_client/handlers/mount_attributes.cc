@@ -41,14 +41,7 @@ void describeEntryCaches(std::string& text, FuseMount& mount) {
     line(text, "entry_leases", "yes", "the kernel caches entries for up to a second");
   else
     line(text, "entry_leases", "no", kernel.whyNoNameLeases);
-  if (kernel.whyNoNames.empty())
-    line(text, "epochs", "yes",
-         mount.invalidator().forgetsSingleNames()
-             ? "the kernel caches directory entries until they are recalled"
-             : "the kernel caches directory entries; a recall invalidates all of them, because "
-               "this kernel keeps negative entries");
-  else
-    line(text, "epochs", "no", kernel.whyNoNames);
+  line(text, "epochs", "no", "not used, because they detach mounts on top");
 }
 
 // Features that the kernel does not announce with a flag.

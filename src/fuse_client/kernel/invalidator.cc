@@ -10,9 +10,6 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <cstdlib>
-#include <iterator>
-#include <string_view>
 #include <utility>
 
 namespace trainfs::client {
@@ -34,22 +31,7 @@ void Invalidator::setSession(fuse_session* session) {
   session_ = session;
   changed_.wait(lock, [&] { return !busy_; });
   lock.unlock();
-  if (session != nullptr) return;
-  names_.settle();
-  leases_.stop();
-}
-
-// The variable lets benchmarks and tests see the client as it is before Linux 6.16.
-bool Invalidator::probeEpochs() {
-  const char* hidden = std::getenv("TRAINFS_HIDE_EPOCHS");
-  if (hidden != nullptr && std::string_view(hidden) == "1") return false;
-  return hasEpochs_ = fuse_lowlevel_notify_increment_epoch(session_) == 0;
-}
-
-void Invalidator::probeSingleNames(const std::string& absent) {
-  int error =
-      fuse_lowlevel_notify_inval_entry(session_, FUSE_ROOT_ID, absent.data(), absent.size());
-  forgetsSingleNames_ = error == 0;
+  if (session == nullptr) leases_.stop();
 }
 
 bool Invalidator::isIdle() {
@@ -57,14 +39,8 @@ bool Invalidator::isIdle() {
   return !busy_ && jobs_.empty() && stalePages_.empty();
 }
 
-void Invalidator::expireNames() {
-  std::lock_guard lock(mutex_);
-  if (session_ != nullptr && hasEpochs_) raiseEpoch(session_);
-}
-
-void Invalidator::raiseEpoch(fuse_session* session) {
-  ++statistics_.allNamesForgotten;
-  fuse_lowlevel_notify_increment_epoch(session);
+void Invalidator::dropInheritedNames() {
+  if (fuse_lowlevel_notify_increment_epoch(session_) == 0) ++statistics_.allNamesForgotten;
 }
 
 // A notification of attributes alone never waits.
@@ -129,23 +105,20 @@ void Invalidator::run() {
   }
 }
 
-// Names and attributes, which no request in flight holds up.
+// Attributes, which no request in flight holds up.
 void Invalidator::invalidate(fuse_session* session, std::deque<Job>& jobs) {
   for (auto& job : jobs)
     if (job.all) job.stale.data = inodes_.everyId();
-  invalidateNames(session, jobs);
   for (auto& job : jobs)
     for (auto* inodes : {&job.stale.attributes, &job.stale.data})
       for (auto inode : *inodes) invalidateAttributesNow(session, inode);
 }
 
-// The job's pages, and the names that it has left.
+// The job's pages.
 void Invalidator::finish(Job job) {
   const auto done = makeWaiter(std::move(job.done));
   for (auto inode : job.stale.data)
     if (inodes_.isLookedUp(inode)) pages_.invalidate(inode, kAllPages, done);
-  if (!job.stale.names.empty())
-    add({.stale = {.names = std::move(job.stale.names)}, .done = [done] {}});
 }
 
 void Invalidator::dropPages(InodeId inode, FileRange range) {
@@ -170,30 +143,6 @@ void Invalidator::raiseSize(InodeId inode, uint64_t sizeBytes) {
             {.nodeid = inodes_.nodeOf(inode), .offset = sizeBytes - 1, .size = 1}};
   const std::array<iovec, 2> parts{{{&message, sizeof message}, {kUnreadable, 1}}};
   (void)!writev(fuse_session_fd(session), parts.data(), parts.size());
-}
-
-// Of a large directory some at a time: what is left in a job comes after the others.
-void Invalidator::invalidateNames(fuse_session* session, std::deque<Job>& jobs) {
-  constexpr size_t kNamesAtOnce = 4096;
-  std::vector<StaleName> names;
-  bool all = false;
-  for (auto& job : jobs) {
-    all |= job.all || job.stale.allNames;
-    std::erase_if(job.stale.names, [&](StaleName& stale) {
-      if (!stale.name.empty()) {
-        if (inodes_.names().has(stale.directory, stale.name)) names.push_back(std::move(stale));
-        return true;
-      }
-      auto some = inodes_.names().take(stale.directory, kNamesAtOnce);
-      std::ranges::move(some, std::back_inserter(names));
-      return some.size() < kNamesAtOnce;
-    });
-  }
-  if (!hasEpochs_) return;
-  if (all) std::ranges::move(inodes_.names().fresh(), std::back_inserter(names));
-  bool forgotten =
-      names.empty() || (forgetsSingleNames_ && names_.forget(session, std::move(names)));
-  if (all || !forgotten) raiseEpoch(session);
 }
 
 // The kernel may make an inode only when its caller gets to run, some time after it was sent the

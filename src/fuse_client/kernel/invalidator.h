@@ -12,7 +12,6 @@
 #include "client/base/statistics.h"
 #include "client/cache/inodes.h"
 #include "client/upper_cache.h"
-#include "fuse_client/kernel/name_invalidator.h"
 #include "fuse_client/kernel/name_leases.h"
 #include "fuse_client/kernel/page_invalidator.h"
 
@@ -28,25 +27,14 @@ class Invalidator final : public UpperCache {
   // From then on there is a kernel to talk to. Before, invalidation has nothing to do. nullptr: no
   // more.
   void setSession(fuse_session* session);
-  // The default way to let the kernel cache entries. Start it only if epochs are not used.
   NameLeases& leases() { return leases_; }
   PageInvalidator& pages() { return pages_; }
-  // Whether the kernel can be told to look every name up again (Linux 6.16). Until setSession's
-  // caller has asked for that, it keeps none.
-  bool cachesNames() const override { return hasEpochs_; }
-  bool probeEpochs();
-  // Finds out whether it can be told to forget one name of the root, which has just been looked up
-  // and is not there: Linux 6.19 to 7.1 ignore that, and keep absent names. Until it is known that
-  // it can, all names go at once.
-  void probeSingleNames(const std::string& absent);
-  bool forgetsSingleNames() const { return forgetsSingleNames_; }
-  void inheritSingleNames(bool forgets) { forgetsSingleNames_ = forgets; }
   // No invalidation of names or attributes is waiting or running.
   bool isIdle();
 
-  // Every name is looked up again when it is used next, and what is mounted on one goes. At once,
-  // from any thread but a request's.
-  void expireNames() override;
+  // Makes the kernel drop all its directory entries, which detaches the mounts on top of them.
+  // Before Linux 6.16 it has no effect. Call it before the mount serves.
+  void dropInheritedNames();
   // What the kernel keeps of the inode's ACLs, and what it is being told of them right now: an
   // answer that leaves afterwards serves who asked, and nobody else. At once, from any thread.
   void invalidateAcls(InodeId inode) override;
@@ -71,14 +59,10 @@ class Invalidator final : public UpperCache {
   void finish(Job job);
   void dropPages(InodeId inode, FileRange range);
   void raiseSize(InodeId inode, uint64_t sizeBytes);
-  void invalidateNames(fuse_session* session, std::deque<Job>& jobs);
-
-  void raiseEpoch(fuse_session* session);
 
   const std::chrono::steady_clock::time_point startedAt_ = std::chrono::steady_clock::now();
   Inodes& inodes_;
   Statistics& statistics_;
-  NameInvalidator names_{inodes_};
   NameLeases leases_{{progressOf, [this](InodeId id) { return inodes_.lookupsOf(id); }}};
   std::mutex mutex_;
   std::condition_variable changed_;
@@ -86,7 +70,6 @@ class Invalidator final : public UpperCache {
   std::unordered_set<InodeId> stalePages_;
   std::atomic<fuse_session*> session_{nullptr};  // changed under the mutex
   bool busy_ = false, stopping_ = false;
-  std::atomic<bool> hasEpochs_{false}, forgetsSingleNames_{false};
   PageInvalidator pages_{{[this](InodeId id, FileRange range) { dropPages(id, range); },
                           [this](InodeId id, uint64_t sizeBytes) { raiseSize(id, sizeBytes); }}};
   std::thread thread_;

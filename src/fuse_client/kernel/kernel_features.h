@@ -30,8 +30,7 @@ struct KernelFeatures {
   }
   uint32_t maxWriteBytes = 0, maxReadaheadBytes = 0;
   std::atomic<uint32_t> readaheadBytes{0};  // what the mount was given; 0: the kernel's own choice
-  std::string whyNoReadahead;   // empty: it was
-  std::string whyNoNames;       // empty: it keeps names until they are recalled
+  std::string whyNoReadahead;               // empty: it was
   std::string whyNoNameLeases;  // empty: it caches entries under NameLeases
   std::vector<std::string> inUse, missing;
 };

@@ -23,8 +23,9 @@
 #include <unordered_map>
 #include <vector>
 
+#include "client/cache/entry_names.h"
 #include "client/cache/entry_table.h"
-#include "client/cache/kept_names.h"
+#include "client/cache/inode.h"
 #include "fuse_client/kernel/thread_progress.h"
 #include "trainfs/types.h"
 

@@ -14,7 +14,7 @@ inline constexpr const char* kMountOptionHelp =
     "  flock, localflock, noflock  file locks are cluster-wide (default), local, or disabled\n"
     "  lookupcache=lease|all|none  which directory entries the kernel caches (default:\n"
     "                         lease, which means those in use, for up to a second); all\n"
-    "                         is faster, but can detach mounts on top of this one\n"
+    "                         works like lease\n"
     "  entry_cache=N          directory entries that the client caches (default: 2097152)\n"
     "  [no]allow_other        let other users access the mount (default: on)\n"
     "  uring=off|auto|on      FUSE over io_uring: never (default), if available, or required;\n"

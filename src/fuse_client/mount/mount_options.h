@@ -23,7 +23,7 @@ enum class Streamed { kAuto, kLocal, kAll, kNone };
 // Which directory entries the kernel caches.
 enum class LookupCache {
   kLease,  // those in use, briefly; see NameLeases
-  kAll,    // all, until they are recalled; this can detach mounts on top
+  kAll,    // works like kLease
   kNone,
 };
 

@@ -25,7 +25,7 @@ struct MountRecord {
   int64_t pausedAtNanoseconds = 0;  // by BootClock; 0: the mount is not being handed over
   uint8_t keepsCaches = 0;          // see handOver()
   uint8_t hasNameLeases = 0;        // some were valid at the handover
-  uint8_t forgetsSingleNames = 0;   // see Invalidator
+  uint8_t forgetsSingleNames = 0;   // only releases before 0.3.0 use it
   // The kernel sends INIT only once.
   std::array<std::byte, 256> initRequest{};
   uint32_t initFlags = 0, initFlags2 = 0;  // of the reply
@@ -38,9 +38,10 @@ struct TextRecord {
     kMountPoint = 1,
     kDirectory = 2,  // from which relative paths in the command line count
     kUuid = 3,
-    kServers = 4,  // of MDT0, separated by commas
-    kOptions = 5,  // after the last remount
-    kProgram = 6,  // the path that the supervisor runs
+    kServers = 4,     // of MDT0, separated by commas
+    kOptions = 5,     // after the last remount
+    kProgram = 6,     // the path that the supervisor runs
+    kLeasesOnly = 7,  // the last generation in which the kernel had only leased entries
   };
   Topic topic = Topic::kMountPoint;
   uint32_t serial = 0;  // the highest one of a topic counts

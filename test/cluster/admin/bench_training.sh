@@ -9,7 +9,7 @@ need_python_packages
 bench() { "$ROOT/tools/bench" --scale 0.01 --dir "$WORK/bench" --data "$WORK/data" "$@" >"$WORK/out" 2>"$WORK/err"; }
 has() { grep -Eq "$1" "${2:-$WORK/out}" || fail "no line matches '$1': $(cat "${2:-$WORK/out}")"; }
 
-bench --turns 1 --only trainfs-no-epochs --rows 'training,small_epoch*' --results "$WORK/results" ||
+bench --turns 1 --only trainfs-network --rows 'training,small_epoch*' --results "$WORK/results" ||
   fail "$(cat "$WORK/err"; tail -n 20 "$WORK/results.log")"
 ! grep -q small_create_write_100k "$WORK/out" || fail "it reported a row that was not selected"
 # A cold client must fetch each byte of these rows at least once.

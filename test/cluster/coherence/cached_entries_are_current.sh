@@ -6,7 +6,7 @@ seeded
 chmod 755 "$WORK"
 start_cluster 1
 variants=(lookupcache=none lookupcache=lease)
-[ "$TRAINFS_FORM" = short ] || variants+=(lookupcache=all uring=auto)
+[ "$TRAINFS_FORM" = short ] || variants+=(uring=auto)
 for options in "${variants[@]}"; do
   echo "-- $options"
   minicluster up --mount "$WORK/${options#*=}" -o "$options" >/dev/null

@@ -23,5 +23,5 @@ histories replicas $((seconds * 3 / 5)) --kill mds,client --pause mds --clock md
 histories mdts $((seconds * 2 / 5)) --mdts 3 --kill mds,mdt
 if [ "$TRAINFS_FORM" = full ]; then
   histories async $((seconds / 5)) --mdts 2 --kill mds,mdt -o async_dirops,writeback
-  for mode in all none; do histories $mode $((seconds / 5)) --mdts 2 --kill mds,mdt -o lookupcache=$mode; done
+  histories none $((seconds / 5)) --mdts 2 --kill mds,mdt -o lookupcache=none
 fi

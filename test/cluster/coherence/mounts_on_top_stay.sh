@@ -52,7 +52,9 @@ with_names() { # lease|all|none
   local a=$WORK/a b=$WORK/b
   start_cluster 1 "$a" "$b"
   if [ "$1" = none ]; then
-    grep -q "epochs *no: -o lookupcache=none" <("$tfs" features "$a") || fail "names are cached"
+    grep -q "entry_leases *no: -o lookupcache=none" <("$tfs" features "$a") || fail "names are cached"
+  elif [ "$1" = all ]; then
+    grep -q "epochs *no" <("$tfs" features "$a") || fail "lookupcache=all does not fall back to leases"
   fi
   mkdir "$a/job"
   put_on_top "$a/job/scratch"

@@ -1,7 +1,6 @@
 # What a client's kernel has been told of a directory, and enters only later, since the reader does not get to run, is not older
 # than what another client has changed meanwhile.
 . "$ROOT/test/cluster/lib.sh"
-mount_options=lookupcache=all
 start_cluster 1 "$WORK/a" "$WORK/b" "$WORK/c"
 timeout 400 python3 "$ROOT/test/lib/workloads/slow_readers.py" "$WORK/a" "$WORK/b" "$WORK/c" "$(minicluster pid client2)" \
   "$(by_form 30 150)"

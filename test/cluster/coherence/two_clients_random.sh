@@ -16,8 +16,8 @@ two_clients() {
 two_clients "$runs/plain"
 two_clients --kill mds,ost,client "$runs/plain"
 short_form_without all # Six more clusters need much CPU time.
-mkdir "$runs/all"
-two_clients -o lookupcache=all,local_reads "$runs/all"
+mkdir "$runs/local"
+two_clients -o local_reads "$runs/local"
 mkdir "$runs/on-mdt"
 two_clients --layout "-E 64K -L mdt -E -1 -c -1 -S 64K" --kill mds,ost,client "$runs/on-mdt"
 mkdir "$runs/writeback"

@@ -4,7 +4,6 @@
 . "$ROOT/test/cluster/lib.sh"
 cluster_without copies # Replicas refer the reads of new files to their heads, one by one.
 seeded
-export TRAINFS_HIDE_EPOCHS=1
 
 body() {
   mount_options+=,nolocal_reads

@@ -8,7 +8,7 @@ check() { # VARIANT
   local a=$WORK/a b=$WORK/b hows=(restart crash)
   [ "$TRAINFS_FORM" = short ] || hows+=(restart+restart crash+restart+crash)
   case $1 in
-    no-resend) export TRAINFS_HIDE_RESEND=1 TRAINFS_HIDE_EPOCHS=1 ;;
+    no-resend) export TRAINFS_HIDE_RESEND=1 ;;
     encrypt) mount_options=encrypt ;;
     mdts) up_options=(--mdts 2) ;;
     single) cluster_without all ;; # One copy and short-circuit reads take other paths.

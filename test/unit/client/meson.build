@@ -10,7 +10,7 @@ test('data_client',
   suite: ['unit', 'memory', 'threads', 'epoll'], timeout: 300)
 test('client',
   executable('test_client',
-    'test_inodes.cc', 'test_kept_names.cc', 'test_ordered_access.cc', 'test_outstanding.cc', 'test_places.cc',
+    'test_inodes.cc', 'test_ordered_access.cc', 'test_outstanding.cc', 'test_places.cc',
     'test_statistics.cc',
     'file/test_access_times.cc', 'file/test_append_turns.cc', 'file/test_file_io.cc', 'file/test_file_locks.cc',
     'file/test_file_losses.cc', 'file/test_file_on_mdt.cc', 'file/test_file_quotas.cc', 'file/test_file_reports.cc',

@@ -4,11 +4,11 @@ import statistics
 from typing import NamedTuple
 
 import rows
-from lineup import ASYNC, ASYNC_NO_EPOCHS, NETWORK, NO_EPOCHS
+from lineup import ASYNC, NETWORK
 from saved import Results
 from tables import BEST, format_ratio, markdown, ratio
 
-# The lowest acceptable ratio to the best peer for a client on the network, with and without the kernel's epochs.
+# The lowest acceptable ratio to the best peer for a client on the network.
 FLOORS = {
     "seq_read_1_cold_client": 2.5,
     "seq_read_4_cold_client": 2,
@@ -130,14 +130,14 @@ def floor_lines(results: Results, floors: dict[str, float], systems: list[str]) 
 
 
 def default_floors(results: Results) -> str:
-    systems = measured(results, NETWORK, NO_EPOCHS)
+    systems = measured(results, NETWORK)
     means = [training_mean(results, system) for system in systems]
     lines = [*floor_lines(results, FLOORS, systems), ("geometric mean of training rows", TRAINING_MEAN_FLOOR, means)]
     return judged("ratio to the best peer", "floor", systems, lines)
 
 
 def async_floors(results: Results) -> str:
-    systems = measured(results, ASYNC, ASYNC_NO_EPOCHS)
+    systems = measured(results, ASYNC)
     return judged("ratio to the best peer", "floor", systems, floor_lines(results, ASYNC_FLOORS, systems))
 
 
@@ -146,7 +146,7 @@ def fetch_limits(results: Results) -> str:
         each = [results.count(system, row, "fetched_bytes", "used_bytes") for row in passes]
         return sum(map(sum, each)) if all(each) else None
 
-    systems = measured(results, NETWORK, NO_EPOCHS)
+    systems = measured(results, NETWORK)
     lines = [
         (" + ".join(passes), limit, [fetched(system, passes) for system in systems])
         for passes, limit in FETCH_LIMITS.items()

@@ -22,10 +22,8 @@ from systems import (
 )
 
 NETWORK = "trainfs-network"
-NO_EPOCHS = "trainfs-no-epochs"
 ASYNC = "trainfs-async"
-ASYNC_NO_EPOCHS = "trainfs-async-no-epochs"
-OVER_NETWORK = (NETWORK, NO_EPOCHS, ASYNC, ASYNC_NO_EPOCHS)
+OVER_NETWORK = (NETWORK, ASYNC)
 NO_KEYS, KEYS, ENCRYPTED = "trainfs-no-keys", "trainfs-keys", "trainfs-encrypt"
 LOCAL_NO_KEYS, LOCAL_KEYS = "trainfs-local-no-keys", "trainfs-local-keys"
 FOR_KEYS = (NO_KEYS, KEYS, ENCRYPTED)
@@ -68,9 +66,7 @@ def unreplicated(variants: list[str]) -> dict[str, Factory]:
     systems: dict[str, Factory] = {
         "trainfs": Trainfs,
         NETWORK: partial(CountedTrainfs, options="nolocal_reads"),
-        NO_EPOCHS: partial(CountedTrainfs, options="nolocal_reads", hide_epochs=True),
         ASYNC: partial(AsyncTrainfs, options=f"nolocal_reads,{ASYNC_OPTIONS}"),
-        ASYNC_NO_EPOCHS: partial(AsyncTrainfs, options=f"nolocal_reads,{ASYNC_OPTIONS}", hide_epochs=True),
     }
     for variant in variants:
         name, equals, options = variant.partition("=")

@@ -20,10 +20,8 @@ PyTorch. Their first use installs 1.5 GB of packages from PyPI into /var/cache/t
 trainfs      1 MDS and 4 OSTs (tools/minicluster) with default options: the client reads the local OSTs directly
 trainfs-network
              the same with -o nolocal_reads: the client reads all data from the OSSs over loopback TCP
-trainfs-no-epochs
-             trainfs-network with TRAINFS_HIDE_EPOCHS=1: the client caches names as it does before Linux 6.16
-trainfs-async, trainfs-async-no-epochs
-             those two with -o async_dirops,writeback; only the rows that create or remove many files are measured
+trainfs-async
+             trainfs-network with -o async_dirops,writeback; only the rows that create or remove many files are measured
 glusterfs, moosefs, cephfs, juicefs
              measured if installed, with their services stopped. Debian packages: glusterfs-server; moosefs-master,
              -chunkserver, -client; ceph-mon, -mgr, -osd, -mds, ceph-fuse. juicefs is not in Debian, and needs

@@ -8,7 +8,7 @@ import floors
 import key_cost
 import rows
 import tables
-from lineup import ASYNC, ASYNC_NO_EPOCHS, BASELINES, NETWORK, NO_EPOCHS, OVER_NETWORK, is_ours
+from lineup import ASYNC, BASELINES, NETWORK, OVER_NETWORK, is_ours
 from saved import Results
 from tables import BEST, comparison, merit, paragraphs, peers
 
@@ -36,7 +36,7 @@ def introduced(introduction: str, *texts: str) -> str:
 
 
 def training_section(results: Results) -> str:
-    systems = [NETWORK, NO_EPOCHS, *peers(results)]
+    systems = [NETWORK, *peers(results)]
     mean = floors.training_mean(results, NETWORK)
     return introduced(
         "## Training workloads\n\n"
@@ -50,7 +50,7 @@ def training_section(results: Results) -> str:
 def async_section(results: Results) -> str:
     return introduced(
         "## Client with `async_dirops,writeback`",
-        comparison(results, floors.ASYNC_FLOORS, [], [(ASYNC, BEST), (ASYNC_NO_EPOCHS, BEST)]),
+        comparison(results, floors.ASYNC_FLOORS, [], [(ASYNC, BEST)]),
     )
 
 

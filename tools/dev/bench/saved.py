@@ -14,7 +14,7 @@ from commands import ROOT, output, proc_field
 
 PACKAGES = ("glusterfs-server", "moosefs-master", "ceph-mds")
 # These variables change every trainfs mount, so results with different values must not be mixed.
-VARIABLES = ("TRAINFS_MOUNT_OPTIONS", "TRAINFS_HIDE_EPOCHS")
+VARIABLES = ("TRAINFS_MOUNT_OPTIONS",)
 
 
 class Row(TypedDict, total=False):

@@ -91,11 +91,6 @@ class EncryptedTrainfs(AuthenticatedTrainfs):
 class CountedTrainfs(Trainfs):
     """Its client's requests, fetched bytes and memory are reported too."""
 
-    def __init__(self, name: str, directory: Path, options: str, hide_epochs: bool = False) -> None:
-        super().__init__(name, directory, options)
-        if hide_epochs:
-            self.environment["TRAINFS_HIDE_EPOCHS"] = "1"
-
     def probe_command(self) -> str:
         probe = str(Path(__file__).with_name("probe.py"))
         return shlex.join([sys.executable, probe, program("tfs"), self.state, self.mount])

@@ -77,8 +77,6 @@ class RecordingCache final : public UpperCache {
   void invalidateAll(std::function<void()> done) override { done(); }
   void invalidatePagesLater(InodeId) override {}
   void invalidateAcls(InodeId) override {}
-  void expireNames() override {}
-  bool cachesNames() const override { return true; }
 
   bool droppedInode(InodeId inode) {
     std::lock_guard lock(mutex_);
@@ -217,9 +215,6 @@ class Program {
 
  private:
   ops::Entry admit(ops::Entry entry) {
-    Coherence::Answering answering(client.coherence());
-    const bool directory = entry.inode && S_ISDIR(entry.taken.attributes.mode);
-    client.admitName(entry.name, directory ? NameOf::kDirectory : NameOf::kOther, answering);
     if (entry.inode) client.inodes().addLookup(entry.inode);
     return entry;
   }

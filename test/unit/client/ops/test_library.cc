@@ -98,7 +98,7 @@ TEST_CASE("another client's mutation waits until the upper cache has completed t
   const InodeId directory = reader.mkdir(kRootInode, "data");
   const InodeId file = writeFile(reader, directory, "shard", "old");
   auto cached = reader.lookup(directory, "shard");
-  REQUIRE(cached.name.keep);
+  REQUIRE(reader.client.inodes().entries().find({directory, "shard"}).has_value());
   REQUIRE(cached.taken.current);
   Program writer(mds, "writer");
   reader.cache.hold();
