@@ -9,6 +9,9 @@ client_data_lib = static_library('client_data',
   dependencies: [base, auth, dependency('threads')])
 client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])
 
+client_options_dep = declare_dependency(dependencies: base,
+  link_with: static_library('client_options', 'options/option_table.cc', dependencies: base))
+
 client_memory_cache_lib = static_library('client_memory_cache',
   'memory_cache/memory_cache.cc', 'memory_cache/segment.cc', 'memory_cache/usable_memory.cc',
   dependencies: base)

@@ -86,7 +86,9 @@ int main(int argc, char** argv) {
   } catch (const std::exception& error) {
     return refuse(error.what());
   }
-  Daemon daemon(options.foreground, options.connectTimeout + kMountPatience, options.mountPoint);
+  Daemon daemon(options.foreground,
+                std::chrono::seconds(options.connectTimeoutSeconds) + kMountPatience,
+                options.mountPoint);
   ServingProcess process(options, superviseFromHere({argv, argv + argc}, options, daemon));
   process.mount(std::move(keyring), here, daemon);
   process.serve();

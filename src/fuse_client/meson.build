@@ -10,25 +10,24 @@ fuse_support_lib = static_library('fuse_support',
   'restart/restart_reply.cc', 'throttle/throttle.cc', 'sizes/resizes.cc', 'sizes/size_refresh.cc',
   cpp_pch: '../pch/with_rpc.h',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
-  dependencies: [client_core_dep, metrics])
-fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, metrics])
+  dependencies: [client_core_dep, client_options_dep, metrics])
+fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, client_options_dep, metrics])
 
 pooled_new = get_option('b_sanitize') != 'none' ? [] : declare_dependency(link_args: '-Wl,--wrap=calloc,--wrap=free',
   link_whole: static_library('pooled_new', 'pooled_new.cc', include_directories: includes))
 
 trainfs_client = executable('trainfs-client',
-  'kernel_mount.cc', 'main.cc',
-  'handlers/fuse_control.cc', 'handlers/fuse_counting.cc', 'handlers/fuse_create.cc', 'handlers/fuse_dir.cc',
-  'handlers/fuse_file.cc', 'handlers/fuse_handle.cc', 'handlers/fuse_ioctl.cc', 'handlers/fuse_locks.cc',
-  'handlers/fuse_meta.cc', 'handlers/fuse_mount.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc', 'handlers/fuse_space.cc',
-  'handlers/fuse_lookup.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
-  'handlers/mount_attributes.cc',
-  'kernel/invalidator.cc', 'kernel/receive_loop.cc',
-  'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'handlers/fuse_data.cc',
-  'handlers/listing_lease.cc',
-  'handlers/fuse_cache.cc', 'handlers/fuse_move.cc', 'move/move_work.cc',
-  'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'restart/child_process.cc', 'restart/supervisor.cc', 'mount_handover.cc',
-  'mount_takeover.cc', 'serving_process.cc', 'names/moved_directories.cc',
+  'kernel_mount.cc', 'main.cc', 'mount_handover.cc', 'mount_takeover.cc', 'serving_process.cc',
+  'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'kernel/invalidator.cc', 'kernel/receive_loop.cc',
+  'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'move/move_work.cc',
+  'names/moved_directories.cc', 'restart/child_process.cc', 'restart/supervisor.cc',
+  # Last, because in a unity build their names hide read(), write() and open().
+  'handlers/fuse_cache.cc', 'handlers/fuse_control.cc', 'handlers/fuse_counting.cc', 'handlers/fuse_create.cc',
+  'handlers/fuse_data.cc', 'handlers/fuse_dir.cc', 'handlers/fuse_file.cc', 'handlers/fuse_handle.cc',
+  'handlers/fuse_ioctl.cc', 'handlers/fuse_locks.cc', 'handlers/fuse_lookup.cc', 'handlers/fuse_meta.cc',
+  'handlers/fuse_mount.cc', 'handlers/fuse_move.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc',
+  'handlers/fuse_space.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
+  'handlers/listing_lease.cc', 'handlers/mount_attributes.cc',
   cpp_pch: '../pch/with_rpc.h',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

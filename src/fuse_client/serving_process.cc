@@ -45,7 +45,8 @@ bool waitFor(std::initializer_list<int> descriptors, std::chrono::milliseconds t
 
 // Empty once there is a session; else why there is none.
 std::string waitForSession(MdsClient& mds, const MountOptions& options) {
-  const auto deadline = std::chrono::steady_clock::now() + options.connectTimeout;
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::seconds(options.connectTimeoutSeconds);
   for (;;) {
     const auto failure = mds.waitForSession(kSessionLookEvery);
     if (!failure) return {};
@@ -54,7 +55,7 @@ std::string waitForSession(MdsClient& mds, const MountOptions& options) {
       return "cannot mount " + options.fsname + ": " + failure->reasons;
     if (std::chrono::steady_clock::now() >= deadline)
       return "cannot reach an MDS of " + options.fsname + " within " +
-             std::to_string(options.connectTimeout.count()) + " seconds: " + failure->reasons;
+             std::to_string(options.connectTimeoutSeconds) + " seconds: " + failure->reasons;
   }
 }
 
@@ -105,7 +106,7 @@ void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
                        .readOnly = options_.readOnly,
                        .writesBack = options_.writesBack,
                        .soft = options_.soft,
-                       .softTimeout = options_.softTimeout,
+                       .softTimeout = std::chrono::seconds(options_.softTimeoutSeconds),
                        .node = node,
                        .rack = options_.rack,
                        .asyncDirops = options_.asyncDirops && !options_.soft,
@@ -118,7 +119,7 @@ void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
                         .spinMicroseconds = options_.spinMicroseconds,
                         .localReads = options_.localReads,
                         .soft = options_.soft,
-                        .softTimeout = options_.softTimeout,
+                        .softTimeout = std::chrono::seconds(options_.softTimeoutSeconds),
                         .node = node,
                         .rack = options_.rack,
                         .encrypt = options_.encrypt},
@@ -178,7 +179,8 @@ void ServingProcess::mount(std::shared_ptr<auth::Keyring> keyring, const std::st
 
 void ServingProcess::mountInKernel() {
   Client& client = fuse_->client();
-  if (auto wrong = client.chooseRoot(options_.directory, options_.connectTimeout); !wrong.empty())
+  const std::chrono::seconds timeout(options_.connectTimeoutSeconds);
+  if (auto wrong = client.chooseRoot(options_.directory, timeout); !wrong.empty())
     throw std::runtime_error("cannot mount a directory of " + options_.fsname + ": " + wrong);
   records_->mount().root = client.inodes().root();
   records_->setText(Topic::kUuid, uuidOf(client.mds()));

@@ -1,6 +1,7 @@
 library_base_lib = static_library('library_base', 'base/options.cc', 'base/process.cc', 'base/task.cc',
   dependencies: [base, dependency('threads')])
-library_base_dep = declare_dependency(link_with: library_base_lib, dependencies: [base, dependency('threads')])
+library_base_dep = declare_dependency(link_with: library_base_lib,
+  dependencies: [client_options_dep, dependency('threads')])
 
 # The C interface of trainfs.h. The gateway links it statically.
 library_lib = static_library('library',

@@ -64,7 +64,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (!parseOptionList(text, sloppy, options).empty()) continue;
     require(options.threads <= 64 && options.dataWorkers >= 1 && options.dataWorkers <= 16);
     require(options.lanes >= 1 && options.lanes <= 8 && options.uringQueueDepth <= 1024);
-    require(options.softTimeout.count() >= 1 && options.connectTimeout.count() >= 1);
+    require(options.softTimeoutSeconds >= 1 && options.connectTimeoutSeconds >= 1);
   }
   if (MountLine line; parseMountLine(text, line)) {
     require(!line.type.empty() && line.mountPoint.size() <= text.size());

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "base/version.h"
-#include "fuse_client/mount/mount_option_help.h"
 
 namespace {
 
@@ -125,8 +124,9 @@ int runClient(const std::vector<std::string>& arguments) {
 
 int main(int argc, char** argv) {
   if (argc == 2 && (std::strcmp(argv[1], "--help") == 0 || std::strcmp(argv[1], "-h") == 0)) {
-    std::printf("%s%s", kHelp, trainfs::client::kMountOptionHelp);
-    return 0;
+    std::fputs(kHelp, stdout);
+    std::fflush(stdout);
+    return runClient({"--list-options"});
   }
   if (argc == 2 && std::strcmp(argv[1], "--version") == 0) {
     std::puts(trainfs::versionLine("mount.trainfs " TRAINFS_VERSION).c_str());

@@ -1,45 +1,13 @@
 #include "library/base/options.h"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 
+#include "client/options/option_table.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::library {
 namespace {
-
-struct Switch {
-  std::string_view on, off;
-  bool Options::* value;
-};
-constexpr std::array<Switch, 5> kSwitches{{{"ro", "rw", &Options::readOnly},
-                                           {"soft", "hard", &Options::soft},
-                                           {"encrypt", "noencrypt", &Options::encrypt},
-                                           {"local_reads", "nolocal_reads", &Options::localReads},
-                                           {"atime", "noatime", &Options::updatesAtime}}};
-
-struct Number {
-  std::string_view name;
-  uint32_t Options::* value;
-  ValueRange range;
-};
-constexpr std::array<Number, 5> kNumbers{{
-    {"soft_timeout", &Options::softTimeoutSeconds, {1, 86400, ValueUnit::kSeconds}},
-    {"connect_timeout", &Options::connectTimeoutSeconds, {1, 86400, ValueUnit::kSeconds}},
-    {"data_workers", &Options::dataWorkers, {1, 16}},
-    {"readahead_kb", &Options::readaheadKib, {0, 262144, ValueUnit::kKibibytes}},
-    {"entry_cache", &Options::entryCache, {0, 1U << 30}},
-}};
-
-struct Text {
-  std::string_view name;
-  std::string Options::* value;
-};
-constexpr std::array<Text, 4> kTexts{{{"key", &Options::keyFile},
-                                      {"node", &Options::node},
-                                      {"rack", &Options::rack},
-                                      {"mountpoint", &Options::mountPoint}}};
 
 std::string_view withoutSpaces(std::string_view text) {
   constexpr std::string_view kSpaces = " \t\r\n";
@@ -47,33 +15,30 @@ std::string_view withoutSpaces(std::string_view text) {
   return text.substr(0, text.find_last_not_of(kSpaces) + 1);
 }
 
+// A mount leaves ro, atime and the mount point to the kernel, so the table does not have them.
 std::string parseOne(std::string_view option, Options& options) {
   const size_t equals = option.find('=');
-  const bool hasValue = equals != std::string_view::npos;
   const std::string name = lowerCase(withoutSpaces(option.substr(0, equals)));
-  const std::string_view value = hasValue ? withoutSpaces(option.substr(equals + 1)) : "";
+  std::optional<std::string_view> value;
+  if (equals != std::string_view::npos) value = withoutSpaces(option.substr(equals + 1));
+  if (auto wrong = client::setOption(client::OptionsOf::kLibrary, name, value, options))
+    return *wrong;
+  const std::string text(value.value_or(""));
   const auto mustBe = [&](const std::string& what) {
-    return "option " + name + " must be " + what + ", not '" + std::string(value) + "'";
+    return "option " + name + " must be " + what + ", not '" + text + "'";
   };
-  for (const Switch& each : kSwitches) {
-    if (name != each.on && name != each.off) continue;
-    const auto isSet = hasValue ? parseBoolean(value) : std::optional(true);
-    if (!isSet) return mustBe(kBooleanForms);
-    options.*each.value = *isSet == (name == each.on);
+  if (name == "mountpoint") {
+    if (!text.starts_with('/')) return mustBe("an absolute path");
+    options.mountPoint = text;
     return {};
   }
-  if (const auto* each = std::ranges::find(kNumbers, name, &Number::name); each != kNumbers.end()) {
-    const auto number = each->range.parse(value);
-    if (!number) return mustBe(each->range.describe());
-    options.*each->value = *number;
-    return {};
-  }
-  const auto* text = std::ranges::find(kTexts, name, &Text::name);
-  if (text == kTexts.end())
+  const bool setsReadOnly = name == "ro" || name == "rw";
+  if (!setsReadOnly && name != "atime" && name != "noatime")
     return "unknown option '" + std::string(option) + "'; libtrainfs(3) lists the options";
-  if (value.empty()) return "option " + name + " needs a value";
-  if (name == "mountpoint" && !value.starts_with('/')) return mustBe("an absolute path");
-  options.*text->value = value;
+  const auto isSet = parseBoolean(value.value_or("on"));
+  if (!isSet) return mustBe(kBooleanForms);
+  (setsReadOnly ? options.readOnly : options.updatesAtime) =
+      *isSet == (name == "ro" || name == "atime");
   return {};
 }
 

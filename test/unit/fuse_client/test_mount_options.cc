@@ -89,7 +89,7 @@ TEST_CASE("mount options of the kernel are passed on, of mount(8) dropped, of th
           false, options) == "");
   CHECK(options.kernelOptions == std::vector<std::string>{"nosuid", "context=\"a:b,c\""});
   CHECK(options.soft);
-  CHECK(options.softTimeout.count() == 7);
+  CHECK(options.softTimeoutSeconds == 7);
   CHECK(options.uring == UringMode::kAuto);
   CHECK(options.lanes == 2);
   CHECK(!options.readOnly);

@@ -13,6 +13,9 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"trainfs/deploy/csi/internal/client"
+	"trainfs/deploy/csi/internal/volume"
 )
 
 // deploy/build sets the version and the commit.
@@ -39,6 +42,7 @@ type options struct {
 	nodeID                           string
 	restartClients                   bool
 	programDirectory, cacheDirectory string
+	clientOptions                    volume.ClientOptions
 }
 
 var roles = map[string]func(context.Context, options) error{
@@ -115,5 +119,6 @@ func parseOptions(role string, arguments []string) (options, error) {
 	if parsed.tfs, err = exec.LookPath(parsed.tfs); err == nil {
 		parsed.client, err = exec.LookPath(parsed.client)
 	}
+	parsed.clientOptions = client.VolumeOptions(parsed.client)
 	return parsed, err
 }

@@ -36,14 +36,16 @@ func runController(ctx context.Context, o options) error {
 	launcher := &client.Launcher{Program: o.client}
 	defer launcher.Stop()
 	return servePlugin(ctx, o, launcher, controllerLinger, func(server *grpc.Server, pool *mounts.Pool) {
-		csi.RegisterControllerServer(server, &driver.Controller{ConfigFile: o.config, TfsProgram: o.tfs, Pool: pool})
+		csi.RegisterControllerServer(server, &driver.Controller{ConfigFile: o.config, ClientOptions: o.clientOptions,
+			TfsProgram: o.tfs, Pool: pool})
 	})
 }
 
 func runNode(ctx context.Context, o options) error {
 	remote := mounter.NewRemote(o.mounterSocket())
 	return servePlugin(ctx, o, remote, 0, func(server *grpc.Server, pool *mounts.Pool) {
-		csi.RegisterNodeServer(server, &driver.Node{ID: o.nodeID, ConfigFile: o.config, Pool: pool})
+		csi.RegisterNodeServer(server, &driver.Node{ID: o.nodeID, ConfigFile: o.config, ClientOptions: o.clientOptions,
+			Pool: pool})
 		go remote.KeepProgram(ctx, o.client, o.restartClients)
 	})
 }
@@ -51,7 +53,7 @@ func runNode(ctx context.Context, o options) error {
 // servePlugin does not wait for running calls at the end, because each can be interrupted anywhere.
 func servePlugin(ctx context.Context, o options, starter mounts.Starter, linger time.Duration,
 	register func(*grpc.Server, *mounts.Pool)) error {
-	if _, err := volume.LoadConfig(o.config); err != nil {
+	if _, err := volume.LoadConfig(o.config, o.clientOptions); err != nil {
 		return err
 	}
 	if err := lockState(ctx, o.stateDirectory, "plugin.lock"); err != nil {

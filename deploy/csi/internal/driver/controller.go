@@ -21,9 +21,10 @@ const callsMax = 256
 // Controller is the CSI controller service. It reads the configuration for each call.
 type Controller struct {
 	csi.UnimplementedControllerServer
-	ConfigFile string
-	TfsProgram string
-	Pool       *mounts.Pool
+	ConfigFile    string
+	ClientOptions volume.ClientOptions
+	TfsProgram    string
+	Pool          *mounts.Pool
 
 	volumes locks.Set
 	mutex   sync.Mutex
@@ -55,7 +56,7 @@ func (c *Controller) CreateVolume(ctx context.Context, request *csi.CreateVolume
 	case len(request.GetMutableParameters()) != 0:
 		return nil, status.Error(codes.InvalidArgument, "the driver takes no VolumeAttributesClass")
 	}
-	if err := checkCapabilities(request.GetVolumeCapabilities()); err != nil {
+	if err := c.checkCapabilities(request.GetVolumeCapabilities()); err != nil {
 		return nil, err
 	}
 	parameters, err := volume.ParseParameters(request.GetParameters())
@@ -137,7 +138,7 @@ func (c *Controller) ValidateVolumeCapabilities(ctx context.Context, request *cs
 	case len(request.GetVolumeCapabilities()) == 0:
 		return nil, missing("volume capabilities")
 	}
-	config, err := volume.LoadConfig(c.ConfigFile)
+	config, err := volume.LoadConfig(c.ConfigFile, c.ClientOptions)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +157,7 @@ func (c *Controller) ValidateVolumeCapabilities(ctx context.Context, request *cs
 	if err != nil {
 		return nil, err
 	}
-	if err := checkCapabilities(request.GetVolumeCapabilities()); err != nil {
+	if err := c.checkCapabilities(request.GetVolumeCapabilities()); err != nil {
 		return &csi.ValidateVolumeCapabilitiesResponse{Message: status.Convert(err).Message()}, nil
 	}
 	return &csi.ValidateVolumeCapabilitiesResponse{Confirmed: &csi.ValidateVolumeCapabilitiesResponse_Confirmed{
@@ -164,7 +165,7 @@ func (c *Controller) ValidateVolumeCapabilities(ctx context.Context, request *cs
 }
 
 func (c *Controller) fileSystem(name string) (volume.FileSystem, error) {
-	config, err := volume.LoadConfig(c.ConfigFile)
+	config, err := volume.LoadConfig(c.ConfigFile, c.ClientOptions)
 	if err != nil {
 		return volume.FileSystem{}, err
 	}
@@ -232,9 +233,9 @@ func (c *Controller) countCalls(fileSystem string, change int) int {
 	return c.calls[fileSystem]
 }
 
-func checkCapabilities(capabilities []*csi.VolumeCapability) error {
+func (c *Controller) checkCapabilities(capabilities []*csi.VolumeCapability) error {
 	for _, capability := range capabilities {
-		if _, err := mountOptions(capability, nil); err != nil {
+		if _, err := mountOptions(capability, nil, c.ClientOptions); err != nil {
 			return err
 		}
 	}

@@ -80,7 +80,7 @@ func keyFrom(secrets map[string]string) ([]byte, error) {
 }
 
 // mountOptions checks a capability, and returns its options on top of the defaults.
-func mountOptions(capability *csi.VolumeCapability, defaults []string) (volume.MountOptions, error) {
+func mountOptions(capability *csi.VolumeCapability, defaults []string, clientOptions volume.ClientOptions) (volume.MountOptions, error) {
 	mount, mode := capability.GetMount(), capability.GetAccessMode().GetMode()
 	switch {
 	case mount == nil:
@@ -90,7 +90,7 @@ func mountOptions(capability *csi.VolumeCapability, defaults []string) (volume.M
 	case mount.GetFsType() != "" && mount.GetFsType() != "trainfs":
 		return volume.MountOptions{}, status.Errorf(codes.InvalidArgument, "fsType is %q; leave it out", mount.GetFsType())
 	}
-	options, err := volume.ParseMountOptions(slices.Concat(defaults, mount.GetMountFlags()))
+	options, err := volume.ParseMountOptions(slices.Concat(defaults, mount.GetMountFlags()), clientOptions)
 	if mode == csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY || mode == csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY {
 		options.Bind.ReadOnly = true
 	}

@@ -26,9 +26,10 @@ var nodeDefaults = []string{"root_quota"}
 // a shared client.
 type Node struct {
 	csi.UnimplementedNodeServer
-	ID         string
-	ConfigFile string
-	Pool       *mounts.Pool
+	ID            string
+	ConfigFile    string
+	ClientOptions volume.ClientOptions
+	Pool          *mounts.Pool
 
 	targets locks.Set
 	// queries is apart from targets, so that a hung statfs does not prevent the unmount.
@@ -92,7 +93,7 @@ func (n *Node) NodePublishVolume(ctx context.Context, request *csi.NodePublishVo
 
 func (n *Node) parsePublication(request *csi.NodePublishVolumeRequest) (publication, error) {
 	wanted := publication{target: filepath.Clean(request.GetTargetPath())}
-	config, err := volume.LoadConfig(n.ConfigFile)
+	config, err := volume.LoadConfig(n.ConfigFile, n.ClientOptions)
 	if err != nil {
 		return wanted, err
 	}
@@ -100,7 +101,7 @@ func (n *Node) parsePublication(request *csi.NodePublishVolumeRequest) (publicat
 		return wanted, err
 	}
 	defaults := slices.Concat(nodeDefaults, wanted.location.FileSystem.MountOptions)
-	if wanted.options, err = mountOptions(request.GetVolumeCapability(), defaults); err != nil {
+	if wanted.options, err = mountOptions(request.GetVolumeCapability(), defaults, n.ClientOptions); err != nil {
 		return wanted, err
 	}
 	wanted.options.Bind.ReadOnly = wanted.options.Bind.ReadOnly || request.GetReadonly()

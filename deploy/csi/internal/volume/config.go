@@ -51,19 +51,19 @@ type Config struct {
 }
 
 // LoadConfig reads the configuration file.
-func LoadConfig(file string) (Config, error) {
+func LoadConfig(file string, clientOptions ClientOptions) (Config, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return Config{}, status.Errorf(codes.FailedPrecondition, "cannot read the configuration: %v", err)
 	}
-	config, err := parseConfig(text)
+	config, err := parseConfig(text, clientOptions)
 	if err != nil {
 		return Config{}, status.Errorf(codes.FailedPrecondition, "%s: %v", file, err)
 	}
 	return config, nil
 }
 
-func parseConfig(text []byte) (Config, error) {
+func parseConfig(text []byte, clientOptions ClientOptions) (Config, error) {
 	if len(text) > configBytesMax {
 		return Config{}, errors.New("the file is larger than 1 MiB")
 	}
@@ -81,7 +81,7 @@ func parseConfig(text []byte) (Config, error) {
 	}
 	for name, entry := range config.FileSystems {
 		entry.Name = name
-		if err := entry.normalize(); err != nil {
+		if err := entry.normalize(clientOptions); err != nil {
 			return Config{}, fmt.Errorf("file system %q: %s", name, status.Convert(err).Message())
 		}
 		config.FileSystems[name] = entry
@@ -89,7 +89,7 @@ func parseConfig(text []byte) (Config, error) {
 	return config, nil
 }
 
-func (f *FileSystem) normalize() (err error) {
+func (f *FileSystem) normalize(clientOptions ClientOptions) (err error) {
 	if !fileSystemName.MatchString(f.Name) {
 		return invalid("a name has 1 to 32 lowercase letters, digits or inner dashes")
 	}
@@ -103,7 +103,7 @@ func (f *FileSystem) normalize() (err error) {
 	if f.Directory, err = cleanPath(f.Directory); err != nil {
 		return err
 	}
-	_, err = ParseMountOptions(f.MountOptions)
+	_, err = ParseMountOptions(f.MountOptions, clientOptions)
 	return err
 }
 

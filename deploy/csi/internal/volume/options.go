@@ -8,17 +8,15 @@ import (
 
 const optionsMax = 64
 
-// The options of mount.trainfs(8) that a volume may set. The others name files or ports of the
-// node (key, log_file, cache_dir, metrics_listen), lock pods out (noallow_other), or prevent a
-// restart of the client (uring).
-var clientOptions = strings.Fields(`
-	acl user_xattr lazystatfs atime noatime relatime diratime nodiratime sync async dirsync
-	encrypt noencrypt hard soft soft_timeout connect_timeout flock localflock noflock
-	lookupcache entry_cache readahead_kb memory_cache stream stream_min cache_size
-	local_reads nolocal_reads writeback nowriteback async_dirops noasync_dirops
-	root_quota noroot_quota io_backend threads data_workers lanes spin_us log_level`)
+// ClientOptions returns the names of the client's own options that a volume may set. They come from
+// the client's table of options, in src/client/options.
+type ClientOptions func() ([]string, error)
 
-var optionValue = regexp.MustCompile(`^[A-Za-z0-9.%]+$`)
+// A volume may also set these options of mount(8) and Lustre.
+var genericOptions = strings.Fields(
+	"acl user_xattr lazystatfs atime noatime relatime diratime nodiratime sync async dirsync")
+
+var optionValue = regexp.MustCompile(`^[A-Za-z0-9.%_:]+$`)
 
 // BindFlags are the options that belong to one pod's mount.
 type BindFlags struct{ ReadOnly, SUID, Dev, NoExec bool }
@@ -33,7 +31,7 @@ type MountOptions struct {
 
 // ParseMountOptions takes options as separate strings or separated by commas. The client checks
 // their values.
-func ParseMountOptions(given []string) (MountOptions, error) {
+func ParseMountOptions(given []string, clientOptions ClientOptions) (MountOptions, error) {
 	var parsed MountOptions
 	for option := range strings.SplitSeq(strings.Join(given, ","), ",") {
 		switch option = strings.TrimSpace(option); option {
@@ -48,9 +46,8 @@ func ParseMountOptions(given []string) (MountOptions, error) {
 			parsed.Bind.NoExec = option == "noexec"
 		default:
 			name, value, hasValue := strings.Cut(option, "=")
-			if !slices.Contains(clientOptions, name) {
-				return MountOptions{}, invalid("mount option %q is not available for volumes; use ro, rw, "+
-					"[no]suid, [no]dev, [no]exec, %s", name, strings.Join(clientOptions, ", "))
+			if err := checkOptionName(name, clientOptions); err != nil {
+				return MountOptions{}, err
 			}
 			if hasValue && !optionValue.MatchString(value) {
 				return MountOptions{}, invalid("mount option %s has the invalid value %q; see mount.trainfs(8)", name, value)
@@ -62,4 +59,16 @@ func ParseMountOptions(given []string) (MountOptions, error) {
 		return MountOptions{}, invalid("a volume can have at most %d mount options", optionsMax)
 	}
 	return parsed, nil
+}
+
+func checkOptionName(name string, clientOptions ClientOptions) error {
+	if slices.Contains(genericOptions, name) {
+		return nil
+	}
+	names, err := clientOptions()
+	if err != nil || slices.Contains(names, name) {
+		return err
+	}
+	return invalid("mount option %q is not available for volumes; use ro, rw, [no]suid, [no]dev, [no]exec, %s",
+		name, strings.Join(slices.Concat(genericOptions, names), ", "))
 }

@@ -11,6 +11,10 @@ import (
 
 var oneFileSystem = Config{map[string]FileSystem{"main": {Name: "main", Source: "mds1:/trainfs", Directory: "/k8s"}}}
 
+func someOptions() ([]string, error) {
+	return []string{"soft", "stream", "threads", "memory_cache", "job_var"}, nil
+}
+
 func wantError(t *testing.T, input any, err error, part string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), part) {
@@ -62,7 +66,7 @@ func TestCapacity(t *testing.T) {
 }
 
 func TestConfig(t *testing.T) {
-	config, err := parseConfig([]byte("\uFEFF" + `{"fileSystems": {"a": {"source": "[::1]:7171,mds2:/fs/"}}}` + "\r\n"))
+	config, err := parseConfig([]byte("\uFEFF"+`{"fileSystems": {"a": {"source": "[::1]:7171,mds2:/fs/"}}}`+"\r\n"), someOptions)
 	want := FileSystem{Name: "a", Source: "[::1]:7171,mds2:/fs", Directory: "/kubernetes"}
 	if got, _ := config.Find(""); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
@@ -77,7 +81,7 @@ func TestConfig(t *testing.T) {
 		`"a": {"source": "m:/fs", "directory": "/a/../b"}`:    `".."`,
 		`"a": {"source": "m:/fs", "mountOptions": ["key=x"]}`: "not available",
 	} {
-		_, err := parseConfig([]byte(`{"fileSystems": {` + entries + `}}`))
+		_, err := parseConfig([]byte(`{"fileSystems": {`+entries+`}}`), someOptions)
 		wantError(t, entries, err, part)
 	}
 }
@@ -104,13 +108,13 @@ func TestLocate(t *testing.T) {
 }
 
 func TestMountOptions(t *testing.T) {
-	got, err := ParseMountOptions([]string{"ro, noatime", "suid", "memory_cache=10%,rw,noexec"})
-	want := MountOptions{BindFlags{SUID: true, NoExec: true}, []string{"noatime", "memory_cache=10%"}}
+	got, err := ParseMountOptions([]string{"ro, noatime", "suid", "memory_cache=10%,rw,noexec", "job_var=RUN_NAME:JOB"}, someOptions)
+	want := MountOptions{BindFlags{SUID: true, NoExec: true}, []string{"noatime", "memory_cache=10%", "job_var=RUN_NAME:JOB"}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 	for _, option := range []string{"soft,key=/a", "remount", "uring=on", "ro=1", `stream="a"`, strings.Repeat("soft,", 65)} {
-		_, err := ParseMountOptions([]string{option})
+		_, err := ParseMountOptions([]string{option}, someOptions)
 		wantError(t, option, err, "mount option")
 	}
 }
@@ -164,9 +168,10 @@ func FuzzMountOptions(f *testing.F) {
 	f.Add("ro,soft, threads=4")
 	f.Add(`stream="a,key=b"`)
 	f.Fuzz(func(t *testing.T, text string) {
-		got, _ := ParseMountOptions([]string{text})
+		names, _ := someOptions()
+		got, _ := ParseMountOptions([]string{text}, someOptions)
 		for _, option := range got.Client {
-			if name, _, _ := strings.Cut(option, "="); !slices.Contains(clientOptions, name) || strings.ContainsAny(option, ",\"\\/ \n\x00") {
+			if name, _, _ := strings.Cut(option, "="); !slices.Contains(slices.Concat(genericOptions, names), name) || strings.ContainsAny(option, ",\"\\/ \n\x00") {
 				t.Errorf("%q reaches the client", option)
 			}
 		}
@@ -176,7 +181,7 @@ func FuzzMountOptions(f *testing.F) {
 func FuzzConfig(f *testing.F) {
 	f.Add([]byte(`{"fileSystems": {"a": {"source": "m:/fs", "directory": "d/", "mountOptions": ["soft"]}}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		config, _ := parseConfig(text)
+		config, _ := parseConfig(text, someOptions)
 		for name, entry := range config.FileSystems {
 			if _, good := ParseID(NewID(name, "a").String()); !good || !path.IsAbs(entry.Directory) || entry.Source[0] == '-' {
 				t.Errorf("%+v was accepted", entry)

@@ -1,0 +1,62 @@
+// The table of mount options, and what is derived from it.
+#include <catch2/catch_test_macros.hpp>
+#include <filesystem>
+#include <fstream>
+#include <regex>
+#include <string>
+
+#include "client/options/option_table.h"
+
+namespace trainfs::client {
+namespace {
+
+// The tags of the paragraphs of mount.trainfs(8). The build copies the page next to this program.
+std::string entriesOfPage() {
+  std::ifstream file(std::filesystem::canonical("/proc/self/exe").parent_path() /
+                     "mount.trainfs.8");
+  REQUIRE(file.is_open());
+  std::string tags;
+  for (std::string line; std::getline(file, line);)
+    if ((line == ".TP" || line == ".TQ") && std::getline(file, line)) tags += " " + line + " ";
+  return std::regex_replace(tags, std::regex(R"(\\f[BIRP]|[=,])"), " ");
+}
+
+TEST_CASE("the man page and the help describe every option of the table", "[client]") {
+  const std::string mount = entriesOfPage();
+  const std::string help = optionHelp();
+  for (const auto& option : optionTable()) {
+    const std::string name(option.name);
+    CAPTURE(name);
+    CHECK(mount.find(" " + name + " ") != std::string::npos);
+    CHECK(help.find(name) != std::string::npos);
+  }
+}
+
+TEST_CASE("the list of default options has the order that older clients use", "[client]") {
+  CHECK(optionList({}) ==
+        "hard,soft_timeout=60,connect_timeout=10,allow_other,flock,lookupcache=lease,"
+        "entry_cache=2097152,uring=off,io_backend=auto,data_workers=2,lanes=1,spin_us=200,"
+        "local_reads,nopassthrough,nowriteback,noasync_dirops,noroot_quota,stream=auto,"
+        "stream_min=536870912,readahead_kb=4096,memory_cache=50%,log_level=info");
+}
+
+TEST_CASE("a volume cannot set options that concern the node", "[client]") {
+  const std::string names = "\n" + volumeOptionNames();
+  for (const std::string name : {"job_var", "soft", "nowriteback", "cache_size"})
+    CHECK(names.find("\n" + name + "\n") != std::string::npos);
+  for (const std::string name :
+       {"key", "log_file", "cache_dir", "metrics_listen", "noallow_other", "uring", "node", "rack"})
+    CHECK(names.find("\n" + name + "\n") == std::string::npos);
+}
+
+TEST_CASE("the library has its own subset of the options, and its own ranges", "[client]") {
+  ClientOptions options;
+  CHECK(!setOption(OptionsOf::kLibrary, "writeback", std::nullopt, options).has_value());
+  CHECK(setOption(OptionsOf::kLibrary, "entry_cache", "0", options).value_or("?").empty());
+  CHECK(!setOption(OptionsOf::kMount, "entry_cache", "0", options).value_or("").empty());
+  CHECK(!setOption(OptionsOf::kLibrary, "readahead_kb", "1G", options).value_or("").empty());
+  CHECK(setOption(OptionsOf::kMount, "readahead_kb", "1G", options).value_or("?").empty());
+}
+
+}  // namespace
+}  // namespace trainfs::client
