@@ -187,7 +187,7 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
   if (fresh && hadSession_.contains(mdt)) coherence_.forbid();
   if (fresh) {
     data_->setRemoved(mdt, std::move(removed));
-    if (hadSession_.contains(mdt)) files_.doubtLayouts(mdt);
+    if (hadSession_.contains(mdt)) files_.layouts().doubtLayouts(mdt);
     appendTurns_.lose(mdt);
     files_.writeBack().lose(mdt);
     if (auto* dirops = mds_->asyncDirops()) dirops->lose(mdt);
@@ -202,7 +202,7 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
   if (fresh) {
     inodes_.recall({{Kept::kEverything, kNoInode}});  // the kernel: allowCaching()
     loseLocks(mdt);
-    files_.loseUnreported(mdt);
+    files_.reports().loseUnreported(mdt);
   }
   if (fresh || lapsed) allowCaching();
 }
@@ -223,7 +223,7 @@ void Client::denied(uint16_t mdt) {
   if (!lapsed_.contains(mdt)) lapsed(mdt);
   files_.writeBack().lose(mdt);
   if (auto* dirops = mds_->asyncDirops()) dirops->lose(mdt);
-  files_.loseUnreported(mdt);
+  files_.reports().loseUnreported(mdt);
 }
 
 void Client::forgetLateMutation() {
@@ -235,7 +235,7 @@ void Client::pauseWrites(InodeId id, bool sync, std::function<void(bool)> done) 
   mds_->hurry();  // the last report of a closed file may be waiting
   const auto inode = inodes_.find(id);
   if (!inode) return done(false);
-  files_.pauseWrites(inode, sync, std::move(done));
+  files_.syncs().pauseWrites(inode, sync, std::move(done));
 }
 
 void Client::holdRecalled(InodeId directory) {
@@ -409,9 +409,9 @@ void Client::reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reas
       std::shared_ptr<void>(nullptr, [=, this](void*) { reportSome(left, reason, done); });
   for (auto& inode : some) {
     if (reason == Reason::kRecall)
-      files_.reportForRecall(inode, [afterLast] {});
+      files_.reports().reportForRecall(inode, [afterLast] {});
     else
-      files_.reportUrgently(inode, [afterLast](Status) {});
+      files_.reports().reportUrgently(inode, [afterLast](Status) {});
   }
 }
 
@@ -421,7 +421,7 @@ void Client::reportNowAndThen() {
     changed_.wait_for(lock, kReportEvery, [&] { return stopping_; });
     if (stopping_) return;
     lock.unlock();
-    for (auto& inode : inodes_.unreported()) files_.reportInPassing(inode);
+    for (auto& inode : inodes_.unreported()) files_.reports().reportInPassing(inode);
     accessTimes_.tell();
     inodes_.entries().tick();
     if (onTick_) onTick_();

@@ -170,12 +170,12 @@ class Client final : private MdsEvents {
   std::unique_ptr<ActivityMeter> activity_;
   AppendTurns appendTurns_;
   FileIo files_;
-  MappedWrites mappedWrites_{files_, alarms_};
+  MappedWrites mappedWrites_{files_.writes(), alarms_};
   FileLocks locks_;
   std::unique_ptr<DiskCache> diskCache_;
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
-  ReadAhead readAhead_{files_, coherence_, statistics_};
-  OpenAhead openAhead_{*mds_, inodes_, readAhead_, files_, statistics_};
+  ReadAhead readAhead_{files_.reads(), coherence_, statistics_};
+  OpenAhead openAhead_{*mds_, inodes_, readAhead_, files_.reads(), statistics_};
 
   std::mutex mutex_;
   std::condition_variable changed_;

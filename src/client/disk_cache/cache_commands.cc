@@ -80,7 +80,8 @@ void DiskCache::beginCommand(const CommandPtr& command) {
     return runOnDisk(command, [store = command->store](CacheCall& call) {
       return stepOverShards(*store, call);
     });
-  files_.attributesOrEstimate(command->inode, [this, command, op](Result<Inodes::Taken> taken) {
+  files_.attributes().getOrEstimate(command->inode, [this, command,
+                                                     op](Result<Inodes::Taken> taken) {
     if (!taken) return command->answer(taken.error());
     if (!S_ISREG(taken->attributes.mode)) return command->answer(Errno(EINVAL));
     if (op == CacheOp::kDrop || op == CacheOp::kUnpin)
@@ -138,7 +139,7 @@ void DiskCache::warm(const CommandPtr& command, const Snapshot& snapshot) {
 }
 
 void DiskCache::fetchForWarmup(const CommandPtr& command, const BlocksPtr& blocks) {
-  if (files_.needsDownOst(*command->inode)) return command->answer(Errno(EHOSTDOWN));
+  if (files_.context().needsDownOst(*command->inode)) return command->answer(Errno(EHOSTDOWN));
   const FileRange missing = blocks->loaded.missing;
   auto fetched = [this, command, blocks, missing](Result<size_t> bytes) {
     if (!bytes) return command->answer(bytes.error());
@@ -147,9 +148,9 @@ void DiskCache::fetchForWarmup(const CommandPtr& command, const BlocksPtr& block
     command->call.fetchedBytes = *bytes;
     finishWarmup(command, blocks);
   };
-  files_.read(command->inode, missing.offsetBytes,
-              {blocks->at(missing.offsetBytes), missing.lengthBytes}, std::move(fetched),
-              command->transfer);
+  files_.reads().read(command->inode, missing.offsetBytes,
+                      {blocks->at(missing.offsetBytes), missing.lengthBytes}, std::move(fetched),
+                      command->transfer);
 }
 
 void DiskCache::finishWarmup(const CommandPtr& command, const BlocksPtr& blocks) {

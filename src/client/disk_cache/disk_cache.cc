@@ -116,14 +116,15 @@ void DiskCache::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
   const bool needsAttributes = !read->inode->known && read->inode->writers == 0;
   lock.unlock();
   if (!needsAttributes) return lookUp(read);
-  files_.attributes(read->inode, [this, read](Result<Inodes::Taken> taken) {
+  files_.attributes().get(read->inode, [this, read](Result<Inodes::Taken> taken) {
     if (!taken) return read->answer(taken.error());
     lookUp(read);
   });
 }
 
 void DiskCache::bypass(const ReadPtr& read) {
-  files_.read(read->inode, read->offset, read->into, std::move(read->answer), read->transfer);
+  files_.reads().read(read->inode, read->offset, read->into, std::move(read->answer),
+                      read->transfer);
 }
 
 void DiskCache::lookUp(const ReadPtr& read) {
@@ -186,7 +187,7 @@ void DiskCache::fetchInPlace(const ReadPtr& read, const BlocksPtr& blocks) {
     }
     read->answer(bytes);
   };
-  files_.read(read->inode, read->offset, read->into, std::move(fetched), read->transfer);
+  files_.reads().read(read->inode, read->offset, read->into, std::move(fetched), read->transfer);
 }
 
 // Completes the blocks in the cache's own buffer. They must not mix two versions of the file.
@@ -206,9 +207,9 @@ void DiskCache::fetchMissing(const ReadPtr& read, const BlocksPtr& blocks, bool 
     if (stores) storeLater(blocks);
     read->deliver(*blocks);
   };
-  files_.read(read->inode, missing.offsetBytes,
-              {blocks->at(missing.offsetBytes), missing.lengthBytes}, std::move(fetched),
-              read->transfer);
+  files_.reads().read(read->inode, missing.offsetBytes,
+                      {blocks->at(missing.offsetBytes), missing.lengthBytes}, std::move(fetched),
+                      read->transfer);
 }
 
 void DiskCache::storeLater(const BlocksPtr& blocks) {

@@ -39,7 +39,7 @@ class DiskCache {
   // most. Later reads go to the OSTs.
   void stop();
 
-  // As FileIo::read.
+  // As FileReads::read.
   void read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
             TransferPtr transfer = {});
 

@@ -23,7 +23,7 @@ inline bool mayOpenToWrite(uint32_t flags, int openFlags) {
   return !(flags & FS_APPEND_FL) || (openFlags & O_APPEND);
 }
 
-// vfs_fallocate(); writes to an immutable file FileIo refuses, whenever it was opened.
+// vfs_fallocate(); writes to an immutable file FileWrites refuses, whenever it was opened.
 inline bool mayAllocate(uint32_t flags, int mode) {
   if (flags & FS_IMMUTABLE_FL) return false;
   return !(flags & FS_APPEND_FL) || !(mode & ~FALLOC_FL_KEEP_SIZE);

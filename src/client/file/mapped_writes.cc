@@ -54,9 +54,9 @@ void MappedWrites::send(const WritePtr& write) {
     };
     const auto bytes =
         std::span(write->data).subspan(part.offsetBytes - write->offsetBytes, part.lengthBytes);
-    files_.write(write->inode, part.offsetBytes, bytes,
-                 {.ignoresQuotas = true, .onStored = std::move(noteStored)},
-                 [keep = std::make_shared<Waiter>(visible)](Result<size_t>) { keep->reset(); });
+    writes_.write(write->inode, part.offsetBytes, bytes,
+                  {.ignoresQuotas = true, .onStored = std::move(noteStored)},
+                  [keep = std::make_shared<Waiter>(visible)](Result<size_t>) { keep->reset(); });
   }
 }
 

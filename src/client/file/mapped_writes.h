@@ -7,7 +7,7 @@
 #include <chrono>
 #include <span>
 
-#include "client/file/file_io.h"
+#include "client/file/io/file_writes.h"
 
 namespace trainfs::client {
 
@@ -17,7 +17,7 @@ class MappedWrites {
   // Beyond either limit, the reply waits for the OSTs.
   static constexpr size_t kEarlyWritesMax = 4096, kEarlyBytesMax = 256 * kMiB;
 
-  MappedWrites(FileIo& files, Alarms& alarms) : files_(files), alarms_(alarms) {}
+  MappedWrites(FileWrites& writes, Alarms& alarms) : writes_(writes), alarms_(alarms) {}
 
   // Copies the data. A failure after the answer is among the inode's losses.
   void write(const InodePtr& inode, uint64_t offsetBytes, std::span<const std::byte> data,
@@ -33,7 +33,7 @@ class MappedWrites {
   void answerEarly(const WritePtr& write);
   void finish(const WritePtr& write);
 
-  FileIo& files_;
+  FileWrites& writes_;
   Alarms& alarms_;
   std::atomic<size_t> earlyWrites_{0}, earlyBytes_{0};
 };

@@ -1,5 +1,5 @@
-// The contents of small files that were prefetched whole. FileIo serves reads from them, each byte
-// once: the kernel's page cache has it afterwards. A file's contents are valid only if it has
+// The contents of small files that were prefetched whole. FileReads serves reads from them, each
+// byte once: the kernel's page cache has it afterwards. A file's contents are valid only if it has
 // neither changed nor been recalled since before they were requested. Thread-safe.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Merges prefetching reads of several files, so that one bulk frame carries many objects. While a
-// batch exists, it collects the admitted reads that FileIo starts on the batch's thread. Its
+// batch exists, it collects the admitted reads that FileReads starts on the batch's thread. Its
 // destructor sends them, one operation per chain.
 //
 // The reads of an operation succeed, fail and are withdrawn together. So admit only reads whose

@@ -63,7 +63,7 @@ class Move {
         request_(request),
         pace_(pace),
         id_{request.inode, randomToken()},
-        evicted_(client.files().evicted(request.inode.birthMdt())),
+        evicted_(client.files().layouts().evicted(request.inode.birthMdt())),
         records_(std::make_shared<MoveRecords>(request.dryRun ? nullptr : client.records(), id_)) {}
 
   MoveResult run() {

@@ -12,7 +12,7 @@
 namespace trainfs::client {
 
 Unsharer::Unsharer(Client& client) : client_(client) {
-  client.files().setUnsharer(
+  client.files().layouts().setUnsharer(
       [this](InodeId file, Answer<Done> answer) { add(file, std::move(answer)); });
 }
 

@@ -51,7 +51,7 @@ void retryWhenOstsAreUp(const AttributeChangePtr& change) {
   auto& client = change->call->client();
   client.alarms().after(kRetryDelay, [change, &client] {
     if (change->call->hasGivenUp()) return change->answer(Errno(EINTR));
-    if (!client.files().needsDownOst(*change->inode)) return startChange(change);
+    if (!client.files().context().needsDownOst(*change->inode)) return startChange(change);
     if (client.timesOutAfter(Alarms::Clock::now() - change->begunAt))
       return change->answer(Errno(EIO));
     retryWhenOstsAreUp(change);
@@ -65,9 +65,9 @@ void startChange(const AttributeChangePtr& change) {
       if (taken.errnoOrZero() == EHOSTDOWN) return retryWhenOstsAreUp(change);
       change->answer(taken);
     };
-    change->call->client().files().setAttributes(change->inode, change->identity, change->op,
-                                                 std::move(replied),
-                                                 [change] { return change->call->hasGivenUp(); });
+    change->call->client().files().changes().setAttributes(
+        change->inode, change->identity, change->op, std::move(replied),
+        [change] { return change->call->hasGivenUp(); });
   });
 }
 
@@ -145,8 +145,7 @@ void getAcl(const CallPtr& call, const InodePtr& inode, AclBits which, std::stri
 // Changing an xattr also changes the ctime, and may change the layout or the mode. Holds `pass`
 // until the reply. Runs `retry`, if set, when the MDS needs a recall acknowledged first.
 void changeXattr(const CallPtr& call, InodeId id, Identity identity, Operation op,
-                 Answer<Done> answer, FileIo::Pass pass = nullptr,
-                 std::function<void()> retry = nullptr) {
+                 Answer<Done> answer, Pass pass = nullptr, std::function<void()> retry = nullptr) {
   auto& client = call->client();
   auto replied = [&client, inode = client.inodes().obtain(id), askedAt = client.inodes().now(),
                   pass = std::move(pass), retry = std::move(retry),
@@ -167,7 +166,7 @@ void changeXattr(const CallPtr& call, InodeId id, Identity identity, Operation o
 void setLayout(const CallPtr& call, const SetXattrOp& op, const Answer<Done>& answer) {
   auto& client = call->client();
   auto inode = client.inodes().obtain(op.inode);
-  client.files().exclusivelyReported(inode, [=](Status reported, FileIo::Pass pass) {
+  client.files().reports().exclusivelyReported(inode, [=](Status reported, Pass pass) {
     if (!reported) return answer(reported);
     changeXattr(call, op.inode, call->identity(), op, answer, std::move(pass),
                 [=] { setLayout(call, op, answer); });
@@ -183,7 +182,7 @@ void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
       // This is chown(-1, -1), or the kernel's first step of fallocate or copy_file_range. Those
       // need a writable handle, and clear the bits themselves when they change the data.
       if (!isOpenForWriting(*inode)) return answer(Errno(EPERM));
-      return call->client().files().attributes(inode, std::move(answer));
+      return call->client().files().attributes().get(inode, std::move(answer));
     }
     op.mask = kKillPrivileges;
   }
@@ -281,7 +280,7 @@ void statfs(const CallPtr& call, InodeId id, Answer<FsStats> answer) {
     const bool inherited = taken && (taken->attributes.flags & FS_PROJINHERIT_FL) != 0;
     client.mds().statfs(inherited ? taken->attributes.project : 0, answer);
   };
-  client.files().attributes(inode, std::move(replied));
+  client.files().attributes().get(inode, std::move(replied));
 }
 
 }  // namespace trainfs::client::ops

@@ -1,5 +1,5 @@
 // Operations on the attributes and extended attributes of an inode. The rules for all operations
-// are in call_context.h. FileIo::attributes() reads attributes.
+// are in call_context.h. FileAttributes::get() reads attributes.
 #pragma once
 
 #include <string>

@@ -45,8 +45,8 @@ void syncClone(const CloningPtr& cloning, const Node& node) {
 void startCloning(const CloningPtr& cloning) {
   auto& client = cloning->call->client();
   if (cloning->call->hasGivenUp()) return cloning->answer(Errno(EINTR));
-  client.files().exclusivelyReported(cloning->target, [cloning, &client](Status reported,
-                                                                         FileIo::Pass pass) {
+  client.files().reports().exclusivelyReported(cloning->target, [cloning, &client](Status reported,
+                                                                                   Pass pass) {
     if (!reported) return cloning->answer(reported);
     auto replied = [cloning, &client, pass, askedAt = client.inodes().now()](Result<Node> node) {
       const InodeId id = cloning->target->id;

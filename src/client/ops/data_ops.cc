@@ -59,21 +59,21 @@ ReadAhead::Reader readerOf(const ReadRequest& request) {
 void append(Client& client, const InodePtr& inode, const WriteRequest& request,
             Answer<size_t> answer) {
   auto appended = [&client, inode, expectedEnd = request.offsetBytes,
-                   answer = std::move(answer)](Result<FileIo::Appended> result) {
+                   answer = std::move(answer)](Result<FileWrites::Appended> result) {
     if (!result) return answer(result.error());
     if (result->offsetBytes == expectedEnd) return answer(result->bytes);
     client.upperCache().invalidatePages(inode->id,
                                         [answer, bytes = result->bytes] { answer(bytes); });
   };
-  client.files().append(inode, request.data, request.mode.writer, std::move(appended),
-                        request.transfer);
+  client.files().writes().append(inode, request.data, request.mode.writer, std::move(appended),
+                                 request.transfer);
 }
 
 Answer<size_t> afterSync(Client& client, const FileHandle& handle, Answer<size_t> answer) {
   return [&client, inode = handle.inode, losses = handle.losses,
           answer = std::move(answer)](Result<size_t> written) {
     if (!written) return answer(written);
-    client.files().sync(inode, losses, [answer, written](Status synced) {
+    client.files().syncs().sync(inode, losses, [answer, written](Status synced) {
       if (!synced) return answer(synced.error());
       answer(written);
     });
@@ -130,17 +130,20 @@ Answer<size_t> afterClearingPrivileges(Client& client, const InodePtr& inode, Id
       if (!taken) return answer(taken.error());
       client.upperCache().invalidateAttributes(id, [answer, written] { answer(written); });
     };
-    client.files().setAttributes(inode, caller, {.inode = inode->id, .mask = kKillPrivileges},
-                                 std::move(cleared));
+    client.files().changes().setAttributes(
+        inode, caller, {.inode = inode->id, .mask = kKillPrivileges}, std::move(cleared));
   };
 }
 
 }  // namespace
 
 std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
-                                 FileIo::Direction direction) {
+                                 Direction direction) {
   return [&files = client.files(), inode, weak = std::weak_ptr(transfer), direction] {
-    if (auto alive = weak.lock()) files.withdraw(inode, *alive, direction);
+    const auto alive = weak.lock();
+    if (!alive) return;
+    if (direction == Direction::kRead) return files.reads().withdraw(inode, *alive);
+    files.writes().withdraw(inode, *alive);
   };
 }
 
@@ -153,7 +156,7 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
   auto& client = call->client();
   const bool fillsPageCache = request.fillsPageCache;
   const FileRange range{request.offsetBytes, request.buffer.size()};
-  call->onGiveUp(withdrawal(client, handle.inode, request.transfer, FileIo::Direction::kRead));
+  call->onGiveUp(withdrawal(client, handle.inode, request.transfer, Direction::kRead));
   client.heat().read(*handle.inode, range, request.flags);
   auto start = [&client, inode = handle.inode, request = std::move(request),
                 answer = std::move(answer)](Result<bool> mustDropPages) mutable {
@@ -174,7 +177,7 @@ void read(const CallPtr& call, const FileHandle& handle, ReadRequest request,
   auto prepare = [&client, inode = handle.inode, fillsPageCache,
                   start = std::move(start)]() mutable {
     if (!fillsPageCache) return start(false);
-    client.files().fill(inode, std::move(start));
+    client.files().reads().fill(inode, std::move(start));
   };
   const auto inode = handle.inode;
   if (inode->writes.isIdle()) return prepare();
@@ -217,13 +220,12 @@ void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& re
           (*pending)->end(written.ok());
         };
         if (write.mode.appends) return append(client, inode, write, std::move(answer));
-        client.files().write(inode, write.offsetBytes, write.data, write.mode.writer,
-                             std::move(answer), write.transfer);
+        client.files().writes().write(inode, write.offsetBytes, write.data, write.mode.writer,
+                                      std::move(answer), write.transfer);
       });
   pending->emplace(inode, range, request.shields, start);
   call->onGiveUp(
-      [inode, range,
-       withdraw = withdrawal(client, inode, request.transfer, FileIo::Direction::kWrite)] {
+      [inode, range, withdraw = withdrawal(client, inode, request.transfer, Direction::kWrite)] {
         inode->writes.unshield(range);
         withdraw();
       });
@@ -238,10 +240,11 @@ void allocate(const CallPtr& call, const InodePtr& inode, int mode, FileRange ra
   if (kind != 0 && !zeroes) return answer(Errno(EOPNOTSUPP));
   auto apply = [=, &files = call->client().files()](Status cleared) {
     if (!cleared) return answer(cleared);
-    if (!zeroes) return files.extend(inode, keepsSize ? 0 : range.endBytes(), answer);
+    if (!zeroes) return files.changes().extend(inode, keepsSize ? 0 : range.endBytes(), answer);
     auto record =
         shareRecord(inode->records, ChangeRecord{inode->id, ChangeRecord::Stage::kInFlight});
-    files.punch(inode, range, !keepsSize, [record, answer](Status punched) { answer(punched); });
+    files.changes().punch(inode, range, !keepsSize,
+                          [record, answer](Status punched) { answer(punched); });
   };
   if (zeroes) return clearPrivileges(call, inode, apply);
   checkFreeSpace(call->client(), inode, range.lengthBytes, [=](Status fits) {
@@ -255,7 +258,7 @@ void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Soug
   auto& client = call->client();
   auto search = [&client, inode, offsetBytes, sought, answer = std::move(answer)] {
     inode->writes.afterWriteBacks(PendingWrites::Stage::kStored, [=, &client] {
-      client.files().seek(inode, offsetBytes, sought, answer);
+      client.files().reads().seek(inode, offsetBytes, sought, answer);
     });
   };
   std::unique_lock lock(inode->mutex);

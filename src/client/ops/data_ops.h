@@ -1,5 +1,5 @@
 // Operations on the data of an open file. The rules for all operations are in call_context.h. None
-// of them uses the handle after it has returned. FileIo::sync() is fsync.
+// of them uses the handle after it has returned. FileSync::sync() is fsync.
 #pragma once
 
 #include <cstddef>
@@ -14,9 +14,10 @@ namespace trainfs::client::ops {
 // In both requests, an optional `transfer` owns the buffer, so that a caller that gives up need not
 // wait for the OSTs. Without one, the buffer must stay valid until the answer.
 
+enum class Direction { kRead, kWrite };
 // For CallContext::onGiveUp(): withdraws the transfer if it still exists.
 std::function<void()> withdrawal(Client& client, const InodePtr& inode, const TransferPtr& transfer,
-                                 FileIo::Direction direction);
+                                 Direction direction);
 
 struct ReadRequest {
   uint64_t offsetBytes = 0;
@@ -37,7 +38,7 @@ struct WriteSource {
   bool clearsPrivileges = false;  // the caller lacks CAP_FSETID
 };
 struct WriteMode {
-  FileIo::Writer writer;
+  FileWrites::Writer writer;
   bool appends = false;
   bool durable = false;
   bool fromMapping = false;  // the data is copied, and no transfer is needed

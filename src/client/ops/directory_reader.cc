@@ -90,7 +90,7 @@ void DirectoryReader::inheritLossMark(uint64_t earlier) {
 }
 
 void DirectoryReader::close() {
-  client_.files().close(directory_, false);
+  client_.files().handles().close(directory_, false);
 }
 
 void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch> answer) {

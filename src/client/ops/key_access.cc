@@ -35,7 +35,7 @@ class KeyCheck final : public std::enable_shared_from_this<KeyCheck> {
     const auto known = inode_->known ? std::optional(inode_->attributes) : std::nullopt;
     lock.unlock();
     if (known) return fetchAcl(*known);
-    call_->client().files().attributesOrEstimate(
+    call_->client().files().attributes().getOrEstimate(
         inode_, [self = shared_from_this()](const Result<Inodes::Taken>& taken) {
           if (!taken) return self->fail(taken.error());
           self->fetchAcl(taken->attributes);

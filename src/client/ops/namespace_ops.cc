@@ -24,7 +24,7 @@ constexpr int kLookupsMax = 16;
 // Answers with up-to-date attributes. If the inode is gone, runs `ifGone` instead when it is set.
 void answerWithNewest(Client& client, const InodePtr& inode, const ToldName& name,
                       const Answer<Entry>& answer, const std::function<void()>& ifGone = nullptr) {
-  client.files().attributesOrEstimate(inode, [=](Result<Inodes::Taken> newest) {
+  client.files().attributes().getOrEstimate(inode, [=](Result<Inodes::Taken> newest) {
     if (ifGone && isGone(newest.errnoOrZero())) return ifGone();
     if (!newest) return answer(newest.error());
     answer(Entry{inode, *newest, name});
@@ -159,12 +159,12 @@ void updateCachesAfterUnlink(Client& client, const Outcome& outcome, Instant ask
   if (!inode) return;
   // A caller that looked the name up earlier may be about to open the inode.
   client.inodes().takeChange(*inode, *outcome.node, askedAt);
-  client.files().noteUnlinked(inode);
+  client.files().handles().noteUnlinked(inode);
 }
 
 // A rename may have replaced an inode that the reply does not describe.
 void invalidateReplaced(Client& client, const RenameOp& op, const Outcome& outcome) {
-  for (auto id : op.keepOpen) client.files().noteReplaced(id);
+  for (auto id : op.keepOpen) client.files().handles().noteReplaced(id);
   client.inodes().forgetHardLinked();
   if (!outcome.resent) return;
   client.inodes().recall({{Kept::kEverything, kNoInode}});
@@ -194,7 +194,7 @@ template <typename Op>
 void removeEntry(const CallPtr& call, InodeId parent, const std::string& name, const Op& original,
                  Answer<Done> answer) {
   auto& client = call->client();
-  auto send = [call, &client, op = original, removing = client.files().removing(),
+  auto send = [call, &client, op = original, removing = client.files().handles().removing(),
                answer = std::move(answer)](std::vector<InodeId> open) mutable {
     op.keepOpen = std::move(open);
     auto replied = [&client, op, removing, answer = std::move(answer),

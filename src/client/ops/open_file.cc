@@ -43,7 +43,7 @@ void uncountUse(const FileHandle& handle) {
   handle.inode->executors -= handle.executing;
 }
 
-// For an inode that FileIo has opened.
+// For an inode that FileHandles has opened.
 FileHandle finishHandle(FileHandle handle) {
   auto& inode = *handle.inode;
   std::lock_guard lock(inode.mutex);
@@ -81,7 +81,7 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Ou
     inode->toldWriting = inode->marked = writing;
     inode->orphan = op.unnamed;
     inode->createdLocally = outcome.local;
-    if (!outcome.local) client.files().noteRoom(*inode, node.room);
+    if (!outcome.local) client.files().reports().noteRoom(*inode, node.room);
   }
   return {finishHandle(countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }
@@ -123,13 +123,13 @@ void openExisting(const CreationPtr& creation, InodeId id) {
       auto handle = finishHandle(countUse(inode, creation->flags));
       return creation->answer(CreatedFile{std::move(handle), {inode, *taken, {}}});
     }
-    client.files().close(inode, writing);
+    client.files().handles().close(inode, writing);
     creation->answer(taken.error());
   };
-  client.files().open(inode, writing, [=, &client](Status opened) {
+  client.files().handles().open(inode, writing, [=, &client](Status opened) {
     if (isGone(opened.errnoOrZero())) return retryCreation(creation);
     if (!opened) return creation->answer(opened.error());
-    if ((creation->flags & O_TRUNC) == 0) return client.files().attributes(inode, finish);
+    if ((creation->flags & O_TRUNC) == 0) return client.files().attributes().get(inode, finish);
     SetAttrOp truncate{.inode = id, .mask = kSetSize | kKillPrivileges};
     setAttributes(creation->call, inode, truncate, finish);
   });
@@ -173,7 +173,7 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
   Answer<Done> opened = [&client, handle = countUse(inode, flags), flags,
                          answer = std::move(answer)](Status status) {
     if (status && handle.writing && !mayOpenToWrite(flagsOf(*handle.inode), flags)) {
-      client.files().close(handle.inode, handle.writing);
+      client.files().handles().close(handle.inode, handle.writing);
       status = Errno(protectionError(flagsOf(*handle.inode)));
     }
     if (!status) {
@@ -186,7 +186,7 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
   };
   auto start = [call, inode, writing, opened = std::move(opened)]() mutable {
     if (call->hasGivenUp()) return opened(Errno(EINTR));
-    call->client().files().open(inode, writing, std::move(opened));
+    call->client().files().handles().open(inode, writing, std::move(opened));
   };
   // An abandoned mutation may still unlink the file. A writer must then fail, and look it up again.
   if (!writing) return start();
@@ -233,14 +233,14 @@ void flush(const CallPtr& call, const FileHandle& handle, uint64_t lockOwner, An
                  answer = std::move(answer)](Status flushed) {
     client.locks().closed(id, lockOwner, [answer, flushed] { answer(flushed); });
   };
-  client.files().flush(handle.inode, handle.writing, handle.losses, std::move(unlock));
+  client.files().syncs().flush(handle.inode, handle.writing, handle.losses, std::move(unlock));
 }
 
 void close(Client& client, const FileHandle& handle) {
   const InodeId id = handle.inode->id;
   client.locks().ended(id, &handle);
   uncountUse(handle);
-  client.files().close(handle.inode, handle.writing);
+  client.files().handles().close(handle.inode, handle.writing);
   if (client.inodes().isOpen(id)) return;
   client.readAhead().drop(id);
   client.heat().closed(id);

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "client/cache/inodes.h"
-#include "client/file/file_io.h"
+#include "client/file/io/file_reads.h"
 #include "client/file/read_batch.h"
 #include "striping/layout.h"
 
@@ -43,11 +43,11 @@ void EpochAhead::read(InodeId directory, InodeId file, uint64_t bytes) {
 void EpochAhead::fetch(InodeId file) {
   auto inode = inodes_.findCached(file);
   if (!inode) return;
-  if (auto request = files_.prefetched().begin(inode, statistics_)) {
-    auto done = [&prefetched = files_.prefetched(), request = *request](Result<size_t> bytes) {
+  if (auto request = reads_.prefetched().begin(inode, statistics_)) {
+    auto done = [&prefetched = reads_.prefetched(), request = *request](Result<size_t> bytes) {
       prefetched.arrived(request, bytes && *bytes == request.bytes);
     };
-    files_.read(inode, 0, {request->transfer->memory(), request->bytes}, std::move(done),
+    reads_.read(inode, 0, {request->transfer->memory(), request->bytes}, std::move(done),
                 request->transfer);
   }
   inode.reset();
@@ -55,20 +55,19 @@ void EpochAhead::fetch(InodeId file) {
 }
 
 bool EpochAhead::has(InodeId file) {
-  return files_.prefetched().contains(file);
+  return reads_.prefetched().contains(file);
 }
 
 // An OST that is down must keep neither the memory from other files, nor writers from these.
 void EpochAhead::tick() {
-  for (const auto& late : files_.prefetched().tick())
-    files_.withdraw(late.inode, *late.transfer, FileIo::Direction::kRead);
+  for (const auto& late : reads_.prefetched().tick()) reads_.withdraw(late.inode, *late.transfer);
   std::lock_guard lock(mutex_);
   tracker_.tick();
 }
 
 // An open file is being read already. NamesAhead fetches data that is on the MDT.
 uint64_t EpochAhead::bytesToPrefetch(InodeId file) {
-  if (!files_.mayRead(file)) return 0;
+  if (!reads_.mayRead(file)) return 0;
   auto inode = inodes_.findCached(file);
   if (!inode) return 0;
   std::unique_lock lock(inode->mutex);

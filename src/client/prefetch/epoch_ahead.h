@@ -13,7 +13,7 @@
 
 namespace trainfs::client {
 
-class FileIo;
+class FileReads;
 class Inodes;
 struct Statistics;
 
@@ -21,8 +21,8 @@ class EpochAhead {
  public:
   static constexpr uint64_t kFileBytesLimit = kMiB;
 
-  EpochAhead(Inodes& inodes, FileIo& files, Statistics& statistics)
-      : inodes_(inodes), files_(files), statistics_(statistics) {}
+  EpochAhead(Inodes& inodes, FileReads& reads, Statistics& statistics)
+      : inodes_(inodes), reads_(reads), statistics_(statistics) {}
 
   // A process has read the whole file.
   void read(InodeId directory, InodeId file, uint64_t bytes);
@@ -37,7 +37,7 @@ class EpochAhead {
   void fetch(InodeId file);
 
   Inodes& inodes_;
-  FileIo& files_;
+  FileReads& reads_;
   Statistics& statistics_;
   const std::shared_ptr<std::atomic<uint32_t>> batches_ =
       std::make_shared<std::atomic<uint32_t>>(0);

@@ -9,12 +9,12 @@
 
 namespace trainfs::client {
 
-OpenAhead::OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileIo& files,
+OpenAhead::OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileReads& reads,
                      Statistics& statistics)
     : mds_(mds),
       inodes_(inodes),
       data_(data),
-      epoch_(std::make_unique<EpochAhead>(inodes, files, statistics)) {}
+      epoch_(std::make_unique<EpochAhead>(inodes, reads, statistics)) {}
 
 OpenAhead::~OpenAhead() = default;
 

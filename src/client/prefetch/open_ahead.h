@@ -21,7 +21,8 @@ class EpochAhead;
 
 class OpenAhead {
  public:
-  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileIo& files, Statistics& statistics);
+  OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileReads& reads,
+            Statistics& statistics);
   ~OpenAhead();
 
   void read(Inode& inode, size_t bytes);  // a file counts once all of it is read

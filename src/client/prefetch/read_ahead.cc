@@ -83,8 +83,8 @@ bool isWholeFile(Inode& inode, FileRange range) {
 
 }  // namespace
 
-ReadAhead::ReadAhead(FileIo& files, Coherence& coherence, Statistics& statistics)
-    : files_(files),
+ReadAhead::ReadAhead(FileReads& reads, Coherence& coherence, Statistics& statistics)
+    : reads_(reads),
       coherence_(coherence),
       statistics_(statistics),
       cache_(std::make_shared<MemoryCache>()) {}
@@ -251,7 +251,7 @@ bool ReadAhead::give(const Sources& sources, const Answer<Parts>& answer) {
 
 void ReadAhead::readBelow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                           Answer<size_t> answer, const TransferPtr& transfer) {
-  if (diskCache_ == nullptr) return files_.read(inode, offset, into, std::move(answer), transfer);
+  if (diskCache_ == nullptr) return reads_.read(inode, offset, into, std::move(answer), transfer);
   diskCache_->read(inode, offset, into, std::move(answer), transfer);
 }
 
@@ -268,7 +268,7 @@ void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::b
 // ---- fetching ----
 
 void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
-  if (!files_.mayRead(inode->id)) return;
+  if (!reads_.mayRead(inode->id)) return;
   Pieces fresh;
   {
     const std::lock_guard lock(mutex_);
@@ -371,7 +371,7 @@ void ReadAhead::dropOld() {
   }
   for (const auto& [piece, inode] : late) {
     arrived(piece, false);
-    files_.withdraw(inode, *piece->transfer, FileIo::Direction::kRead);
+    reads_.withdraw(inode, *piece->transfer);
   }
   cache_->tick();
   reportMemoryCache();

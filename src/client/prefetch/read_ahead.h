@@ -17,7 +17,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/file/file_io.h"
+#include "client/file/io/file_reads.h"
 #include "client/prefetch/read_pattern.h"
 
 namespace trainfs::client {
@@ -30,7 +30,7 @@ class ReadAhead {
   // The most that the kernel should read ahead by itself. It reads as much around each page fault.
   static constexpr uint64_t kKernelWindowBytes = 128 * kKiB;
 
-  ReadAhead(FileIo& files, Coherence& coherence, Statistics& statistics);
+  ReadAhead(FileReads& reads, Coherence& coherence, Statistics& statistics);
   ~ReadAhead();
 
   // How far to read ahead of one reader. Unread pieces take at most kWindows times as much.
@@ -47,7 +47,7 @@ class ReadAhead {
     kDirect,    // O_DIRECT: never served from memory
   };
   using Parts = std::span<const iovec>;  // valid until the answer returns
-  // As FileIo::read, but the data may be elsewhere than in `into`. `retain`: put what has to be
+  // As FileReads::read, but the data may be elsewhere than in `into`. `retain`: put what has to be
   // fetched into the memory cache.
   void read(const InodePtr& inode, uint64_t offset, std::span<std::byte> into, Reader reader,
             Answer<Parts> answer, const TransferPtr& transfer = {}, bool retain = false);
@@ -93,7 +93,7 @@ class ReadAhead {
   void arrived(const PiecePtr& piece, bool good);
   void reportMemoryCache();
 
-  FileIo& files_;
+  FileReads& reads_;
   DiskCache* diskCache_ = nullptr;
   Coherence& coherence_;
   Statistics& statistics_;

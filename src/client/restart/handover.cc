@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds kHoldsSuspendedFor{500};
 void flushForHandover(Client& client) {
   client.mds().hurry();
   for (const auto& inode : client.inodes().unreported())
-    client.files().reportUrgently(inode, [](Status) {});
+    client.files().reports().reportUrgently(inode, [](Status) {});
   if (auto* dirops = client.mds().asyncDirops()) dirops->suspend(kHoldsSuspendedFor);
   client.accessTimes().tell();
   client.heat().flush();
@@ -31,7 +31,8 @@ std::string unfinishedWork(Client& client) {
   if (const size_t count = records.count(RecordKind::kBusySlot); count != 0)
     return fmt::format("changes are waiting for an MDS ({} in all)", count);
   // The successor repeats the fences, which wait for as long as an OST is down.
-  const size_t changes = records.count(RecordKind::kChange), fences = client.files().lateFences();
+  const size_t changes = records.count(RecordKind::kChange),
+               fences = client.files().handles().lateFences();
   if (changes > fences)
     return fmt::format("writes or size reports are waiting for a server ({} in all)",
                        changes - fences);

@@ -204,12 +204,12 @@ void Takeover::finish(std::chrono::milliseconds entriesLast) {
 // longer overtake later ones.
 void Takeover::resume(Client& client, const WriterPtr& writer) {
   writer->inode->access->exclusive(
-      [&client, writer](const FileIo::Pass& pass) { fence(client, writer, pass); });
+      [&client, writer](const Pass& pass) { fence(client, writer, pass); });
 }
 
-void Takeover::fence(Client& client, const WriterPtr& writer, const FileIo::Pass& pass) {
+void Takeover::fence(Client& client, const WriterPtr& writer, const Pass& pass) {
   const auto askedAt = std::chrono::steady_clock::now();
-  client.files().attributes(writer->inode, [=, &client](const Result<Inodes::Taken>& taken) {
+  client.files().attributes().get(writer->inode, [=, &client](const Result<Inodes::Taken>& taken) {
     if (!taken && !isGone(taken.errnoOrZero()) &&
         (client.timesOutAfter(std::chrono::steady_clock::now() - askedAt) ||
          ++writer->failures <= kAttributesFailuresMax))
@@ -223,7 +223,7 @@ void Takeover::fence(Client& client, const WriterPtr& writer, const FileIo::Pass
 }
 
 // The reply has the room that the quotas leave.
-void Takeover::report(Client& client, const WriterPtr& writer, const FileIo::Pass& pass) {
+void Takeover::report(Client& client, const WriterPtr& writer, const Pass& pass) {
   writer->ticket = nullptr;
   // The predecessor may have written without having the pages of other clients recalled.
   client.mds().wrote(writer->inode->id, [](const Result<bool>&) {});
@@ -236,11 +236,11 @@ void Takeover::report(Client& client, const WriterPtr& writer, const FileIo::Pas
     if (writer->changes.empty()) return;
     markChanged(client, writer->inode, [&client, writer] {
       writer->changes.clear();
-      client.files().close(writer->inode, true);
+      client.files().handles().close(writer->inode, true);
     });
   };
-  client.files().reportAlways(writer->inode, [&client, writer, finish](Status) {
-    client.files().attributes(writer->inode, finish);
+  client.files().reports().reportAlways(writer->inode, [&client, writer, finish](Status) {
+    client.files().attributes().get(writer->inode, finish);
   });
 }
 

@@ -43,8 +43,8 @@ class Takeover {
   void awaitMutations();
   Writer& writerOf(const InodePtr& inode);
   static void resume(Client& client, const WriterPtr& writer);
-  static void fence(Client& client, const WriterPtr& writer, const FileIo::Pass& pass);
-  static void report(Client& client, const WriterPtr& writer, const FileIo::Pass& pass);
+  static void fence(Client& client, const WriterPtr& writer, const Pass& pass);
+  static void report(Client& client, const WriterPtr& writer, const Pass& pass);
 
   Client& client_;
   const bool keepsCaches_;

@@ -58,7 +58,7 @@ void controlCache(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, const v
 
   const auto inode = client.inodes().obtain(inodeOf(req, node));
   const auto transfer = std::make_shared<Transfer>(nullptr, nullptr);
-  request->onGiveUp(ops::withdrawal(client, inode, transfer, FileIo::Direction::kRead));
+  request->onGiveUp(ops::withdrawal(client, inode, transfer, ops::Direction::kRead));
   auto run = [request, inode, call, uid, transfer] {
     auto reply = [request](Result<CacheCall> result) {
       if (!result) return request->error(result.error().code());
@@ -67,7 +67,8 @@ void controlCache(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, const v
     request->client().diskCache()->control(inode, call, uid == 0, reply, transfer);
   };
   if (uid == 0 || call.op != CacheOp::kDrop) return run();
-  client.files().attributesOrEstimate(inode, [request, uid, run](Result<Inodes::Taken> taken) {
+  auto& attributes = client.files().attributes();
+  attributes.getOrEstimate(inode, [request, uid, run](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
     if (taken->attributes.uid != uid) return request->error(EPERM);
     run();

@@ -199,7 +199,7 @@ Answer<size_t> replyAfterDroppingPages(const RequestPtr& request, const KernelHa
     const bool kernelDrops =
         mount.kernelFeatures().dropsWrittenPages && written && !request->answered();
     const auto stale =
-        pages->finishWrite(write, mount.client().files().isAlone(inode), kernelDrops);
+        pages->finishWrite(write, mount.client().files().context().isAlone(inode), kernelDrops);
     if (!stale) return replyToWrite(*request, written);
     mount.invalidator().pages().invalidate(
         inode->id, *stale, makeWaiter([request, written] { replyToWrite(*request, written); }));

@@ -44,7 +44,7 @@ void fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
   if (handle == nullptr) return;
   auto sync = [request, file = handle->file](const Result<Inodes::Taken>& known) {
     if (!known) return request->error(isGone(known.errnoOrZero()) ? EIO : known.error().code());
-    request->client().files().sync(file.inode, file.losses, request->replyWithStatus());
+    request->client().files().syncs().sync(file.inode, file.losses, request->replyWithStatus());
   };
   // A handle of an earlier process may not have been used yet.
   const auto inode = handle->file.inode;
@@ -52,7 +52,7 @@ void fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
   const bool hasLayout = inode->layout != nullptr;
   lock.unlock();
   if (hasLayout) return sync(Inodes::Taken{});
-  request->client().files().attributes(inode, std::move(sync));
+  request->client().files().attributes().get(inode, std::move(sync));
 }
 
 }  // namespace

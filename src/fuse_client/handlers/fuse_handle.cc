@@ -77,7 +77,7 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
   {
     Coherence::Answering answering(client.coherence());
     bool recordLocks = client.locks().hadRecordLocks();
-    bool alone = client.files().isAlone(inode);
+    bool alone = client.files().context().isAlone(inode);
     chooseCacheMode(mount, *handle, file.flags, alone);
     setCacheMode(file, *handle, recordLocks);
     // Dropping the pages of other handles would wait for their reads, uninterruptibly.

@@ -22,7 +22,7 @@ namespace {
 void getFlags(fuse_req_t req, fuse_ino_t node) {
   auto request = Request::begin(req);
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
-  request->client().files().attributes(inode, [request](Result<Inodes::Taken> taken) {
+  request->client().files().attributes().get(inode, [request](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
     uint32_t flags = taken->attributes.flags & ~kInodeMarks;
     request->ioctlDone(std::as_bytes(std::span(&flags, 1)));
@@ -62,7 +62,7 @@ fsxattr extendedOf(const Attributes& attributes) {
 void getExtended(fuse_req_t req, fuse_ino_t node) {
   auto request = Request::begin(req);
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
-  request->client().files().attributes(inode, [request](Result<Inodes::Taken> taken) {
+  request->client().files().attributes().get(inode, [request](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
     auto extended = extendedOf(taken->attributes);
     request->ioctlDone(std::as_bytes(std::span(&extended, 1)));
@@ -82,7 +82,7 @@ void setExtended(fuse_req_t req, fuse_ino_t node, const fsxattr& extended) {
     unknown &= ~extendedFlag;
   }
   if (unknown != 0) return request->error(EOPNOTSUPP);
-  request->client().files().attributes(inode, [=](Result<Inodes::Taken> taken) mutable {
+  request->client().files().attributes().get(inode, [=](Result<Inodes::Taken> taken) mutable {
     if (!taken) return request->error(taken.error().code());
     op.flags |= taken->attributes.flags & ~(replaced | kInodeMarks);
     change(request, inode, op);

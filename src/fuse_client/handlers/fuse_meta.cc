@@ -29,11 +29,12 @@ void getattr(fuse_req_t req, fuse_ino_t id, fuse_file_info* file) {
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
   const bool hasHandle = file != nullptr;
-  client.files().attributesForStat(inode, [request, inode, hasHandle](Result<Inodes::Taken> taken) {
+  client.files().attributes().getForStat(inode, [request, inode,
+                                                 hasHandle](Result<Inodes::Taken> taken) {
     auto reply = hasHandle ? replyWithAttributes(request, inode)
                            : request->replyToStat(inode, &Request::attributes);
     if (taken && taken->estimated && (hasHandle || tgkill(getpid(), request->caller(), 0) == 0))
-      return request->client().files().attributes(inode, std::move(reply));
+      return request->client().files().attributes().get(inode, std::move(reply));
     reply(std::move(taken));
   });
 }
@@ -43,8 +44,8 @@ void statx(fuse_req_t req, fuse_ino_t id, int, int, fuse_file_info*) {
   auto request = Request::begin(req);
   auto& client = request->client();
   auto inode = client.inodes().obtain(inodeOf(req, id));
-  client.files().attributesForStat(inode,
-                                   request->replyToStat(inode, &Request::attributesWithBirth));
+  client.files().attributes().getForStat(
+      inode, request->replyToStat(inode, &Request::attributesWithBirth));
 }
 
 SetAttrOp decodeSetAttr(InodeId inode, const struct stat& attr, int valid) {

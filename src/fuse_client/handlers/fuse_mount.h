@@ -101,7 +101,7 @@ class FuseMount {
   const std::shared_ptr<BufferPool> buffers_;
   const std::shared_ptr<Places> transfers_ = std::make_shared<Places>(kTransfersMax);
   InterruptWatch interrupts_{inFlight_};
-  SecondTries secondTries_{client_.files()};
+  SecondTries secondTries_{client_.files().handles()};
   ToldDirectories toldDirectories_;
   WantedMdts wantedMdts_;
   Streaming streaming_{client_.inodes(), client_.data()};

@@ -218,7 +218,7 @@ void Request::timeOut() {
 bool Request::isOverdue() const {
   if (endsAtSignal() || !client().timesOutAfter(age())) return false;
   const auto inode = client().inodes().find(client().inodes().ofNode(node_));
-  return inode && client().files().needsDownOst(*inode);
+  return inode && client().files().context().needsDownOst(*inode);
 }
 
 Identity Request::identityWithGroups() {

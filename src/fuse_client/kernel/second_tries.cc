@@ -10,7 +10,7 @@ void SecondTries::refused(int caller) {
     std::swap(tries_[caller], earlier);
     count_ = tries_.size();
   }
-  for (auto& inode : earlier.kept) files_.close(inode, false);
+  for (auto& inode : earlier.kept) handles_.close(inode, false);
 }
 
 bool SecondTries::has(int caller) {
@@ -22,7 +22,7 @@ bool SecondTries::has(int caller) {
 }
 
 void SecondTries::keep(int caller, const InodePtr& found, Answer<Done> answer) {
-  files_.open(found, false, [=, this, answer = std::move(answer)](Status opened) {
+  handles_.open(found, false, [=, this, answer = std::move(answer)](Status opened) {
     if (!opened) return answer(opened);
     bool kept = false;
     {
@@ -32,7 +32,7 @@ void SecondTries::keep(int caller, const InodePtr& found, Answer<Done> answer) {
         kept = true;
       }
     }
-    if (!kept) files_.close(found, false);
+    if (!kept) handles_.close(found, false);
     answer(Done{});
   });
 }
@@ -49,7 +49,7 @@ void SecondTries::dropOld() {
     });
     count_ = tries_.size();
   }
-  for (auto& inode : old) files_.close(inode, false);
+  for (auto& inode : old) handles_.close(inode, false);
 }
 
 }  // namespace trainfs::client

@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/file/file_io.h"
+#include "client/file/io/file_handles.h"
 
 namespace trainfs::client {
 
@@ -22,7 +22,7 @@ class SecondTries {
   static constexpr size_t kKeptMax = 64;
   static constexpr size_t kTriesMax = 1024;  // at one time: more callers get no such help
 
-  explicit SecondTries(FileIo& files) : files_(files) {}
+  explicit SecondTries(FileHandles& handles) : handles_(handles) {}
 
   void refused(int caller);  // its thread was answered ESTALE
   bool has(int caller);      // what it looks up now is to be kept
@@ -38,7 +38,7 @@ class SecondTries {
     std::vector<InodePtr> kept;  // each with a handle
   };
 
-  FileIo& files_;
+  FileHandles& handles_;
   std::atomic<size_t> count_{0};  // of tries_
   std::mutex mutex_;
   std::unordered_map<int, Try> tries_;

@@ -42,7 +42,7 @@ client::CallPtr Call::context() const {
 Task<Found> Call::refresh(InodePtr inode) {
   Pin pin(client().inodes(), std::move(inode));
   auto replied = reply<client::Inodes::Taken>();
-  client().files().attributesOrEstimate(pin.get(), replied.callback());
+  client().files().attributes().getOrEstimate(pin.get(), replied.callback());
   const auto taken = co_await replied;
   if (!taken) co_return client::isGone(taken.errnoOrZero()) ? Errno(ESTALE) : taken.error();
   co_return Found{std::move(pin), taken->attributes};

@@ -194,7 +194,7 @@ Task<Done> syncFile(Call& call, const OpenedFile& file) {
   CallEvent event{
       .kind = CallEvent::Kind::kSync, .file = file.inode()->id, .begun = CallEvent::Clock::now()};
   auto replied = call.reply<Done>();
-  call.client().files().sync(file.inode(), file.handle().losses, replied.callback());
+  call.client().files().syncs().sync(file.inode(), file.handle().losses, replied.callback());
   const auto synced = co_await replied;
   call.count(event);
   co_return synced;
@@ -202,8 +202,8 @@ Task<Done> syncFile(Call& call, const OpenedFile& file) {
 
 Task<Done> flushFile(Call& call, const OpenedFile& file) {
   auto replied = call.reply<Done>();
-  call.client().files().flush(file.inode(), file.handle().writing, file.handle().losses,
-                              replied.callback());
+  call.client().files().syncs().flush(file.inode(), file.handle().writing, file.handle().losses,
+                                      replied.callback());
   co_return co_await replied;
 }
 

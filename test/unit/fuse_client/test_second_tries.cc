@@ -10,7 +10,7 @@ namespace {
 constexpr int kCaller = 17;
 
 struct Fixture : FileFixture {
-  SecondTries tries{files};
+  SecondTries tries{files.handles()};
   Status keep(int caller) {
     Status kept(Errno(EINPROGRESS));
     tries.keep(caller, inode, [&](Status status) { kept = status; });

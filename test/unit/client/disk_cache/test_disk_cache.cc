@@ -160,9 +160,9 @@ TEST_CASE_METHOD(FileFixture, "a file stays open for writing while a failed writ
   openToWrite();
   data.error = EIO;
   const std::string text = "late";
-  files.write(inode, 0, std::as_bytes(std::span(text)), {}, [](Result<size_t>) {});
+  files.writes().write(inode, 0, std::as_bytes(std::span(text)), {}, [](Result<size_t>) {});
   REQUIRE(script.answer("write"));
-  files.close(inode, true);
+  files.handles().close(inode, true);
   script.answerAll();
   CHECK(inode->toldWriting);
   REQUIRE(data.fence);
@@ -201,9 +201,9 @@ TEST_CASE_METHOD(FileFixture, "every write changes the mtime that the MDS record
   openToWrite();
   data.error = GENERATE(0, EIO);
   const std::string text = "new";
-  files.write(inode, 0, std::as_bytes(std::span(text)), {}, [](Result<size_t>) {});
+  files.writes().write(inode, 0, std::as_bytes(std::span(text)), {}, [](Result<size_t>) {});
   REQUIRE(script.answer("write"));
-  files.report(inode, [](Status) {});
+  files.reports().report(inode, [](Status) {});
   REQUIRE(script.asked() == Names{"report"});
   auto after = recorded;
   noteWritten(after, lastReport().mtime);

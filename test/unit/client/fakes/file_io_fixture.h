@@ -61,13 +61,13 @@ struct FileFixture {
   void tell() { mds.node.layout = std::make_shared<const Layout>(layout); }
 
   void openToWrite() {
-    files.open(inode, true, [](Status status) { REQUIRE(status.ok()); });
+    files.handles().open(inode, true, [](Status status) { REQUIRE(status.ok()); });
     REQUIRE(script.answer("open to write"));
   }
   void write(uint64_t offset, const std::string& text) {
     Result<size_t> written(Errno(EINPROGRESS));
-    files.write(inode, offset, std::as_bytes(std::span(text)), {},
-                [&](auto result) { written = result; });
+    files.writes().write(inode, offset, std::as_bytes(std::span(text)), {},
+                         [&](auto result) { written = result; });
     REQUIRE(script.answer("write"));
     REQUIRE(written.ok());
     REQUIRE(*written == text.size());
@@ -75,8 +75,8 @@ struct FileFixture {
   std::string read(uint64_t offset, size_t bytes) {
     std::string text(bytes, '?');
     Result<size_t> got(Errno(EINPROGRESS));
-    files.read(inode, offset, std::as_writable_bytes(std::span(text)),
-               [&](auto result) { got = result; });
+    files.reads().read(inode, offset, std::as_writable_bytes(std::span(text)),
+                       [&](auto result) { got = result; });
     script.answer("read");
     REQUIRE(got.ok());
     text.resize(*got);

@@ -78,7 +78,8 @@ TEST_CASE("a time that is set counts, whatever was read before") {
   fixture.times.read(fixture.inode);
   SetAttrOp set{.inode = kFile, .mask = kSetAtime, .atime = {2, 0}};
   fixture.mds.node.attributes.atime = {2, 0};
-  fixture.files.setAttributes(fixture.inode, {}, set, [](auto taken) { REQUIRE(taken.ok()); });
+  fixture.files.changes().setAttributes(fixture.inode, {}, set,
+                                        [](auto taken) { REQUIRE(taken.ok()); });
   REQUIRE(fixture.script.answer("setattr"));
   CHECK(fixture.seen() == Time{2, 0});
   CHECK(fixture.told() == 0);

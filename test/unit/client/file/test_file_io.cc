@@ -27,7 +27,7 @@ TEST_CASE("a write into a component without chains asks for them first", "[clien
   f.inodes.take(*f.inode, f.mds.node, f.inodes.now());
   f.openToWrite();
   std::string text = "abc";
-  f.files.write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
   REQUIRE(f.script.asked() == Names{"instantiate"});
   f.layout.components[0].chains = chains;
   f.layout.components[0].exists = exists;
@@ -45,8 +45,8 @@ TEST_CASE(
   f.openToWrite();
   std::string text = "abc";
   bool answered = false;
-  f.files.write(f.inode, 0, std::as_bytes(std::span(text)), {.killPrivileges = true},
-                [&](auto) { answered = true; });
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span(text)), {.killPrivileges = true},
+                         [&](auto) { answered = true; });
   f.script.answer("write");
   CHECK(!answered);
   CHECK(f.lastReport().killPrivileges);
@@ -60,14 +60,14 @@ TEST_CASE("while others are about, every read asks for the attributes and every 
           "[client]") {
   FileFixture f;
   f.coherence.forbid();
-  f.files.open(f.inode, false, [](Status) {});
+  f.files.handles().open(f.inode, false, [](Status) {});
   CHECK(f.script.asked() == Names{"open"});
   f.script.answer("open");
   std::string text(10, '?');
-  f.files.read(f.inode, 0, std::as_writable_bytes(std::span(text)), [](auto) {});
+  f.files.reads().read(f.inode, 0, std::as_writable_bytes(std::span(text)), [](auto) {});
   CHECK(f.script.asked() == Names{"getattr"});
   f.script.answer("getattr");
-  f.files.close(f.inode, false);
+  f.files.handles().close(f.inode, false);
   CHECK(f.script.asked() == Names{"release"});
 }
 
@@ -76,8 +76,8 @@ TEST_CASE("a file that a write still runs on is the same one when it is met agai
   f.inodes.addLookup(f.inode);
   f.openToWrite();
   std::string text = "abc";
-  f.files.write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
-  f.files.close(f.inode, true);
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
+  f.files.handles().close(f.inode, true);
   std::weak_ptr<Inode> before = f.inode;
   f.inode.reset();
   f.inodes.forget(kFile, 1);
@@ -91,7 +91,7 @@ TEST_CASE("a file that a write still runs on is the same one when it is met agai
 TEST_CASE("after the time that the MDS gave nothing is taken from caches", "[client]") {
   FileFixture f;
   f.coherence.trustUntil(BootClock::now() - 1ns);  // as for a process that stood still
-  f.files.attributes(f.inode, [](auto) {});
+  f.files.attributes().get(f.inode, [](auto) {});
   CHECK(f.script.asked() == Names{"getattr"});
   CHECK_FALSE(Coherence::Answering(f.coherence).mayCache());
 }
@@ -102,7 +102,7 @@ TEST_CASE("a writer goes on telling if it was asked anew while it heard that it 
   f.openToWrite();
   std::string text = "abc";
   auto write = [&] {
-    f.files.write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
+    f.files.writes().write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
     REQUIRE(f.script.answer("write"));
   };
   f.inodes.tellWrites(kFile);

@@ -1,4 +1,4 @@
-// How FileIo follows a layout that a move replaces. The fake MDS confirms every layout at once.
+// How the client follows a layout that a move replaces. The fake MDS confirms every layout at once.
 #include "unit/client/fakes/file_io_fixture.h"
 
 namespace trainfs::client::test {
@@ -13,8 +13,8 @@ struct MovedFile : FileFixture {
     inodes.recall({{Kept::kData, kFile}});
   }
   void startWrite(const std::string& text, Result<size_t>& result) {
-    files.write(inode, 0, std::as_bytes(std::span(text)), {},
-                [&result](const auto& written) { result = written; });
+    files.writes().write(inode, 0, std::as_bytes(std::span(text)), {},
+                         [&result](const auto& written) { result = written; });
   }
 };
 
@@ -29,7 +29,8 @@ TEST_CASE("a pause is acknowledged after the writes in flight are synced and rep
   int acknowledged = 0;
   // The second pause comes after the first has timed out at the MDS.
   for (int i = 0; i < 2; ++i)
-    file.files.pauseWrites(file.inode, true, [&](bool paused) { acknowledged += paused ? 1 : 0; });
+    file.files.syncs().pauseWrites(file.inode, true,
+                                   [&](bool paused) { acknowledged += paused ? 1 : 0; });
   CHECK(file.script.asked() == Names{"write"});
   REQUIRE(file.script.answer("write"));
   REQUIRE(file.script.answer("sync"));
@@ -43,7 +44,7 @@ TEST_CASE("a pause is acknowledged after the writes in flight are synced and rep
 TEST_CASE("a client that does not know of a writer yet does not acknowledge a pause") {
   MovedFile file;
   bool acknowledged = true;
-  file.files.pauseWrites(file.inode, true, [&](bool paused) { acknowledged = paused; });
+  file.files.syncs().pauseWrites(file.inode, true, [&](bool paused) { acknowledged = paused; });
   CHECK(!acknowledged);
 }
 
@@ -79,8 +80,8 @@ TEST_CASE("a read whose objects a move has destroyed is repeated") {
   file.mds.node.attributes.sizeBytes = 3;
   std::string text(3, '?');
   Result<size_t> got = Errno(EINPROGRESS);
-  file.files.read(file.inode, 0, std::as_writable_bytes(std::span(text)),
-                  [&](const auto& result) { got = result; });
+  file.files.reads().read(file.inode, 0, std::as_writable_bytes(std::span(text)),
+                          [&](const auto& result) { got = result; });
   file.move();
   file.data.objects[{kFile, 2, 0, 0}] = {std::byte{'n'}, std::byte{'e'}, std::byte{'w'}};
   file.data.error = EIO;
@@ -97,7 +98,7 @@ TEST_CASE("a write that an eviction has stopped is planned again") {
   const std::string text = "late";
   Result<size_t> written = Errno(EINPROGRESS);
   file.startWrite(text, written);
-  file.files.doubtLayouts(0);
+  file.files.layouts().doubtLayouts(0);
   file.move();
   file.inodes.take(*file.inode, file.mds.node, file.inodes.now());
   file.data.error = EIO;
@@ -107,6 +108,50 @@ TEST_CASE("a write that an eviction has stopped is planned again") {
   CHECK(written.ok());
   REQUIRE(file.data.objects.size() == 1);
   CHECK(file.data.objects.begin()->first.generation == 2);
+}
+
+TEST_CASE("an eviction sets the flag of its own MDT and session only") {
+  FileFixture file;
+  IoContext io{file.mds, file.data, file.inodes, file.coherence, file.recalls, file.alarms};
+  FileReports reports(io);
+  FileAttributes attributes(io, reports);
+  FileLayouts layouts(io, attributes);
+  const auto evicted = layouts.evicted(0), other = layouts.evicted(1);
+  layouts.doubtLayouts(0);
+  CHECK(evicted->load());
+  CHECK(!other->load());
+  CHECK(!layouts.evicted(0)->load());
+}
+
+TEST_CASE("an operation on shared objects is repeated only after they have been copied") {
+  FileFixture file;
+  auto& layouts = file.files.layouts();
+  int error = 0, repeats = 0;
+  const auto answer = layouts.orAgain<Done>(
+      file.inode, [&](Status status) { error = status.errnoOrZero(); }, [&] { ++repeats; });
+  layouts.setUnsharer([](InodeId, const Answer<Done>& copied) { copied(Errno(ENOSPC)); });
+  answer(Errno(kObjectsAreShared));
+  CHECK(error == ENOSPC);
+  CHECK(repeats == 0);
+  layouts.setUnsharer([](InodeId, const Answer<Done>& copied) { copied(Done{}); });
+  answer(Errno(kObjectsAreShared));
+  CHECK(repeats == 1);
+}
+
+TEST_CASE("a recall is acknowledged after the report, also if that fails") {
+  FileFixture file;
+  file.openToWrite();
+  file.write(0, "new");
+  IoContext io{file.mds, file.data, file.inodes, file.coherence, file.recalls, file.alarms};
+  FileReports reports(io);
+  bool acknowledged = false;
+  reports.reportForRecall(file.inode, [&] { acknowledged = true; });
+  CHECK(!acknowledged);
+  CHECK(file.lastReport().sizeBytes == 3);
+  file.mds.executeError = EIO;
+  REQUIRE(file.script.answer("report"));
+  CHECK(acknowledged);
+  CHECK(Inodes::isUnreported(*file.inode));
 }
 
 }  // namespace trainfs::client::test

@@ -10,9 +10,9 @@ TEST_CASE("changes lost with a session are an error at the next fsync, once", "[
   f.inode->losses.add();
   f.inode->pastUnknown = false;
   Status status(Done{});
-  f.files.sync(f.inode, f.handle, [&](Status result) { status = result; });
+  f.files.syncs().sync(f.inode, f.handle, [&](Status result) { status = result; });
   CHECK(status.errnoOrZero() == EIO);
-  f.files.sync(f.inode, f.handle, [&](Status result) { status = result; });
+  f.files.syncs().sync(f.inode, f.handle, [&](Status result) { status = result; });
   CHECK(status.ok());
 }
 
@@ -21,7 +21,7 @@ TEST_CASE("a server that lost what was not synced makes each open handle's next 
   f.openToWrite();
   auto sync = [&](const Losses::Mark& handle) {
     Status status = Done{};
-    f.files.sync(f.inode, handle, [&](Status result) { status = result; });
+    f.files.syncs().sync(f.inode, handle, [&](Status result) { status = result; });
     f.script.answerAll();
     return status.errnoOrZero();
   };
@@ -49,7 +49,7 @@ TEST_CASE("a written object that is not there at its sync is a loss") {
   f.write(0, "gone");
   f.data.verifier = 0;
   Status status = Done{};
-  f.files.sync(f.inode, f.handle, [&](Status result) { status = result; });
+  f.files.syncs().sync(f.inode, f.handle, [&](Status result) { status = result; });
   f.script.answerAll();
   REQUIRE(status.errnoOrZero() == EIO);
 }
@@ -60,11 +60,11 @@ TEST_CASE("a report that another one or the end of the writing overtakes loses n
   FileFixture f;
   f.openToWrite();
   f.write(0, "abc");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.asked() == Names{"report"});
-  f.files.open(f.inode, true, [](Status) {});  // waits for that
+  f.files.handles().open(f.inode, true, [](Status) {});  // waits for that
   Status urgent(Errno(EINPROGRESS));
-  f.files.reportUrgently(f.inode, [&](Status status) { urgent = status; });
+  f.files.reports().reportUrgently(f.inode, [&](Status status) { urgent = status; });
   REQUIRE(f.script.answer("report"));
   f.mds.executeError = ESTALE;  // the mark went with the last report
   SECTION("before the next open is known") {
@@ -84,11 +84,11 @@ TEST_CASE("the end of the writing overtakes a report also after a resumption", "
   FileFixture f;
   f.openToWrite();
   f.write(0, "abc");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   f.inodes.openFiles(0);
   Status urgent(Errno(EINPROGRESS));
-  f.files.reportUrgently(f.inode, [&](Status status) { urgent = status; });
-  f.files.open(f.inode, true, [](Status) {});
+  f.files.reports().reportUrgently(f.inode, [&](Status status) { urgent = status; });
+  f.files.handles().open(f.inode, true, [](Status) {});
   REQUIRE(f.script.answer("report"));
   f.mds.executeError = ESTALE;
   REQUIRE(f.script.answer("report"));
@@ -102,7 +102,7 @@ TEST_CASE("a writer whom the MDS does not know has lost what he reports", "[clie
   f.write(0, "abc");
   f.mds.executeError = ESTALE;
   Status status(Done{});
-  f.files.report(f.inode, [&](Status result) { status = result; });
+  f.files.reports().report(f.inode, [&](Status result) { status = result; });
   REQUIRE(f.script.answer("report"));
   CHECK(status.errnoOrZero() == EIO);
 }
@@ -114,7 +114,7 @@ TEST_CASE("what a server lost is told although the kernel forgot the file in bet
   f.write(0, "lost");
   f.layout.components[0].exists = {true, false};
   f.tell();
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   f.script.answerAll();
   std::weak_ptr<Inode> before = f.inode;
   f.inode.reset();
@@ -129,7 +129,7 @@ TEST_CASE("what a server lost is told although the kernel forgot the file in bet
   f.data.verifier = 2;  // its machine was started anew
   auto sync = [&] {
     Status status = Done{};
-    f.files.sync(f.inode, f.handle, [&](Status result) { status = result; });
+    f.files.syncs().sync(f.inode, f.handle, [&](Status result) { status = result; });
     f.script.answerAll();
     return status.errnoOrZero();
   };

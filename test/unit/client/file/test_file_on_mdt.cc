@@ -46,8 +46,8 @@ TEST_CASE("a write across the end of what the MDT takes goes on at an OST", "[cl
   OnMdt f;
   std::string text = "12345";
   Result<size_t> written(Errno(EINPROGRESS));
-  f.files.write(f.inode, kMdtBytesMax - 2, std::as_bytes(std::span(text)), {},
-                [&](auto result) { written = result; });
+  f.files.writes().write(f.inode, kMdtBytesMax - 2, std::as_bytes(std::span(text)), {},
+                         [&](auto result) { written = result; });
   REQUIRE(f.script.asked() == Names{"write"});
   CHECK(f.lastWrite().data == "12");
   f.script.answer("write");
@@ -58,8 +58,8 @@ TEST_CASE("a write across the end of what the MDT takes goes on at an OST", "[cl
   CHECK(f.inode->present().sizeBytes == kMdtBytesMax + 3);
 
   // Of it the first part is all that can be told when the second fails.
-  f.files.write(f.inode, kMdtBytesMax - 2, std::as_bytes(std::span(text)), {},
-                [&](auto result) { written = result; });
+  f.files.writes().write(f.inode, kMdtBytesMax - 2, std::as_bytes(std::span(text)), {},
+                         [&](auto result) { written = result; });
   f.script.answer("write");
   f.data.error = EIO;
   f.script.answer("write");
@@ -82,8 +82,8 @@ TEST_CASE("data that came with a name is read without a question, once", "[clien
   f.inodes.recall({{Kept::kData, kFile}});
   std::string text(4, '?');
   Result<size_t> got(Errno(EINPROGRESS));
-  f.files.read(f.inode, 0, std::as_writable_bytes(std::span(text)),
-               [&](auto result) { got = result; });
+  f.files.reads().read(f.inode, 0, std::as_writable_bytes(std::span(text)),
+                       [&](auto result) { got = result; });
   f.mds.node.data = nullptr;
   f.script.answerAll();
   CHECK(text == "DATA");
@@ -93,7 +93,7 @@ TEST_CASE("a hole on the MDT is zeros, and no longer than the file", "[client]")
   OnMdt f;
   f.setSize(10);
   Status punched(Errno(EINPROGRESS));
-  f.files.punch(f.inode, {4, 100}, false, [&](Status status) { punched = status; });
+  f.files.changes().punch(f.inode, {4, 100}, false, [&](Status status) { punched = status; });
   REQUIRE(f.script.answer("write"));
   f.script.answerAll();
   CHECK(punched.ok());

@@ -9,10 +9,10 @@ namespace {
 
 // Null: it waits for something.
 std::optional<Result<size_t>> tryToWrite(FileFixture& f, uint64_t offset, std::string_view text,
-                                         FileIo::Writer writer = {}) {
+                                         FileWrites::Writer writer = {}) {
   auto written = std::make_shared<std::optional<Result<size_t>>>();
-  f.files.write(f.inode, offset, std::as_bytes(std::span(text)), writer,
-                [written](Result<size_t> result) { *written = result; });
+  f.files.writes().write(f.inode, offset, std::as_bytes(std::span(text)), writer,
+                         [written](Result<size_t> result) { *written = result; });
   f.script.answer("write");
   return *written;
 }
@@ -45,8 +45,8 @@ TEST_CASE("a write without room is EDQUOT, unless quotas do not concern it", "[c
   f.mds.node.room = 0;
   f.openToWrite();
   Result<size_t> written(Errno(EINPROGRESS));
-  f.files.write(f.inode, 0, std::as_bytes(std::span("x", 1)), {},
-                [&](Result<size_t> result) { written = result; });
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span("x", 1)), {},
+                         [&](Result<size_t> result) { written = result; });
   REQUIRE(f.script.answer("report"));
   CHECK(written.errnoOrZero() == EDQUOT);
   CHECK(f.script.asked().empty());

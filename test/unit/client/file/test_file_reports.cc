@@ -9,7 +9,7 @@ TEST_CASE("the last close reports size and objects, then lets go", "[client]") {
   FileFixture f;
   f.openToWrite();
   f.write(0, "abc");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.asked() == Names{"report"});
   CHECK(f.lastReport().sizeBytes == 3);
   CHECK(f.lastReport().usedBytes == 4096);
@@ -28,10 +28,10 @@ TEST_CASE("a reader that closes during the last report does not release before i
   FileFixture f;
   f.openToWrite();
   f.write(100'000, "not in order, so that the OSTs are asked first");
-  f.files.open(f.inode, false, [](Status) {});
-  f.files.close(f.inode, true);
+  f.files.handles().open(f.inode, false, [](Status) {});
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.asked() == Names{"stat"});
-  f.files.close(f.inode, false);
+  f.files.handles().close(f.inode, false);
   CHECK(f.script.asked() == Names{"stat"});
   f.script.answer("stat");
   CHECK(f.script.asked() == Names{"report"});
@@ -46,7 +46,7 @@ TEST_CASE("a release that gets in line before the last report reports first", "[
   f.openToWrite();
   f.write(0, "abc");
   f.inodes.dropHandle(f.inode, true);  // as the last close begins
-  f.files.noteReplaced(kFile);
+  f.files.handles().noteReplaced(kFile);
   REQUIRE(f.script.asked() == Names{"report"});
   CHECK(f.lastReport().sizeBytes == 3);
   f.script.answer("report");
@@ -58,9 +58,9 @@ TEST_CASE("a file opened again to be written waits for the last report and the r
   FileFixture f;
   f.openToWrite();
   f.write(0, "abc");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   bool open = false;
-  f.files.open(f.inode, true, [&](Status status) { open = status.ok(); });
+  f.files.handles().open(f.inode, true, [&](Status status) { open = status.ok(); });
   CHECK(f.script.asked() == Names{"report"});
   f.script.answer("report");  // no release: it is open again
   CHECK(f.script.asked() == Names{"open to write"});
@@ -74,10 +74,10 @@ TEST_CASE("an open that waits for a release is told after it, also if a resumpti
           "[client]") {
   FileFixture f;
   f.openToWrite();
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.asked() == Names{"release"});
   bool open = false;
-  f.files.open(f.inode, true, [&](Status status) { open = status.ok(); });
+  f.files.handles().open(f.inode, true, [&](Status status) { open = status.ok(); });
   auto told = f.inodes.openFiles(0);
   REQUIRE(told.size() == 1);
   CHECK(told[0].writing);
@@ -95,14 +95,14 @@ TEST_CASE("an open that had to give way to a recall is told again", "[client]") 
   FileFixture f;
   bool open = false;
   f.mds.openError = EINPROGRESS;
-  f.files.open(f.inode, true, [&](Status status) { open = status.ok(); });
+  f.files.handles().open(f.inode, true, [&](Status status) { open = status.ok(); });
   REQUIRE(f.script.answer("open to write"));
   CHECK(!open);
   CHECK(!f.inode->toldOpen);
   f.mds.openError = 0;
   REQUIRE(f.script.answer("open to write"));
   CHECK(open);
-  f.files.open(f.inode, true, [](Status status) { CHECK(status.ok()); });
+  f.files.handles().open(f.inode, true, [](Status status) { CHECK(status.ok()); });
   CHECK(f.script.asked().empty());  // it knows of one
 }
 
@@ -110,9 +110,9 @@ TEST_CASE("who opens a file after a last report that has failed tells of it", "[
   FileFixture f;
   f.openToWrite();
   f.write(0, "abc");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.asked() == Names{"report"});
-  f.files.open(f.inode, true, [](Status) {});
+  f.files.handles().open(f.inode, true, [](Status) {});
   f.inodes.openFiles(0);  // a resumption
   f.mds.executeError = EIO;
   REQUIRE(f.script.answer("report"));
@@ -122,13 +122,13 @@ TEST_CASE("who opens a file after a last report that has failed tells of it", "[
 TEST_CASE("a reader that a resumption told of is told again after a release", "[client]") {
   FileFixture f;
   f.openToWrite();
-  f.files.close(f.inode, true);
-  f.files.open(f.inode, false, [](Status) {});
+  f.files.handles().close(f.inode, true);
+  f.files.handles().open(f.inode, false, [](Status) {});
   REQUIRE(f.inodes.openFiles(0).size() == 1);
   f.script.answer("release");
   REQUIRE(f.script.asked() == Names{"open"});
   f.script.answer("open");
-  f.files.close(f.inode, false);
+  f.files.handles().close(f.inode, false);
   CHECK(f.script.asked() == Names{"release"});
 }
 
@@ -139,11 +139,11 @@ TEST_CASE("who opens an unlinked file after its last close is told by the MDS th
   f.mds.node.attributes.links = 0;  // by another client
   f.mds.node.lease = kFile;
   f.inodes.recall({{Kept::kData, kFile}});
-  f.files.attributes(f.inode, [](auto) {});
+  f.files.attributes().get(f.inode, [](auto) {});
   REQUIRE(f.script.answer("getattr"));
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.answer("release"));
-  f.files.open(f.inode, false, [](Status) {});
+  f.files.handles().open(f.inode, false, [](Status) {});
   CHECK(f.script.asked() == Names{"getattr"});
 }
 
@@ -154,12 +154,12 @@ TEST_CASE("fsync syncs every object touched since the last one, then reports", "
   f.write(0, "a");
   f.write(kBlockBytes, "b");
   bool done = false;
-  f.files.sync(f.inode, f.handle, [&](Status status) { done = status.ok(); });
+  f.files.syncs().sync(f.inode, f.handle, [&](Status status) { done = status.ok(); });
   REQUIRE(f.script.asked() == Names{"sync"});
   CHECK(f.data.syncedObjects == 2);
   // A second one must not be answered by there being nothing left to sync.
   bool second = false;
-  f.files.sync(f.inode, f.handle, [&](Status status) { second = status.ok(); });
+  f.files.syncs().sync(f.inode, f.handle, [&](Status status) { second = status.ok(); });
   CHECK(!second);
   f.script.answer("sync");
   CHECK(!done);
@@ -180,11 +180,11 @@ TEST_CASE("a sync that fails is tried again by the next fsync", "[client]") {
   f.write(0, "a");
   Status first(Done{});
   f.data.error = EIO;
-  f.files.sync(f.inode, f.handle, [&](Status status) { first = status; });
+  f.files.syncs().sync(f.inode, f.handle, [&](Status status) { first = status; });
   f.script.answerAll();
   CHECK(first.errnoOrZero() == EIO);
   f.data.error = 0;
-  f.files.sync(f.inode, f.handle, [](Status) {});
+  f.files.syncs().sync(f.inode, f.handle, [](Status) {});
   CHECK(f.script.asked() == Names{"sync"});
   CHECK(f.data.syncedObjects == 1);
 }
@@ -194,7 +194,7 @@ TEST_CASE("an inode met again syncs whatever objects it has", "[client]") {
   f.layout.components[0].exists = {true, true};
   f.tell();
   f.inodes.take(*f.inode, f.mds.node, f.inodes.now());
-  f.files.sync(f.inode, f.handle, [](Status) {});
+  f.files.syncs().sync(f.inode, f.handle, [](Status) {});
   CHECK(f.data.syncedObjects == 2);
 }
 
@@ -202,19 +202,19 @@ TEST_CASE(
     "an unlinked file is released when its last handle goes, also if that was before the answer",
     "[client]") {
   FileFixture f;
-  f.files.open(f.inode, false, [](Status) {});
+  f.files.handles().open(f.inode, false, [](Status) {});
   f.mds.node.attributes.links = 0;
   SECTION("closed after the unlink") {
     f.inodes.takeChange(*f.inode, f.mds.node, f.inodes.now());
-    f.files.noteUnlinked(f.inode);
+    f.files.handles().noteUnlinked(f.inode);
     CHECK(f.script.asked().empty());
-    f.files.close(f.inode, false);
+    f.files.handles().close(f.inode, false);
   }
   SECTION("closed while the unlink was under way") {
-    f.files.close(f.inode, false);
+    f.files.handles().close(f.inode, false);
     CHECK(f.script.asked().empty());
     f.inodes.takeChange(*f.inode, f.mds.node, f.inodes.now());
-    f.files.noteUnlinked(f.inode);
+    f.files.handles().noteUnlinked(f.inode);
   }
   CHECK(f.script.asked() == Names{"release"});
 }
@@ -223,12 +223,12 @@ TEST_CASE("reports in passing do not add up while there is no MDS", "[client]") 
   FileFixture f;
   f.openToWrite();
   f.write(0, "text");
-  for (int i = 0; i < 1000; ++i) f.files.reportInPassing(f.inode);
+  for (int i = 0; i < 1000; ++i) f.files.reports().reportInPassing(f.inode);
   CHECK(f.script.asked() == Names{"report"});
   f.write(10, "more");
   REQUIRE(f.script.answer("report"));
   CHECK(f.script.asked().empty());  // 999 that had waited would report this, too
-  f.files.reportInPassing(f.inode);
+  f.files.reports().reportInPassing(f.inode);
   CHECK(f.script.asked() == Names{"report"});
 }
 
@@ -236,12 +236,12 @@ TEST_CASE("a file that was closed at an eviction is released in the new session"
   FileFixture f;
   f.openToWrite();
   f.write(0, "abc");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   REQUIRE(f.script.asked() == Names{"report"});
   auto told = f.inodes.openFiles(0);
   REQUIRE(told.size() == 1);
   CHECK(told[0].writing);
-  f.files.loseUnreported(0);
+  f.files.reports().loseUnreported(0);
   f.mds.executeError = EIO;  // it was sent in the old session
   REQUIRE(f.script.answer("report"));
   CHECK(f.script.answer("release"));

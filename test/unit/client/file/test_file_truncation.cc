@@ -14,8 +14,8 @@ TEST_CASE("truncation has the MDS cut the objects that reach beyond", "[client]"
   f.write(kBlockBytes, "b");
   f.write(2 * kBlockBytes, "c");
   Result<Inodes::Taken> taken(Errno(EINPROGRESS));
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 10},
-                        [&](auto result) { taken = result; });
+  f.files.changes().setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 10},
+                                  [&](auto result) { taken = result; });
   REQUIRE(f.script.asked() == Names{"setattr"});
   auto& set = std::get<SetAttrOp>(f.mds.executed.back());
   CHECK(set.mask == (kSetSize | kCutObjects));
@@ -31,8 +31,8 @@ TEST_CASE("a file without objects is truncated without asking an OST", "[client]
   FileFixture f;
   f.mds.node.attributes.sizeBytes = 1000;
   f.inodes.take(*f.inode, f.mds.node, f.inodes.now());
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 0},
-                        [](auto) {});
+  f.files.changes().setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 0},
+                                  [](auto) {});
   CHECK(f.script.asked() == Names{"setattr"});
   CHECK(std::get<SetAttrOp>(f.mds.executed.back()).mask == kSetSize);
 }
@@ -45,14 +45,14 @@ TEST_CASE("bytes that a failed write may have left do not come to light when the
   f.data.error = ENOSPC;
   std::string text(200'000, 'x');
   Result<size_t> written(size_t{0});
-  f.files.write(f.inode, 10, std::as_bytes(std::span(text)), {},
-                [&](auto result) { written = result; });
+  f.files.writes().write(f.inode, 10, std::as_bytes(std::span(text)), {},
+                         [&](auto result) { written = result; });
   f.script.answer("write");
   f.script.answer("write");  // from the OST's reserve
   CHECK(written.errnoOrZero() == ENOSPC);
   f.data.error = 0;
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 100'000},
-                        [](auto) {});
+  f.files.changes().setAttributes(
+      f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 100'000}, [](auto) {});
   REQUIRE(f.script.asked() == Names{"setattr"});
   auto& set = std::get<SetAttrOp>(f.mds.executed.back());
   CHECK(set.mask == (kSetSize | kCutObjects));
@@ -64,12 +64,12 @@ TEST_CASE("a write waits for the fate of a truncation that failed", "[client]") 
   f.openToWrite();
   f.write(0, "abc");
   f.mds.executeError = EIO;
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 1},
-                        [](auto) {});
+  f.files.changes().setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize, .sizeBytes = 1},
+                                  [](auto) {});
   f.script.answer("setattr");
   auto write = [&](Result<size_t>& written) {
-    f.files.write(f.inode, 0, std::as_bytes(std::span("new", 3)), {},
-                  [&](auto result) { written = result; });
+    f.files.writes().write(f.inode, 0, std::as_bytes(std::span("new", 3)), {},
+                           [&](auto result) { written = result; });
   };
   Result<size_t> refused(size_t{0}), written(size_t{0});
   write(refused);
@@ -92,11 +92,11 @@ TEST_CASE("times that were set are not overwritten by those of earlier writes", 
   FileFixture f;
   f.openToWrite();
   f.write(0, "a");
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetMtime, .mtime = {981, 0}},
-                        [](auto) {});
+  f.files.changes().setAttributes(
+      f.inode, {}, {.inode = kFile, .mask = kSetMtime, .mtime = {981, 0}}, [](auto) {});
   f.mds.node.attributes.mtime = {981, 0};
   f.script.answer("setattr");
-  f.files.close(f.inode, true);
+  f.files.handles().close(f.inode, true);
   CHECK(f.lastReport().mtime == Time{});
   CHECK(f.inode->present().mtime == Time{981, 0});
 }
@@ -107,7 +107,7 @@ TEST_CASE("a file that is allocated longer is so at the MDS before it is answere
   f.write(0, "abc");
   Status extended(Errno(EINPROGRESS));
   auto extend = [&](uint64_t bytes) {
-    f.files.extend(f.inode, bytes, [&](Status status) { extended = status; });
+    f.files.changes().extend(f.inode, bytes, [&](Status status) { extended = status; });
   };
   extend(3);
   CHECK(extended.ok());
@@ -121,7 +121,7 @@ TEST_CASE("a file that is allocated longer is so at the MDS before it is answere
   CHECK(f.inode->present().sizeBytes == 5000);
 
   // Zeroing beyond what the layout can have changes nothing.
-  f.files.punch(f.inode, {0, 6000}, true, [&](Status status) { extended = status; });
+  f.files.changes().punch(f.inode, {0, 6000}, true, [&](Status status) { extended = status; });
   f.mds.executeError = EFBIG;
   f.script.answer("setattr");
   CHECK(extended.errnoOrZero() == EFBIG);
@@ -136,7 +136,7 @@ TEST_CASE("what another client has cut is reported under its old count before a 
   f.write(0, std::string(1000, 'x'));
   f.mds.node.attributes.settings = 1;  // truncated by another client
   Result<Inodes::Taken> taken(Errno(EINPROGRESS));
-  f.files.attributes(f.inode, [&](auto result) { taken = result; });
+  f.files.attributes().get(f.inode, [&](auto result) { taken = result; });
   REQUIRE(f.script.answer("getattr"));
   REQUIRE(f.script.asked() == Names{"report"});
   CHECK(f.lastReport().sizeBytes == 1000);
@@ -157,11 +157,11 @@ TEST_CASE("a write that was sent before a truncation is known and answered after
   f.openToWrite();
   std::string text(1000, 'x');
   auto write = [&](uint64_t offset) {
-    f.files.write(f.inode, offset, std::as_bytes(std::span(text)), {}, [](auto) {});
+    f.files.writes().write(f.inode, offset, std::as_bytes(std::span(text)), {}, [](auto) {});
   };
   write(5000);
   f.mds.node.attributes.settings = 1;
-  f.files.attributes(f.inode, [](auto) {});
+  f.files.attributes().get(f.inode, [](auto) {});
   f.script.answer("getattr");
   write(0);
   f.script.answer("write");
@@ -169,7 +169,7 @@ TEST_CASE("a write that was sent before a truncation is known and answered after
   f.script.answer("write");
   CHECK(f.inode->overtaken());
   CHECK(f.inode->present().sizeBytes == 1000);
-  f.files.report(f.inode, [](Status) {});
+  f.files.reports().report(f.inode, [](Status) {});
   CHECK(f.lastReport().overtaken);
   CHECK(f.lastReport().settings == 1);
   CHECK(f.lastReport().sizeBytes == 1000);
@@ -184,8 +184,8 @@ TEST_CASE("who changes the owner of a file that he writes is told its size", "[c
   f.write(0, "abc");
   f.mds.node.attributes.settings = 1;  // another client has set times
   Result<Inodes::Taken> taken(Errno(EINPROGRESS));
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetUid},
-                        [&](auto result) { taken = result; });
+  f.files.changes().setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetUid},
+                                  [&](auto result) { taken = result; });
   REQUIRE(f.script.answer("setattr"));
   REQUIRE(f.script.asked() == Names{"report"});
   f.mds.node.attributes.sizeBytes = 3;
@@ -202,12 +202,12 @@ TEST_CASE("a time that this client sets itself leaves its unreported size in for
   f.write(0, std::string(1000, 'x'));
   f.mds.node.attributes.settings = 1;
   f.mds.node.attributes.mtime = {981, 0};
-  f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetMtime, .mtime = {981, 0}},
-                        [](auto) {});
+  f.files.changes().setAttributes(
+      f.inode, {}, {.inode = kFile, .mask = kSetMtime, .mtime = {981, 0}}, [](auto) {});
   f.script.answer("setattr");
   CHECK(!f.inode->overtaken());
   CHECK(f.inode->present().sizeBytes == 1000);
-  f.files.report(f.inode, [](Status) {});
+  f.files.reports().report(f.inode, [](Status) {});
   CHECK(f.lastReport().settings == 1);
   CHECK(f.lastReport().sizeBytes == 1000);
 }
@@ -218,8 +218,8 @@ TEST_CASE("a range inside the file is zeroed, and does not hang for want of grow
   f.write(0, "abcdef");
   bool grows = GENERATE(false, true);
   Status zeroed(Errno(EINPROGRESS));
-  f.files.punch(f.inode, {.offsetBytes = 2, .lengthBytes = grows ? 10u : 2u}, true,
-                [&](Status status) { zeroed = status; });
+  f.files.changes().punch(f.inode, {.offsetBytes = 2, .lengthBytes = grows ? 10u : 2u}, true,
+                          [&](Status status) { zeroed = status; });
   CHECK(f.script.answer("setattr") == grows);
   REQUIRE(f.script.answer("punch"));
   CHECK(zeroed.ok());

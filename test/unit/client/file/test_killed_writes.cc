@@ -24,9 +24,9 @@ TEST_CASE("a killed caller's write that no OST was asked for leaves at once", "[
   bool answered = false;
   auto transfer = transferIn(pool, places);
   std::span<const std::byte> data(transfer->memory(), 10);
-  f.files.write(f.inode, 0, data, {}, [&](auto) { answered = true; }, transfer);
+  f.files.writes().write(f.inode, 0, data, {}, [&](auto) { answered = true; }, transfer);
   REQUIRE(places->take() == nullptr);
-  f.files.withdraw(f.inode, *transfer, FileIo::Direction::kWrite);
+  f.files.writes().withdraw(f.inode, *transfer);
   CHECK(places->take() != nullptr);
   before.reset();
   CHECK(f.script.asked().empty());
@@ -44,13 +44,13 @@ TEST_CASE("a killed caller's write that may happen is waited for by what comes l
   auto places = std::make_shared<Places>(1, std::chrono::milliseconds(0));
   auto transfer = transferIn(pool, places);
   std::span<const std::byte> data(transfer->memory(), 10);
-  f.files.write(f.inode, 0, data, {}, [](auto) {}, transfer);
-  f.files.withdraw(f.inode, *transfer, FileIo::Direction::kWrite);
+  f.files.writes().write(f.inode, 0, data, {}, [](auto) {}, transfer);
+  f.files.writes().withdraw(f.inode, *transfer);
   transfer.reset();
   CHECK(f.data.withdrawals == 1);
   CHECK(places->take() == nullptr);  // its memory may still be sent
   std::string text = "later";
-  f.files.write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span(text)), {}, [](auto) {});
   CHECK(f.script.asked() == Names{"write"});
   REQUIRE(f.script.answer("write"));
   CHECK(places->take() != nullptr);
@@ -69,9 +69,9 @@ TEST_CASE("a killed caller's write that waited for the layout is not sent", "[cl
   auto transfer = transferIn(pool, places);
   std::span<const std::byte> data(transfer->memory(), 10);
   Result<size_t> written(Errno(EINPROGRESS));
-  f.files.write(f.inode, 0, data, {}, [&](auto result) { written = result; }, transfer);
+  f.files.writes().write(f.inode, 0, data, {}, [&](auto result) { written = result; }, transfer);
   CHECK(f.script.asked() == Names{"instantiate"});
-  f.files.withdraw(f.inode, *transfer, FileIo::Direction::kWrite);
+  f.files.writes().withdraw(f.inode, *transfer);
   CHECK(places->take() != nullptr);
   f.layout.components[0].chains = {ChainId{0}, ChainId{1}};
   f.tell();

@@ -40,7 +40,7 @@ struct Watched {
 // "old" is on its way.
 struct Ahead : FileFixture {
   Statistics statistics;
-  ReadAhead ahead{files, coherence, statistics};
+  ReadAhead ahead{files.reads(), coherence, statistics};
   std::string got;
   std::byte into[3];
   bool retain = false;
@@ -170,7 +170,7 @@ TEST_CASE("what was read ahead or retained does not outlive a change") {
   }
   SECTION("a write that fails") {
     f.data.error = EIO;
-    f.files.write(f.inode, 0, f.into, {}, [](auto) {});
+    f.files.writes().write(f.inode, 0, f.into, {}, [](auto) {});
     f.script.answerAll();
   }
   SECTION("a recall, after which the file is lent again") {
@@ -201,8 +201,8 @@ TEST_CASE("what was read ahead does not overtake a killed caller's write") {
   Ahead f;
   f.script.answer("read");
   auto transfer = std::make_shared<Transfer>(nullptr, nullptr);
-  f.files.write(f.inode, 0, std::as_bytes(std::span("new", 3)), {}, [](auto) {}, transfer);
-  f.files.withdraw(f.inode, *transfer, FileIo::Direction::kWrite);
+  f.files.writes().write(f.inode, 0, std::as_bytes(std::span("new", 3)), {}, [](auto) {}, transfer);
+  f.files.writes().withdraw(f.inode, *transfer);
   f.asks();
   f.script.answerAll();
   CHECK(f.got == "new");

@@ -23,13 +23,13 @@ struct Writing : FileFixture {
   bool hold(uint64_t offset, std::string text) {
     auto kept = std::make_shared<std::string>(std::move(text));
     auto answered = std::make_shared<bool>(false);
-    files.write(inode, offset, std::as_bytes(std::span(*kept)), {.mayBeHeldBack = true},
-                [kept, answered](Result<size_t> written) { *answered = written.ok(); });
+    files.writes().write(inode, offset, std::as_bytes(std::span(*kept)), {.mayBeHeldBack = true},
+                         [kept, answered](Result<size_t> written) { *answered = written.ok(); });
     return *answered;
   }
   int flush() {
     int error = EINPROGRESS;
-    files.flush(inode, true, handle, [&](Status status) { error = status.errnoOrZero(); });
+    files.syncs().flush(inode, true, handle, [&](Status status) { error = status.errnoOrZero(); });
     script.answerAll();
     return error;
   }
@@ -45,7 +45,7 @@ TEST_CASE("small writes become one for each stripe, all at once") {
     REQUIRE(f.hold(at, std::string(1000, 'x')));
   CHECK(f.script.asked().empty());
   CHECK(f.inode->present().sizeBytes == 263'000);
-  f.files.sync(f.inode, f.handle, kIgnored);
+  f.files.syncs().sync(f.inode, f.handle, kIgnored);
   CHECK(f.script.asked() == Names{"write", "write"});
   f.script.answer("write");
   CHECK(f.script.asked() == Names{"write"});
@@ -58,25 +58,25 @@ TEST_CASE("no server hears of a file before what is held of it is written") {
   REQUIRE(f.hold(0, "held"));
   std::byte into[4];
   SECTION("read") {
-    f.files.read(f.inode, 0, into, kIgnored);
+    f.files.reads().read(f.inode, 0, into, kIgnored);
   }
   SECTION("seek") {
-    f.files.seek(f.inode, 0, Sought::kHole, kIgnored);
+    f.files.reads().seek(f.inode, 0, Sought::kHole, kIgnored);
   }
   SECTION("punch") {
-    f.files.punch(f.inode, {0, 2}, false, kIgnored);
+    f.files.changes().punch(f.inode, {0, 2}, false, kIgnored);
   }
   SECTION("extend") {
-    f.files.extend(f.inode, 100, kIgnored);
+    f.files.changes().extend(f.inode, 100, kIgnored);
   }
   SECTION("truncate") {
-    f.files.setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize}, kIgnored);
+    f.files.changes().setAttributes(f.inode, {}, {.inode = kFile, .mask = kSetSize}, kIgnored);
   }
   SECTION("recall") {
-    f.files.reportUrgently(f.inode, kIgnored);
+    f.files.reports().reportUrgently(f.inode, kIgnored);
   }
   SECTION("last close") {
-    f.files.close(f.inode, true);
+    f.files.handles().close(f.inode, true);
   }
   SECTION("write over it") {
     CHECK(!f.hold(3, "over"));
@@ -124,7 +124,7 @@ TEST_CASE("why an OST has refused what was held is told at close, once") {
   Writing f;
   REQUIRE(f.hold(0, "held"));
   f.data.error = ENOSPC;
-  f.files.reportInPassing(f.inode);
+  f.files.reports().reportInPassing(f.inode);
   f.script.answerAll();
   CHECK(!f.hold(4, "more"));
   CHECK(f.flush() == ENOSPC);
@@ -135,9 +135,9 @@ TEST_CASE("what was held in an evicted session is neither written nor reported")
   Writing f;
   REQUIRE(f.hold(0, "late"));
   f.files.writeBack().lose(0);
-  f.files.reportInPassing(f.inode);
+  f.files.reports().reportInPassing(f.inode);
   CHECK(f.mds.executed.empty());
-  f.files.loseUnreported(0);
+  f.files.reports().loseUnreported(0);
   CHECK(f.flush() == EIO);
   CHECK(f.flush() == 0);
   CHECK(f.data.objects.empty());

@@ -1,0 +1,77 @@
+#include "client/file/io/file_attributes.h"
+
+#include <sys/stat.h>
+
+namespace trainfs::client {
+namespace {
+
+// Another report is needed only if other clients have set the size meanwhile. The limit keeps one
+// that does so all the time from blocking the request.
+constexpr uint32_t kReportsPerQuestion = 3;
+
+}  // namespace
+
+void FileAttributes::get(InodePtr inode, Answer<Inodes::Taken> answer) {
+  ask(inode, false, kReportsPerQuestion, std::move(answer));
+}
+
+void FileAttributes::getOrEstimate(InodePtr inode, Answer<Inodes::Taken> answer) {
+  ask(inode, true, kReportsPerQuestion, std::move(answer));
+}
+
+void FileAttributes::getForStat(InodePtr inode, Answer<Inodes::Taken> answer) {
+  getOrEstimate(inode, [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
+    if (!isGone(taken.errnoOrZero())) return answer(taken);
+    Inodes::Taken last;
+    {
+      std::lock_guard lock(inode->mutex);
+      // An open file that is gone was lost, with what was written into it.
+      bool lost = S_ISREG(inode->attributes.mode) && inode->handles != 0;
+      if (!lost) last.attributes = inode->attributes;
+    }
+    if (last.attributes.mode == 0) return answer(taken);
+    last.attributes.links = 0;
+    answer(last);
+  });
+}
+
+// Writes that another client's truncation has overtaken are reported first. The MDS then knows that
+// it must glimpse the objects.
+void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t reportsLeft,
+                         Answer<Inodes::Taken> answer) {
+  bool overtaken;
+  {
+    std::unique_lock lock(inode->mutex);
+    overtaken = reportsLeft != 0 && inode->overtaken();
+    if (inode->hasValidSize() && io_.coherence.mayCache()) {
+      Inodes::Taken taken{inode->present(), true, inode->changedAt};
+      lock.unlock();
+      return answer(taken);
+    }
+  }
+  // The report could be queued behind an fsync or a flush.
+  if (overtaken && mayEstimate && io_.needsDownOst(*inode)) {
+    reportsLeft = 0;
+  } else if (overtaken) {
+    return reports_.report(inode, [=, this, answer = std::move(answer)](Status reported) {
+      if (!reported) return answer(reported.error());
+      ask(inode, mayEstimate, reportsLeft - 1, answer);
+    });
+  }
+  auto askedAt = io_.inodes.now();
+  auto replied = [=, this, answer = std::move(answer)](Result<Node> node) {
+    if (!node) return answer(node.error());
+    auto taken = io_.inodes.take(*inode, *node, askedAt);
+    bool again;
+    {
+      std::lock_guard lock(inode->mutex);
+      again = reportsLeft != 0 && inode->overtaken();
+    }
+    if (again) return ask(inode, mayEstimate, reportsLeft, answer);
+    answer(taken);
+  };
+  if (mayEstimate) return io_.mds.getattrOrEstimate(inode->id, std::move(replied));
+  io_.mds.getattr(inode->id, std::move(replied));
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,63 @@
+#include "client/file/io/file_layouts.h"
+
+#include "client/file/layout_calls.h"
+
+namespace trainfs::client {
+
+void FileLayouts::confirmLayout(const InodePtr& inode, Answer<Done> next) {
+  std::unique_lock lock(inode->mutex);
+  const uint64_t doubts = inode->layoutGuard.doubts();
+  lock.unlock();
+  currentLayout(io_.mds, inode->id, [inode, doubts, next = std::move(next)](Result<Node> node) {
+    // An MDS that does not know the call cannot change layouts either.
+    if (!node && node.error() != Errno(EOPNOTSUPP))
+      return next(isGone(node.error().code()) ? Errno(EIO) : node.error());
+    Inodes::confirmLayout(*inode, node ? *node : Node{}, doubts);
+    next(Done{});
+  });
+}
+
+// The order matters: a change that sees the new flag also sees the doubt.
+void FileLayouts::doubtLayouts(uint16_t mdt) {
+  for (const auto& inode : io_.inodes.all()) {
+    if (inode->id.birthMdt() != mdt) continue;
+    const std::lock_guard lock(inode->mutex);
+    inode->layoutGuard.doubt();
+  }
+  const MutexLock lock(evictedMutex_);
+  if (auto former = evicted_.extract(mdt)) *former.mapped() = true;
+}
+
+Misplaced FileLayouts::evicted(uint16_t mdt) {
+  const MutexLock lock(evictedMutex_);
+  auto& flag = evicted_[mdt];
+  if (!flag) flag = std::make_shared<std::atomic<bool>>(false);
+  return flag;
+}
+
+void FileLayouts::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout,
+                             bool hasFailed, Answer<bool> next) {
+  auto hasMoved = [inode, layout = std::move(layout)] {
+    const std::lock_guard lock(inode->mutex);
+    return inode->layout && inode->layout->generation > layout->generation;
+  };
+  attributes_.getOrEstimate(inode, [=, this, next = std::move(next)](const auto& taken) {
+    if (!taken) return next(taken.error());
+    if (const bool moved = hasMoved(); moved || !hasFailed) return next(moved);
+    // The move of a shared file does not recall it from its writers, or from the mover.
+    confirmLayout(inode, [=](Status confirmed) {
+      if (!confirmed) return next(confirmed.error());
+      next(hasMoved());
+    });
+  });
+}
+
+void FileLayouts::unshare(const InodePtr& inode, Answer<Done> answer) {
+  if (!unsharer_) return answer(Errno(EOPNOTSUPP));
+  unsharer_(inode->id, [this, inode, answer = std::move(answer)](Status unshared) {
+    if (!unshared) return answer(unshared);
+    confirmLayout(inode, answer);
+  });
+}
+
+}  // namespace trainfs::client

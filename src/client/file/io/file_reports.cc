@@ -1,0 +1,264 @@
+#include "client/file/io/file_reports.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "striping/layout.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::client {
+namespace {
+
+// How long other files and other clients wait for the OSTs of a file that has to be reported.
+constexpr std::chrono::milliseconds kFlushTimeout{500};
+
+// Runs `function` at the first call of any copy.
+std::function<void()> onlyOnce(std::function<void()> function) {
+  struct State {
+    std::atomic_flag called;
+    std::function<void()> function;
+  };
+  auto state = std::make_shared<State>();
+  state->function = std::move(function);
+  return [state] {
+    if (!state->called.test_and_set()) std::exchange(state->function, nullptr)();
+  };
+}
+
+// A request of the MDS to be notified of writes or growth, as it was when the call was sent.
+class Subscription {
+ public:
+  Subscription(InodePtr inode, Instant Inode::* field) : inode_(std::move(inode)), field_(field) {
+    std::lock_guard lock(inode_->mutex);
+    since_ = (*inode_).*field_;
+  }
+  bool isActive() const { return since_ != 0; }
+  // Unless the MDS has asked again meanwhile.
+  void end() const {
+    std::lock_guard lock(inode_->mutex);
+    if ((*inode_).*field_ == since_) (*inode_).*field_ = 0;
+  }
+
+ private:
+  InodePtr inode_;
+  Instant Inode::* field_;
+  Instant since_;
+};
+
+}  // namespace
+
+void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measured,
+                       MdsClient::Urgency urgency, Answer<Done> answer) {
+  ReportOp op;
+  uint64_t upTo, taken;
+  bool marked;
+  Misplaced lost;  // buffered writes were lost with a session, so the size is wrong
+  {
+    std::lock_guard lock(inode->mutex);
+    marked = inode->marked;
+    inode->marked &= stillWriting;
+    op = inode->report();
+    if (!inode->held.empty()) lost = inode->held.front().lost;
+    upTo = inode->unreported.changes;
+    taken = inode->taken.bytes;
+  }
+  if (measured.usedBytes != 0) op.usedBytes = measured.usedBytes;
+  if (op.usedBytes == 0) taken = 0;  // the MDS does not learn of it
+  op.stillWriting = stillWriting;
+  auto reported = [=, this, askedAt = io_.inodes.now(),
+                   answer = std::move(answer)](Result<Outcome> outcome) {
+    // A file that is gone has nothing to be reported any more.
+    bool gone = isGone(outcome.errnoOrZero());
+    if (!outcome && !gone) return answer(outcome.error());
+    // First: between the two the file must not be as if nothing had been written.
+    if (!gone && outcome->node) io_.inodes.takeChange(*inode, *outcome->node, askedAt);
+    bool unknown;
+    {
+      std::lock_guard lock(inode->mutex);
+      // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
+      // told the size.
+      unknown = gone && marked && inode->writers != 0;
+      if (unknown) inode->losses.add();
+      inode->unreported.noteReported(upTo);
+      inode->recordUnreported();
+      if (outcome && outcome->node) {
+        // takeChange() has ignored this reply, which may come from a leader whose clock is behind.
+        if (outcome->node->attributes.ctime < inode->attributes.ctime) inode->known = false;
+        // It does not count where others have set the size meanwhile.
+        if (outcome->node->attributes.usedBytes == measured.usedBytes)
+          inode->measured = std::max(inode->measured, measured.changes);
+        noteRoom(*inode, outcome->node->room, taken);
+      }
+      // Not earlier: a restarted MDS must learn of every writer whose last report it may lack.
+      if (!stillWriting) inode->toldWriting = false;
+      if (gone || !outcome->node) {  // during a truncation the reply has no size
+        inode->known = false;
+        inode->changedAt = io_.inodes.tick();
+      }
+    }
+    if (unknown) return answer(Errno(EIO));
+    answer(Done{});
+  };
+  io_.writeBack.flush(inode,
+                      [=, this, op = std::move(op), reported = std::move(reported)]() mutable {
+                        if (lost && *lost) return reported(Errno(EIO));
+                        io_.mds.execute({}, std::move(op), std::move(reported), urgency);
+                      });
+}
+
+void FileReports::reportInTurn(const InodePtr& inode, Measured measured, bool always,
+                               Answer<Done> answer) {
+  inode->syncs->exclusive([=, this, answer = std::move(answer)](Pass pass) {
+    if (!Inodes::isUnreported(*inode) && !always) return answer(Done{});
+    send(inode, true, measured, MdsClient::Urgency::kOrdinary,
+         [answer, pass](Status status) { answer(status); });
+  });
+}
+
+void FileReports::reportWithUse(const InodePtr& inode, bool always, Answer<Done> answer) {
+  measure(inode, [=, this, answer = std::move(answer)](Measured measured) {
+    reportInTurn(inode, measured, always, answer);
+  });
+}
+
+void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> next) {
+  std::vector<ObjectRef> refs;
+  Measured measured;
+  {
+    std::lock_guard lock(inode->mutex);
+    measured.changes = inode->unreported.changes;
+    if (inode->grownInOrder || !inode->layout) {
+      measured.usedBytes = roundUpToAllocation(inode->present().sizeBytes);
+    } else {
+      auto onMdt = striping::bytesOnMdt(*inode->layout, {0, inode->present().sizeBytes});
+      measured.usedBytes = roundUpToAllocation(onMdt);
+      for (auto& placed : striping::objectsOf(inode->id, *inode->layout, true))
+        refs.push_back({placed.object, placed.chain});
+    }
+  }
+  if (refs.empty()) return next(measured);
+  auto asked = [measured, next = std::move(next)](Result<std::vector<ObjectFigures>> figures) {
+    // One that is missing may belong to a layout that has just been replaced.
+    if (!figures || !std::ranges::all_of(*figures, &ObjectFigures::exists)) return next({});
+    auto sum = measured;
+    for (auto& figure : *figures) sum.usedBytes += figure.usedBytes;
+    // Objects without any data take space, too.
+    sum.usedBytes = std::max(sum.usedBytes, kAllocationBytes);
+    next(sum);
+  };
+  io_.writeBack.flush(inode, [=, this] { io_.data.stat(refs, asked); });
+}
+
+bool FileReports::takeRoom(Inode& inode, FileRange range) {
+  std::lock_guard lock(inode.mutex);
+  return rooms_.take(inode.taken, QuotaRooms::ownersOf(inode.attributes), inode.allocatedBy(range));
+}
+
+void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
+  auto ownersOf = [](Inode& file) {
+    std::lock_guard lock(file.mutex);
+    return QuotaRooms::ownersOf(file.attributes);
+  };
+  auto others = io_.inodes.unreported();
+  std::erase_if(others, [&, owners = ownersOf(*inode)](const InodePtr& other) {
+    return other == inode || ownersOf(*other) != owners || io_.needsDownOst(*other);
+  });
+  auto left = std::make_shared<std::atomic<size_t>>(others.size() + 1);
+  auto next = [=, this, answer = std::move(answer)](Status) {
+    if (--*left == 0) reportWithUse(inode, true, answer);
+  };
+  for (auto& other : others) {
+    auto once = onlyOnce([next] { next(Done{}); });
+    io_.alarms.after(2 * kFlushTimeout, once);
+    reportWithUse(other, false, [once](Status) { once(); });
+  }
+  next(Done{});
+}
+
+void FileReports::reportInPassing(const InodePtr& inode) {
+  {
+    std::lock_guard lock(inode->mutex);
+    if (std::exchange(inode->reporting, true)) return;
+  }
+  report(inode, [inode](Status) {
+    std::lock_guard lock(inode->mutex);
+    inode->reporting = false;
+  });
+}
+
+// The file stays marked as being written, so the MDS asks this client before others use its data.
+void FileReports::reportForRecall(const InodePtr& inode, std::function<void()> done) {
+  if (!io_.writeBack.isEmpty()) {
+    if (io_.writeBack.isStuck(*inode)) return done();
+    done = onlyOnce(std::move(done));
+    io_.alarms.after(kFlushTimeout, [inode, done] {
+      std::unique_lock lock(inode->mutex);
+      const bool stuck = !inode->held.empty();
+      lock.unlock();
+      if (stuck) done();
+    });
+  }
+  reportUrgently(inode, [done = std::move(done)](Status) { done(); });
+}
+
+void FileReports::exclusivelyReported(InodePtr inode, std::function<void(Status, Pass)> next) {
+  exclusively(inode, [=, this](Pass pass) {
+    report(inode, [next, pass](Status status) { next(status, pass); });
+  });
+}
+
+void FileReports::loseUnreported(uint16_t mdt) {
+  size_t lost = 0;
+  for (auto& inode : io_.inodes.all()) {
+    if (inode->id.birthMdt() != mdt) continue;
+    io_.writeBack.flush(inode, [] {});  // nothing of it is sent, and its memory is free
+    std::lock_guard lock(inode->mutex);
+    inode->orphan = false;
+    dropRoom(*inode);
+    auto& unreported = inode->unreported;
+    if (!unreported.any()) continue;
+    inode->losses.add();
+    unreported = {.changes = unreported.changes, .reported = unreported.changes};
+    inode->recordUnreported();
+    ++lost;
+  }
+  if (lost != 0)
+    spdlog::error(
+        "the session ended with unreported changes to {} files; their next fsync or close returns "
+        "EIO",
+        lost);
+}
+
+// The write of a killed caller may have happened.
+void FileReports::tellOthers(const InodePtr& inode, Result<size_t> written, uint64_t grownBytes,
+                             Answer<size_t> answer) {
+  if (!written && written.error() != Errno(EINTR)) return answer(written);
+  tellPages(inode, [=, this, answer = std::move(answer)](Status told) {
+    if (!written) return answer(written);
+    if (!told) return answer(told.error());
+    tellGrowth(inode, grownBytes, [written, answer](Status) { answer(written); });
+  });
+}
+
+void FileReports::tellPages(const InodePtr& inode, Answer<Done> answer) {
+  const Subscription readers(inode, &Inode::tellsWritesSince);
+  if (!readers.isActive()) return answer(Done{});
+  io_.mds.wrote(inode->id, [readers, answer = std::move(answer)](Result<bool> goOn) {
+    if (!goOn) return answer(goOn.error());
+    if (!*goOn) readers.end();
+    answer(Done{});
+  });
+}
+
+// An older MDS does not have this call.
+void FileReports::tellGrowth(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer) {
+  if (sizeBytes == 0) return answer(Done{});
+  const Subscription openers(inode, &Inode::tellsGrowthSince);
+  if (!openers.isActive()) return answer(Done{});
+  io_.mds.grew(inode->id, sizeBytes, [openers, answer = std::move(answer)](Result<bool> goOn) {
+    if (!goOn || !*goOn) openers.end();
+    answer(Done{});
+  });
+}
+
+}  // namespace trainfs::client

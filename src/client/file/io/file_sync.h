@@ -1,0 +1,32 @@
+// Makes earlier writes durable or visible, and detects those that an OSS has lost. Thread-safe.
+#pragma once
+
+#include "client/file/io/file_layouts.h"
+
+namespace trainfs::client {
+
+class FileSync {
+ public:
+  FileSync(IoContext& io, FileReports& reports, FileLayouts& layouts)
+      : io_(io), reports_(reports), layouts_(layouts) {}
+
+  // Data, size and directory entry are on stable storage at the answer. If an earlier write was
+  // lost, it fails once for each mark.
+  void sync(InodePtr inode, Losses::Mark mark, Answer<Done> answer);
+  // For the close of a descriptor: other clients see what was written. It fails as sync() does.
+  void flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer);
+  // See ClientCallback.pauseWrites in mds.capnp.
+  void pauseWrites(const InodePtr& inode, bool sync, std::function<void(bool)> done);
+
+ private:
+  // `next` runs before any other sync or ordinary report, for as long as it keeps the pass.
+  void syncObjects(const InodePtr& inode, std::function<void(Status, Pass)> next);
+  void noteSynced(Inode& inode, const UnsyncedObjects& objects, const Result<Verifiers>& verifiers);
+  void reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced, Answer<Done> answer);
+
+  IoContext& io_;
+  FileReports& reports_;
+  FileLayouts& layouts_;
+};
+
+}  // namespace trainfs::client

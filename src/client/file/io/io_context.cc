@@ -1,0 +1,24 @@
+#include "client/file/io/io_context.h"
+
+#include <algorithm>
+
+namespace trainfs::client {
+
+bool IoContext::needsDownOst(Inode& inode) const {
+  std::unique_lock lock(inode.mutex);
+  const auto layout = inode.layout;
+  lock.unlock();
+  auto isDown = [&](ChainId chain) { return data.isDown(inode.id.birthMdt(), chain); };
+  return layout && std::ranges::any_of(layout->components, [&](const Component& component) {
+           return std::ranges::any_of(component.chains, isDown);
+         });
+}
+
+void exclusively(const InodePtr& inode, OrderedAccess::Operation operation) {
+  inode->writes.afterWriteBacks(PendingWrites::Stage::kStored,
+                                [inode, operation = std::move(operation)]() mutable {
+                                  inode->access->exclusive(std::move(operation));
+                                });
+}
+
+}  // namespace trainfs::client
