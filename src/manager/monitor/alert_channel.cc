@@ -10,7 +10,7 @@
 #include "admin/output/table.h"
 #include "base/escape.h"
 #include "process/subprocess.h"
-#include "tfs/status/health_report.h"
+#include "admin/health/health_report.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::manager {

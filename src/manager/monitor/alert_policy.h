@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/status/diagnosis.h"
+#include "admin/health/diagnosis.h"
 
 namespace trainfs::manager {
 

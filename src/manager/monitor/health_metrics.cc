@@ -5,7 +5,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "base/escape.h"
-#include "tfs/status/replication.h"
+#include "admin/health/replication.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::manager {

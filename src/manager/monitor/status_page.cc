@@ -14,8 +14,8 @@
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
 #include "striping/fill_groups.h"
-#include "tfs/rebalance/rebalance_format.h"
-#include "tfs/status/replication.h"
+#include "admin/reports/rebalance_format.h"
+#include "admin/health/replication.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::manager {

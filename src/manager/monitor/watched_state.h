@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "protocol/manager_status.h"
-#include "tfs/activity/top_rows.h"
-#include "tfs/status/health_report.h"
+#include "admin/reports/top_rows.h"
+#include "admin/health/health_report.h"
 
 namespace trainfs::manager {
 

@@ -3,7 +3,7 @@
 #include <ctime>
 
 #include "lib/cpp/seed.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 #include "tfs/keys/key_values.h"
 
 namespace trainfs::tfs {

@@ -4,7 +4,7 @@
 
 #include "mds/base/leader_clock.h"
 #include "mds/service/clock_vote.h"
-#include "tfs/status/clock_health.h"
+#include "admin/health/clock_health.h"
 
 namespace trainfs {
 namespace {

@@ -6,7 +6,7 @@
 #include "striping/placement.h"
 #include "tfs/find/find_tests.h"
 #include "tfs/layout/layout_format.h"
-#include "tfs/status/replication.h"
+#include "admin/health/replication.h"
 
 namespace trainfs::tfs::chains_test {
 

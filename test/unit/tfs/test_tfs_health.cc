@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "admin/output/plain_text.h"
-#include "tfs/status/diagnosis.h"
+#include "admin/health/diagnosis.h"
 
 namespace trainfs::tfs::health_test {
 

@@ -17,7 +17,7 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
-#include "tfs/activity/activity_client.h"
+#include "admin/services/activity_client.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/activity/profile_report.h"
 #include "tfs/activity/profiled_command.h"

@@ -9,14 +9,14 @@
 #include <nlohmann/json.hpp>
 
 #include "activity/records.h"
-#include "admin/cluster/config_client.h"
+#include "admin/services/config_client.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/table.h"
 #include "tfs/activity/activity_commands.h"
-#include "tfs/quota/quota_owner.h"
+#include "admin/services/quota_owner.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -11,9 +11,9 @@
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/activity/activity_client.h"
+#include "admin/services/activity_client.h"
 #include "tfs/activity/activity_commands.h"
-#include "tfs/activity/top_rows.h"
+#include "admin/reports/top_rows.h"
 #include "tfs/activity/top_screen.h"
 #include "trainfs/base/values.h"
 

@@ -1,5 +1,5 @@
 // tfs changelog, changelog_register, changelog_deregister, changelog_clear.
-#include "tfs/admin/changelog_client.h"
+#include "admin/services/changelog_client.h"
 
 #include <cerrno>
 #include <charconv>

@@ -4,7 +4,7 @@
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 
-#include "tfs/admin/changelog_client.h"
+#include "admin/services/changelog_client.h"
 
 namespace trainfs::tfs {
 

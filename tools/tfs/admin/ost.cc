@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "admin/cluster/file_systems.h"
-#include "admin/cluster/ost_admin_client.h"
+#include "admin/services/ost_admin_client.h"
 #include "admin/output/plain_text.h"
 #include "tfs/admin/ost_drain.h"
 #include "tfs/cli/command.h"

@@ -12,7 +12,7 @@
 #include <thread>
 #include <utility>
 
-#include "admin/cluster/drain_client.h"
+#include "admin/services/drain_client.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -20,7 +20,7 @@
 #include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/rebalance/manager_client.h"
+#include "admin/services/manager_client.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/chains.h"
-#include "admin/cluster/config_client.h"
+#include "admin/services/config_client.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"

@@ -4,7 +4,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "admin/cluster/config_client.h"
+#include "admin/services/config_client.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "tfs/cli/command.h"

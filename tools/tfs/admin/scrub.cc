@@ -10,7 +10,7 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
-#include "admin/cluster/ost_admin_client.h"
+#include "admin/services/ost_admin_client.h"
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"

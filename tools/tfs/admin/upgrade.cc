@@ -13,7 +13,7 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/admin/upgrade_client.h"
+#include "admin/services/upgrade_client.h"
 #include "tfs/cli/command.h"
 #include "tfs/status/level_names.h"
 

@@ -10,7 +10,7 @@
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/plain_text.h"
-#include "tfs/status/clock_health.h"
+#include "admin/health/clock_health.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/output/progress.h"
-#include "tfs/activity/activity_client.h"
-#include "tfs/rebalance/manager_client.h"
-#include "tfs/status/health_report.h"
-#include "tfs/status/server_stats.h"
+#include "admin/services/activity_client.h"
+#include "admin/services/manager_client.h"
+#include "admin/health/health_report.h"
+#include "admin/services/server_stats.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -12,7 +12,7 @@
 #include "admin/cluster/survey.h"
 #include "protocol/manager_status.h"
 #include "tfs/doctor/host_load.h"
-#include "tfs/status/diagnosis.h"
+#include "admin/health/diagnosis.h"
 #include "tfs/status/stats_text.h"
 
 namespace trainfs::tfs {

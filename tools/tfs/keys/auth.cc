@@ -13,7 +13,7 @@
 #include "auth/key_file.h"
 #include "mds/keys/first_keys.h"
 #include "tfs/keys/auth_survey.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"

@@ -12,7 +12,7 @@
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/mds_connection.h"
 #include "admin/output/plain_text.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::tfs {

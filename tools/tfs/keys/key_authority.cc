@@ -4,7 +4,7 @@
 
 #include "admin/cluster/key_choice.h"
 #include "tfs/keys/auth_survey.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"

@@ -14,7 +14,7 @@
 #include "admin/output/plain_text.h"
 #include "auth/key_file.h"
 #include "tfs/keys/auth_survey.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"

@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "admin/cluster/file_systems.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -16,7 +16,7 @@
 
 #include "admin/output/durations.h"
 #include "tfs/cli/command.h"
-#include "tfs/keys/key_client.h"
+#include "admin/services/key_client.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -3,7 +3,7 @@
 #include <climits>
 
 #include "tfs/cli/command.h"
-#include "tfs/quota/quota_owner.h"
+#include "admin/services/quota_owner.h"
 
 namespace trainfs::tfs {
 namespace {

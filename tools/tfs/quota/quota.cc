@@ -13,7 +13,7 @@
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/quota/quota_client.h"
+#include "admin/services/quota_client.h"
 #include "tfs/quota/quota_format.h"
 
 namespace trainfs::tfs {

@@ -4,7 +4,7 @@
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 
-#include "tfs/quota/quota_client.h"
+#include "admin/services/quota_client.h"
 
 namespace trainfs::tfs {
 

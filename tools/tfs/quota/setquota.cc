@@ -6,7 +6,7 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "tfs/cli/command.h"
-#include "tfs/quota/quota_client.h"
+#include "admin/services/quota_client.h"
 #include "tfs/quota/setquota_options.h"
 
 namespace trainfs::tfs {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "tfs/quota/quota_client.h"
+#include "admin/services/quota_client.h"
 
 namespace trainfs::tfs {
 

@@ -12,8 +12,8 @@
 #include "admin/output/sizes.h"
 #include "striping/pools.h"
 #include "tfs/cli/command.h"
-#include "tfs/rebalance/manager_client.h"
-#include "tfs/rebalance/rebalance_format.h"
+#include "admin/services/manager_client.h"
+#include "admin/reports/rebalance_format.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

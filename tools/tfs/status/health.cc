@@ -14,8 +14,8 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "tfs/cli/command.h"
-#include "tfs/status/health_report.h"
-#include "tfs/status/replication.h"
+#include "admin/health/health_report.h"
+#include "admin/health/replication.h"
 
 namespace trainfs::tfs {
 namespace {

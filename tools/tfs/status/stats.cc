@@ -10,7 +10,7 @@
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/status/server_stats.h"
+#include "admin/services/server_stats.h"
 #include "tfs/status/stats_format.h"
 #include "tfs/status/stats_text.h"
 #include "trainfs/base/values.h"

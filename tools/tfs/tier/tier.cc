@@ -10,7 +10,7 @@
 #include "admin/output/plain_text.h"
 #include "base/small_file.h"
 #include "tfs/cli/command.h"
-#include "tfs/tier/tier_client.h"
+#include "admin/services/tier_client.h"
 #include "tfs/tier/tier_commands.h"
 #include "trainfs/base/values.h"
 

@@ -12,8 +12,8 @@
 #include "admin/output/sizes.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/fid.h"
-#include "tfs/rebalance/manager_client.h"
-#include "tfs/tier/tier_client.h"
+#include "admin/services/manager_client.h"
+#include "admin/services/tier_client.h"
 #include "tfs/tier/tier_commands.h"
 
 namespace trainfs::tfs {

@@ -1,0 +1,26 @@
+// The requests of root to the leader of MDT0 about OSTs and chains. Each call waits for as long as
+// the leader responds.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "admin/services/config_client.h"
+
+namespace trainfs::tfs {
+
+ConfigAnswer declareOstLost(const Mount& mount, uint32_t index);
+ConfigAnswer declareOstFound(const Mount& mount, uint32_t index);
+ConfigAnswer setOstMaintenance(const Mount& mount, uint32_t index, bool on);
+
+// No OSTs: all that are up.
+ConfigAnswer startScrub(const Mount& mount, const std::vector<uint32_t>& osts);
+
+struct ForcedHead {
+  ChainId chain;
+  uint32_t ost = 0;
+};
+// Returns one answer for each chain.
+std::vector<ConfigAnswer> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads);
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,44 @@
+// What tfs asks of the MDTs about quotas. Each call takes a bounded time; of several servers of one
+// the first that answers is asked. Each MDT counts what it has: the sums are told. New limits are
+// told to all, which would hear of them a little later from MDT0.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "admin/mounts/mounts.h"
+#include "admin/services/quota_owner.h"
+
+namespace trainfs::tfs {
+
+struct QuotaOf {
+  uint64_t used = 0;
+  uint64_t soft = 0, hard = 0;  // 0: no limit
+  int64_t graceEnds = 0;        // more than `soft` is used: until then, in seconds since 1970
+};
+
+struct Quota {
+  uint32_t id = 0;
+  QuotaOf bytes, inodes;
+};
+
+// `error` is not empty: nobody answered, and why. `code`: what the MDS answered, an errno.
+struct QuotaAnswer {
+  std::string error;
+  int code = 0;
+  std::vector<Quota> quotas;  // by id
+  uint64_t graceBytesSeconds = 0, graceInodesSeconds = 0;
+};
+
+// The code is EPERM if the user may not see that, and EACCES if the key does not allow it.
+// Who from `first` to `last` has used something or has a limit, and the graces of this kind.
+QuotaAnswer readQuotas(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last);
+// Only the graces, which every user may see.
+QuotaAnswer readQuotaGraces(const Mount& mount, QuotaKind kind);
+// The four limits.
+QuotaAnswer setQuota(const Mount& mount, QuotaKind kind, const Quota& quota);
+QuotaAnswer setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
+                          uint64_t inodesSeconds);
+
+}  // namespace trainfs::tfs

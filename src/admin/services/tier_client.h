@@ -1,0 +1,35 @@
+// What tfs asks the MDTs about tiers. Only for root.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "admin/services/config_client.h"
+#include "tiering/policy.h"
+#include "tiering/rule_file.h"
+
+namespace trainfs::tfs {
+
+// A file without tiers removes the rules.
+ConfigAnswer loadTierRules(const Mount& mount, const tiering::RuleFile& file);
+
+struct TierOverview {
+  tiering::TierState state;
+  tiering::Survey survey;
+  uint64_t droppedReads = 0;
+};
+// Scans all files of all MDTs.
+ConfigAnswer surveyTiers(const Mount& mount, TierOverview& overview);
+
+struct PlannedMove {
+  tiering::FileFacts file;
+  tiering::Move move;
+  std::string path = {};  // from the root of the file system; empty if it is unknown
+};
+// Scans them again. Only the first `pathsMax` moves get a path.
+ConfigAnswer planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
+                       const std::function<void(const PlannedMove&)>& visit);
+
+}  // namespace trainfs::tfs
