@@ -1,4 +1,9 @@
+# Talks to a cluster as an administrator, and judges its health. For tfs and the manager.
 admin_sources = []
-subdir('output')
-subdir('mounts')
-subdir('cluster')
+foreach folder : ['output', 'mounts', 'cluster', 'services', 'health', 'reports']
+  subdir(folder)
+endforeach
+
+admin_needs = [striping, tiering, activity, backup, base, rpc, auth_rpc, dependencies['nlohmann_json']]
+admin_lib = static_library('admin', admin_sources, cpp_pch: '../pch/with_json.h', dependencies: admin_needs)
+admin = declare_dependency(link_with: admin_lib, dependencies: admin_needs)

@@ -1,18 +1,17 @@
 tfs_includes = [includes, include_directories('..')]
 
 tfs_sources = []
-foreach folder : ['activity', 'admin', 'backup', 'cache', 'cli', 'client', 'doctor', 'find', 'keys', 'layout', 'locate',
-    'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier']
+foreach folder : ['access', 'activity', 'admin', 'backup', 'cache', 'cli', 'client', 'doctor', 'find', 'keys',
+    'layout', 'locate', 'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier']
   subdir(folder)
 endforeach
 
 # Everything but main(), so that tests can have it.
-tfs_lib = static_library('tfs', tfs_sources, admin_sources,
+tfs_lib = static_library('tfs', tfs_sources,
   cpp_pch: '../../src/pch/with_json.h', include_directories: tfs_includes,
-  dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json'],
-    dependencies['libxxhash'], dependencies['yaml-0.1'], dependencies['liblz4'], dependencies['libzstd']],
+  dependencies: [admin, subprocess, dependencies['libxxhash'], dependencies['yaml-0.1'], dependencies['liblz4'],
+    dependencies['libzstd']],
   override_options: 'unity=off')
-tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes,
-  dependencies: [striping, tiering, activity, backup, subprocess, base, rpc, auth_rpc, dependencies['nlohmann_json']])
+tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes, dependencies: [admin, subprocess])
 tfs = executable('tfs', 'main.cc', include_directories: includes, dependencies: [build_commit, tfs_dep],
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), install: true)

@@ -1,9 +1,9 @@
 #include "admin/cluster/cluster.h"
 
 #include <algorithm>
+#include <cstring>
 
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/relay_client.h"
 #include "protocol/config_wire.h"
 #include "trainfs/base/exception_words.h"
@@ -13,7 +13,7 @@
 namespace trainfs::tfs {
 namespace {
 
-std::vector<TargetStatus> decode(capnp::List<rpc::TargetStatus>::Reader targets) {
+std::vector<TargetStatus> decodeTargets(capnp::List<rpc::TargetStatus>::Reader targets) {
   std::vector<TargetStatus> result;
   for (auto target : targets)
     result.push_back({.index = target.getIndex(),
@@ -105,8 +105,8 @@ ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const MdsAddress& 
                            uint32_t mdtIndex) {
   ClusterStatus result{.server = nameOf(server),
                        .fsname = status.getFsname().cStr(),
-                       .mdts = decode(status.getMdts()),
-                       .osts = decode(status.getOsts()),
+                       .mdts = decodeTargets(status.getMdts()),
+                       .osts = decodeTargets(status.getOsts()),
                        .config = decodeConfig(status.getMap().getConfig()),
                        .featureLevel = status.getMap().getFeatureLevel()};
   decodeLists(status, result);
@@ -208,22 +208,16 @@ std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
   return reasons;
 }
 
-int evictSession(const Mount& mdt, uint64_t session, std::string& reason) {
-  int error = ENOTCONN;
-  auto evict = [&](MdsConnection& connection, const MdsAddress&) {
+AdminError evictSession(const Mount& mdt, uint64_t session) {
+  const auto evict = [&](MdsConnection& connection) -> AdminError {
     auto request = connection.mds().evictSessionRequest();
     request.setSession(session);
-    try {
-      error = connection.callWithPatience(request).getError();
-    } catch (const kj::Exception& exception) {
-      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED || !connection.leads()) throw;
-      error = EOPNOTSUPP;
-    }
+    const int code = connection.callWithPatience(request).getError();
+    return {code, code == EPERM ? onlyAdminMay(mdt, "evict a client") : std::strerror(code)};
   };
-  reason = askServers(mdt, evict, AskAs::kRoot);
-  if (error == EPERM) reason = onlyAdminMay(mdt, "evict a client");
-  if (error == ENOTCONN) error = errnoOfFailure(reason);
-  if (error == EOPNOTSUPP) reason = "the leading MDS is too old to evict on request; upgrade it";
+  auto error = callLeader(mdt, evict,
+                          {.tooOld = "the leading MDS is too old to evict on request; upgrade it"});
+  if (!error.reasons.empty()) error.message = error.reasons;
   return error;
 }
 

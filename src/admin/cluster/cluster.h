@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "auth/policy.h"
 #include "trainfs/protocol/chain.h"
@@ -109,8 +110,7 @@ std::vector<std::string> probe(const std::vector<DataPort>& ports);
 // reason.
 std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all);
 
-// Waits until the session has ended, for as long as the leader responds. Returns 0, or an errno and
-// sets `reason`.
-int evictSession(const Mount& mdt, uint64_t session, std::string& reason);
+// Waits until the session has ended, for as long as the leader responds.
+AdminError evictSession(const Mount& mdt, uint64_t session);
 
 }  // namespace trainfs::tfs

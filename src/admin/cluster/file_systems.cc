@@ -3,86 +3,9 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <cstring>
 #include <nlohmann/json.hpp>
-#include <set>
-
-#include "admin/mounts/mount_attributes.h"
-#include "base/server_list.h"
-#include "tfs/cli/command.h"
 
 namespace trainfs::tfs {
-
-int forEachMount(const char* command, const std::vector<std::string>& paths,
-                 const std::function<int(const Mount&)>& use) {
-  auto mounts = trainfsMounts();
-  int result = 0;
-  auto note = [&result](int code) {
-    if (result == 0) result = code;
-  };
-  std::vector<const Mount*> chosen;
-  for (const std::string& path : paths) {
-    if (const Mount* mount = mountOf(mounts, path))
-      chosen.push_back(mount);
-    else
-      note(failure(command, "'" + path + "' is not on a mounted trainfs file system", ENOTTY));
-  }
-  if (paths.empty())
-    for (const Mount& mount : mounts) chosen.push_back(&mount);
-  if (chosen.empty() && paths.empty())
-    return failure(command, "no trainfs file system is mounted", ENODEV);
-  std::set<const Mount*> seen;
-  for (const Mount* mount : chosen)
-    if (seen.insert(mount).second) note(use(withPresentServers(*mount)));
-  return result;
-}
-
-int forEachSource(const char* command, const std::vector<std::string>& words,
-                  const std::function<int(const Mount&)>& use) {
-  bool isSource = words.size() == 1 && words[0][0] != '/' && words[0].find(":/") != words[0].npos;
-  if (isSource && words[0].find('@') < words[0].find(":/")) {
-    std::vector<HostPort> servers;
-    const auto wrong = parseServerList(words[0].substr(0, words[0].find(":/")), servers);
-    if (!wrong.empty()) return usageError(command, wrong);
-  }
-  if (isSource) return use(withLocalRelay(mountFrom(words[0])));
-  std::vector<Mount> distinct;
-  int result = forEachMount(command, words, [&](const Mount& mount) {
-    auto isSame = [&](const Mount& other) {
-      return other.fsname == mount.fsname &&
-             std::ranges::find_first_of(other.servers, mount.servers) != other.servers.end();
-    };
-    auto same = std::ranges::find_if(distinct, isSame);
-    if (same == distinct.end())
-      distinct.push_back(mount);
-    else if (!mount.failedPoints.empty())
-      same->failedPoints.push_back(mount.point);
-    return 0;
-  });
-  for (const Mount& mount : distinct)
-    if (int code = use(mount); result == 0) result = code;
-  return result;
-}
-
-int withOneSource(const char* command, const std::vector<std::string>& words,
-                  const std::function<int(const Mount&)>& use) {
-  std::vector<Mount> mounts;
-  auto take = [&](const Mount& mount) { return mounts.push_back(mount), 0; };
-  if (int code = forEachSource(command, words, take); code != 0) return code;
-  if (mounts.size() != 1)
-    return usageError(command, "specify one file system: a path on it, or HOST:/FSNAME");
-  return use(mounts[0]);
-}
-
-int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
-                      const std::function<int(const Mount&, const ClusterStatus&)>& use) {
-  return forEachMount(command, paths,
-                      [&use](const Mount& mount) { return use(mount, askCluster(mount)); });
-}
-
-int unreachable(const char* command, const Mount& mount, const ClusterStatus& status) {
-  return failure(command, mount.point + ": cannot query the MDS: " + status.error, ENOTCONN);
-}
 
 std::string targetLabel(const std::string& fsname, const char* kind, uint32_t index) {
   return fmt::format("{}-{}{:04x}", fsname, kind, index);

@@ -1,38 +1,14 @@
-// The file systems that df, osts, mdts, check and quota work on: those of the paths given, else all
-// that are mounted.
+// The names and states of the targets in the status of a file system. Pure.
 #pragma once
 
 #include <algorithm>
-#include <functional>
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <vector>
 
 #include "admin/cluster/cluster.h"
-#include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
-
-// Calls `use` with each file system, once; complains about paths on none. Returns the exit code of
-// the first complaint, else the first that `use` returned.
-int forEachMount(const char* command, const std::vector<std::string>& paths,
-                 const std::function<int(const Mount&)>& use);
-
-// The same; instead of paths one may say what is mounted, HOST[,HOST...]:/FSNAME, also where it is
-// not. A file system that is mounted several times is used once.
-int forEachSource(const char* command, const std::vector<std::string>& words,
-                  const std::function<int(const Mount&)>& use);
-
-// The same for a command that must not act on more than one file system.
-int withOneSource(const char* command, const std::vector<std::string>& words,
-                  const std::function<int(const Mount&)>& use);
-
-// As forEachMount(), with its status (whose `error` may be set).
-int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
-                      const std::function<int(const Mount&, const ClusterStatus&)>& use);
-
-// What df, osts and mdts say when no MDS answered.
-int unreachable(const char* command, const Mount& mount, const ClusterStatus& status);
 
 // "trainfs-OST0003", as Lustre.
 std::string targetLabel(const std::string& fsname, const char* kind, uint32_t index);

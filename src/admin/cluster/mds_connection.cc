@@ -65,7 +65,8 @@ struct Round {
   std::string errors, denial;
 };
 
-Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& question, AskAs who) {
+Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& question, AskAs who,
+              Retry retry) {
   const auto patience =
       kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
   Round round;
@@ -79,6 +80,7 @@ Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& questi
       if (connection.appliedIndex() != 0) ++round.electors;
       round.reachedLeader |= connection.leads();
       round.members = std::max(round.members, connection.servers().size());
+      if (retry == Retry::kAtMostOnce) connection.requireLeader();
       question(connection, server);
       round.answered = true;
     } catch (const kj::Exception& exception) {
@@ -89,6 +91,7 @@ Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& questi
         round.errors +=
             (round.errors.empty() ? "" : "; ") + nameOf(server) + ": " + words(exception);
     }
+    if (retry == Retry::kAtMostOnce && round.reachedLeader) break;
   }
   return round;
 }
@@ -99,8 +102,8 @@ MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, c
                              AskAs who, kj::Duration patience)
     : io_(io),
       timer_(io.provider->getTimer()),
-      source_(mount.source),
-      fsname_(mount.fsname),
+      mount_(mount),
+      server_(server),
       patience_(patience),
       deadline_(timer_.now() + patience) {
   const HostPort at{server.host, server.port};
@@ -140,7 +143,7 @@ void MdsConnection::open(std::vector<SocketAddress> addresses, bool reservedPort
 
 void MdsConnection::greet() {
   auto hello = makeHelloRequest(mds());
-  hello.initExpected().setUuid(expectedUuid(source_));
+  hello.initExpected().setUuid(expectedUuid(mount_.source));
   if (keyring_) hello.setPolicyVersion(keyring_->policyVersion());
   const auto sentAt = std::chrono::system_clock::now();
   auto greeting = call(hello);
@@ -148,11 +151,11 @@ void MdsConnection::greet() {
     clockAheadMs_ = remoteClockAheadMs(clock, sentAt, std::chrono::system_clock::now());
   const auto mismatch = protocolMismatch(greeting);
   KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
-  KJ_REQUIRE(greeting.getFsname() == fsname_.c_str(),
+  KJ_REQUIRE(greeting.getFsname() == mount_.fsname.c_str(),
              "the server belongs to a different file system", greeting.getFsname());
   mdtIndex_ = greeting.getMdtIndex();
   identity_ = decodeFileSystemId(greeting.getIdentity());
-  if (auto wrong = admitServer(source_, mdtIndex_, identity_); !wrong.empty())
+  if (auto wrong = admitServer(mount_.source, mdtIndex_, identity_); !wrong.empty())
     throw StrangerError(wrong);
   const auto policy = greeting.getPolicy().asChars();
   if (auth::isAuthenticated(*stream_)) keyring_->learn({policy.begin(), policy.size()});
@@ -187,7 +190,7 @@ std::string askServers(const Mount& mount, const Question& question, AskAs who, 
   if (auto conflict = identifySource(io, mount); !conflict.empty()) return conflict;
   const auto deadline = std::chrono::steady_clock::now() + kElectionMax;
   for (bool everReached = false;;) {
-    const Round round = askEach(io, mount, question, who);
+    const Round round = askEach(io, mount, question, who, retry);
     if (round.answered) return {};
     everReached |= round.reached;
     const bool isElecting = round.electors * 2 > round.members && !round.reachedLeader;

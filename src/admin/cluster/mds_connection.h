@@ -1,6 +1,5 @@
 // A connection of tfs to one MDS: greeted, checked to serve the file system, with a bound on the
-// time that everything on it takes together. With cluster.cc, changelog_client.cc and
-// quota_client.cc all of tfs that knows kj. Throws kj::Exception.
+// time that everything on it takes together. The mount must outlive it. Throws kj::Exception.
 #pragma once
 
 #include <capnp/rpc-twoparty.h>
@@ -40,6 +39,8 @@ class MdsConnection {
                 kj::Duration patience);
 
   rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
+  const Mount& mount() const { return mount_; }
+  const MdsAddress& server() const { return server_; }
   uint16_t mdtIndex() const { return mdtIndex_; }
   bool leads() const { return term_ != 0; }
   void requireLeader() const;
@@ -76,7 +77,8 @@ class MdsConnection {
 
   kj::AsyncIoContext& io_;
   kj::Timer& timer_;
-  const std::string source_, fsname_;
+  const Mount& mount_;
+  const MdsAddress server_;
   const kj::Duration patience_;
   kj::TimePoint deadline_;
   std::shared_ptr<auth::Keyring> keyring_;  // null: this connection has no key
@@ -90,10 +92,16 @@ class MdsConnection {
   std::vector<MdsAddress> servers_;
 };
 
-// When askServers() starts again after every server has failed. It does so for at most 15 s.
+// What askServers() does when a server fails. It starts new rounds for at most 15 s.
 enum class Retry {
-  kDuringElection,  // enough replicas respond to elect a leader, and no leader has got the request
-  kIdempotent,      // a replica has responded
+  // Tries the other servers. Starts a new round if enough replicas respond to elect a leader, and
+  // no leader has got the request.
+  kDuringElection,
+  // The same for a change that must not run twice: only a leader gets the request, and the first
+  // one that fails ends the search.
+  kAtMostOnce,
+  // Starts a new round once any replica has responded.
+  kIdempotent,
 };
 
 // Asks the servers of the mount, and those of which they tell, one after another until one has

@@ -75,6 +75,10 @@ RelayReply relay(const Mount& mount, const std::string& query) {
 
 }  // namespace
 
+bool mayRelay(const Mount& mount) {
+  return !mount.relayPoint.empty() && !ownKey(mount) && !chooseKey(mount).named;
+}
+
 bool usesRelay(const Mount& mount) {
   return mount.clientHasKey && !ownKey(mount) && !chooseKey(mount).named;
 }

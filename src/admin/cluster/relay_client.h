@@ -19,6 +19,8 @@ struct RelayReply {
   std::unique_ptr<capnp::FlatArrayMessageReader> message;  // of `words`; null after an error
 };
 
+// True if tfs has no key, and a mount can pass queries on.
+bool mayRelay(const Mount& mount);
 // True if tfs has no key, and the mount has one.
 bool usesRelay(const Mount& mount);
 

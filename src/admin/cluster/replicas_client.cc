@@ -5,8 +5,7 @@
 #include <functional>
 #include <utility>
 
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/host_port.h"
 
@@ -35,23 +34,23 @@ MdsAddress addressOf(const std::string& text) {
 }
 
 // What a replica knows, and of itself for certain.
-struct View {
+struct ReplicaView {
   uint64_t self = 0, leader = 0, appliedIndex = 0, term = 0;
   uint32_t mdt = 0;
   std::vector<ReplicaState> members;
 };
 
-View ask(MdsConnection& connection, const Mount& mount) {
+ReplicaView viewOfReplica(MdsConnection& connection, const Mount& mount) {
   auto response = connection.call(connection.mds().replicasRequest());
   if (response.getError() != 0)
     kj::throwFatalException({kj::Exception::Type::FAILED, __FILE__, __LINE__,
                              kj::str(onlyAdminMay(mount, "run this command").c_str())});
   auto status = response.getStatus();
-  View view{.self = status.getSelf().getId(),
-            .leader = status.getLeader(),
-            .appliedIndex = status.getAppliedIndex(),
-            .term = status.getTerm(),
-            .mdt = status.getMdtIndex()};
+  ReplicaView view{.self = status.getSelf().getId(),
+                   .leader = status.getLeader(),
+                   .appliedIndex = status.getAppliedIndex(),
+                   .term = status.getTerm(),
+                   .mdt = status.getMdtIndex()};
   for (auto member : status.getMembers())
     view.members.push_back({.id = member.getId(),
                             .address = member.getAddress().cStr(),
@@ -67,18 +66,63 @@ const ReplicaState* leaderOf(const ReplicasAnswer& there) {
   return leader == there.replicas.end() ? nullptr : &*leader;
 }
 
+ReplicasAnswer askEachReplica(const Mount& mount) {
+  ReplicasAnswer answer;
+  ReplicaView first;
+  MdsAddress firstAt;
+  answer.error = askServers(
+      mount,
+      [&](MdsConnection& connection, const MdsAddress& server) {
+        first = viewOfReplica(connection, mount);
+        KJ_REQUIRE(!first.members.empty(), "the replica is empty and knows no other replicas");
+        firstAt = server;
+        answer.uuid = connection.identity().uuid;
+        answer.generation = connection.identity().generation;
+      },
+      AskAs::kRoot);
+  answer.mdt = first.mdt;
+  answer.replicas = first.members;
+  uint64_t newestTerm = 0;
+  ReplicaState* leader = nullptr;
+  for (auto& replica : answer.replicas) {
+    ReplicaView view = first;
+    replica.reachedAt = firstAt;
+    try {
+      if (replica.id != first.self) {
+        replica.reachedAt = addressOf(replica.address);
+        auto io = kj::setupAsyncIo();
+        MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kReplicaPatience);
+        view = viewOfReplica(connection, mount);
+        KJ_REQUIRE(view.self == replica.id, "this address now belongs to a different target");
+      }
+    } catch (const StrangerError& error) {
+      replica.error = "this address now belongs to a different target: " + words(error);
+      continue;
+    } catch (const kj::Exception& exception) {
+      replica.error = words(exception);
+      continue;
+    }
+    replica.appliedIndex = view.appliedIndex;
+    if (view.leader != view.self || view.term <= newestTerm) continue;
+    newestTerm = view.term;
+    leader = &replica;
+  }
+  if (leader != nullptr) leader->role = "leader";
+  return answer;
+}
+
 // The replicas after a running election, when its winner has applied its log and takes requests.
 ReplicasAnswer askAfterElection(const Mount& mount) {
   const auto serves = [](MdsConnection& connection, const MdsAddress&) {
     connection.requireLeader();
   };
   askServers(mount, serves, AskAs::kRoot);  // The next call reports the errors.
-  return askReplicas(mount);
+  return askEachReplica(mount);
 }
 
 // Asks the one that leads, which the others know.
-ReplicaChange change(const Mount& mount,
-                     const std::function<ReplicaChange(MdsConnection&)>& question) {
+AdminError changeMembers(const Mount& mount,
+                         const std::function<AdminError(MdsConnection&)>& question) {
   auto there = askAfterElection(mount);
   if (!there.error.empty()) return {errnoOfFailure(there.error), there.error};
   auto* leader = leaderOf(there);
@@ -92,16 +136,10 @@ ReplicaChange change(const Mount& mount,
   }
 }
 
-template <typename Request>
-ReplicaChange answerTo(MdsConnection& connection, Request&& request) {
-  auto response = connection.callWithPatience(request);
-  return {response.getError(), response.getMessage().cStr()};
-}
-
 // `begin` makes the request for the check.
 template <typename Begin>
-std::string follow(const Mount& mount, const ReplicaState& replica, const Findings& tell,
-                   const Begin& begin) {
+std::string followCheck(const Mount& mount, const ReplicaState& replica, const Findings& tell,
+                        const Begin& begin) {
   try {
     auto io = kj::setupAsyncIo();
     MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kWorkPatience);
@@ -126,76 +164,39 @@ std::string follow(const Mount& mount, const ReplicaState& replica, const Findin
 }  // namespace
 
 ReplicasAnswer askReplicas(const Mount& mount) {
-  ReplicasAnswer answer;
-  View first;
-  MdsAddress firstAt;
-  answer.error = askServers(
-      mount,
-      [&](MdsConnection& connection, const MdsAddress& server) {
-        first = ask(connection, mount);
-        KJ_REQUIRE(!first.members.empty(), "the replica is empty and knows no other replicas");
-        firstAt = server;
-        answer.uuid = connection.identity().uuid;
-        answer.generation = connection.identity().generation;
-      },
-      AskAs::kRoot);
-  answer.mdt = first.mdt;
-  answer.replicas = first.members;
-  uint64_t newestTerm = 0;
-  ReplicaState* leader = nullptr;
-  for (auto& replica : answer.replicas) {
-    View view = first;
-    replica.reachedAt = firstAt;
-    try {
-      if (replica.id != first.self) {
-        replica.reachedAt = addressOf(replica.address);
-        auto io = kj::setupAsyncIo();
-        MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kReplicaPatience);
-        view = ask(connection, mount);
-        KJ_REQUIRE(view.self == replica.id, "this address now belongs to a different target");
-      }
-    } catch (const StrangerError& error) {
-      replica.error = "this address now belongs to a different target: " + words(error);
-      continue;
-    } catch (const kj::Exception& exception) {
-      replica.error = words(exception);
-      continue;
-    }
-    replica.appliedIndex = view.appliedIndex;
-    if (view.leader != view.self || view.term <= newestTerm) continue;
-    newestTerm = view.term;
-    leader = &replica;
-  }
-  if (leader != nullptr) leader->role = "leader";
-  return answer;
+  auto answer = askEachReplica(mount);
+  const size_t up = std::ranges::count(answer.replicas, "", &ReplicaState::error);
+  if (leaderOf(answer) != nullptr || 2 * up <= answer.replicas.size()) return answer;
+  return askAfterElection(mount);
 }
 
-ReplicaChange addReplica(const Mount& mount, const std::string& address) {
-  return change(mount, [&](MdsConnection& connection) {
+AdminError addReplica(const Mount& mount, const std::string& address) {
+  return changeMembers(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().addReplicaRequest();
     request.setAddress(address.c_str());
-    return answerTo(connection, request);
+    return errorOfReply(connection.callWithPatience(request));
   });
 }
 
-ReplicaChange removeReplica(const Mount& mount, uint64_t id) {
-  return change(mount, [&](MdsConnection& connection) {
+AdminError removeReplica(const Mount& mount, uint64_t id) {
+  return changeMembers(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().removeReplicaRequest();
     request.setReplica(id);
-    return answerTo(connection, request);
+    return errorOfReply(connection.callWithPatience(request));
   });
 }
 
-ReplicaChange handOver(const Mount& mount, uint64_t id) {
-  return change(mount, [&](MdsConnection& connection) {
+AdminError handOver(const Mount& mount, uint64_t id) {
+  return changeMembers(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().handOverRequest();
     request.setReplica(id);
-    return answerTo(connection, request);
+    return errorOfReply(connection.callWithPatience(request));
   });
 }
 
 std::string checkCopy(const Mount& mount, const ReplicaState& replica, const Findings& tell) {
-  return follow(mount, replica, tell, [](rpc::Mds::Client mds) { return mds.checkStoreRequest(); });
+  return followCheck(mount, replica, tell,
+                     [](rpc::Mds::Client mds) { return mds.checkStoreRequest(); });
 }
 
 namespace {
@@ -205,7 +206,7 @@ std::string followLeader(const Mount& mount, const Findings& tell, auto ask) {
   if (!there.error.empty()) return there.error;
   auto* leader = leaderOf(there);
   if (leader == nullptr) return kNoLeader;
-  return follow(mount, *leader, tell, ask);
+  return followCheck(mount, *leader, tell, ask);
 }
 
 }  // namespace

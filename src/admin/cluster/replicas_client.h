@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
@@ -26,16 +27,12 @@ struct ReplicasAnswer {
   uint64_t generation = 0;
   std::vector<ReplicaState> replicas;
 };
+// Waits for an election if a majority of the replicas are up.
 ReplicasAnswer askReplicas(const Mount& mount);
 
-// 0, or what the MDS answered, an errno, with its words.
-struct ReplicaChange {
-  int code = 0;
-  std::string message;
-};
-ReplicaChange addReplica(const Mount& mount, const std::string& address);
-ReplicaChange removeReplica(const Mount& mount, uint64_t id);
-ReplicaChange handOver(const Mount& mount, uint64_t id);  // 0: to any
+AdminError addReplica(const Mount& mount, const std::string& address);
+AdminError removeReplica(const Mount& mount, uint64_t id);
+AdminError handOver(const Mount& mount, uint64_t id);  // 0: to any
 
 // Gets what is found as it comes, and how many records or objects were looked at since.
 using Findings = std::function<void(const std::vector<std::string>& problems, uint64_t seen)>;

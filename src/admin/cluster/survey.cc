@@ -21,7 +21,7 @@ constexpr kj::Duration kLookUpTimeout = 8 * kj::SECONDS;
 constexpr kj::Duration kGreetTimeout = 3 * kj::SECONDS;
 constexpr std::chrono::seconds kSettleTimeout{4};
 constexpr std::chrono::milliseconds kSettlePoll{200};
-constexpr size_t kThreadsMax = 16;
+constexpr size_t kSurveyThreadsMax = 16;
 
 // The timeouts of servers that do not respond must not add up.
 template <typename Item, typename Function>
@@ -30,7 +30,7 @@ auto mapInParallel(const std::vector<Item>& items, const Function& function) {
   std::vector<Value> values;
   while (values.size() < items.size()) {
     std::vector<std::future<Value>> batch;
-    for (size_t i = values.size(); i < items.size() && batch.size() < kThreadsMax; ++i)
+    for (size_t i = values.size(); i < items.size() && batch.size() < kSurveyThreadsMax; ++i)
       batch.push_back(std::async(std::launch::async, function, std::cref(items[i])));
     for (auto& future : batch) values.push_back(future.get());
   }
@@ -128,23 +128,6 @@ MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const Mount& mount, ui
   return mdt;
 }
 
-// After a failover the other targets need a moment to find the new leader. That is not an outage.
-ClusterStatus askSettledStatus(const Mount& mount) {
-  const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
-  // A leader knows the size of every target that has registered with it.
-  auto status = askCluster(mount);
-  auto isAwaited = [&status](const TargetStatus& each) {
-    return !each.active && each.totalBytes == 0 && each.diskFault.empty() && !isLost(status, each);
-  };
-  while ((std::ranges::any_of(status.osts, isAwaited) ||
-          std::ranges::any_of(status.mdts, isAwaited)) &&
-         std::chrono::steady_clock::now() < deadline) {
-    std::this_thread::sleep_for(kSettlePoll);
-    status = askCluster(mount);
-  }
-  return status;
-}
-
 // Of an MDT that is known to have a leader, although its replicas do not say which one it is.
 void assumeLeader(MdtSurvey& mdt) {
   const auto up = std::ranges::find(mdt.replicas, "", &ReplicaSurvey::error);
@@ -171,6 +154,22 @@ ClusterStatus completeThroughMount(MdtSurvey& mdt, const Mount& mount) {
 }
 
 }  // namespace
+
+ClusterStatus askSettledStatus(const Mount& mount) {
+  const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
+  // A leader knows the size of every target that has registered with it.
+  auto status = askCluster(mount);
+  auto isAwaited = [&status](const TargetStatus& each) {
+    return !each.active && each.totalBytes == 0 && each.diskFault.empty() && !isLost(status, each);
+  };
+  while ((std::ranges::any_of(status.osts, isAwaited) ||
+          std::ranges::any_of(status.mdts, isAwaited)) &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kSettlePoll);
+    status = askCluster(mount);
+  }
+  return status;
+}
 
 const ReplicaSurvey* MdtSurvey::leader() const {
   const auto best = std::ranges::max_element(replicas, {}, authorityOf);

@@ -41,6 +41,10 @@ struct ClusterSurvey {
   ClusterStatus status;
 };
 
+// As askCluster(), but gives the other targets a few seconds to find a new leader. After a failover
+// they are not in contact with it for a moment, and that is not an outage.
+ClusterStatus askSettledStatus(const Mount& mount);
+
 // Gives an election, and a replica that is behind, a few seconds to finish.
 ClusterSurvey surveyCluster(const Mount& mount);
 

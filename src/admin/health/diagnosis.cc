@@ -6,8 +6,8 @@
 #include <set>
 
 #include "admin/cluster/file_systems.h"
-#include "admin/output/plain_text.h"
 #include "admin/health/replication.h"
+#include "admin/output/plain_text.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/protocol/disk_fault.h"
 

@@ -25,6 +25,10 @@ std::string jsonTime(Time time) {
                      fmt::gmtime(static_cast<std::time_t>(time.seconds)), time.nanoseconds);
 }
 
+nlohmann::json textOrNull(const std::string& text) {
+  return text.empty() ? nlohmann::json() : nlohmann::json(text);
+}
+
 std::string jsonLine(const nlohmann::json& json) {
   return dump(json, -1);
 }

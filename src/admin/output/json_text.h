@@ -11,6 +11,9 @@ namespace trainfs::tfs {
 // "2026-12-03T10:00:00.000000000Z"
 std::string jsonTime(Time time);
 
+// Null for an empty text.
+nlohmann::json textOrNull(const std::string& text);
+
 // One line, without its end. Names are any bytes: what is not UTF-8 is replaced.
 std::string jsonLine(const nlohmann::json& json);
 // The same over several lines, for people.

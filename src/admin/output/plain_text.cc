@@ -1,5 +1,6 @@
 #include "admin/output/plain_text.h"
 
+#include <spdlog/fmt/fmt.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -60,6 +61,10 @@ int failureWithLines(const char* command, const std::string& what, int code) {
   hideProgress();
   std::fprintf(stderr, "tfs %s: %s\n", command, escapeText(what, "\n").c_str());
   return code;
+}
+
+std::string fidText(InodeId inode) {
+  return fmt::format("[{:#x}:{:#x}:0x0]", inode.value >> 32, inode.value & 0xffffffff);
 }
 
 }  // namespace trainfs::tfs

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "trainfs/types.h"
+
 namespace trainfs::tfs {
 
 // For messages and tables: writes control characters and invalid UTF-8 as \xNN.
@@ -44,5 +46,8 @@ inline std::string shellWord(const std::string& word) {
   for (const char byte : word) quoted += byte == '\'' ? "'\\''" : std::string(1, byte);
   return quoted + "'";
 }
+
+// A file identifier as lfs writes it: [0x<high>:0x<low>:0x0], the halves of the inode number.
+std::string fidText(InodeId inode);
 
 }  // namespace trainfs::tfs

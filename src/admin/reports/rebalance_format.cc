@@ -26,10 +26,6 @@ std::string tierName(const striping::FillGroup& group) {
   return group.tier ? kNames.at(static_cast<size_t>(*group.tier) - 1) : "";
 }
 
-nlohmann::json textOrNull(const std::string& text) {
-  return text.empty() ? nlohmann::json() : nlohmann::json(text);
-}
-
 std::string secondsText(int64_t seconds) {
   const auto text = jsonTime({.seconds = seconds});
   return text.substr(0, text.find('.')) + "Z";

@@ -12,7 +12,6 @@
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
 #include "admin/services/activity_client.h"
-#include "tfs/layout/fid.h"
 #include "admin/services/quota_owner.h"
 
 namespace trainfs::tfs {
@@ -138,7 +137,7 @@ std::vector<TopColumn> columnsOf(TopBy by) {
   return columns;
 }
 
-std::string shortName(const std::string& name) {
+std::string topName(const std::string& name) {
   const std::string text = printable(name);
   const std::string cut = cutToWidth(text, kNameColumnMax);
   return cut == text ? text : cutToWidth(text, kNameColumnMax - 3) + "...";
@@ -234,8 +233,8 @@ std::vector<std::string> topLines(const Mount& mount, const TopTable& table) {
   if (byFile) cells[0].emplace_back("FILE");
   for (const auto& row : table.rows) {
     if (row.isBlank()) continue;
-    auto& line = cells.emplace_back(TableRow{shortName(byFile ? row.detail : row.name)});
-    if (hasDetail) line.push_back(shortName(row.detail));
+    auto& line = cells.emplace_back(TableRow{topName(byFile ? row.detail : row.name)});
+    if (hasDetail) line.push_back(topName(row.detail));
     for (const auto& column : columns) line.push_back(column.cell(table, row));
     if (byFile) line.push_back(row.name);
   }
@@ -265,7 +264,7 @@ nlohmann::json topJson(const Mount& mount, const TopTable& table) {
     if (row.uid || row.file) json["threads"] = row.threads;
     if (table.by == TopBy::kJob || row.file) json["mounts"] = row.mounts;
     if (!row.file) continue;
-    json["fid"] = formatFid(row.file->inode);
+    json["fid"] = fidText(row.file->inode);
     json["size_bytes"] = row.file->sizeBytes;
     json["stripes"] = row.file->stripes;
   }

@@ -4,11 +4,11 @@
 #include <cerrno>
 
 #include "activity/wire.h"
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/cluster.h"
-#include "admin/cluster/mds_connection.h"
 #include "admin/cluster/relay_client.h"
-#include "tfs/layout/fid.h"
-#include "tiers.capnp.h"
+#include "admin/output/plain_text.h"
+#include "admin/services/tier_client.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/reserved_port.h"
 
@@ -18,15 +18,18 @@ namespace {
 constexpr const char* kMdsTooOld =
     "the MDS is too old to collect activity; install the new programs";
 
-ActivityReply replyOf(const Mount& mount, rpc::Mds::ActivityResults::Reader results) {
+AdminError takeActivity(const Mount& mount, rpc::Mds::ActivityResults::Reader results,
+                        activity::View& view) {
   if (results.getError() == EPERM)
     return {EPERM, onlyAdminMay(mount, "ask the MDS for activity; other users need a mount")};
   if (results.getError() != 0)
     return {results.getError(), "this server does not serve MDT0000, which collects the activity"};
-  return {.view = activity::decodeView(results.getActivity())};
+  view = activity::decodeView(results.getActivity());
+  return {};
 }
 
-ActivityReply askActivityThroughMount(const Mount& mount, const activity::Query& query) {
+AdminError askActivityThroughMount(const Mount& mount, const activity::Query& query,
+                                   activity::View& view) {
   try {
     const auto reply = relayActivity(mount, query.profile, query.job);
     if (reply.code == ENOTTY) return {EOPNOTSUPP, kMdsTooOld};
@@ -34,7 +37,7 @@ ActivityReply askActivityThroughMount(const Mount& mount, const activity::Query&
       return {EOPNOTSUPP, "the client of " + mount.relayPoint +
                               " is too old; as root, run `tfs client restart`"};
     if (reply.code != 0) return {reply.code == EACCES ? EPERM : ENOTCONN, reply.error};
-    return replyOf(mount, reply.message->getRoot<rpc::Mds::ActivityResults>());
+    return takeActivity(mount, reply.message->getRoot<rpc::Mds::ActivityResults>(), view);
   } catch (const kj::Exception& exception) {
     return {EPROTO, "malformed reply from the MDS: " + words(exception)};
   }
@@ -43,22 +46,15 @@ ActivityReply askActivityThroughMount(const Mount& mount, const activity::Query&
 }  // namespace
 
 ActivityReply askActivity(const Mount& mount, const activity::Query& query) {
-  if (!mount.relayPoint.empty() && !ownKey(mount) && !chooseKey(mount).named &&
-      (mount.clientHasKey || !mayBindReservedPort()))
-    return askActivityThroughMount(mount, query);
   ActivityReply reply;
-  const auto ask = [&](MdsConnection& connection, const MdsAddress&) {
+  const auto call = [&](MdsConnection& connection) {
     auto request = connection.mds().activityRequest();
     activity::encode(query, request.getQuery());
-    try {
-      reply = replyOf(mount, connection.call(request));
-    } catch (const kj::Exception& exception) {
-      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED || !connection.leads()) throw;
-      reply = {EOPNOTSUPP, kMdsTooOld};
-    }
+    return takeActivity(mount, connection.call(request), reply.view);
   };
-  const auto error = askServers(mount, ask, AskAs::kRoot);
-  if (!error.empty()) return {errnoOfFailure(error), "cannot query the MDS: " + error};
+  const bool isRelayed = mayRelay(mount) && (mount.clientHasKey || !mayBindReservedPort());
+  reply.error = isRelayed ? askActivityThroughMount(mount, query, reply.view)
+                          : callLeader(mount, call, {.tooOld = kMdsTooOld});
   return reply;
 }
 
@@ -69,26 +65,21 @@ void fillMissingPaths(const Mount& mount, std::vector<activity::FileUse>& files)
   if (std::ranges::none_of(files, isMissing)) return;
   for (const Mount& mdt : askMdts(mount).mdts) {
     std::vector<activity::FileUse*> wanted;
-    for (auto& file : files)
-      if (isMissing(file) && file.inode.birthMdt() == mdt.mdt) wanted.push_back(&file);
-    const auto ask = [&](MdsConnection& connection, const MdsAddress&) {
-      const auto opened = connection.call(connection.mds().tierServiceRequest());
-      if (opened.getError() != 0) return;
-      auto request = opened.getService().castAs<rpc::TierService>().pathsRequest();
-      auto inodes = request.initInodes(wanted.size());
-      for (size_t i = 0; i < wanted.size(); ++i) inodes.set(i, wanted[i]->inode.value);
-      const auto reply = connection.call(request);
-      const auto paths = reply.getPaths();
-      for (size_t i = 0; i < wanted.size() && i < paths.size(); ++i)
-        wanted[i]->path.assign(paths[i].begin(), paths[i].end());
-    };
-    if (!wanted.empty()) askServers(mdt, ask, AskAs::kRoot);
+    std::vector<InodeId> inodes;
+    for (auto& file : files) {
+      if (!isMissing(file) || file.inode.birthMdt() != mdt.mdt) continue;
+      wanted.push_back(&file);
+      inodes.push_back(file.inode);
+    }
+    if (wanted.empty()) continue;
+    const auto paths = askPaths(mdt, inodes);
+    for (size_t i = 0; i < paths.size(); ++i) wanted[i]->path = paths[i];
   }
 }
 
 // A key that is limited to a directory gets paths from that directory, which is its mount's root.
 std::string displayPath(const Mount& mount, const activity::FileUse& file) {
-  if (file.path.empty()) return formatFid(file.inode);
+  if (file.path.empty()) return fidText(file.inode);
   const bool showsRoot = mount.root == "/" && mount.source.ends_with(":/" + mount.fsname);
   return showsRoot && mount.point.size() > 1 ? mount.point + file.path : file.path;
 }

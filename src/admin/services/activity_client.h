@@ -6,13 +6,14 @@
 #include <vector>
 
 #include "activity/records.h"
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 
 namespace trainfs::tfs {
 
 struct ActivityReply {
-  int error = 0;  // EPERM; EOPNOTSUPP: the MDS is too old; ENOTCONN: it may help to try again
-  std::string message = {};
+  // EPERM; EOPNOTSUPP: the MDS is too old; ENOTCONN: it may help to try again.
+  AdminError error = {};
   activity::View view = {};
 };
 

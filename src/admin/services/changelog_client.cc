@@ -1,15 +1,17 @@
 #include "admin/services/changelog_client.h"
 
+#include <cerrno>
+#include <cstring>
 #include <functional>
 
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 
 namespace trainfs::tfs {
 namespace {
 
 constexpr uint32_t kChangesAtOnce = 1024;
 
-Change decode(rpc::Change::Reader in) {
+Change decodeChange(rpc::Change::Reader in) {
   auto time = in.getTime();
   return {.index = in.getIndex(),
           .type = in.getType(),
@@ -27,70 +29,88 @@ Change decode(rpc::Change::Reader in) {
           .xattr = in.getXattr().cStr()};
 }
 
-ChangelogAnswer ask(const Mount& mount, uint16_t mdt,
-                    const std::function<void(MdsConnection&, ChangelogAnswer&)>& question) {
-  ChangelogAnswer answer;
-  auto check = [&](MdsConnection& connection, const MdsAddress&) {
-    KJ_REQUIRE(connection.mdtIndex() == mdt, "the server serves a different MDT",
+std::string changelogRefusal(const ChangelogMdt& mdt, const std::string& user, int code) {
+  if (code == ENOENT) return mdt.name + " has no changelog user " + user;
+  if (code == EEXIST) return "changelog user '" + user + "' is already registered";
+  if (code == EPERM) return onlyAdminMay(mdt.mount, "access the changelog of " + mdt.name);
+  if (code == EINVAL) return "that changelog record does not exist yet";
+  return mdt.name + ": " + std::strerror(code);
+}
+
+// `call` returns the errno of the reply. `user` is for messages.
+AdminError callChangelog(const ChangelogMdt& mdt, const std::string& user, Retry retry,
+                         const std::function<int(MdsConnection&)>& call) {
+  const auto check = [&](MdsConnection& connection) -> AdminError {
+    KJ_REQUIRE(connection.mdtIndex() == mdt.index, "the server serves a different MDT",
                connection.mdtIndex());
-    question(connection, answer);
+    const int code = call(connection);
+    return {code, changelogRefusal(mdt, user, code)};
   };
-  answer.error = askServers(mount, check, AskAs::kRoot);
-  return answer;
+  auto error = callLeader(mdt.mount, check, {retry});
+  if (!error.reasons.empty()) error.message = mdt.name + ": " + error.message;
+  return error;
 }
 
 }  // namespace
 
-ChangelogAnswer readChanges(const Mount& mount, uint16_t mdt, uint64_t first) {
-  return ask(mount, mdt, [&](MdsConnection& connection, ChangelogAnswer& answer) {
+ChangelogAnswer readChanges(const ChangelogMdt& mdt, uint64_t first) {
+  ChangelogAnswer answer;
+  answer.error = callChangelog(mdt, "", Retry::kDuringElection, [&](MdsConnection& connection) {
     auto request = connection.mds().changelogRequest();
     request.setFirst(first);
     request.setMost(kChangesAtOnce);
     auto results = connection.call(request);
     KJ_REQUIRE(results.getChanges().size() <= kChangesAtOnce,
                "the server sent more records than requested");
-    for (auto change : results.getChanges()) answer.changes.push_back(decode(change));
+    for (auto change : results.getChanges()) answer.changes.push_back(decodeChange(change));
     answer.last = results.getLast();
-    answer.code = results.getError();
+    return results.getError();
   });
+  return answer;
 }
 
-ChangelogAnswer listUsers(const Mount& mount, uint16_t mdt) {
-  return ask(mount, mdt, [&](MdsConnection& connection, ChangelogAnswer& answer) {
+ChangelogAnswer listUsers(const ChangelogMdt& mdt) {
+  ChangelogAnswer answer;
+  answer.error = callChangelog(mdt, "", Retry::kDuringElection, [&](MdsConnection& connection) {
     auto results = connection.call(connection.mds().changelogUsersRequest());
     for (auto user : results.getUsers())
       answer.users.push_back(
           {user.getId(), user.getName().cStr(), user.getCleared(), user.getIdleSeconds()});
     answer.last = results.getLast();
-    answer.code = results.getError();
+    return results.getError();
   });
+  return answer;
 }
 
-ChangelogAnswer registerUser(const Mount& mount, uint16_t mdt, const std::string& name) {
-  return ask(mount, mdt, [&](MdsConnection& connection, ChangelogAnswer& answer) {
+ChangelogAnswer registerUser(const ChangelogMdt& mdt, const std::string& name) {
+  ChangelogAnswer answer;
+  answer.error = callChangelog(mdt, name, Retry::kAtMostOnce, [&](MdsConnection& connection) {
     auto request = connection.mds().registerChangelogRequest();
     request.setName(name.c_str());
     auto results = connection.call(request);
-    answer.code = results.getError();
     answer.user = results.getUser();
+    return results.getError();
   });
+  return answer;
 }
 
-ChangelogAnswer deregisterUser(const Mount& mount, uint16_t mdt, uint32_t user) {
-  return ask(mount, mdt, [&](MdsConnection& connection, ChangelogAnswer& answer) {
+AdminError deregisterUser(const ChangelogMdt& mdt, uint32_t user) {
+  const auto call = [&](MdsConnection& connection) {
     auto request = connection.mds().deregisterChangelogRequest();
     request.setUser(user);
-    answer.code = connection.call(request).getError();
-  });
+    return connection.call(request).getError();
+  };
+  return callChangelog(mdt, "cl" + std::to_string(user), Retry::kAtMostOnce, call);
 }
 
-ChangelogAnswer clearChanges(const Mount& mount, uint16_t mdt, uint32_t user, uint64_t upTo) {
-  return ask(mount, mdt, [&](MdsConnection& connection, ChangelogAnswer& answer) {
+AdminError clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo) {
+  const auto call = [&](MdsConnection& connection) {
     auto request = connection.mds().clearChangelogRequest();
     request.setUser(user);
     request.setUpTo(upTo);
-    answer.code = connection.call(request).getError();
-  });
+    return connection.call(request).getError();
+  };
+  return callChangelog(mdt, "cl" + std::to_string(user), Retry::kAtMostOnce, call);
 }
 
 }  // namespace trainfs::tfs

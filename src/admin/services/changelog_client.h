@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "trainfs/types.h"
 
@@ -26,20 +27,25 @@ struct ChangelogUser {
   uint64_t cleared = 0, idleSeconds = 0;
 };
 
-// `error` is not empty: nobody answered, and why. `code`: what the MDS answered, an errno.
+// An MDT, and the mount through which its servers are known.
+struct ChangelogMdt {
+  Mount mount;
+  uint16_t index = 0;
+  std::string name;
+};
+
 struct ChangelogAnswer {
-  std::string error;
-  int code = 0;
+  AdminError error;
   uint64_t last = 0;  // index of the newest record
   std::vector<Change> changes;
   std::vector<ChangelogUser> users;
   uint32_t user = 0;  // registered
 };
 
-ChangelogAnswer readChanges(const Mount& mount, uint16_t mdt, uint64_t first);
-ChangelogAnswer listUsers(const Mount& mount, uint16_t mdt);
-ChangelogAnswer registerUser(const Mount& mount, uint16_t mdt, const std::string& name);
-ChangelogAnswer deregisterUser(const Mount& mount, uint16_t mdt, uint32_t user);
-ChangelogAnswer clearChanges(const Mount& mount, uint16_t mdt, uint32_t user, uint64_t upTo);
+ChangelogAnswer readChanges(const ChangelogMdt& mdt, uint64_t first);
+ChangelogAnswer listUsers(const ChangelogMdt& mdt);
+ChangelogAnswer registerUser(const ChangelogMdt& mdt, const std::string& name);
+AdminError deregisterUser(const ChangelogMdt& mdt, uint32_t user);
+AdminError clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo);
 
 }  // namespace trainfs::tfs

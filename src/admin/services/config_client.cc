@@ -2,8 +2,7 @@
 
 #include <cerrno>
 
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 #include "cluster_config.capnp.h"
 
 namespace trainfs::tfs {
@@ -11,31 +10,22 @@ namespace {
 
 // `ask` makes the request.
 template <typename Ask>
-ConfigAnswer askKeeper(const Mount& mount, const Ask& ask) {
-  ConfigAnswer answer;
-  auto question = [&](MdsConnection& connection, const MdsAddress&) {
+AdminError askKeeper(const Mount& mount, Retry retry, const Ask& ask) {
+  const auto call = [&](MdsConnection& connection) -> AdminError {
     auto opened = connection.call(connection.mds().configRequest());
-    if (opened.getError() != 0) {
-      bool notRoot = opened.getError() == EPERM;
-      answer = {opened.getError(),
-                notRoot
-                    ? onlyAdminMay(mount, "change the cluster configuration")
-                    : "this server does not serve MDT0000, which stores the cluster configuration"};
-      return;
-    }
-    auto response = connection.callWithPatience(ask(opened.getKeeper()));
-    answer = {response.getError(), response.getMessage().cStr()};
+    const int code = opened.getError();
+    if (code == 0) return errorOfReply(connection.callWithPatience(ask(opened.getKeeper())));
+    if (code == EPERM) return {code, onlyAdminMay(mount, "change the cluster configuration")};
+    return {code, "this server does not serve MDT0000, which stores the cluster configuration"};
   };
-  auto error = askServers(mount, question, AskAs::kRoot);
-  if (!error.empty()) return {errnoOfFailure(error), "cannot query the MDS: " + error};
-  return answer;
+  return callLeader(mount, call, {retry});
 }
 
 }  // namespace
 
-ConfigAnswer changePool(const Mount& mount, const std::string& pool, PoolChange change,
-                        const std::vector<uint32_t>& osts) {
-  return askKeeper(mount, [&](rpc::ConfigKeeper::Client keeper) {
+AdminError changePool(const Mount& mount, const std::string& pool, PoolChange change,
+                      const std::vector<uint32_t>& osts) {
+  return askKeeper(mount, Retry::kAtMostOnce, [&](rpc::ConfigKeeper::Client keeper) {
     auto request = keeper.changePoolRequest();
     request.setPool(pool.c_str());
     request.setChange(static_cast<rpc::PoolChange>(change));
@@ -44,8 +34,8 @@ ConfigAnswer changePool(const Mount& mount, const std::string& pool, PoolChange 
   });
 }
 
-ConfigAnswer setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies) {
-  return askKeeper(mount, [&](rpc::ConfigKeeper::Client keeper) {
+AdminError setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies) {
+  return askKeeper(mount, Retry::kDuringElection, [&](rpc::ConfigKeeper::Client keeper) {
     auto request = keeper.setPoolCopiesRequest();
     request.setPool(pool.c_str());
     request.setCopies(copies);
@@ -53,9 +43,9 @@ ConfigAnswer setPoolCopies(const Mount& mount, const std::string& pool, uint8_t 
   });
 }
 
-ConfigAnswer setParameter(const Mount& mount, const std::string& name,
-                          std::optional<uint64_t> value) {
-  return askKeeper(mount, [&](rpc::ConfigKeeper::Client keeper) {
+AdminError setParameter(const Mount& mount, const std::string& name,
+                        std::optional<uint64_t> value) {
+  return askKeeper(mount, Retry::kDuringElection, [&](rpc::ConfigKeeper::Client keeper) {
     auto request = keeper.setParameterRequest();
     request.setName(name.c_str());
     request.setValue(value.value_or(0));

@@ -6,25 +6,19 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "trainfs/protocol/cluster_config.h"
 
 namespace trainfs::tfs {
 
-// 0, or an errno and why: nobody answered, or the MDS refuses.
-struct ConfigAnswer {
-  int code = 0;
-  std::string message;
-};
-
-ConfigAnswer changePool(const Mount& mount, const std::string& pool, PoolChange change,
-                        const std::vector<uint32_t>& osts);
+AdminError changePool(const Mount& mount, const std::string& pool, PoolChange change,
+                      const std::vector<uint32_t>& osts);
 
 // 0 copies: the default of the file system.
-ConfigAnswer setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies);
+AdminError setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies);
 
 // No value: the default again.
-ConfigAnswer setParameter(const Mount& mount, const std::string& name,
-                          std::optional<uint64_t> value);
+AdminError setParameter(const Mount& mount, const std::string& name, std::optional<uint64_t> value);
 
 }  // namespace trainfs::tfs

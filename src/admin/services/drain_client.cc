@@ -4,10 +4,8 @@
 #include <chrono>
 #include <string>
 
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/cluster.h"
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
-#include "admin/output/plain_text.h"
 #include "drain.capnp.h"
 
 namespace trainfs::tfs {
@@ -16,47 +14,33 @@ namespace {
 // A scan pauses this often. That renews the connection's deadline, and leaves the MDS to others.
 constexpr std::chrono::milliseconds kScanSlice{500};
 
-using DrainCall = std::function<ConfigAnswer(MdsConnection&, rpc::DrainService::Client)>;
-
-// `call` runs again if a server fails and another one leads.
-ConfigAnswer withService(const Mount& mdt, const DrainCall& call) {
-  ConfigAnswer answer;
-  const auto open = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
-    try {
-      auto opened = connection.call(connection.mds().drainServiceRequest());
-      answer = {opened.getError(), onlyAdminMay(mdt, "drain or remove an OST")};
-      if (answer.code == 0)
-        answer = call(connection, opened.getService().castAs<rpc::DrainService>());
-    } catch (const kj::Exception& exception) {
-      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED || !connection.leads()) throw;
-      answer = {EOPNOTSUPP,
-                "the MDS is too old for this command; upgrade it and run 'tfs upgrade'"};
-    }
+// `call` gets the connection and the service. It runs again if a server fails and another one
+// leads.
+AdminError callDrainService(const Mount& mdt, const auto& call) {
+  const auto open = [&](MdsConnection& connection) {
+    const auto opened =
+        openService(connection, connection.mds().drainServiceRequest(), "drain or remove an OST");
+    return call(connection, opened.getService().castAs<rpc::DrainService>());
   };
-  if (auto errors = askServers(mdt, open, AskAs::kRoot); !errors.empty())
-    return {errnoOfFailure(errors), "cannot query the MDS: " + errors};
-  return answer;
+  return callLeader(
+      mdt, open,
+      {.tooOld = "the MDS is too old for this command; upgrade it and run 'tfs upgrade'"});
 }
 
-template <typename Reply>
-ConfigAnswer answerOf(const Reply& reply) {
-  return {reply.getError(), printable(reply.getMessage().cStr())};
-}
-
-ConfigAnswer scanMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensus& census,
-                     const std::function<void()>& onStep) {
+AdminError countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensus& census,
+                      const std::function<void()>& onStep) {
   std::vector<kj::byte> cursor;
-  return withService(mdt, [&](MdsConnection& connection, rpc::DrainService::Client service) {
+  return callDrainService(mdt, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     for (auto sliceBegan = std::chrono::steady_clock::now();;) {
       auto request = service.scanRequest();
       request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
       request.setConfigVersion(census.configVersion);
       request.setCursor(kj::arrayPtr(cursor.data(), cursor.size()));
       const auto reply = connection.call(request);
-      if (reply.getError() != 0) return answerOf(reply);
+      if (reply.getError() != 0) return errorOfReply(reply);
       census.found.addLoads(reply);
       for (const auto use : reply.getUses()) {
-        OstUse& sum = census.found.osts[use.getOst()];
+        auto& sum = census.found.osts[use.getOst()];
         sum.files += use.getFiles();
         sum.bytes += use.getBytes();
         sum.pending += use.getPending();
@@ -69,7 +53,7 @@ ConfigAnswer scanMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCen
       sliceBegan = std::chrono::steady_clock::now();
     }
     census.mdts.push_back(connection.mdtIndex());
-    return ConfigAnswer{};
+    return AdminError{};
   });
 }
 
@@ -79,44 +63,44 @@ OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uin
                       const std::function<void()>& onStep) {
   OstCensus census{.configVersion = configVersion};
   const auto [error, mdts] = askMdts(mount);
-  if (!error.empty()) census.answer = {errnoOfFailure(error), "cannot query the MDS: " + error};
+  census.error = noReply(error);
   for (const Mount& mdt : mdts) {
-    census.answer = scanMdt(mdt, osts, census, onStep);
-    if (census.answer.code == 0) continue;
-    if (census.answer.code == ENOTCONN || census.answer.code == EAGAIN)
-      census.answer.message = "every MDT must be checked, but one cannot: " + census.answer.message;
+    census.error = countOnMdt(mdt, osts, census, onStep);
+    if (!census.error) continue;
+    if (census.error.code == ENOTCONN || census.error.code == EAGAIN)
+      census.error.message = "every MDT must be checked, but one cannot: " + census.error.message;
     break;
   }
   return census;
 }
 
-ConfigAnswer startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
-                        const DrainCensus* census) {
-  return withService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
+AdminError startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
+                      const DrainCensus* census) {
+  return callDrainService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     auto request = service.drainRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
     request.setMeasured(census != nullptr);
     if (census != nullptr) census->encodeLoads<rpc::DrainService::DrainParams::Builder>(request);
-    return answerOf(connection.callWithPatience(request));
+    return errorOfReply(connection.callWithPatience(request));
   });
 }
 
-ConfigAnswer cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts) {
-  return withService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
+AdminError cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts) {
+  return callDrainService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     auto request = service.cancelRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
-    return answerOf(connection.callWithPatience(request));
+    return errorOfReply(connection.callWithPatience(request));
   });
 }
 
-ConfigAnswer removeOsts(const Mount& mount, const std::vector<uint32_t>& osts,
-                        const OstCensus& census) {
-  return withService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
+AdminError removeOsts(const Mount& mount, const std::vector<uint32_t>& osts,
+                      const OstCensus& census) {
+  return callDrainService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     auto request = service.removeRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
     request.setConfigVersion(census.configVersion);
     request.setScannedMdts(kj::arrayPtr(census.mdts.data(), census.mdts.size()));
-    return answerOf(connection.callWithPatience(request));
+    return errorOfReply(connection.callWithPatience(request));
   });
 }
 

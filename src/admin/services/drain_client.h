@@ -5,13 +5,14 @@
 #include <functional>
 #include <vector>
 
-#include "admin/services/config_client.h"
+#include "admin/cluster/admin_error.h"
+#include "admin/mounts/mounts.h"
 #include "protocol/drain_census.h"
 
 namespace trainfs::tfs {
 
 struct OstCensus {
-  ConfigAnswer answer;  // ENOTCONN or EAGAIN: a later scan may succeed
+  AdminError error;  // ENOTCONN or EAGAIN: a later scan may succeed
   DrainCensus found;
   std::vector<uint16_t> mdts;  // that were scanned
   uint64_t configVersion = 0;  // that all of them had
@@ -22,11 +23,11 @@ OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uin
                       const std::function<void()>& onStep);
 
 // `census` may be null.
-ConfigAnswer startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
-                        const DrainCensus* census);
-ConfigAnswer cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts);
+AdminError startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
+                      const DrainCensus* census);
+AdminError cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts);
 // The census must have found nothing on these OSTs.
-ConfigAnswer removeOsts(const Mount& mount, const std::vector<uint32_t>& osts,
-                        const OstCensus& census);
+AdminError removeOsts(const Mount& mount, const std::vector<uint32_t>& osts,
+                      const OstCensus& census);
 
 }  // namespace trainfs::tfs

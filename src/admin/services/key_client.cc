@@ -5,8 +5,7 @@
 #include <functional>
 #include <tuple>
 
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 #include "auth/certificates.h"
 #include "auth/key_file.h"
 #include "keys.capnp.h"
@@ -15,36 +14,31 @@
 namespace trainfs::tfs {
 namespace {
 
-using Service = rpc::KeyService::Client;
+using KeyService = rpc::KeyService::Client;
 
-std::string_view bytesOf(capnp::Data::Reader data) {
+std::string_view keyBytesOf(capnp::Data::Reader data) {
   return {data.asChars().begin(), data.size()};
 }
 
-[[noreturn]] void throwNoService(const Mount& mount, int error) {
-  if (error == EPERM) throw KeyFailure(error, onlyAdminMay(mount, "manage keys"));
-  if (error == EINVAL)
-    throw KeyFailure(error, "this server does not serve MDT0000; give the mount source");
-  throw KeyFailure(error, "keys require feature level " + std::to_string(kLevelKeys) +
-                              "; upgrade the servers, and run 'tfs upgrade' first");
+AdminError noKeyService(const Mount& mount, int error) {
+  if (error == EPERM) return {error, onlyAdminMay(mount, "manage keys")};
+  if (error == EINVAL) return {error, "this server does not serve MDT0000; give the mount source"};
+  return {error, "keys require feature level " + std::to_string(kLevelKeys) +
+                     "; upgrade the servers, and run 'tfs upgrade' first"};
 }
 
 // `call` runs again if its connection is lost.
-void withService(const Mount& mount, const std::function<void(MdsConnection&, Service)>& call) {
-  int error = 0;
-  const auto open = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
-    if (connection.highestLevel() < kLevelKeys && connection.leads()) {
-      error = EOPNOTSUPP;
-      return;
-    }
+void callKeyService(const Mount& mount,
+                    const std::function<void(MdsConnection&, KeyService)>& call) {
+  const auto open = [&](MdsConnection& connection) -> AdminError {
+    if (connection.highestLevel() < kLevelKeys && connection.leads())
+      return noKeyService(mount, EOPNOTSUPP);
     auto opened = connection.call(connection.mds().keyServiceRequest());
-    error = opened.getError();
-    if (error == 0) call(connection, opened.getService().castAs<rpc::KeyService>());
+    if (opened.getError() != 0) return noKeyService(mount, opened.getError());
+    call(connection, opened.getService().castAs<rpc::KeyService>());
+    return {};
   };
-  if (const auto errors = askServers(mount, open, AskAs::kRoot, Retry::kIdempotent);
-      !errors.empty())
-    throw KeyFailure(errnoOfFailure(errors), "cannot query the MDS: " + errors);
-  if (error != 0) throwNoService(mount, error);
+  if (auto error = callLeader(mount, open, {.retry = Retry::kIdempotent})) throw std::move(error);
 }
 
 struct Changed {
@@ -53,31 +47,27 @@ struct Changed {
 };
 
 template <typename MakeRequest>
-Changed change(const Mount& mount, const MakeRequest& makeRequest) {
+Changed changeKeys(const Mount& mount, const MakeRequest& makeRequest) {
   Changed changed;
-  int error = 0;
-  std::string message;
-  withService(mount, [&](MdsConnection& connection, Service service) {
+  callKeyService(mount, [&](MdsConnection& connection, KeyService service) {
     const auto reply = connection.call(makeRequest(service));
-    error = reply.getError();
-    message = reply.getMessage().cStr();
+    if (reply.getError() != 0) throw errorOfReply(reply);
     changed = {reply.getPolicyVersion(), reply.getCertificates().cStr()};
   });
-  if (error != 0) throw KeyFailure(error, message);
   return changed;
 }
 
 template <typename Method>
 uint64_t changeAuthority(const Mount& mount, Method method, uint64_t old) {
-  const auto makeRequest = [&](Service& service) {
+  const auto makeRequest = [&](KeyService& service) {
     auto request = (service.*method)(nullptr);
     request.setOld(old);
     return request;
   };
-  return change(mount, makeRequest).policyVersion;
+  return changeKeys(mount, makeRequest).policyVersion;
 }
 
-void encodeName(const auth::KeyInfo& key, rpc::KeyName::Builder out) {
+void encodeKeyName(const auth::KeyInfo& key, rpc::KeyName::Builder out) {
   out.setName(key.name.c_str());
   out.setId(key.id);
 }
@@ -98,8 +88,8 @@ void encodeRequest(const auth::KeyInfo& key, rpc::KeyRequest::Builder out) {
 }
 
 ListedKey decodeEntry(rpc::KeyEntry::Reader in) {
-  auto key = auth::decodeKeyInfo(bytesOf(in.getInfo()));
-  if (!key) throw KeyFailure(EPROTO, "a key is malformed, or too new for this tfs");
+  auto key = auth::decodeKeyInfo(keyBytesOf(in.getInfo()));
+  if (!key) throw AdminError(EPROTO, "a key is malformed, or too new for this tfs");
   key->authority = in.getAuthority();
   return {.key = std::move(*key),
           .created = in.getCreated(),
@@ -113,12 +103,12 @@ ListedKey decodeEntry(rpc::KeyEntry::Reader in) {
 
 auth::Policy KeyClient::policy() const {
   std::string bytes;
-  withService(mount_, [&](MdsConnection& connection, Service service) {
-    bytes = bytesOf(connection.call(service.statusRequest()).getPolicy());
+  callKeyService(mount_, [&](MdsConnection& connection, KeyService service) {
+    bytes = keyBytesOf(connection.call(service.statusRequest()).getPolicy());
   });
   if (bytes.empty()) return {};
   const auto policy = auth::decodePolicy(bytes);
-  if (!policy) throw KeyFailure(EPROTO, "the policy is malformed, or too new for this tfs");
+  if (!policy) throw AdminError(EPROTO, "the policy is malformed, or too new for this tfs");
   return *policy;
 }
 
@@ -126,7 +116,7 @@ std::vector<ListedKey> KeyClient::list(const std::string& name) const {
   std::vector<ListedKey> keys;
   uint64_t after = 0;
   do {
-    withService(mount_, [&](MdsConnection& connection, Service service) {
+    callKeyService(mount_, [&](MdsConnection& connection, KeyService service) {
       auto request = service.listRequest();
       request.setName(name.c_str());
       request.setAfter(after);
@@ -143,73 +133,74 @@ std::vector<ListedKey> KeyClient::list(const std::string& name) const {
 
 std::string KeyClient::create(const auth::KeyInfo& key) const {
   const auto privateKey = auth::generatePrivateKey();
-  const auto makeRequest = [&](Service& service) {
+  const auto makeRequest = [&](KeyService& service) {
     auto request = service.createRequest();
     encodeRequest(key, request.initKey());
     request.setPublicKey(auth::publicKeyOf(privateKey).c_str());
     return request;
   };
-  return auth::composeKeyFile(privateKey, change(mount_, makeRequest).certificates);
+  return auth::composeKeyFile(privateKey, changeKeys(mount_, makeRequest).certificates);
 }
 
 std::string KeyClient::rotate(const auth::KeyInfo& key, uint32_t graceSeconds,
                               int64_t expires) const {
   const auto privateKey = auth::generatePrivateKey();
-  const auto makeRequest = [&](Service& service) {
+  const auto makeRequest = [&](KeyService& service) {
     auto request = service.rotateRequest();
-    encodeName(key, request.initKey());
+    encodeKeyName(key, request.initKey());
     request.setGeneration(key.generation);
     request.setPublicKey(auth::publicKeyOf(privateKey).c_str());
     request.setGraceSeconds(graceSeconds);
     request.setExpires(expires);
     return request;
   };
-  return auth::composeKeyFile(privateKey, change(mount_, makeRequest).certificates);
+  return auth::composeKeyFile(privateKey, changeKeys(mount_, makeRequest).certificates);
 }
 
 uint64_t KeyClient::revoke(const std::vector<ListedKey>& keys, bool force) const {
-  const auto makeRequest = [&](Service& service) {
+  const auto makeRequest = [&](KeyService& service) {
     auto request = service.revokeRequest();
     auto names = request.initKeys(keys.size());
-    for (size_t i = 0; i < keys.size(); ++i) encodeName(keys[i].key, names[i]);
+    for (size_t i = 0; i < keys.size(); ++i) encodeKeyName(keys[i].key, names[i]);
     request.setForce(force);
     return request;
   };
-  return change(mount_, makeRequest).policyVersion;
+  return changeKeys(mount_, makeRequest).policyVersion;
 }
 
 uint64_t KeyClient::enable(bool force) const {
-  const auto makeRequest = [&](Service& service) {
+  const auto makeRequest = [&](KeyService& service) {
     auto request = service.enableRequest();
     request.setForce(force);
     return request;
   };
-  return change(mount_, makeRequest).policyVersion;
+  return changeKeys(mount_, makeRequest).policyVersion;
 }
 
 uint64_t KeyClient::require() const {
-  return change(mount_, [](Service& service) { return service.requireRequest(); }).policyVersion;
+  return changeKeys(mount_, [](KeyService& service) { return service.requireRequest(); })
+      .policyVersion;
 }
 
 uint64_t KeyClient::encrypt(bool on) const {
-  const auto makeRequest = [&](Service& service) {
+  const auto makeRequest = [&](KeyService& service) {
     auto request = service.encryptRequest();
     request.setOn(on);
     return request;
   };
-  return change(mount_, makeRequest).policyVersion;
+  return changeKeys(mount_, makeRequest).policyVersion;
 }
 
 uint64_t KeyClient::addAuthority(uint64_t old) const {
-  return changeAuthority(mount_, &Service::addAuthorityRequest, old);
+  return changeAuthority(mount_, &KeyService::addAuthorityRequest, old);
 }
 
 uint64_t KeyClient::switchAuthority(uint64_t old) const {
-  return changeAuthority(mount_, &Service::switchAuthorityRequest, old);
+  return changeAuthority(mount_, &KeyService::switchAuthorityRequest, old);
 }
 
 uint64_t KeyClient::retireAuthority(uint64_t old) const {
-  return changeAuthority(mount_, &Service::retireAuthorityRequest, old);
+  return changeAuthority(mount_, &KeyService::retireAuthorityRequest, old);
 }
 
 }  // namespace trainfs::tfs

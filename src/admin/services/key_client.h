@@ -3,24 +3,14 @@
 #pragma once
 
 #include <cstdint>
-#include <stdexcept>
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "auth/policy.h"
 
 namespace trainfs::tfs {
-
-// Ends `tfs key` or `tfs auth` with a message, and with `code` as the exit status.
-class KeyFailure final : public std::runtime_error {
- public:
-  KeyFailure(int code, const std::string& message) : std::runtime_error(message), code_(code) {}
-  int code() const { return code_; }
-
- private:
-  int code_;
-};
 
 // See KeyEntry in keys.capnp.
 struct ListedKey {
@@ -31,7 +21,7 @@ struct ListedKey {
   bool isValid() const { return revoked == 0 && !expired; }
 };
 
-// Every method throws KeyFailure. Those that return a number return the version of the policy.
+// Every method throws AdminError. Those that return a number return the version of the policy.
 class KeyClient {
  public:
   explicit KeyClient(const Mount& mount) : mount_(mount) {}

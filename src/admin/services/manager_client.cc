@@ -1,66 +1,54 @@
 #include "admin/services/manager_client.h"
 
-#include <cerrno>
-#include <functional>
-
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 #include "protocol/manager_wire.h"
 
 namespace trainfs::tfs {
 namespace {
 
-using Request = std::function<ManagerReply(MdsConnection&, rpc::ManagerService::Client)>;
+constexpr const char* kTooOldToMove =
+    "the MDS is too old to move data; upgrade it and run `tfs upgrade`";
 
-ManagerReply callService(const Mount& mount, const Request& request) {
-  ManagerReply reply;
-  const auto call = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
-    try {
-      auto opened = connection.call(connection.mds().managerServiceRequest());
-      if (opened.getError() != 0)
-        reply = {opened.getError(), onlyAdminMay(mount, "query or control trainfs-manager")};
-      else
-        reply = request(connection, opened.getService().castAs<rpc::ManagerService>());
-    } catch (const kj::Exception& exception) {
-      if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;
-      reply = {EOPNOTSUPP, "the MDS is too old to move data; upgrade it and run `tfs upgrade`"};
-    }
-  };
-  const auto error = askServers(mount, call, AskAs::kRoot);
-  if (!error.empty()) return {errnoOfFailure(error), "cannot query the MDS: " + error};
-  return reply;
+rpc::ManagerService::Client managerService(MdsConnection& connection) {
+  const auto opened = openService(connection, connection.mds().managerServiceRequest(),
+                                  "query or control trainfs-manager");
+  return opened.getService().castAs<rpc::ManagerService>();
 }
 
 }  // namespace
 
 ManagerReply askManager(const Mount& mount) {
-  return callService(mount, [](MdsConnection& connection, rpc::ManagerService::Client service) {
-    auto response = connection.call(service.statusRequest());
-    return ManagerReply{.status = decodeManagerStatus(response.getStatus())};
-  });
+  ManagerReply reply;
+  const auto call = [&](MdsConnection& connection) {
+    const auto response = connection.call(managerService(connection).statusRequest());
+    reply.status = decodeManagerStatus(response.getStatus());
+    return AdminError();
+  };
+  reply.error = callLeader(mount, call, {.tooOld = kTooOldToMove});
+  return reply;
 }
 
 ManagerReply startRebalance(const Mount& mount, const std::string& pool, uint8_t thresholdPercent) {
-  return callService(mount, [&](MdsConnection& connection, rpc::ManagerService::Client service) {
-    auto request = service.startRebalanceRequest();
+  ManagerReply reply;
+  const auto call = [&](MdsConnection& connection) {
+    auto request = managerService(connection).startRebalanceRequest();
     request.setPool(pool);
     request.setThresholdPercent(thresholdPercent);
-    auto response = connection.callWithPatience(request);
-    return ManagerReply{response.getError(),
-                        response.getMessage().cStr(),
-                        {.rebalance = decodeRebalanceJob(response.getJob())}};
-  });
+    const auto response = connection.callWithPatience(request);
+    reply.status.rebalance = decodeRebalanceJob(response.getJob());
+    return errorOfReply(response);
+  };
+  reply.error = callLeader(mount, call, {Retry::kAtMostOnce, kTooOldToMove});
+  return reply;
 }
 
-ManagerReply cancelRebalance(const Mount& mount, uint64_t job) {
-  return callService(mount, [&](MdsConnection& connection, rpc::ManagerService::Client service) {
-    const RebalanceJob cancelled{.id = job, .state = RebalanceJob::State::kCancelled};
-    auto request = service.endRebalanceRequest();
-    encodeRebalanceJob(cancelled, request.initJob());
-    auto response = connection.callWithPatience(request);
-    return ManagerReply{
-        response.getError(), response.getMessage().cStr(), {.rebalance = cancelled}};
-  });
+AdminError cancelRebalance(const Mount& mount, uint64_t job) {
+  const auto call = [&](MdsConnection& connection) {
+    auto request = managerService(connection).endRebalanceRequest();
+    encodeRebalanceJob({.id = job, .state = RebalanceJob::State::kCancelled}, request.initJob());
+    return errorOfReply(connection.callWithPatience(request));
+  };
+  return callLeader(mount, call, {Retry::kAtMostOnce, kTooOldToMove});
 }
 
 }  // namespace trainfs::tfs

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "protocol/manager_status.h"
 
@@ -13,8 +14,7 @@ namespace trainfs::tfs {
 struct ManagerReply {
   // ENOTCONN: MDT0 did not reply; a caller that polls should try again. EPERM: not root.
   // EOPNOTSUPP: the MDS is too old. For the others see manager.capnp.
-  int error = 0;
-  std::string message = {};  // for the user
+  AdminError error = {};
   ManagerStatus status = {};
 };
 
@@ -25,8 +25,9 @@ inline constexpr const char* kNoManager =
 // It is not an error if no manager is active.
 ManagerReply askManager(const Mount& mount);
 
-// These two fill in only status.rebalance. A threshold of 0 stands for the parameter.
+// Fills in only status.rebalance. A threshold of 0 stands for the parameter.
 ManagerReply startRebalance(const Mount& mount, const std::string& pool, uint8_t thresholdPercent);
-ManagerReply cancelRebalance(const Mount& mount, uint64_t job);
+
+AdminError cancelRebalance(const Mount& mount, uint64_t job);
 
 }  // namespace trainfs::tfs

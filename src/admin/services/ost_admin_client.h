@@ -5,22 +5,24 @@
 #include <cstdint>
 #include <vector>
 
-#include "admin/services/config_client.h"
+#include "admin/cluster/admin_error.h"
+#include "admin/mounts/mounts.h"
+#include "trainfs/protocol/chain.h"
 
 namespace trainfs::tfs {
 
-ConfigAnswer declareOstLost(const Mount& mount, uint32_t index);
-ConfigAnswer declareOstFound(const Mount& mount, uint32_t index);
-ConfigAnswer setOstMaintenance(const Mount& mount, uint32_t index, bool on);
+AdminError declareOstLost(const Mount& mount, uint32_t index);
+AdminError declareOstFound(const Mount& mount, uint32_t index);
+AdminError setOstMaintenance(const Mount& mount, uint32_t index, bool on);
 
 // No OSTs: all that are up.
-ConfigAnswer startScrub(const Mount& mount, const std::vector<uint32_t>& osts);
+AdminError startScrub(const Mount& mount, const std::vector<uint32_t>& osts);
 
 struct ForcedHead {
   ChainId chain;
   uint32_t ost = 0;
 };
 // Returns one answer for each chain.
-std::vector<ConfigAnswer> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads);
+std::vector<AdminError> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads);
 
 }  // namespace trainfs::tfs

@@ -5,9 +5,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/cluster.h"
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
 #include "admin/cluster/relay_client.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/protocol/reserved_port.h"
@@ -21,7 +20,7 @@ rpc::QuotaKind encode(QuotaKind kind) {
   return kKinds[static_cast<int>(kind)];
 }
 
-QuotaOf decode(rpc::QuotaOf::Reader in) {
+QuotaOf decodeQuota(rpc::QuotaOf::Reader in) {
   return {in.getUsed(), in.getSoft(), in.getHard(), in.getGraceEnds()};
 }
 
@@ -30,12 +29,12 @@ void encode(const QuotaOf& quota, rpc::QuotaOf::Builder out) {
   out.setHard(quota.hard);
 }
 
-void take(rpc::Mds::QuotasResults::Reader results, uint64_t first, QuotaAnswer& answer) {
+void takeQuotas(rpc::Mds::QuotasResults::Reader results, uint64_t first, QuotaAnswer& answer) {
   std::vector<Quota> some;
   for (auto quota : results.getQuotas()) {
     KJ_REQUIRE(quota.getId() >= (some.empty() ? first : some.back().id + uint64_t{1}),
                "the server sent quota records out of order", quota.getId());
-    some.push_back({quota.getId(), decode(quota.getBytes()), decode(quota.getInodes())});
+    some.push_back({quota.getId(), decodeQuota(quota.getBytes()), decodeQuota(quota.getInodes())});
   }
   answer.quotas.insert(answer.quotas.end(), some.begin(), some.end());
   answer.graceBytesSeconds = results.getGraceBytesSeconds();
@@ -46,25 +45,24 @@ void readThroughMount(const Mount& mount, const QuotaQuery& query, QuotaAnswer& 
   try {
     const auto reply = relayQuotas(mount, query);
     const bool isRefused = reply.code == EPERM || reply.code == EACCES;
-    answer.code = isRefused ? reply.code : 0;
-    answer.error = isRefused ? "" : reply.error;
+    answer.error = isRefused ? AdminError(reply.code, "") : noReply(reply.error);
     if (reply.code == 0)
-      take(reply.message->getRoot<rpc::Mds::QuotasResults>(), query.first, answer);
+      takeQuotas(reply.message->getRoot<rpc::Mds::QuotasResults>(), query.first, answer);
   } catch (const kj::Exception& exception) {
-    answer.error = words(exception);
+    answer.error = noReply(words(exception));
   }
 }
 
 // Uses a new connection each time, because the time on one is bounded.
 void readDirectly(const Mount& mount, const QuotaQuery& query, QuotaAnswer& answer) {
-  const auto question = [&](MdsConnection& connection, const MdsAddress&) {
+  answer.error = callLeader(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().quotasRequest();
     request.setKind(static_cast<rpc::QuotaKind>(query.kind));
     request.setFirst(query.first);
     request.setMost(query.most);
-    take(connection.call(request), query.first, answer);
-  };
-  answer.error = askServers(mount, question, AskAs::kRoot);
+    takeQuotas(connection.call(request), query.first, answer);
+    return AdminError();
+  });
 }
 
 bool thisUserMayQuery(const QuotaQuery& query) {
@@ -79,17 +77,16 @@ void readSome(const Mount& mount, QuotaKind kind, uint64_t first, uint64_t most,
   const QuotaQuery query{static_cast<QuotaQuery::Kind>(encode(kind)), static_cast<uint32_t>(first),
                          static_cast<uint32_t>(most)};
   const auto key = ownKey(mount);
-  const bool mayRelay = !key && !chooseKey(mount).named && !mount.relayPoint.empty();
-  if (mayRelay && (mount.clientHasKey || geteuid() != 0))
+  if (mayRelay(mount) && (mount.clientHasKey || geteuid() != 0))
     return readThroughMount(mount, query, answer);
   if (key ? !keyMayQuery(query, *key) : !thisUserMayQuery(query)) {
-    answer.code = key ? EACCES : EPERM;
+    answer.error = {key ? EACCES : EPERM, ""};
     return;
   }
   // Root in a user namespace is an ordinary user for both the MDS and the mount.
-  if (mayRelay && !mayBindReservedPort()) return readThroughMount(mount, query, answer);
+  if (mayRelay(mount) && !mayBindReservedPort()) return readThroughMount(mount, query, answer);
   readDirectly(mount, query, answer);
-  if (mayRelay && isDenial(answer.error)) readThroughMount(mount, query, answer);
+  if (mayRelay(mount) && isDenial(answer.error.reasons)) readThroughMount(mount, query, answer);
 }
 
 QuotaAnswer readMdt(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last) {
@@ -97,42 +94,37 @@ QuotaAnswer readMdt(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t
   for (uint64_t next = first; next <= last; next = answer.quotas.back().id + uint64_t{1}) {
     size_t before = answer.quotas.size();
     readSome(mount, kind, next, std::min<uint64_t>(kQuotasPerQuery, last - next + 1), answer);
-    if (!answer.error.empty() || answer.quotas.size() == before) break;
+    if (answer.error || answer.quotas.size() == before) break;
   }
   std::erase_if(answer.quotas, [last](const Quota& quota) { return quota.id > last; });
   return answer;
 }
 
-void add(QuotaOf& sum, const QuotaOf& more) {
+void addUsage(QuotaOf& sum, const QuotaOf& more) {
   sum.used += more.used;
   bool sooner = sum.graceEnds == 0 || more.graceEnds < sum.graceEnds;
   if (more.graceEnds != 0 && sooner) sum.graceEnds = more.graceEnds;
 }
 
-void add(std::vector<Quota>& sums, const std::vector<Quota>& more) {
+void addUsage(std::vector<Quota>& sums, const std::vector<Quota>& more) {
   for (auto& quota : more) {
     auto at = std::ranges::lower_bound(sums, quota.id, {}, &Quota::id);
     if (at == sums.end() || at->id != quota.id) {
       sums.insert(at, quota);
     } else {
-      add(at->bytes, quota.bytes);
-      add(at->inodes, quota.inodes);
+      addUsage(at->bytes, quota.bytes);
+      addUsage(at->inodes, quota.inodes);
     }
   }
 }
 
 // Until one refuses.
-QuotaAnswer setOnAll(const Mount& mount, const std::function<int(MdsConnection&)>& set) {
-  const auto [error, mdts] = askMdts(mount);
-  QuotaAnswer answer;
-  answer.error = error;
-  for (const auto& mdt : mdts) {
-    answer.error = askServers(
-        mdt, [&](MdsConnection& connection, const MdsAddress&) { answer.code = set(connection); },
-        AskAs::kRoot);
-    if (!answer.error.empty() || answer.code != 0) break;
-  }
-  return answer;
+AdminError setOnAll(const Mount& mount, const std::function<int(MdsConnection&)>& set) {
+  const auto call = [&](MdsConnection& connection) { return AdminError(set(connection), ""); };
+  const auto [reasons, mdts] = askMdts(mount);
+  for (const auto& mdt : mdts)
+    if (auto error = callLeader(mdt, call)) return error;
+  return noReply(reasons);
 }
 
 }  // namespace
@@ -140,13 +132,13 @@ QuotaAnswer setOnAll(const Mount& mount, const std::function<int(MdsConnection&)
 QuotaAnswer readQuotas(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last) {
   const auto [error, mdts] = askMdts(mount);
   QuotaAnswer sum;
-  sum.error = error;
+  sum.error = noReply(error);
   for (const auto& mdt : mdts) {
     auto answer = readMdt(mdt, kind, first, last);
-    if (!answer.error.empty() || answer.code != 0) return answer;
+    if (answer.error) return answer;
     sum.graceBytesSeconds = answer.graceBytesSeconds;
     sum.graceInodesSeconds = answer.graceInodesSeconds;
-    add(sum.quotas, answer.quotas);
+    addUsage(sum.quotas, answer.quotas);
   }
   return sum;
 }
@@ -157,7 +149,7 @@ QuotaAnswer readQuotaGraces(const Mount& mount, QuotaKind kind) {
   return answer;
 }
 
-QuotaAnswer setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
+AdminError setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
   return setOnAll(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().setQuotaRequest();
     request.setKind(encode(kind));
@@ -169,8 +161,8 @@ QuotaAnswer setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
   });
 }
 
-QuotaAnswer setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
-                          uint64_t inodesSeconds) {
+AdminError setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
+                         uint64_t inodesSeconds) {
   return setOnAll(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().setQuotaGraceRequest();
     request.setKind(encode(kind));

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "admin/services/quota_owner.h"
 
@@ -23,22 +24,21 @@ struct Quota {
   QuotaOf bytes, inodes;
 };
 
-// `error` is not empty: nobody answered, and why. `code`: what the MDS answered, an errno.
 struct QuotaAnswer {
-  std::string error;
-  int code = 0;
+  AdminError error;
   std::vector<Quota> quotas;  // by id
   uint64_t graceBytesSeconds = 0, graceInodesSeconds = 0;
 };
 
-// The code is EPERM if the user may not see that, and EACCES if the key does not allow it.
+// A refusal has no message and no `reasons`. Its code is EPERM if the user may not see that, and
+// EACCES if the key does not allow it.
 // Who from `first` to `last` has used something or has a limit, and the graces of this kind.
 QuotaAnswer readQuotas(const Mount& mount, QuotaKind kind, uint32_t first, uint32_t last);
 // Only the graces, which every user may see.
 QuotaAnswer readQuotaGraces(const Mount& mount, QuotaKind kind);
 // The four limits.
-QuotaAnswer setQuota(const Mount& mount, QuotaKind kind, const Quota& quota);
-QuotaAnswer setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
-                          uint64_t inodesSeconds);
+AdminError setQuota(const Mount& mount, QuotaKind kind, const Quota& quota);
+AdminError setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
+                         uint64_t inodesSeconds);
 
 }  // namespace trainfs::tfs

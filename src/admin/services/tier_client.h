@@ -6,14 +6,15 @@
 #include <string>
 #include <vector>
 
-#include "admin/services/config_client.h"
+#include "admin/cluster/admin_error.h"
+#include "admin/mounts/mounts.h"
 #include "tiering/policy.h"
 #include "tiering/rule_file.h"
 
 namespace trainfs::tfs {
 
 // A file without tiers removes the rules.
-ConfigAnswer loadTierRules(const Mount& mount, const tiering::RuleFile& file);
+AdminError loadTierRules(const Mount& mount, const tiering::RuleFile& file);
 
 struct TierOverview {
   tiering::TierState state;
@@ -21,7 +22,7 @@ struct TierOverview {
   uint64_t droppedReads = 0;
 };
 // Scans all files of all MDTs.
-ConfigAnswer surveyTiers(const Mount& mount, TierOverview& overview);
+AdminError surveyTiers(const Mount& mount, TierOverview& overview);
 
 struct PlannedMove {
   tiering::FileFacts file;
@@ -29,7 +30,10 @@ struct PlannedMove {
   std::string path = {};  // from the root of the file system; empty if it is unknown
 };
 // Scans them again. Only the first `pathsMax` moves get a path.
-ConfigAnswer planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
-                       const std::function<void(const PlannedMove&)>& visit);
+AdminError planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
+                     const std::function<void(const PlannedMove&)>& visit);
+
+// The paths of inodes of one MDT, in the same order. After an error there are fewer.
+std::vector<std::string> askPaths(const Mount& mdt, const std::vector<InodeId>& inodes);
 
 }  // namespace trainfs::tfs

@@ -1,24 +1,19 @@
 #include "admin/services/upgrade_client.h"
 
 #include <cerrno>
-#include <functional>
 
-#include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/cluster/call_leader.h"
 
 namespace trainfs::tfs {
 namespace {
 
-void askLeader(MdtLevels& mdt, const Question& request) {
-  const auto ask = [&](MdsConnection& connection, const MdsAddress& server) {
+void callForUpgrade(MdtLevels& mdt, const LeaderCall& call) {
+  const auto ask = [&](MdsConnection& connection) {
     connection.requireLeader();
-    request(connection, server);
+    return call(connection);
   };
-  mdt.error = 0;
-  const auto errors = askServers(mdt.source, ask, AskAs::kRoot, Retry::kIdempotent);
-  if (errors.empty()) return;
-  mdt.error = errnoOfFailure(errors);
-  mdt.message = errors;
+  mdt.error = callLeader(mdt.source, ask, {.retry = Retry::kIdempotent});
+  if (!mdt.error.reasons.empty()) mdt.error.message = mdt.error.reasons;
 }
 
 rpc::UpgradeStep wireStep(UpgradeStep step) {
@@ -27,19 +22,17 @@ rpc::UpgradeStep wireStep(UpgradeStep step) {
                                           : rpc::UpgradeStep::ACTIVATE;
 }
 
-void takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
-  if (reply.getError() != 0 && reply.getError() != EBUSY) {
-    mdt.error = reply.getError();
-    mdt.message = mdt.error == EPERM ? onlyAdminMay(mdt.source, "run this command")
-                                     : "the request is invalid";
-    return;
-  }
+AdminError takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
+  const int code = reply.getError();
+  if (code == EPERM) return {code, onlyAdminMay(mdt.source, "run this command")};
+  if (code != 0 && code != EBUSY) return {code, "the request is invalid"};
   const auto status = reply.getStatus();
   mdt.levels = {.floor = status.getFloor(), .level = status.getLevel()};
   for (auto blocker : status.getBlockers())
     mdt.blockers.push_back({blocker.getKind().cStr(), blocker.getName().cStr(),
                             blocker.getReason().cStr(), blocker.getTransient()});
   mdt.unlistedBlockers = status.getBlockerCount() - status.getBlockers().size();
+  return {};
 }
 
 }  // namespace
@@ -47,13 +40,10 @@ void takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
 std::vector<MdtLevels> listMdts(const Mount& mount) {
   MdtLevels first{.source = mount};
   std::vector<MdtLevels> all;
-  askLeader(first, [&](MdsConnection& connection, const MdsAddress& /*server*/) {
-    if (connection.mdtIndex() != 0) {
-      first.error = EINVAL;
-      first.message =
-          "this server does not serve MDT0000; give the mount source of the file system";
-      return;
-    }
+  callForUpgrade(first, [&](MdsConnection& connection) -> AdminError {
+    if (connection.mdtIndex() != 0)
+      return {EINVAL,
+              "this server does not serve MDT0000; give the mount source of the file system"};
     auto reply = connection.call(connection.mds().statusRequest());
     for (auto mdt : reply.getStatus().getMap().getMdts()) {
       if (mdt.getIndex() == 0) continue;
@@ -64,6 +54,7 @@ std::vector<MdtLevels> listMdts(const Mount& mount) {
           other.source.servers.push_back(server);
       all.push_back(std::move(other));
     }
+    return {};
   });
   all.insert(all.begin(), std::move(first));
   return all;
@@ -72,20 +63,21 @@ std::vector<MdtLevels> listMdts(const Mount& mount) {
 void requestStep(MdtLevels& mdt, UpgradeStep step, bool allowDownOsts) {
   mdt.blockers.clear();
   mdt.unlistedBlockers = 0;
-  askLeader(mdt, [&](MdsConnection& connection, const MdsAddress& server) {
+  callForUpgrade(mdt, [&](MdsConnection& connection) -> AdminError {
     KJ_REQUIRE(connection.mdtIndex() == mdt.index, "the server serves a different MDT");
     auto request = connection.mds().upgradeRequest();
     request.setStep(wireStep(step));
     request.setLevel(kFeatureLevelMax);
     request.setAllowDownOsts(allowDownOsts);
     try {
-      takeReply(connection.callWithPatience(request), mdt);
+      return takeReply(connection.callWithPatience(request), mdt);
     } catch (const kj::Exception& exception) {
       if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;
-      mdt.blockers.push_back({"replica", nameOf(server),
+      mdt.blockers.push_back({"replica", nameOf(connection.server()),
                               "supports only feature level 0; restart this MDS with the new "
                               "program, then check the OSTs and clients"});
     }
+    return {};
   });
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/admin_error.h"
 #include "admin/mounts/mounts.h"
 #include "trainfs/protocol/feature_level.h"
 
@@ -21,8 +22,7 @@ struct MdtLevels {
   Mount source;  // has the servers of this MDT
 
   // The result of the last request.
-  int error = 0;  // errno; not 0: there was no reply, and `message` says why
-  std::string message;
+  AdminError error;
   FeatureLevels levels;
   std::vector<UpgradeBlocker> blockers;
   uint32_t unlistedBlockers = 0;

@@ -6,11 +6,11 @@
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
+#include "admin/health/health_report.h"
 #include "admin/output/json_text.h"
 #include "admin/output/table.h"
 #include "base/escape.h"
 #include "process/subprocess.h"
-#include "admin/health/health_report.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::manager {

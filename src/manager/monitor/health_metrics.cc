@@ -4,8 +4,8 @@
 #include <map>
 
 #include "admin/cluster/file_systems.h"
-#include "base/escape.h"
 #include "admin/health/replication.h"
+#include "base/escape.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::manager {

@@ -6,6 +6,9 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
+#include "admin/health/clock_health.h"
+#include "admin/services/activity_client.h"
+#include "admin/services/manager_client.h"
 #include "auth/keyring.h"
 #include "manager/core/counters.h"
 #include "manager/monitor/alert_channel.h"
@@ -13,9 +16,6 @@
 #include "manager/monitor/status_page.h"
 #include "manager/monitor/web_access.h"
 #include "manager/monitor/web_server.h"
-#include "admin/services/activity_client.h"
-#include "admin/services/manager_client.h"
-#include "admin/health/clock_health.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -208,7 +208,7 @@ class Monitor::Impl {
                               mount, [this](const auto& status) { return probe(status); },
                               [&](const auto& survey) { return checkClocks(mount, survey); })};
     if (health.report.survey.status.error.empty())
-      if (auto reply = tfs::askManager(mount); reply.error == 0)
+      if (auto reply = tfs::askManager(mount); !reply.error)
         health.managers = std::move(reply.status);
     health.at = WallClock::now();
     const bool isStandby = !parts_.counters.active && health.managers &&
@@ -222,8 +222,8 @@ class Monitor::Impl {
 
   Milliseconds checkLoad() {
     auto reply = tfs::askActivity(present(), tfs::topQuery(tfs::TopBy::kJob));
-    LoadSnapshot load{reply.message, {}};
-    if (reply.error == 0) {
+    LoadSnapshot load{reply.error.message, {}};
+    if (!reply.error) {
       load.jobs = tfs::makeTopTable(source_, tfs::TopBy::kJob, tfs::TopSort::kWait,
                                     lastView_.value_or(reply.view), reply.view);
       lastView_ = std::move(reply.view);

@@ -9,13 +9,13 @@
 #include <set>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/health/replication.h"
 #include "admin/output/html.h"
 #include "admin/output/json_text.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
-#include "striping/fill_groups.h"
 #include "admin/reports/rebalance_format.h"
-#include "admin/health/replication.h"
+#include "striping/fill_groups.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::manager {

@@ -7,9 +7,9 @@
 #include <mutex>
 #include <optional>
 
-#include "protocol/manager_status.h"
-#include "admin/reports/top_rows.h"
 #include "admin/health/health_report.h"
+#include "admin/reports/top_rows.h"
+#include "protocol/manager_status.h"
 
 namespace trainfs::manager {
 

@@ -3,5 +3,6 @@ test('monitoring',
     'test_limits.cc', 'test_reports.cc', 'test_clocks.cc',
     cpp_pch: '../../lib/cpp/pch.h',
     include_directories: include_directories('../..'),
-    dependencies: [manager_monitor_dep, fuse_support_dep, mds_server_dep, catch2], override_options: test_options),
+    dependencies: [manager_monitor_dep, tfs_dep, fuse_support_dep, mds_server_dep, catch2],
+    override_options: test_options),
   suite: ['unit', 'memory', 'threads'])

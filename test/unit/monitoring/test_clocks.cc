@@ -2,9 +2,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
+#include "admin/health/clock_health.h"
 #include "mds/base/leader_clock.h"
 #include "mds/service/clock_vote.h"
-#include "admin/health/clock_health.h"
 
 namespace trainfs {
 namespace {

@@ -3,10 +3,10 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include "admin/health/replication.h"
 #include "striping/placement.h"
 #include "tfs/find/find_tests.h"
 #include "tfs/layout/layout_format.h"
-#include "admin/health/replication.h"
 
 namespace trainfs::tfs::chains_test {
 

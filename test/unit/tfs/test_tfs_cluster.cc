@@ -9,6 +9,7 @@
 #include <future>
 #include <thread>
 
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/cluster.h"
 #include "mds.capnp.h"
 
@@ -25,6 +26,7 @@ class FakeMds final : public rpc::Mds::Server {
     auto results = context.getResults();
     results.setProtocolVersion(rpc::PROTOCOL_VERSION);
     results.setFsname("trainfs");
+    results.setTerm(1);
     return kj::READY_NOW;
   }
   kj::Promise<void> status(StatusContext context) override {
@@ -137,6 +139,31 @@ TEST_CASE("an MDS that does not answer is given up in time") {
   auto status = askCluster(mountOn({server.port()}));
   REQUIRE(status.error.find("timed out waiting for a reply") != std::string::npos);
   REQUIRE(std::chrono::steady_clock::now() - begin < kPatience * 3);
+}
+
+TEST_CASE("a change that must not run twice goes to only one leader") {
+  Server first, second;
+  const Mount mount = mountOn({first.port(), second.port()});
+  int calls = 0;
+  const auto losesReply = [&calls](MdsConnection&) -> AdminError {
+    ++calls;
+    kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the leader has died"));
+  };
+  REQUIRE(callLeader(mount, losesReply, {Retry::kAtMostOnce}).code == ENOTCONN);
+  REQUIRE(calls == 1);
+  REQUIRE(callLeader(mount, losesReply).code == ENOTCONN);
+  REQUIRE(calls == 3);
+}
+
+TEST_CASE("a leader that lacks a request is reported as too old") {
+  Server server;
+  const auto call = [](MdsConnection& connection) {
+    connection.call(connection.mds().ostAdminRequest());
+    return AdminError();
+  };
+  const auto error = callLeader(mountOn({server.port()}), call, {.tooOld = "too old"});
+  REQUIRE(error.code == EOPNOTSUPP);
+  REQUIRE(error.message == "too old");
 }
 
 TEST_CASE("ports are probed all at once, each with its own answer") {

@@ -1,8 +1,8 @@
 // The rules of tfs health for conditions that are slow to produce with real servers.
 #include <catch2/catch_test_macros.hpp>
 
-#include "admin/output/plain_text.h"
 #include "admin/health/diagnosis.h"
+#include "admin/output/plain_text.h"
 
 namespace trainfs::tfs::health_test {
 

@@ -12,12 +12,13 @@
 #include <random>
 #include <thread>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/services/activity_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/activity/profile_report.h"
 #include "tfs/activity/profiled_command.h"
@@ -28,20 +29,13 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr const char* kName = "profile";
-constexpr uint64_t kDurationSecondsMax = 365 * 86400;
+constexpr uint64_t kProfileSecondsMax = 365 * 86400;
 constexpr std::chrono::milliseconds kLastReportMargin{400}, kLastViewTimeout{20'000};
 constexpr int kExitCannotRun = 126, kExitNotFound = 127;  // as in a shell
 
-constexpr option kLongOptions[] = {
-    {"job", required_argument, nullptr, 'j'},  {"duration", required_argument, nullptr, 'd'},
-    {"fs", required_argument, nullptr, 'f'},   {"output", required_argument, nullptr, 'o'},
-    {"html", required_argument, nullptr, 'H'}, {"json", no_argument, nullptr, kLongJson},
-    {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
-
-struct Request {
-  std::string job, output, html;
-  std::vector<std::string> command, place;
+struct ProfileRequest {
+  std::string job, output, html, place;
+  std::vector<std::string> command;
   std::optional<uint64_t> durationSeconds;
   bool json = false;
 };
@@ -75,7 +69,8 @@ class ReportFile {
  private:
   int complain() const {
     const int error = errno;
-    return failure(kName, "cannot write " + printable(path_) + ": " + std::strerror(error), error);
+    return failure(kProfile.name, "cannot write " + printable(path_) + ": " + std::strerror(error),
+                   error);
   }
 
   std::string path_;
@@ -89,7 +84,7 @@ class Sampler {
   ActivityReply take() {
     auto reply = askActivity(mount_, query_);
     const auto now = Clock::now();
-    if (reply.error == 0) {
+    if (!reply.error) {
       if (start_ == Clock::time_point()) start_ = due_ = now;
       recorder_.add(reply.view, secondsBetween(start_, now));
       interval_ = std::chrono::milliseconds(reply.view.intervalMilliseconds);
@@ -119,16 +114,17 @@ class Sampler {
 
 constexpr uint32_t kProfileParts = activity::Query::kJobs | activity::Query::kJobFiles;
 
-int profileCommand(const Mount& mount, const Request& request, Profile& profile) {
+int profileCommand(const Mount& mount, const ProfileRequest& request, Profile& profile) {
   std::random_device random;
   const uint64_t number = (uint64_t{random()} << 32) | random() | 1;
   Sampler sampler(mount, {.parts = kProfileParts, .profile = number});
-  if (const auto reply = sampler.take(); reply.error != 0)
-    return failure(kName, reply.message + "; the command was not started", reply.error);
+  if (const auto reply = sampler.take(); reply.error)
+    return failure(kProfile.name, reply.error.message + "; the command was not started",
+                   reply.error.code);
   ProfiledCommand command;
   if (const int error =
           command.start(request.command, number, request.json && request.output.empty()))
-    return failure(kName,
+    return failure(kProfile.name,
                    "cannot run " + printable(request.command[0]) + ": " + std::strerror(error),
                    error == ENOENT ? kExitNotFound : kExitCannotRun);
   std::optional<ProfiledCommand::Ended> ended;
@@ -139,9 +135,9 @@ int profileCommand(const Mount& mount, const Request& request, Profile& profile)
     std::this_thread::sleep_until(sampler.due());
     const auto askedAt = Clock::now();
     const auto reply = sampler.take();
-    isDone = askedAt >= (reply.error == 0 ? settled : settled + kLastViewTimeout);
-    if (isDone && reply.error != 0)
-      warning(kName, reply.message + "; the end of the run is missing");
+    isDone = askedAt >= (!reply.error ? settled : settled + kLastViewTimeout);
+    if (isDone && reply.error)
+      warning(kProfile.name, reply.error.message + "; the end of the run is missing");
   }
   profile = sampler.result();
   profile.seconds = secondsBetween(sampler.start(), ended->at);
@@ -155,10 +151,10 @@ int profileCommand(const Mount& mount, const Request& request, Profile& profile)
   return 0;
 }
 
-int profileJob(const Mount& mount, const Request& request, Profile& profile) {
+int profileJob(const Mount& mount, const ProfileRequest& request, Profile& profile) {
   Sampler sampler(mount, {.parts = kProfileParts, .job = request.job});
   const auto first = sampler.take();
-  if (first.error != 0) return failure(kName, first.message, first.error);
+  if (first.error) return reportError(kProfile, first.error);
   std::signal(SIGINT, [](int) { isInterrupted = 1; });
   const auto end = sampler.start() + std::chrono::seconds(request.durationSeconds.value_or(10));
   auto last = first.view;
@@ -166,13 +162,13 @@ int profileJob(const Mount& mount, const Request& request, Profile& profile) {
     showProgress(fmt::format("watching for {:.0f} s more; Ctrl-C ends it",
                              secondsBetween(Clock::now(), end)));
     std::this_thread::sleep_until(sampler.due());
-    if (auto reply = sampler.take(); reply.error == 0) last = std::move(reply.view);
+    if (auto reply = sampler.take(); !reply.error) last = std::move(reply.view);
   }
   hideProgress();
   profile = sampler.result();
   if (profile.usage.isEmpty())
     return failure(
-        kName,
+        kProfile.name,
         fmt::format("{} job '{}' has done I/O in the last 10 minutes; `tfs top` lists the jobs",
                     last.complete ? "no" : "for this user, no", printable(request.job)),
         ENOENT);
@@ -188,7 +184,7 @@ int profileJob(const Mount& mount, const Request& request, Profile& profile) {
   return 0;
 }
 
-int report(const Mount& mount, const Request& request) {
+int reportProfile(const Mount& mount, const ProfileRequest& request) {
   ReportFile output, html;
   Profile profile;
   if (const int error = output.open(request.output)) return error;
@@ -202,46 +198,47 @@ int report(const Mount& mount, const Request& request) {
   return profile.exitStatus.value_or(0) != 0 ? *profile.exitStatus : error;
 }
 
-std::string takeOption(int option, const std::string& value, Request& request) {
-  if (option != kLongJson && value.empty()) return "the value of an option is empty";
-  if (option == 'j') request.job = value;
-  if (option == 'f') request.place = {value};
-  if (option == 'o') request.output = value;
-  if (option == 'H') request.html = value;
-  request.json |= option == kLongJson;
-  if (option == 'd' && (!parseDuration(value, request.durationSeconds.emplace()) ||
-                        *request.durationSeconds > kDurationSecondsMax))
+std::vector<CommandOption> profileOptions(ProfileRequest& request) {
+  constexpr const char* kEmpty = "the value of an option is empty";
+  const auto into = [](std::string& target) {
+    return [&target](const char* value) { return (target = value).empty() ? kEmpty : ""; };
+  };
+  const auto takeDuration = [&request](const std::string& value) -> std::string {
+    if (value.empty()) return kEmpty;
+    auto& seconds = request.durationSeconds.emplace();
+    if (parseDuration(value, seconds) && seconds <= kProfileSecondsMax) return {};
     return "invalid time '" + printable(value) + "' for --duration; examples: 0, 30, 10m";
-  return {};
+  };
+  return {{"job", 'j', into(request.job)},  {"duration", 'd', takeDuration},
+          {"fs", 'f', into(request.place)}, {"output", 'o', into(request.output)},
+          {"html", 0, into(request.html)},  {"json", 0, request.json}};
 }
 
-int run(int argc, char** argv) {
-  Request request;
-  OptionReader reader(argc, argv, "+:hj:d:f:o:", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kProfile.help, stdout), 0;
-    if (const auto wrong = takeOption(option, reader.argument(), request); !wrong.empty())
-      return usageError(kName, wrong);
-  }
-  request.command.assign(argv + reader.firstPositional(), argv + argc);
-  const bool hasDashes = std::string_view(argv[reader.firstPositional() - 1]) == "--";
-  if (!request.job.empty() && request.command.size() == 1 && request.place.empty() && !hasDashes)
-    request.place = std::exchange(request.command, {});
+int runProfile(int argc, char** argv) {
+  ProfileRequest request;
+  auto [exitStatus, words] =
+      readCommandLine(kProfile, argc, argv, profileOptions(request), OptionPlace::kBeforeWords);
+  if (exitStatus) return *exitStatus;
+  request.command = words;
+  std::vector<std::string> places;
+  if (!request.place.empty()) places = {request.place};
+  const bool hasDashes = std::string_view(argv[argc - words.size() - 1]) == "--";
+  if (!request.job.empty() && request.command.size() == 1 && places.empty() && !hasDashes)
+    places = std::exchange(request.command, {});
   // Without the dashes, tfs would take an option --key of the command for its own.
   if (request.job.empty() == request.command.empty() || (request.job.empty() && !hasDashes))
-    return usageError(kName, "give either --job ID, or -- and then a command");
+    return usageError(kProfile.name, "give either --job ID, or -- and then a command");
   if (request.job.empty() && request.durationSeconds)
-    return usageError(kName, "--duration is only for --job");
+    return usageError(kProfile.name, "--duration is only for --job");
   if (request.job.size() > activity::kJobNameBytesMax)
     request.job.resize(activity::kJobNameBytesMax);
-  if (const auto mounts = trainfsMounts(); request.place.empty() && mountOf(mounts, ".") != nullptr)
-    request.place = {"."};
-  return withOneSource(kName, request.place,
-                       [&](const Mount& mount) { return report(mount, request); });
+  if (const auto mounts = trainfsMounts(); places.empty() && mountOf(mounts, ".") != nullptr)
+    places = {"."};
+  return withOneSource(kProfile.name, places,
+                       [&](const Mount& mount) { return reportProfile(mount, request); });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs profile [OPTION]... -- COMMAND [ARGUMENT]...
+constexpr const char* kProfileHelp = R"(Usage: tfs profile [OPTION]... -- COMMAND [ARGUMENT]...
        tfs profile [OPTION]... --job ID [PATH|SOURCE]
 Reports the I/O of a command or a job: throughput over time, request sizes, sequential and random
 shares, cache hits, locality, write bursts, the slowest files, and the time spent blocked. It needs
@@ -264,6 +261,7 @@ Examples:
 
 }  // namespace
 
-const Command kProfile = {kName, "report the I/O of a command or a job", kHelp, run};
+const Command kProfile = {"profile", "report the I/O of a command or a job", kProfileHelp,
+                          runProfile};
 
 }  // namespace trainfs::tfs

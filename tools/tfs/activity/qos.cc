@@ -9,14 +9,15 @@
 #include <nlohmann/json.hpp>
 
 #include "activity/records.h"
-#include "admin/services/config_client.h"
-#include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/table.h"
-#include "tfs/activity/activity_commands.h"
+#include "admin/services/config_client.h"
 #include "admin/services/quota_owner.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
+#include "tfs/activity/activity_commands.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -24,20 +25,7 @@ namespace {
 
 using namespace activity;
 
-constexpr const char* kName = "qos";
-
-constexpr option kLongOptions[] = {{"job", required_argument, nullptr, 'j'},
-                                   {"user", required_argument, nullptr, 'u'},
-                                   {"client", required_argument, nullptr, 'c'},
-                                   {"bytes", required_argument, nullptr, 'b'},
-                                   {"bandwidth", required_argument, nullptr, 'b'},
-                                   {"ops", required_argument, nullptr, 'o'},
-                                   {"all", no_argument, nullptr, 'a'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-struct Request {
+struct QosRequest {
   std::optional<Scope> scope;
   std::string pattern;
   std::array<std::optional<uint64_t>, kResources> rates;  // 0: remove the limit
@@ -59,7 +47,7 @@ std::optional<uint64_t> parseOperations(const std::string& text) {
   return std::llround(number);
 }
 
-std::string takeRate(Resource resource, std::string text, Request& request) {
+std::string takeRate(Resource resource, std::string text, QosRequest& request) {
   const std::string typed = printable(text);
   if (text.ends_with("/s")) text.resize(text.size() - 2);
   const std::string word = lowerCase(text);
@@ -82,7 +70,7 @@ std::string takeRate(Resource resource, std::string text, Request& request) {
          "' for --bytes; expected 64K to 1P bytes (not bits) per second, such as 500M, or none";
 }
 
-std::string takeSubject(Scope scope, const std::string& text, Request& request) {
+std::string takeSubject(Scope scope, const std::string& text, QosRequest& request) {
   if (request.scope) return "give only one of --job, --user and --client";
   request.scope = scope;
   request.pattern = text;
@@ -99,14 +87,21 @@ std::string takeSubject(Scope scope, const std::string& text, Request& request) 
   return checkLimitParameter({}, limitParameter(scope, kOperations, request.pattern), 1);
 }
 
-std::string takeOption(int option, const std::string& value, Request& request) {
-  if (option == 'j') return takeSubject(Scope::kJob, value, request);
-  if (option == 'u') return takeSubject(Scope::kUser, value, request);
-  if (option == 'c') return takeSubject(Scope::kClient, value, request);
-  if (option == 'b' || option == 'o')
-    return takeRate(option == 'b' ? kBytes : kOperations, value, request);
-  (option == 'a' ? request.all : request.json) = true;
-  return {};
+std::vector<CommandOption> qosOptions(QosRequest& request) {
+  const auto subject = [&request](Scope scope) {
+    return [&request, scope](const char* value) { return takeSubject(scope, value, request); };
+  };
+  const auto rate = [&request](Resource resource) {
+    return [&request, resource](const char* value) { return takeRate(resource, value, request); };
+  };
+  return {{"job", 'j', subject(Scope::kJob)},
+          {"user", 'u', subject(Scope::kUser)},
+          {"client", 'c', subject(Scope::kClient)},
+          {"bytes", 'b', rate(kBytes)},
+          {"bandwidth", 'b', rate(kBytes)},
+          {"ops", 'o', rate(kOperations)},
+          {"all", 'a', request.all},
+          {"json", 0, request.json}};
 }
 
 std::string subjectOf(const LimitRule& rule) {
@@ -143,11 +138,12 @@ int store(const Mount& mount, const LimitRule& rule, Resource resource, uint64_t
   const auto answer = setParameter(mount, limitParameter(rule.scope, resource, rule.pattern),
                                    rate == 0 ? std::nullopt : std::optional(rate));
   if (answer.code == ENOENT)
-    return failure(kName, "the MDS is too old for limits; install the new programs", EOPNOTSUPP);
-  return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+    return failure(kQos.name, "the MDS is too old for limits; install the new programs",
+                   EOPNOTSUPP);
+  return reportError(kQos, answer);
 }
 
-int setLimit(const Mount& mount, const Request& request) {
+int setLimit(const Mount& mount, const QosRequest& request) {
   for (const Resource resource : {kBytes, kOperations})
     if (const auto& rate = request.rates[resource])
       if (const int error = store(mount, {*request.scope, request.pattern}, resource, *rate))
@@ -155,18 +151,17 @@ int setLimit(const Mount& mount, const Request& request) {
   return 0;
 }
 
-int act(const std::string& verb, const Mount& mount, const Request& request) {
+int act(const std::string& verb, const Mount& mount, const QosRequest& request) {
   if (verb == "set") return setLimit(mount, request);
   const auto status = askCluster(mount);
-  if (!status.error.empty())
-    return failure(kName, "cannot query the MDS: " + status.error, errnoOfFailure(status.error));
+  if (!status.error.empty()) return reportError(kQos, noReply(status.error));
   auto rules = limitRules(status.config);
   std::erase_if(rules, [&](const LimitRule& rule) {
     return request.scope && (rule.scope != *request.scope || rule.pattern != request.pattern);
   });
   if (verb == "list") return printRules(rules, request.json), 0;
   if (rules.empty() && !request.all)
-    return failure(kName, "there is no such limit; `tfs qos list` shows them", ENOENT);
+    return failure(kQos.name, "there is no such limit; `tfs qos list` shows them", ENOENT);
   for (const auto& rule : rules)
     for (const Resource resource : {kBytes, kOperations})
       if (rule.rates[resource] != 0)
@@ -174,7 +169,7 @@ int act(const std::string& verb, const Mount& mount, const Request& request) {
   return 0;
 }
 
-std::string checkRequest(const std::string& verb, const Request& request) {
+std::string checkQosRequest(const std::string& verb, const QosRequest& request) {
   if (request.all && (verb != "clear" || request.scope)) return "--all is only for `clear`, alone";
   if (verb != "set" && request.hasRate()) return "--bytes and --ops are only for `set`";
   if (verb != "list" && !request.scope && !request.all)
@@ -183,16 +178,10 @@ std::string checkRequest(const std::string& verb, const Request& request) {
   return {};
 }
 
-int run(int argc, char** argv) {
-  Request request;
-  OptionReader reader(argc, argv, ":hj:u:c:b:o:a", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kQos.help, stdout), 0;
-    if (const auto wrong = takeOption(option, reader.argument(), request); !wrong.empty())
-      return usageError(kName, wrong);
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+int runQos(int argc, char** argv) {
+  QosRequest request;
+  auto [exitStatus, words] = readCommandLine(kQos, argc, argv, qosOptions(request));
+  if (exitStatus) return *exitStatus;
   std::string verb = "list";
   if (!words.empty() && words[0].find('/') == std::string::npos && words[0] != ".") {
     verb = words[0];
@@ -201,13 +190,15 @@ int run(int argc, char** argv) {
   if (verb == "show" || verb == "ls") verb = "list";
   if (verb == "remove" || verb == "rm" || verb == "delete") verb = "clear";
   if (verb != "set" && verb != "list" && verb != "clear")
-    return usageError(kName, "unknown verb '" + printable(verb) + "'; expected set, list or clear");
-  if (const auto wrong = checkRequest(verb, request); !wrong.empty())
-    return usageError(kName, wrong);
-  return withOneSource(kName, words, [&](const Mount& mount) { return act(verb, mount, request); });
+    return usageError(kQos.name,
+                      "unknown verb '" + printable(verb) + "'; expected set, list or clear");
+  if (const auto wrong = checkQosRequest(verb, request); !wrong.empty())
+    return usageError(kQos.name, wrong);
+  return withOneSource(kQos.name, words,
+                       [&](const Mount& mount) { return act(verb, mount, request); });
 }
 
-constexpr const char* kHelp =
+constexpr const char* kQosHelp =
     R"(Usage: tfs qos set   SUBJECT [--bytes RATE] [--ops RATE] [PATH|SOURCE]
        tfs qos clear SUBJECT|--all [PATH|SOURCE]
        tfs qos list  [SUBJECT] [--json] [PATH|SOURCE]
@@ -235,6 +226,6 @@ Examples:
 
 }  // namespace
 
-const Command kQos = {kName, "limit the I/O of a job, user or client", kHelp, run};
+const Command kQos = {"qos", "limit the I/O of a job, user or client", kQosHelp, runQos};
 
 }  // namespace trainfs::tfs

@@ -7,13 +7,14 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "admin/services/activity_client.h"
-#include "tfs/activity/activity_commands.h"
 #include "admin/reports/top_rows.h"
+#include "admin/services/activity_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
+#include "tfs/activity/activity_commands.h"
 #include "tfs/activity/top_screen.h"
 #include "trainfs/base/values.h"
 
@@ -22,20 +23,9 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr const char* kName = "top";
 constexpr uint64_t kIntervalSecondsMax = 300;  // well below the lifetime of an idle job
 
-constexpr option kLongOptions[] = {{"by", required_argument, nullptr, 'b'},
-                                   {"sort", required_argument, nullptr, 's'},
-                                   {"interval", required_argument, nullptr, 'i'},
-                                   {"count", required_argument, nullptr, 'n'},
-                                   {"once", no_argument, nullptr, '1'},
-                                   {"limit", required_argument, nullptr, 'l'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-struct Request {
+struct TopRequest {
   TopBy by = TopBy::kJob;
   TopSort sort = TopSort::kWait;
   uint64_t intervalSeconds = 2;
@@ -57,40 +47,48 @@ std::string choose(const char* option, const std::string& text,
   return {};
 }
 
-std::string takeOption(int option, const std::string& value, Request& request) {
-  if (option == 'b') return choose("--by", value, kTopByNames, request.by);
-  if (option == 's') return choose("--sort", value, kTopSortNames, request.sort);
-  if (option == 'i' && (!parseDuration(value, request.intervalSeconds) ||
-                        request.intervalSeconds > kIntervalSecondsMax))
+std::vector<CommandOption> topOptions(TopRequest& request) {
+  const auto takeInterval = [&request](const std::string& value) -> std::string {
+    auto& seconds = request.intervalSeconds;
+    if (parseDuration(value, seconds) && seconds <= kIntervalSecondsMax) return {};
     return "invalid interval '" + printable(value) + "'; expected 0 to 300 whole seconds";
-  if (option == 'n' || option == 'l') {
-    const uint64_t number = parseUnsigned(value).value_or(0);
-    if (number == 0) return "invalid number '" + printable(value) + "'; expected 1 or more";
-    (option == 'n' ? request.count : request.limit) = number;
-  }
-  if (option == '1') request.count = 1;
-  request.json |= option == kLongJson;
-  return {};
+  };
+  const auto into = [](uint64_t& number) {
+    return [&number](const std::string& value) {
+      number = parseUnsigned(value).value_or(0);
+      return number != 0 ? "" : "invalid number '" + printable(value) + "'; expected 1 or more";
+    };
+  };
+  return {
+      {"by", 'b', [&](const char* by) { return choose("--by", by, kTopByNames, request.by); }},
+      {"sort", 's',
+       [&](const char* by) { return choose("--sort", by, kTopSortNames, request.sort); }},
+      {"interval", 'i', takeInterval},
+      {"count", 'n', into(request.count)},
+      {"once", '1', [&request, into](const char* /*value*/) { return into(request.count)("1"); },
+       no_argument},
+      {"limit", 'l', into(request.limit)},
+      {"json", 0, request.json}};
 }
 
 // Takes a view at the end of each interval.
 class Watch {
  public:
-  Watch(const Mount& mount, Request request) : request(request), mount_(mount) {}
+  Watch(const Mount& mount, TopRequest request) : request(request), mount_(mount) {}
 
   // Drops the earlier views.
   ActivityReply start() {
     auto reply = ask();
     before_ = now_ = reply.view;
     due_ = Clock::now();
-    hasView_ = reply.error == 0;
+    hasView_ = !reply.error;
     advance();
     return reply;
   }
   ActivityReply next() {
     if (!hasView_) return start();
     auto reply = ask();
-    if (reply.error == 0) before_ = std::exchange(now_, reply.view);
+    if (!reply.error) before_ = std::exchange(now_, reply.view);
     advance();
     return reply;
   }
@@ -101,15 +99,15 @@ class Watch {
     return table;
   }
 
-  Request request;
+  TopRequest request;
 
  private:
   ActivityReply ask() const {
     auto reply = askActivity(mount_, topQuery(request.by));
-    if (reply.error == 0 && !reply.view.complete && request.by > TopBy::kUser)
-      return {EPERM,
-              "only root or an admin key may see clients, OSTs and files; --by job shows "
-              "your own jobs, and `tfs profile` their files"};
+    if (!reply.error && !reply.view.complete && request.by > TopBy::kUser)
+      return {{EPERM,
+               "only root or an admin key may see clients, OSTs and files; --by job shows "
+               "your own jobs, and `tfs profile` their files"}};
     fillMissingPaths(mount_, reply.view.files);
     return reply;
   }
@@ -128,13 +126,13 @@ class Watch {
 
 // A failover does not end a run that has no count.
 int printTables(const Mount& mount, Watch& watch) {
-  const Request& request = watch.request;
+  const TopRequest& request = watch.request;
   for (uint64_t shown = 0; request.count == 0 || shown < request.count;) {
     if (request.intervalSeconds != 0) {
       std::this_thread::sleep_until(watch.due());
-      if (const auto reply = watch.next(); reply.error != 0) {
-        failure(kName, reply.message, reply.error);
-        if (request.count != 0) return reply.error;
+      if (const auto reply = watch.next(); reply.error) {
+        reportError(kTop, reply.error);
+        if (request.count != 0) return reply.error.code;
         continue;
       }
     }
@@ -152,7 +150,7 @@ int printTables(const Mount& mount, Watch& watch) {
 
 int showLive(const Mount& mount, Watch& watch) {
   const TopScreen screen;
-  Request& request = watch.request;
+  TopRequest& request = watch.request;
   for (std::string trouble;;) {
     const auto sort = static_cast<size_t>(request.sort);
     TopScreen::draw(
@@ -161,37 +159,30 @@ int showLive(const Mount& mount, Watch& watch) {
                     kTopSortNames.at(sort)));
     const int key = TopScreen::waitForKey(watch.due());
     if (key == 'q') return 0;
-    if (key == TopScreen::kTimeout) trouble = watch.next().message;
+    if (key == TopScreen::kTimeout) trouble = watch.next().error.message;
     if (key == 's') request.sort = static_cast<TopSort>((sort + 1) % kTopSortNames.size());
     const auto* view = std::ranges::find(kTopByNames, key, [](const char* name) { return *name; });
     if (view == kTopByNames.end()) continue;
     request.by = static_cast<TopBy>(view - kTopByNames.begin());
-    trouble = watch.start().message;
+    trouble = watch.start().error.message;
   }
 }
 
-int run(int argc, char** argv) {
-  Request request;
-  OptionReader reader(argc, argv, ":hb:s:i:n:l:1", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kTop.help, stdout), 0;
-    if (const auto wrong = takeOption(option, reader.argument(), request); !wrong.empty())
-      return usageError(kName, wrong);
-  }
+int runTop(int argc, char** argv) {
+  TopRequest request;
+  auto [exitStatus, words] = readCommandLine(kTop, argc, argv, topOptions(request));
+  if (exitStatus) return *exitStatus;
   if (request.intervalSeconds == 0 && request.count != 1)
-    return usageError(kName, "--interval 0 shows only totals, and needs --once");
-  return withOneSource(
-      kName, {argv + reader.firstPositional(), argv + argc}, [&](const Mount& mount) {
-        Watch watch(mount, request);
-        if (const auto reply = watch.start(); reply.error != 0)
-          return failure(kName, reply.message, reply.error);
-        const bool isLive = !request.json && request.count == 0 && TopScreen::isAvailable();
-        return isLive ? showLive(mount, watch) : printTables(mount, watch);
-      });
+    return usageError(kTop.name, "--interval 0 shows only totals, and needs --once");
+  return withOneSource(kTop.name, words, [&](const Mount& mount) {
+    Watch watch(mount, request);
+    if (const auto reply = watch.start(); reply.error) return reportError(kTop, reply.error);
+    const bool isLive = !request.json && request.count == 0 && TopScreen::isAvailable();
+    return isLive ? showLive(mount, watch) : printTables(mount, watch);
+  });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs top [OPTION]... [PATH|SOURCE]
+constexpr const char* kTopHelp = R"(Usage: tfs top [OPTION]... [PATH|SOURCE]
 Shows throughput, operations and latency of the whole file system, live. Root and admin keys see
 everything; other users see their own jobs. Hits in the kernel's page cache are not counted.
 
@@ -217,6 +208,6 @@ Examples:
 
 }  // namespace
 
-const Command kTop = {kName, "show I/O by job, user, client, OST or file, live", kHelp, run};
+const Command kTop = {"top", "show I/O by job, user, client, OST or file, live", kTopHelp, runTop};
 
 }  // namespace trainfs::tfs

@@ -9,24 +9,16 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/chains.h"
-#include "admin/cluster/file_systems.h"
-#include "admin/services/ost_admin_client.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "admin/services/ost_admin_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "chain";
-
-constexpr option kLongOptions[] = {{"all", no_argument, nullptr, 'a'},
-                                   {"yes", no_argument, nullptr, 'y'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 struct ChainRequest {
   bool all = false, yes = false, json = false;
@@ -54,7 +46,7 @@ std::string chainLine(const ClusterStatus& status, const ChainRow& row) {
   return line;
 }
 
-int list(const ChainRequest& request, const ClusterStatus& status) {
+int listChains(const ChainRequest& request, const ClusterStatus& status) {
   std::vector<const ChainRow*> rows;
   for (const auto& row : status.chains)
     if (request.all || healthOf(status, row) != ChainHealth::kHealthy) rows.push_back(&row);
@@ -81,19 +73,22 @@ int planOne(const ChainRequest& request, const ClusterStatus& status,
             std::vector<ForcedHead>& heads) {
   const auto chain = parseChainName(request.words[0]);
   if (!chain)
-    return usageError(kName, "'" + printable(request.words[0]) + "' is not a chain such as 3-17");
+    return usageError(kChain.name,
+                      "'" + printable(request.words[0]) + "' is not a chain such as 3-17");
   uint32_t ost = 0;
   if (auto wrong = parseOneOst(request.words[1], status.fsname, ost); !wrong.empty())
-    return usageError(kName, wrong);
+    return usageError(kChain.name, wrong);
   const auto* row = findChain(status, *chain);
   const auto name = "chain " + chainName(*chain);
-  if (row == nullptr) return failure(kName, "there is no " + name, ENOENT);
+  if (row == nullptr) return failure(kChain.name, "there is no " + name, ENOENT);
   if (row->find(ost) == nullptr)
-    return failure(kName, fmt::format("OST {} is not a member of {}", ost, name), ENOENT);
+    return failure(kChain.name, fmt::format("OST {} is not a member of {}", ost, name), ENOENT);
   if (row->head() != nullptr)
-    return failure(kName, name + " has a serving copy, so it does not need to be forced", EEXIST);
+    return failure(kChain.name, name + " has a serving copy, so it does not need to be forced",
+                   EEXIST);
   if (!needsForce(status, *row))
-    warning(kName, name + " has a complete copy, and recovers without loss when that OST starts");
+    warning(kChain.name,
+            name + " has a complete copy, and recovers without loss when that OST starts");
   heads.push_back({*chain, ost});
   return 0;
 }
@@ -102,7 +97,7 @@ int planAll(const ChainRequest& request, const ClusterStatus& status,
             std::vector<ForcedHead>& heads) {
   std::vector<uint32_t> preferred;
   if (auto wrong = parseOsts(request.words, status.fsname, preferred); !wrong.empty())
-    return usageError(kName, wrong);
+    return usageError(kChain.name, wrong);
   size_t recoverable = 0, noCandidate = 0;
   for (const auto& row : status.chains) {
     if (row.head() != nullptr) continue;
@@ -114,12 +109,13 @@ int planAll(const ChainRequest& request, const ClusterStatus& status,
       ++noCandidate;
   }
   if (recoverable != 0)
-    warning(kName, fmt::format("skipping {} chains that have a complete copy; start its OST, or "
-                               "declare that OST lost",
-                               recoverable));
+    warning(kChain.name,
+            fmt::format("skipping {} chains that have a complete copy; start its OST, or "
+                        "declare that OST lost",
+                        recoverable));
   if (noCandidate != 0)
-    warning(kName, fmt::format("skipping {} chains in which no {} is up", noCandidate,
-                               preferred.empty() ? "member" : "listed OST"));
+    warning(kChain.name, fmt::format("skipping {} chains in which no {} is up", noCandidate,
+                                     preferred.empty() ? "member" : "listed OST"));
   return 0;
 }
 
@@ -128,12 +124,13 @@ int confirm(const std::vector<ForcedHead>& heads) {
     std::printf("chain %s: keep the copy on OST %u\n", chainName(head.chain).c_str(), head.ost);
   std::puts("Writes that these copies have missed will be lost: the other copies are overwritten.");
   if (isatty(STDIN_FILENO) == 0)
-    return failure(kName, "nothing has changed; add --yes to confirm", ECANCELED);
+    return failure(kChain.name, "nothing has changed; add --yes to confirm", ECANCELED);
   std::fputs("Continue? [y/N] ", stderr);
   std::string reply;
   std::getline(std::cin, reply);
   reply = lowerCase(reply);
-  return reply == "y" || reply == "yes" ? 0 : failure(kName, "nothing has changed", ECANCELED);
+  return reply == "y" || reply == "yes" ? 0
+                                        : failure(kChain.name, "nothing has changed", ECANCELED);
 }
 
 int force(const ChainRequest& request, const Mount& mount, const ClusterStatus& status) {
@@ -149,40 +146,35 @@ int force(const ChainRequest& request, const Mount& mount, const ClusterStatus& 
     if (answers[i].code == 0)
       std::printf("%s now serves the copy on OST %u\n", name.c_str(), heads[i].ost);
     else if (answers[i].code != result)  // the same reason often applies to all
-      result = failure(kName, name + ": " + answers[i].message, answers[i].code);
+      result = failure(kChain.name, name + ": " + answers[i].message, answers[i].code);
   }
   return result;
 }
 
-int run(int argc, char** argv) {
+int runChain(int argc, char** argv) {
   ChainRequest request;
-  OptionReader reader(argc, argv, ":hay", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kChain.help, stdout), 0;
-    request.all |= option == 'a';
-    request.yes |= option == 'y';
-    request.json |= option == kLongJson;
-  }
-  auto& words = request.words;
-  words.assign(argv + reader.firstPositional(), argv + argc);
+  const std::vector<CommandOption> table = {
+      {"all", 'a', request.all}, {"yes", 'y', request.yes}, {"json", 0, request.json}};
+  auto [exitStatus, words] = readCommandLine(kChain, argc, argv, table);
+  if (exitStatus) return *exitStatus;
   if (words.empty() || (words[0] != "list" && words[0] != "force"))
-    return usageError(kName, "expected a subcommand: list or force");
+    return usageError(kChain.name, "expected a subcommand: list or force");
   const bool listing = words[0] == "list";
   words.erase(words.begin());
   const auto places = takePlaces(words);
+  request.words = words;
   if (listing && !words.empty())
-    return usageError(kName, "too many arguments; a path must contain a slash");
+    return usageError(kChain.name, "too many arguments; a path must contain a slash");
   if (!listing && !request.all && words.size() != 2)
-    return usageError(kName, "specify a chain and one of its OSTs, or --all");
-  return withOneSource(kName, places, [&](const Mount& mount) {
+    return usageError(kChain.name, "specify a chain and one of its OSTs, or --all");
+  return withOneSource(kChain.name, places, [&](const Mount& mount) {
     const auto status = askCluster(mount);
-    if (!status.error.empty()) return unreachable(kName, mount, status);
-    return listing ? list(request, status) : force(request, mount, status);
+    if (!status.error.empty()) return unreachable(kChain.name, mount, status);
+    return listing ? listChains(request, status) : force(request, mount, status);
   });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs chain list [--all] [--json] [PATH|SOURCE]
+constexpr const char* kChainHelp = R"(Usage: tfs chain list [--all] [--json] [PATH|SOURCE]
        tfs chain force [--yes] CHAIN OST [PATH|SOURCE]
        tfs chain force [--yes] --all [OST]... [PATH|SOURCE]
 Shows and revives chains. A chain is a group of OSTs that hold the copies of many stripes.
@@ -208,6 +200,7 @@ Examples:
 
 }  // namespace
 
-const Command kChain = {kName, "show the chains of replicated data, or revive one", kHelp, run};
+const Command kChain = {"chain", "show the chains of replicated data, or revive one", kChainHelp,
+                        runChain};
 
 }  // namespace trainfs::tfs

@@ -5,7 +5,6 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
-#include <cstring>
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <thread>
@@ -16,34 +15,14 @@
 #include "admin/mounts/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/command_line.h"
 #include "tfs/admin/changelog_format.h"
-#include "tfs/cli/command.h"
 
 namespace trainfs::tfs {
 namespace {
 
 // Between looks for new records.
 constexpr std::chrono::milliseconds kFollowPause{500};
-
-constexpr option kLongOptions[] = {{"follow", no_argument, nullptr, 'f'},
-                                   {"users", no_argument, nullptr, 'u'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-constexpr option kRegisterOptions[] = {{"user", required_argument, nullptr, 'u'},
-                                       {"nameonly", no_argument, nullptr, 'n'},
-                                       {"json", no_argument, nullptr, kLongJson},
-                                       {"help", no_argument, nullptr, kLongHelp},
-                                       {nullptr, 0, nullptr, 0}};
-constexpr option kHelpOnly[] = {{"help", no_argument, nullptr, kLongHelp},
-                                {nullptr, 0, nullptr, 0}};
-
-// An MDT, and the mount through which its servers are known.
-struct Mdt {
-  Mount mount;
-  uint16_t index = 0;
-  std::string name;
-};
 
 // "trainfs-MDT0000", as Lustre names them; false: not of that form.
 bool parseMdtName(const std::string& name, std::string& fsname, uint16_t& index) {
@@ -55,7 +34,7 @@ bool parseMdtName(const std::string& name, std::string& fsname, uint16_t& index)
 }
 
 // By its name, or as the first of the file system that a path lies on. ENODEV: not mounted here.
-int findMdt(const Command& command, const std::string& word, Mdt& mdt) {
+int findMdt(const Command& command, const std::string& word, ChangelogMdt& mdt) {
   auto mounts = trainfsMounts();
   std::string fsname;
   mdt.name = word;
@@ -75,7 +54,7 @@ int findMdt(const Command& command, const std::string& word, Mdt& mdt) {
   return 0;
 }
 
-bool parseNumber(const std::string& text, uint64_t& number) {
+bool parseIndex(const std::string& text, uint64_t& number) {
   auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   return error == std::errc() && end == text.data() + text.size() && !text.empty();
 }
@@ -83,32 +62,9 @@ bool parseNumber(const std::string& text, uint64_t& number) {
 // "cl1", as registration says it.
 bool parseUser(const std::string& text, uint32_t& user) {
   uint64_t number = 0;
-  if (text.rfind("cl", 0) != 0 || !parseNumber(text.substr(2), number)) return false;
+  if (text.rfind("cl", 0) != 0 || !parseIndex(text.substr(2), number)) return false;
   user = static_cast<uint32_t>(number);
   return number != 0 && number == user;
-}
-
-// 0, or the exit code of a complaint.
-int complain(const Command& command, const Mdt& mdt, const std::string& user,
-             const ChangelogAnswer& answer) {
-  if (!answer.error.empty())
-    return failure(command.name, mdt.name + ": cannot query the MDS: " + answer.error,
-                   errnoOfFailure(answer.error));
-  switch (answer.code) {
-    case 0:
-      return 0;
-    case ENOENT:
-      return failure(command.name, mdt.name + " has no changelog user " + user, ENOENT);
-    case EEXIST:
-      return failure(command.name, "changelog user '" + user + "' is already registered", EEXIST);
-    case EPERM:
-      return failure(command.name, onlyAdminMay(mdt.mount, "access the changelog of " + mdt.name),
-                     EPERM);
-    case EINVAL:
-      return failure(command.name, "that changelog record does not exist yet", EINVAL);
-    default:
-      return failure(command.name, mdt.name + ": " + std::strerror(answer.code), answer.code);
-  }
 }
 
 // ---- changelog ----
@@ -118,25 +74,24 @@ struct Reading {
   uint64_t first = 0, last = UINT64_MAX;
 };
 
-void print(const Change& change, bool json) {
+void printChange(const Change& change, bool json) {
   auto line = json ? jsonLine(changeJson(change)) : listedName(changeLine(change));
   std::printf("%s\n", line.c_str());
 }
 
-int readAll(const Mdt& mdt, Reading reading) {
+int readAll(const ChangelogMdt& mdt, Reading reading) {
   bool complained = false;
   for (;;) {
-    auto answer = readChanges(mdt.mount, mdt.index, reading.first);
-    if (!answer.error.empty()) {
-      if (!reading.follow || isDenial(answer.error)) return complain(kChangelog, mdt, "", answer);
-      if (!complained)
-        warning(kChangelog.name, mdt.name + ": waiting for the MDS: " + answer.error);
-    }
-    if (answer.code != 0) return complain(kChangelog, mdt, "", answer);
-    complained = !answer.error.empty();
+    auto answer = readChanges(mdt, reading.first);
+    const std::string& reasons = answer.error.reasons;
+    if (answer.error && (!reading.follow || reasons.empty() || isDenial(reasons)))
+      return reportError(kChangelog, answer.error);
+    if (answer.error && !complained)
+      warning(kChangelog.name, mdt.name + ": waiting for the MDS: " + reasons);
+    complained = !reasons.empty();
     for (auto& change : answer.changes) {
       if (change.index > reading.last) return 0;
-      print(change, reading.json);
+      printChange(change, reading.json);
       reading.first = change.index + 1;
     }
     // Whoever read our output is gone, which a pause would hide.
@@ -148,9 +103,9 @@ int readAll(const Mdt& mdt, Reading reading) {
   }
 }
 
-int printUsers(const Mdt& mdt, bool json) {
-  auto answer = listUsers(mdt.mount, mdt.index);
-  if (int code = complain(kChangelog, mdt, "", answer)) return code;
+int printUsers(const ChangelogMdt& mdt, bool json) {
+  auto answer = listUsers(mdt);
+  if (answer.error) return reportError(kChangelog, answer.error);
   if (json) {
     nlohmann::json users = nlohmann::json::array();
     for (auto& user : answer.users)
@@ -172,49 +127,40 @@ int printUsers(const Mdt& mdt, bool json) {
 
 int runChangelog(int argc, char** argv) {
   Reading reading;
-  OptionReader reader(argc, argv, ":hfu", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':')
-      return usageError(kChangelog.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kChangelog.help, stdout), 0;
-    (option == 'f' ? reading.follow : option == 'u' ? reading.users : reading.json) = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  const std::vector<CommandOption> table = {
+      {"follow", 'f', reading.follow}, {"users", 'u', reading.users}, {"json", 0, reading.json}};
+  auto [exitStatus, words] = readCommandLine(kChangelog, argc, argv, table);
+  if (exitStatus) return *exitStatus;
   if (words.empty() || words.size() > 3)
     return usageError(kChangelog.name, "expected MDT [START [END]]");
-  if ((words.size() > 1 && !parseNumber(words[1], reading.first)) ||
-      (words.size() > 2 && !parseNumber(words[2], reading.last)))
+  if ((words.size() > 1 && !parseIndex(words[1], reading.first)) ||
+      (words.size() > 2 && !parseIndex(words[2], reading.last)))
     return usageError(kChangelog.name, "START and END must be record indexes");
   if (reading.last == 0) reading.last = UINT64_MAX;  // as lfs
-  Mdt mdt;
+  ChangelogMdt mdt;
   if (int code = findMdt(kChangelog, words[0], mdt)) return code;
   return reading.users ? printUsers(mdt, reading.json) : readAll(mdt, reading);
 }
 
 // ---- users ----
 
-std::string registeredJson(const Mdt& mdt, uint32_t user, const std::string& name) {
+std::string registeredJson(const ChangelogMdt& mdt, uint32_t user, const std::string& name) {
   return jsonLine({{"mdt", mdt.name}, {"id", "cl" + std::to_string(user)}, {"name", name}});
 }
 
 int runRegister(int argc, char** argv) {
   std::string name;
   bool nameOnly = false, json = false;
-  OptionReader reader(argc, argv, ":hnu:", kRegisterOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':')
-      return usageError(kChangelogRegister.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kChangelogRegister.help, stdout), 0;
-    if (option == 'u') name = reader.argument();
-    if (option == 'n') nameOnly = true;
-    if (option == kLongJson) json = true;
-  }
-  if (argc - reader.firstPositional() != 1)
+  const std::vector<CommandOption> table = {
+      {"user", 'u', name}, {"nameonly", 'n', nameOnly}, {"json", 0, json}};
+  auto [exitStatus, words] = readCommandLine(kChangelogRegister, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (words.size() != 1)
     return usageError(kChangelogRegister.name, "exactly one MDT must be specified");
-  Mdt mdt;
-  if (int code = findMdt(kChangelogRegister, argv[reader.firstPositional()], mdt)) return code;
-  auto answer = registerUser(mdt.mount, mdt.index, name);
-  if (int code = complain(kChangelogRegister, mdt, name, answer)) return code;
+  ChangelogMdt mdt;
+  if (int code = findMdt(kChangelogRegister, words[0], mdt)) return code;
+  auto answer = registerUser(mdt, name);
+  if (answer.error) return reportError(kChangelogRegister, answer.error);
   if (json)
     std::puts(registeredJson(mdt, answer.user, name).c_str());
   else if (nameOnly)
@@ -225,26 +171,23 @@ int runRegister(int argc, char** argv) {
 }
 
 // A command without options: MDT, USER, and what else `wanted` names.
-int forUser(const Command& command, int argc, char** argv, const std::string& wanted, size_t count,
-            const std::function<int(const Mdt&, uint32_t, const std::vector<std::string>&)>& run) {
-  OptionReader reader(argc, argv, ":h", kHelpOnly);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(command.name, reader.complaint(option));
-    return std::fputs(command.help, stdout), 0;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+int forUser(
+    const Command& command, int argc, char** argv, const std::string& wanted, size_t count,
+    const std::function<int(const ChangelogMdt&, uint32_t, const std::vector<std::string>&)>& run) {
+  auto [exitStatus, words] = readCommandLine(command, argc, argv, {});
+  if (exitStatus) return *exitStatus;
   uint32_t user = 0;
   if (words.size() != count || !parseUser(words[1], user))
     return usageError(command.name, wanted + " must be specified; USER is an ID such as cl1");
-  Mdt mdt;
+  ChangelogMdt mdt;
   if (int code = findMdt(command, words[0], mdt)) return code;
   return run(mdt, user, words);
 }
 
 int runDeregister(int argc, char** argv) {
-  auto deregister = [](const Mdt& mdt, uint32_t user, const std::vector<std::string>& words) {
-    auto answer = deregisterUser(mdt.mount, mdt.index, user);
-    if (int code = complain(kChangelogDeregister, mdt, words[1], answer)) return code;
+  auto deregister = [](const ChangelogMdt& mdt, uint32_t user,
+                       const std::vector<std::string>& words) {
+    if (int code = reportError(kChangelogDeregister, deregisterUser(mdt, user))) return code;
     std::printf("%s: Deregistered changelog user '%s'\n", mdt.name.c_str(), words[1].c_str());
     return 0;
   };
@@ -252,12 +195,11 @@ int runDeregister(int argc, char** argv) {
 }
 
 int runClear(int argc, char** argv) {
-  auto clear = [](const Mdt& mdt, uint32_t user, const std::vector<std::string>& words) {
+  auto clear = [](const ChangelogMdt& mdt, uint32_t user, const std::vector<std::string>& words) {
     uint64_t upTo = 0;
-    if (!parseNumber(words[2], upTo))
+    if (!parseIndex(words[2], upTo))
       return usageError(kChangelogClear.name, "END must be a record index or 0");
-    auto answer = clearChanges(mdt.mount, mdt.index, user, upTo);
-    return complain(kChangelogClear, mdt, words[1], answer);
+    return reportError(kChangelogClear, clearChanges(mdt, user, upTo));
   };
   return forUser(kChangelogClear, argc, argv, "MDT USER END", 3, clear);
 }

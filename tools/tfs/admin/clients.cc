@@ -12,17 +12,12 @@
 #include "admin/cluster/key_choice.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "clients";
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 struct MdtSessions {
   uint32_t index = 0;
@@ -38,8 +33,8 @@ std::vector<MdtSessions> fetchSessions(const Mount& mount, int& error) {
     if (status.error.empty())
       return all.push_back({index, source, status.sessions, status.authMode != auth::Mode::kOff});
     const auto name = targetLabel(mount.fsname, "MDT", index);
-    error =
-        failure(kName, "cannot query " + name + ": " + status.error, errnoOfFailure(status.error));
+    error = failure(kClients.name, "cannot query " + name + ": " + status.error,
+                    errnoOfFailure(status.error));
   };
   const auto first = askCluster(mount);
   add(0, mount, first);
@@ -55,7 +50,7 @@ std::vector<MdtSessions> fetchSessions(const Mount& mount, int& error) {
 
 // ---- list ----
 
-const char* stateOf(const SessionStatus& session) {
+const char* sessionState(const SessionStatus& session) {
   if (session.ending) return "ending";
   return session.connected ? "connected" : "disconnected";
 }
@@ -66,7 +61,7 @@ nlohmann::json sessionJson(const MdtSessions& mdt, const SessionStatus& session)
           {"session", std::to_string(session.id)},  // too large for many JSON parsers
           {"client", session.clientName},
           {"key", session.key.empty() ? nlohmann::json() : nlohmann::json(session.key)},
-          {"state", stateOf(session)},
+          {"state", sessionState(session)},
           {"silent_seconds", session.silentSeconds},
           {"open_files", session.openFiles},
           {"delegations", session.delegations}};
@@ -81,15 +76,15 @@ void printSessions(const MdtSessions& mdt) {
               fmt::format(kRow, "SESSION", "STATE", "SILENT", "OPEN", "DELEGATIONS", keyCell("KEY"),
                           "CLIENT");
   for (const auto& session : mdt.sessions)
-    text += fmt::format(kRow, session.id, stateOf(session),
+    text += fmt::format(kRow, session.id, sessionState(session),
                         std::to_string(session.silentSeconds) + "s", session.openFiles,
                         session.delegations, keyCell(session.key), printable(session.clientName));
   std::fputs(text.c_str(), stdout);
 }
 
-int list(const std::vector<std::string>& places, bool json) {
+int listClients(const std::vector<std::string>& places, bool json) {
   auto all = nlohmann::json::array();
-  const int result = forEachSource(kName, places, [&](const Mount& mount) {
+  const int result = forEachSource(kClients.name, places, [&](const Mount& mount) {
     int error = 0;
     for (const auto& mdt : fetchSessions(mount, error)) {
       if (!json) printSessions(mdt);
@@ -123,20 +118,19 @@ int evict(const Mount& mount, const std::string& word) {
     }
   }
   if (chosen.empty() && error == 0)
-    return failure(kName, "there is no client '" + word + "'; 'tfs clients' lists them", ENOENT);
+    return failure(kClients.name, "there is no client '" + word + "'; 'tfs clients' lists them",
+                   ENOENT);
   // One client has one name, and at most one session with each MDT.
   if (names.size() > 1 || indexes.size() < chosen.size())
     return failure(
-        kName, "'" + word + "' matches several clients; give HOST:MOUNTPOINT or a session number",
-        EINVAL);
+        kClients.name,
+        "'" + word + "' matches several clients; give HOST:MOUNTPOINT or a session number", EINVAL);
   std::vector<std::future<int>> evictions;  // the leases of all MDTs run out together
   for (const auto& [source, session] : chosen) {
     std::printf("evicting session %s (%s); this waits until its lease has expired\n",
                 std::to_string(session.id).c_str(), printable(session.clientName).c_str());
     evictions.push_back(std::async(std::launch::async, [mdt = source, id = session.id] {
-      std::string reason;
-      const int code = evictSession(*mdt, id, reason);
-      return code == 0 ? 0 : failure(kName, reason, code);
+      return reportError(kClients, evictSession(*mdt, id));
     }));
   }
   for (auto& eviction : evictions)
@@ -144,25 +138,20 @@ int evict(const Mount& mount, const std::string& word) {
   return error;
 }
 
-int run(int argc, char** argv) {
+int runClients(int argc, char** argv) {
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kClients.help, stdout), 0;
-    json = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] = readCommandLine(kClients, argc, argv, {{"json", 0, json}});
+  if (exitStatus) return *exitStatus;
   const std::string verb = words.empty() ? "" : words[0];
   if (verb == "list") words.erase(words.begin());
-  if (verb != "evict") return list(words, json);
-  if (words.size() < 2) return usageError(kName, "the client to evict must be specified");
-  if (json) return usageError(kName, "--json applies only to the list of clients");
-  return withOneSource(kName, {words.begin() + 2, words.end()},
+  if (verb != "evict") return listClients(words, json);
+  if (words.size() < 2) return usageError(kClients.name, "the client to evict must be specified");
+  if (json) return usageError(kClients.name, "--json applies only to the list of clients");
+  return withOneSource(kClients.name, {words.begin() + 2, words.end()},
                        [&](const Mount& mount) { return evict(mount, words[1]); });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs clients [list] [--json] [PATH|SOURCE]
+constexpr const char* kClientsHelp = R"(Usage: tfs clients [list] [--json] [PATH|SOURCE]
        tfs clients evict CLIENT [PATH|SOURCE]
 Lists the sessions of mounted clients, or evicts one client. A client has one session with each MDT
 that it has used. If the file system has keys, the list names the key of each session. To restart
@@ -181,6 +170,6 @@ Examples:
 
 }  // namespace
 
-const Command kClients = {kName, "list and evict mounted clients", kHelp, run};
+const Command kClients = {"clients", "list and evict mounted clients", kClientsHelp, runClients};
 
 }  // namespace trainfs::tfs

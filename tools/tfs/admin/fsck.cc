@@ -10,19 +10,14 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "fsck";
 // What one MDT has put right may show what another one has to.
 constexpr int kRepairRoundsMax = 8;
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"repair", no_argument, nullptr, kLongRepair},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 // What is checked, and in what words.
 struct Checked {
@@ -32,8 +27,8 @@ struct Checked {
 };
 
 // `check` is given who listens, and returns nothing, or why it did not end.
-int follow(Checked checked, const std::function<std::string(const Findings&)>& check,
-           nlohmann::json* all) {
+int followFsck(Checked checked, const std::function<std::string(const Findings&)>& check,
+               nlohmann::json* all) {
   uint64_t seen = 0;
   nlohmann::json problems = nlohmann::json::array();
   std::string error;
@@ -57,7 +52,8 @@ int follow(Checked checked, const std::function<std::string(const Findings&)>& c
     std::printf("%s: %llu %s, %zu problems\n", checked.name.c_str(),
                 static_cast<unsigned long long>(seen), checked.things, problems.size());
   }
-  if (!error.empty()) return failure(kName, checked.name + ": " + error, errnoOfFailure(error));
+  if (!error.empty())
+    return failure(kFsck.name, checked.name + ": " + error, errnoOfFailure(error));
   return problems.empty() ? 0 : EUCLEAN;
 }
 
@@ -67,10 +63,10 @@ using Mender = std::string (*)(const Mount& mount, const Findings& tell);
 int repairMdt(const Mount& mount, const char* things, Mender mend, nlohmann::json* all) {
   auto there = askReplicas(mount);
   if (!there.error.empty())
-    return failure(kName, mount.source + ": " + there.error, errnoOfFailure(there.error));
+    return failure(kFsck.name, mount.source + ": " + there.error, errnoOfFailure(there.error));
   auto label = targetLabel(mount.fsname, "MDT", there.mdt);
   nlohmann::json told = {{"fsname", mount.fsname}, {"mdt", label}, {"repair", true}};
-  return follow(
+  return followFsck(
       {label + " (repair)", things, told}, [&](auto& tell) { return mend(mount, tell); }, all);
 }
 
@@ -96,21 +92,21 @@ int repairAll(const std::vector<Mount>& mdts, nlohmann::json* all) {
   if (code == 0)
     repair("objects", mendObjects);
   else
-    warning(kName, "not removing any objects, because the metadata repair is incomplete");
+    warning(kFsck.name, "not removing any objects, because the metadata repair is incomplete");
   return code;
 }
 
 int checkMdt(const Mount& mount, bool several, nlohmann::json* all) {
   auto there = askReplicas(mount);
   if (!there.error.empty())
-    return failure(kName, mount.source + ": " + there.error, errnoOfFailure(there.error));
+    return failure(kFsck.name, mount.source + ": " + there.error, errnoOfFailure(there.error));
   auto label = targetLabel(mount.fsname, "MDT", there.mdt);
   nlohmann::json told = {{"fsname", mount.fsname}, {"mdt", label}};
   int code = 0;
   auto note = [&code](int one) { code = code == 0 ? one : code; };
   for (auto& replica : there.replicas) {
     told["address"] = replica.address;
-    note(follow(
+    note(followFsck(
         {label + " at " + replica.address, "records", told},
         [&](auto& tell) {
           return replica.error.empty() ? checkCopy(mount, replica, tell) : replica.error;
@@ -118,18 +114,20 @@ int checkMdt(const Mount& mount, bool several, nlohmann::json* all) {
         all));
   }
   told.erase("address");
-  note(follow({label, "objects", told}, [&](auto& tell) { return checkObjects(mount, tell); }, all));
+  note(followFsck(
+      {label, "objects", told}, [&](auto& tell) { return checkObjects(mount, tell); }, all));
   if (several)
-    note(follow({label, "names", told}, [&](auto& tell) { return checkNames(mount, tell); }, all));
+    note(followFsck(
+        {label, "names", told}, [&](auto& tell) { return checkNames(mount, tell); }, all));
   return code;
 }
 
-int checkAll(const Mount& mount, bool repair, nlohmann::json* all) {
+int checkAllMdts(const Mount& mount, bool repair, nlohmann::json* all) {
   const auto [error, mdts] = askMdts(mount);
   if (!error.empty()) {
     // The copies of MDT0 can be checked without a leader, to choose one for a recovery.
     if (askReplicas(mount).error.empty()) checkMdt(mount, false, all);
-    return failure(kName, mount.source + ": " + error, errnoOfFailure(error));
+    return failure(kFsck.name, mount.source + ": " + error, errnoOfFailure(error));
   }
   int code = repair ? repairAll(mdts, all) : 0;
   for (auto& mdt : mdts) {
@@ -139,25 +137,20 @@ int checkAll(const Mount& mount, bool repair, nlohmann::json* all) {
   return code;
 }
 
-int run(int argc, char** argv) {
+int runFsck(int argc, char** argv) {
   bool json = false, repair = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == kLongHelp) return std::fputs(kFsck.help, stdout), 0;
-    json |= option == kLongJson;
-    repair |= option == kLongRepair;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] =
+      readCommandLine(kFsck, argc, argv, {{"json", 0, json}, {"repair", 0, repair}});
+  if (exitStatus) return *exitStatus;
   nlohmann::json all = nlohmann::json::array();
-  int result = forEachSource(kName, words, [&](const Mount& mount) {
-    return checkAll(mount, repair, json ? &all : nullptr);
+  int result = forEachSource(kFsck.name, words, [&](const Mount& mount) {
+    return checkAllMdts(mount, repair, json ? &all : nullptr);
   });
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
   return result;
 }
 
-constexpr const char* kHelp =
+constexpr const char* kFsckHelp =
     R"(Usage: tfs fsck [--repair] [--json] [PATH|SOURCE]...
 Checks a file system while it is in use. On every replica of each MDT it checks directory entries,
 inodes, link counts, attributes, quotas and client state. It then checks the OSTs for missing and
@@ -179,6 +172,6 @@ Examples:
 
 }  // namespace
 
-const Command kFsck = {kName, "check and repair metadata and objects", kHelp, run};
+const Command kFsck = {"fsck", "check and repair metadata and objects", kFsckHelp, runFsck};
 
 }  // namespace trainfs::tfs

@@ -12,17 +12,12 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "base/server_list.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "mds";
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 nlohmann::json replicaJson(const Mount& mount, const ReplicasAnswer& answer,
                            const ReplicaState& replica) {
@@ -38,7 +33,7 @@ nlohmann::json replicaJson(const Mount& mount, const ReplicasAnswer& answer,
           {"reason", replica.error}};
 }
 
-void print(const ReplicaState& replica) {
+void printReplica(const ReplicaState& replica) {
   std::printf("%-24s %-8s ", replica.address.c_str(), replica.role.c_str());
   if (replica.error.empty())
     std::printf("%llu\n", static_cast<unsigned long long>(replica.appliedIndex));
@@ -46,12 +41,12 @@ void print(const ReplicaState& replica) {
     std::printf("inactive: %s\n", listedName(replica.error).c_str());
 }
 
-int status(const std::vector<std::string>& words, bool json) {
+int showMds(const std::vector<std::string>& words, bool json) {
   nlohmann::json all = nlohmann::json::array();
-  int result = forEachSource(kName, words, [&](const Mount& mount) {
+  int result = forEachSource(kMds.name, words, [&](const Mount& mount) {
     auto answer = askReplicas(mount);
     if (!answer.error.empty())
-      return failure(kName, mount.source + ": " + answer.error, errnoOfFailure(answer.error));
+      return failure(kMds.name, mount.source + ": " + answer.error, errnoOfFailure(answer.error));
     int code = 0;
     if (!json) std::printf("%s:\n", targetLabel(mount.fsname, "MDT", answer.mdt).c_str());
     for (auto& replica : answer.replicas) {
@@ -59,13 +54,13 @@ int status(const std::vector<std::string>& words, bool json) {
       if (json)
         all.push_back(replicaJson(mount, answer, replica));
       else
-        print(replica);
+        printReplica(replica);
     }
     if (!json && !answer.uuid.empty())
       std::printf("UUID %s, generation %llu\n", answer.uuid.c_str(),
                   static_cast<unsigned long long>(answer.generation));
     if (std::ranges::count(answer.replicas, "leader", &ReplicaState::role) == 0)
-      return failure(kName, "no replica is the leader; run 'tfs health' for details", ENOTCONN);
+      return failure(kMds.name, "no replica is the leader; run 'tfs health' for details", ENOTCONN);
     return code;
   });
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
@@ -84,51 +79,41 @@ const ReplicaState* replicaAt(const ReplicasAnswer& answer, const std::string& a
 }
 
 int noReplica(const std::string& address) {
-  return failure(kName, "no replica at " + address, ENOENT);
+  return failure(kMds.name, "no replica at " + address, ENOENT);
 }
 
-int tell(const ReplicaChange& change) {
-  if (change.code != 0) return failure(kName, change.message, change.code);
-  return 0;
-}
-
-int add(const Mount& mount, const std::string& address) {
+int addMds(const Mount& mount, const std::string& address) {
   std::fprintf(stderr, "copying the metadata to %s ...\n", printable(address).c_str());
-  return tell(addReplica(mount, normal(address)));
+  return reportError(kMds, addReplica(mount, normal(address)));
 }
 
 int transfer(const Mount& mount, const std::string& address) {
-  if (address.empty()) return tell(handOver(mount, 0));
+  if (address.empty()) return reportError(kMds, handOver(mount, 0));
   auto answer = askReplicas(mount);
   auto* found = replicaAt(answer, address);
-  return found == nullptr ? noReplica(address) : tell(handOver(mount, found->id));
+  return found == nullptr ? noReplica(address) : reportError(kMds, handOver(mount, found->id));
 }
 
-int remove(const Mount& mount, const std::string& address) {
+int removeMds(const Mount& mount, const std::string& address) {
   auto answer = askReplicas(mount);
-  if (!answer.error.empty()) return failure(kName, answer.error, errnoOfFailure(answer.error));
+  if (!answer.error.empty()) return failure(kMds.name, answer.error, errnoOfFailure(answer.error));
   auto* found = replicaAt(answer, address);
   if (found == nullptr) return noReplica(address);
   if (found->role == "leader" && answer.replicas.size() > 1)
     if (int code = transfer(mount, ""); code != 0) return code;
-  return tell(removeReplica(mount, found->id));
+  return reportError(kMds, removeReplica(mount, found->id));
 }
 
-int run(int argc, char** argv) {
+int runMds(int argc, char** argv) {
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kMds.help, stdout), 0;
-    json = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] = readCommandLine(kMds, argc, argv, {{"json", 0, json}});
+  if (exitStatus) return *exitStatus;
   std::string verb = words.empty() ? "" : words[0];
   bool changes = verb == "add" || verb == "remove" || verb == "transfer";
   if (!changes && verb != "status")
-    return usageError(kName, "expected a subcommand: status, add, remove or transfer");
+    return usageError(kMds.name, "expected a subcommand: status, add, remove or transfer");
   words.erase(words.begin());
-  if (!changes) return status(words, json);
+  if (!changes) return showMds(words, json);
 
   std::string address;
   bool given = !words.empty() && words[0].find('/') == std::string::npos;
@@ -136,20 +121,20 @@ int run(int argc, char** argv) {
   if (address.find('@') != address.npos) {
     std::vector<std::string> addresses;
     if (auto wrong = expandServerList(address, addresses); !wrong.empty())
-      return usageError(kName, wrong);
+      return usageError(kMds.name, wrong);
     if (addresses.size() != 1)
-      return usageError(kName, "specify one server, not '" + address + "'");
+      return usageError(kMds.name, "specify one server, not '" + address + "'");
     address = addresses[0];
   }
   if (!given && verb != "transfer")
-    return usageError(kName, "the server's HOST[:PORT] must be specified");
-  return withOneSource(kName, words, [&](const Mount& mount) {
-    if (verb == "add") return add(mount, address);
-    return verb == "remove" ? remove(mount, address) : transfer(mount, address);
+    return usageError(kMds.name, "the server's HOST[:PORT] must be specified");
+  return withOneSource(kMds.name, words, [&](const Mount& mount) {
+    if (verb == "add") return addMds(mount, address);
+    return verb == "remove" ? removeMds(mount, address) : transfer(mount, address);
   });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs mds status [--json] [PATH|SOURCE]
+constexpr const char* kMdsHelp = R"(Usage: tfs mds status [--json] [PATH|SOURCE]
        tfs mds add HOST[:PORT] [PATH|SOURCE]
        tfs mds remove HOST[:PORT] [PATH|SOURCE]
        tfs mds transfer [HOST[:PORT]] [PATH|SOURCE]
@@ -176,6 +161,6 @@ Examples:
 
 }  // namespace
 
-const Command kMds = {kName, "show and change the metadata replicas", kHelp, run};
+const Command kMds = {"mds", "show and change the metadata replicas", kMdsHelp, runMds};
 
 }  // namespace trainfs::tfs

@@ -7,33 +7,18 @@
 #include <vector>
 
 #include "admin/cluster/file_systems.h"
-#include "admin/services/ost_admin_client.h"
 #include "admin/output/plain_text.h"
+#include "admin/services/ost_admin_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/admin/ost_drain.h"
-#include "tfs/cli/command.h"
 #include "tfs/cli/ost_names.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "ost";
-
-enum OstOption : int { kOptionNode = 1024, kOptionCancel, kOptionNoWait, kOptionStatus };
-
-constexpr option kLongOptions[] = {{"node", required_argument, nullptr, kOptionNode},
-                                   {"cancel", no_argument, nullptr, kOptionCancel},
-                                   {"no-wait", no_argument, nullptr, kOptionNoWait},
-                                   {"status", no_argument, nullptr, kOptionStatus},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-int report(const ConfigAnswer& answer) {
-  return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
-}
-
 int declareLost(const Mount& mount, uint32_t index) {
-  if (const int error = report(declareOstLost(mount, index)); error != 0) return error;
+  if (const int error = reportError(kOst, declareOstLost(mount, index)); error != 0) return error;
   const bool replicated = !askCluster(mount).chains.empty();
   const auto path = mount.point.empty() ? "MOUNTPOINT" : shellWord(mount.point);
   const auto source = shellWord(mount.source);
@@ -64,7 +49,7 @@ int declareFound(const Mount& mount, uint32_t index) {
   const bool wasLost =
       !before.error.empty() ||
       std::ranges::find(lostTargets, index, &LostTarget::index) != lostTargets.end();
-  if (const int error = report(declareOstFound(mount, index)); error != 0) return error;
+  if (const int error = reportError(kOst, declareOstFound(mount, index)); error != 0) return error;
   std::printf("%s %s\n", targetLabel(mount.fsname, "OST", index).c_str(),
               wasLost ? "may serve again. When it does, run: tfs fsck --repair"
                       : "was not declared lost, so nothing has changed.");
@@ -72,7 +57,8 @@ int declareFound(const Mount& mount, uint32_t index) {
 }
 
 int setMaintenance(const Mount& mount, uint32_t index, bool on) {
-  if (const int error = report(setOstMaintenance(mount, index, on)); error != 0) return error;
+  if (const int error = reportError(kOst, setOstMaintenance(mount, index, on)); error != 0)
+    return error;
   std::printf("%s %s\n", targetLabel(mount.fsname, "OST", index).c_str(),
               on ? "is in maintenance. While it is down, its copies are not rebuilt on other OSTs."
                  : "is not in maintenance.");
@@ -83,7 +69,7 @@ int setMaintenance(const Mount& mount, uint32_t index, bool on) {
 int runOnOst(const std::vector<std::string>& words, const Mount& mount) {
   uint32_t index = 0;
   if (auto wrong = parseOneOst(words[1], mount.fsname, index); !wrong.empty())
-    return usageError(kName, wrong);
+    return usageError(kOst.name, wrong);
   if (words[0] == "maintenance") return setMaintenance(mount, index, words[2] == "on");
   return words[0] == "lost" ? declareLost(mount, index) : declareFound(mount, index);
 }
@@ -92,48 +78,48 @@ int drainOrRemove(const std::vector<std::string>& words, DrainOptions options) {
   options.osts.assign(words.begin() + 1, words.end());
   const auto places = takePlaces(options.osts);
   if (options.osts.empty() && options.nodes.empty() && !options.status)
-    return usageError(kName, "an OST or --node must be specified");
+    return usageError(kOst.name, "an OST or --node must be specified");
   if (options.cancel + options.noWait + options.status > 1)
-    return usageError(kName, "--cancel, --no-wait and --status exclude each other");
-  return withOneSource(kName, places, [&](const Mount& mount) {
+    return usageError(kOst.name, "--cancel, --no-wait and --status exclude each other");
+  return withOneSource(kOst.name, places, [&](const Mount& mount) {
     return words[0] == "drain" ? runDrain(mount, options) : runRemove(mount, options);
   });
 }
 
-int run(int argc, char** argv) {
-  OptionReader reader(argc, argv, ":h", kLongOptions);
+int runOst(int argc, char** argv) {
   DrainOptions options;
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kOst.help, stdout), 0;
-    if (option == kOptionNode) options.nodes.push_back(reader.argument());
-    options.cancel |= option == kOptionCancel;
-    options.noWait |= option == kOptionNoWait;
-    options.status |= option == kOptionStatus;
-    options.json |= option == kLongJson;
-  }
-  const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  const auto takeNode = [&](const char* name) {
+    options.nodes.emplace_back(name);
+    return std::string();
+  };
+  const std::vector<CommandOption> table = {{"node", 0, takeNode},
+                                            {"cancel", 0, options.cancel},
+                                            {"no-wait", 0, options.noWait},
+                                            {"status", 0, options.status},
+                                            {"json", 0, options.json}};
+  auto [exitStatus, words] = readCommandLine(kOst, argc, argv, table);
+  if (exitStatus) return *exitStatus;
   if (!words.empty() && words[0] == "drain") return drainOrRemove(words, options);
   if (options.cancel || options.noWait || options.status || options.json)
-    return usageError(kName, "--cancel, --no-wait, --status and --json apply only to 'drain'");
+    return usageError(kOst.name, "--cancel, --no-wait, --status and --json apply only to 'drain'");
   if (!words.empty() && words[0] == "remove") return drainOrRemove(words, options);
   if (!options.nodes.empty())
-    return usageError(kName, "--node applies only to 'drain' and 'remove'");
+    return usageError(kOst.name, "--node applies only to 'drain' and 'remove'");
   const bool maintenance = !words.empty() && words[0] == "maintenance";
   if (words.empty() || (!maintenance && words[0] != "lost" && words[0] != "found"))
-    return usageError(kName,
+    return usageError(kOst.name,
                       "expected a subcommand: drain, remove, lost, found or maintenance ('tfs "
                       "osts' lists the OSTs)");
-  if (words.size() < 2) return usageError(kName, "an OST must be specified");
+  if (words.size() < 2) return usageError(kOst.name, "an OST must be specified");
   if (maintenance && (words.size() < 3 || (words[2] != "on" && words[2] != "off")))
-    return usageError(kName, "expected 'on' or 'off' after the OST");
+    return usageError(kOst.name, "expected 'on' or 'off' after the OST");
   const auto places = words.begin() + (maintenance ? 3 : 2);
-  if (words.end() - places > 1) return usageError(kName, "too many arguments; specify one OST");
-  return withOneSource(kName, {places, words.end()},
+  if (words.end() - places > 1) return usageError(kOst.name, "too many arguments; specify one OST");
+  return withOneSource(kOst.name, {places, words.end()},
                        [&](const Mount& mount) { return runOnOst(words, mount); });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs ost drain [OPTION]... OST... [PATH|SOURCE]
+constexpr const char* kOstHelp = R"(Usage: tfs ost drain [OPTION]... OST... [PATH|SOURCE]
        tfs ost remove [--node NAME]... OST... [PATH|SOURCE]
        tfs ost lost OST [PATH|SOURCE]
        tfs ost found OST [PATH|SOURCE]
@@ -170,6 +156,6 @@ Examples:
 
 }  // namespace
 
-const Command kOst = {kName, "drain or remove OSTs, or declare one lost", kHelp, run};
+const Command kOst = {"ost", "drain or remove OSTs, or declare one lost", kOstHelp, runOst};
 
 }  // namespace trainfs::tfs

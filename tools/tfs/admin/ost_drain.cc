@@ -12,28 +12,28 @@
 #include <thread>
 #include <utility>
 
-#include "admin/services/drain_client.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
-#include "tfs/cli/command.h"
-#include "tfs/cli/ost_names.h"
+#include "admin/services/drain_client.h"
 #include "admin/services/manager_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
+#include "tfs/cli/ost_names.h"
 
 namespace trainfs::tfs {
 namespace {
 
 using Osts = std::vector<uint32_t>;  // ascending
 
-constexpr const char* kName = "ost";
 constexpr std::chrono::milliseconds kPollMin{200}, kPollMax{10'000};
 constexpr size_t kWarningsMax = 100;
 
 // What keeps an OST from being removed.
 struct Remainder {
-  OstUse use;
+  trainfs::OstUse use;
   size_t chains = 0;
 
   bool isEmpty() const { return use.files == 0 && use.pending == 0 && chains == 0; }
@@ -99,25 +99,22 @@ class Drain {
   std::set<std::string> warned_;
 };
 
-int report(const ConfigAnswer& answer) {
-  return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
-}
-
 int Drain::selectOsts() {
   status_ = askCluster(mount_);
-  if (!status_.error.empty()) return unreachable(kName, mount_, status_);
+  if (!status_.error.empty()) return unreachable(kOst.name, mount_, status_);
   if (auto wrong = parseOsts(options_.osts, status_.fsname, osts_); !wrong.empty())
-    return usageError(kName, printable(wrong));
+    return usageError(kOst.name, printable(wrong));
   for (const uint32_t ost : osts_)
     if (std::ranges::count(status_.osts, ost, &TargetStatus::index) == 0 &&
         !status_.config.isRemoved(ost))
-      return failure(kName, "there is no " + label(ost) + "; 'tfs osts' lists the OSTs", ENOENT);
+      return failure(kOst.name, "there is no " + label(ost) + "; 'tfs osts' lists the OSTs",
+                     ENOENT);
   for (const auto& node : options_.nodes) {
     const size_t before = osts_.size();
     for (const TargetStatus& ost : status_.osts)
       if ((ost.node.empty() ? ost.address : ost.node) == node) osts_.push_back(ost.index);
     if (osts_.size() == before)
-      return failure(kName,
+      return failure(kOst.name,
                      "node '" + printable(node) + "' has no OSTs; 'tfs osts -v' lists the nodes",
                      ENOENT);
   }
@@ -125,7 +122,7 @@ int Drain::selectOsts() {
   std::ranges::sort(osts_);
   osts_.erase(std::unique(osts_.begin(), osts_.end()), osts_.end());
   if (status_.featureLevel >= kLevelRelocation) return 0;
-  return failure(kName,
+  return failure(kOst.name,
                  fmt::format("draining an OST requires feature level {}, but the file system is at "
                              "level {}; run 'tfs upgrade' first",
                              kLevelRelocation, status_.featureLevel),
@@ -161,9 +158,9 @@ void Drain::printStatus(const DrainCensus& census) const {
 int Drain::showStatus() {
   if (osts_.empty()) return std::puts(options_.json ? "[]" : "No OST is being drained."), 0;
   status_ = askCluster(mount_);
-  if (!status_.error.empty()) return unreachable(kName, mount_, status_);
+  if (!status_.error.empty()) return unreachable(kOst.name, mount_, status_);
   const OstCensus census = scan(osts_);
-  if (census.answer.code != 0) return report(census.answer);
+  if (census.error) return reportError(kOst, census.error);
   printStatus(census.found);
   if (std::ranges::includes(status_.config.draining, osts_))
     warnOfObstacles(remainderOn(osts_, status_, census.found), askManager(mount_));
@@ -176,21 +173,21 @@ int Drain::start() {
     Osts all;
     std::ranges::set_union(osts_, status_.config.draining, std::back_inserter(all));
     const OstCensus census = scan(all);
-    answer = census.answer.code != 0 ? census.answer : startDrain(mount_, osts_, &census.found);
+    answer = census.error ? census.error : startDrain(mount_, osts_, &census.found);
   }
   if (answer.code == ENOSPC) answer.message = "the drain has not been started: " + answer.message;
-  if (answer.code != 0) return report(answer);
+  if (answer.code != 0) return reportError(kOst, answer);
   say("is being drained, and gets no new files.");
   if (!options_.noWait) return wait();
   if (options_.json) return showStatus();
   const ManagerReply manager = askManager(mount_);
-  if (manager.error == 0 && manager.status.active.empty())
+  if (!manager.error && manager.status.active.empty())
     warnOnce(std::string("files with one copy cannot move: ") + kNoManager);
   return 0;
 }
 
 int Drain::cancel() {
-  if (const int error = report(cancelDrain(mount_, osts_)); error != 0) return error;
+  if (const int error = reportError(kOst, cancelDrain(mount_, osts_)); error != 0) return error;
   say("is not being drained. Data that has been moved stays where it is.");
   return options_.json ? showStatus() : 0;
 }
@@ -198,13 +195,13 @@ int Drain::cancel() {
 void Drain::warnOnce(const std::string& text) {
   if (warned_.size() >= kWarningsMax || !warned_.insert(text).second) return;
   hideProgress();
-  warning(kName, printable(text));
+  warning(kOst.name, printable(text));
 }
 
 void Drain::warnOfObstacles(const Remainder& left, const ManagerReply& manager) {
   if (left.chains != 0 && !status_.rebuildHeldBack.empty()) warnOnce(status_.rebuildHeldBack);
   if (left.use.files == 0) return;
-  if (manager.error == 0 && manager.status.active.empty() && !manager.status.electing)
+  if (!manager.error && manager.status.active.empty() && !manager.status.electing)
     warnOnce(std::string("files with one copy cannot move: ") + kNoManager);
   for (const TargetStatus& ost : status_.osts)
     if (!ost.active && std::ranges::binary_search(osts_, ost.index))
@@ -242,16 +239,16 @@ int Drain::wait() {
     for (const uint32_t ost : osts_)
       if (!status_.config.isDraining(ost) && !status_.config.isRemoved(ost))
         return hideProgress(),
-               failure(kName, "the drain of " + label(ost) + " has been cancelled", ECANCELED);
+               failure(kOst.name, "the drain of " + label(ost) + " has been cancelled", ECANCELED);
     const ManagerReply manager = askManager(mount_);
     OstCensus census;
     if (!isMoving(manager.status, census.found)) census = scan(osts_);
     pause = std::max(pause, Clock::now() - now);
-    if (census.answer.code == ENOTCONN || census.answer.code == EAGAIN) {
-      warnOnce(census.answer.message + "; retrying");
+    if (census.error.code == ENOTCONN || census.error.code == EAGAIN) {
+      warnOnce(census.error.message + "; retrying");
       continue;
     }
-    if (census.answer.code != 0) return report(census.answer);
+    if (census.error) return reportError(kOst, census.error);
     const Remainder left = remainderOn(osts_, status_, census.found);
     if (left.isEmpty()) break;
     warnOfObstacles(left, manager);
@@ -269,17 +266,18 @@ int Drain::wait() {
 int Drain::remove() {
   for (const uint32_t ost : osts_)
     if (!status_.config.isDraining(ost) && !status_.config.isRemoved(ost))
-      return failure(kName, label(ost) + " has not been drained; first run: " + command("drain"),
-                     EBUSY);
+      return failure(kOst.name,
+                     label(ost) + " has not been drained; first run: " + command("drain"), EBUSY);
   const OstCensus census = scan(osts_);
-  if (census.answer.code != 0) return report(census.answer);
+  if (census.error) return reportError(kOst, census.error);
   for (const uint32_t ost : osts_)
     if (const Remainder left = remainderOn({ost}, status_, census.found); !left.isEmpty())
-      return failure(kName,
+      return failure(kOst.name,
                      fmt::format("{} still has {}; nothing has been removed; wait with: {}",
                                  label(ost), left.describe(), command("drain")),
                      EBUSY);
-  if (const int error = report(removeOsts(mount_, osts_, census)); error != 0) return error;
+  if (const int error = reportError(kOst, removeOsts(mount_, osts_, census)); error != 0)
+    return error;
   say("is removed. Stop serving it; its directory can then be deleted.");
   return 0;
 }

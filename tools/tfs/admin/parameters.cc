@@ -5,21 +5,17 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/chains.h"
-#include "admin/services/config_client.h"
-#include "admin/cluster/file_systems.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
-#include "tfs/cli/command.h"
+#include "admin/services/config_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
 
 constexpr const char* kDefault = "default";
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 struct ParameterForm {
   const ParameterKind& kind;
@@ -45,13 +41,13 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault}};
 static_assert(std::size(kForms) == std::size(kParameterKinds));
 
-bool isPlace(const std::string& word) {
+bool hasSlash(const std::string& word) {
   return word.find('/') != word.npos;
 }
 
 // Parameters come first; what has a slash says which file system.
 std::vector<std::string> takeNames(std::vector<std::string>& words) {
-  auto places = std::ranges::find_if(words, isPlace);
+  auto places = std::ranges::find_if(words, hasSlash);
   std::vector<std::string> names(words.begin(), places);
   words.erase(words.begin(), places);
   return names;
@@ -76,16 +72,11 @@ std::string valueText(const ClusterConfig& config, const ParameterForm& form) {
   return value % 86400 == 0 ? std::to_string(value / 86400) + "d" : formatDuration(value);
 }
 
-int get(int argc, char** argv) {
+int runGetParam(int argc, char** argv) {
   const char* command = kGetParam.name;
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(command, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kGetParam.help, stdout), 0;
-    json = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] = readCommandLine(kGetParam, argc, argv, {{"json", 0, json}});
+  if (exitStatus) return *exitStatus;
   auto names = takeNames(words);
   for (auto& name : names)
     if (std::ranges::none_of(kParameterKinds, [&](auto& kind) { return name == kind.name; }))
@@ -114,13 +105,13 @@ int get(int argc, char** argv) {
 
 // ---- set_param ----
 
-struct Assignment {
+struct ParameterValue {
   std::string name;
   std::optional<uint64_t> value;
 };
 
 // Returns whether the word is one.
-bool parseAssignment(const std::string& word, Assignment& assignment) {
+bool parseAssignment(const std::string& word, ParameterValue& assignment) {
   auto equals = word.find('=');
   if (equals == word.npos) return false;
   assignment.name = word.substr(0, equals);
@@ -142,7 +133,7 @@ bool parseAssignment(const std::string& word, Assignment& assignment) {
 }
 
 // The MDS would accept too many copies, and give new files fewer.
-ConfigAnswer assign(const Mount& mount, const Assignment& assignment) {
+AdminError assign(const Mount& mount, const ParameterValue& assignment) {
   uint64_t value = assignment.value.value_or(0);
   if (assignment.name == kDefaultCopies.name && value > 1 && value <= kCopiesMax) {
     auto status = askCluster(mount);
@@ -154,15 +145,12 @@ ConfigAnswer assign(const Mount& mount, const Assignment& assignment) {
   return setParameter(mount, assignment.name, assignment.value);
 }
 
-int set(int argc, char** argv) {
+int runSetParam(int argc, char** argv) {
   const char* command = kSetParam.name;
-  OptionReader reader(argc, argv, ":hP", kLongOptions + 1);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(command, reader.complaint(option));
-    if (option != 'P') return std::fputs(kSetParam.help, stdout), 0;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  std::vector<Assignment> assignments;
+  bool persistent = false;  // all changes are
+  auto [exitStatus, words] = readCommandLine(kSetParam, argc, argv, {{nullptr, 'P', persistent}});
+  if (exitStatus) return *exitStatus;
+  std::vector<ParameterValue> assignments;
   for (auto& word : takeNames(words))
     if (!parseAssignment(word, assignments.emplace_back()))
       return usageError(command, "'" + word +
@@ -173,8 +161,7 @@ int set(int argc, char** argv) {
   if (assignments.empty()) return usageError(command, "NAME=VALUE must be specified");
   return forEachSource(command, words, [&](const Mount& mount) {
     for (auto& assignment : assignments)
-      if (auto answer = assign(mount, assignment); answer.code != 0)
-        return failure(command, answer.message, answer.code);
+      if (int code = reportError(kSetParam, assign(mount, assignment))) return code;
     return 0;
   });
 }
@@ -192,7 +179,7 @@ been set shows its default value; evict-after, heat and qos-threshold-rr show th
 Example:
   tfs get_param evict-after
 )",
-                           get};
+                           runGetParam};
 
 const Command kSetParam = {"set_param", "set cluster-wide parameters",
                            R"(Usage: tfs set_param NAME=VALUE... [PATH|SOURCE]
@@ -235,6 +222,6 @@ Examples:
   tfs set_param evict-after=default
   tfs set_param copies=2 rebuild-rate=1G
 )",
-                           set};
+                           runSetParam};
 
 }  // namespace trainfs::tfs

@@ -4,31 +4,26 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "admin/services/config_client.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
-#include "tfs/cli/command.h"
+#include "admin/services/config_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "pool";
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-struct Verb {
+struct PoolVerb {
   const char* name;
   PoolChange change;
   bool takesOsts;
 };
-constexpr Verb kVerbs[] = {{"new", PoolChange::kMake, false},
-                           {"add", PoolChange::kAdd, true},
-                           {"remove", PoolChange::kRemove, true},
-                           {"destroy", PoolChange::kDestroy, false}};
+constexpr PoolVerb kPoolVerbs[] = {{"new", PoolChange::kMake, false},
+                                   {"add", PoolChange::kAdd, true},
+                                   {"remove", PoolChange::kRemove, true},
+                                   {"destroy", PoolChange::kDestroy, false}};
 
 // FSNAME.POOL, or POOL in whichever file system is meant.
 struct PoolName {
@@ -49,29 +44,29 @@ std::vector<std::string> namesOf(const Pool& pool, const std::string& fsname) {
   return names;
 }
 
-void print(const std::string& fsname, const std::vector<Pool>& pools) {
+void printPools(const std::string& fsname, const std::vector<Pool>& pools) {
   std::printf("Pools from %s:\n", fsname.c_str());
   for (auto& pool : pools) std::printf("%s.%s\n", fsname.c_str(), pool.name.c_str());
 }
 
-void print(const std::string& fsname, const Pool& pool) {
+void printPools(const std::string& fsname, const Pool& pool) {
   std::printf("Pool: %s.%s\n", fsname.c_str(), pool.name.c_str());
   for (auto& name : namesOf(pool, fsname)) std::printf("%s_UUID\n", name.c_str());
   if (pool.copies != 0) std::printf("Copies: %u\n", pool.copies);
 }
 
 // `wanted` may also be the file system's own name, as lfs has it.
-int list(const std::vector<std::string>& places, const std::string& wanted, bool json) {
+int listPools(const std::vector<std::string>& places, const std::string& wanted, bool json) {
   nlohmann::json all = nlohmann::json::array();
   bool known = wanted.empty();
-  int result = forEachSource(kName, places, [&](const Mount& mount) {
+  int result = forEachSource(kPool.name, places, [&](const Mount& mount) {
     PoolName name(wanted);
     bool whole = wanted.empty() || wanted == mount.fsname;
     if (!whole && !name.isOf(mount)) return 0;
     auto status = askCluster(mount);
-    if (!status.error.empty()) return unreachable(kName, mount, status);
+    if (!status.error.empty()) return unreachable(kPool.name, mount, status);
     known |= whole;
-    if (whole && !json) print(status.fsname, status.config.pools);
+    if (whole && !json) printPools(status.fsname, status.config.pools);
     for (auto& pool : status.config.pools) {
       if (!whole && pool.name != name.pool) continue;
       known = true;
@@ -81,12 +76,12 @@ int list(const std::vector<std::string>& places, const std::string& wanted, bool
                        {"copies", pool.copies == 0 ? nlohmann::json() : nlohmann::json(pool.copies)},
                        {"osts", namesOf(pool, status.fsname)}});
       else if (!whole)
-        print(status.fsname, pool);
+        printPools(status.fsname, pool);
     }
     return 0;
   });
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
-  if (result == 0 && !known) return failure(kName, "no such pool '" + wanted + "'", ENOENT);
+  if (result == 0 && !known) return failure(kPool.name, "no such pool '" + wanted + "'", ENOENT);
   return result;
 }
 
@@ -95,71 +90,64 @@ int list(const std::vector<std::string>& places, const std::string& wanted, bool
 int withFileSystemOf(const PoolName& name, const std::vector<std::string>& places,
                      const std::function<int(const Mount&)>& use) {
   std::vector<Mount> mounts;
-  int code = forEachSource(kName, places, [&](const Mount& mount) {
+  int code = forEachSource(kPool.name, places, [&](const Mount& mount) {
     if (name.isOf(mount)) mounts.push_back(mount);
     return 0;
   });
   if (code != 0) return code;
   if (mounts.size() != 1)
-    return usageError(kName, "specify one file system: a path on it, or HOST:/FSNAME");
+    return usageError(kPool.name, "specify one file system: a path on it, or HOST:/FSNAME");
   return use(mounts[0]);
 }
 
-int change(const Verb& verb, const std::vector<std::string>& places,
-           const std::vector<std::string>& words) {
-  if (words.empty()) return usageError(kName, "a pool name must be specified");
+int applyPoolVerb(const PoolVerb& verb, const std::vector<std::string>& places,
+                  const std::vector<std::string>& words) {
+  if (words.empty()) return usageError(kPool.name, "a pool name must be specified");
   if (verb.takesOsts != (words.size() > 1))
-    return usageError(kName,
+    return usageError(kPool.name,
                       verb.takesOsts ? "at least one OST must be specified" : "too many arguments");
   PoolName name(words[0]);
   return withFileSystemOf(name, places, [&](const Mount& mount) {
     std::vector<uint32_t> osts;
     for (size_t i = 1; i < words.size(); ++i)
       if (auto wrong = parseOstNames(words[i], mount.fsname, osts); !wrong.empty())
-        return usageError(kName, wrong);
-    auto answer = changePool(mount, name.pool, verb.change, osts);
-    return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+        return usageError(kPool.name, wrong);
+    return reportError(kPool, changePool(mount, name.pool, verb.change, osts));
   });
 }
 
 int setCopies(const std::vector<std::string>& places, const std::vector<std::string>& words) {
-  if (words.size() != 2) return usageError(kName, "specify a pool and its number of copies");
+  if (words.size() != 2) return usageError(kPool.name, "specify a pool and its number of copies");
   uint64_t copies = parseUnsigned(words[1]).value_or(0);
   if (words[1] != "default" && (copies == 0 || copies > kCopiesMax))
-    return usageError(kName, "invalid number of copies '" + words[1] +
-                                 "': it must be 1, 2, 3 or 'default'");
+    return usageError(
+        kPool.name, "invalid number of copies '" + words[1] + "': it must be 1, 2, 3 or 'default'");
   PoolName name(words[0]);
   return withFileSystemOf(name, places, [&](const Mount& mount) {
-    auto answer = setPoolCopies(mount, name.pool, static_cast<uint8_t>(copies));
-    return answer.code == 0 ? 0 : failure(kName, answer.message, answer.code);
+    return reportError(kPool, setPoolCopies(mount, name.pool, static_cast<uint8_t>(copies)));
   });
 }
 
 // Also as pool_new and so on.
-int run(int argc, char** argv) {
+int runPool(int argc, char** argv) {
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kPool.help, stdout), 0;
-    json = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] = readCommandLine(kPool, argc, argv, {{"json", 0, json}});
+  if (exitStatus) return *exitStatus;
   if (const char* verb = std::strchr(argv[0], '_')) words.insert(words.begin(), verb + 1);
   std::string given = words.empty() ? "" : words[0];
   if (!words.empty()) words.erase(words.begin());
   auto places = takePlaces(words);
   if (given == "list") {
-    if (words.size() > 1) return usageError(kName, "too many arguments");
-    return list(places, words.empty() ? "" : words[0], json);
+    if (words.size() > 1) return usageError(kPool.name, "too many arguments");
+    return listPools(places, words.empty() ? "" : words[0], json);
   }
   if (given == "copies") return setCopies(places, words);
-  for (auto& verb : kVerbs)
-    if (given == verb.name) return change(verb, places, words);
-  return usageError(kName, "expected a subcommand: list, new, add, remove, copies or destroy");
+  for (auto& verb : kPoolVerbs)
+    if (given == verb.name) return applyPoolVerb(verb, places, words);
+  return usageError(kPool.name, "expected a subcommand: list, new, add, remove, copies or destroy");
 }
 
-constexpr const char* kHelp = R"(Usage: tfs pool list [--json] [[FSNAME.]POOL] [PATH|SOURCE]
+constexpr const char* kPoolHelp = R"(Usage: tfs pool list [--json] [[FSNAME.]POOL] [PATH|SOURCE]
        tfs pool new [FSNAME.]POOL [PATH|SOURCE]
        tfs pool add [FSNAME.]POOL OST... [PATH|SOURCE]
        tfs pool remove [FSNAME.]POOL OST... [PATH|SOURCE]
@@ -191,6 +179,6 @@ Examples:
 
 }  // namespace
 
-const Command kPool = {kName, "show and change OST pools", kHelp, run};
+const Command kPool = {"pool", "show and change OST pools", kPoolHelp, runPool};
 
 }  // namespace trainfs::tfs

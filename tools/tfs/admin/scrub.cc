@@ -10,13 +10,15 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
-#include "admin/services/ost_admin_client.h"
+#include "admin/cluster/survey.h"
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
-#include "tfs/cli/command.h"
+#include "admin/services/ost_admin_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/cli/ost_names.h"
 #include "tfs/layout/fid.h"
 #include "trainfs/protocol/object_id.h"
@@ -26,20 +28,14 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr const char* kName = "scrub";
 constexpr int kExitCorrupt = 1;
 
-constexpr std::chrono::milliseconds kPollInterval{500};
+constexpr std::chrono::milliseconds kScrubPollInterval{500};
 // An OST reports every 2 s, so an earlier report can describe the pass before.
 constexpr std::chrono::seconds kReportDelay{3};
 // Two short passes can have identical reports. After a lease term the report is new in any case.
 constexpr std::chrono::seconds kReportDelayMax{12};
 constexpr std::chrono::seconds kStallTimeout{60};
-
-constexpr option kLongOptions[] = {{"wait", no_argument, nullptr, 'w'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 struct ScrubRequest {
   bool start = false, wait = false, json = false;
@@ -61,12 +57,12 @@ std::string pathOf(const Mount& mount, InodeId inode) {
   return {};
 }
 
-const char* stateOf(const ClusterStatus& status, const TargetStatus& ost) {
+const char* scrubState(const ClusterStatus& status, const TargetStatus& ost) {
   if (!ost.active) return isLost(status, ost) ? "lost" : "down";
   return ost.scrub.running ? "running" : "idle";
 }
 
-nlohmann::json timeJson(int64_t seconds) {
+nlohmann::json scrubTimeJson(int64_t seconds) {
   return seconds == 0 ? nlohmann::json() : nlohmann::json(jsonTime({.seconds = seconds}));
 }
 
@@ -77,14 +73,14 @@ nlohmann::json scrubJson(const Mount& mount, const ClusterStatus& status, const 
     const auto path = pathOf(mount, object.inode);
     objects.push_back({{"object", objectIdHex(object)},
                        {"fid", formatFid(object.inode)},
-                       {"path", path.empty() ? nlohmann::json() : nlohmann::json(path)}});
+                       {"path", textOrNull(path)}});
   }
   return {{"fsname", status.fsname},
           {"name", targetLabel(status.fsname, "OST", ost.index)},
           {"index", ost.index},
-          {"state", stateOf(status, ost)},
-          {"started", timeJson(scrub.startedSeconds)},
-          {"finished", timeJson(scrub.finishedSeconds)},
+          {"state", scrubState(status, ost)},
+          {"started", scrubTimeJson(scrub.startedSeconds)},
+          {"finished", scrubTimeJson(scrub.finishedSeconds)},
           {"objects_done", scrub.objectsDone},
           {"objects_total", scrub.objectsTotal},
           {"bytes_done", scrub.bytesDone},
@@ -98,7 +94,7 @@ std::string scrubLine(const ClusterStatus& status, const TargetStatus& ost) {
   const auto finished = jsonTime({.seconds = scrub.finishedSeconds});
   return fmt::format(
       "{:<20} {:<8} {:>17} {:>10} {:>8} {:>7}  {}\n", targetLabel(status.fsname, "OST", ost.index),
-      stateOf(status, ost), fmt::format("{}/{}", scrub.objectsDone, scrub.objectsTotal),
+      scrubState(status, ost), fmt::format("{}/{}", scrub.objectsDone, scrub.objectsTotal),
       formatBytes(scrub.bytesDone), scrub.repaired, scrub.corrupt,
       scrub.finishedSeconds == 0 ? "never" : finished.substr(0, finished.find('.')) + "Z");
 }
@@ -119,7 +115,8 @@ std::string corruptLines(const Mount& mount, const TargetStatus& ost) {
 }
 
 // Returns the number of corrupt objects.
-uint64_t printStatus(const ScrubRequest& request, const Mount& mount, const ClusterStatus& status) {
+uint64_t printScrubStatus(const ScrubRequest& request, const Mount& mount,
+                          const ClusterStatus& status) {
   auto all = nlohmann::json::array();
   auto table = fmt::format("{:<20} {:<8} {:>17} {:>10} {:>8} {:>7}  {}\n", "OST", "STATE",
                            "OBJECTS", "VERIFIED", "REPAIRED", "CORRUPT", "LAST FINISHED");
@@ -155,7 +152,7 @@ bool hasFinished(const ScrubReport& before, const TargetStatus& ost, Clock::dura
 int waitForScrub(const ScrubRequest& request, const Mount& mount, const ClusterStatus& before) {
   const auto start = Clock::now();
   for (auto lastActivity = start;;) {
-    std::this_thread::sleep_for(kPollInterval);
+    std::this_thread::sleep_for(kScrubPollInterval);
     const auto status = askCluster(mount);
     std::vector<uint32_t> pending;
     uint64_t done = 0, total = 0;
@@ -170,11 +167,11 @@ int waitForScrub(const ScrubRequest& request, const Mount& mount, const ClusterS
       total += ost->scrub.objectsTotal;
     }
     hideProgress();
-    if (pending.empty()) return printStatus(request, mount, status) == 0 ? 0 : kExitCorrupt;
+    if (pending.empty()) return printScrubStatus(request, mount, status) == 0 ? 0 : kExitCorrupt;
     if (Clock::now() - lastActivity > kStallTimeout) {
-      if (!status.error.empty()) return unreachable(kName, mount, status);
-      printStatus(request, mount, status);
-      return failure(kName,
+      if (!status.error.empty()) return unreachable(kScrub.name, mount, status);
+      printScrubStatus(request, mount, status);
+      return failure(kScrub.name,
                      targetLabel(mount.fsname, "OST", pending.front()) +
                          " has stopped without finishing its scrub; see 'tfs health'",
                      EHOSTDOWN);
@@ -185,43 +182,41 @@ int waitForScrub(const ScrubRequest& request, const Mount& mount, const ClusterS
 }
 
 int execute(const ScrubRequest& request, const Mount& mount) {
-  const auto status = askCluster(mount);
-  if (!status.error.empty()) return unreachable(kName, mount, status);
+  // A new leader would leave out the OSTs that have not yet found it.
+  const auto status = request.start ? askSettledStatus(mount) : askCluster(mount);
+  if (!status.error.empty()) return unreachable(kScrub.name, mount, status);
   for (const uint32_t index : request.osts)
     if (findOst(status, index) == nullptr)
-      return failure(kName, "there is no " + targetLabel(mount.fsname, "OST", index), ENOENT);
-  if (!request.start) return printStatus(request, mount, status), 0;
-  if (const auto answer = startScrub(mount, request.osts); answer.code != 0)
-    return failure(kName, answer.message, answer.code);
+      return failure(kScrub.name, "there is no " + targetLabel(mount.fsname, "OST", index), ENOENT);
+  if (!request.start) return printScrubStatus(request, mount, status), 0;
+  if (const int code = reportError(kScrub, startScrub(mount, request.osts))) return code;
   for (const auto& ost : status.osts)
     if (request.covers(ost.index) && !ost.active && !isLost(status, ost))
-      warning(kName, targetLabel(mount.fsname, "OST", ost.index) + " is down and is not scrubbed");
+      warning(kScrub.name,
+              targetLabel(mount.fsname, "OST", ost.index) + " is down and is not scrubbed");
   if (request.wait) return waitForScrub(request, mount, status);
   if (!request.json) std::puts("The scrub has started. To follow it, run: tfs scrub status");
   return 0;
 }
 
-int run(int argc, char** argv) {
+int runScrub(int argc, char** argv) {
   ScrubRequest request;
-  OptionReader reader(argc, argv, ":hw", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kScrub.help, stdout), 0;
-    (option == 'w' ? request.wait : request.json) = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] =
+      readCommandLine(kScrub, argc, argv, {{"wait", 'w', request.wait}, {"json", 0, request.json}});
+  if (exitStatus) return *exitStatus;
   if (words.empty() || (words[0] != "start" && words[0] != "status"))
-    return usageError(kName, "expected a subcommand: start or status");
+    return usageError(kScrub.name, "expected a subcommand: start or status");
   request.start = words[0] == "start";
-  if (request.wait && !request.start) return usageError(kName, "--wait applies only to 'start'");
+  if (request.wait && !request.start)
+    return usageError(kScrub.name, "--wait applies only to 'start'");
   words.erase(words.begin());
-  return withOneSource(kName, takePlaces(words), [&](const Mount& mount) {
+  return withOneSource(kScrub.name, takePlaces(words), [&](const Mount& mount) {
     const auto wrong = parseOsts(words, mount.fsname, request.osts);
-    return wrong.empty() ? execute(request, mount) : usageError(kName, wrong);
+    return wrong.empty() ? execute(request, mount) : usageError(kScrub.name, wrong);
   });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs scrub start [--wait] [OST]... [PATH|SOURCE]
+constexpr const char* kScrubHelp = R"(Usage: tfs scrub start [--wait] [OST]... [PATH|SOURCE]
        tfs scrub status [--json] [OST]... [PATH|SOURCE]
 A scrub reads every object of an OST, verifies its checksums, and repairs corrupt blocks from
 another copy. OSTs also scrub on a schedule; see scrub-interval in 'tfs set_param --help'.
@@ -244,6 +239,7 @@ Examples:
 
 }  // namespace
 
-const Command kScrub = {kName, "verify the checksums of stored data, and repair it", kHelp, run};
+const Command kScrub = {"scrub", "verify the checksums of stored data, and repair it", kScrubHelp,
+                        runScrub};
 
 }  // namespace trainfs::tfs

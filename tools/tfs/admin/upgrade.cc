@@ -14,26 +14,18 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/upgrade_client.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/status/level_names.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "upgrade";
-
 // How long blockers that may clear by themselves are waited for.
 constexpr std::chrono::seconds kTransientWaitMax{30};
 constexpr std::chrono::milliseconds kTransientPoll{500};
 
-constexpr int kLongStatus = 1024, kLongAllowDownOsts = 1025;  // beyond the shared LongOption
-constexpr option kLongOptions[] = {{"status", no_argument, nullptr, kLongStatus},
-                                   {"allow-down-osts", no_argument, nullptr, kLongAllowDownOsts},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-struct Options {
+struct UpgradeOptions {
   bool status = false, allowDownOsts = false, json = false;
 };
 using Mdts = std::vector<MdtLevels>;  // MDT0 is the first
@@ -43,11 +35,11 @@ std::string labelOf(const MdtLevels& mdt) {
 }
 
 bool isReady(const MdtLevels& mdt) {
-  return mdt.error == 0 && mdt.blockers.empty();
+  return !mdt.error && mdt.blockers.empty();
 }
 
 bool isActive(const Mdts& mdts) {
-  return mdts.front().error == 0 && mdts.front().levels.level >= kFeatureLevelMax;
+  return !mdts.front().error && mdts.front().levels.level >= kFeatureLevelMax;
 }
 
 // Each one once, although several MDTs report the same client or OST.
@@ -55,8 +47,8 @@ std::vector<UpgradeBlocker> blockersOf(const Mdts& mdts) {
   std::vector<UpgradeBlocker> all;
   std::set<std::pair<std::string, std::string>> seen;
   for (const auto& mdt : mdts) {
-    if (mdt.error != 0)
-      all.push_back({"mdt", labelOf(mdt), "is unreachable (" + mdt.message + "); start it"});
+    if (mdt.error)
+      all.push_back({"mdt", labelOf(mdt), "is unreachable (" + mdt.error.message + "); start it"});
     for (const auto& blocker : mdt.blockers)
       if (seen.emplace(blocker.kind, blocker.name).second) all.push_back(blocker);
   }
@@ -69,17 +61,17 @@ uint32_t unlistedOf(const Mdts& mdts) {
 
 // ---- the steps ----
 
-Mdts checkAll(const Mount& mount, const Options& options) {
+Mdts checkUpgrade(const Mount& mount, const UpgradeOptions& options) {
   auto mdts = listMdts(mount);
   for (auto& mdt : mdts)
-    if (mdts.front().error == 0) requestStep(mdt, UpgradeStep::kCheck, options.allowDownOsts);
+    if (!mdts.front().error) requestStep(mdt, UpgradeStep::kCheck, options.allowDownOsts);
   return mdts;
 }
 
 // No floor rises while any MDT is blocked, because the first floor ends the chance to roll back.
 // MDT0 goes first: every program that joins the file system has to pass it.
-Mdts tryUpgrade(const Mount& mount, const Options& options) {
-  auto mdts = checkAll(mount, options);
+Mdts tryUpgrade(const Mount& mount, const UpgradeOptions& options) {
+  auto mdts = checkUpgrade(mount, options);
   if (isActive(mdts) || !std::ranges::all_of(mdts, isReady)) return mdts;
   for (auto& mdt : mdts) {
     requestStep(mdt, UpgradeStep::kRaiseFloor, options.allowDownOsts);
@@ -89,7 +81,7 @@ Mdts tryUpgrade(const Mount& mount, const Options& options) {
   return mdts;
 }
 
-Mdts upgrade(const Mount& mount, const Options& options) {
+Mdts upgrade(const Mount& mount, const UpgradeOptions& options) {
   const auto deadline = std::chrono::steady_clock::now() + kTransientWaitMax;
   for (bool told = false;;) {
     auto mdts = tryUpgrade(mount, options);
@@ -106,11 +98,11 @@ Mdts upgrade(const Mount& mount, const Options& options) {
 
 // ---- output ----
 
-void printJson(const Mdts& mdts) {
+void printUpgradeJson(const Mdts& mdts) {
   auto targets = nlohmann::json::array(), blockers = nlohmann::json::array();
   for (const auto& mdt : mdts) {
     nlohmann::json target = {{"name", labelOf(mdt)}, {"floor", nullptr}, {"level", nullptr}};
-    if (mdt.error == 0) {
+    if (!mdt.error) {
       target["floor"] = mdt.levels.floor;
       target["level"] = mdt.levels.level;
     }
@@ -141,10 +133,10 @@ void printLevel(const Mdts& mdts) {
               mdts.front().source.fsname.c_str(), mdts.front().levels.level, kFeatureLevelMax);
 }
 
-void printStatus(const Mdts& mdts) {
+void printUpgradeStatus(const Mdts& mdts) {
   printLevel(mdts);
   for (const auto& mdt : mdts)
-    if (mdt.error == 0)
+    if (!mdt.error)
       std::printf("%s: floor %u, level %u\n", labelOf(mdt).c_str(), mdt.levels.floor,
                   mdt.levels.level);
   for (FeatureLevel level = mdts.front().levels.level; level < kFeatureLevelMax; ++level)
@@ -159,43 +151,43 @@ int reportBlocked(const Mdts& mdts) {
   const bool begun = std::ranges::any_of(
       mdts, [](const MdtLevels& mdt) { return mdt.levels.floor >= kFeatureLevelMax; });
   return failureWithLines(
-      kName,
+      kUpgrade.name,
       fmt::format("feature level {} is blocked by:{}\n{}Fix this and run the command again.",
                   kFeatureLevelMax, blockerLines(mdts),
                   begun ? "Older programs are already refused. " : ""),
       EBUSY);
 }
 
-int runOn(const Mount& mount, const Options& options) {
-  const auto mdts = options.status ? checkAll(mount, options) : upgrade(mount, options);
+int runOn(const Mount& mount, const UpgradeOptions& options) {
+  const auto mdts = options.status ? checkUpgrade(mount, options) : upgrade(mount, options);
   const auto& first = mdts.front();
-  if (first.error != 0) return failure(kName, mount.source + ": " + first.message, first.error);
+  if (first.error)
+    return failure(kUpgrade.name, mount.source + ": " + first.error.message, first.error.code);
   if (options.json)
-    printJson(mdts);
+    printUpgradeJson(mdts);
   else if (options.status)
-    printStatus(mdts);
+    printUpgradeStatus(mdts);
   else if (isActive(mdts))
     printLevel(mdts);
   if (!options.status) return isActive(mdts) ? 0 : reportBlocked(mdts);
-  return std::ranges::any_of(mdts, [](const MdtLevels& mdt) { return mdt.error != 0; }) ? ENOTCONN
-                                                                                        : 0;
+  return std::ranges::any_of(mdts, [](const MdtLevels& mdt) { return mdt.error.code != 0; })
+             ? ENOTCONN
+             : 0;
 }
 
-int run(int argc, char** argv) {
-  Options options;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kUpgrade.help, stdout), 0;
-    options.status |= option == kLongStatus;
-    options.allowDownOsts |= option == kLongAllowDownOsts;
-    options.json |= option == kLongJson;
-  }
-  const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  return withOneSource(kName, words, [&](const Mount& mount) { return runOn(mount, options); });
+int runUpgrade(int argc, char** argv) {
+  UpgradeOptions options;
+  const std::vector<CommandOption> table = {{"status", 0, options.status},
+                                            {"allow-down-osts", 0, options.allowDownOsts},
+                                            {"json", 0, options.json}};
+  auto [exitStatus, words] = readCommandLine(kUpgrade, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  return withOneSource(kUpgrade.name, words,
+                       [&](const Mount& mount) { return runOn(mount, options); });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs upgrade [--allow-down-osts] [--json] [PATH|SOURCE]
+constexpr const char* kUpgradeHelp =
+    R"(Usage: tfs upgrade [--allow-down-osts] [--json] [PATH|SOURCE]
        tfs upgrade --status [--allow-down-osts] [--json] [PATH|SOURCE]
 Raises the file system to the highest feature level, which turns on the newest formats and
 protocols. First restart every server and mount with the new programs; the command lists those that
@@ -216,6 +208,6 @@ Examples:
 
 }  // namespace
 
-const Command kUpgrade = {kName, "show and raise the feature level", kHelp, run};
+const Command kUpgrade = {"upgrade", "show and raise the feature level", kUpgradeHelp, runUpgrade};
 
 }  // namespace trainfs::tfs

@@ -2,56 +2,50 @@
 #include <cstdio>
 
 #include "admin/output/durations.h"
+#include "tfs/access/command_line.h"
 #include "tfs/client/client_commands.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "client";
 constexpr std::chrono::seconds kRestartTimeout{30}, kStatusTimeout{10};
 constexpr uint64_t kTimeoutSecondsMax = 3600;  // the client's own limit
 
-constexpr option kLongOptions[] = {
-    {"all", no_argument, nullptr, 'a'},           {"replaced", no_argument, nullptr, 'r'},
-    {"timeout", required_argument, nullptr, 't'}, {"json", no_argument, nullptr, kLongJson},
-    {"help", no_argument, nullptr, kLongHelp},    {nullptr, 0, nullptr, 0}};
-
-int run(int argc, char** argv) {
+int runClient(int argc, char** argv) {
   ClientRequest request;
   bool all = false;
   uint64_t seconds = 0;
-  OptionReader reader(argc, argv, ":hart:", kLongOptions);
-  for (int option = 0; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kClient.help, stdout), 0;
-    all |= option == 'a';
-    request.onlyReplaced |= option == 'r';
-    request.json |= option == kLongJson;
-    if (option == 't' && (!parseDuration(reader.argument(), seconds) || seconds == 0 ||
-                          seconds > kTimeoutSecondsMax))
-      return usageError(kName, "invalid --timeout '" + reader.argument() +
-                                   "': give a duration from 1s to 1h, such as 30s or 5m");
-  }
-  const int first = reader.firstPositional();
-  if (first == argc) return usageError(kName, "give an action: restart or status");
-  const std::string action = argv[first];
+  const auto takeTimeout = [&](const std::string& value) -> std::string {
+    if (parseDuration(value, seconds) && seconds != 0 && seconds <= kTimeoutSecondsMax) return {};
+    return "invalid --timeout '" + value + "': give a duration from 1s to 1h, such as 30s or 5m";
+  };
+  const std::vector<CommandOption> table = {{"all", 'a', all},
+                                            {"replaced", 'r', request.onlyReplaced},
+                                            {"timeout", 't', takeTimeout},
+                                            {"json", 0, request.json}};
+  auto [exitStatus, words] = readCommandLine(kClient, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (words.empty()) return usageError(kClient.name, "give an action: restart or status");
+  const std::string action = words[0];
   if (action == "list" || action == "evict")
-    return usageError(kName, "for the sessions of all nodes, use 'tfs clients " + action + "'");
+    return usageError(kClient.name,
+                      "for the sessions of all nodes, use 'tfs clients " + action + "'");
   if (action != "restart" && action != "status")
-    return usageError(kName, "unknown action '" + action + "'; use restart or status");
-  request.paths.assign(argv + first + 1, argv + argc);
-  if (all && !request.paths.empty()) return usageError(kName, "give --all or mounts, not both");
+    return usageError(kClient.name, "unknown action '" + action + "'; use restart or status");
+  request.paths.assign(words.begin() + 1, words.end());
+  if (all && !request.paths.empty())
+    return usageError(kClient.name, "give --all or mounts, not both");
   const bool restarts = action == "restart";
   if (restarts && !all && request.paths.empty())
-    return usageError(kName, "give the mounts to restart, or --all");
+    return usageError(kClient.name, "give the mounts to restart, or --all");
   if (!restarts && request.onlyReplaced)
-    return usageError(kName, "--replaced applies only to restart");
+    return usageError(kClient.name, "--replaced applies only to restart");
   const auto usual = restarts ? kRestartTimeout : kStatusTimeout;
   request.timeout = seconds == 0 ? usual : std::chrono::seconds(seconds);
   return restarts ? restartClients(request) : showClientStatus(request);
 }
 
-constexpr const char* kHelp =
+constexpr const char* kClientHelp =
     R"(Usage: tfs client restart [--replaced] [--timeout DURATION] [--json] (--all | MOUNT...)
        tfs client status [--timeout DURATION] [--json] [MOUNT]...
 Restarts or describes the client processes of this node. To list or evict the clients of all nodes,
@@ -80,6 +74,7 @@ Examples:
 
 }  // namespace
 
-const Command kClient = {kName, "restart or show the client processes of this node", kHelp, run};
+const Command kClient = {"client", "restart or show the client processes of this node", kClientHelp,
+                         runClient};
 
 }  // namespace trainfs::tfs

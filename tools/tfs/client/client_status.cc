@@ -19,10 +19,6 @@ json numberOrNull(const std::string& text) {
   return parsed.ec == std::errc() ? json(number) : json();
 }
 
-json textOrNull(const std::string& text) {
-  return text.empty() ? json() : json(text);
-}
-
 json statusOf(const ReachedClient& client, const JobLimit& limit, std::chrono::seconds timeout) {
   const std::string whyNot = client.whyNotRestartable();
   json status = outcomeOf("running", whyNot);
@@ -44,7 +40,7 @@ void printField(const char* name, const json& value, const std::string& remark =
   std::printf("  %-16s %s\n", name, printable(text + remark).c_str());
 }
 
-void printStatus(const json& status) {
+void printClientStatus(const json& status) {
   std::printf("%s:\n", printable(status["mounted_on"].get<std::string>()).c_str());
   printField("source", status["source"]);
   printField("version", status["version"]);
@@ -80,7 +76,7 @@ int showClientStatus(const ClientRequest& request) {
           "client status",
           status["mounted_on"].get<std::string>() + ": " + status["reason"].get<std::string>(), 1);
     else if (!request.json)
-      printStatus(status);
+      printClientStatus(status);
   }
   if (request.json)
     std::puts(jsonBlock(results).c_str());

@@ -58,7 +58,7 @@ void keepOnly(int socket) {
   _exit(0);
 }
 
-std::optional<RunningJob> startJob(const IsolatedJob& job, size_t index) {
+std::optional<RunningJob> startIsolatedJob(const IsolatedJob& job, size_t index) {
   std::array<int, 2> sockets{};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET, 0, sockets.data()) != 0) return std::nullopt;
   Descriptor ours(sockets[0]);
@@ -104,7 +104,7 @@ std::vector<nlohmann::json> runIsolated(const std::vector<IsolatedJob>& jobs,
   std::vector<RunningJob> running;
   for (size_t next = 0;;) {
     for (; next < jobs.size() && running.size() < kJobsAtOnce; ++next)
-      if (auto job = startJob(jobs[next], next)) running.push_back(std::move(*job));
+      if (auto job = startIsolatedJob(jobs[next], next)) running.push_back(std::move(*job));
     if (running.empty()) return results;
     waitForAny(running);
     for (auto job = running.begin(); job != running.end();)

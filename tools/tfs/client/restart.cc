@@ -24,7 +24,7 @@ using nlohmann::json;
 constexpr std::chrono::seconds kHandoverTime{60};
 
 template <size_t kSize>
-std::string textOf(const std::array<char, kSize>& field) {
+std::string textOfField(const std::array<char, kSize>& field) {
   return {field.data(), strnlen(field.data(), kSize)};
 }
 
@@ -34,14 +34,14 @@ json unsupported(const std::string& reason) {
 }
 
 json outcomeOfCall(const RestartCall& call) {
-  const std::string reason = textOf(call.reason);
+  const std::string reason = textOfField(call.reason);
   if (call.outcome == RestartOutcome::kUnsupported) return unsupported(reason);
   if (call.outcome == RestartOutcome::kBusy)
     return outcomeOf("busy",
                      reason + "; the client keeps running, so check 'tfs health' and try again");
   if (call.outcome != RestartOutcome::kRestarted) return outcomeOf("failed", reason);
   json result = outcomeOf("restarted", "");
-  result.update({{"version", textOf(call.version)},
+  result.update({{"version", textOfField(call.version)},
                  {"pause_seconds", static_cast<double>(call.pauseMicroseconds) / 1e6},
                  {"kept_caches", call.keptCaches != 0}});
   return result;

@@ -25,13 +25,13 @@ namespace {
 
 namespace fs = std::filesystem;
 using Reports = std::map<std::string, std::string>;
-using Words = std::vector<std::string>;
+using BundleWords = std::vector<std::string>;
 
 constexpr std::chrono::seconds kCommandTimeout{30};
 constexpr size_t kCommandOutputBytesMax = size_t{64} << 20, kConfigBytesMax = 1 << 20;
 constexpr const char* kRemoved = "(removed from the bundle)";
 
-std::string outputOf(const std::string& program, const Words& words) {
+std::string outputOfProgram(const std::string& program, const BundleWords& words) {
   if (program.empty()) return words.front() + " is not installed\n";
   try {
     const auto ended = Subprocess(program, words, {.outputBytesMax = kCommandOutputBytesMax})
@@ -43,13 +43,13 @@ std::string outputOf(const std::string& program, const Words& words) {
 }
 
 void addTfsReports(const Mount& mount, Reports& reports) {
-  const auto run = [&](const std::string& name, Words words, const std::string& place) {
+  const auto run = [&](const std::string& name, BundleWords words, const std::string& place) {
     showProgress("collecting " + name);
     words.insert(words.begin(), "tfs");
     if (const auto key = chooseKey(mount); key.named && key.keyring)
       words.push_back("--key=" + key.keyring->file());
     if (!place.empty()) words.push_back(place);
-    reports[name] = outputOf("/proc/self/exe", words);
+    reports[name] = outputOfProgram("/proc/self/exe", words);
   };
   const std::string& place =
       mount.point.empty() || !mount.failedPoints.empty() ? mount.source : mount.point;
@@ -74,11 +74,11 @@ void addTfsReports(const Mount& mount, Reports& reports) {
 
 void addNodeReports(const Mount& mount, Reports& reports) {
   showProgress("collecting the logs of this node");
-  reports["uname.txt"] = outputOf(findProgram("uname"), {"uname", "-a"});
-  reports["interfaces.txt"] = outputOf(findProgram("ip"), {"ip", "-s", "link"});
+  reports["uname.txt"] = outputOfProgram(findProgram("uname"), {"uname", "-a"});
+  reports["interfaces.txt"] = outputOfProgram(findProgram("ip"), {"ip", "-s", "link"});
   const auto journal = [](const char* filter) {
-    return outputOf(findProgram("journalctl"),
-                    {"journalctl", "--no-pager", "--lines=5000", filter});
+    return outputOfProgram(findProgram("journalctl"),
+                           {"journalctl", "--no-pager", "--lines=5000", filter});
   };
   reports["server-journal.txt"] = journal("--unit=trainfs-*");
   reports["client-journal.txt"] = journal("--identifier=trainfs-client");

@@ -15,22 +15,17 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/table.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/doctor/bundle.h"
 #include "tfs/doctor/examination.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "doctor";
-constexpr uint64_t kDurationSecondsMax = 300;
+constexpr uint64_t kDoctorSecondsMax = 300;
 
-constexpr option kLongOptions[] = {{"duration", required_argument, nullptr, 'd'},
-                                   {"bundle", optional_argument, nullptr, 'b'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-struct Request {
+struct DoctorRequest {
   uint64_t durationSeconds = 5;
   std::optional<std::string> bundle;
   bool json = false;
@@ -98,15 +93,12 @@ std::string reportText(const Examination& exam) {
 
 nlohmann::json reportJson(const Examination& exam) {
   const Observation& seen = exam.seen;
-  const auto orNull = [](const std::string& text) {
-    return text.empty() ? nlohmann::json() : nlohmann::json(text);
-  };
   auto problems = nlohmann::json::array(), advice = problems, checks = problems;
   for (const auto& each : exam.findings)
     (each.isProblem() ? problems : advice)
         .push_back({{"kind", each.kind},
                     {"check", each.check},
-                    {"bottleneck", orNull(each.bottleneck)},
+                    {"bottleneck", textOrNull(each.bottleneck)},
                     {"target", each.target},
                     {"summary", each.summary},
                     {"evidence", each.evidence},
@@ -119,23 +111,25 @@ nlohmann::json reportJson(const Examination& exam) {
     servers[targetLabel(seen.mount.fsname, "MDT", index)] = hostLoadJson(mdt.load);
   for (const auto& [index, ost] : seen.osts) servers[exam.ostName(index)] = hostLoadJson(ost.load);
   const Waiting waiting = waitingIn(seen);
-  return {{"fsname", seen.mount.fsname},
-          {"seconds", seen.seconds},
-          {"bottleneck", orNull(bottleneckOf(exam))},
-          {"waiting", {{"threads", waiting.threads}, {"mostly_for", orNull(waiting.mostlyFor)}}},
-          {"findings", problems},
-          {"advice", advice},
-          {"checks", checks},
-          {"servers", servers}};
+  return {
+      {"fsname", seen.mount.fsname},
+      {"seconds", seen.seconds},
+      {"bottleneck", textOrNull(bottleneckOf(exam))},
+      {"waiting", {{"threads", waiting.threads}, {"mostly_for", textOrNull(waiting.mostlyFor)}}},
+      {"findings", problems},
+      {"advice", advice},
+      {"checks", checks},
+      {"servers", servers}};
 }
 
-int examineAndReport(const Mount& mount, const Request& request) {
+int examineAndReport(const Mount& mount, const DoctorRequest& request) {
   if (mount.fsname.empty())
-    return usageError(kName, "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
+    return usageError(kDoctor.name,
+                      "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
   const Observation seen = observe(mount, std::chrono::seconds(request.durationSeconds));
   // EPERM would read as "problems found".
   if (const auto& reason = seen.survey.status.error; isDenial(reason))
-    return failure(kName, mount.source + ": cannot check: " + reason, EACCES);
+    return failure(kDoctor.name, mount.source + ": cannot check: " + reason, EACCES);
   const Examination exam = examine(seen);
   const std::string text = reportText(exam), json = jsonBlock(reportJson(exam)) + "\n";
   std::fputs((request.json ? json : text).c_str(), stdout);
@@ -145,8 +139,8 @@ int examineAndReport(const Mount& mount, const Request& request) {
                           : fmt::format("trainfs-bundle-{:%Y%m%dT%H%M%S}.tar.gz",
                                         fmt::gmtime(std::time(nullptr)));
     const auto wrong = writeBundle(mount, path, {{"doctor.txt", text}, {"doctor.json", json}});
-    if (!wrong.empty()) return failure(kName, wrong, EIO);
-    warning(kName,
+    if (!wrong.empty()) return failure(kDoctor.name, wrong, EIO);
+    warning(kDoctor.name,
             "wrote " + path + "; it has no keys, but the names of hosts, users, jobs and files");
   }
   if (!seen.health.empty() && seen.health.front().severity == Severity::kUnavailable) return 2;
@@ -154,21 +148,22 @@ int examineAndReport(const Mount& mount, const Request& request) {
   return seen.error == EPERM ? EACCES : seen.error;
 }
 
-int run(int argc, char** argv) {
-  Request request;
-  OptionReader reader(argc, argv, ":hd:", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kDoctor.help, stdout), 0;
-    request.json |= option == kLongJson;
-    if (option == 'b') request.bundle = reader.argument();
-    if (option == 'd' &&
-        (!parseDuration(reader.argument(), request.durationSeconds) ||
-         request.durationSeconds < 2 || request.durationSeconds > kDurationSecondsMax))
-      return usageError(kName, "invalid time '" + reader.argument() +
-                                   "' for --duration; expected 2 to 300 seconds");
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+int runDoctor(int argc, char** argv) {
+  DoctorRequest request;
+  const auto takeDuration = [&](const std::string& value) -> std::string {
+    auto& seconds = request.durationSeconds;
+    if (parseDuration(value, seconds) && seconds >= 2 && seconds <= kDoctorSecondsMax) return {};
+    return "invalid time '" + value + "' for --duration; expected 2 to 300 seconds";
+  };
+  const auto takeBundle = [&](const char* path) {
+    request.bundle = path != nullptr ? path : "";
+    return std::string();
+  };
+  const std::vector<CommandOption> table = {{"duration", 'd', takeDuration},
+                                            {"bundle", 0, takeBundle, optional_argument},
+                                            {"json", 0, request.json}};
+  auto [exitStatus, words] = readCommandLine(kDoctor, argc, argv, table);
+  if (exitStatus) return *exitStatus;
   // As in `--bundle report.tar.gz`.
   const auto archive = std::ranges::find_if(words, [](const std::string& word) {
     return word.ends_with(".tar.gz") || word.ends_with(".tgz");
@@ -177,11 +172,11 @@ int run(int argc, char** argv) {
     request.bundle = *archive;
     words.erase(archive);
   }
-  return withOneSource(kName, words,
+  return withOneSource(kDoctor.name, words,
                        [&](const Mount& mount) { return examineAndReport(mount, request); });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs doctor [OPTION]... [PATH|SOURCE]
+constexpr const char* kDoctorHelp = R"(Usage: tfs doctor [OPTION]... [PATH|SOURCE]
 Watches the file system for a few seconds, and names the bottleneck with the evidence and a remedy.
 Run it while the slow job runs, as root or with an admin key. It checks health, disks, the network,
 memory, the MDS, FUSE, access patterns, striping, caches, balance, the placement of copies, readiness
@@ -202,6 +197,7 @@ Examples:
 
 }  // namespace
 
-const Command kDoctor = {kName, "find the bottleneck, and say what would help", kHelp, run};
+const Command kDoctor = {"doctor", "find the bottleneck, and say what would help", kDoctorHelp,
+                         runDoctor};
 
 }  // namespace trainfs::tfs

@@ -9,8 +9,8 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
-#include "admin/output/plain_text.h"
 #include "admin/health/clock_health.h"
+#include "admin/output/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {

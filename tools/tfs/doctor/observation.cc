@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "admin/cluster/file_systems.h"
+#include "admin/health/health_report.h"
 #include "admin/output/progress.h"
 #include "admin/services/activity_client.h"
 #include "admin/services/manager_client.h"
-#include "admin/health/health_report.h"
 #include "admin/services/server_stats.h"
 
 namespace trainfs::tfs {
@@ -30,7 +30,7 @@ ServerReadings readServers(const Mount& mount) {
     for (auto& server : askServerStats(mount, std::exchange(wanted, {}))) {
       const bool isStarting = server.text.find("host clock_ms") != std::string::npos &&
                               server.text.find("host uptime_us") == std::string::npos;
-      if (server.error == ETIMEDOUT || isStarting) wanted.push_back(server.name);
+      if (server.error.code == ETIMEDOUT || isStarting) wanted.push_back(server.name);
       all[server.name] = std::move(server);
     }
   }
@@ -39,7 +39,7 @@ ServerReadings readServers(const Mount& mount) {
 
 ObservedServer compareServer(const std::string& name, ServerReadings& before, ServerReadings& now) {
   const ServerStats &first = before[name], &last = now[name];
-  ObservedServer server{.timedOut = first.error == ETIMEDOUT || last.error == ETIMEDOUT};
+  ObservedServer server{.timedOut = first.error.code == ETIMEDOUT || last.error.code == ETIMEDOUT};
   if (first.text.empty() || last.text.empty()) return server;
   server.stats = parseStats(last.text).since(parseStats(first.text));
   server.load = loadBetween(parseHostValues(first.text), parseHostValues(last.text));
@@ -79,12 +79,12 @@ void compareMounts(Observation& seen, const activity::View& before) {
   }
 }
 
-ActivityReply observeLoad(Observation& seen, std::chrono::seconds duration) {
+AdminError observeLoad(Observation& seen, std::chrono::seconds duration) {
   const Mount& mount = seen.mount;
   auto servers = readServers(mount);
   auto first = askActivity(mount, {kAllParts});
   const auto start = std::chrono::steady_clock::now();
-  if (first.error != 0) return first;
+  if (first.error) return first.error;
   if (!first.view.complete)
     return {
         EPERM,
@@ -97,7 +97,7 @@ ActivityReply observeLoad(Observation& seen, std::chrono::seconds duration) {
   std::this_thread::sleep_until(start + wait);
   auto last = askActivity(mount, {kAllParts});
   hideProgress();
-  if (last.error != 0) return last;
+  if (last.error) return last.error;
   if (last.view.epoch != first.view.epoch)
     return {EAGAIN, "the leader of MDT0000 has changed meanwhile; run tfs doctor again"};
   compareServers(seen, std::move(servers), readServers(mount));
@@ -106,7 +106,7 @@ ActivityReply observeLoad(Observation& seen, std::chrono::seconds duration) {
   compareMounts(seen, first.view);
   fillMissingPaths(mount, seen.change.files);
   for (auto& file : seen.change.files) file.path = displayPath(mount, file);
-  if (auto reply = askManager(mount); reply.error == 0) seen.manager = std::move(reply.status);
+  if (auto reply = askManager(mount); !reply.error) seen.manager = std::move(reply.status);
   return {};
 }
 
@@ -115,11 +115,11 @@ ActivityReply observeLoad(Observation& seen, std::chrono::seconds duration) {
 Observation observe(const Mount& mount, std::chrono::seconds duration) {
   auto report = examineHealth(mount);
   Observation seen{mount, std::move(report.survey), std::move(report.findings)};
-  const auto reply = seen.survey.status.error.empty()
+  const auto error = seen.survey.status.error.empty()
                          ? observeLoad(seen, duration)
-                         : ActivityReply{ENOTCONN, "MDT0000 does not respond"};
-  seen.error = reply.error;
-  seen.whyNoLoad = reply.message;
+                         : AdminError(ENOTCONN, "MDT0000 does not respond");
+  seen.error = error.code;
+  seen.whyNoLoad = error.message;
   return seen;
 }
 

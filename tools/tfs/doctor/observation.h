@@ -10,9 +10,9 @@
 
 #include "activity/records.h"
 #include "admin/cluster/survey.h"
+#include "admin/health/diagnosis.h"
 #include "protocol/manager_status.h"
 #include "tfs/doctor/host_load.h"
-#include "admin/health/diagnosis.h"
 #include "tfs/status/stats_text.h"
 
 namespace trainfs::tfs {

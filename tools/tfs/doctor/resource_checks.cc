@@ -79,7 +79,7 @@ class PeerGroups {
 
   Peers of(uint32_t index) {
     std::vector<double> service, wire, latency, bytes;
-    for (const OstUse* ost : groups_[poolsOf_[index]]) {
+    for (const activity::OstUse* ost : groups_[poolsOf_[index]]) {
       if (ost->index == index) continue;
       const Usage& usage = ost->usage;
       service.push_back(perUnit(usage, serviceTime(usage)));
@@ -92,7 +92,7 @@ class PeerGroups {
 
  private:
   std::map<uint32_t, std::string> poolsOf_;
-  std::map<std::string, std::vector<const OstUse*>> groups_;
+  std::map<std::string, std::vector<const activity::OstUse*>> groups_;
 };
 
 bool isStalled(const Examination& exam, const ObservedServer& server) {
@@ -102,7 +102,7 @@ bool isStalled(const Examination& exam, const ObservedServer& server) {
   return server.timedOut || server.load.processStalled.value_or(0) >= std::max(0.2, 4 * usual);
 }
 
-void checkOst(Examination& exam, const OstUse& ost, const Peers& peers) {
+void checkOst(Examination& exam, const activity::OstUse& ost, const Peers& peers) {
   const Usage& usage = ost.usage;
   const ObservedServer& server = serverOf(exam, ost.index);
   const uint64_t service = serviceTime(usage), wire = usage[kWireTime];

@@ -10,10 +10,10 @@
 #include "admin/cluster/mds_connection.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "admin/services/key_client.h"
 #include "auth/key_file.h"
 #include "mds/keys/first_keys.h"
 #include "tfs/keys/auth_survey.h"
-#include "admin/services/key_client.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"
@@ -22,7 +22,7 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kLongOptions[] = {{"key-dir", required_argument, nullptr, 300},
+constexpr option kAuthOptions[] = {{"key-dir", required_argument, nullptr, 300},
                                    {"force", no_argument, nullptr, 'f'},
                                    {"json", no_argument, nullptr, kLongJson},
                                    {"help", no_argument, nullptr, 'h'},
@@ -43,7 +43,7 @@ std::map<auth::Role, std::string> missingFirstKeys(const Mount& mount, const Key
     if (!client.list(std::string(auth::roleName(role))).empty()) continue;
     const std::string path = directory / mds::keyFileName(mount.fsname, role);
     if (pathExists(path))
-      throw KeyFailure(EEXIST, path + " exists already; remove it, or choose another --key-dir");
+      throw AdminError(EEXIST, path + " exists already; remove it, or choose another --key-dir");
     std::error_code ignored;  // requireWritable() reports it
     std::filesystem::create_directories(directory, ignored);
     requireWritable(path);
@@ -55,7 +55,7 @@ std::map<auth::Role, std::string> missingFirstKeys(const Mount& mount, const Key
 void enable(const KeyArguments& arguments) {
   arguments.allowOnly({"key-dir", "force"}, "auth enable");
   const std::string directory = arguments.value("key-dir").value_or(auth::keyDirectory());
-  if (directory.empty()) throw KeyFailure(kExitUsage, "--key-dir needs a directory");
+  if (directory.empty()) throw AdminError(kExitUsage, "--key-dir needs a directory");
   const Mount mount = arguments.fileSystem(0);
   const KeyClient client(mount);
   // A file system that requires keys has been set up, and its first keys may be gone on purpose.
@@ -89,10 +89,6 @@ bool isOutdated(const PeerAuth& peer, const Generations& newest) {
   return peer.generation != 0 && found != newest.end() && peer.generation < found->second;
 }
 
-nlohmann::json textOrNull(const std::string& text) {
-  return text.empty() ? nlohmann::json() : nlohmann::json(text);
-}
-
 nlohmann::json serverJson(const ServerAuth& server) {
   const bool replied = server.error.empty();
   return {{"mdt", server.target},
@@ -115,8 +111,8 @@ nlohmann::json peerJson(const PeerAuth& peer, const Generations& newest) {
           {"outdated", isOutdated(peer, newest)}};
 }
 
-void printJson(const Mount& mount, const auth::Policy& policy, const AuthSurvey& survey,
-               const Generations& newest) {
+void printAuthJson(const Mount& mount, const auth::Policy& policy, const AuthSurvey& survey,
+                   const Generations& newest) {
   nlohmann::json json = {{"fsname", mount.fsname},
                          {"mode", std::string(auth::modeName(policy.mode))},
                          {"encrypt_data", policy.encryptData},
@@ -133,8 +129,8 @@ void printJson(const Mount& mount, const auth::Policy& policy, const AuthSurvey&
   std::printf("%s\n", jsonBlock(json).c_str());
 }
 
-void printStatus(const Mount& mount, const auth::Policy& policy, const AuthSurvey& survey,
-                 const Generations& newest) {
+void printAuthStatus(const Mount& mount, const auth::Policy& policy, const AuthSurvey& survey,
+                     const Generations& newest) {
   std::printf("mode: %s\n", std::string(auth::modeName(policy.mode)).c_str());
   if (policy.mode == auth::Mode::kOff) {
     std::printf("%s has no keys; 'tfs auth enable' creates them\n", mount.fsname.c_str());
@@ -169,34 +165,34 @@ void printStatus(const Mount& mount, const auth::Policy& policy, const AuthSurve
     std::printf("a server that is down or unreachable may lack a valid key; read its log\n");
 }
 
-void status(const KeyArguments& arguments) {
+void showAuth(const KeyArguments& arguments) {
   arguments.allowOnly({"json"}, "auth status");
   const Mount mount = arguments.fileSystem(0);
   auth::Policy policy;
   try {
     policy = KeyClient(mount).policy();
-  } catch (const KeyFailure& error) {
+  } catch (const AdminError& error) {
     // A file system below the feature level of keys has none.
-    if (error.code() != EOPNOTSUPP) throw;
+    if (error.code != EOPNOTSUPP) throw;
   }
   Generations newest;
   for (const auto& key : policy.keys) newest[key.id] = key.generation;
   const auto survey = policy.mode != auth::Mode::kOff ? surveyAuth(mount) : AuthSurvey();
-  (arguments.has("json") ? printJson : printStatus)(mount, policy, survey, newest);
+  (arguments.has("json") ? printAuthJson : printAuthStatus)(mount, policy, survey, newest);
 }
 
 // ---- require, encrypt ----
 
 void requireAllHaveKeys(const Mount& mount) {
   if (const auto own = ownKey(mount); !own || own->role != auth::Role::kAdmin)
-    throw KeyFailure(EPERM, "without an admin key you would lock yourself out; " +
+    throw AdminError(EPERM, "without an admin key you would lock yourself out; " +
                                 keyAdvice(mount, true) + ", or add --force");
   const auto survey = surveyAuth(mount);
   const auto lacking = survey.withoutKey(mount.fsname);
   if (lacking.empty() && survey.unreachable().empty()) return;
   printSection("without a key", lacking);
   printUnknown(survey);
-  throw KeyFailure(EBUSY, lacking.empty()
+  throw AdminError(EBUSY, lacking.empty()
                               ? "an unreachable MDS may lack a key; start it, or add --force"
                               : "some nodes have no key; install it there and wait a few seconds, "
                                 "or add --force to lock them out");
@@ -216,7 +212,7 @@ void require(const KeyArguments& arguments) {
 void encrypt(const KeyArguments& arguments) {
   arguments.allowOnly({}, "auth encrypt");
   const auto on = arguments.words.empty() ? std::nullopt : parseBoolean(arguments.words[0]);
-  if (!on) throw KeyFailure(kExitUsage, "specify 'encrypt on' or 'encrypt off'");
+  if (!on) throw AdminError(kExitUsage, "specify 'encrypt on' or 'encrypt off'");
   const Mount mount = arguments.fileSystem(1);
   const KeyClient client(mount);
   awaitPolicy(mount, client.encrypt(*on));
@@ -226,14 +222,14 @@ void encrypt(const KeyArguments& arguments) {
     std::printf("nodes without a key do not encrypt; 'tfs auth require' refuses them\n");
 }
 
-constexpr KeyVerb kVerbs[] = {
-    {"enable", enable}, {"status", status}, {"require", require}, {"encrypt", encrypt}};
+constexpr KeyVerb kAuthVerbs[] = {
+    {"enable", enable}, {"status", showAuth}, {"require", require}, {"encrypt", encrypt}};
 
-int run(int argc, char** argv) {
-  return runKeyVerb(kAuth, kLongOptions, kVerbs, argc, argv);
+int runAuth(int argc, char** argv) {
+  return runKeyVerb(kAuth, kAuthOptions, kAuthVerbs, argc, argv);
 }
 
-constexpr const char* kHelp = R"(Usage: tfs auth enable [--key-dir DIR] [--force] [PATH|SOURCE]
+constexpr const char* kAuthHelp = R"(Usage: tfs auth enable [--key-dir DIR] [--force] [PATH|SOURCE]
        tfs auth status [--json] [PATH|SOURCE]
        tfs auth require [--force] [PATH|SOURCE]
        tfs auth encrypt on|off [PATH|SOURCE]
@@ -259,6 +255,7 @@ Examples:
 
 }  // namespace
 
-const Command kAuth = {"auth", "enable and require keys, and encrypt bulk data", kHelp, run};
+const Command kAuth = {"auth", "enable and require keys, and encrypt bulk data", kAuthHelp,
+                       runAuth};
 
 }  // namespace trainfs::tfs

@@ -8,8 +8,8 @@
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "auth/key_file.h"
 #include "admin/services/key_client.h"
+#include "auth/key_file.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"
@@ -17,7 +17,7 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kLongOptions[] = {
+constexpr option kKeyOptions[] = {
     {"role", required_argument, nullptr, 300},   {"path", required_argument, nullptr, 301},
     {"read-only", no_argument, nullptr, 302},    {"root-squash", no_argument, nullptr, 303},
     {"uid", required_argument, nullptr, 304},    {"gid", required_argument, nullptr, 305},
@@ -27,7 +27,7 @@ constexpr option kLongOptions[] = {
     {"force", no_argument, nullptr, 'f'},        {"json", no_argument, nullptr, kLongJson},
     {"help", no_argument, nullptr, 'h'},         {nullptr, 0, nullptr, 0}};
 
-nlohmann::json timeJson(int64_t seconds) {
+nlohmann::json keyTimeJson(int64_t seconds) {
   return seconds == 0 ? nlohmann::json() : nlohmann::json(formatKeyTime(seconds));
 }
 
@@ -38,7 +38,7 @@ nlohmann::json keyJson(const auth::KeyInfo& key) {
                          {"generation", key.generation},
                          {"authority", formatKeyId(key.authority)},
                          {"role", std::string(auth::roleName(key.role))},
-                         {"expires", timeJson(key.expires)},
+                         {"expires", keyTimeJson(key.expires)},
                          {"path", key.path},
                          {"read_only", key.readOnly},
                          {"root_squash", key.rootSquash},
@@ -50,7 +50,7 @@ nlohmann::json keyJson(const auth::KeyInfo& key) {
   return json;
 }
 
-const char* stateOf(const ListedKey& listed) {
+const char* keyState(const ListedKey& listed) {
   if (listed.revoked != 0) return "revoked";
   return listed.expired ? "expired" : "valid";
 }
@@ -63,7 +63,7 @@ void printKeys(const std::vector<ListedKey>& keys) {
   for (const auto& listed : keys) {
     const auth::KeyInfo& key = listed.key;
     std::printf(kRow, width, key.name.c_str(), std::string(auth::roleName(key.role)).c_str(),
-                stateOf(listed), std::to_string(key.generation).c_str(),
+                keyState(listed), std::to_string(key.generation).c_str(),
                 formatKeyTime(key.expires).c_str(), printable(describeRights(key)).c_str());
   }
 }
@@ -81,18 +81,18 @@ void listKeys(const KeyArguments& arguments) {
   for (const auto& listed : keys) {
     all.push_back(keyJson(listed.key));
     all.back().update(
-        {{"state", stateOf(listed)},
-         {"created", timeJson(listed.created)},
-         {"revoked", timeJson(listed.revoked)},
+        {{"state", keyState(listed)},
+         {"created", keyTimeJson(listed.created)},
+         {"revoked", keyTimeJson(listed.revoked)},
          {"previous_valid_until",
-          timeJson(listed.inGrace && listed.revoked == 0 ? listed.previousUntil : 0)}});
+          keyTimeJson(listed.inGrace && listed.revoked == 0 ? listed.previousUntil : 0)}});
   }
   std::printf("%s\n", jsonBlock(all).c_str());
 }
 
 void showKey(const KeyArguments& arguments) {
   arguments.allowOnly({"json"}, "key show");
-  if (arguments.words.size() != 1) throw KeyFailure(kExitUsage, "specify one key file");
+  if (arguments.words.size() != 1) throw AdminError(kExitUsage, "specify one key file");
   const auth::KeyInfo key = auth::loadKeyFile(arguments.words[0])->key;
   if (arguments.has("json")) {
     std::printf("%s\n", jsonBlock(keyJson(key)).c_str());
@@ -133,7 +133,7 @@ void revokeKeys(const KeyArguments& arguments) {
   }
   for (const auto& name : names)
     if (!known.contains(name))
-      throw KeyFailure(ENOENT, "there is no key '" + name +
+      throw AdminError(ENOENT, "there is no key '" + name +
                                    "', so nothing was revoked; 'tfs key list' shows the keys");
   if (!chosen.empty()) client.revoke(chosen, arguments.has("force"));
   for (const auto& name : names)
@@ -157,20 +157,20 @@ void rotate(const KeyArguments& arguments) {
   if (hasName && !arguments.has("authority") && !arguments.has("finish"))
     return rotateKey(arguments);
   std::fputs(kRotateForms, stderr);
-  throw KeyFailure(kExitUsage, "");
+  throw AdminError(kExitUsage, "");
 }
 
-constexpr KeyVerb kVerbs[] = {{"create", createKey},
-                              {"list", listKeys},
-                              {"show", showKey},
-                              {"revoke", revokeKeys},
-                              {"rotate", rotate}};
+constexpr KeyVerb kKeyVerbs[] = {{"create", createKey},
+                                 {"list", listKeys},
+                                 {"show", showKey},
+                                 {"revoke", revokeKeys},
+                                 {"rotate", rotate}};
 
-int run(int argc, char** argv) {
-  return runKeyVerb(kKey, kLongOptions, kVerbs, argc, argv);
+int runKey(int argc, char** argv) {
+  return runKeyVerb(kKey, kKeyOptions, kKeyVerbs, argc, argv);
 }
 
-constexpr const char* kHelp = R"(Usage: tfs key create NAME [OPTION]... [PATH|SOURCE]
+constexpr const char* kKeyHelp = R"(Usage: tfs key create NAME [OPTION]... [PATH|SOURCE]
        tfs key list [--json] [PATH|SOURCE]
        tfs key show [--json] FILE
        tfs key revoke [--force] NAME... [PATH|SOURCE]
@@ -211,6 +211,6 @@ Examples:
 
 }  // namespace
 
-const Command kKey = {"key", "create, list, revoke and rotate keys", kHelp, run};
+const Command kKey = {"key", "create, list, revoke and rotate keys", kKeyHelp, runKey};
 
 }  // namespace trainfs::tfs

@@ -3,8 +3,8 @@
 #include <cstdio>
 
 #include "admin/cluster/key_choice.h"
-#include "tfs/keys/auth_survey.h"
 #include "admin/services/key_client.h"
+#include "tfs/keys/auth_survey.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"
 #include "tfs/keys/key_values.h"
@@ -34,7 +34,7 @@ void begin(const Mount& mount, const KeyClient& client, const auth::Policy& poli
 void requireReachable(const AuthSurvey& survey) {
   if (survey.unreachable().empty()) return;
   printSection("unreachable", survey.unreachable());
-  throw KeyFailure(EBUSY,
+  throw AdminError(EBUSY,
                    "an MDS that misses this step cannot rejoin; start it, or remove it with 'tfs "
                    "mds remove', or add --force");
 }
@@ -47,7 +47,7 @@ void requireUnused(const AuthSurvey& survey, const KeyClient& client, uint64_t o
   if (keys.empty() && peers.empty()) return;
   printSection("keys that have been neither rotated nor revoked", keys);
   printSection("still on the old authority", peers);
-  throw KeyFailure(
+  throw AdminError(
       EBUSY,
       "the old authority is still in use; rotate those keys and install the new files, "
       "or add --force to lock them out");
@@ -65,7 +65,7 @@ void finish(const Mount& mount, const KeyClient& client, const auth::Policy& pol
     requireReachable(before);
   }
   if (const auto own = ownKey(mount); own && own->authority == old)
-    throw KeyFailure(EBUSY, "this command uses a key of the old authority; run 'tfs key rotate " +
+    throw AdminError(EBUSY, "this command uses a key of the old authority; run 'tfs key rotate " +
                                 own->name + "', and use the new file");
   const auto switched = awaitPolicy(mount, client.switchAuthority(old), AwaitAt::kMdt0);
   if (!force) requireReachable(switched);
@@ -86,7 +86,7 @@ void rotateAuthority(const KeyArguments& arguments) {
   const KeyClient client(mount);
   const auth::Policy policy = client.policy();
   if (policy.authorities.empty())
-    throw KeyFailure(EINVAL, "the file system has no keys; run 'tfs auth enable' first");
+    throw AdminError(EINVAL, "the file system has no keys; run 'tfs auth enable' first");
   if (arguments.has("finish"))
     finish(mount, client, policy, arguments.has("force"));
   else

@@ -4,8 +4,8 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/services/key_client.h"
+#include "tfs/access/sources.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -21,7 +21,7 @@ const KeyVerb& findVerb(std::span<const KeyVerb> verbs, const std::vector<std::s
     if (!words.empty() && verb.name == words[0]) return verb;
     names += (names.empty() ? "" : ", ") + std::string(verb.name);
   }
-  throw KeyFailure(kExitUsage, (words.empty() ? "the command is missing"
+  throw AdminError(kExitUsage, (words.empty() ? "the command is missing"
                                               : "unknown command '" + words[0] + "'") +
                                    "; the commands are " + names);
 }
@@ -39,24 +39,24 @@ void KeyArguments::allowOnly(std::initializer_list<std::string_view> names,
     return std::ranges::find(names, entry.first) == names.end();
   });
   if (other != options.end())
-    throw KeyFailure(kExitUsage, "--" + other->first + " does not apply to '" + form + "'");
+    throw AdminError(kExitUsage, "--" + other->first + " does not apply to '" + form + "'");
 }
 
 const std::string& KeyArguments::keyName() const {
-  if (words.empty()) throw KeyFailure(kExitUsage, "the name of the key is missing");
+  if (words.empty()) throw AdminError(kExitUsage, "the name of the key is missing");
   if (auto wrong = auth::checkKeyName(words[0]); !wrong.empty())
-    throw KeyFailure(kExitUsage, "'" + words[0] + "': " + wrong);
+    throw AdminError(kExitUsage, "'" + words[0] + "': " + wrong);
   return words[0];
 }
 
 Mount KeyArguments::fileSystem(size_t skipped) const {
   if (words.size() > skipped + 1)
-    throw KeyFailure(kExitUsage, "unexpected argument '" + words[skipped + 1] + "'");
+    throw AdminError(kExitUsage, "unexpected argument '" + words[skipped + 1] + "'");
   Mount chosen;
   const int code = withOneSource(command, {words.begin() + skipped, words.end()},
                                  [&](const Mount& mount) { return chosen = mount, 0; });
-  if (code == ENODEV) throw KeyFailure(code, "name the file system as HOST:/FSNAME");
-  if (code != 0) throw KeyFailure(code, "");
+  if (code == ENODEV) throw AdminError(code, "name the file system as HOST:/FSNAME");
+  if (code != 0) throw AdminError(code, "");
   return chosen;
 }
 
@@ -79,10 +79,10 @@ int runKeyVerb(const Command& command, const option* longOptions, std::span<cons
     arguments.words.erase(arguments.words.begin());
     verb.run(arguments);
     return 0;
-  } catch (const KeyFailure& error) {
-    if (*error.what() == '\0') return error.code();  // it has been reported
-    if (error.code() == kExitUsage) return usageError(command.name, error.what());
-    return failure(command.name, error.what(), error.code());
+  } catch (const AdminError& error) {
+    if (*error.what() == '\0') return error.code;  // it has been reported
+    if (error.code == kExitUsage) return usageError(command.name, error.what());
+    return failure(command.name, error.what(), error.code);
   } catch (const auth::Error& error) {
     return failure(command.name, error.what(), EINVAL);
   }

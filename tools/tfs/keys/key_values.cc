@@ -15,8 +15,8 @@
 #include <sstream>
 
 #include "admin/output/durations.h"
-#include "tfs/cli/command.h"
 #include "admin/services/key_client.h"
+#include "tfs/cli/command.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -26,7 +26,7 @@ constexpr int64_t kLastExpiry = 253402300799;  // the end of the year 9999, as i
 constexpr uint64_t kGraceSecondsMax = 365 * 86400;
 
 [[noreturn]] void reject(const char* option, const std::string& text, const std::string& reason) {
-  throw KeyFailure(kExitUsage, std::string(option) + " '" + text + "': " + reason);
+  throw AdminError(kExitUsage, std::string(option) + " '" + text + "': " + reason);
 }
 
 // Reads a text from left to right.
@@ -108,14 +108,14 @@ void rejectMonths(const char* option, const std::string& text) {
     reject(option, text, "write minutes as 'm', and months as days, such as 30d");
 }
 
-uint32_t parseId(const char* option, const std::string& text) {
+uint32_t parseKeyOwnerId(const char* option, const std::string& text) {
   const auto number = parseUnsigned(text);
   if (*number >= UINT32_MAX) reject(option, text, "the number is too large");
   return static_cast<uint32_t>(*number);
 }
 
 uint32_t parseGroup(const char* option, const std::string& text) {
-  if (parseUnsigned(text)) return parseId(option, text);
+  if (parseUnsigned(text)) return parseKeyOwnerId(option, text);
   const group* entry = getgrnam(text.c_str());
   if (entry == nullptr) reject(option, text, "this node knows no such group; give its number");
   return entry->gr_gid;
@@ -186,7 +186,7 @@ auth::User parseKeyUser(const std::string& user, const std::optional<std::string
                         const std::optional<std::string>& groups) {
   auth::User result;
   const bool isNumber = parseUnsigned(user).has_value();
-  if (isNumber) result.uid = parseId("--uid", user);
+  if (isNumber) result.uid = parseKeyOwnerId("--uid", user);
   const passwd* entry = isNumber ? getpwuid(result.uid) : getpwnam(user.c_str());
   if (entry == nullptr && !isNumber)
     reject("--uid", user, "this node knows no such user; give the number");
@@ -221,7 +221,7 @@ KeyDirectory parseKeyDirectory(const std::string& text) {
   struct stat status{};
   if (error || stat(real.c_str(), &status) != 0) {
     const int code = error ? error.value() : errno;
-    throw KeyFailure(code, "--path '" + text + "': " + std::strerror(code));
+    throw AdminError(code, "--path '" + text + "': " + std::strerror(code));
   }
   const Mount* mount = mountOf(mounts, real);
   if (mount == nullptr) reject("--path", text, "it leads out of the mount, to " + real);

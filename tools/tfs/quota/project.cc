@@ -20,8 +20,6 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "project";
-
 std::string projectError(int code) {
   if (code == ENOTTY) return "the mount's trainfs-client is too old to support projects";
   return std::strerror(code);
@@ -65,7 +63,8 @@ class ProjectWalk {
       if (mountOf(mounts, path) != nullptr)
         walk.run(path);
       else
-        note(failure(kName, "'" + path + "' is not on a mounted trainfs file system", ENOTTY));
+        note(failure(kProject.name, "'" + path + "' is not on a mounted trainfs file system",
+                     ENOTTY));
     }
     return result_;
   }
@@ -75,7 +74,7 @@ class ProjectWalk {
     if (result_ == 0) result_ = code;
   }
   void complain(const std::string& path, int error) {
-    note(failure(kName, "'" + path + "': " + projectError(error), error));
+    note(failure(kProject.name, "'" + path + "': " + projectError(error), error));
   }
 
   // True: go into the directory.
@@ -88,7 +87,8 @@ class ProjectWalk {
     if (visit.type != DT_DIR && visit.type != DT_REG) {
       // Below the start there may be anything.
       if (start)
-        note(failure(kName, "'" + visit.path + "' is neither a file nor a directory", EOPNOTSUPP));
+        note(failure(kProject.name, "'" + visit.path + "' is neither a file nor a directory",
+                     EOPNOTSUPP));
       return false;
     }
     int error = treat(visit);
@@ -152,14 +152,14 @@ class ProjectWalk {
   int result_ = 0;
 };
 
-int run(int argc, char** argv) {
+int runProject(int argc, char** argv) {
   auto request = parseProject(argc, argv);
   if (request.help) return std::fputs(kProject.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kName, request.error);
+  if (!request.error.empty()) return usageError(kProject.name, request.error);
   return ProjectWalk(request).run();
 }
 
-constexpr const char* kHelp =
+constexpr const char* kProjectHelp =
     R"(Usage: tfs project [-d | -r] [--json] PATH...
        tfs project [-p ID] [-s] [-d | -r] PATH...
        tfs project -c [-p ID] [-d | -r] [-0 | --json] PATH...
@@ -188,6 +188,7 @@ Examples:
 
 }  // namespace
 
-const Command kProject = {kName, "show and set the project ID of files", kHelp, run};
+const Command kProject = {"project", "show and set the project ID of files", kProjectHelp,
+                          runProject};
 
 }  // namespace trainfs::tfs

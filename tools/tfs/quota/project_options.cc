@@ -8,14 +8,14 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kLongOptions[] = {
+constexpr option kProjectOptions[] = {
     {"print0", no_argument, nullptr, '0'},     {"check", no_argument, nullptr, 'c'},
     {"clear", no_argument, nullptr, 'C'},      {"directory", no_argument, nullptr, 'd'},
     {"keep", no_argument, nullptr, 'k'},       {"proj-inherit", required_argument, nullptr, 'p'},
     {"recursive", no_argument, nullptr, 'r'},  {"set-inherit", no_argument, nullptr, 's'},
     {"inherit", no_argument, nullptr, 's'},    {"json", no_argument, nullptr, kLongJson},
     {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
-constexpr const char* kShortOptions = ":0cCdhkp:rs";
+constexpr const char* kProjectLetters = ":0cCdhkp:rs";
 
 struct Given {
   bool check = false, clear = false, directory = false, recursive = false;
@@ -27,7 +27,8 @@ std::string takeProject(const std::string& text, ProjectRequest& request) {
   return "unknown project '" + text + "': expected a number or a name from /etc/projid";
 }
 
-std::string take(int option, const OptionReader& reader, ProjectRequest& request, Given& given) {
+std::string takeProjectOption(int option, const OptionReader& reader, ProjectRequest& request,
+                              Given& given) {
   switch (option) {
     case '0':
       request.nul = true;
@@ -78,10 +79,11 @@ std::string contradiction(const ProjectRequest& request, const Given& given) {
 ProjectRequest parseProject(int argc, char** argv) {
   ProjectRequest request;
   Given given;
-  OptionReader reader(argc, argv, kShortOptions, kLongOptions);
+  OptionReader reader(argc, argv, kProjectLetters, kProjectOptions);
   for (int option; (option = reader.next()) != -1;) {
     bool wrong = option == '?' || option == ':';
-    request.error = wrong ? reader.complaint(option) : take(option, reader, request, given);
+    request.error =
+        wrong ? reader.complaint(option) : takeProjectOption(option, reader, request, given);
     if (request.help || !request.error.empty()) return request;
   }
   if (given.check)

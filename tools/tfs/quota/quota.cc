@@ -7,43 +7,27 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <utility>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
-#include "tfs/cli/command.h"
 #include "admin/services/quota_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/quota/quota_format.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "quota";
-
-constexpr option kLongOptions[] = {
-    {"all", no_argument, nullptr, 'a'},        {"end-qid", required_argument, nullptr, 'e'},
-    {"group", no_argument, nullptr, 'g'},      {"human-readable", no_argument, nullptr, 'h'},
-    {"num", no_argument, nullptr, 'n'},        {"projid", no_argument, nullptr, 'p'},
-    {"quiet", no_argument, nullptr, 'q'},      {"start-qid", required_argument, nullptr, 's'},
-    {"times", no_argument, nullptr, 't'},      {"user", no_argument, nullptr, 'u'},
-    {"verbose", no_argument, nullptr, 'v'},    {"json", no_argument, nullptr, kLongJson},
-    {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
-constexpr const char* kShortOptions = ":ae:ghnpqs:tuv";
-
-struct Request {
+struct QuotaRequest {
   std::optional<QuotaKind> kind;
   bool all = false, times = false;
   uint32_t first = 0, last = UINT32_MAX;  // of all
   bool human = false, numbers = false, quiet = false;
-  bool json = false, help = false;
+  bool json = false;
+  bool verbose = false;  // ignored. The MDS keeps account: no target has figures of its own
 };
-
-std::string takeKind(QuotaKind kind, Request& request) {
-  if (request.kind) return "only one of -u, -g and -p may be given";
-  request.kind = kind;
-  return {};
-}
 
 std::string takeId(const std::string& text, uint32_t& id) {
   const char* end = text.data() + text.size();
@@ -52,45 +36,27 @@ std::string takeId(const std::string& text, uint32_t& id) {
                                                : "invalid id '" + text + "': expected a number";
 }
 
-std::string take(int option, const OptionReader& reader, Request& request) {
-  switch (option) {
-    case 'a':
-      request.all = true;
-      return {};
-    case 'e':
-      return takeId(reader.argument(), request.last);
-    case 's':
-      return takeId(reader.argument(), request.first);
-    case 'u':
-      return takeKind(QuotaKind::kUser, request);
-    case 'g':
-      return takeKind(QuotaKind::kGroup, request);
-    case 'p':
-      return takeKind(QuotaKind::kProject, request);
-    case 'h':
-      request.human = true;
-      return {};
-    case 'n':
-      request.numbers = true;
-      return {};
-    case 'q':
-      request.quiet = true;
-      return {};
-    case 't':
-      request.times = true;
-      return {};
-    case 'v':  // the MDS keeps account: no target has figures of its own
-      return {};
-    case kLongJson:
-      request.json = true;
-      return {};
-    default:
-      request.help = true;
-      return {};
-  }
+std::vector<CommandOption> quotaOptions(QuotaRequest& request) {
+  const auto selects = [&request](QuotaKind kind) {
+    return [&request, kind](const char* /*value*/) {
+      return std::exchange(request.kind, kind) ? "only one of -u, -g and -p may be given" : "";
+    };
+  };
+  return {{"user", 'u', selects(QuotaKind::kUser), no_argument},
+          {"group", 'g', selects(QuotaKind::kGroup), no_argument},
+          {"projid", 'p', selects(QuotaKind::kProject), no_argument},
+          {"start-qid", 's', [&](const char* id) { return takeId(id, request.first); }},
+          {"end-qid", 'e', [&](const char* id) { return takeId(id, request.last); }},
+          {"all", 'a', request.all},
+          {"human-readable", 'h', request.human},
+          {"num", 'n', request.numbers},
+          {"quiet", 'q', request.quiet},
+          {"times", 't', request.times},
+          {"verbose", 'v', request.verbose},
+          {"json", 0, request.json}};
 }
 
-std::string refusal(int code, const std::string& what) {
+std::string quotaRefusal(int code, const std::string& what) {
   if (code == EACCES)
     return "the key in use may not see " + what + "; give an admin key with --key FILE";
   return "only root may see " + what +
@@ -100,7 +66,7 @@ std::string refusal(int code, const std::string& what) {
 
 class Report {
  public:
-  Report(const Request& request, std::vector<Mount> mounts)
+  Report(const QuotaRequest& request, std::vector<Mount> mounts)
       : request_(request), mounts_(std::move(mounts)) {}
 
   void showTimes(QuotaKind kind) {
@@ -168,30 +134,30 @@ class Report {
     std::vector<Mount> answering;
     for (const Mount& mount : mounts_) {
       auto answer = read(mount);
-      if (answer.code != 0) {
-        result_ = failure(kName, mount.point + ": " + refusal(answer.code, what), EPERM);
-      } else if (answer.error.empty()) {
+      const AdminError& error = answer.error;
+      if (!error) {
         use(mount, answer);
         answering.push_back(mount);
+      } else if (error.reasons.empty()) {
+        result_ = failure(kQuota.name, mount.point + ": " + quotaRefusal(error.code, what), EPERM);
       } else {
-        result_ = failure(kName, mount.point + ": cannot query the MDS: " + answer.error,
-                          errnoOfFailure(answer.error));
+        result_ = failure(kQuota.name, mount.point + ": " + error.message, error.code);
       }
     }
     mounts_ = std::move(answering);
   }
 
-  const Request& request_;
+  const QuotaRequest& request_;
   std::vector<Mount> mounts_;
   std::string text_;
   nlohmann::json all_ = nlohmann::json::array();
   int result_ = 0;
 };
 
-int show(const Request& request, const std::vector<QuotaOwner>& owners,
-         const std::vector<std::string>& paths) {
+int showQuotas(const QuotaRequest& request, const std::vector<QuotaOwner>& owners,
+               const std::vector<std::string>& paths) {
   std::vector<Mount> mounts;
-  int result = forEachMount(kName, paths, [&mounts](const Mount& mount) {
+  int result = forEachMount(kQuota.name, paths, [&mounts](const Mount& mount) {
     mounts.push_back(mount);
     return 0;
   });
@@ -206,33 +172,28 @@ int show(const Request& request, const std::vector<QuotaOwner>& owners,
   return result != 0 ? result : unanswered;
 }
 
-int run(int argc, char** argv) {
-  Request request;
-  std::string error;
-  OptionReader reader(argc, argv, kShortOptions, kLongOptions);
-  for (int option; (option = reader.next()) != -1 && error.empty();) {
-    bool wrong = option == '?' || option == ':';
-    error = wrong ? reader.complaint(option) : take(option, reader, request);
-    if (request.help) return std::fputs(kQuota.help, stdout), 0;
-  }
-  if (!error.empty()) return usageError(kName, error);
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  if (request.all && request.times) return usageError(kName, "-a and -t are mutually exclusive");
+int runQuota(int argc, char** argv) {
+  QuotaRequest request;
+  auto [exitStatus, words] = readCommandLine(kQuota, argc, argv, quotaOptions(request));
+  if (exitStatus) return *exitStatus;
+  if (request.all && request.times)
+    return usageError(kQuota.name, "-a and -t are mutually exclusive");
   if (request.all || request.times) {
-    if (!request.kind) return usageError(kName, "-a and -t require one of -u, -g and -p");
-    return show(request, {}, words);
+    if (!request.kind) return usageError(kQuota.name, "-a and -t require one of -u, -g and -p");
+    return showQuotas(request, {}, words);
   }
   if (!request.kind)
-    return show(request, {{QuotaKind::kUser, geteuid()}, {QuotaKind::kGroup, getegid()}}, words);
+    return showQuotas(request, {{QuotaKind::kUser, geteuid()}, {QuotaKind::kGroup, getegid()}},
+                      words);
   std::string kind = kindName(*request.kind);
-  if (words.empty()) return usageError(kName, "a " + kind + " name or ID must be specified");
+  if (words.empty()) return usageError(kQuota.name, "a " + kind + " name or ID must be specified");
   auto id = parseOwnerId(*request.kind, words[0]);
-  if (!id) return usageError(kName, "unknown " + kind + " '" + words[0] + "'");
+  if (!id) return usageError(kQuota.name, "unknown " + kind + " '" + words[0] + "'");
   words.erase(words.begin());
-  return show(request, {{*request.kind, *id}}, words);
+  return showQuotas(request, {{*request.kind, *id}}, words);
 }
 
-constexpr const char* kHelp =
+constexpr const char* kQuotaHelp =
     R"(Usage: tfs quota [-hq] [--json] [{-u | -g | -p} NAME] [PATH]...
        tfs quota -a {-u | -g | -p} [-hnq] [--json] [-s ID] [-e ID] [PATH]...
        tfs quota -t {-u | -g | -p} [--json] [PATH]...
@@ -266,6 +227,6 @@ Examples:
 
 }  // namespace
 
-const Command kQuota = {kName, "show quota usage and limits", kHelp, run};
+const Command kQuota = {"quota", "show quota usage and limits", kQuotaHelp, runQuota};
 
 }  // namespace trainfs::tfs

@@ -11,7 +11,7 @@ namespace trainfs::tfs {
 namespace {
 
 // As lfs calls them.
-const char* shortName(QuotaKind kind) {
+const char* shortKindName(QuotaKind kind) {
   constexpr const char* kNames[] = {"usr", "grp", "prj"};
   return kNames[static_cast<int>(kind)];
 }
@@ -43,7 +43,7 @@ std::string grace(const QuotaOf& quota, int64_t now) {
   return formatDuration(static_cast<uint64_t>(quota.graceEnds - now));
 }
 
-nlohmann::json toJson(const QuotaOf& quota) {
+nlohmann::json quotaOfJson(const QuotaOf& quota) {
   return {{"used", quota.used},
           {"soft_limit", quota.soft},
           {"hard_limit", quota.hard},
@@ -54,7 +54,7 @@ nlohmann::json toJson(const QuotaOf& quota) {
 }  // namespace
 
 std::string quotaTitle(QuotaOwner owner, const std::string& name, QuotaTable table) {
-  const char* kind = shortName(owner.kind);
+  const char* kind = shortKindName(owner.kind);
   std::string title =
       table.owners ? fmt::format("Disk {} quotas\n", kind)
                    : fmt::format("Disk quotas for {} {} ({}id {}):\n", kind, name, *kind, owner.id);
@@ -85,8 +85,8 @@ nlohmann::json quotaJson(const std::string& mountPoint, QuotaKind kind, const st
           {"type", kindName(kind)},
           {"id", quota.id},
           {"name", name},
-          {"bytes", toJson(quota.bytes)},
-          {"inodes", toJson(quota.inodes)}};
+          {"bytes", quotaOfJson(quota.bytes)},
+          {"inodes", quotaOfJson(quota.inodes)}};
 }
 
 }  // namespace trainfs::tfs

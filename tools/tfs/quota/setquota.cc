@@ -3,33 +3,30 @@
 #include <cstdio>
 #include <cstring>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
-#include "tfs/cli/command.h"
 #include "admin/services/quota_client.h"
+#include "tfs/access/sources.h"
+#include "tfs/cli/command.h"
 #include "tfs/quota/setquota_options.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "setquota";
-
 // 0, or the exit code of a complaint.
-int complain(const Mount& mount, const QuotaAnswer& answer) {
-  if (!answer.error.empty())
-    return failure(kName, mount.point + ": cannot query the MDS: " + answer.error,
-                   errnoOfFailure(answer.error));
-  if (answer.code == 0) return 0;
-  if (answer.code == EPERM || answer.code == EACCES)
-    return failure(kName, onlyAdminMay(mount, "set quotas"), EPERM);
-  return failure(kName, mount.point + ": " + std::strerror(answer.code), answer.code);
+int reportSetquota(const Mount& mount, const AdminError& error) {
+  if (!error) return 0;
+  if (!error.reasons.empty())
+    return failure(kSetquota.name, mount.point + ": " + error.message, error.code);
+  if (error.code == EPERM || error.code == EACCES)
+    return failure(kSetquota.name, onlyAdminMay(mount, "set quotas"), EPERM);
+  return failure(kSetquota.name, mount.point + ": " + std::strerror(error.code), error.code);
 }
 
 int setGraces(const Mount& mount, const SetquotaRequest& request) {
   QuotaKind kind = request.owner.kind;
   auto now = readQuotaGraces(mount, kind);
-  if (int code = complain(mount, now)) return code;
-  return complain(
+  if (int code = reportSetquota(mount, now.error)) return code;
+  return reportSetquota(
       mount, setQuotaGrace(mount, kind, request.bytes.graceSeconds.value_or(now.graceBytesSeconds),
                            request.inodes.graceSeconds.value_or(now.graceInodesSeconds)));
 }
@@ -37,24 +34,24 @@ int setGraces(const Mount& mount, const SetquotaRequest& request) {
 int setLimits(const Mount& mount, const SetquotaRequest& request) {
   QuotaOwner owner = request.owner;
   auto now = readQuotas(mount, owner.kind, owner.id, owner.id);
-  if (int code = complain(mount, now)) return code;
+  if (int code = reportSetquota(mount, now.error)) return code;
   Quota quota{.id = owner.id};
   if (!now.quotas.empty()) quota = now.quotas[0];
   auto error = changeLimits(request, quota);
-  if (!error.empty()) return failure(kName, error, EINVAL);
-  return complain(mount, setQuota(mount, owner.kind, quota));
+  if (!error.empty()) return failure(kSetquota.name, error, EINVAL);
+  return reportSetquota(mount, setQuota(mount, owner.kind, quota));
 }
 
-int run(int argc, char** argv) {
+int runSetquota(int argc, char** argv) {
   auto request = parseSetquota(argc, argv);
   if (request.help) return std::fputs(kSetquota.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kName, request.error);
-  return forEachMount(kName, {request.path}, [&request](const Mount& mount) {
+  if (!request.error.empty()) return usageError(kSetquota.name, request.error);
+  return forEachMount(kSetquota.name, {request.path}, [&request](const Mount& mount) {
     return request.times ? setGraces(mount, request) : setLimits(mount, request);
   });
 }
 
-constexpr const char* kHelp =
+constexpr const char* kSetquotaHelp =
     R"(Usage: tfs setquota {-u | -g | -p} NAME [-b SIZE] [-B SIZE] [-i COUNT] [-I COUNT] PATH
        tfs setquota -t {-u | -g | -p} [-b TIME] [-i TIME] PATH
 Sets the quota limits of a user, group or project on the file system that contains PATH. Limits
@@ -84,6 +81,7 @@ Examples:
 
 }  // namespace
 
-const Command kSetquota = {kName, "set quota limits for users, groups and projects", kHelp, run};
+const Command kSetquota = {"setquota", "set quota limits for users, groups and projects",
+                           kSetquotaHelp, runSetquota};
 
 }  // namespace trainfs::tfs

@@ -77,7 +77,7 @@ std::string takeOwner(QuotaKind kind, const OptionReader& reader, SetquotaReques
   return {};
 }
 
-std::string take(int option, const OptionReader& reader, SetquotaRequest& request) {
+std::string takeSetquotaOption(int option, const OptionReader& reader, SetquotaRequest& request) {
   std::string value = reader.argument();
   switch (option) {
     case 'u':
@@ -127,7 +127,7 @@ SetquotaRequest parseSetquota(int argc, char** argv) {
   int owners = 0;
   for (int option; (option = reader.next()) != -1;) {
     bool wrong = option == '?' || option == ':';
-    request.error = wrong ? reader.complaint(option) : take(option, reader, request);
+    request.error = wrong ? reader.complaint(option) : takeSetquotaOption(option, reader, request);
     if (request.help || !request.error.empty()) return request;
     owners += option == 'u' || option == 'g' || option == 'p';
   }

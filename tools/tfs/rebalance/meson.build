@@ -1,1 +1,1 @@
-tfs_sources += files('manager_client.cc', 'rebalance.cc', 'rebalance_format.cc')
+tfs_sources += files('rebalance.cc')

@@ -4,16 +4,18 @@
 #include <cstdio>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "admin/cluster/file_systems.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
-#include "striping/pools.h"
-#include "tfs/cli/command.h"
-#include "admin/services/manager_client.h"
 #include "admin/reports/rebalance_format.h"
+#include "admin/services/manager_client.h"
+#include "striping/pools.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -21,28 +23,18 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr const char* kName = "rebalance";
 constexpr int kExitIncomplete = 1;
 
 // Each poll uses up a reserved port for a minute, so a long job is polled less often.
-constexpr std::chrono::milliseconds kPollInterval{250}, kLongPollInterval{1000};
+constexpr std::chrono::milliseconds kRebalancePollInterval{250}, kLongPollInterval{1000};
 constexpr std::chrono::seconds kShortJob{15};
 // These cover the failover of an MDS, and the takeover from a manager that has hung.
 constexpr std::chrono::seconds kElectionWaitMax{15}, kOutageWaitMax{60};
 
-enum : int { kLongStatus = 512, kLongCancel, kLongNoWait };
-constexpr option kLongOptions[] = {{"threshold", required_argument, nullptr, 't'},
-                                   {"pool", required_argument, nullptr, 'p'},
-                                   {"dry-run", no_argument, nullptr, 'n'},
-                                   {"no-wait", no_argument, nullptr, kLongNoWait},
-                                   {"status", no_argument, nullptr, kLongStatus},
-                                   {"cancel", no_argument, nullptr, kLongCancel},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
+enum class RebalanceAction { kStartAndWait, kStart, kDryRun, kStatus, kCancel };
 
 struct RebalanceRequest {
-  int action = 0;  // the option that says what to do; 0: start a job and wait for it
+  RebalanceAction action = RebalanceAction::kStartAndWait;
   uint8_t thresholdPercent = 0;
   std::string pool;
   bool json = false;
@@ -53,18 +45,18 @@ struct RebalanceRequest {
   }
 };
 
-void print(const std::string& text) {
+void printRebalance(const std::string& text) {
   hideProgress();
   std::fputs(text.c_str(), stdout);
 }
 
 int dryRun(const RebalanceRequest& request, const Mount& mount) {
   const auto status = askCluster(mount);
-  if (!status.error.empty()) return unreachable(kName, mount, status);
+  if (!status.error.empty()) return unreachable(kRebalance.name, mount, status);
   const auto pool = request.poolOf(mount);
   if (!pool.empty() && striping::findPool(status.config.pools, pool) == nullptr)
-    return failure(kName, "there is no pool '" + printable(pool) + "'; see `tfs pool list`",
-                   ENOENT);
+    return failure(kRebalance.name,
+                   "there is no pool '" + printable(pool) + "'; see `tfs pool list`", ENOENT);
   std::vector<striping::OstFill> active;
   for (const auto& ost : status.osts)
     if (ost.active) active.push_back(striping::OstFill::of(ost.index, ost));
@@ -73,67 +65,68 @@ int dryRun(const RebalanceRequest& request, const Mount& mount) {
   const auto percent = request.thresholdPercent != 0
                            ? request.thresholdPercent
                            : status.config.valueOf(kRebalanceThreshold, kRebalanceThresholdDefault);
-  print(formatFillGroups(mount.fsname, groups, percent, request.json));
+  printRebalance(formatFillGroups(mount.fsname, groups, percent, request.json));
   return 0;
 }
 
-int printStatus(const RebalanceRequest& request, const Mount& mount) {
+int printRebalanceStatus(const RebalanceRequest& request, const Mount& mount) {
   const auto reply = askManager(mount);
-  if (reply.error != 0) return failure(kName, reply.message, reply.error);
-  print(formatRebalanceStatus(mount.fsname, reply.status, request.json));
+  if (reply.error) return reportError(kRebalance, reply.error);
+  printRebalance(formatRebalanceStatus(mount.fsname, reply.status, request.json));
   return 0;
 }
 
 int cancel(const RebalanceRequest& request, const Mount& mount) {
   auto reply = askManager(mount);
-  if (reply.error == 0) reply = cancelRebalance(mount, reply.status.rebalance.id);
-  if (reply.error != 0) return failure(kName, reply.message, reply.error);
-  if (request.json) return printStatus(request, mount);
-  print("The rebalance is cancelled. Data that has been moved stays where it is now.\n");
+  if (!reply.error) reply.error = cancelRebalance(mount, reply.status.rebalance.id);
+  if (reply.error) return reportError(kRebalance, reply.error);
+  if (request.json) return printRebalanceStatus(request, mount);
+  printRebalance("The rebalance is cancelled. Data that has been moved stays where it is now.\n");
   return 0;
 }
 
 int printOutcome(const RebalanceRequest& request, const Mount& mount, const ManagerStatus& status) {
   const auto& job = status.rebalance;
-  print(request.json ? formatRebalanceStatus(mount.fsname, status, true)
-                     : "Moved " + formatRebalanceMoves(job) + ".\n");
+  printRebalance(request.json ? formatRebalanceStatus(mount.fsname, status, true)
+                              : "Moved " + formatRebalanceMoves(job) + ".\n");
   std::fflush(stdout);
   if (job.state == RebalanceJob::State::kCancelled)
-    return failure(kName, "the rebalance was cancelled", ECANCELED);
+    return failure(kRebalance.name, "the rebalance was cancelled", ECANCELED);
   if (job.state == RebalanceJob::State::kIncomplete)
-    return failure(kName,
+    return failure(kRebalance.name,
                    "about " + formatBytes(job.bytesLeft) + " would still have to move: " +
                        printable(job.message) + "; see `tfs rebalance --dry-run`",
                    kExitIncomplete);
   if (!request.json)
-    print("Every OST in service is within " + std::to_string(job.thresholdPercent) +
-          " points of its pool's mean fill.\n");
+    printRebalance("Every OST in service is within " + std::to_string(job.thresholdPercent) +
+                   " points of its pool's mean fill.\n");
   return 0;
 }
 
-int follow(const RebalanceRequest& request, const Mount& mount, uint64_t id) {
+int followRebalance(const RebalanceRequest& request, const Mount& mount, uint64_t id) {
   const auto begun = Clock::now();
   for (auto served = begun;;) {
-    std::this_thread::sleep_for(Clock::now() < begun + kShortJob ? kPollInterval
+    std::this_thread::sleep_for(Clock::now() < begun + kShortJob ? kRebalancePollInterval
                                                                  : kLongPollInterval);
     const auto reply = askManager(mount);
     const auto& job = reply.status.rebalance;
-    if (reply.error == 0 && job.id != id) {
+    if (!reply.error && job.id != id) {
       hideProgress();
-      return failure(kName, "the job has ended, and another one has started; see --status", ESRCH);
+      return failure(kRebalance.name,
+                     "the job has ended, and another one has started; see --status", ESRCH);
     }
-    if (reply.error == 0 && !job.isRunning()) return printOutcome(request, mount, reply.status);
+    if (!reply.error && !job.isRunning()) return printOutcome(request, mount, reply.status);
     if (!reply.status.active.empty()) {
       served = Clock::now();
       showProgress(formatRebalanceProgress(job));
     } else if (Clock::now() < served + kOutageWaitMax) {
-      showProgress(reply.error != 0 ? "waiting for the MDS" : "waiting for a trainfs-manager");
+      showProgress(reply.error ? "waiting for the MDS" : "waiting for a trainfs-manager");
     } else {
       hideProgress();
-      return failure(
-          kName,
-          (reply.error != 0 ? reply.message : kNoManager) + "; the job is stored and will continue",
-          reply.error != 0 ? reply.error : ESRCH);
+      return failure(kRebalance.name,
+                     (reply.error ? reply.error.message : kNoManager) +
+                         "; the job is stored and will continue",
+                     reply.error ? reply.error.code : ESRCH);
     }
   }
 }
@@ -142,68 +135,72 @@ void warnOfDownOsts(const Mount& mount) {
   const auto status = askCluster(mount);
   for (const auto& ost : status.osts)
     if (!ost.active && !isLost(status, ost))
-      warning(kName, targetLabel(mount.fsname, "OST", ost.index) + " is down and is left out");
+      warning(kRebalance.name,
+              targetLabel(mount.fsname, "OST", ost.index) + " is down and is left out");
 }
 
 int start(const RebalanceRequest& request, const Mount& mount) {
   ManagerReply reply;
   for (const auto deadline = Clock::now() + kElectionWaitMax;;) {
     reply = startRebalance(mount, request.poolOf(mount), request.thresholdPercent);
-    if (reply.error != EAGAIN || Clock::now() >= deadline) break;
-    std::this_thread::sleep_for(kPollInterval);
+    if (reply.error.code != EAGAIN || Clock::now() >= deadline) break;
+    std::this_thread::sleep_for(kRebalancePollInterval);
   }
-  if (reply.error == ESRCH) reply.message = kNoManager;
-  if (reply.error != 0) return failure(kName, printable(reply.message), reply.error);
+  if (reply.error.code == ESRCH) reply.error.message = kNoManager;
+  if (reply.error) return reportError(kRebalance, reply.error);
   warnOfDownOsts(mount);
-  if (request.action != kLongNoWait) return follow(request, mount, reply.status.rebalance.id);
-  if (request.json) return printStatus(request, mount);
-  print("The rebalance has started. To follow it, run: tfs rebalance --status\n");
+  if (request.action != RebalanceAction::kStart)
+    return followRebalance(request, mount, reply.status.rebalance.id);
+  if (request.json) return printRebalanceStatus(request, mount);
+  printRebalance("The rebalance has started. To follow it, run: tfs rebalance --status\n");
   return 0;
 }
 
-// Returns what is wrong, or an empty string.
-std::string takeOption(int option, std::string argument, RebalanceRequest& request) {
-  if (option == kLongJson) {
-    request.json = true;
-  } else if (option == 'p') {
-    if (argument.empty()) return "--pool needs the name of a pool";
-    request.pool = argument;
-  } else if (option == 't') {
+std::vector<CommandOption> rebalanceOptions(RebalanceRequest& request) {
+  const auto takePool = [&request](const char* name) {
+    request.pool = name;
+    return request.pool.empty() ? "--pool needs the name of a pool" : "";
+  };
+  const auto takeThreshold = [&request](const std::string& text) -> std::string {
     const auto percent = ValueRange{kRebalanceThreshold.least, kRebalanceThreshold.most}.parse(
-        argument.ends_with('%') ? argument.substr(0, argument.size() - 1) : argument);
+        text.ends_with('%') ? text.substr(0, text.size() - 1) : text);
     if (!percent)
-      return "--threshold must be a whole percentage from 1 to 100, not '" + printable(argument) +
-             "'";
+      return "--threshold must be a whole percentage from 1 to 100, not '" + printable(text) + "'";
     request.thresholdPercent = *percent;
-  } else {
-    if (request.action != 0 && request.action != option)
-      return "--dry-run, --no-wait, --status and --cancel exclude each other";
-    request.action = option;
-  }
-  return {};
+    return {};
+  };
+  const auto selects = [&request](RebalanceAction action) {
+    return [&request, action](const char* /*value*/) {
+      const auto before = std::exchange(request.action, action);
+      const bool conflicts = before != RebalanceAction::kStartAndWait && before != action;
+      return conflicts ? "--dry-run, --no-wait, --status and --cancel exclude each other" : "";
+    };
+  };
+  return {{"threshold", 't', takeThreshold},
+          {"pool", 'p', takePool},
+          {"dry-run", 'n', selects(RebalanceAction::kDryRun), no_argument},
+          {"no-wait", 0, selects(RebalanceAction::kStart), no_argument},
+          {"status", 0, selects(RebalanceAction::kStatus), no_argument},
+          {"cancel", 0, selects(RebalanceAction::kCancel), no_argument},
+          {"json", 0, request.json}};
 }
 
-int run(int argc, char** argv) {
+int runRebalance(int argc, char** argv) {
   RebalanceRequest request;
-  OptionReader reader(argc, argv, ":hnp:t:", kLongOptions);
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kRebalance.help, stdout), 0;
-    if (const auto wrong = takeOption(option, reader.argument(), request); !wrong.empty())
-      return usageError(kName, wrong);
-  }
-  if ((request.action == kLongStatus || request.action == kLongCancel) &&
+  auto [exitStatus, words] = readCommandLine(kRebalance, argc, argv, rebalanceOptions(request));
+  if (exitStatus) return *exitStatus;
+  if ((request.action == RebalanceAction::kStatus || request.action == RebalanceAction::kCancel) &&
       (request.thresholdPercent != 0 || !request.pool.empty()))
-    return usageError(kName, "--status and --cancel take no --threshold or --pool");
-  const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  return withOneSource(kName, words, [&](const Mount& mount) {
-    if (request.action == 'n') return dryRun(request, mount);
-    if (request.action == kLongStatus) return printStatus(request, mount);
-    return request.action == kLongCancel ? cancel(request, mount) : start(request, mount);
+    return usageError(kRebalance.name, "--status and --cancel take no --threshold or --pool");
+  return withOneSource(kRebalance.name, words, [&](const Mount& mount) {
+    if (request.action == RebalanceAction::kDryRun) return dryRun(request, mount);
+    if (request.action == RebalanceAction::kStatus) return printRebalanceStatus(request, mount);
+    return request.action == RebalanceAction::kCancel ? cancel(request, mount)
+                                                      : start(request, mount);
   });
 }
 
-constexpr const char* kHelp =
+constexpr const char* kRebalanceHelp =
     R"(Usage: tfs rebalance [--threshold PERCENT] [--pool POOL] [--dry-run|--no-wait] [PATH|SOURCE]
        tfs rebalance --status|--cancel [PATH|SOURCE]
 Moves data from full OSTs to empty ones until every OST is within the threshold of its pool's mean
@@ -232,6 +229,7 @@ Examples:
 
 }  // namespace
 
-const Command kRebalance = {kName, "even out the fill of the OSTs", kHelp, run};
+const Command kRebalance = {"rebalance", "even out the fill of the OSTs", kRebalanceHelp,
+                            runRebalance};
 
 }  // namespace trainfs::tfs

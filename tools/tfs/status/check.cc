@@ -9,17 +9,12 @@
 #include "admin/cluster/survey.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "check";
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 struct Kinds {
   bool osts = false, mdts = false, mgts = false;
@@ -43,7 +38,7 @@ struct Finding {
   bool refusing() const { return isRefusing(connections); }
 };
 
-std::vector<Finding> checkOsts(const ClusterStatus& status) {
+std::vector<Finding> examineOsts(const ClusterStatus& status) {
   auto refused = probeOsts(portsInUse(status));
   std::vector<Finding> findings;
   for (const TargetStatus& ost : status.osts) {
@@ -81,10 +76,11 @@ void checkReplicas(const Mount& mount, std::vector<Finding>& findings) {
   }
 }
 
-std::vector<Finding> examine(const Kinds& kinds, const Mount& mount, const ClusterStatus& status) {
+std::vector<Finding> examineServers(const Kinds& kinds, const Mount& mount,
+                                    const ClusterStatus& status) {
   std::vector<Finding> findings;
   bool reached = status.error.empty();
-  if (kinds.osts && reached) findings = checkOsts(status);
+  if (kinds.osts && reached) findings = examineOsts(status);
   if (kinds.mdts && reached)
     for (const TargetStatus& mdt : status.mdts)
       findings.push_back({targetLabel(status.fsname, "MDT", mdt.index) + "-mdc",
@@ -124,7 +120,7 @@ nlohmann::json jsonOf(const std::string& fsname, const Finding& finding) {
           {"connections", connections}};
 }
 
-std::string textOf(const Finding& finding) {
+std::string findingText(const Finding& finding) {
   const ConnectionStats& stats = finding.connections;
   std::string text = finding.reason.empty() ? "active" : "inactive: " + finding.reason;
   for (const auto& problem : finding.problems)
@@ -138,7 +134,8 @@ std::string textOf(const Finding& finding) {
          "): raise its max-connections or its limit on open files";
 }
 
-int report(const std::string& fsname, const std::vector<Finding>& findings, nlohmann::json* all) {
+int reportCheck(const std::string& fsname, const std::vector<Finding>& findings,
+                nlohmann::json* all) {
   int result = 0;
   for (const Finding& finding : findings) {
     const bool down = !finding.reason.empty() && !finding.lost;
@@ -146,39 +143,36 @@ int report(const std::string& fsname, const std::vector<Finding>& findings, nloh
     if (all != nullptr)
       all->push_back(jsonOf(fsname, finding));
     else
-      std::printf("%s %s.\n", finding.name.c_str(), printable(textOf(finding)).c_str());
+      std::printf("%s %s.\n", finding.name.c_str(), printable(findingText(finding)).c_str());
   }
   return result;
 }
 
-int run(int argc, char** argv) {
+int runCheck(int argc, char** argv) {
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kCheck.help, stdout), 0;
-    json = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  if (words.empty()) return usageError(kName, "server type must be specified");
+  auto [exitStatus, words] = readCommandLine(kCheck, argc, argv, {{"json", 0, json}});
+  if (exitStatus) return *exitStatus;
+  if (words.empty()) return usageError(kCheck.name, "server type must be specified");
   Kinds kinds;
   if (!parseKinds(words[0], kinds))
-    return usageError(kName, "unknown server type '" + words[0] + "'; use osts, mdts, mgts or all");
+    return usageError(kCheck.name,
+                      "unknown server type '" + words[0] + "'; use osts, mdts, mgts or all");
   words.erase(words.begin());
   nlohmann::json all = nlohmann::json::array();
   int result =
-      forEachFileSystem(kName, words, [&](const Mount& mount, const ClusterStatus& status) {
+      forEachFileSystem(kCheck.name, words, [&](const Mount& mount, const ClusterStatus& status) {
         if (isDenial(status.error))
-          return failure(kName, mount.point + ": cannot check: " + status.error, EPERM);
-        int code = report(mount.fsname, examine(kinds, mount, status), json ? &all : nullptr);
+          return failure(kCheck.name, mount.point + ": cannot check: " + status.error, EPERM);
+        int code =
+            reportCheck(mount.fsname, examineServers(kinds, mount, status), json ? &all : nullptr);
         bool silent = !status.error.empty() && !kinds.mdts && !kinds.mgts;
-        return silent ? unreachable(kName, mount, status) : code;
+        return silent ? unreachable(kCheck.name, mount, status) : code;
       });
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
   return result;
 }
 
-constexpr const char* kHelp =
+constexpr const char* kCheckHelp =
     R"(Usage: tfs check [--json] {osts|mdts|mgts|all|servers} [PATH]...
 Checks that the servers of the file system that contains PATH respond (default: all mounted trainfs
 file systems). An OST is active if it is in contact with the MDS and its data ports accept
@@ -196,6 +190,6 @@ Examples:
 
 }  // namespace
 
-const Command kCheck = {kName, "check that the servers respond", kHelp, run};
+const Command kCheck = {"check", "check that the servers respond", kCheckHelp, runCheck};
 
 }  // namespace trainfs::tfs

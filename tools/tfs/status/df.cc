@@ -9,36 +9,27 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "striping/pools.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/status/df_format.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "df";
-
-constexpr option kLongOptions[] = {
-    {"human-readable", no_argument, nullptr, 'h'}, {"si", no_argument, nullptr, 'H'},
-    {"inodes", no_argument, nullptr, 'i'},         {"lazy", no_argument, nullptr, 'l'},
-    {"mdt", optional_argument, nullptr, 'm'},      {"ost", optional_argument, nullptr, 'o'},
-    {"no-header", no_argument, nullptr, 'N'},      {"only-summary", no_argument, nullptr, 's'},
-    {"output", required_argument, nullptr, 'u'},   {"pool", required_argument, nullptr, 'p'},
-    {"verbose", no_argument, nullptr, 'v'},        {"json", no_argument, nullptr, kLongJson},
-    {"help", no_argument, nullptr, kLongHelp},     {nullptr, 0, nullptr, 0}};
-constexpr const char* kShortOptions = ":hHilm::Nso::p:u:v";
-
-struct Request {
+struct DfRequest {
   DfOptions options;
-  bool json = false, help = false;
+  bool json = false, noHeader = false;
+  bool ignored = false;  // the MDS answers from what the OSTs told it: no OST is waited for
   bool onlyMdts = false, onlyOsts = false;
   std::string pool;
 };
 
-std::string takeIndex(const OptionReader& reader, const char* kind,
+std::string takeIndex(const char* given, const char* kind, bool& only,
                       std::optional<uint32_t>& index) {
-  if (!reader.hasArgument()) return {};
-  std::string text = reader.argument();
+  only = true;
+  if (given == nullptr) return {};
+  std::string text = given;
   auto value = parseUnsigned(text);
   if (!value || *value >= 65536) return std::string("invalid ") + kind + " index '" + text + "'";
   index = static_cast<uint32_t>(*value);
@@ -56,49 +47,36 @@ std::string takeFields(const std::string& list, std::vector<DfField>& fields) {
   return {};
 }
 
-std::string take(int option, const OptionReader& reader, Request& request) {
+std::vector<CommandOption> dfOptions(DfRequest& request) {
   DfOptions& options = request.options;
-  switch (option) {
-    case 'h':
+  const auto human = [&options](bool si) {
+    return [&options, si](const char* /*value*/) {
       options.human = true;
-      options.si = false;
-      return {};
-    case 'H':
-      options.human = options.si = true;
-      return {};
-    case 'i':
-      options.inodes = true;
-      return {};
-    case 'm':
-      request.onlyMdts = true;
-      return takeIndex(reader, "MDT", options.mdt);
-    case 'o':
-      request.onlyOsts = true;
-      return takeIndex(reader, "OST", options.ost);
-    case 'N':
-      options.header = false;
-      return {};
-    case 's':
-      options.onlySummary = true;
-      return {};
-    case 'u':
-      return takeFields(reader.argument(), options.fields);
-    case 'p':
-      request.pool = reader.argument();
-      return {};
-    case 'l':  // the MDS answers from what the OSTs told it: no OST is waited for
-    case 'v':
-      return {};
-    case kLongJson:
-      request.json = true;
-      return {};
-    default:
-      request.help = true;
-      return {};
-  }
+      options.si = si;
+      return std::string();
+    };
+  };
+  const auto takeMdt = [&](const char* index) {
+    return takeIndex(index, "MDT", request.onlyMdts, options.mdt);
+  };
+  const auto takeOst = [&](const char* index) {
+    return takeIndex(index, "OST", request.onlyOsts, options.ost);
+  };
+  return {{"human-readable", 'h', human(false), no_argument},
+          {"si", 'H', human(true), no_argument},
+          {"inodes", 'i', options.inodes},
+          {"mdt", 'm', takeMdt, optional_argument},
+          {"ost", 'o', takeOst, optional_argument},
+          {"no-header", 'N', request.noHeader},
+          {"only-summary", 's', options.onlySummary},
+          {"output", 'u', [&](const char* list) { return takeFields(list, options.fields); }},
+          {"pool", 'p', request.pool},
+          {"lazy", 'l', request.ignored},
+          {"verbose", 'v', request.ignored},
+          {"json", 0, request.json}};
 }
 
-nlohmann::json toJson(const Mount& mount, const ClusterStatus& status, const DfOptions& options) {
+nlohmann::json dfJson(const Mount& mount, const ClusterStatus& status, const DfOptions& options) {
   auto shown = [&](const char* kind, const std::vector<TargetStatus>& targets, bool wanted,
                    std::optional<uint32_t> only) {
     nlohmann::json all = nlohmann::json::array();
@@ -132,29 +110,23 @@ bool keepPool(ClusterStatus& status, const std::string& name) {
   return true;
 }
 
-int run(int argc, char** argv) {
-  Request request;
-  std::string error;
-  OptionReader reader(argc, argv, kShortOptions, kLongOptions);
-  for (int option; (option = reader.next()) != -1 && error.empty();) {
-    bool wrong = option == '?' || option == ':';
-    error = wrong ? reader.complaint(option) : take(option, reader, request);
-    if (request.help) return std::fputs(kDf.help, stdout), 0;
-  }
-  if (!error.empty()) return usageError(kName, error);
+int runDf(int argc, char** argv) {
+  DfRequest request;
+  auto [exitStatus, paths] = readCommandLine(kDf, argc, argv, dfOptions(request));
+  if (exitStatus) return *exitStatus;
   DfOptions& options = request.options;
+  options.header = !request.noHeader;
   if (request.onlyMdts != request.onlyOsts) {
     options.mdts = request.onlyMdts;
     options.osts = request.onlyOsts;
   }
-  std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
   nlohmann::json all = nlohmann::json::array();
-  int result = forEachFileSystem(kName, paths, [&](const Mount& mount, ClusterStatus status) {
-    if (!status.error.empty()) return unreachable(kName, mount, status);
+  int result = forEachFileSystem(kDf.name, paths, [&](const Mount& mount, ClusterStatus status) {
+    if (!status.error.empty()) return unreachable(kDf.name, mount, status);
     if (!request.pool.empty() && !keepPool(status, request.pool))
-      return failure(kName, mount.point + ": no such pool '" + request.pool + "'", ENOENT);
+      return failure(kDf.name, mount.point + ": no such pool '" + request.pool + "'", ENOENT);
     if (request.json)
-      all.push_back(toJson(mount, status, options));
+      all.push_back(dfJson(mount, status, options));
     else
       std::fputs(formatDf(status, mount.point, options).c_str(), stdout);
     return 0;
@@ -163,7 +135,7 @@ int run(int argc, char** argv) {
   return result;
 }
 
-constexpr const char* kHelp =
+constexpr const char* kDfHelp =
     R"(Usage: tfs df [OPTION]... [PATH]...
 Shows the space usage of each MDT and OST of the file system that contains PATH (default: all
 mounted trainfs file systems), and a summary. The space in the summary counts only OSTs.
@@ -192,6 +164,6 @@ Examples:
 
 }  // namespace
 
-const Command kDf = {kName, "show used and free space per target", kHelp, run};
+const Command kDf = {"df", "show used and free space per target", kDfHelp, runDf};
 
 }  // namespace trainfs::tfs

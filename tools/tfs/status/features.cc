@@ -10,14 +10,14 @@
 #include "admin/mounts/mounts.h"
 #include "admin/output/json_text.h"
 #include "base/small_file.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
 #include "tfs/status/level_names.h"
 #include "trainfs/base/io_backend.h"
 
 namespace trainfs::tfs {
 namespace {
 
-void print(const std::string& title, const std::vector<FeatureLine>& features) {
+void printFeatures(const std::string& title, const std::vector<FeatureLine>& features) {
   std::printf("%s:\n", title.c_str());
   for (const FeatureLine& feature : features) {
     bool figure = feature.state == "-";
@@ -27,7 +27,7 @@ void print(const std::string& title, const std::vector<FeatureLine>& features) {
 }
 
 // `state`: what it means that a feature is there.
-nlohmann::json toJson(const std::vector<FeatureLine>& features, const char* state) {
+nlohmann::json featuresJson(const std::vector<FeatureLine>& features, const char* state) {
   nlohmann::json all = nlohmann::json::object();
   for (const FeatureLine& feature : features) {
     if (feature.state == "-")
@@ -88,34 +88,26 @@ std::vector<FeatureLine> machine() {
   return features;
 }
 
-int run(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"machine", no_argument, nullptr, 'm'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
+int runFeatures(int argc, char** argv) {
   const char* name = kFeatures.name;
   bool json = false, machineOnly = false;
-  OptionReader reader(argc, argv, ":hm", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kFeatures.help, stdout), 0;
-    (option == 'm' ? machineOnly : json) = true;
-  }
+  auto [exitStatus, words] =
+      readCommandLine(kFeatures, argc, argv, {{"machine", 'm', machineOnly}, {"json", 0, json}});
+  if (exitStatus) return *exitStatus;
   auto mounts = trainfsMounts();
   std::vector<std::string> points;
   int result = 0;
-  for (int i = reader.firstPositional(); i < argc; i++) {
-    if (const Mount* mount = mountOf(mounts, argv[i]))
+  for (const std::string& path : words) {
+    if (const Mount* mount = mountOf(mounts, path))
       points.push_back(mount->point);
     else
-      result = failure(
-          name, std::string("'") + argv[i] + "' is not on a mounted trainfs file system", ENOTTY);
+      result = failure(name, "'" + path + "' is not on a mounted trainfs file system", ENOTTY);
   }
-  if (reader.firstPositional() == argc && !machineOnly)
+  if (words.empty() && !machineOnly)
     for (const Mount& mount : mounts) points.push_back(mount.point);
-  nlohmann::json all = {{"machine", toJson(machine(), "available")},
+  nlohmann::json all = {{"machine", featuresJson(machine(), "available")},
                         {"mounts", nlohmann::json::array()}};
-  if (!json && points.empty() && result == 0) print("this machine", machine());
+  if (!json && points.empty() && result == 0) printFeatures("this machine", machine());
   for (const std::string& point : points) {
     auto text = readMountAttribute(point, "features");
     if (!text) {
@@ -125,9 +117,10 @@ int run(int argc, char** argv) {
     }
     auto features = parseFeatures(*text);
     if (json)
-      all["mounts"].push_back({{"mounted_on", point}, {"features", toJson(features, "in_use")}});
+      all["mounts"].push_back(
+          {{"mounted_on", point}, {"features", featuresJson(features, "in_use")}});
     else
-      print(point, features);
+      printFeatures(point, features);
   }
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
   return result;
@@ -149,6 +142,6 @@ Examples:
   tfs features
   tfs features --json /mnt/trainfs
 )",
-                           run};
+                           runFeatures};
 
 }  // namespace trainfs::tfs

@@ -7,30 +7,24 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
+#include "admin/health/health_report.h"
+#include "admin/health/replication.h"
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
-#include "tfs/cli/command.h"
-#include "admin/health/health_report.h"
-#include "admin/health/replication.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 
 namespace trainfs::tfs {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr const char* kName = "health";
 constexpr Clock::duration kPollIntervalMin = std::chrono::milliseconds(250);
 constexpr Clock::duration kPollIntervalMax = std::chrono::seconds(5);
 constexpr uint64_t kWaitSecondsMax = 365 * 86400;
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"wait", required_argument, nullptr, 'w'},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 std::string progressLine(const HealthReport& report, const ReplicationSummary& summary) {
   if (summary.progress.objectsTotal != 0)
@@ -83,30 +77,28 @@ void printReport(const Mount& mount, const HealthReport& report) {
                 finding.effect.c_str(), printable(finding.remedy).c_str());
 }
 
-int run(int argc, char** argv) {
+int runHealth(int argc, char** argv) {
   bool json = false;
   uint64_t waitSeconds = 0;
-  OptionReader reader(argc, argv, ":hw:", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kHealth.help, stdout), 0;
-    json |= option == kLongJson;
-    if (option == 'w' &&
-        (!parseDuration(reader.argument(), waitSeconds) || waitSeconds > kWaitSecondsMax))
-      return usageError(kName, "invalid time '" + printable(reader.argument()) +
-                                   "' for --wait; examples: 300, 10m, 2h (at most 365d)");
-  }
+  const auto takeWait = [&](const std::string& value) -> std::string {
+    if (parseDuration(value, waitSeconds) && waitSeconds <= kWaitSecondsMax) return {};
+    return "invalid time '" + printable(value) +
+           "' for --wait; examples: 300, 10m, 2h (at most 365d)";
+  };
+  auto [exitStatus, words] =
+      readCommandLine(kHealth, argc, argv, {{"json", 0, json}, {"wait", 'w', takeWait}});
+  if (exitStatus) return *exitStatus;
   const auto deadline = Clock::now() + std::chrono::seconds(waitSeconds);
-  const std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
   auto all = nlohmann::json::array();
   int worst = 0;
-  const int error = forEachSource(kName, words, [&](const Mount& mount) {
+  const int error = forEachSource(kHealth.name, words, [&](const Mount& mount) {
     if (mount.fsname.empty())
-      return usageError(kName, "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
+      return usageError(kHealth.name,
+                        "'" + mount.source + "' is not of the form HOST[,HOST...]:/FSNAME");
     const auto report = waitUntilHealthy(mount, deadline);
     // EPERM would read as "degraded".
     if (const auto& reason = report.survey.status.error; isDenial(reason))
-      return failure(kName, mount.source + ": cannot check: " + reason, EACCES);
+      return failure(kHealth.name, mount.source + ": cannot check: " + reason, EACCES);
     worst = std::max(worst, report.state());
     if (json)
       all.push_back(healthJson(mount, report));
@@ -118,7 +110,7 @@ int run(int argc, char** argv) {
   return error != 0 ? error : worst;
 }
 
-constexpr const char* kHelp = R"(Usage: tfs health [--wait SECONDS] [--json] [PATH|SOURCE]
+constexpr const char* kHealthHelp = R"(Usage: tfs health [--wait SECONDS] [--json] [PATH|SOURCE]
 Checks quorum, leaders, replica lag, OSTs, the copies of file data, scrub results, refused targets,
 connection limits, space, versions and authentication. Each finding names the target, the cause, the
 effect and a remedy. PATH is any path on the file system (default: all that are mounted). With a
@@ -138,6 +130,7 @@ Examples:
 
 }  // namespace
 
-const Command kHealth = {kName, "say whether all is well, and what to do if not", kHelp, run};
+const Command kHealth = {"health", "say whether all is well, and what to do if not", kHealthHelp,
+                         runHealth};
 
 }  // namespace trainfs::tfs

@@ -6,11 +6,11 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
-#include "tfs/cli/command.h"
 #include "admin/services/server_stats.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/status/stats_format.h"
 #include "tfs/status/stats_text.h"
 #include "trainfs/base/values.h"
@@ -20,7 +20,7 @@ namespace {
 
 constexpr double kIntervalMax = 86400;
 
-struct Request {
+struct StatsRequest {
   double interval = 0;      // seconds; 0: once
   unsigned long count = 0;  // looks; 0: until interrupted
   bool json = false;
@@ -34,30 +34,29 @@ bool parseSeconds(const std::string& text, double& seconds) {
   return seconds >= 0.1 && seconds <= kIntervalMax;
 }
 
-std::string take(int option, const OptionReader& reader, Request& request) {
-  std::string value = reader.argument();
-  switch (option) {
-    case 's':
-      request.servers.push_back(value);
-      return {};
-    case 'i':
-      if (!parseSeconds(value, request.interval))
-        return "invalid interval '" + value + "': expected 0.1 to 86400 seconds";
-      return {};
-    case 'n':
-      request.count = parseUnsigned(value).value_or(0);
-      if (request.count == 0) return "invalid count '" + value + "'";
-      return {};
-    default:
-      request.json = true;
-      return {};
-  }
+std::vector<CommandOption> statsOptions(StatsRequest& request) {
+  const auto takeServer = [&](const char* pattern) {
+    request.servers.emplace_back(pattern);
+    return std::string();
+  };
+  const auto takeInterval = [&](const std::string& value) -> std::string {
+    if (parseSeconds(value, request.interval)) return {};
+    return "invalid interval '" + value + "': expected 0.1 to 86400 seconds";
+  };
+  const auto takeCount = [&](const std::string& value) {
+    request.count = parseUnsigned(value).value_or(0);
+    return request.count != 0 ? "" : "invalid count '" + value + "'";
+  };
+  return {{"server", 's', takeServer},
+          {"interval", 'i', takeInterval},
+          {"count", 'n', takeCount},
+          {"json", 0, request.json}};
 }
 
 // What is shown of, and what it told when it was looked at last.
 class Looks {
  public:
-  explicit Looks(const Request& request) : request_(request) {}
+  explicit Looks(const StatsRequest& request) : request_(request) {}
 
   // kind: what `name` is called in JSON.
   void show(const char* kind, const std::string& name, const std::string& text) {
@@ -76,7 +75,7 @@ class Looks {
   bool any() const { return !last_.empty(); }
 
  private:
-  const Request& request_;
+  const StatsRequest& request_;
   std::map<std::string, Stats> last_;
 };
 
@@ -89,22 +88,22 @@ int showMount(const Mount& mount, Looks& looks) {
   return 0;
 }
 
-int showServers(const Mount& mount, const Request& request, Looks& looks) {
+int showServers(const Mount& mount, const StatsRequest& request, Looks& looks) {
   auto servers = askServerStats(mount, request.servers);
   if (servers.empty())
     return failure(kStats.name,
                    "no target matches --server; tfs osts and tfs mdts list the targets", ENOENT);
   int result = 0;
   for (auto& server : servers) {
-    if (server.error == 0)
+    if (!server.error)
       looks.show("target", server.name, server.text);
     else
-      result = failure(kStats.name, server.name + ": " + server.message, server.error);
+      result = failure(kStats.name, server.name + ": " + server.error.message, server.error.code);
   }
   return result;
 }
 
-int look(const std::vector<std::string>& words, const Request& request, Looks& looks) {
+int look(const std::vector<std::string>& words, const StatsRequest& request, Looks& looks) {
   if (request.servers.empty())
     return forEachMount(kStats.name, words,
                         [&](const Mount& mount) { return showMount(mount, looks); });
@@ -112,20 +111,10 @@ int look(const std::vector<std::string>& words, const Request& request, Looks& l
                        [&](const Mount& mount) { return showServers(mount, request, looks); });
 }
 
-int run(int argc, char** argv) {
-  constexpr option kLongOptions[] = {
-      {"server", required_argument, nullptr, 's'}, {"interval", required_argument, nullptr, 'i'},
-      {"count", required_argument, nullptr, 'n'},  {"json", no_argument, nullptr, kLongJson},
-      {"help", no_argument, nullptr, kLongHelp},   {nullptr, 0, nullptr, 0}};
-  const char* name = kStats.name;
-  Request request;
-  OptionReader reader(argc, argv, ":hs:i:n:", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kStats.help, stdout), 0;
-    if (auto error = take(option, reader, request); !error.empty()) return usageError(name, error);
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+int runStats(int argc, char** argv) {
+  StatsRequest request;
+  auto [exitStatus, words] = readCommandLine(kStats, argc, argv, statsOptions(request));
+  if (exitStatus) return *exitStatus;
   Looks looks(request);
   int result = look(words, request, looks);
   if (request.interval == 0 || !looks.any()) return result;
@@ -160,6 +149,6 @@ Examples:
   tfs stats --server 'OST*' --interval 1
   tfs stats --json | jq .request.read.p99_us
 )",
-                        run};
+                        runStats};
 
 }  // namespace trainfs::tfs

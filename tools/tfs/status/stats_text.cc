@@ -21,7 +21,7 @@ constexpr std::pair<const char*, uint64_t TimerFigures::*> kNamed[] = {
     {"disk", &TimerFigures::disk}};
 
 // BUCKET:COUNT or NAME:VALUE.
-void take(const std::string& word, TimerFigures& timer) {
+void takeTimerWord(const std::string& word, TimerFigures& timer) {
   unsigned bucket = 0;
   uint64_t value = 0;
   if (std::sscanf(word.c_str(), "%u:%" SCNu64, &bucket, &value) == 2) timer.buckets[bucket] = value;
@@ -90,7 +90,7 @@ Stats parseStats(const std::string& text) {
     } else if (kind == "timer") {
       TimerFigures timer;
       if (!(words >> timer.count >> timer.errors >> timer.nanoseconds >> timer.longest)) continue;
-      for (std::string word; words >> word;) take(word, timer);
+      for (std::string word; words >> word;) takeTimerWord(word, timer);
       stats.timers[name].add(timer);
     }
   }

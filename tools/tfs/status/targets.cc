@@ -6,17 +6,13 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kLongOptions[] = {{"verbose", no_argument, nullptr, 'v'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
-
-void print(const ClusterStatus& status, const char* kind, bool verbose) {
+void printTargets(const ClusterStatus& status, const char* kind, bool verbose) {
   bool mdts = kind[0] == 'M';
   std::printf("%s:\n", mdts ? "MDTS" : "OBDS");
   for (const TargetStatus& target : mdts ? status.mdts : status.osts) {
@@ -37,20 +33,16 @@ void print(const ClusterStatus& status, const char* kind, bool verbose) {
   }
 }
 
-int list(const Command& command, const char* kind, int argc, char** argv) {
+int listTargets(const Command& command, const char* kind, int argc, char** argv) {
   bool verbose = false, json = false;
-  OptionReader reader(argc, argv, ":hv", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(command.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(command.help, stdout), 0;
-    (option == 'v' ? verbose : json) = true;
-  }
-  std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, paths] =
+      readCommandLine(command, argc, argv, {{"verbose", 'v', verbose}, {"json", 0, json}});
+  if (exitStatus) return *exitStatus;
   nlohmann::json all = nlohmann::json::array();
   int result =
       forEachFileSystem(command.name, paths, [&](const Mount& mount, const ClusterStatus& status) {
         if (!status.error.empty()) return unreachable(command.name, mount, status);
-        if (!json) return print(status, kind, verbose), 0;
+        if (!json) return printTargets(status, kind, verbose), 0;
         for (const TargetStatus& target : kind[0] == 'M' ? status.mdts : status.osts)
           all.push_back(targetJson(status, kind, target));
         return 0;
@@ -60,10 +52,10 @@ int list(const Command& command, const char* kind, int argc, char** argv) {
 }
 
 int runOsts(int argc, char** argv) {
-  return list(kOsts, "OST", argc, argv);
+  return listTargets(kOsts, "OST", argc, argv);
 }
 int runMdts(int argc, char** argv) {
-  return list(kMdts, "MDT", argc, argv);
+  return listTargets(kMdts, "MDT", argc, argv);
 }
 
 }  // namespace

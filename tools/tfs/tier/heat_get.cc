@@ -11,17 +11,11 @@
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/access/command_line.h"
 #include "tiering/rules.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "heat_get";
-
-constexpr option kLongOptions[] = {{"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
@@ -34,7 +28,7 @@ int readHeat(const std::string& path, Fields& fields) {
     const char* why = std::strerror(error);
     if (error == ENODATA) why = "only regular files have heat, and only with a current MDS";
     if (error == EOPNOTSUPP) why = "not on a trainfs mount, or its client is too old to track heat";
-    return failure(kName, printable(path) + ": " + why, error);
+    return failure(kHeatGet.name, printable(path) + ": " + why, error);
   }
   std::istringstream lines(std::string(value.data(), length));
   for (std::string key, text; std::getline(lines, key, '=') && std::getline(lines, text);)
@@ -55,16 +49,11 @@ nlohmann::json heatJson(const std::string& path, const Fields& fields) {
   return json;
 }
 
-int run(int argc, char** argv) {
+int runHeatGet(int argc, char** argv) {
   bool json = false;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == '?' || option == ':') return usageError(kName, reader.complaint(option));
-    if (option != kLongJson) return std::fputs(kHeatGet.help, stdout), 0;
-    json = true;
-  }
-  const std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
-  if (paths.empty()) return usageError(kName, "at least one file must be specified");
+  auto [exitStatus, paths] = readCommandLine(kHeatGet, argc, argv, {{"json", 0, json}});
+  if (exitStatus) return *exitStatus;
+  if (paths.empty()) return usageError(kHeatGet.name, "at least one file must be specified");
   int result = 0;
   bool untracked = false;
   auto all = nlohmann::json::array();
@@ -85,13 +74,13 @@ int run(int argc, char** argv) {
   }
   if (json) std::printf("%s\n", jsonBlock(all).c_str());
   if (untracked)
-    warning(kName,
+    warning(kHeatGet.name,
             "reads are not being counted; at feature level 5 (see `tfs upgrade`), root can run "
             "`tfs set_param heat=1`");
   return result;
 }
 
-constexpr const char* kHelp = R"(Usage: tfs heat_get [--json] FILE...
+constexpr const char* kHeatGetHelp = R"(Usage: tfs heat_get [--json] FILE...
 Shows how often and how each file is read by all clients, and which tier has it. An open for reading
 counts as one read, and so does each further pass over the file. Other clients report their reads
 within about 10 seconds.
@@ -112,6 +101,6 @@ Example:
 
 }  // namespace
 
-const Command kHeatGet = {kName, "show how often files are read", kHelp, run};
+const Command kHeatGet = {"heat_get", "show how often files are read", kHeatGetHelp, runHeatGet};
 
 }  // namespace trainfs::tfs

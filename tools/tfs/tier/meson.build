@@ -1,1 +1,1 @@
-tfs_sources += files('heat_get.cc', 'tier.cc', 'tier_client.cc', 'tier_pins.cc', 'tier_reports.cc')
+tfs_sources += files('heat_get.cc', 'tier.cc', 'tier_pins.cc', 'tier_reports.cc')

@@ -5,12 +5,12 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/chains.h"
-#include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "base/small_file.h"
-#include "tfs/cli/command.h"
 #include "admin/services/tier_client.h"
+#include "base/small_file.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
 #include "tfs/tier/tier_commands.h"
 #include "trainfs/base/values.h"
 
@@ -18,14 +18,8 @@ namespace trainfs::tfs {
 namespace {
 
 constexpr uint64_t kPlanLimitDefault = 100;
-constexpr int kLongCheck = 'c', kLongLimit = 'n';
-constexpr option kLongOptions[] = {{"check", no_argument, nullptr, kLongCheck},
-                                   {"limit", required_argument, nullptr, kLongLimit},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, kLongHelp},
-                                   {nullptr, 0, nullptr, 0}};
 
-using Words = std::vector<std::string>;
+using TierWords = std::vector<std::string>;
 struct TierOptions {
   bool json = false, check = false;
   std::optional<uint64_t> limit;
@@ -70,16 +64,15 @@ int loadInto(const Mount* mount, const std::string& path, const std::string& con
     std::fputs(tiering::formatRuleFile(parsed.file).c_str(), stdout);
     return 0;
   }
-  const auto answer = loadTierRules(*mount, parsed.file);
-  return answer.code == 0 ? 0 : failure(kTierCommand, answer.message, answer.code);
+  return reportError(kTier, loadTierRules(*mount, parsed.file));
 }
 
-int load(const Words& words, bool check) {
+int load(const TierWords& words, bool check) {
   if (words.empty()) return usageError(kTierCommand, "a rule file must be specified");
   std::string content;
   if (auto error = readSmallFile(words[0], tiering::kRuleFileBytesMax, content); !error.empty())
     return failure(kTierCommand, printable(error), EINVAL);
-  const Words places(words.begin() + 1, words.end());
+  const TierWords places(words.begin() + 1, words.end());
   if (check && places.empty() && trainfsMounts().empty())
     return loadInto(nullptr, words[0], content, true);
   return withOneSource(kTierCommand, places, [&](const Mount& mount) {
@@ -114,7 +107,7 @@ nlohmann::json rulesJson(const tiering::RuleFile& file) {
             {"min_age_hours", policy.minAgeHours}}}};
 }
 
-int show(const Mount& mount, bool json) {
+int showTierRules(const Mount& mount, bool json) {
   const auto status = askCluster(mount);
   if (!status.error.empty()) return unreachable(kTierCommand, mount, status);
   const auto rules = tiering::decodeRules(status.config.tierRules);
@@ -129,13 +122,8 @@ int show(const Mount& mount, bool json) {
   return 0;
 }
 
-int clear(const Mount& mount) {
-  const auto answer = loadTierRules(mount, {});
-  return answer.code == 0 ? 0 : failure(kTierCommand, answer.message, answer.code);
-}
-
 // The tier comes first, but is also understood as the last word.
-int pin(Words words) {
+int pin(TierWords words) {
   if (words.size() < 2) return usageError(kTierCommand, "specify a tier and at least one path");
   if (!tiering::parseTier(words.front()) && tiering::parseTier(words.back()))
     std::rotate(words.begin(), words.end() - 1, words.end());
@@ -146,7 +134,7 @@ int pin(Words words) {
   return pinTrees({words.begin() + 1, words.end()}, tier);
 }
 
-int runVerb(const std::string& verb, const Words& words, const TierOptions& options) {
+int runTierVerb(const std::string& verb, const TierWords& words, const TierOptions& options) {
   if (options.check && verb != "load") return usageError(kTierCommand, "--check is only for load");
   if (options.limit && verb != "plan") return usageError(kTierCommand, "--limit is only for plan");
   if (options.json && verb != "show" && verb != "status" && verb != "plan")
@@ -160,31 +148,28 @@ int runVerb(const std::string& verb, const Words& words, const TierOptions& opti
     return usageError(kTierCommand,
                       "expected a subcommand: load, show, clear, status, plan, pin or unpin");
   return withOneSource(kTierCommand, words, [&](const Mount& mount) {
-    if (verb == "show") return show(mount, options.json);
+    if (verb == "show") return showTierRules(mount, options.json);
     if (verb == "status") return showTierStatus(mount, options.json);
-    if (verb == "clear") return clear(mount);
+    if (verb == "clear") return reportError(kTier, loadTierRules(mount, {}));
     return showTierPlan(mount, options.limit.value_or(kPlanLimitDefault), options.json);
   });
 }
 
-int run(int argc, char** argv) {
+int runTier(int argc, char** argv) {
   TierOptions options;
-  OptionReader reader(argc, argv, ":h", kLongOptions);
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == '?' || option == ':') return usageError(kTierCommand, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kTier.help, stdout), 0;
-    options.json = options.json || option == kLongJson;
-    options.check = options.check || option == kLongCheck;
-    if (option != kLongLimit) continue;
-    options.limit = reader.argument() == "all" ? UINT64_MAX : parseUnsigned(reader.argument());
-    if (!options.limit) return usageError(kTierCommand, "--limit must be a number or 'all'");
-  }
-  const int first = reader.firstPositional();
-  if (first == argc) return runVerb("", {}, {});
-  return runVerb(argv[first], Words(argv + first + 1, argv + argc), options);
+  const auto takeLimit = [&](const std::string& text) {
+    options.limit = text == "all" ? UINT64_MAX : parseUnsigned(text);
+    return options.limit ? "" : "--limit must be a number or 'all'";
+  };
+  const std::vector<CommandOption> table = {
+      {"check", 0, options.check}, {"limit", 0, takeLimit}, {"json", 0, options.json}};
+  auto [exitStatus, words] = readCommandLine(kTier, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (words.empty()) return runTierVerb("", {}, {});
+  return runTierVerb(words[0], TierWords(words.begin() + 1, words.end()), options);
 }
 
-constexpr const char* kHelp = R"(Usage: tfs tier load [--check] FILE [PATH|SOURCE]
+constexpr const char* kTierHelp = R"(Usage: tfs tier load [--check] FILE [PATH|SOURCE]
        tfs tier show [--json] [PATH|SOURCE]
        tfs tier clear [PATH|SOURCE]
        tfs tier status [--json] [PATH|SOURCE]
@@ -227,6 +212,6 @@ Examples:
 
 }  // namespace
 
-const Command kTier = {kTierCommand, "manage hot, warm and cold storage tiers", kHelp, run};
+const Command kTier = {kTierCommand, "manage hot, warm and cold storage tiers", kTierHelp, runTier};
 
 }  // namespace trainfs::tfs

@@ -10,8 +10,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/sources.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/tree_walk.h"
 #include "tfs/tier/tier_commands.h"

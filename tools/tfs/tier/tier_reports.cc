@@ -5,15 +5,15 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
-#include "tfs/cli/command.h"
-#include "tfs/layout/fid.h"
 #include "admin/services/manager_client.h"
 #include "admin/services/tier_client.h"
+#include "tfs/access/command_line.h"
+#include "tfs/access/sources.h"
+#include "tfs/layout/fid.h"
 #include "tfs/tier/tier_commands.h"
 
 namespace trainfs::tfs {
@@ -38,8 +38,8 @@ std::vector<std::string> poolsOf(const ClusterConfig& config, Tier tier) {
   return pools;
 }
 
-json statusJson(const ClusterStatus& status, const TierOverview& overview,
-                const ManagerStatus& manager) {
+json tierStatusJson(const ClusterStatus& status, const TierOverview& overview,
+                    const ManagerStatus& manager) {
   const auto& [state, survey, droppedReads] = overview;
   json tiers = json::array();
   for (const Tier tier : tiering::kTiers) {
@@ -88,8 +88,8 @@ void printTiers(const ClusterConfig& config, const TierOverview& overview) {
 
 void printManager(const ManagerReply& manager) {
   const auto* activity = manager.status.find(kTieringPolicy, "");
-  if (manager.error != 0) {
-    std::printf("Manager: %s\n", printable(manager.message).c_str());
+  if (manager.error) {
+    std::printf("Manager: %s\n", printable(manager.error.message).c_str());
   } else if (manager.status.active.empty() && !manager.status.electing) {
     std::printf("Manager: %s\n", kNoManager);
   } else if (activity == nullptr) {
@@ -111,7 +111,7 @@ void printMove(const PlannedMove& planned, bool asJson, bool isFirst) {
   const auto& [file, move, path] = planned;
   hideProgress();
   if (asJson) {
-    const json entry = {{"path", path.empty() ? json() : json(path)},
+    const json entry = {{"path", textOrNull(path)},
                         {"fid", formatFid(file.inode)},
                         {"from", sourceName(file)},
                         {"to", tiering::nameOf(move.to)},
@@ -135,11 +135,10 @@ int showTierStatus(const Mount& mount, bool asJson) {
   if (!status.error.empty()) return unreachable(kTierCommand, mount, status);
   TierOverview overview;
   if (!status.config.tiers.empty())
-    if (const auto answer = surveyTiers(mount, overview); answer.code != 0)
-      return failure(kTierCommand, answer.message, answer.code);
+    if (const int code = reportError(kTier, surveyTiers(mount, overview))) return code;
   const auto manager = status.config.tiers.empty() ? ManagerReply{} : askManager(mount);
   if (asJson) {
-    std::printf("%s\n", jsonBlock(statusJson(status, overview, manager.status)).c_str());
+    std::printf("%s\n", jsonBlock(tierStatusJson(status, overview, manager.status)).c_str());
     return 0;
   }
   if (status.config.tiers.empty()) return std::printf("%s\n", kNoTiers), 0;
@@ -159,8 +158,7 @@ int showTierPlan(const Mount& mount, uint64_t limit, bool asJson) {
   if (!status.error.empty()) return unreachable(kTierCommand, mount, status);
   if (status.config.tiers.empty()) return failure(kTierCommand, kNoTiers, ENOENT);
   TierOverview overview;
-  if (const auto answer = surveyTiers(mount, overview); answer.code != 0)
-    return failure(kTierCommand, answer.message, answer.code);
+  if (const int code = reportError(kTier, surveyTiers(mount, overview))) return code;
   tiering::Planner planner(overview.state, overview.survey);
   planner.assumeRoomIsFreed();
   tiering::Amount all, blocked = overview.survey.wishing;
@@ -174,7 +172,7 @@ int showTierPlan(const Mount& mount, uint64_t limit, bool asJson) {
     --blocked.files;
     blocked.bytes -= std::min(blocked.bytes, planned.file.storedBytes);
   });
-  if (answer.code != 0) return failure(kTierCommand, answer.message, answer.code);
+  if (answer) return reportError(kTier, answer);
   if (asJson) {
     std::printf("],\n \"total\": %s,\n \"without_room\": %s}\n", jsonLine(amountJson(all)).c_str(),
                 jsonLine(amountJson(blocked)).c_str());

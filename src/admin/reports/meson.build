@@ -1,0 +1,1 @@
+admin_sources += files('rebalance_format.cc', 'top_rows.cc')

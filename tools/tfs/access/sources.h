@@ -1,0 +1,34 @@
+// Chooses the file systems that a command works on: those of the paths given, else all that are
+// mounted.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "admin/cluster/cluster.h"
+
+namespace trainfs::tfs {
+
+// Calls `use` with each file system, once; complains about paths on none. Returns the exit code of
+// the first complaint, else the first that `use` returned.
+int forEachMount(const char* command, const std::vector<std::string>& paths,
+                 const std::function<int(const Mount&)>& use);
+
+// The same; instead of paths one may say what is mounted, HOST[,HOST...]:/FSNAME, also where it is
+// not. A file system that is mounted several times is used once.
+int forEachSource(const char* command, const std::vector<std::string>& words,
+                  const std::function<int(const Mount&)>& use);
+
+// The same for a command that must not act on more than one file system.
+int withOneSource(const char* command, const std::vector<std::string>& words,
+                  const std::function<int(const Mount&)>& use);
+
+// As forEachMount(), with its status (whose `error` may be set).
+int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
+                      const std::function<int(const Mount&, const ClusterStatus&)>& use);
+
+// What df, osts and mdts say when no MDS answered.
+int unreachable(const char* command, const Mount& mount, const ClusterStatus& status);
+
+}  // namespace trainfs::tfs
