@@ -26,82 +26,55 @@ using namespace trainfs::tfs;
 
 namespace {
 
-const Command* const kCommands[] = {&kSetstripe,
-                                    &kGetstripe,
-                                    &kMkdir,
-                                    &kSetdirstripe,
-                                    &kGetdirstripe,
-                                    &kMigrate,
-                                    &kMirror,
-                                    &kClone,
-                                    &kSnapshot,
-                                    &kBackup,
-                                    &kRecover,
-                                    &kLocate,
-                                    &kRebalance,
-                                    &kTier,
-                                    &kHeatGet,
-                                    &kFind,
-                                    &kPack,
-                                    &kUnpack,
-                                    &kWarmup,
-                                    &kLadvise,
-                                    &kCache,
-                                    &kPath2fid,
-                                    &kFid2path,
-                                    &kDataVersion,
-                                    &kGetname,
-                                    &kDf,
-                                    &kOsts,
-                                    &kOst,
-                                    &kChain,
-                                    &kScrub,
-                                    &kMdts,
-                                    &kMds,
-                                    &kUpgrade,
-                                    &kPool,
-                                    &kGetParam,
-                                    &kSetParam,
-                                    &kHealth,
-                                    &kDoctor,
-                                    &kTop,
-                                    &kProfile,
-                                    &kQos,
-                                    &kCheck,
-                                    &kClient,
-                                    &kClients,
-                                    &kKey,
-                                    &kAuth,
-                                    &kFsck,
-                                    &kFeatures,
-                                    &kStats,
-                                    &kChangelog,
-                                    &kChangelogRegister,
-                                    &kChangelogDeregister,
-                                    &kChangelogClear,
-                                    &kQuota,
-                                    &kSetquota,
-                                    &kProject};
+struct CommandGroup {
+  const char* heading;
+  std::vector<const Command*> commands;
+};
+
+const CommandGroup kGroups[] = {
+    {"Layouts of files and directories",
+     {&kSetstripe, &kGetstripe, &kMkdir, &kSetdirstripe, &kGetdirstripe, &kMigrate, &kMirror}},
+    {"Finding and identifying files",
+     {&kFind, &kLocate, &kPath2fid, &kFid2path, &kDataVersion, &kGetname}},
+    {"Datasets and caches", {&kPack, &kUnpack, &kWarmup, &kLadvise, &kCache}},
+    {"Snapshots and backups", {&kClone, &kSnapshot, &kBackup, &kRecover}},
+    {"Space, quotas and limits", {&kDf, &kQuota, &kSetquota, &kProject, &kQos}},
+    {"Health and performance",
+     {&kHealth, &kDoctor, &kCheck, &kTop, &kProfile, &kStats, &kFeatures}},
+    {"Servers and configuration",
+     {&kOsts, &kOst, &kMdts, &kMds, &kGetParam, &kSetParam, &kUpgrade}},
+    {"Placement of data", {&kPool, &kRebalance, &kTier, &kHeatGet}},
+    {"Checking and repairing", {&kFsck, &kScrub, &kChain}},
+    {"Clients and keys", {&kClient, &kClients, &kKey, &kAuth}},
+    {"Changelog", {&kChangelog, &kChangelogRegister, &kChangelogDeregister, &kChangelogClear}}};
 
 const Command* find(const char* name) {
   if (std::strncmp(name, "pool_", 5) == 0) return &kPool;  // as lfs and lctl have them
   if (std::strcmp(name, "mv") == 0) return &kMigrate;       // the older name in lfs
-  for (const Command* command : kCommands)
-    if (std::strcmp(command->name, name) == 0) return command;
+  for (const CommandGroup& group : kGroups)
+    for (const Command* command : group.commands)
+      if (std::strcmp(command->name, name) == 0) return command;
   return nullptr;
 }
 
 void printHelp(FILE* out) {
   std::fputs(
       "Usage: tfs COMMAND [OPTION]... [ARGUMENT]...\nManages a trainfs file system. Commands, "
-      "options and output follow Lustre's lfs.\n\n",
+      "options and output follow Lustre's lfs.\n",
       out);
-  for (const Command* command : kCommands)
-    std::fprintf(out, "  %-21s %s\n", command->name, command->summary);
+  // The completion scripts take each line that starts with two spaces and a word for a command.
+  for (const CommandGroup& group : kGroups) {
+    std::fprintf(out, "\n%s:\n", group.heading);
+    for (const Command* command : group.commands)
+      std::fprintf(out, "  %-21s %s\n", command->name, command->summary);
+  }
   std::fputs(
+      "\n"
+      "Help:\n"
       "  help                  show the help for a command: tfs help setstripe\n"
       "\n"
-      "Every command takes --key FILE, the key for a file system that has keys (also $TRAINFS_KEY).\n"
+      "Every command takes --key FILE, the key for a file system that has keys (also "
+      "$TRAINFS_KEY).\n"
       "\n"
       "First steps:\n"
       "  tfs df -h                            show used and free space\n"
