@@ -2,9 +2,9 @@
 #include "gateway/request.h"
 #include "gateway/users.h"
 #include "library/base/options.h"
+#include "pack/files.h"
+#include "pack/plan.h"
 #include "target.h"
-#include "tfs/pack/files.h"
-#include "tfs/pack/plan.h"
 
 using namespace trainfs;
 using namespace trainfs::tfs::pack;
@@ -40,7 +40,7 @@ void readShardDocument(const std::string& text) {
       requireNoDots(member.name());
       fuzz::require(tarHeader(member).size() % kTarBlockBytes == 0);
     }
-  } catch (const Failure& failure) {
+  } catch (const tfs::Failure& failure) {
     fuzz::require(failure.code == EBADMSG);
   }
 }

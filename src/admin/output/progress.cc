@@ -3,11 +3,14 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 #include <utility>
 
+#include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
+#include "admin/output/sizes.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -35,6 +38,20 @@ void Progress::look(uint64_t more) {
   next_ = now + kAgainAfter;
   shown = true;
   std::fprintf(stderr, "%" PRIu64 " %s\r", seen_, things_);
+}
+
+std::string progressBar(double share) {
+  constexpr size_t kColumns = 20;
+  const size_t filled = std::min(static_cast<size_t>(share * kColumns), kColumns);
+  return "[" + std::string(filled, '#') + std::string(kColumns - filled, '-') + "] " +
+         std::to_string(static_cast<int>(share * 100)) + "%";
+}
+
+std::string progressRate(double share, uint64_t doneBytes, double seconds) {
+  if (share == 0 || seconds <= 0) return {};
+  const auto rate = static_cast<uint64_t>(static_cast<double>(doneBytes) / seconds);
+  const auto left = static_cast<uint64_t>(std::min(seconds * (1 - share) / share, 1e9));
+  return ", " + formatBytes(rate) + "/s, " + formatDuration(left) + " left";
 }
 
 void showProgress(const std::string& text) {

@@ -27,6 +27,11 @@ class Progress {
   Clock::time_point next_;
 };
 
+// "[#####---------------] 25%", for a share from 0 to 1.
+std::string progressBar(double share);
+// ", 10.0 MiB/s, 30s left" for work that has done that share in `seconds`. Empty at its start.
+std::string progressRate(double share, uint64_t doneBytes, double seconds);
+
 // Shows any text on that line. It is cut to the width of a terminal.
 void showProgress(const std::string& text);
 

@@ -4,10 +4,11 @@
 #include <set>
 
 #include "lib/cpp/seed.h"
-#include "tfs/pack/files.h"
-#include "tfs/pack/plan.h"
+#include "pack/files.h"
+#include "pack/plan.h"
 
 using namespace trainfs::tfs::pack;
+using trainfs::tfs::Failure;
 
 namespace {
 

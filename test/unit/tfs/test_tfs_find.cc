@@ -1,22 +1,26 @@
 // The tests of tfs find on made-up files, and its walk through a real tree.
 #include <dirent.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pty.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <sstream>
 
 #include "admin/output/json_text.h"
 #include "admin/output/progress.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/find/find_format.h"
 #include "tfs/find/find_query.h"
+#include "tree/failure.h"
+#include "tree/tree_walk.h"
 
 using namespace trainfs;
 using namespace trainfs::tfs;
@@ -241,6 +245,78 @@ TEST_CASE("a walk sees each file once, deeper than it keeps directories open") {
   walk.run(root + "/absent");
   CHECK(complaints == std::vector<std::string>{root + "/absent"});
   std::filesystem::remove_all(root);
+}
+
+TEST_CASE("a walk with threads sees each file once, also when its pool is full") {
+  std::string root = std::filesystem::temp_directory_path() / "trainfs-walk-XXXXXX";
+  REQUIRE(mkdtemp(root.data()) != nullptr);
+  const std::string link = root + "/link";
+  std::filesystem::create_symlink(root, link);
+  std::multiset<std::string> made = {link, link + "/link"};
+  for (int branch = 0; branch < 80; branch++) {
+    std::string directory = link;
+    for (int depth = 0; depth < 12; depth++) {
+      directory += "/" + std::to_string(branch);
+      std::filesystem::create_directory(directory);
+      std::ofstream(directory + "/file") << depth;
+      made.insert({directory, directory + "/file"});
+    }
+  }
+  for (WalkOptions options : {WalkOptions{1, true, true}, {64, true, true}, {8, false, true}}) {
+    std::mutex mutex;
+    std::multiset<std::string> seen;
+    std::atomic<int> errors = 0;
+    TreeWalk walk(
+        [&](const Visit& visit) {
+          struct stat status{};
+          if (fstatat(visit.directory, visit.relative(), &status, 0) != 0) ++errors;
+          std::lock_guard lock(mutex);
+          seen.insert(visit.path);
+          return true;
+        },
+        [&](const std::string&, int) { ++errors; }, options);
+    walk.run(link);
+    walk.pool().wait();
+    CHECK(seen == made);
+    CHECK(errors == 0);
+  }
+  std::filesystem::remove_all(root);
+}
+
+TEST_CASE("a pool runs few tasks of one directory at once, and others beside them") {
+  std::promise<void> release;
+  auto released = release.get_future().share();
+  std::atomic<int> started = 0;
+  int busy = 0, other = 0;
+  int startedBeforeRelease = 0;
+  auto pool = WorkerPool::forChanges();
+  for (int i = 0; i < 100; i++)
+    pool.add(&busy, [&started, released] {
+      ++started;
+      released.wait();
+    });
+  CHECK(!pool.waitFor(std::chrono::milliseconds(20)));
+  pool.add(&other, [&] {
+    startedBeforeRelease = started;
+    release.set_value();
+  });
+  pool.wait();
+  CHECK(startedBeforeRelease <= 3);
+  CHECK(started == 100);
+}
+
+TEST_CASE("a pool rethrows the failure of a task, and starts no task after it") {
+  bool ran = false;
+  {
+    WorkerPool pool(1);
+    pool.post(nullptr, [] { failOn("file", EIO); });
+    pool.post(nullptr, [&] { ran = true; });
+    CHECK_THROWS_AS(pool.wait(), Failure);
+    CHECK_THROWS_AS(pool.add(nullptr, [] {}), Failure);
+  }
+  CHECK(!ran);
+  WorkerPool(0).post(nullptr, [&] { ran = true; });
+  CHECK(ran);
 }
 
 TEST_CASE("progress is on the terminal's last line, and gone before anything else is there") {

@@ -7,8 +7,8 @@
 #include "striping/layout_text.h"
 #include "tfs/move/migrate_options.h"
 #include "tfs/move/migration_report.h"
-#include "tfs/move/mount_job.h"
 #include "tfs/move/space_need.h"
+#include "tree/mount_job.h"
 
 namespace trainfs::tfs::migrate_test {
 

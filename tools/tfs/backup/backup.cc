@@ -9,14 +9,12 @@
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
+#include "snapshot/entries.h"
 #include "tfs/backup/backup_commands.h"
-#include "tfs/backup/backup_run.h"
-#include "tfs/snapshot/entries.h"
+#include "tfs/backup/backup_options.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "backup";
 
 struct ClassTotals {
   uint64_t files = 0, bytes = 0;
@@ -38,15 +36,15 @@ void countClasses(const backup::Policy& policy, const Folder& folder, const std:
   }
 }
 
-void printResult(const BackupRequest& request, const nlohmann::json& all,
-                 const std::vector<TableRow>& rows, const std::string& alignment) {
+void printBackupResult(const BackupRequest& request, const nlohmann::json& all,
+                       const std::vector<TableRow>& rows, const std::string& alignment) {
   if (request.json)
     std::puts(jsonBlock(all).c_str());
   else
     for (const auto& line : layOutTable(rows, alignment)) std::puts(line.c_str());
 }
 
-int plan(const backup::Policy& policy, const BackupRequest& request) {
+int runBackupPlan(const backup::Policy& policy, const BackupRequest& request) {
   TotalsByClass totals;
   {
     Progress progress("entries");
@@ -72,7 +70,7 @@ int plan(const backup::Policy& policy, const BackupRequest& request) {
   };
   for (const auto& each : policy.classes) add(each);
   add(policy.checkpoint);
-  printResult(request, all, rows, "lrrlll");
+  printBackupResult(request, all, rows, "lrrlll");
   return 0;
 }
 
@@ -85,14 +83,14 @@ int forEachRepository(const backup::Policy& policy, const BackupRequest& request
     try {
       use(Repository(destination, false));
     } catch (const Failure& error) {
-      failure(kName, destination.name + ": " + printable(error.what()), error.code);
+      failure(kBackup.name, destination.name + ": " + printable(error.what()), error.code);
       if (code == 0) code = error.code;
     }
   }
   return code;
 }
 
-int list(const backup::Policy& policy, const BackupRequest& request) {
+int runBackupList(const backup::Policy& policy, const BackupRequest& request) {
   auto all = nlohmann::json::array();
   std::vector<TableRow> rows = {{"DESTINATION", "CLASS", "TIME", "FILES", "SIZE", "ADDED", "ID"}};
   const int code = forEachRepository(policy, request, [&](const Repository& repository) {
@@ -110,11 +108,11 @@ int list(const backup::Policy& policy, const BackupRequest& request) {
                       formatBytes(each.addedBytes), each.id.substr(0, 8)});
     }
   });
-  printResult(request, all, rows, "lllrrrl");
+  printBackupResult(request, all, rows, "lllrrrl");
   return code;
 }
 
-int verify(const backup::Policy& policy, const BackupRequest& request) {
+int runBackupVerify(const backup::Policy& policy, const BackupRequest& request) {
   return forEachRepository(policy, request, [&](const Repository& repository) {
     repository.verify(!request.quick);
     std::printf("%s: no errors%s\n", repository.name().c_str(),
@@ -122,32 +120,74 @@ int verify(const backup::Policy& policy, const BackupRequest& request) {
   });
 }
 
-struct Verb {
+int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
+  auto all = nlohmann::json::array();
+  const auto stored = [&](const backup::JobStatus& job, const StoredBackup& made) {
+    all.push_back({{"class", job.className},
+                   {"destination", job.destination},
+                   {"id", made.id},
+                   {"files", made.files},
+                   {"bytes", made.bytes},
+                   {"added_bytes", made.addedBytes},
+                   {"error", nullptr}});
+    if (!request.json)
+      std::printf("%s to %s: %s files, %s; %s added\n", job.className.c_str(),
+                  job.destination.c_str(), std::to_string(made.files).c_str(),
+                  formatBytes(made.bytes).c_str(), formatBytes(made.addedBytes).c_str());
+  };
+  const auto failed = [&](const backup::JobStatus& job, const Failure& error) {
+    all.push_back(
+        {{"class", job.className}, {"destination", job.destination}, {"error", error.what()}});
+    warning(kBackup.name, job.className + " to " + job.destination + ": " + error.what());
+  };
+  const int code = runBackups(policy, request, {warningsOf(kBackup.name), stored, failed});
+  if (request.json) std::puts(jsonBlock(all).c_str());
+  return code;
+}
+
+int runBackupRestore(const backup::Policy& policy, const BackupRequest& request) {
+  const auto done = [](const RestoreTotals& totals) {
+    for (const auto& used : totals.backups)
+      std::printf("used the backup of %s from %s\n", used.className.c_str(),
+                  formatMoment(used.seconds).c_str());
+    std::printf("restored %s files, %s\n", std::to_string(totals.files).c_str(),
+                formatBytes(totals.bytes).c_str());
+    if (totals.withoutLayout != 0)
+      warning(kBackup.name,
+              std::to_string(totals.withoutLayout) +
+                  " entries did not get their layouts; create the pools and nodes that they "
+                  "need, and use `tfs migrate`");
+  };
+  restoreBackup(policy, request, request.words, request.target, warningsOf(kBackup.name), done);
+  return 0;
+}
+
+struct BackupVerb {
   int (*run)(const backup::Policy& policy, const BackupRequest& request);
   const char* options;
 };
-const std::map<std::string, Verb> kVerbs = {{"plan", {plan, "pj"}},
-                                            {"run", {runBackups, "pcduj"}},
-                                            {"list", {list, "pcdj"}},
-                                            {"verify", {verify, "pdq"}},
-                                            {"restore", {restoreBackup, "pcdto"}}};
+const std::map<std::string, BackupVerb> kBackupVerbs = {{"plan", {runBackupPlan, "pj"}},
+                                                        {"run", {runBackupRun, "pcduj"}},
+                                                        {"list", {runBackupList, "pcdj"}},
+                                                        {"verify", {runBackupVerify, "pdq"}},
+                                                        {"restore", {runBackupRestore, "pcdto"}}};
 
-int run(int argc, char** argv) {
+int runBackup(int argc, char** argv) {
   BackupRequest request;
   if (const auto status = parseBackupRequest(kBackup, argc, argv, request)) return *status;
-  if (!kVerbs.contains(request.verb))
-    return usageError(kName, "expected plan, run, list, verify or restore");
-  const Verb& verb = kVerbs.at(request.verb);
+  if (!kBackupVerbs.contains(request.verb))
+    return usageError(kBackup.name, "expected plan, run, list, verify or restore");
+  const BackupVerb& verb = kBackupVerbs.at(request.verb);
   if (const auto wrong = checkOptions(request, verb.options); !wrong.empty())
-    return usageError(kName, wrong);
+    return usageError(kBackup.name, wrong);
   if (request.verb != "restore" && !request.words.empty())
-    return usageError(kName, request.verb + " takes no path; the policy names the source");
+    return usageError(kBackup.name, request.verb + " takes no path; the policy names the source");
   if (request.verb == "restore" && request.target.empty())
-    return usageError(kName, "restore needs --to DIR, a new or empty directory");
-  return reportingFailures(kName, [&] { return verb.run(loadPolicy(request), request); });
+    return usageError(kBackup.name, "restore needs --to DIR, a new or empty directory");
+  return reportingFailures(kBackup.name, [&] { return verb.run(loadPolicy(request), request); });
 }
 
-constexpr const char* kHelp = R"(Usage: tfs backup plan [--json]
+constexpr const char* kBackupHelp = R"(Usage: tfs backup plan [--json]
        tfs backup run [--due] [--class NAME]... [--destination NAME]... [--json]
        tfs backup list [--class NAME]... [--destination NAME]... [--json]
        tfs backup verify [--quick] [--destination NAME]...
@@ -176,6 +216,7 @@ Example:
 
 }  // namespace
 
-const Command kBackup = {kName, "back up files by a policy, and restore them", kHelp, run};
+const Command kBackup = {"backup", "back up files by a policy, and restore them", kBackupHelp,
+                         runBackup};
 
 }  // namespace trainfs::tfs

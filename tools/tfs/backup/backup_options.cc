@@ -7,29 +7,28 @@
 
 #include "admin/output/plain_text.h"
 #include "base/small_file.h"
-#include "tfs/snapshot/entries.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kLongOptions[] = {{"policy", required_argument, nullptr, 'p'},
-                                   {"class", required_argument, nullptr, 'c'},
-                                   {"destination", required_argument, nullptr, 'd'},
-                                   {"from", required_argument, nullptr, 'd'},
-                                   {"time", required_argument, nullptr, 't'},
-                                   {"to", required_argument, nullptr, 'o'},
-                                   {"due", no_argument, nullptr, 'u'},
-                                   {"quick", no_argument, nullptr, 'q'},
-                                   {"json", no_argument, nullptr, 'j'},
-                                   {"help", no_argument, nullptr, 'h'},
-                                   {nullptr, 0, nullptr, 0}};
+constexpr option kBackupOptions[] = {{"policy", required_argument, nullptr, 'p'},
+                                     {"class", required_argument, nullptr, 'c'},
+                                     {"destination", required_argument, nullptr, 'd'},
+                                     {"from", required_argument, nullptr, 'd'},
+                                     {"time", required_argument, nullptr, 't'},
+                                     {"to", required_argument, nullptr, 'o'},
+                                     {"due", no_argument, nullptr, 'u'},
+                                     {"quick", no_argument, nullptr, 'q'},
+                                     {"json", no_argument, nullptr, 'j'},
+                                     {"help", no_argument, nullptr, 'h'},
+                                     {nullptr, 0, nullptr, 0}};
 
 }  // namespace
 
 std::optional<int> parseBackupRequest(const Command& command, int argc, char** argv,
                                       BackupRequest& request) {
-  OptionReader reader(argc, argv, ":hp:c:d:t:", kLongOptions);
+  OptionReader reader(argc, argv, ":hp:c:d:t:", kBackupOptions);
   for (int option; (option = reader.next()) != -1;) {
     if (option == '?' || option == ':') return usageError(command.name, reader.complaint(option));
     if (option == 'h') return std::fputs(command.help, stdout), 0;
@@ -57,7 +56,7 @@ std::optional<int> parseBackupRequest(const Command& command, int argc, char** a
 std::string checkOptions(const BackupRequest& request, const std::string& allowed) {
   const size_t wrong = request.given.find_first_not_of(allowed);
   if (wrong == std::string::npos) return {};
-  const auto* named = std::ranges::find(kLongOptions, request.given[wrong], &option::val);
+  const auto* named = std::ranges::find(kBackupOptions, request.given[wrong], &option::val);
   return request.verb + " does not take --" + named->name;
 }
 
@@ -101,17 +100,6 @@ backup::Policy loadPolicy(const BackupRequest& request) {
     if (parsed.policy.findDestination(name) == nullptr)
       throw Failure(EINVAL, request.policyFile + " has no destination '" + name + "'");
   return std::move(parsed.policy);
-}
-
-bool isChosen(const std::vector<std::string>& chosen, const std::string& name) {
-  return chosen.empty() || std::ranges::count(chosen, name) != 0;
-}
-
-Repository openChosen(const backup::Policy& policy, const BackupRequest& request) {
-  if (request.destinations.size() > 1) throw Failure(EINVAL, "give --from only once");
-  return {request.destinations.empty() ? policy.destinations.front()
-                                       : *policy.findDestination(request.destinations[0]),
-          false};
 }
 
 }  // namespace trainfs::tfs

@@ -6,19 +6,17 @@
 #include <string>
 #include <vector>
 
+#include "backup/engine/backup_run.h"
 #include "backup/policy.h"
-#include "tfs/backup/repository.h"
 #include "tfs/cli/command.h"
 
 namespace trainfs::tfs {
 
-struct BackupRequest {
+struct BackupRequest : BackupScope {
   std::string verb;
   std::vector<std::string> words;
   std::string policyFile = "/etc/trainfs/backup.toml", target;
-  std::vector<std::string> classes, destinations;  // none: all
-  int64_t seconds = INT64_MAX;
-  bool json = false, onlyDue = false, quick = false;
+  bool json = false, quick = false;
   std::string given;  // the letters of the options that were used
 };
 
@@ -33,10 +31,7 @@ std::string checkOptions(const BackupRequest& request, const std::string& allowe
 std::optional<int64_t> parseBackupTime(const std::string& text, int64_t now);
 std::string formatMoment(int64_t seconds);
 
-// The rest throws Failure.
+// Throws Failure.
 backup::Policy loadPolicy(const BackupRequest& request);
-bool isChosen(const std::vector<std::string>& chosen, const std::string& name);
-// The one that the request names, or the first.
-Repository openChosen(const backup::Policy& policy, const BackupRequest& request);
 
 }  // namespace trainfs::tfs

@@ -9,16 +9,14 @@
 #include "admin/cluster/replicas_client.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "backup/engine/backup_source.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
-#include "tfs/backup/backup_source.h"
 #include "tfs/layout/fid.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr const char* kName = "recover";
 
 int restoreMdts(const BackupRequest& request) {
   const auto server = findProgram("trainfs-mds");
@@ -49,14 +47,14 @@ int restoreMdts(const BackupRequest& request) {
   return 0;
 }
 
-struct Difference {
+struct ObjectDifference {
   uint64_t objects = 0, bytes = 0;
   std::string path;
 };
 // By kind and inode. See mds/fsck/recovery_check.h for the lines.
-using Differences = std::map<std::pair<std::string, uint64_t>, Difference>;
+using ObjectDifferences = std::map<std::pair<std::string, uint64_t>, ObjectDifference>;
 
-int collect(const Mount& mdt, bool discards, Differences& differences) {
+int collectDifferences(const Mount& mdt, bool discards, ObjectDifferences& differences) {
   int code = 0;
   const auto take = [&](const std::vector<std::string>& lines, uint64_t /*seen*/) {
     for (const auto& line : lines) {
@@ -67,25 +65,27 @@ int collect(const Mount& mdt, bool discards, Differences& differences) {
       in >> key.first >> key.second >> bytes;
       std::getline(in.ignore(), path, '\0');
       if (key.first == "skipped") {
-        code = failure(kName, "could not examine " + printable(path), EHOSTDOWN);
+        code = failure(kRecover.name, "could not examine " + printable(path), EHOSTDOWN);
         continue;
       }
-      Difference& known = differences[key];
+      ObjectDifference& known = differences[key];
       known = {known.objects + 1, known.bytes + bytes, std::move(path)};
     }
   };
   const auto wrong = compareObjects(mdt, discards, take);
-  return wrong.empty() ? code : failure(kName, mdt.source + ": " + wrong, errnoOfFailure(wrong));
+  return wrong.empty() ? code
+                       : failure(kRecover.name, mdt.source + ": " + wrong, errnoOfFailure(wrong));
 }
 
-int report(const Mount& mount, const BackupRequest& request) {
+int reportRecovery(const Mount& mount, const BackupRequest& request) {
   const bool discards = request.verb == "discard";
-  Differences differences;
+  ObjectDifferences differences;
   int code = 0;
   const auto [wrong, mdts] = askMdts(mount);
-  if (!wrong.empty()) return failure(kName, mount.source + ": " + wrong, errnoOfFailure(wrong));
+  if (!wrong.empty())
+    return failure(kRecover.name, mount.source + ": " + wrong, errnoOfFailure(wrong));
   for (const auto& mdt : mdts)
-    if (const int error = collect(mdt, discards, differences); code == 0) code = error;
+    if (const int error = collectDifferences(mdt, discards, differences); code == 0) code = error;
   auto all = nlohmann::json::array();
   std::map<std::string, uint64_t> counts;
   for (const auto& [key, found] : differences) {
@@ -111,23 +111,23 @@ int report(const Mount& mount, const BackupRequest& request) {
   return code;
 }
 
-int run(int argc, char** argv) {
+int runRecover(int argc, char** argv) {
   BackupRequest request;
   if (const auto status = parseBackupRequest(kRecover, argc, argv, request)) return *status;
   const bool restores = request.verb == "restore";
   if (!restores && request.verb != "report" && request.verb != "discard")
-    return usageError(kName, "expected restore, report or discard");
+    return usageError(kRecover.name, "expected restore, report or discard");
   if (const auto wrong = checkOptions(request, restores ? "pdt" : "j"); !wrong.empty())
-    return usageError(kName, wrong);
+    return usageError(kRecover.name, wrong);
   if (request.words.empty() && request.verb != "report")
-    return usageError(kName,
+    return usageError(kRecover.name,
                       restores ? "name the directories of the new MDTs" : "name the file system");
-  if (restores) return reportingFailures(kName, [&] { return restoreMdts(request); });
-  return withOneSource(kName, request.words,
-                       [&](const Mount& mount) { return report(mount, request); });
+  if (restores) return reportingFailures(kRecover.name, [&] { return restoreMdts(request); });
+  return withOneSource(kRecover.name, request.words,
+                       [&](const Mount& mount) { return reportRecovery(mount, request); });
 }
 
-constexpr const char* kHelp =
+constexpr const char* kRecoverHelp =
     R"(Usage: tfs recover restore [--policy FILE] [--from NAME] [--time TIME] MDT_DIRECTORY...
        tfs recover report [--json] [PATH|SOURCE]
        tfs recover discard [--json] PATH|SOURCE
@@ -155,6 +155,7 @@ Example:
 
 }  // namespace
 
-const Command kRecover = {kName, "rebuild lost metadata servers from a checkpoint", kHelp, run};
+const Command kRecover = {"recover", "rebuild lost metadata servers from a checkpoint",
+                          kRecoverHelp, runRecover};
 
 }  // namespace trainfs::tfs

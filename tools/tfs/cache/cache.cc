@@ -23,7 +23,7 @@ std::string percentOf(uint64_t part, uint64_t whole) {
   return fmt::format(" ({}%)", static_cast<uint64_t>(100.0L * part / whole));
 }
 
-void printStatus(const std::string& point, const CacheStatus& status) {
+void printCacheStatus(const std::string& point, const CacheStatus& status) {
   if (status.state == "off") return fmt::print("{}: no disk cache (see -o cache_dir)\n", point);
   auto bytes = [&](const char* name) { return formatBytes(status.number(name)); };
   auto row = [](const char* name, const std::string& text) {
@@ -49,7 +49,7 @@ void printStatus(const std::string& point, const CacheStatus& status) {
                             status.number("io_errors"), status.number("timeouts")));
 }
 
-nlohmann::json statusJson(const std::string& point, const CacheStatus& status) {
+nlohmann::json cacheStatusJson(const std::string& point, const CacheStatus& status) {
   nlohmann::json json = {{"mounted_on", point}, {"state", status.state}};
   if (status.state == "off") return json;
   json["reason"] = status.reason;
@@ -84,9 +84,9 @@ int showMounts(const std::vector<std::string>& paths, bool json) {
     if (!status)
       fail(point + ": " + std::strerror(status.error().code()), status.error().code());
     else if (json)
-      all.push_back(statusJson(point, *status));
+      all.push_back(cacheStatusJson(point, *status));
     else
-      printStatus(point, *status);
+      printCacheStatus(point, *status);
   }
   if (json) fmt::print("{}\n", jsonBlock(all));
   return result;
@@ -132,7 +132,7 @@ int release(CacheJob job, bool drops, bool all, bool json) {
   return totals.code;
 }
 
-int run(int argc, char** argv) {
+int runCache(int argc, char** argv) {
   constexpr option kLongOptions[] = {{"all", no_argument, nullptr, 'a'},
                                      {"files", no_argument, nullptr, 'f'},
                                      {"threads", required_argument, nullptr, 'j'},
@@ -200,6 +200,6 @@ Examples:
   tfs cache pin /mnt/trainfs/models/base
   tfs cache drop --all /mnt/trainfs
 )",
-                        run};
+                        runCache};
 
 }  // namespace trainfs::tfs

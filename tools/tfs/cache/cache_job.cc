@@ -1,7 +1,9 @@
 #include "tfs/cache/cache_job.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstring>
@@ -9,17 +11,16 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/cache/cache_status.h"
-#include "tfs/cache/parallel_walk.h"
 #include "tfs/cli/command.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/base/values.h"
 #include "trainfs/types.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -51,6 +52,13 @@ int callCache(int file, CacheCall& call) {
   }
 }
 
+void noteCacheFailure(const CacheJob& job, CacheTotals& totals, int error,
+                      const std::string& message) {
+  ++totals.failures;
+  if (totals.code == 0) totals.code = error;
+  warning(job.command, message);
+}
+
 // The part of a job that is on one mount.
 class MountJob {
  public:
@@ -61,24 +69,27 @@ class MountJob {
         device_(device),
         paths_(std::move(paths)),
         since_(since),
-        walk_(
-            device, [this](const std::string& path, const struct stat&) { visit(path); },
+        walk_(walkFiles(
+            job.threads, [this](const Visit& found, const struct stat&) { visit(found); },
             [this](const std::string& path, int error) {
               fail(path, error, std::strerror(error));
-            }) {}
+            })) {}
 
   void run() {
     if (job_.op == CacheOp::kUnpinAll || job_.op == CacheOp::kDropAll) return runOnWholeCache();
     const bool shows = !job_.quiet && isatty(STDERR_FILENO) != 0;
     std::atomic<uint64_t> totalBytes{0};
     // Only the bar needs the total, and the work does not wait for it.
-    ParallelWalk counting(
-        device_, [&](const std::string&, const struct stat& file) { totalBytes += within(file); },
+    TreeWalk counting = walkFiles(
+        kCountingThreads,
+        [&](const Visit&, const struct stat& file) { totalBytes += within(file); },
         [](const std::string&, int) {});
-    if (shows && fetches()) counting.start(paths_, kCountingThreads);
-    walk_.start(paths_, job_.threads);
-    while (!walk_.waitFor(kRedrawInterval))
-      if (shows) draw(counting.waitFor({}) ? totalBytes.load() : 0);
+    for (const auto& path : paths_) {
+      if (shows && fetches()) counting.run(path);
+      walk_.run(path);
+    }
+    while (!walk_.pool().waitFor(kRedrawInterval))
+      if (shows) draw(counting.pool().waitFor({}) ? totalBytes.load() : 0);
     hideProgress();
   }
 
@@ -90,6 +101,28 @@ class MountJob {
     std::atomic<uint64_t> next{0};  // the first byte that no thread has taken
     std::atomic<bool> failed{false};
   };
+
+  // Visits the regular files on this mount. It follows symbolic links to files, but not to
+  // directories, except in the given paths.
+  TreeWalk walkFiles(unsigned threads,
+                     const std::function<void(const Visit&, const struct stat&)>& visitFile,
+                     const std::function<void(const std::string&, int)>& complain) const {
+    const auto look = [device = device_, visitFile, complain](const Visit& found) {
+      struct stat status{};
+      const auto examine = [&](int flags) {
+        return fstatat(found.directory, found.relative(), &status, flags) == 0;
+      };
+      if (!examine(found.depth == 0 ? 0 : AT_SYMLINK_NOFOLLOW)) {
+        if (found.depth == 0 || errno != ENOENT) complain(found.path, errno);
+        return false;
+      }
+      if (S_ISLNK(status.st_mode) && (!examine(0) || !S_ISREG(status.st_mode))) return false;
+      if (status.st_dev != device) return false;
+      if (S_ISREG(status.st_mode)) visitFile(found, status);
+      return S_ISDIR(status.st_mode);
+    };
+    return {look, complain, {.threads = threads, .sharesFiles = true, .followsStart = true}};
+  }
 
   bool fetches() const { return job_.op == CacheOp::kWarm || job_.op == CacheOp::kPin; }
 
@@ -105,10 +138,12 @@ class MountJob {
       explain(path, error);
   }
 
-  void visit(const std::string& path) {
+  void visit(const Visit& found) {
+    const std::string& path = found.path;
     const auto file = std::make_shared<OpenFile>();
     file->path = path;
-    file->descriptor = Descriptor(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
+    file->descriptor = Descriptor(
+        openat(found.directory, found.relative(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
     struct stat status{};
     if (!file->descriptor || fstat(*file->descriptor, &status) != 0) {
       if (const int error = errno; error != ENOENT) fail(path, error, std::strerror(error));
@@ -131,7 +166,7 @@ class MountJob {
     file->end = job_.startBytes + within(status);
     const uint64_t parts = (within(status) + kPartBytes - 1) / kPartBytes;
     for (uint64_t i = 1; i < std::min<uint64_t>(parts, job_.threads); ++i)
-      walk_.post([this, weak = std::weak_ptr(file)] {
+      walk_.pool().post(nullptr, [this, weak = std::weak_ptr(file)] {
         if (const auto shared = weak.lock()) fetchParts(*shared);
       });
     fetchParts(*file);
@@ -190,38 +225,26 @@ class MountJob {
 
   void fail(const std::string& path, int error, const std::string& reason) {
     const std::lock_guard lock(mutex_);
-    note(error, printable(path) + ": " + reason);
+    noteCacheFailure(job_, totals_, error, printable(path) + ": " + reason);
   }
 
   // The other files would fail in the same way.
   void stop(int error, const std::string& reason) {
     const std::lock_guard lock(mutex_);
-    if (!walk_.isCancelled()) note(error, reason);
+    if (!walk_.isCancelled()) noteCacheFailure(job_, totals_, error, reason);
     walk_.cancel();
-  }
-
-  void note(int error, const std::string& message) {
-    ++totals_.failures;
-    if (totals_.code == 0) totals_.code = error;
-    warning(job_.command, message);
   }
 
   // `totalBytes` is 0 while it is not known.
   void draw(uint64_t totalBytes) {
-    constexpr size_t kBarWidth = 20;
     const std::lock_guard lock(mutex_);
     const double seconds = std::chrono::duration<double>(Clock::now() - began_).count();
-    const auto rate = static_cast<uint64_t>(doneBytes_ / seconds);
     if (totalBytes == 0)
       return showProgress(fmt::format("{} files, {}", files_, formatBytes(doneBytes_)));
     const uint64_t done = std::min(doneBytes_, totalBytes);
     const double share = static_cast<double>(done) / totalBytes;
-    auto text =
-        fmt::format("[{:<{}}] {:3.0f}% {} of {}, {}/s",
-                    std::string(static_cast<size_t>(share * kBarWidth), '#'), kBarWidth,
-                    share * 100, formatBytes(done), formatBytes(totalBytes), formatBytes(rate));
-    if (rate != 0) text += ", " + formatDuration((totalBytes - done) / rate) + " left";
-    showProgress(text);
+    showProgress(fmt::format("{} {} of {}{}", progressBar(share), formatBytes(done),
+                             formatBytes(totalBytes), progressRate(share, doneBytes_, seconds)));
   }
 
   const CacheJob& job_;
@@ -232,7 +255,7 @@ class MountJob {
   const Clock::time_point began_ = Clock::now();
   std::mutex mutex_;  // for the totals and the terminal
   uint64_t files_ = 0, doneBytes_ = 0;
-  ParallelWalk walk_;  // last, because its threads use the rest
+  TreeWalk walk_;  // last, because its threads use the rest
 };
 
 }  // namespace
@@ -241,9 +264,7 @@ CacheTotals runCacheJob(const CacheJob& job) {
   const auto began = Clock::now();
   CacheTotals totals;
   auto refuse = [&](const std::string& path, int error, const std::string& reason) {
-    ++totals.failures;
-    if (totals.code == 0) totals.code = error;
-    warning(job.command, printable(path) + ": " + reason);
+    noteCacheFailure(job, totals, error, printable(path) + ": " + reason);
   };
   std::map<dev_t, std::vector<std::string>> mounts;
   for (const auto& path : job.paths) {

@@ -5,6 +5,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "tfs/cli/lfs_gaps.h"
+#include "tree/failure.h"
 
 namespace trainfs::tfs {
 
@@ -22,6 +23,20 @@ int failure(const char* command, const std::string& what, int code) {
 
 void warning(const char* command, const std::string& what) {
   failure(command, what, 0);
+}
+
+Warn warningsOf(const char* command) {
+  return [command](const std::string& what) { warning(command, what); };
+}
+
+int reportingFailures(const char* command, const std::function<int()>& body) {
+  try {
+    return body();
+  } catch (const Failure& error) {
+    return failure(command, error.what(), error.code);
+  } catch (const std::runtime_error& error) {
+    return failure(command, error.what(), EIO);
+  }
 }
 
 OptionReader::OptionReader(int argc, char** argv, const char* shortOptions,

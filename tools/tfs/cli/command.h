@@ -8,6 +8,7 @@
 
 #include <getopt.h>
 
+#include <functional>
 #include <string>
 
 namespace trainfs::tfs {
@@ -33,6 +34,10 @@ int usageError(const char* command, const std::string& what);
 // "tfs NAME: WHAT" on stderr. Returns `code`, an errno.
 int failure(const char* command, const std::string& what, int code);
 void warning(const char* command, const std::string& what);
+// Calls warning(), for an engine that does not know its command.
+std::function<void(const std::string&)> warningsOf(const char* command);
+// Prints a Failure that `body` throws, and returns its code. Other runtime errors give EIO.
+int reportingFailures(const char* command, const std::function<int()>& body);
 
 // getopt_long on a new command line. Options start with ':' so that a missing argument is told
 // apart.

@@ -58,7 +58,7 @@ bool takeIndexes(std::string_view text, std::vector<uint32_t>& osts) {
 }
 
 // A path, or what one mounts: has a slash, and not in brackets, as OST[0-a/2].
-bool isPlace(const std::string& word) {
+bool namesFileSystem(const std::string& word) {
   if (word == "." || word == "..") return true;
   auto slash = word.find('/');
   auto bracket = word.rfind('[', slash);
@@ -98,7 +98,7 @@ std::string parseOneOst(const std::string& word, const std::string& fsname, uint
 
 std::vector<std::string> takePlaces(std::vector<std::string>& words) {
   std::vector<std::string> places;
-  while (!words.empty() && isPlace(words.back())) {
+  while (!words.empty() && namesFileSystem(words.back())) {
     places.insert(places.begin(), words.back());
     words.pop_back();
   }

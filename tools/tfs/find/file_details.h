@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "tfs/cli/tree_walk.h"
 #include "tfs/find/find_tests.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 

@@ -1,5 +1,4 @@
 // tfs find: looks for files by name, attributes and layout.
-#include <dirent.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -16,11 +15,12 @@
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/find/file_details.h"
 #include "tfs/find/find_format.h"
 #include "tfs/find/find_query.h"
-#include "tfs/layout/layout_xattr.h"
+#include "tree/directory_reader.h"
+#include "tree/layout_xattr.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -110,8 +110,8 @@ class Find {
   const struct stat* attributes(const Visit& visit) {
     if (haveAttributes_) return attributesKnown_ ? &attributes_ : nullptr;
     haveAttributes_ = true;
-    const char* name = visit.directory == AT_FDCWD ? visit.path.c_str() : visit.name.c_str();
-    attributesKnown_ = fstatat(visit.directory, name, &attributes_, AT_SYMLINK_NOFOLLOW) == 0;
+    attributesKnown_ =
+        fstatat(visit.directory, visit.relative(), &attributes_, AT_SYMLINK_NOFOLLOW) == 0;
     if (attributesKnown_) return &attributes_;
     if (errno != ENOENT || visit.depth == 0) complain(visit.path, errno);
     return nullptr;
@@ -132,19 +132,10 @@ class Find {
   }
 
   std::optional<bool> empty(const Visit& visit) {
-    const char* name = visit.directory == AT_FDCWD ? visit.path.c_str() : visit.name.c_str();
-    int fd = openat(visit.directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    DIR* directory = fd < 0 ? nullptr : fdopendir(fd);
-    if (directory == nullptr) {
-      complain(visit.path, errno);
-      if (fd >= 0) close(fd);
-      return std::nullopt;
-    }
-    bool any = false;
-    for (const dirent* entry; !any && (entry = readdir(directory)) != nullptr;)
-      any = std::strcmp(entry->d_name, ".") != 0 && std::strcmp(entry->d_name, "..") != 0;
-    closedir(directory);
-    return !any;
+    DirectoryReader directory(visit.directory, visit.relative());
+    if (directory.error() == 0) return directory.next() == nullptr;
+    complain(visit.path, directory.error());
+    return std::nullopt;
   }
 
   FindQuery query_;
@@ -166,7 +157,7 @@ std::optional<uint32_t> ostIndex(const std::string& name) {
   return std::nullopt;
 }
 
-int run(int argc, char** argv) {
+int runFind(int argc, char** argv) {
   auto query = parseFind(argc, argv, {.now = std::time(nullptr), .ostIndex = ostIndex});
   if (query.help) return std::fputs(kFind.help, stdout), 0;
   if (!query.error.empty()) return usageError("find", query.error);
@@ -177,9 +168,8 @@ int run(int argc, char** argv) {
 
 }  // namespace
 
-const Command kFind = {
-    "find", "find files by name, attributes and layout",
-    R"(Usage: tfs find [PATH]... [[!] TEST]... [OPTION]...
+const Command kFind = {"find", "find files by name, attributes and layout",
+                       R"(Usage: tfs find [PATH]... [[!] TEST]... [OPTION]...
        tfs find [[!] TEST]... [OPTION]... PATH...
 Prints the files under each PATH (default: .) that match all tests. A ! before a test negates it.
 Options take one or two dashes. Symbolic links are not followed. Matches are printed as they are
@@ -240,6 +230,6 @@ Examples:
   tfs find /mnt/trainfs/tmp -type f -mtime +30 ! -name '*.keep'
   tfs find -projid 1000 -newermt 2026-12-01 -printf '%s %p\n' /mnt/trainfs
 )",
-    run};
+                       runFind};
 
 }  // namespace trainfs::tfs

@@ -9,9 +9,9 @@
 namespace trainfs::tfs {
 namespace {
 
-class Parser {
+class FindParser {
  public:
-  Parser(int argc, char** argv, const FindContext& context)
+  FindParser(int argc, char** argv, const FindContext& context)
       : words_(argv + 1, argv + argc), context_(context) {}
 
   FindQuery parse() {
@@ -164,7 +164,7 @@ class Parser {
 }  // namespace
 
 FindQuery parseFind(int argc, char** argv, const FindContext& context) {
-  return Parser(argc, argv, context).parse();
+  return FindParser(argc, argv, context).parse();
 }
 
 bool matches(const FindQuery& query, const Candidate& candidate) {

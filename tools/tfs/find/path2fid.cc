@@ -15,7 +15,7 @@
 namespace trainfs::tfs {
 namespace {
 
-std::string namesError(int code) {
+std::string fidLookupError(int code) {
   switch (code) {
     case EPERM:
       return "only root may look up the paths of a FID";
@@ -49,7 +49,7 @@ int printFid(const std::string& path, const PathRequest& request, bool several,
   if (request.parents) {
     auto found = readNames(mount->point, inode);
     if (!found)
-      return failure(name, "'" + path + "': " + namesError(found.error().code()),
+      return failure(name, "'" + path + "': " + fidLookupError(found.error().code()),
                      found.error().code());
     names = *std::move(found);
   }
@@ -104,7 +104,7 @@ struct FidRequest {
   std::vector<Mount> mounts;  // of one name: they may show different parts of a file system
 };
 
-std::string shown(const NameOf& name, const Mount& mount, const FidRequest& request) {
+std::string pathInMount(const NameOf& name, const Mount& mount, const FidRequest& request) {
   if (request.nameOnly) return name.parent == kNoInode ? "/" : name.name;
   size_t above = mount.root == "/" ? 0 : mount.root.size();
   return mount.point + (name.path == "/" ? "" : name.path.substr(above));
@@ -134,7 +134,7 @@ int printPaths(const std::string& text, const FidRequest& request, nlohmann::jso
   }
   if (!names) {
     int code = names.error().code();
-    auto why = code == ENOENT ? "the file is not under " + mount->point : namesError(code);
+    auto why = code == ENOENT ? "the file is not under " + mount->point : fidLookupError(code);
     return failure(name, text + ": " + why, code);
   }
   int result = 0;
@@ -144,7 +144,7 @@ int printPaths(const std::string& text, const FidRequest& request, nlohmann::jso
       result = failure(name, text + ": a path is longer than 16 KiB", ENAMETOOLONG);
       continue;
     }
-    auto path = shown(found, *mount, request);
+    auto path = pathInMount(found, *mount, request);
     paths.push_back(path);
     if (request.json) continue;
     if (request.printFid) std::printf("%s ", formatFid(inode).c_str());

@@ -17,7 +17,7 @@ namespace {
 
 constexpr size_t kTextBytesMax = 32 * kKiB;  // kDirectoryStripesMax of them need less
 
-Errno lastError() {
+Errno lastStripesError() {
   bool elsewhere = errno == EOPNOTSUPP || errno == ENOSYS;
   return Errno(elsewhere ? ENOTTY : errno == ENODATA ? ENOTDIR : errno);
 }
@@ -40,7 +40,7 @@ bool parseCount(const std::string& text, int& count) {
 Result<DirectoryStripes> readStripes(const std::string& path) {
   std::string text(kTextBytesMax, '\0');
   auto length = getxattr(path.c_str(), striping::kStripesXattr, text.data(), text.size());
-  if (length < 0) return lastError();
+  if (length < 0) return lastStripesError();
   text.resize(static_cast<size_t>(length));
   auto stripes = striping::parseStripes(text);
   if (stripes.empty()) return Errno(EPROTO);
@@ -55,7 +55,7 @@ Status spreadNames(const std::string& path, const std::vector<uint16_t>& mdts) {
     if (!now) return now.error();
     if (*now == wanted) return Done{};
     if (setxattr(path.c_str(), striping::kStripesXattr, text.data(), text.size(), 0) != 0)
-      return lastError();
+      return lastStripesError();
   }
 }
 

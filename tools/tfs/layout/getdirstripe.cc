@@ -11,9 +11,9 @@
 #include "admin/output/plain_text.h"
 #include "striping/directory_stripes.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/layout/directory_names.h"
 #include "tfs/layout/fid.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -26,7 +26,7 @@ struct Shown {
 };
 
 // As Lustre: a directory that is whole has no stripes.
-void print(const Shown& shown, bool several) {
+void printDirStripes(const Shown& shown, bool several) {
   if (several) std::printf("%s\n", listedName(shown.path).c_str());
   std::printf("lmv_stripe_count: %zu lmv_stripe_offset: %u lmv_hash_type: %s%s\n",
               shown.spread ? shown.mdts.size() : 0, shown.mdts.front(),
@@ -36,13 +36,13 @@ void print(const Shown& shown, bool several) {
   for (auto mdt : shown.mdts) std::printf("%6u\t\t %s\t\t\n", mdt, formatFid(shown.inode).c_str());
 }
 
-struct Wanted {
+struct DirStripeFields {
   bool count = false, index = false, hash = false, yaml = false, recursive = false;
   int fields() const { return int{count} + int{index} + int{hash}; }
 };
 
 // One field alone is printed as its bare value.
-void printFields(const Shown& shown, const Wanted& wanted) {
+void printFields(const Shown& shown, const DirStripeFields& wanted) {
   const bool all = wanted.fields() == 0;
   std::string text;
   auto add = [&](bool isWanted, const char* label, const std::string& value) {
@@ -62,8 +62,8 @@ void printFields(const Shown& shown, const Wanted& wanted) {
 }
 
 // `from` leads to the directory, however long its `path` is.
-int show(const std::string& path, const std::string& from, const Wanted& wanted, bool several,
-         nlohmann::json* all) {
+int showDirStripes(const std::string& path, const std::string& from, const DirStripeFields& wanted,
+                   bool several, nlohmann::json* all) {
   auto fail = [&](int code) {
     return failure(kGetdirstripe.name, "'" + path + "': " + namesError(code), code);
   };
@@ -84,7 +84,7 @@ int show(const std::string& path, const std::string& from, const Wanted& wanted,
   else if (wanted.fields() != 0 || wanted.yaml)
     printFields(shown, wanted);
   else
-    print(shown, several);
+    printDirStripes(shown, several);
   return 0;
 }
 
@@ -98,7 +98,7 @@ int runGetdirstripe(int argc, char** argv) {
                                      {"json", no_argument, nullptr, kLongJson},
                                      {"help", no_argument, nullptr, kLongHelp},
                                      {nullptr, 0, nullptr, 0}};
-  Wanted wanted;
+  DirStripeFields wanted;
   bool json = false;
   OptionReader reader(argc, argv, ":himcTHry", kLongOptions);
   for (int option; (option = reader.next()) != -1;) {
@@ -119,7 +119,7 @@ int runGetdirstripe(int argc, char** argv) {
   auto showOne = [&](const std::string& path, const std::string& from) {
     hideProgress();
     bool several = wanted.recursive || argc - first > 1;
-    int error = show(path, from, wanted, several, json ? &all : nullptr);
+    int error = showDirStripes(path, from, wanted, several, json ? &all : nullptr);
     if (result == 0) result = error;
     return error == 0;
   };

@@ -13,14 +13,14 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/layout/getstripe_options.h"
-#include "tfs/layout/layout_xattr.h"
+#include "tree/layout_xattr.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "getstripe";
+constexpr const char* kGetstripeName = "getstripe";
 
 class Getstripe {
  public:
@@ -48,7 +48,7 @@ class Getstripe {
 
   void fail(const std::string& path, int code) {
     hideProgress();
-    std::fprintf(stderr, "tfs: %s for '%s' failed: %s\n", kName, printable(path).c_str(),
+    std::fprintf(stderr, "tfs: %s for '%s' failed: %s\n", kGetstripeName, printable(path).c_str(),
                  layoutError(code).c_str());
     if (result_ == 0) result_ = code;
   }
@@ -136,19 +136,19 @@ class Getstripe {
   const GetstripeRequest& request_;
   const std::string* named_ = nullptr;  // on the command line
   std::map<dev_t, Layout> defaults_;    // of file systems
-  ClusterCache clusters_{kName};
+  ClusterCache clusters_{kGetstripeName};
   bool printed_ = false;
   int result_ = 0;
 };
 
-int run(int argc, char** argv) {
+int runGetstripe(int argc, char** argv) {
   auto request = parseGetstripe(argc, argv);
   if (request.help) return std::fputs(kGetstripe.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kName, request.error);
+  if (!request.error.empty()) return usageError(kGetstripeName, request.error);
   return Getstripe(request).run();
 }
 
-constexpr const char* kHelp =
+constexpr const char* kGetstripeHelp =
     R"(Usage: tfs getstripe [OPTION]... PATH...
 Shows how files are striped over OSTs, and the node, rack and state of each copy of a replicated
 stripe. For a directory, shows the default layout for new files, then the layout of each entry.
@@ -185,6 +185,7 @@ On the OST, an object's file name consists of its group and objid, 16 hexadecima
 
 }  // namespace
 
-const Command kGetstripe = {kName, "show file layouts and directory default layouts", kHelp, run};
+const Command kGetstripe = {kGetstripeName, "show file layouts and directory default layouts",
+                            kGetstripeHelp, runGetstripe};
 
 }  // namespace trainfs::tfs

@@ -9,7 +9,7 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kLongOptions[] = {
+constexpr option kGetstripeOptions[] = {
     {"stripe-count", no_argument, nullptr, 'c'},
     {"stripe_count", no_argument, nullptr, 'c'},
     {"stripe-size", no_argument, nullptr, 'S'},
@@ -52,7 +52,7 @@ constexpr option kLongOptions[] = {
     {"no-follow", no_argument, nullptr, kLongNoFollow},
     {"help", no_argument, nullptr, kLongHelp},
     {nullptr, 0, nullptr, 0}};
-constexpr const char* kShortOptions = ":cdDE::FghiI::LmMNO:pqrRsSvy";
+constexpr const char* kGetstripeLetters = ":cdDE::FghiI::LmMNO:pqrRsSvy";
 
 // Options that ask for one field each.
 uint32_t fieldOf(int option) {
@@ -139,7 +139,8 @@ struct Modes {
   bool recursive = false, directory = false, quiet = false;
 };
 
-std::string take(int option, const OptionReader& reader, GetstripeRequest& request, Modes& modes) {
+std::string takeGetstripeOption(int option, const OptionReader& reader, GetstripeRequest& request,
+                                Modes& modes) {
   Selection& selection = request.selection;
   bool filters = option == 'E' || option == 'I' || option == kLongComponentFlags ||
                  option == kLongComponentStart;
@@ -206,10 +207,11 @@ void settle(GetstripeRequest& request, const Modes& modes) {
 GetstripeRequest parseGetstripe(int argc, char** argv) {
   GetstripeRequest request;
   Modes modes;
-  OptionReader reader(argc, argv, kShortOptions, kLongOptions);
+  OptionReader reader(argc, argv, kGetstripeLetters, kGetstripeOptions);
   for (int option; (option = reader.next()) != -1 && request.error.empty();) {
     bool wrong = option == '?' || option == ':';
-    request.error = wrong ? reader.complaint(option) : take(option, reader, request, modes);
+    request.error =
+        wrong ? reader.complaint(option) : takeGetstripeOption(option, reader, request, modes);
     if (request.help) return request;
   }
   request.paths.assign(argv + reader.firstPositional(), argv + argc);

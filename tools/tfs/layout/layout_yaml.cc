@@ -18,8 +18,6 @@
 namespace trainfs::tfs {
 namespace {
 
-using Kind = YamlNode::Kind;
-
 constexpr size_t kTemplateBytesMax = 4 * kMiB;
 constexpr const char* kExpected = "expected the output of 'getstripe --yaml -d PATH'";
 
@@ -84,7 +82,7 @@ class TemplateReader {
   }
 
   void collect(const YamlNode& mapping, Section& section) {
-    if (mapping.kind != Kind::kMapping)
+    if (mapping.kind != YamlNode::Kind::kMapping)
       return fail(mapping.line, std::string("this is not a layout; ") + kExpected);
     const bool isTop = &section == &top_;
     for (const YamlNode& node : mapping.children) {
@@ -92,14 +90,15 @@ class TemplateReader {
       if (!section.values.emplace(key, &node).second)
         return fail(node.line, excerpt(node.key) + " occurs twice; " + kExpected + " for one path");
       if (key == "sub_layout" || key == "composite_header") {
-        if (node.kind != Kind::kScalar || !node.text.empty()) collect(node, section);
+        if (node.kind != YamlNode::Kind::kScalar || !node.text.empty()) collect(node, section);
       } else if (isTop && isNumberedComponent(key)) {
         addSection(node);
       } else if (isTop && key == "components") {
         if (node.children.empty()) fail(node.line, "there are no components");
         for (const YamlNode& each : node.children) addSection(each);
       } else if (kComponentKeys.contains(key) || (isTop && kHeaderKeys.contains(key))) {
-        if (node.kind != Kind::kScalar) fail(node.line, node.key + " must have a single value");
+        if (node.kind != YamlNode::Kind::kScalar)
+          fail(node.line, node.key + " must have a single value");
       } else if (!kStateKeys.contains(key)) {
         fail(node.line, "unknown key " + excerpt(node.key) + "; see 'man tfs-setstripe'");
       }

@@ -8,10 +8,10 @@
 
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/layout/directory_names.h"
 #include "tfs/move/migrate_data.h"
 #include "tfs/move/migrate_options.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -19,15 +19,14 @@ namespace {
 constexpr const char* kOnlyDirectories =
     "-m moves only directory entries; to move or restripe file data, omit -m";
 
-struct Request {
+struct NameMigration {
   MdtChoice where;
   bool alone = false, verbose = false;
 };
 
-int migrate(const std::string& start, const Request& request) {
+int migrate(const std::string& start, const NameMigration& request) {
   int result = 0;
   auto fail = [&](const std::string& path, const std::string& what, int code) {
-    hideProgress();
     failure(kMigrate.name, "'" + path + "': " + what, code);
     if (result == 0) result = code;
   };
@@ -72,7 +71,7 @@ int runMigrate(int argc, char** argv) {
                                      {"directory", no_argument, nullptr, 'd'},
                                      {"help", no_argument, nullptr, kLongHelp},
                                      {nullptr, 0, nullptr, 0}};
-  Request request;
+  NameMigration request;
   OptionReader reader(argc, argv, ":hm:c:dH:v", kLongOptions);
   for (int option; (option = reader.next()) != -1;) {
     if (option == '?' && isLayoutOption(reader)) return usageError(kMigrate.name, kOnlyDirectories);

@@ -14,17 +14,17 @@
 #include "striping/layout.h"
 #include "striping/pools.h"
 #include "tfs/cli/command.h"
-#include "tfs/layout/layout_xattr.h"
 #include "tfs/layout/layout_yaml.h"
 #include "tfs/layout/setstripe_options.h"
+#include "tree/layout_xattr.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr const char* kName = "setstripe";
+constexpr const char* kSetstripeName = "setstripe";
 
-int complain(const std::string& path, int code) {
-  return failure(kName, "setstripe error for '" + path + "': " + layoutError(code), code);
+int failSetstripe(const std::string& path, int code) {
+  return failure(kSetstripeName, "setstripe error for '" + path + "': " + layoutError(code), code);
 }
 
 // The MDS says only that it refuses the layout. Empty: it is not for its pool or its copies.
@@ -42,8 +42,8 @@ std::string whyRefused(const std::string& path, const Layout& layout) {
 int complainOfLayout(const std::string& path, int code, const Layout& layout) {
   bool refused = code == EINVAL || code == ERANGE || code == ENOTTY;
   auto wrong = refused ? whyRefused(path, layout) : "";
-  if (wrong.empty()) return complain(path, code);
-  return failure(kName, "setstripe error for '" + path + "': " + wrong,
+  if (wrong.empty()) return failSetstripe(path, code);
+  return failure(kSetstripeName, "setstripe error for '" + path + "': " + wrong,
                  code == ENOTTY ? EOPNOTSUPP : code);
 }
 
@@ -54,13 +54,13 @@ int setOnDirectory(const std::string& path, const SetstripeRequest& request) {
 }
 
 // Removes the file again if it cannot have that layout: nobody is to find it with another one.
-int create(const std::string& path, const SetstripeRequest& request) {
+int createStriped(const std::string& path, const SetstripeRequest& request) {
   std::string parent = std::filesystem::path(path).parent_path().string();
   if (auto own = readLayout(parent.empty() ? "." : parent); !own && own.error() == Errno(ENOTTY))
-    return complain(path, ENOTTY);
+    return failSetstripe(path, ENOTTY);
   int fd = open(path.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, request.mode);
   if (fd < 0)
-    return failure(kName, "unable to open '" + path + "': " + std::strerror(errno), errno);
+    return failure(kSetstripeName, "unable to open '" + path + "': " + std::strerror(errno), errno);
   close(fd);
   if (request.layout.components.empty()) return 0;
   auto done = writeLayout(path, request.layout);
@@ -72,14 +72,14 @@ int create(const std::string& path, const SetstripeRequest& request) {
 int setOn(const std::string& path, const SetstripeRequest& request) {
   struct stat status{};
   if (stat(path.c_str(), &status) != 0) {
-    if (errno != ENOENT) return complain(path, errno);
-    return request.remove ? complain(path, ENOENT) : create(path, request);
+    if (errno != ENOENT) return failSetstripe(path, errno);
+    return request.remove ? failSetstripe(path, ENOENT) : createStriped(path, request);
   }
   if (S_ISDIR(status.st_mode)) return setOnDirectory(path, request);
-  if (request.remove) return complain(path, ENOTDIR);
+  if (request.remove) return failSetstripe(path, ENOTDIR);
   if (!S_ISREG(status.st_mode))
-    return failure(kName, "'" + path + "' is neither a file nor a directory", EINVAL);
-  if (status.st_size != 0 || request.layout.components.empty()) return complain(path, EEXIST);
+    return failure(kSetstripeName, "'" + path + "' is neither a file nor a directory", EINVAL);
+  if (status.st_size != 0 || request.layout.components.empty()) return failSetstripe(path, EEXIST);
   auto done = writeLayout(path, request.layout);
   return done ? 0 : complainOfLayout(path, done.error().code(), request.layout);
 }
@@ -103,7 +103,7 @@ int copyLayout(SetstripeRequest& request) {
   auto source = readLayout(request.copyFrom);
   if (!source && source.error() == Errno(ENODATA)) return 0;
   if (!source)
-    return failure(kName,
+    return failure(kSetstripeName,
                    "can't read the layout of '" + request.copyFrom +
                        "': " + layoutError(source.error().code()),
                    source.error().code());
@@ -117,14 +117,15 @@ int copyLayout(SetstripeRequest& request) {
   return 0;
 }
 
-int run(int argc, char** argv) {
+int runSetstripe(int argc, char** argv) {
   auto request = parseSetstripe(argc, argv);
   if (request.help) return std::fputs(kSetstripe.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kName, request.error);
+  if (!request.error.empty()) return usageError(kSetstripeName, request.error);
   if (!request.copyFrom.empty())
     if (int code = copyLayout(request); code != 0) return code;
   if (!request.yamlFrom.empty())
-    if (int code = loadLayoutYaml(kName, request.yamlFrom, request.layout); code != 0) return code;
+    if (int code = loadLayoutYaml(kSetstripeName, request.yamlFrom, request.layout); code != 0)
+      return code;
   int result = 0;
   for (const std::string& path : request.paths) {
     int code = setOn(path, request);
@@ -133,7 +134,7 @@ int run(int argc, char** argv) {
   return result;
 }
 
-constexpr const char* kHelp =
+constexpr const char* kSetstripeHelp =
     R"(Usage: tfs setstripe [OPTION]... PATH...
        tfs setstripe -E END [OPTION]... [-E END [OPTION]...]... PATH...
        tfs setstripe -d DIRECTORY...
@@ -171,7 +172,8 @@ Examples:
 
 }  // namespace
 
-const Command kSetstripe = {kName, "set the layout of a new file or a directory's default layout",
-                            kHelp, run};
+const Command kSetstripe = {kSetstripeName,
+                            "set the layout of a new file or a directory's default layout",
+                            kSetstripeHelp, runSetstripe};
 
 }  // namespace trainfs::tfs

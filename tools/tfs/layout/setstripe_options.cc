@@ -14,7 +14,7 @@ namespace trainfs::tfs {
 namespace {
 
 // The long names of lfs. Those after `help` are refused, as are those in cli/lfs_gaps.cc.
-constexpr option kLongOptions[] = {
+constexpr option kSetstripeOptions[] = {
     {"stripe-count", required_argument, nullptr, 'c'},
     {"stripe_count", required_argument, nullptr, 'c'},
     {"stripe-size", required_argument, nullptr, 'S'},
@@ -48,7 +48,7 @@ constexpr option kLongOptions[] = {
     {"component-set", no_argument, nullptr, kLongUnsupported},
     {"comp-set", no_argument, nullptr, kLongUnsupported},
     {nullptr, 0, nullptr, 0}};
-constexpr const char* kShortOptions = ":c:S:s:i:o:p:E:L:dhN::C:z:y:I:";
+constexpr const char* kSetstripeLetters = ":c:S:s:i:o:p:E:L:dhN::C:z:y:I:";
 
 // What the options since the last -E say; what they do not say stays open.
 struct ComponentOptions {
@@ -66,7 +66,7 @@ struct ComponentOptions {
   }
 };
 
-class Parser {
+class SetstripeParser {
  public:
   SetstripeRequest parse(int argc, char** argv, const FurtherOptions& further);
 
@@ -100,7 +100,7 @@ bool parseInteger(const std::string& text, long least, long most, long& value) {
   return value >= least && value <= most;
 }
 
-std::string Parser::takeCount(const std::string& value) {
+std::string SetstripeParser::takeCount(const std::string& value) {
   long count = 0;
   if (!parseInteger(value, -1, kStripesMax, count)) return "invalid stripe count '" + value + "'";
   if (count == 0)
@@ -110,7 +110,7 @@ std::string Parser::takeCount(const std::string& value) {
   return {};
 }
 
-std::string Parser::takeSize(const std::string& value) {
+std::string SetstripeParser::takeSize(const std::string& value) {
   uint64_t bytes = 0;
   if (!parseStripeSize(value, bytes) || bytes % kBlockBytes != 0)
     return "invalid stripe size '" + value + "': it must be a multiple of 64K";
@@ -122,7 +122,7 @@ std::string Parser::takeSize(const std::string& value) {
   return {};
 }
 
-std::string Parser::takeIndex(const std::string& value) {
+std::string SetstripeParser::takeIndex(const std::string& value) {
   long index = 0;
   if (!parseInteger(value, -1, kSingleOstChains - 1, index))
     return "invalid stripe offset '" + value + "'";
@@ -134,7 +134,7 @@ std::string Parser::takeIndex(const std::string& value) {
 }
 
 // "1,2-4,7"; several -o add up.
-std::string Parser::takeOsts(const std::string& value) {
+std::string SetstripeParser::takeOsts(const std::string& value) {
   std::string wrong = "invalid OST target(s) '" + value + "'";
   for (size_t begin = 0; begin <= value.size();) {
     size_t comma = std::min(value.find(',', begin), value.size());
@@ -159,7 +159,7 @@ std::string Parser::takeOsts(const std::string& value) {
   return {};
 }
 
-std::string Parser::takePool(const std::string& value) {
+std::string SetstripeParser::takePool(const std::string& value) {
   current_.pool.clear();
   if (value.empty() || value == "inherit" || value == "ignore" || value == "none") return {};
   std::string pool = value.substr(value.find('.') == value.npos ? 0 : value.find('.') + 1);
@@ -170,7 +170,7 @@ std::string Parser::takePool(const std::string& value) {
   return {};
 }
 
-std::string Parser::takeEnd(const std::string& value) {
+std::string SetstripeParser::takeEnd(const std::string& value) {
   uint64_t end = kExtentEof;
   bool eof = value == "-1" || value == "eof" || value == "EOF";
   if (!eof && (!parseStripeSize(value, end) || end == 0 || end % kBlockBytes != 0))
@@ -182,7 +182,7 @@ std::string Parser::takeEnd(const std::string& value) {
   return {};
 }
 
-std::string Parser::takeMode(const std::string& value) {
+std::string SetstripeParser::takeMode(const std::string& value) {
   char* end = nullptr;
   unsigned long mode = std::strtoul(value.c_str(), &end, 8);
   if (value.empty() || *end != '\0' || mode > 07777) return "invalid mode '" + value + "'";
@@ -199,12 +199,12 @@ std::string parseCopies(const std::string& value, uint8_t& copies) {
   return {};
 }
 
-std::string Parser::takeCopies(const std::string& value) {
+std::string SetstripeParser::takeCopies(const std::string& value) {
   return parseCopies(value, current_.copies);
 }
 
 // A first -N that follows -E cannot start a mirror, so it means --copies.
-std::string Parser::takeMirror(const std::string& value) {
+std::string SetstripeParser::takeMirror(const std::string& value) {
   if (openMirrors_ == 0 && current_.end)
     return value.empty() ? "-N without a number must come before -E" : takeCopies(value);
   if (openMirrors_ != 0)
@@ -213,7 +213,7 @@ std::string Parser::takeMirror(const std::string& value) {
 }
 
 // Mirrors without options are like the ones before them.
-std::string Parser::finishMirror() {
+std::string SetstripeParser::finishMirror() {
   if (current_.anything() || finishedMirrors_ == 0) {
     if (auto error = finishComponent(); !error.empty()) return error;
     if (current_.copies != 0) return "-N before the first -E cannot be combined with --copies";
@@ -228,7 +228,7 @@ std::string Parser::finishMirror() {
   return "too many mirrors: a file has at most " + std::to_string(kCopiesMax) + " copies";
 }
 
-std::string Parser::take(int option, const std::string& value) {
+std::string SetstripeParser::take(int option, const std::string& value) {
   switch (option) {
     case 'c':
       return takeCount(value);
@@ -278,7 +278,7 @@ std::string Parser::take(int option, const std::string& value) {
 
 // Turns the options since the last -E into a component. As in lfs, the next one inherits stripe
 // size, stripe count, pool and copies where they were given.
-std::string Parser::finishComponent() {
+std::string SetstripeParser::finishComponent() {
   Component component;
   auto& components = request_.layout.components;
   if (components.size() == kComponentsMax)
@@ -327,7 +327,7 @@ std::string Parser::finishComponent() {
   return {};
 }
 
-std::string Parser::finish() {
+std::string SetstripeParser::finish() {
   auto& components = request_.layout.components;
   bool asked = current_.anything() || !components.empty() || openMirrors_ != 0;
   if (!request_.yamlFrom.empty() && (asked || request_.remove || !request_.copyFrom.empty()))
@@ -349,10 +349,10 @@ std::string Parser::finish() {
   return {};
 }
 
-SetstripeRequest Parser::parse(int argc, char** argv, const FurtherOptions& further) {
-  const std::string shortOptions = kShortOptions + further.shortOptions;
+SetstripeRequest SetstripeParser::parse(int argc, char** argv, const FurtherOptions& further) {
+  const std::string shortOptions = kSetstripeLetters + further.shortOptions;
   auto longOptions = further.longOptions;
-  longOptions.insert(longOptions.end(), std::begin(kLongOptions), std::end(kLongOptions));
+  longOptions.insert(longOptions.end(), std::begin(kSetstripeOptions), std::end(kSetstripeOptions));
   OptionReader reader(argc, argv, shortOptions.c_str(), longOptions.data());
   for (int option; (option = reader.next()) != -1 && request_.error.empty();) {
     bool wrong = option == '?' || option == ':';
@@ -380,7 +380,7 @@ SetstripeRequest Parser::parse(int argc, char** argv, const FurtherOptions& furt
 }  // namespace
 
 SetstripeRequest parseSetstripe(int argc, char** argv, const FurtherOptions& further) {
-  return Parser().parse(argc, argv, further);
+  return SetstripeParser().parse(argc, argv, further);
 }
 
 }  // namespace trainfs::tfs

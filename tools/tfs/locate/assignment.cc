@@ -44,9 +44,9 @@ void keepLargest(std::vector<Share>& shares, size_t count, uint64_t salt) {
   shares.shrink_to_fit();
 }
 
-class Assignment {
+class ShardAssignment {
  public:
-  Assignment(const std::vector<Shard>& shards, const std::vector<uint32_t>& racks);
+  ShardAssignment(const std::vector<Shard>& shards, const std::vector<uint32_t>& racks);
 
   // `order` has all shards, the largest first. Those that were not added are dealt greedily.
   void add(uint32_t shard);
@@ -113,7 +113,8 @@ class Assignment {
   std::vector<uint64_t> bytes_;  // by node
 };
 
-Assignment::Assignment(const std::vector<Shard>& shards, const std::vector<uint32_t>& racks)
+ShardAssignment::ShardAssignment(const std::vector<Shard>& shards,
+                                 const std::vector<uint32_t>& racks)
     : shards_(shards),
       racks_(racks),
       nodes_(racks.size()),
@@ -136,14 +137,14 @@ Assignment::Assignment(const std::vector<Shard>& shards, const std::vector<uint3
   listOptions();
 }
 
-void Assignment::connect(uint32_t from, uint32_t to, uint32_t capacity) {
+void ShardAssignment::connect(uint32_t from, uint32_t to, uint32_t capacity) {
   vertices_[from].pipes.push_back(pipes_.size());
   pipes_.push_back({to, capacity});
   vertices_[to].pipes.push_back(pipes_.size());
   pipes_.push_back({from, 0});
 }
 
-void Assignment::listOptions() {
+void ShardAssignment::listOptions() {
   // Gains, prices and distances must fit into 64 bits.
   constexpr uint64_t kBytesMax = uint64_t{1} << 48;
   const auto capped = [&](uint64_t bytes) {
@@ -164,7 +165,7 @@ void Assignment::listOptions() {
 
 // Among equally distant vertices the sink comes first, then the emptiest node with space, and then
 // the order of discovery, which keeps paths short.
-void Assignment::reach(uint32_t vertex, int64_t distance, Step step) {
+void ShardAssignment::reach(uint32_t vertex, int64_t distance, Step step) {
   Vertex& target = vertices_[vertex];
   if (distance >= target.distance || distance >= vertices_[sink_].distance) return;
   if (target.distance == kUnreached) reached_.push_back(vertex);
@@ -177,7 +178,7 @@ void Assignment::reach(uint32_t vertex, int64_t distance, Step step) {
   std::ranges::push_heap(heap_, std::greater{});
 }
 
-void Assignment::tryPipes(uint32_t from) {
+void ShardAssignment::tryPipes(uint32_t from) {
   const Vertex& vertex = vertices_[from];
   const int64_t base = vertex.distance - vertex.price;
   for (const uint32_t pipe : vertex.pipes) {
@@ -190,7 +191,7 @@ void Assignment::tryPipes(uint32_t from) {
   std::ranges::push_heap(heap_, std::greater{});
 }
 
-void Assignment::tryMoves(uint32_t from) {
+void ShardAssignment::tryMoves(uint32_t from) {
   const Vertex& vertex = vertices_[from];
   const int64_t base = vertex.distance - vertex.price;
   for (const Placed& placed : vertex.placed) {
@@ -205,7 +206,7 @@ void Assignment::tryMoves(uint32_t from) {
   }
 }
 
-void Assignment::add(uint32_t shard) {
+void ShardAssignment::add(uint32_t shard) {
   for (size_t i = firstOption_[shard]; i < firstOption_[shard + 1]; ++i) {
     const auto [to, gain] = options_[i];
     reach(to, vertices_[to].price - gain, {.moved = {shard, gain}});
@@ -230,7 +231,7 @@ void Assignment::add(uint32_t shard) {
   heap_.clear();
 }
 
-void Assignment::augment() {
+void ShardAssignment::augment() {
   for (uint32_t at = sink_; at != kNone; at = vertices_[at].step.from) {
     const Step& step = vertices_[at].step;
     if (step.pipe != kNone) {
@@ -246,14 +247,14 @@ void Assignment::augment() {
   }
 }
 
-void Assignment::give(uint32_t shard, uint32_t node) {
+void ShardAssignment::give(uint32_t shard, uint32_t node) {
   nodeOf_[shard] = node;
   bytes_[node] += shards_[shard].bytes;
   if (++counts_[node] > perNode_) --extrasLeft_;
 }
 
 // The next shard goes to the node that has the fewest bytes.
-void Assignment::deal(const std::vector<uint32_t>& shards, const std::vector<Quota>& quotas) {
+void ShardAssignment::deal(const std::vector<uint32_t>& shards, const std::vector<Quota>& quotas) {
   using Load = std::pair<uint64_t, Quota>;
   std::priority_queue<Load, std::vector<Load>, std::greater<>> loads;
   for (const Quota& quota : quotas)
@@ -266,7 +267,7 @@ void Assignment::deal(const std::vector<uint32_t>& shards, const std::vector<Quo
   }
 }
 
-void Assignment::giveGreedily(uint32_t shard) {
+void ShardAssignment::giveGreedily(uint32_t shard) {
   Option best{kNone, 0};
   for (size_t i = firstOption_[shard]; i < firstOption_[shard + 1]; ++i) {
     const auto [node, gain] = options_[i];
@@ -276,7 +277,7 @@ void Assignment::giveGreedily(uint32_t shard) {
   if (best.vertex != kNone) give(shard, best.vertex);
 }
 
-std::vector<Assignment::Quota> Assignment::remainingQuotas() const {
+std::vector<ShardAssignment::Quota> ShardAssignment::remainingQuotas() const {
   std::vector<Quota> quotas;
   for (uint32_t node = 0; node < nodes_; ++node)
     if (counts_[node] <= perNode_) quotas.emplace_back(node, perNode_ - counts_[node]);
@@ -286,7 +287,7 @@ std::vector<Assignment::Quota> Assignment::remainingQuotas() const {
   return quotas;
 }
 
-std::vector<uint32_t> Assignment::finish(const std::vector<uint32_t>& order) {
+std::vector<uint32_t> ShardAssignment::finish(const std::vector<uint32_t>& order) {
   std::vector<uint32_t> vertexOf(shards_.size(), kNone);
   for (uint32_t vertex = 0; vertex < vertices_.size(); ++vertex)
     for (const Placed& placed : vertices_[vertex].placed) vertexOf[placed.shard] = vertex;
@@ -335,7 +336,7 @@ std::vector<uint32_t> assignShards(const std::vector<Shard>& shards,
   std::ranges::sort(order, [&](uint32_t a, uint32_t b) {
     return std::pair(shards[b].bytes, a) < std::pair(shards[a].bytes, b);
   });
-  Assignment assignment(shards, racks);
+  ShardAssignment assignment(shards, racks);
   for (const uint32_t shard : order) {
     if (assignment.steps() >= stepsMax) break;
     assignment.add(shard);

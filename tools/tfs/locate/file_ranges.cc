@@ -15,8 +15,6 @@
 namespace trainfs::tfs {
 namespace {
 
-using Kind = LocatedRange::Kind;
-
 std::vector<Copy> servingCopies(const ClusterStatus& status, ChainId chain) {
   std::vector<Copy> copies;
   if (!isReplicated(chain)) {
@@ -68,7 +66,7 @@ nlohmann::json rangeJson(const LocatedRange& range) {
 uint64_t LocatedFile::storedBytes() const {
   uint64_t bytes = 0;
   for (const auto& range : ranges) {
-    if (range.kind == Kind::kMdt) bytes += range.endBytes - range.startBytes;
+    if (range.kind == LocatedRange::Kind::kMdt) bytes += range.endBytes - range.startBytes;
     for (const auto& stripe : range.stripes) bytes += stripe.bytes;
   }
   return bytes;
@@ -88,14 +86,14 @@ LocatedFile locateFile(std::string path, uint64_t sizeBytes, const Layout& layou
         range.stripes.push_back({stripe, bytes, servingCopies(status, component.chains[stripe])});
     }
     if (range.stripes.empty()) {
-      range.kind = component.isOnMdt() ? Kind::kMdt : Kind::kHole;
+      range.kind = component.isOnMdt() ? LocatedRange::Kind::kMdt : LocatedRange::Kind::kHole;
     } else {
       range.stripeBytes = component.stripeBytes;
       range.stripeCount = component.chains.size();
     }
     file.ranges.push_back(std::move(range));
   }
-  if (reached < sizeBytes) file.ranges.push_back({Kind::kHole, reached, sizeBytes});
+  if (reached < sizeBytes) file.ranges.push_back({LocatedRange::Kind::kHole, reached, sizeBytes});
   return file;
 }
 
@@ -103,8 +101,8 @@ std::string locatedText(const LocatedFile& file) {
   std::string text = fmt::format("{}: {}\n", printable(file.path), formatBytes(file.sizeBytes));
   for (const auto& range : file.ranges) {
     text += fmt::format("  [{}, {}): ", range.startBytes, range.endBytes);
-    if (range.kind != Kind::kOst) {
-      text += range.kind == Kind::kMdt ? "on the MDT\n" : "hole\n";
+    if (range.kind != LocatedRange::Kind::kOst) {
+      text += range.kind == LocatedRange::Kind::kMdt ? "on the MDT\n" : "hole\n";
     } else if (range.stripes.front().bytes == range.endBytes - range.startBytes) {
       text += copiesText(range.stripes.front().copies) + "\n";
     } else {

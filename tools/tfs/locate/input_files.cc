@@ -5,26 +5,25 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
-#include "tfs/layout/layout_xattr.h"
+#include "tree/layout_xattr.h"
+#include "tree/tree_walk.h"
+#include "tree/worker_pool.h"
 
 namespace trainfs::tfs {
 namespace {
 
 constexpr size_t kBatchFiles = 1024;
-constexpr size_t kThreadsMax = 16, kFilesPerThread = 8;
+constexpr size_t kLocateThreadsMax = 16, kFilesPerThread = 8;
 
 // Returns false at the end of the file. A record that is too long for a path is cut off.
 bool readRecord(FILE* file, char separator, std::string& record) {
@@ -103,18 +102,12 @@ void InputFiles::examine(Input& input) {
 // A named directory starts batches of its own. They contain no named paths, so this nests once.
 void InputFiles::flush() {
   std::vector<Input> inputs = std::exchange(batch_, {});
-  std::atomic<size_t> next{0};
-  const auto work = [&] {
-    for (size_t i = next++; i < inputs.size(); i = next++) examine(inputs[i]);
-  };
-  std::vector<std::thread> threads;
-  try {
-    while (threads.size() + 1 < std::min(kThreadsMax, inputs.size() / kFilesPerThread))
-      threads.emplace_back(work);
-  } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): fewer threads will do
+  {
+    const size_t threads = std::min(kLocateThreadsMax, inputs.size() / kFilesPerThread);
+    WorkerPool pool(threads > 1 ? threads : 0);
+    for (Input& input : inputs) pool.post(nullptr, [&input] { examine(input); });
+    pool.wait();
   }
-  work();
-  for (auto& thread : threads) thread.join();
   for (Input& input : inputs) take(input);
 }
 

@@ -27,7 +27,7 @@ struct LocateRequest {
   std::vector<std::string> paths, lists;
 };
 
-void print(const std::string& text) {
+void printLocated(const std::string& text) {
   hideProgress();
   std::fwrite(text.data(), 1, text.size(), stdout);
 }
@@ -44,10 +44,10 @@ int listFiles(const LocateRequest& request) {
   NodeSet nodes({});
   bool isFirst = true;
   const int result = readInputs(request, nodes, [&](const LocatedFile& file) {
-    print(request.json ? (isFirst ? "[\n" : ",\n") + locatedJson(file) : locatedText(file));
+    printLocated(request.json ? (isFirst ? "[\n" : ",\n") + locatedJson(file) : locatedText(file));
     isFirst = false;
   });
-  if (request.json) print(isFirst ? "[]\n" : "\n]\n");
+  if (request.json) printLocated(isFirst ? "[]\n" : "\n]\n");
   return result;
 }
 
@@ -84,9 +84,9 @@ int scoreNodes(const LocateRequest& request) {
             fmt::format("--top is {}, but there are only {} nodes", request.top, reports.size()));
   else if (request.top != 0)
     reports.resize(request.top);
-  print(request.json      ? rankingJson(reports)
-        : request.verbose ? rankingTable(reports)
-                          : printable(nodelistOf(reports)) + "\n");
+  printLocated(request.json      ? rankingJson(reports)
+               : request.verbose ? rankingTable(reports)
+                                 : printable(nodelistOf(reports)) + "\n");
   return 0;
 }
 
@@ -116,14 +116,14 @@ int assignFiles(const LocateRequest& request) {
                                      request.hosts.size() - shards.size(), request.hosts.size()));
   const NodeReports reports = assignmentReports(std::move(shards), nodes);
   if (request.json || request.verbose) {
-    print(request.json ? assignmentJson(reports) : assignmentTable(reports));
+    printLocated(request.json ? assignmentJson(reports) : assignmentTable(reports));
     return 0;
   }
   for (const auto& report : reports) {
     std::string lines;
     for (const auto& path : report.paths)
       lines += fmt::format("{}\t{}{}", report.host.name, listedName(path), request.separator);
-    print(lines);
+    printLocated(lines);
   }
   return 0;
 }
@@ -143,7 +143,7 @@ std::string takeTop(const std::string& text, LocateRequest& request) {
   return fmt::format("--top takes a number of nodes from 1 on, not '{}'", printable(text));
 }
 
-std::string checkRequest(const LocateRequest& request) {
+std::string checkLocateRequest(const LocateRequest& request) {
   if (request.score && request.assign) return "--score and --assign exclude each other";
   if (!request.score && !request.assign && !request.hosts.empty()) return "--nodes needs --score";
   if (!request.score && request.top != 0) return "--top needs --score";
@@ -181,7 +181,7 @@ int runLocate(int argc, char** argv) {
     request.json |= option == kLongJson;
   }
   request.paths.assign(argv + reader.firstPositional(), argv + argc);
-  if (const auto wrong = checkRequest(request); !wrong.empty())
+  if (const auto wrong = checkLocateRequest(request); !wrong.empty())
     return usageError(kLocateName, wrong);
   if (request.score) return scoreNodes(request);
   return request.assign ? assignFiles(request) : listFiles(request);

@@ -6,7 +6,7 @@
 namespace trainfs::tfs {
 namespace {
 
-std::string shortName(const std::string& name) {
+std::string shortHostName(const std::string& name) {
   return name.substr(0, name.find('.'));
 }
 
@@ -46,7 +46,7 @@ uint32_t NodeSet::add(const Host& host) {
   setRack(node, host.rack);
   const std::string name = foldedHostName(host.name);
   byName_.emplace(name, node);
-  if (auto [entry, isNew] = byShortName_.emplace(shortName(name), node); !isNew)
+  if (auto [entry, isNew] = byShortName_.emplace(shortHostName(name), node); !isNew)
     entry->second = kNoNode;
   return node;
 }
@@ -63,7 +63,7 @@ uint32_t NodeSet::match(const std::string& ostNode) const {
   const std::string name = foldedHostName(ostNode);
   if (const auto found = byName_.find(name); found != byName_.end()) return found->second;
   if (!isGiven_) return kNoNode;
-  const std::string first = shortName(name);
+  const std::string first = shortHostName(name);
   const auto& names = first == name ? byShortName_ : byName_;
   const auto found = names.find(first);
   return found == names.end() ? kNoNode : found->second;

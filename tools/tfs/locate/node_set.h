@@ -24,7 +24,6 @@ class NodeSet {
 
   const std::vector<Host>& hosts() const { return hosts_; }
   const std::vector<uint32_t>& racks() const { return racks_; }  // by node, or kNoRack
-  size_t rackCount() const { return rackNumbers_.size(); }
   // The nodes that have neither an OST nor a rack, so that nothing is local to them.
   std::vector<std::string> unknownNodes() const;
 

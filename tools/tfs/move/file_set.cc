@@ -13,8 +13,8 @@
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
-#include "tfs/layout/layout_xattr.h"
+#include "tree/layout_xattr.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {

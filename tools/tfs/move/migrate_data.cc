@@ -11,9 +11,9 @@
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/input_text.h"
-#include "tfs/layout/layout_xattr.h"
 #include "tfs/layout/layout_yaml.h"
 #include "tfs/move/migrate_options.h"
+#include "tree/layout_xattr.h"
 
 namespace trainfs::tfs {
 namespace {

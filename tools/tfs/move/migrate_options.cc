@@ -6,8 +6,8 @@
 #include "striping/layout.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/setstripe_options.h"
-#include "tfs/move/mount_job.h"
 #include "trainfs/base/values.h"
+#include "tree/mount_job.h"
 
 namespace trainfs::tfs {
 namespace {

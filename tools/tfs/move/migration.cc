@@ -17,11 +17,11 @@
 #include "admin/output/sizes.h"
 #include "striping/layout_text.h"
 #include "striping/pools.h"
-#include "tfs/layout/layout_xattr.h"
 #include "tfs/move/file_set.h"
 #include "tfs/move/migration_report.h"
-#include "tfs/move/mount_job.h"
 #include "tfs/move/space_need.h"
+#include "tree/layout_xattr.h"
+#include "tree/mount_job.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -1,17 +1,14 @@
 #include "tfs/move/migration_report.h"
 
-#include <algorithm>
 #include <cmath>
 #include <nlohmann/json.hpp>
 
-#include "admin/output/durations.h"
 #include "admin/output/json_text.h"
+#include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr size_t kBarColumns = 20;
 
 std::string countedFiles(uint64_t count) {
   return std::to_string(count) + (count == 1 ? " file" : " files");
@@ -27,14 +24,8 @@ std::string progressBar(const MigrationTotals& totals, uint64_t doneBytes) {
   const double done = totals.plannedBytes != 0
                           ? fractionOf(doneBytes, totals.plannedBytes)
                           : fractionOf(totals.movedFiles + totals.failures, totals.plannedFiles);
-  const auto filled = static_cast<size_t>(done * kBarColumns);
-  std::string text = "[" + std::string(filled, '#') + std::string(kBarColumns - filled, '-') +
-                     "] " + std::to_string(static_cast<int>(done * 100)) + "% " +
-                     std::to_string(totals.movedFiles) + "/" + countedFiles(totals.plannedFiles);
-  if (done == 0 || totals.seconds <= 0) return text;
-  const auto rate = static_cast<uint64_t>(static_cast<double>(doneBytes) / totals.seconds);
-  const auto left = static_cast<uint64_t>(std::min(totals.seconds * (1 - done) / done, 1e9));
-  return text + ", " + formatBytes(rate) + "/s, " + formatDuration(left) + " left";
+  return progressBar(done) + " " + std::to_string(totals.movedFiles) + "/" +
+         countedFiles(totals.plannedFiles) + progressRate(done, doneBytes, totals.seconds);
 }
 
 std::string summaryText(const MigrationTotals& totals) {

@@ -12,9 +12,9 @@
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tfs/move/migrate_options.h"
-#include "tfs/move/mount_job.h"
 #include "tfs/move/replica_checks.h"
 #include "trainfs/base/values.h"
+#include "tree/mount_job.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -14,9 +14,9 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
-#include "tfs/layout/layout_xattr.h"
 #include "tfs/move/file_set.h"
-#include "tfs/move/mount_job.h"
+#include "tree/layout_xattr.h"
+#include "tree/mount_job.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -24,7 +24,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::seconds kStatusAgeMax{5};
-constexpr std::chrono::milliseconds kProgressInterval{500}, kResyncInterval{500};
+constexpr std::chrono::milliseconds kVerifyProgressInterval{500}, kResyncInterval{500};
 
 // The members of any chain, also of one that is a single OST. Empty if the chain is unknown.
 std::vector<Copy> membersOf(const ClusterStatus& status, ChainId chain) {
@@ -145,15 +145,11 @@ class Verifier {
   }
 
   JobState runJob(const Descriptor& file, const client::MoveJobRequest& request) {
-    const auto startedAt = Clock::now();
-    auto state = startJob(file, request);
-    while (!state.finished || state.error == EAGAIN) {
-      std::this_thread::sleep_for(pollInterval(Clock::now() - startedAt));
-      state = state.finished ? startJob(file, request) : jobState(file);
-      if (Clock::now() < nextProgress_) continue;
-      nextProgress_ = Clock::now() + kProgressInterval;
-      showProgress(std::to_string(verified_) + " files, " + formatBytes(readBytes_ + state.bytes));
-    }
+    auto state = runMountJob(file, request, [this](const JobState& now) {
+      if (Clock::now() < nextProgress_) return;
+      nextProgress_ = Clock::now() + kVerifyProgressInterval;
+      showProgress(std::to_string(verified_) + " files, " + formatBytes(readBytes_ + now.bytes));
+    });
     readBytes_ += state.bytes;
     return state;
   }
@@ -162,7 +158,7 @@ class Verifier {
   Failures failures_{"mirror verify"};
   uint64_t verified_ = 0, readBytes_ = 0;
   Clock::time_point refreshedAt_ = Clock::now();
-  Clock::time_point nextProgress_ = Clock::now() + kProgressInterval;
+  Clock::time_point nextProgress_ = Clock::now() + kVerifyProgressInterval;
 };
 
 // The chains that lack a copy, each with one file that uses it.

@@ -11,7 +11,7 @@ namespace trainfs::tfs {
 namespace {
 
 // The data of a sparse file is taken to be spread evenly.
-uint64_t bytesOf(const Component& component, FileExtent file) {
+uint64_t componentBytes(const Component& component, FileExtent file) {
   if (component.isOnMdt() || component.startBytes >= file.sizeBytes) return 0;
   const uint64_t covered = std::min(component.endBytes, file.sizeBytes) - component.startBytes;
   if (file.usedBytes >= file.sizeBytes) return covered;
@@ -29,7 +29,7 @@ uint64_t bytesToCopy(const Layout& layout, FileExtent file) {
 void SpaceNeed::add(const Layout& present, const Layout& target, FileExtent file) {
   std::map<Destination, uint64_t> needed;
   for (const Component& component : target.components) {
-    const uint64_t bytes = bytesOf(component, file);
+    const uint64_t bytes = componentBytes(component, file);
     if (bytes == 0) continue;
     needed[{component.pool}] += bytes * copiesOfComponent(&status_, component);
     if (!component.ostList.empty()) needed[{component.pool, component.ostList}] += bytes;
@@ -89,7 +89,7 @@ uint64_t SpaceNeed::bytesIn(const Destination& destination, const Layout& layout
       for (const uint32_t index : ostsOf(&status_, chain)) {
         const TargetStatus* ost = findOst(status_, index);
         if (ost != nullptr && includes(destination, *ost))
-          bytes += bytesOf(component, file) / component.chains.size();
+          bytes += componentBytes(component, file) / component.chains.size();
       }
   return bytes;
 }

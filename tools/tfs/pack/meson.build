@@ -1,2 +1,1 @@
-tfs_sources += files('codec.cc', 'files.cc', 'index.cc', 'pack.cc', 'pack_job.cc', 'plan.cc', 'scan.cc',
-  'shard_reader.cc', 'shard_writer.cc', 'spread.cc', 'unpack.cc', 'verify.cc', 'workers.cc')
+tfs_sources += files('pack.cc', 'unpack.cc')

@@ -7,15 +7,13 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
-#include "tfs/pack/files.h"
+#include "pack/files.h"
+#include "pack/pack_job.h"
 #include "tfs/pack/pack_commands.h"
-#include "tfs/pack/pack_job.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
-
-using namespace pack;
 
 enum PackOption : int {
   kOptionVerify = 512,
@@ -27,14 +25,14 @@ enum PackOption : int {
 };
 
 struct PackArguments {
-  PackJob job;
-  unsigned threads = kThreadsDefault;
+  pack::PackJob job;
+  unsigned threads = kPackThreadsDefault;
   bool verifies = false, quiet = false, json = false;
 };
 
 // Returns what is wrong, or an empty string.
 std::string applyPackOption(int option, const std::string& value, PackArguments& arguments) {
-  PlanOptions& plan = arguments.job.plan;
+  pack::PlanOptions& plan = arguments.job.plan;
   const std::string word = lowerCase(value);
   arguments.verifies |= option == kOptionVerify;
   arguments.quiet |= option == 'q';
@@ -43,17 +41,18 @@ std::string applyPackOption(int option, const std::string& value, PackArguments&
   plan.shuffles &= option != kOptionNoShuffle;
   switch (option) {
     case 'j':
-      return parseThreads(value, arguments.threads);
+      return parsePackThreads(value, arguments.threads);
     case kOptionParts:
-      return parseParts(value, plan.parts);
+      return pack::parseParts(value, plan.parts);
     case 's':
       if (parseBytes(value, plan.shardBytes) && plan.shardBytes >= 64 * kKiB &&
           plan.shardBytes <= 1024 * kGiB)
         return {};
       return "--shard-size must be from 64K to 1T, such as 256M, not '" + value + "'";
     case 'c':
-      if (!codecNamed(word)) return "--compress must be lz4, zstd or none, not '" + value + "'";
-      plan.codec = *codecNamed(word);
+      if (!pack::codecNamed(word))
+        return "--compress must be lz4, zstd or none, not '" + value + "'";
+      plan.codec = *pack::codecNamed(word);
       return {};
     case kOptionSeed:
       if (!parseUnsigned(value)) return "--seed must be a whole number, not '" + value + "'";
@@ -69,7 +68,8 @@ std::string applyPackOption(int option, const std::string& value, PackArguments&
   }
 }
 
-void printPackTotals(const PackArguments& arguments, const PackTotals& totals, uint64_t failures) {
+void printPackTotals(const PackArguments& arguments, const pack::PackTotals& totals,
+                     uint64_t failures) {
   if (arguments.json) {
     nlohmann::json result = {{"files", totals.files},
                              {"samples", totals.samples},
@@ -123,18 +123,25 @@ int runPack(int argc, char** argv) {
                                                      : "expected two directories: SOURCE TARGET");
   if (paths.size() == 2) arguments.job.source = paths.front();
   arguments.job.target = paths.back();
-  Workers workers(kPack.name, arguments.threads, arguments.quiet);
-  try {
-    std::ranges::for_each(paths, refuseUrl);
-    const auto totals = (arguments.verifies ? verifyDataset : packDataset)(arguments.job, workers);
+  pack::Workers workers(warningsOf(kPack.name), arguments.threads, arguments.quiet);
+  return reportingFailures(kPack.name, [&] {
+    std::ranges::for_each(paths, pack::refuseUrl);
+    const auto totals = arguments.verifies ? verifyDataset(arguments.job, workers)
+                                           : packDataset(arguments.job, workers);
     printPackTotals(arguments, totals, workers.failures());
-  } catch (const Failure& error) {
-    return failure(kPack.name, printable(error.what()), error.code);
-  }
-  return workers.code();
+    return workers.code();
+  });
 }
 
 }  // namespace
+
+std::string parsePackThreads(const std::string& text, unsigned& threads) {
+  constexpr ValueRange kRange{1, 256};
+  const auto number = kRange.parse(text);
+  if (!number) return "--threads must be " + kRange.describe() + ", not '" + text + "'";
+  threads = *number;
+  return {};
+}
 
 const Command kPack = {"pack", "pack a tree of samples into WebDataset shards",
                        R"(Usage: tfs pack [OPTION]... SOURCE TARGET

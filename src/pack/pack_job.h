@@ -1,0 +1,37 @@
+// Packs a directory, and verifies or unpacks the result. Failures of single shards go to `workers`;
+// others are thrown as Failure.
+#pragma once
+
+#include <string>
+
+#include "pack/plan.h"
+#include "pack/workers.h"
+
+namespace trainfs::tfs::pack {
+
+inline constexpr const char* kReportName = "report.txt";
+
+struct PackJob {
+  std::string source, target;
+  PlanOptions plan;
+  bool failsIfIncomplete = false;
+};
+
+struct PackTotals {
+  uint64_t files = 0, samples = 0, shards = 0, resumedShards = 0;
+  uint64_t incomplete = 0, extras = 0, skipped = 0;
+  uint64_t sourceBytes = 0, storedBytes = 0;
+};
+
+struct UnpackJob {
+  std::string shards, target;
+  bool overwrites = false;
+  std::atomic<uint64_t> files{0}, bytes{0}, present{0};  // the result
+};
+
+PackTotals packDataset(const PackJob& job, Workers& workers);
+// Without a source, it checks the shards only against their indexes.
+PackTotals verifyDataset(const PackJob& job, Workers& workers);
+void unpackDataset(UnpackJob& job, Workers& workers);
+
+}  // namespace trainfs::tfs::pack

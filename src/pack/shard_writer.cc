@@ -1,0 +1,148 @@
+#include "pack/shard_writer.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <map>
+
+#include "pack/files.h"
+
+namespace trainfs::tfs::pack {
+namespace {
+
+bool mayCompress(const SourceFile& file, Codec codec) {
+  return codec != Codec::kNone && file.sizeBytes <= kCompressedFileBytesMax &&
+         isWorthCompressing(file.name);
+}
+
+class TarWriter {
+ public:
+  explicit TarWriter(const std::string& path) : file_(path, O_WRONLY) {}
+
+  uint64_t size() const { return sizeBytes_; }
+  const std::string& path() const { return file_.path(); }
+
+  void append(std::string_view data) {
+    buffer_ += data;
+    sizeBytes_ += data.size();
+    if (buffer_.size() < kPieceBytes) return;
+    file_.write(buffer_);
+    buffer_.clear();
+  }
+  void pad() { append(std::string(paddedSize(sizeBytes_) - sizeBytes_, '\0')); }
+  void finish() {
+    append(std::string(kTarEndBytes, '\0'));
+    file_.write(buffer_);
+    file_.sync();
+  }
+
+ private:
+  File file_;
+  std::string buffer_;
+  uint64_t sizeBytes_ = 0;
+};
+
+// A compressed "a.txt" is stored as "a.txt.zst", which another file may be called already.
+bool isNameTaken(const PlannedShard& shard, size_t position, Codec codec) {
+  const std::string& name = shard.members[position].file->name;
+  const std::string stored = name + std::string(codecSuffix(codec));
+  for (size_t i = position + 1;
+       i < shard.members.size() && shard.members[i].file->name.starts_with(name); ++i)
+    if (shard.members[i].file->name == stored) return true;
+  return false;
+}
+
+Member writeMember(const std::string& source, const SourceFile& listed, Member member,
+                   TarWriter& tar) {
+  const File file(source + "/" + listed.name, O_RDONLY);
+  if (file.size() != listed.sizeBytes)
+    throw Failure(EAGAIN, file.path() + ": it has changed since the command began; run it again");
+  Checksum checksum;
+  const auto beginData = [&] {
+    tar.append(tarHeader(member));
+    member.offsetBytes = tar.size();
+  };
+  if (mayCompress(listed, member.codec)) {
+    const std::string content = file.read(0, listed.sizeBytes);
+    checksum.add(content);
+    const auto frame = compress(member.codec, content);
+    if (frame) member.storedBytes = frame->size();
+    if (!frame) member.codec = Codec::kNone;
+    beginData();
+    tar.append(frame ? *frame : content);
+  } else {
+    member.codec = Codec::kNone;
+    beginData();
+    file.readPieces(0, listed.sizeBytes, [&](std::string_view piece) {
+      checksum.add(piece);
+      tar.append(piece);
+    });
+  }
+  tar.pad();
+  member.checksum = checksum.value();
+  return member;
+}
+
+}  // namespace
+
+SizeEstimate estimateSizes(const std::string& source, const std::vector<SourceFile>& files,
+                           Codec codec) {
+  constexpr size_t kProbesMax = 1024, kProbeBytes = 256 << 10;
+  const auto extensionOf = [](const SourceFile& file) {
+    return file.name.substr(file.name.find_last_of("./") + 1);
+  };
+  std::vector<const SourceFile*> candidates;
+  for (const SourceFile& file : files)
+    if (mayCompress(file, codec)) candidates.push_back(&file);
+  std::map<std::string, std::pair<double, double>> probed;  // stored and original bytes
+  const size_t probes = std::min(candidates.size(), kProbesMax);
+  for (size_t probe = 0; probe < probes; ++probe) {
+    // The odd step keeps it from always meeting the same part of a sample.
+    const SourceFile& file =
+        *candidates[probe * ((candidates.size() / probes) | 1) % candidates.size()];
+    const std::string data = File(source + "/" + file.name, O_RDONLY)
+                                 .read(0, std::min<uint64_t>(file.sizeBytes, kProbeBytes));
+    auto& [stored, original] = probed[extensionOf(file)];
+    stored += compress(codec, data).value_or(data).size();
+    original += data.size();
+  }
+  return [=](const SourceFile& file) -> uint64_t {
+    const auto found = mayCompress(file, codec) ? probed.find(extensionOf(file)) : probed.end();
+    if (found == probed.end() || found->second.second == 0) return file.sizeBytes;
+    return file.sizeBytes * (found->second.first / found->second.second);
+  };
+}
+
+uint64_t writeShard(const std::string& source, const std::string& target, const PlannedShard& shard,
+                    Codec codec, Workers& workers) {
+  std::vector<TarWriter> tars;
+  for (const PlannedTar& tar : shard.tars) tars.emplace_back(target + "/" + tar.partialName);
+  ShardIndex index{.fingerprint = shard.listed.fingerprint};
+  for (size_t position = 0; position < shard.members.size(); ++position) {
+    const auto& [file, tar] = shard.members[position];
+    const SampleName name = shard.isExtra ? SampleName{file->name} : splitName(file->name);
+    const bool staysPlain = shard.isExtra || isNameTaken(shard, position, codec);
+    index.members.push_back(writeMember(source, *file,
+                                        {.key = std::string(name.key),
+                                         .type = std::string(name.type),
+                                         .tar = tar,
+                                         .storedBytes = file->sizeBytes,
+                                         .sizeBytes = file->sizeBytes,
+                                         .codec = staysPlain ? Codec::kNone : codec,
+                                         .mode = file->mode,
+                                         .mtimeNanoseconds = file->mtimeNanoseconds},
+                                        tars[tar]));
+    workers.advance(file->sizeBytes);
+  }
+  uint64_t storedBytes = 0;
+  for (size_t tar = 0; tar < tars.size(); ++tar) {
+    tars[tar].finish();
+    renameFile(tars[tar].path(), target + "/" + shard.tars[tar].name);
+    index.tars.push_back({shard.tars[tar].name, tars[tar].size()});
+    storedBytes += tars[tar].size();
+  }
+  publishFile(target, shard.listed.index, encodeIndex(index));
+  return storedBytes;
+}
+
+}  // namespace trainfs::tfs::pack

@@ -1,0 +1,245 @@
+#include "snapshot/entries.h"
+
+#include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/limits.h>
+#include <sys/xattr.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <random>
+
+#include "admin/mounts/mounts.h"
+#include "striping/layout_text.h"
+#include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/ioctls.h"
+#include "tree/directory_reader.h"
+#include "tree/worker_pool.h"
+
+namespace trainfs::tfs {
+namespace {
+
+constexpr int kOpenFolder = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+// Asking for the largest size every time would make the kernel clear 64 KiB per call.
+constexpr size_t kSmallXattrBytes = 1024;
+
+// Nothing: there is none, or the entry has gone.
+std::optional<std::string> fetchXattr(const std::string& shown, auto fetch) {
+  for (const size_t size : {kSmallXattrBytes, size_t{XATTR_SIZE_MAX}}) {
+    std::string value(size, '\0');
+    if (const ssize_t bytes = fetch(value.data(), size); bytes >= 0) return value.substr(0, bytes);
+    if (errno == ENODATA || errno == ENOENT || errno == ESTALE || errno == EOPNOTSUPP)
+      return std::nullopt;
+    if (errno != ERANGE) break;
+  }
+  failAt("read the extended attributes of", shown);
+}
+
+std::optional<std::string> xattrOf(const Folder& directory, const std::string& name,
+                                   const std::string& xattr) {
+  return fetchXattr(directory.pathOf(name), [&](char* into, size_t size) {
+    return lgetxattr(directory.procPath(name).c_str(), xattr.c_str(), into, size);
+  });
+}
+
+std::vector<std::string> xattrNamesOf(const Folder& directory, const std::string& name) {
+  const auto all = fetchXattr(directory.pathOf(name), [&](char* into, size_t size) {
+    return llistxattr(directory.procPath(name).c_str(), into, size);
+  });
+  std::vector<std::string> names;
+  for (size_t at = 0; all && at < all->size(); at += names.back().size() + 1)
+    names.emplace_back(all->c_str() + at);
+  return names;
+}
+
+void removeEntry(const Folder& directory, const std::string& name, int flags) {
+  if (unlinkat(directory.fd(), name.c_str(), flags) == 0 || errno == ENOENT) return;
+  if (errno != EROFS) failAt("remove", directory.pathOf(name));
+  directory.mark(name, kSealed, true);
+  if (unlinkat(directory.fd(), name.c_str(), flags) != 0) failAt("remove", directory.pathOf(name));
+}
+
+void removeFilesBelow(const Folder& parent, const std::string& name, const struct stat& status,
+                      WorkerPool& queue) {
+  if (status.st_dev != parent.stat().st_dev) failAt("remove", parent.pathOf(name), EBUSY);
+  const auto directory = std::make_shared<const Folder>(parent.open(name));
+  if (directory->isImmutable()) directory->mark(".", kSealed, true);
+  if (geteuid() != 0 && (status.st_mode & S_IRWXU) != S_IRWXU) fchmod(directory->fd(), S_IRWXU);
+  std::vector<std::string> files;
+  // Looking an entry up would wait for the removals in its directory, so those come last.
+  for (auto& each : directory->list()) {
+    if (const auto found = directory->find(each); found && S_ISDIR(found->st_mode))
+      removeFilesBelow(*directory, each, *found, queue);
+    else
+      files.push_back(std::move(each));
+  }
+  for (const auto& each : files)
+    queue.add(directory.get(), [directory, each] { removeEntry(*directory, each, 0); });
+}
+
+void removeEmptyFolders(const Folder& parent, const std::string& name) {
+  if (const auto directory = parent.tryOpen(name)) {
+    for (const auto& each : directory->list()) removeEmptyFolders(*directory, each);
+    removeEntry(parent, name, AT_REMOVEDIR);
+  }
+}
+
+void removeFolder(const Folder& parent, const std::string& name, const struct stat& status) {
+  auto queue = WorkerPool::forChanges();
+  removeFilesBelow(parent, name, status, queue);
+  queue.wait();
+  removeEmptyFolders(parent, name);
+}
+
+}  // namespace
+
+std::string joinPath(const std::string& directory, const std::string& name) {
+  if (directory.empty() || name.empty()) return directory + name;
+  return directory + (directory.back() == '/' ? "" : "/") + name;
+}
+
+Folder::Folder(const std::string& path)
+    : descriptor_(::open(path.c_str(), kOpenFolder)), path_(path) {
+  if (!descriptor_) failAt("open", path);
+}
+
+std::string Folder::pathOf(const std::string& name) const {
+  return name == "." ? path_ : joinPath(path_, name);
+}
+
+std::string Folder::procPath(const std::string& name) const {
+  return "/proc/self/fd/" + std::to_string(fd()) + "/" + name;
+}
+
+std::vector<std::string> Folder::list() const {
+  DirectoryReader reader(fd(), ".");
+  std::vector<std::string> names;
+  while (const dirent* entry = reader.next()) names.emplace_back(entry->d_name);
+  if (const int error = reader.error(); error != 0 && error != ENOENT && error != ESTALE)
+    failAt("list", path_, error);
+  std::ranges::sort(names);
+  return names;
+}
+
+std::optional<struct stat> Folder::find(const std::string& name) const {
+  struct stat status{};
+  if (fstatat(fd(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0) return status;
+  if (errno != ENOENT && errno != ESTALE) failAt("examine", pathOf(name));
+  return std::nullopt;
+}
+
+struct stat Folder::stat(const std::string& name) const {
+  const auto found = find(name);
+  if (!found) failAt("examine", pathOf(name), ENOENT);
+  return *found;
+}
+
+std::optional<Folder> Folder::tryOpen(const std::string& name) const {
+  Descriptor opened(openat(fd(), name.c_str(), kOpenFolder | O_NOFOLLOW));
+  if (opened) return Folder(std::move(opened), pathOf(name));
+  if (errno != ENOENT && errno != ESTALE && errno != ENOTDIR && errno != ELOOP)
+    failAt("open", pathOf(name));
+  return std::nullopt;
+}
+
+Folder Folder::open(const std::string& name) const {
+  auto opened = tryOpen(name);
+  if (!opened) failAt("open", pathOf(name), find(name) ? ENOTDIR : ENOENT);
+  return *std::move(opened);
+}
+
+Folder Folder::makePrivate(const std::string& name, std::optional<ino_t> near) const {
+  uint32_t mdt = InodeId{near.value_or(0)}.birthMdt();
+  if ((near && ioctl(fd(), client::kWantMdt, &mdt) != 0) ||
+      mkdirat(fd(), name.c_str(), S_IRWXU) != 0)
+    failAt("create", pathOf(name));
+  Folder made = open(name);
+  const auto status = made.stat();
+  if (status.st_uid != geteuid() || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+    throw Failure(EPERM, pathOf(name) + " was replaced, or this mount changes its owner");
+  // Entries must get their ACLs from their source alone.
+  if (xattrOf(made, ".", "system.posix_acl_default"))
+    fremovexattr(made.fd(), "system.posix_acl_default");
+  return made;
+}
+
+void Folder::mark(const std::string& name, uint32_t mark, bool remove) const {
+  client::MarkRequest request{.marks = mark, .remove = remove ? 1U : 0U};
+  if (name != ".") name.copy(request.name.data(), request.name.size() - 1);
+  if (ioctl(fd(), client::kChangeMarks, &request) == 0) return;
+  if (errno == EOPNOTSUPP || errno == ENOTTY)
+    throw Failure(EOPNOTSUPP, "snapshots need feature level 7; run `tfs upgrade`");
+  if (errno == EINVAL)
+    throw Failure(EACCES, "a mount with a restricted key cannot change snapshots");
+  if (errno == EPERM)
+    throw Failure(
+        EPERM,
+        pathOf(name) + " is immutable, or belongs to another user or to a snapshot that root made");
+  failAt("mark", pathOf(name));
+}
+
+bool Folder::isImmutable() const {
+  int flags = 0;
+  return ioctl(fd(), FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_IMMUTABLE_FL) != 0;
+}
+
+void Folder::remove(const std::string& name) const {
+  const auto found = find(name);
+  if (found && S_ISDIR(found->st_mode)) return removeFolder(*this, name, *found);
+  if (found) removeEntry(*this, name, 0);
+}
+
+void requireTrainfs(const Folder& directory) {
+  if (mountOf(trainfsMounts(), directory.path()) == nullptr)
+    throw Failure(ENOTTY, directory.path() + " is not on a trainfs file system");
+}
+
+std::string temporaryName(const std::string& prefix) {
+  std::random_device random;
+  return prefix + std::to_string((uint64_t{random()} << 32) | random());
+}
+
+std::string layoutTextOf(const Folder& directory, const std::string& name) {
+  return xattrOf(directory, name, std::string(striping::kLayoutXattr)).value_or("");
+}
+
+EntryAttributes readAttributes(const Folder& directory, const std::string& name,
+                               const struct stat& status) {
+  EntryAttributes attributes{.status = status};
+  for (const auto& xattr : xattrNamesOf(directory, name))
+    if (auto value = xattrOf(directory, name, xattr)) attributes.xattrs[xattr] = *std::move(value);
+  if (S_ISDIR(status.st_mode)) attributes.layout = layoutTextOf(directory, name);
+  return attributes;
+}
+
+void applyAttributes(const Folder& directory, const std::string& name,
+                     const EntryAttributes& wanted) {
+  const auto& status = wanted.status;
+  const auto present = readAttributes(directory, name, directory.stat(name));
+  const auto path = directory.procPath(name);
+  const auto require = [&](int result) {
+    if (result != 0 && (geteuid() == 0 || errno != EPERM) && errno != EOPNOTSUPP)
+      failAt("set the attributes of", directory.pathOf(name));
+  };
+  const std::string layoutXattr(striping::kLayoutXattr);
+  if (wanted.layout.empty() && !present.layout.empty())
+    require(lremovexattr(path.c_str(), layoutXattr.c_str()));
+  // A default can name a pool or an OST that is gone.
+  if (!wanted.layout.empty() && wanted.layout != present.layout &&
+      lsetxattr(path.c_str(), layoutXattr.c_str(), wanted.layout.data(), wanted.layout.size(), 0) !=
+          0 &&
+      errno != EINVAL && errno != ERANGE)
+    require(-1);
+  if (present.status.st_uid != status.st_uid || present.status.st_gid != status.st_gid)
+    require(lchown(path.c_str(), geteuid() == 0 ? status.st_uid : -1, status.st_gid));
+  for (const auto& [xattr, value] : present.xattrs)
+    if (!wanted.xattrs.contains(xattr)) require(lremovexattr(path.c_str(), xattr.c_str()));
+  for (const auto& [xattr, value] : wanted.xattrs)
+    require(lsetxattr(path.c_str(), xattr.c_str(), value.data(), value.size(), 0));
+  const std::array times = {status.st_atim, status.st_mtim};
+  require(utimensat(directory.fd(), name.c_str(), times.data(), AT_SYMLINK_NOFOLLOW));
+  if (!S_ISLNK(status.st_mode)) require(chmod(path.c_str(), status.st_mode & ALLPERMS));
+}
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,68 @@
+// Directory entries, always by a descriptor of their directory, so that no symlink that a user
+// swaps in is followed. The functions throw Failure.
+#pragma once
+
+#include <sys/stat.h>
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "trainfs/base/descriptor.h"
+#include "tree/failure.h"
+
+namespace trainfs::tfs {
+
+std::string joinPath(const std::string& directory, const std::string& name);
+
+// An open directory. The name "." means itself.
+class Folder {
+ public:
+  explicit Folder(const std::string& path);
+  Folder(Descriptor descriptor, std::string path)
+      : descriptor_(std::move(descriptor)), path_(std::move(path)) {}
+
+  int fd() const { return *descriptor_; }
+  const std::string& path() const { return path_; }  // for messages
+  std::string pathOf(const std::string& name) const;
+  // For calls that take no descriptor.
+  std::string procPath(const std::string& name) const;
+
+  std::vector<std::string> list() const;  // sorted
+  // Nothing: there is no such entry, or in the second case no such directory.
+  std::optional<struct stat> find(const std::string& name) const;
+  std::optional<Folder> tryOpen(const std::string& name) const;
+  struct stat stat(const std::string& name = ".") const;
+  Folder open(const std::string& name) const;
+
+  // Only the caller can enter it. With `near`, it is on the MDT of that inode.
+  Folder makePrivate(const std::string& name, std::optional<ino_t> near = std::nullopt) const;
+  // Adds or removes an InodeMark.
+  void mark(const std::string& name, uint32_t mark, bool remove = false) const;
+  bool isImmutable() const;
+  // Removes an entry and all below it, if it exists. Seals do not stop that.
+  void remove(const std::string& name) const;
+
+ private:
+  Descriptor descriptor_;
+  std::string path_;
+};
+
+// Throws unless the directory is on a trainfs mount.
+void requireTrainfs(const Folder& directory);
+std::string temporaryName(const std::string& prefix);
+
+struct EntryAttributes {
+  struct stat status{};
+  std::map<std::string, std::string> xattrs;
+  std::string layout;  // a directory's own default
+};
+std::string layoutTextOf(const Folder& directory, const std::string& name);  // empty: it has none
+EntryAttributes readAttributes(const Folder& directory, const std::string& name,
+                               const struct stat& status);
+// As cp -a: a user other than root sets what is allowed.
+void applyAttributes(const Folder& directory, const std::string& name,
+                     const EntryAttributes& wanted);
+
+}  // namespace trainfs::tfs

@@ -1,0 +1,155 @@
+#include "snapshot/snapshots.h"
+
+#include <fcntl.h>
+
+#include <cstdio>
+#include <filesystem>
+
+#include "backup/manifest.h"
+#include "snapshot/snapshot_directory.h"
+#include "snapshot/tree_compare.h"
+#include "trainfs/protocol/changes.h"
+
+namespace trainfs::tfs {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kUnfinishedPrefix = ".unfinished-";
+
+bool isSnapshotName(const std::string& name) {
+  return !name.empty() && name.size() <= kNameBytesMax && name[0] != '.' &&
+         name.find('/') == std::string::npos;
+}
+
+CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool perFile) {
+  const Folder snapshots = ensureSnapshots(directory);
+  if (snapshots.find(name)) throw Failure(EEXIST, "the snapshot '" + name + "' exists already");
+  const Staging staging(snapshots, kUnfinishedPrefix, directory.stat().st_ino);
+  const auto totals = cloneTree(directory, staging.folder(), {.seal = true, .perFile = perFile});
+  if (renameat2(snapshots.fd(), staging.name().c_str(), snapshots.fd(), name.c_str(),
+                RENAME_NOREPLACE) != 0)
+    failAt("create", snapshots.pathOf(name));
+  staging.folder().mark(".", kSealed);
+  return totals;
+}
+
+// Missing directories on the way are created, and get their attributes from the snapshot.
+uint64_t restorePath(const Folder& from, const Folder& into, const std::string& path,
+                     const Folder& staging, bool removesOthers) {
+  const size_t slash = path.find('/');
+  const auto name = path.substr(0, slash);
+  if (slash == std::string::npos) {
+    const auto copy = temporaryName("");
+    cloneEntry(from, name, staging, copy, false);
+    return mergeEntry(staging, copy, into, name, removesOthers);
+  }
+  const Folder source = from.open(name);
+  const bool isMissing = !into.find(name);
+  const Folder target = isMissing ? into.makePrivate(name) : into.open(name);
+  const auto count = restorePath(source, target, path.substr(slash + 1), staging, removesOthers);
+  if (isMissing) applyAttributes(target, ".", readAttributes(source, ".", source.stat()));
+  return count;
+}
+
+}  // namespace
+
+CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile) {
+  if (!isSnapshotName(name))
+    throw Failure(EINVAL, "the name of a snapshot has 1 to 255 bytes, no '/', and no '.' in front");
+  try {
+    return fillSnapshot(directory, name, perFile);
+  } catch (const Failure& error) {
+    if (error.code != EEXIST) dropSnapshotsIfEmpty(directory);
+    throw;
+  }
+}
+
+std::multimap<Time, ListedSnapshot> listSnapshots(const Folder& directory) {
+  std::multimap<Time, ListedSnapshot> byTime;
+  const auto snapshots = findSnapshots(directory);
+  for (const auto& name : snapshots ? snapshots->list() : std::vector<std::string>()) {
+    const auto status = snapshots->find(name);
+    if (!status || (!isSnapshotName(name) && !name.starts_with(kUnfinishedPrefix))) continue;
+    const Descriptor opened(
+        openat(snapshots->fd(), name.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const bool isComplete =
+        isSnapshotName(name) && (!opened || snapshots->open(name).isImmutable());
+    const Time created{status->st_ctim.tv_sec, static_cast<uint32_t>(status->st_ctim.tv_nsec)};
+    byTime.emplace(created, ListedSnapshot{name, isComplete});
+  }
+  return byTime;
+}
+
+Folder openSnapshot(const Folder& directory, const std::string& name) {
+  const auto snapshots = isSnapshotName(name) ? findSnapshots(directory) : std::nullopt;
+  auto snapshot = snapshots ? snapshots->tryOpen(name) : std::nullopt;
+  if (!snapshot)
+    throw Failure(ENOENT,
+                  directory.path() + " has no snapshot '" + name + "'; see `tfs snapshot list`");
+  return *std::move(snapshot);
+}
+
+// It loses its name first, so that no partial snapshot is left under it.
+void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names) {
+  for (const auto& name : names) {
+    const bool isUnfinished = name.starts_with(kUnfinishedPrefix) && name.find('/') == name.npos;
+    if (!isUnfinished) openSnapshot(directory, name).mark(".", kSealed, true);
+    const Folder snapshots = directory.open(kSnapshotsName);
+    const auto doomed = temporaryName(kUnfinishedPrefix);
+    if (renameat(snapshots.fd(), name.c_str(), snapshots.fd(), doomed.c_str()) != 0)
+      failAt("delete", snapshots.pathOf(name));
+    snapshots.remove(doomed);
+  }
+  dropSnapshotsIfEmpty(directory);
+}
+
+uint64_t restoreSnapshot(const Folder& directory, const std::string& name,
+                         const std::vector<std::string>& wanted, bool removesOthers) {
+  const Folder snapshot = openSnapshot(directory, name);
+  if (!snapshot.isImmutable()) throw Failure(EINVAL, snapshot.path() + " is unfinished");
+  std::vector<std::string> paths;
+  for (const auto& word : wanted) {
+    auto path = fs::path(word).lexically_normal().string();
+    if (path.ends_with('/')) path.pop_back();
+    if (path != "." && !backup::isPlainRelativePath(path))
+      throw Failure(EINVAL, "'" + word + "' must be a path relative to " + directory.path());
+    paths.push_back(path);
+  }
+  if (paths.empty()) paths = {"."};
+  const Folder snapshots = directory.open(kSnapshotsName);
+  const Staging staging(snapshots, kUnfinishedPrefix);
+  uint64_t count = 0;
+  for (const auto& path : paths)
+    count += restorePath(snapshot, directory, path, staging.folder(), removesOthers);
+  return count;
+}
+
+void clonePath(const std::string& sourceText, const std::string& targetText, bool perFile) {
+  std::error_code error;
+  const auto source = fs::canonical(sourceText, error);
+  if (error) failAt("clone", sourceText, error.value());
+  auto target = fs::absolute(targetText);
+  if (fs::is_directory(target, error))
+    target /= source.filename();
+  else if (!target.has_filename())
+    target = target.parent_path();
+  const bool isFolder = fs::is_directory(source, error);
+  const Folder from(isFolder ? source : source.parent_path());
+  const Folder to(target.parent_path());
+  requireTrainfs(from);
+  requireTrainfs(to);
+  const std::string name = target.filename();
+  if (to.find(name)) failAt("create", target, EEXIST);
+  const Staging staging(to, ".tfs-clone-");
+  cloneEntry(from, isFolder ? "." : source.filename(), staging.folder(), name, perFile);
+  // Only root can move a directory that it cannot write.
+  const mode_t mode = staging.folder().stat(name).st_mode & ALLPERMS;
+  const bool isLocked = isFolder && (mode & S_IWUSR) == 0 && geteuid() != 0;
+  if (isLocked) fchmodat(staging.folder().fd(), name.c_str(), mode | S_IWUSR, 0);
+  if (renameat2(staging.folder().fd(), name.c_str(), to.fd(), name.c_str(), RENAME_NOREPLACE) != 0)
+    failAt("create", target);
+  if (isLocked) fchmodat(to.fd(), name.c_str(), mode, 0);
+}
+
+}  // namespace trainfs::tfs
