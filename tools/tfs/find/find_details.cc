@@ -134,7 +134,7 @@ Test onDirectoryStripes(std::function<bool(size_t)> test) {
 bool makeMdtCount(const std::string& value, const FindContext&, Test& test) {
   const Signed wanted = splitSign(value);
   Number limit = 0;
-  if (!parseNumber(wanted.text, limit)) return false;
+  if (!parseFindNumber(wanted.text, limit)) return false;
   test = onDirectoryStripes([=](size_t count) { return compare(count, wanted.sign, limit, 1); });
   return true;
 }
@@ -155,7 +155,7 @@ bool parseSizeInUnits(const std::string& text, uint64_t& bytes, uint64_t& unitBy
 bool makeBlocks(const std::string& value, const FindContext&, Test& test) {
   Signed wanted = splitSign(value);
   uint64_t limit = 0, unit = 1;
-  if (Number count = 0; parseNumber(wanted.text, count)) {
+  if (Number count = 0; parseFindNumber(wanted.text, count)) {
     if (count > UINT64_MAX / 512) return false;
     unit = 512;
     limit = count * unit;
@@ -177,7 +177,7 @@ bool isPlainLayout(const Layout& layout) {
 bool makeComponentCount(const std::string& value, const FindContext&, Test& test) {
   const Signed wanted = splitSign(value);
   Number limit = 0;
-  if (!parseNumber(wanted.text, limit)) return false;
+  if (!parseFindNumber(wanted.text, limit)) return false;
   test = onLayout([=](const Layout& layout) {
     return compare(isPlainLayout(layout) ? 0 : layout.components.size(), wanted.sign, limit, 1);
   });

@@ -91,17 +91,18 @@ class FindParser {
     } else if (name == "printf") {
       if (takeValue(word, equals, value)) takeFormat(value);
     } else if (name == "threads") {
-      if (takeValue(word, equals, value) && !parseNumber(value, number))
+      if (takeValue(word, equals, value) && !parseFindNumber(value, number))
         fail("invalid number of threads '" + value + "'");
     } else if (name == "skip" || name == "k") {
       if (!takeValue(word, equals, value)) return;
-      if (!parseNumber(value, number) || number > 99)
+      if (!parseFindNumber(value, number) || number > 99)
         return fail("invalid percentage '" + value + "' for '-skip': expected 0 to 99");
       query_.skipPercent = static_cast<unsigned>(number);
     } else if (name == "maxdepth" || name == "D" || name == "mindepth" || name == "d") {
       Number depth = 0;
       if (!takeValue(word, equals, value)) return;
-      if (!parseNumber(value, depth) || depth > ~0u) return fail("invalid depth '" + value + "'");
+      if (!parseFindNumber(value, depth) || depth > ~0u)
+        return fail("invalid depth '" + value + "'");
       (name == "mindepth" || name == "d" ? query_.depthMin : query_.depthMax) =
           static_cast<unsigned>(depth);
     } else {

@@ -62,7 +62,7 @@ bool makeUid(const std::string& value, const FindContext&, Test& test) {
   Number id = 0;
   const passwd* entry = getpwnam(value.c_str());
   if (entry != nullptr) id = entry->pw_uid;
-  if (entry == nullptr && !parseNumber(value, id)) return false;
+  if (entry == nullptr && !parseFindNumber(value, id)) return false;
   test = onAttributes([id](const struct stat& file) { return file.st_uid == id; });
   return true;
 }
@@ -71,7 +71,7 @@ bool makeGid(const std::string& value, const FindContext&, Test& test) {
   Number id = 0;
   const group* entry = getgrnam(value.c_str());
   if (entry != nullptr) id = entry->gr_gid;
-  if (entry == nullptr && !parseNumber(value, id)) return false;
+  if (entry == nullptr && !parseFindNumber(value, id)) return false;
   test = onAttributes([id](const struct stat& file) { return file.st_gid == id; });
   return true;
 }
@@ -79,7 +79,7 @@ bool makeGid(const std::string& value, const FindContext&, Test& test) {
 bool makeLinks(const std::string& value, const FindContext&, Test& test) {
   auto [sign, text] = splitSign(value);
   Number limit = 0;
-  if (!parseNumber(text, limit)) return false;
+  if (!parseFindNumber(text, limit)) return false;
   test = onAttributes(
       [=, sign = sign](const struct stat& file) { return compare(file.st_nlink, sign, limit, 1); });
   return true;
@@ -185,7 +185,7 @@ uint32_t fewestCopies(const Candidate& file, const Layout& layout) {
 bool makeCopies(const std::string& value, const FindContext&, Test& test) {
   auto [sign, text] = splitSign(value);
   Number limit = 0;
-  if (!parseNumber(text, limit)) return false;
+  if (!parseFindNumber(text, limit)) return false;
   test = [=, sign = sign](const Candidate& file) -> std::optional<bool> {
     if (file.type != DT_REG && file.type != DT_DIR) return false;
     const Layout* layout = file.layout();
@@ -203,7 +203,7 @@ bool makeStripeCount(const std::string& value, const FindContext&, Test& test) {
   if (value == "-1") {
     sign = '=';
     limit = kStripeCountAll;
-  } else if (!parseNumber(text, limit)) {
+  } else if (!parseFindNumber(text, limit)) {
     return false;
   }
   test = onLayout([=, sign = sign](const Layout& layout) {
@@ -289,7 +289,7 @@ Signed splitSign(const std::string& text) {
   return sign ? Signed{text[0], text.substr(1)} : Signed{'=', text};
 }
 
-bool parseNumber(const std::string& text, Number& number) {
+bool parseFindNumber(const std::string& text, Number& number) {
   auto parsed = parseUnsigned(text);
   number = parsed.value_or(0);
   return parsed && text[0] != '+';
@@ -308,8 +308,8 @@ bool parseIndexList(const std::string& text,
   for (const std::string& item : splitAtCommas(text)) {
     const size_t dash = item.find('-');
     Number first = 0, last = 0;
-    if (parseNumber(item.substr(0, dash), first) &&
-        parseNumber(dash == item.npos ? item : item.substr(dash + 1), last)) {
+    if (parseFindNumber(item.substr(0, dash), first) &&
+        parseFindNumber(dash == item.npos ? item : item.substr(dash + 1), last)) {
       if (first > last || last >= kSingleOstChains || indexes.size() > kSingleOstChains)
         return false;
       for (; first <= last; first++) indexes.push_back(static_cast<uint32_t>(first));

@@ -63,7 +63,7 @@ Signed splitSign(const std::string& text);
 
 // A number without a sign, decimal, octal or hexadecimal.
 using Number = unsigned long long;
-bool parseNumber(const std::string& text, Number& number);
+bool parseFindNumber(const std::string& text, Number& number);
 
 std::vector<std::string> splitAtCommas(const std::string& text);
 // Adds the targets of a list such as "0,4-7,NAME".

@@ -33,7 +33,7 @@ std::optional<Age> parseAge(const std::string& text) {
     if (letter == text.size() && at != 0) return std::nullopt;  // "1h30" is ambiguous
     const int64_t unit = letter == text.size() ? kDaySeconds : kUnits.at(text[letter]);
     Number count = 0;
-    if (!parseNumber(text.substr(at, letter - at), count) || count > UINT32_MAX ||
+    if (!parseFindNumber(text.substr(at, letter - at), count) || count > UINT32_MAX ||
         unit >= age.unitSeconds)
       return std::nullopt;
     age = {age.seconds + static_cast<int64_t>(count) * unit, unit};
@@ -117,7 +117,7 @@ std::optional<timespec> timeOf(const Candidate& file, char letter) {
 std::optional<timespec> parseMoment(const std::string& text, time_t now) {
   // Without the @, 2026 and 20261201 are more likely meant as dates than as seconds in 1970.
   const bool isMarked = text.starts_with('@');
-  if (Number seconds = 0; parseNumber(text.substr(isMarked ? 1 : 0), seconds)) {
+  if (Number seconds = 0; parseFindNumber(text.substr(isMarked ? 1 : 0), seconds)) {
     if (seconds > INT64_MAX || (!isMarked && text.size() != 9 && text.size() != 10))
       return std::nullopt;
     return timespec{.tv_sec = static_cast<time_t>(seconds), .tv_nsec = 0};
