@@ -102,7 +102,6 @@ install_subdir('packaging/monitoring', install_dir: get_option('datadir') / 'tra
 
 subdir('src')
 subdir('tools')
-subdir('src/manager') # it uses the library of tfs
 subdir('man')
 subdir('systemd')
 # What is installed, without the tests.

@@ -86,9 +86,20 @@ subdir('tiering')
 subdir('activity')
 subdir('backup')
 subdir('admin')
+
+# What tfs does to whole trees.
+engine_sources = []
+foreach folder : ['tree', 'snapshot', 'pack', 'backup/engine']
+  subdir(folder)
+endforeach
+engine_needs = [admin, subprocess, dependencies['libxxhash'], dependencies['liblz4'], dependencies['libzstd']]
+engines = declare_dependency(dependencies: engine_needs,
+  link_with: static_library('engines', engine_sources, dependencies: engine_needs))
+
 subdir('mds')
 subdir('oss')
 subdir('client')
 subdir('fuse_client')
 subdir('library')
 subdir('gateway')
+subdir('manager')

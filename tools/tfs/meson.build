@@ -9,9 +9,7 @@ endforeach
 # Everything but main(), so that tests can have it.
 tfs_lib = static_library('tfs', tfs_sources,
   cpp_pch: '../../src/pch/with_json.h', include_directories: tfs_includes,
-  dependencies: [admin, subprocess, dependencies['libxxhash'], dependencies['yaml-0.1'], dependencies['liblz4'],
-    dependencies['libzstd']],
-  override_options: 'unity=off')
-tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes, dependencies: [admin, subprocess])
+  dependencies: [engines, dependencies['yaml-0.1']])
+tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes, dependencies: engines)
 tfs = executable('tfs', 'main.cc', include_directories: includes, dependencies: [build_commit, tfs_dep],
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), install: true)

@@ -63,7 +63,7 @@ int failureWithLines(const char* command, const std::string& what, int code) {
   return code;
 }
 
-std::string fidText(InodeId inode) {
+std::string formatFid(InodeId inode) {
   return fmt::format("[{:#x}:{:#x}:0x0]", inode.value >> 32, inode.value & 0xffffffff);
 }
 

@@ -48,6 +48,6 @@ inline std::string shellWord(const std::string& word) {
 }
 
 // A file identifier as lfs writes it: [0x<high>:0x<low>:0x0], the halves of the inode number.
-std::string fidText(InodeId inode);
+std::string formatFid(InodeId inode);
 
 }  // namespace trainfs::tfs

@@ -9,12 +9,11 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr size_t kBarWidth = 20;
 
 const char* stateName(RebalanceJob::State state) {
   constexpr std::array kNames = {"running", "done", "incomplete", "cancelled"};
@@ -134,9 +133,7 @@ std::string formatRebalanceStatus(const std::string& fsname, const ManagerStatus
 std::string formatRebalanceProgress(const RebalanceJob& job) {
   const uint64_t total = job.bytesMoved + job.bytesLeft;
   const double done = total == 0 ? 0 : 1.0 * job.bytesMoved / total;
-  return fmt::format("[{:<{}}] {:3.0f}%  {} of about {}  {}",
-                     std::string(static_cast<size_t>(done * kBarWidth), '#'), kBarWidth, 100 * done,
-                     formatBytes(job.bytesMoved), formatBytes(total), printable(job.message));
+  return fmt::format("{}  {} of about {}  {}", progressBar(done), formatBytes(job.bytesMoved), formatBytes(total), printable(job.message));
 }
 
 std::string formatRebalanceMoves(const RebalanceJob& job) {

@@ -264,7 +264,7 @@ nlohmann::json topJson(const Mount& mount, const TopTable& table) {
     if (row.uid || row.file) json["threads"] = row.threads;
     if (table.by == TopBy::kJob || row.file) json["mounts"] = row.mounts;
     if (!row.file) continue;
-    json["fid"] = fidText(row.file->inode);
+    json["fid"] = formatFid(row.file->inode);
     json["size_bytes"] = row.file->sizeBytes;
     json["stripes"] = row.file->stripes;
   }

@@ -79,7 +79,7 @@ void fillMissingPaths(const Mount& mount, std::vector<activity::FileUse>& files)
 
 // A key that is limited to a directory gets paths from that directory, which is its mount's root.
 std::string displayPath(const Mount& mount, const activity::FileUse& file) {
-  if (file.path.empty()) return fidText(file.inode);
+  if (file.path.empty()) return formatFid(file.inode);
   const bool showsRoot = mount.root == "/" && mount.source.ends_with(":/" + mount.fsname);
   return showsRoot && mount.point.size() > 1 ? mount.point + file.path : file.path;
 }

@@ -10,7 +10,7 @@
 #include "admin/cluster/mds_connection.h"
 #include "backup/engine/backup_source.h"
 #include "backup/store_dump.h"
-#include "tfs/status/clock_health.h"
+#include "admin/health/clock_health.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -2,6 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "admin/mounts/mount_attributes.h"
+#include "admin/output/plain_text.h"
 #include "tfs/layout/fid.h"
 
 using namespace trainfs;

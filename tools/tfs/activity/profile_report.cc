@@ -7,7 +7,6 @@
 
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
-#include "tfs/layout/fid.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -7,7 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/output/json_text.h"
-#include "tfs/layout/fid.h"
+#include "admin/output/plain_text.h"
 
 namespace trainfs::tfs {
 namespace {

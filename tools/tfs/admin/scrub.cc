@@ -20,7 +20,6 @@
 #include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/ost_names.h"
-#include "tfs/layout/fid.h"
 #include "trainfs/protocol/object_id.h"
 
 namespace trainfs::tfs {

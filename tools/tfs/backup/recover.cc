@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "admin/cluster/file_systems.h"
+#include "tfs/access/sources.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/replicas_client.h"
 #include "admin/output/json_text.h"
@@ -12,7 +12,6 @@
 #include "backup/engine/backup_source.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
-#include "tfs/layout/fid.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs::tfs {

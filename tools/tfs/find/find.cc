@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "admin/cluster/cluster_cache.h"
+#include "tfs/access/cluster_cache.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"

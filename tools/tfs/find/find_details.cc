@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "admin/output/sizes.h"
-#include "tfs/quota/quota_owner.h"
+#include "admin/services/quota_owner.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

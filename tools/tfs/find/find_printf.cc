@@ -15,7 +15,7 @@
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
 #include "tfs/layout/layout_format.h"
-#include "tfs/quota/quota_owner.h"
+#include "admin/services/quota_owner.h"
 
 namespace trainfs::tfs {
 namespace {

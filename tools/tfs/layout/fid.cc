@@ -7,10 +7,6 @@
 
 namespace trainfs::tfs {
 
-std::string formatFid(InodeId inode) {
-  return "[" + fileFid(inode) + "]";
-}
-
 bool parseFid(const std::string& text, InodeId& inode) {
   std::string inner = text;
   if (inner.size() > 1 && inner.front() == '[' && inner.back() == ']')

@@ -12,7 +12,6 @@
 #include "striping/directory_stripes.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/directory_names.h"
-#include "tfs/layout/fid.h"
 #include "tree/tree_walk.h"
 
 namespace trainfs::tfs {

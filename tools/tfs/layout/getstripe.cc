@@ -8,7 +8,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "admin/cluster/cluster_cache.h"
+#include "tfs/access/cluster_cache.h"
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"

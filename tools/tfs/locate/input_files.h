@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/cluster_cache.h"
+#include "tfs/access/cluster_cache.h"
 #include "admin/output/progress.h"
 #include "tfs/locate/file_ranges.h"
 

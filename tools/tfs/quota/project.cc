@@ -14,8 +14,8 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/quota/project_options.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -13,9 +13,9 @@
 #include "admin/output/plain_text.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command.h"
-#include "tfs/cli/tree_walk.h"
 #include "tfs/tier/tier_commands.h"
 #include "tiering/rules.h"
+#include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -13,7 +13,6 @@
 #include "admin/services/tier_client.h"
 #include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
-#include "tfs/layout/fid.h"
 #include "tfs/tier/tier_commands.h"
 
 namespace trainfs::tfs {
