@@ -94,4 +94,12 @@ bool isSetGroupIdWithoutExecute(uint32_t mode) {
   return S_ISREG(mode) && (mode & (S_ISGID | S_IXGRP)) == S_ISGID;
 }
 
+bool runsWithFileGroup(uint32_t mode) {
+  return (mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
+}
+
+bool isLinkableByOthers(uint32_t mode) {
+  return S_ISREG(mode) && (mode & S_ISUID) == 0 && !runsWithFileGroup(mode);
+}
+
 }  // namespace trainfs

@@ -42,25 +42,18 @@ bool isDefaultAclOfFile(const Attributes& inode, const std::string& name) {
   return name == kDefaultAclXattr && !S_ISDIR(inode.mode);
 }
 
-// The rules of xattr(7). `wanted` is kMayRead or kMayWrite.
+// `wanted` is kMayRead or kMayWrite.
 Task<Done> mayUseXattr(Call& call, const Found& found, std::string name, uint8_t wanted) {
   if (name.empty() || name.size() > kXattrNameBytesMax) co_return Errno(ERANGE);
   const Attributes& inode = found.attributes;
   const bool writes = wanted == kMayWrite;
-  const Errno refusal(writes ? EPERM : ENODATA);
   if (const auto writable = call.mayChange(); writes && !writable) co_return writable;
-  if (aclNamed(name)) {
-    if (S_ISLNK(inode.mode)) co_return Errno(EOPNOTSUPP);
-    if (writes && !isDefaultAclOfFile(inode, name) && !call.owns(inode)) co_return refusal;
-  } else if (name.starts_with("trusted.") || name.starts_with("security.")) {
-    if (!call.isRoot() && (writes || name.starts_with("trusted."))) co_return refusal;
-  } else if (!name.starts_with("system.")) {
-    const bool isUsers = name.starts_with("user.");
-    if (isUsers && !S_ISREG(inode.mode) && !S_ISDIR(inode.mode)) co_return refusal;
-    if (isUsers && writes && S_ISDIR(inode.mode) && (inode.mode & S_ISVTX) != 0 &&
-        !call.owns(inode))
-      co_return refusal;
+  if (aclNamed(name) && S_ISLNK(inode.mode)) co_return Errno(EOPNOTSUPP);
+  const auto rule = xattrRule(call, inode, name, wanted);
+  if (rule == XattrRule::kModeDecides) {
     if (const auto allowed = co_await call.may(found, wanted); !allowed) co_return allowed;
+  } else if (rule != XattrRule::kAllowed && !isDefaultAclOfFile(inode, name)) {
+    co_return Errno(writes ? EPERM : ENODATA);
   }
   co_return ops::checkXattrName(name);
 }
@@ -98,14 +91,14 @@ Task<Done> changeMode(Call& call, const Found& found, uint32_t mode) {
 }
 
 Task<Done> changeOwner(Call& call, const Found& found, uint32_t uid, uint32_t gid) {
-  const Attributes& inode = found.attributes;
   SetAttrOp op{.uid = uid, .gid = gid};
   if (uid != kUnchangedId) op.mask |= kSetUid;
   if (gid != kUnchangedId) op.mask |= kSetGid;
-  const bool keepsOwner = uid == kUnchangedId || uid == inode.uid;
-  const bool mayHaveGroup = gid == kUnchangedId || gid == inode.gid || call.isInGroup(gid);
-  if (op.mask != 0 && !call.isRoot() && !(call.owns(inode) && keepsOwner && mayHaveGroup))
-    co_return Errno(EPERM);
+  const auto given = [](uint32_t id) {
+    return id != kUnchangedId ? std::optional(id) : std::nullopt;
+  };
+  const auto rule = chownRule(call, found.attributes, given(uid), given(gid));
+  if (op.mask != 0 && rule != ChownRule::kAllowed) co_return Errno(EPERM);
   co_return co_await sendChange(call, found, op);
 }
 
@@ -162,7 +155,7 @@ Task<std::string> listXattrs(Call& call, const Found& found) {
   if (!names) co_return names.error();
   std::string list;
   for (const auto& name : *names)
-    if (call.isRoot() || !name.starts_with("trusted.")) list.append(name).push_back('\0');
+    if (!isHiddenXattr(call, name)) list.append(name).push_back('\0');
   co_return list;
 }
 

@@ -19,8 +19,7 @@ bool isDirectory(const Found& found) {
 Task<Done> mayRemove(Call& call, const Place& place, bool asDirectory) {
   const auto allowed = co_await mayCreate(call, place);
   if (!allowed) co_return allowed;
-  const Attributes& parent = place.parent().attributes;
-  if ((parent.mode & S_ISVTX) != 0 && !call.owns(parent) && !call.owns(place.target.attributes))
+  if (isStickyFor(call, place.parent().attributes) && !call.owns(place.target.attributes))
     co_return Errno(EPERM);
   if (isDirectory(place.target) != asDirectory) co_return Errno(asDirectory ? ENOTDIR : EISDIR);
   co_return Done{};
@@ -43,12 +42,9 @@ Task<Done> awaitEntry(Call& call, Reply<ops::Entry> replied) {
   co_return Done{};
 }
 
-// See protected_hardlinks in proc_sys_fs(5).
 Task<Done> mayLinkTo(Call& call, const Found& file) {
   if (!call.session().protections().hardlinks || call.owns(file.attributes)) co_return Done{};
-  const uint32_t mode = file.attributes.mode;
-  const bool setsId = (mode & S_ISUID) != 0 || (mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
-  if (!S_ISREG(mode) || setsId) co_return Errno(EPERM);
+  if (!isLinkableByOthers(file.attributes.mode)) co_return Errno(EPERM);
   const auto allowed = co_await call.may(file, kMayRead | kMayWrite);
   co_return allowed.errnoOrZero() == EACCES ? Errno(EPERM) : allowed;
 }

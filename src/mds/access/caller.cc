@@ -56,7 +56,7 @@ bool Caller::hasForeignPrivileges(const InodeFacts& file) const {
   const auto& attributes = file.attributes;
   if (isRoot() || !S_ISREG(attributes.mode)) return false;
   const bool setsUser = (attributes.mode & S_ISUID) != 0;
-  const bool setsGroup = (attributes.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
+  const bool setsGroup = runsWithFileGroup(attributes.mode);
   return file.hasCapability || ((setsUser || setsGroup) && !owns(attributes)) ||
          (setsGroup && !isInGroup(attributes.gid));
 }

@@ -38,12 +38,9 @@ bool onlyClearsSetIdBits(const SetAttrOp& op, const Attributes& inode) {
          (changed & ~(inode.mode & kSetIdBits)) == 0;
 }
 
-// See protected_hardlinks in proc_sys_fs(5).
 bool isSafeToLink(const InodeFacts& file, const Caller& caller) {
-  const uint32_t mode = file.attributes.mode;
-  const bool setsId = (mode & S_ISUID) != 0 || (mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
   return caller.owns(file.attributes) ||
-         (S_ISREG(mode) && !setsId && caller.may(file, kMayRead | kMayWrite));
+         (isLinkableByOthers(file.attributes.mode) && caller.may(file, kMayRead | kMayWrite));
 }
 
 }  // namespace
@@ -89,10 +86,6 @@ Verdict ChangeRules::findEntryIn(const std::string& name, Place& place) {
   return {};
 }
 
-bool ChangeRules::isSticky(const InodeFacts& directory) const {
-  return (directory.attributes.mode & S_ISVTX) != 0 && !caller_.owns(directory.attributes);
-}
-
 Verdict ChangeRules::mayAddTo(const Place& place) const {
   if (caller_.may(place.directory, kMayChangeEntries)) return {};
   return place.entry ? Verdict{EEXIST} : kNoPermission;
@@ -102,7 +95,7 @@ Verdict ChangeRules::mayAddTo(const Place& place) const {
 // first in the queue of that name.
 Verdict ChangeRules::mayRemoveFrom(const Place& place) {
   if (!caller_.may(place.directory, kMayChangeEntries)) return kNoPermission;
-  if (!place.entry || !isSticky(place.directory)) return {};
+  if (!place.entry || !isStickyFor(caller_, place.directory.attributes)) return {};
   InodeFacts victim;
   if (const auto found = inquiry_.find(place.entry->inode, victim); !found.isAllowed())
     return found;
@@ -172,7 +165,8 @@ Verdict ChangeRules::findRenameTarget(const RenameOp& op, Place& target) {
   auto verdict = inquiry_.useDirectory(op.newParent, caller_, kMayExecute, target.directory);
   if (verdict.isAllowed()) verdict = findEntryIn(op.newName, target);
   if (verdict.error != kNameIsElsewhere) return verdict;
-  if (!caller_.isChecked() || !(op.exchange || isSticky(target.directory))) return {};
+  if (!caller_.isChecked() || !(op.exchange || isStickyFor(caller_, target.directory.attributes)))
+    return {};
   verdict = inquiry_.findRemoteName(op.newParent, op.newName, target.entry);
   remoteTarget_ = target.entry ? target.entry->inode : kNoInode;
   return verdict;
@@ -205,11 +199,13 @@ Verdict ChangeRules::reachForChange(InodeId inode, InodeFacts& facts) {
 }
 
 Verdict ChangeRules::checkOwnerChange(const SetAttrOp& op, const Attributes& inode) const {
-  if (!caller_.owns(inode)) return kNotTheOwner;
-  if ((op.mask & kSetUid) != 0 && op.uid != inode.uid && !caller_.isRoot())
-    return {EPERM, "only root may change the owner"};
-  if ((op.mask & kSetGid) != 0 && op.gid != inode.gid && !caller_.isInGroup(op.gid))
-    return {EPERM, "the user is not a member of that group"};
+  const auto given = [&](uint32_t bit, uint32_t id) {
+    return (op.mask & bit) != 0 ? std::optional(id) : std::nullopt;
+  };
+  const auto rule = chownRule(caller_, inode, given(kSetUid, op.uid), given(kSetGid, op.gid));
+  if (rule == ChownRule::kNeedsOwner) return kNotTheOwner;
+  if (rule == ChownRule::kNeedsRoot) return {EPERM, "only root may change the owner"};
+  if (rule != ChownRule::kAllowed) return {EPERM, "the user is not a member of that group"};
   const uint32_t protectedFlags = FS_IMMUTABLE_FL | FS_APPEND_FL;
   if ((op.mask & kSetFlags) != 0 && ((op.flags ^ inode.flags) & protectedFlags) != 0)
     return {EPERM, "the key may not change the immutable or append-only flag"};
@@ -248,12 +244,16 @@ Verdict ChangeRules::checkXattr(InodeId inode, const std::string& name, const st
   if (name == kLayoutXattr && value.starts_with(tiering::kExpectedSizePrefix) &&
       S_ISREG(attributes.mode))
     return inquiry_.useData(inode, caller_, auth::kGrantWrite, facts);  // sent before a truncation
-  if (aclNamed(name) || name == kLayoutXattr || name == striping::kStripesXattr)
+  // These two rules are stricter for a key than for a local user.
+  if (name == kLayoutXattr || name == striping::kStripesXattr)
     return caller_.owns(attributes) ? Verdict{} : kNotTheOwner;
-  if (!name.starts_with("user.")) return {EPERM, "the key may change only user.* attributes"};
-  if (!S_ISREG(attributes.mode) && !S_ISDIR(attributes.mode)) return {EPERM};
-  if (S_ISDIR(attributes.mode) && isSticky(facts)) return kNotTheOwner;
-  return caller_.may(facts, kMayWrite) ? Verdict{} : kNoPermission;
+  if (!aclNamed(name) && !name.starts_with("user."))
+    return {EPERM, "the key may change only user.* attributes"};
+  const auto rule = xattrRule(caller_, attributes, name, kMayWrite);
+  if (rule == XattrRule::kModeDecides)
+    return caller_.may(facts, kMayWrite) ? Verdict{} : kNoPermission;
+  if (rule == XattrRule::kNeedsOwner) return kNotTheOwner;
+  return rule == XattrRule::kAllowed ? Verdict{} : Verdict{EPERM};
 }
 
 // ---- data ----

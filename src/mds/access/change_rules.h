@@ -53,7 +53,6 @@ class ChangeRules {
   Verdict checkOwnerChange(const SetAttrOp& op, const Attributes& inode) const;
   Verdict checkXattr(InodeId inode, const std::string& name, const std::string& value);
   Verdict checkWriter(InodeId inode, InodeFacts& facts);
-  bool isSticky(const InodeFacts& directory) const;
 
   Inquiry& inquiry_;
   ChangeRequest& request_;

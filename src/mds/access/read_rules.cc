@@ -37,10 +37,6 @@ Verdict checkOpen(Inquiry& inquiry, InodeId inode, bool writing, uint8_t& access
   return readable.isUndecided() ? readable : verdict;
 }
 
-bool isHiddenXattr(const Caller& caller, std::string_view name) {
-  return !caller.isRoot() && name.starts_with("trusted.");
-}
-
 Verdict checkGetxattr(Inquiry& inquiry, InodeId inode, std::string_view name) {
   if (!inquiry.principal().key().needsGrants()) return {};
   const auto& caller = inquiry.principal().caller();

@@ -21,7 +21,4 @@ Verdict checkMove(Inquiry& inquiry, InodeId inode, uint64_t token);
 // `creator` is the claimed identity, or null if the hold reserves no inode numbers.
 Verdict checkHold(Inquiry& inquiry, InodeId directory, const Identity* creator);
 
-// Linux shows trusted.* attributes only to root.
-bool isHiddenXattr(const Caller& caller, std::string_view name);
-
 }  // namespace trainfs::mds

@@ -222,3 +222,28 @@ TEST_CASE("set-ID bits are foreign unless the user could set them") {
   capable.hasCapability = true;
   CHECK(alice.hasForeignPrivileges(capable));
 }
+
+TEST_CASE("the rules for owners, sticky directories and xattrs depend on the user") {
+  auth::KeyInfo key;
+  key.rootSquash = true;
+  const Caller owner(key, {.uid = 1, .gid = 10, .groups = {11}});
+  const Caller other(key, {.uid = 2, .gid = 10});
+  const Attributes file{.mode = S_IFREG | 0666, .uid = 1, .gid = 12};
+  const Attributes sticky{.mode = S_IFDIR | S_ISVTX | 0777, .uid = 1};
+
+  CHECK(chownRule(owner, file, 1, 11) == ChownRule::kAllowed);
+  CHECK(chownRule(owner, file, {}, 12) == ChownRule::kAllowed);
+  CHECK(chownRule(owner, file, {}, 13) == ChownRule::kNeedsMembership);
+  CHECK(chownRule(owner, file, 2, {}) == ChownRule::kNeedsRoot);
+  CHECK(chownRule(other, file, {}, 10) == ChownRule::kNeedsOwner);
+
+  CHECK(xattrRule(other, file, "user.a", kMayWrite) == XattrRule::kModeDecides);
+  CHECK(xattrRule(owner, sticky, "user.a", kMayWrite) == XattrRule::kModeDecides);
+  CHECK(xattrRule(other, sticky, "user.a", kMayWrite) == XattrRule::kNeedsOwner);
+  CHECK(xattrRule(other, sticky, "user.a", kMayRead) == XattrRule::kModeDecides);
+  CHECK(xattrRule(owner, {.mode = S_IFIFO, .uid = 1}, "user.a", kMayRead) == XattrRule::kRefused);
+  CHECK(xattrRule(other, file, kAccessAclXattr, kMayWrite) == XattrRule::kNeedsOwner);
+  CHECK(xattrRule(owner, file, "trusted.a", kMayRead) == XattrRule::kRefused);
+  CHECK(xattrRule(owner, file, "security.a", kMayRead) == XattrRule::kAllowed);
+  CHECK(xattrRule(owner, file, "security.a", kMayWrite) == XattrRule::kRefused);
+}
