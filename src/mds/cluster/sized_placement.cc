@@ -18,7 +18,7 @@ using Chains = std::vector<ChainId>;
 // Ordinary choices that are tried before all chains are searched.
 constexpr int kQuickAttempts = 4;
 
-Placement refused(int error, std::string message) {
+Placement refusedPlacement(int error, std::string message) {
   return {.error = error, .message = std::move(message)};
 }
 
@@ -98,30 +98,31 @@ class SizedPlacement {
   }
 
   Placement lacksSpace(uint64_t missing, const std::string& where) const {
-    return refused(ENOSPC,
-                   fmt::format("not enough space {}: {} needed, {} missing", where,
-                               describeBytes(wish_.sizeBytes * copies_), describeBytes(missing)));
+    return refusedPlacement(
+        ENOSPC, fmt::format("not enough space {}: {} needed, {} missing", where,
+                            describeBytes(wish_.sizeBytes * copies_), describeBytes(missing)));
   }
 
   // ---- chains and OSTs that the caller has named ----
 
   Placement checkOst(uint32_t ost) const {
     if (osts_.find(ost) == nullptr)
-      return refused(EINVAL, "there is no " + nameOf(ost) + "; 'tfs osts' lists the OSTs");
-    if (osts_.config().isRemoved(ost)) return refused(EINVAL, nameOf(ost) + " has been removed");
-    if (osts_.isLost(ost)) return refused(EINVAL, nameOf(ost) + " has been declared lost");
+      return refusedPlacement(EINVAL, "there is no " + nameOf(ost) + "; 'tfs osts' lists the OSTs");
+    if (osts_.config().isRemoved(ost))
+      return refusedPlacement(EINVAL, nameOf(ost) + " has been removed");
+    if (osts_.isLost(ost)) return refusedPlacement(EINVAL, nameOf(ost) + " has been declared lost");
     if (osts_.config().isDraining(ost))
-      return refused(EINVAL, nameOf(ost) + " is being drained and takes no new data");
-    if (!takesObjects(ost)) return refused(EHOSTDOWN, nameOf(ost) + " is down");
+      return refusedPlacement(EINVAL, nameOf(ost) + " is being drained and takes no new data");
+    if (!takesObjects(ost)) return refusedPlacement(EHOSTDOWN, nameOf(ost) + " is down");
     return {};
   }
 
   Placement checkChain(ChainId chain) const {
     if (!isReplicated(chain)) return checkOst(chain.value);
     const ChainRow* row = osts_.chain(chain);
-    if (row == nullptr) return refused(EINVAL, "there is no chain " + chainName(chain));
+    if (row == nullptr) return refusedPlacement(EINVAL, "there is no chain " + chainName(chain));
     if (!row->isWritable())
-      return refused(EHOSTDOWN, "chain " + chainName(chain) + " cannot take writes now");
+      return refusedPlacement(EHOSTDOWN, "chain " + chainName(chain) + " cannot take writes now");
     return {};
   }
 
@@ -130,7 +131,7 @@ class SizedPlacement {
     for (const ChainId chain : chains) {
       if (auto wrong = checkChain(chain); wrong.error != 0) return wrong;
       if (wantsPlace() && std::ranges::none_of(placers_.membersOf(chain), atPlace))
-        return refused(EINVAL, "the requested OSTs are not all " + describePlace());
+        return refusedPlacement(EINVAL, "the requested OSTs are not all " + describePlace());
     }
     if (const uint64_t missing = missingBytes(chains); missing != 0)
       return lacksSpace(missing, "on the requested OSTs");
@@ -152,8 +153,8 @@ class SizedPlacement {
 
   Placement awaitsChains(const Pool* pool) const {
     osts_.wantChains(nameOfPool(pool), copies_);
-    return refused(EAGAIN, fmt::format("no chain with {} copies can take writes in {} yet", copies_,
-                                       describePool(pool)));
+    return refusedPlacement(EAGAIN, fmt::format("no chain with {} copies can take writes in {} yet",
+                                                copies_, describePool(pool)));
   }
 
   // Nothing if the chain must not be chosen.
@@ -217,13 +218,15 @@ class SizedPlacement {
       return takesObjects(entry.first) && isInPool(pool, entry.first) && isAtPlace(entry.first);
     };
     if (std::ranges::none_of(osts_.all(), suits))
-      return refused(wantsPlace() ? EINVAL : ENOSPC,
-                     fmt::format("{} has no OST{} that is up and takes new data; see 'tfs osts'",
-                                 describePool(pool), wantsPlace() ? " " + describePlace() : ""));
+      return refusedPlacement(
+          wantsPlace() ? EINVAL : ENOSPC,
+          fmt::format("{} has no OST{} that is up and takes new data; see 'tfs osts'",
+                      describePool(pool), wantsPlace() ? " " + describePlace() : ""));
     if (placers_.domainsOf(pool) < copies_)
-      return refused(ENOSPC, fmt::format("{} has too few storage nodes for {} copies",
-                                         describePool(pool), copies_));
-    return copies_ == 1 ? refused(ENOSPC, "no other OST has free space") : awaitsChains(pool);
+      return refusedPlacement(ENOSPC, fmt::format("{} has too few storage nodes for {} copies",
+                                                  describePool(pool), copies_));
+    return copies_ == 1 ? refusedPlacement(ENOSPC, "no other OST has free space")
+                        : awaitsChains(pool);
   }
 
   // As for a new file, there are fewer stripes than requested if fewer OSTs have the space.

@@ -17,16 +17,16 @@ std::string copy(capnp::Data::Reader in) {
   return std::string(reinterpret_cast<const char*>(in.begin()), in.size());
 }
 
-Time decode(rpc::Time::Reader in) {
+Time decodeWireTime(rpc::Time::Reader in) {
   return {in.getSeconds(), in.getNanoseconds()};
 }
 
-void encode(const Time& in, rpc::Time::Builder out) {
+void encodeWireTime(const Time& in, rpc::Time::Builder out) {
   out.setSeconds(in.seconds);
   out.setNanoseconds(in.nanoseconds);
 }
 
-void encode(const Attributes& in, rpc::Attributes::Builder out) {
+void encodeWireAttributes(const Attributes& in, rpc::Attributes::Builder out) {
   out.setInode(in.inode.value);
   out.setMode(in.mode);
   out.setUid(in.uid);
@@ -36,15 +36,15 @@ void encode(const Attributes& in, rpc::Attributes::Builder out) {
   out.setUsedBytes(in.usedBytes);
   out.setDevice(in.device);
   out.setFlags(in.flags);
-  encode(in.atime, out.initAtime());
-  encode(in.mtime, out.initMtime());
-  encode(in.ctime, out.initCtime());
-  encode(in.btime, out.initBtime());
+  encodeWireTime(in.atime, out.initAtime());
+  encodeWireTime(in.mtime, out.initMtime());
+  encodeWireTime(in.ctime, out.initCtime());
+  encodeWireTime(in.btime, out.initBtime());
   out.setSettings(in.settings);
   out.setAcls(in.acls);
   out.setProject(in.project);
   out.setAbsentXattrs(in.absentXattrs);
-  encode(in.setAt, out.initSetAt());
+  encodeWireTime(in.setAt, out.initSetAt());
 }
 
 Status keepOpen(capnp::List<uint64_t>::Reader in, ChangeRequest& out) {
@@ -94,8 +94,8 @@ SetAttrOp decodeSetAttr(rpc::SetAttr::Reader in) {
           .uid = in.getUid(),
           .gid = in.getGid(),
           .sizeBytes = in.getSizeBytes(),
-          .atime = decode(in.getAtime()),
-          .mtime = decode(in.getMtime()),
+          .atime = decodeWireTime(in.getAtime()),
+          .mtime = decodeWireTime(in.getMtime()),
           .flags = in.getFlags(),
           .keepBytes = in.getKeepBytes(),
           .project = in.getProject()};
@@ -128,7 +128,8 @@ Status decodeAccessed(capnp::List<rpc::Accessed>::Reader in, ChangeRequest& out)
   if (in.size() > kAccessedMax) return Errno(E2BIG);
   AccessedOp accessed;
   for (auto file : in)
-    accessed.files.push_back({{file.getInode()}, decode(file.getTime()), file.getSettings()});
+    accessed.files.push_back(
+        {{file.getInode()}, decodeWireTime(file.getTime()), file.getSettings()});
   out.op = std::move(accessed);
   return Done{};
 }
@@ -140,7 +141,7 @@ Result<ReportOp> decode(rpc::Report::Reader in) {
   ReportOp report{.inode = {in.getInode()},
                   .sizeBytes = in.getSizeBytes(),
                   .usedBytes = in.getUsedBytes(),
-                  .mtime = decode(in.getMtime()),
+                  .mtime = decodeWireTime(in.getMtime()),
                   .stillWriting = in.getStillWriting(),
                   .killPrivileges = in.getKillPrivileges(),
                   .settings = in.getSettings(),
@@ -216,7 +217,7 @@ std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in) {
                        .name = copy(change.getName()),
                        .uid = change.getUid(),
                        .gid = change.getGid(),
-                       .time = decode(change.getTime()),
+                       .time = decodeWireTime(change.getTime()),
                        .permissions = change.getPermissions(),
                        .writing = change.getWriting(),
                        .report = *decode(change.getReport())});
@@ -258,7 +259,7 @@ Result<std::vector<FileLock>> decodeLocks(capnp::List<rpc::FileLock>::Reader in)
 }
 
 void encode(const Node& in, rpc::Node::Builder out) {
-  encode(in.attributes, out.initAttributes());
+  encodeWireAttributes(in.attributes, out.initAttributes());
   out.setLease(in.lease.value);
   out.setRoom(in.room);
   out.setElsewhere(in.elsewhere);
@@ -304,7 +305,7 @@ void encode(const NamesPage& in, rpc::Session::NamesResults::Builder out) {
 void encode(const ChangeRecord& in, rpc::Change::Builder out) {
   out.setIndex(in.index);
   out.setType(static_cast<uint8_t>(in.type));
-  encode(in.time, out.initTime());
+  encodeWireTime(in.time, out.initTime());
   out.setLastLink(in.lastLink);
   out.setHasOwner(in.hasOwner);
   out.setUid(in.uid);

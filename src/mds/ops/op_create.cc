@@ -58,7 +58,7 @@ Result<Outcome> openExisting(const CreateOp& op, const Command& command, Txn& tx
   return Outcome{.inode = inode, .existed = true};
 }
 
-ChangeType changeType(uint32_t mode) {
+ChangeType creationType(uint32_t mode) {
   switch (mode & S_IFMT) {
     case S_IFREG:
       return ChangeType::kCreate;
@@ -110,7 +110,7 @@ Result<Outcome> run(const CreateOp& op, const Command& command, Txn& txn) {
   linkNewInode(op, command, txn, *parent, *key, *std::move(record));
   logChange(
       txn, command,
-      {.type = changeType(op.mode), .target = op.newInode, .parent = op.parent, .name = op.name});
+      {.type = creationType(op.mode), .target = op.newInode, .parent = op.parent, .name = op.name});
   return Outcome{.inode = op.newInode};
 }
 

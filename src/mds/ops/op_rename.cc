@@ -16,7 +16,7 @@ namespace trainfs::mds {
 namespace {
 
 // No tree that came about by commands has a cycle; a longer way up than this is a damaged store.
-constexpr uint32_t kDepthMax = 1u << 24;
+constexpr uint32_t kAncestorsMax = 1u << 24;
 
 // All that a rename reads, before it changes anything.
 struct Rename {
@@ -35,7 +35,7 @@ struct Rename {
 
 // Whether `directory` is `ancestor` or below it.
 bool isWithin(const View& view, InodeRecord directory, InodeId ancestor) {
-  for (uint32_t depth = 0; depth < kDepthMax; depth++) {
+  for (uint32_t depth = 0; depth < kAncestorsMax; depth++) {
     if (directory.attributes.inode == ancestor) return true;
     if (directory.attributes.inode == kRootInode) return false;
     auto parent = findInode(view, directory.parent);

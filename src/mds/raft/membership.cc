@@ -14,8 +14,8 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr kj::Duration kAnswerMax = 3 * kj::SECONDS, kPause = 500 * kj::MILLISECONDS;
-constexpr kj::Duration kHandOverMax = 10 * kj::SECONDS, kHandOverAgain = 1 * kj::SECONDS;
+constexpr kj::Duration kReplicaTimeout = 3 * kj::SECONDS, kPause = 500 * kj::MILLISECONDS;
+constexpr kj::Duration kHandOverTimeout = 10 * kj::SECONDS, kHandOverAgain = 1 * kj::SECONDS;
 constexpr int kMissesMax = 20;  // pauses without an answer of a replica that is to be filled
 
 const Member* find(const Members& members, ReplicaId id) {
@@ -30,7 +30,7 @@ size_t voters(const Members& members) {
 // A script may add a replica right after starting it, before it listens.
 kj::Promise<kj::Own<ReplicaConnection>> connectToStartingServer(const Network& network,
                                                                 std::string address) {
-  for (const auto end = network.timer.now() + kAnswerMax;;) {
+  for (const auto end = network.timer.now() + kReplicaTimeout;;) {
     try {
       co_return co_await connectToServer(network, address);
     } catch (const kj::Exception& exception) {
@@ -87,7 +87,8 @@ kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
   co_await network_.lookUp(address);
   auto& timer = network_.timer;
   auto connection = co_await connectToStartingServer(network_, address);
-  auto response = co_await timer.timeoutAfter(kAnswerMax, connection->mds.replicasRequest().send());
+  auto response =
+      co_await timer.timeoutAfter(kReplicaTimeout, connection->mds.replicasRequest().send());
   KJ_REQUIRE(response.getError() == 0, "it does not accept this server as privileged (root)");
   auto status = response.getStatus();
   Candidate candidate{.member = decode(status.getSelf())};
@@ -111,7 +112,8 @@ kj::Promise<Membership::Candidate> Membership::meet(std::string address) {
 kj::Promise<bool> Membership::isFilled(Member member) {
   auto connection = co_await connectToServer(network_, member.address);
   auto& timer = network_.timer;
-  auto response = co_await timer.timeoutAfter(kAnswerMax, connection->mds.replicasRequest().send());
+  auto response =
+      co_await timer.timeoutAfter(kReplicaTimeout, connection->mds.replicasRequest().send());
   co_return response.getStatus().getAppliedIndex() != 0;
 }
 
@@ -196,7 +198,7 @@ kj::Promise<Membership::Answer> Membership::handOver(ReplicaId to) {
   for (bool asked = false; replica_.isServing();) {
     // An election's time is all that it is given. If it needs that long, it is asked again.
     asked |= replica_.handOver(to);
-    bool isOver = timer.now() - begin >= (asked ? kHandOverMax : kHandOverAgain);
+    bool isOver = timer.now() - begin >= (asked ? kHandOverTimeout : kHandOverAgain);
     if (isOver && asked)
       co_return Answer{ETIMEDOUT, "the other replica did not take over as leader in time"};
     if (isOver)

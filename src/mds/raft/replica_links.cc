@@ -15,7 +15,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr size_t kWaitingMax = 64;  // letters
+constexpr size_t kQueuedLettersMax = 64;  // letters
 // Letters that were sent and not answered: what a slow replica costs in memory.
 constexpr uint32_t kUnderWayMax = 64;
 constexpr kj::Duration kLetterAnswerMax = 5 * kj::SECONDS;
@@ -32,7 +32,7 @@ class ReplicaLinks::Link {
 
   void send(const Member& to, ReplicaLetter letter) {
     if (to.address != to_.address) moved_ = true, to_ = to;
-    if (waiting_.size() == kWaitingMax) waiting_.pop_front();
+    if (waiting_.size() == kQueuedLettersMax) waiting_.pop_front();
     waiting_.push_back(std::move(letter));
     more_.notify();
   }

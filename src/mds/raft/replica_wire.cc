@@ -7,7 +7,7 @@
 namespace trainfs::mds {
 namespace {
 
-void encode(const ReplicaLetter::Moment& in, rpc::Moment::Builder out) {
+void encodeMoment(const ReplicaLetter::Moment& in, rpc::Moment::Builder out) {
   out.setTerm(in.term);
   out.setAt(in.at);
 }
@@ -31,8 +31,8 @@ Member decode(rpc::Member::Reader in) {
 }
 
 void encode(const ReplicaLetter& in, rpc::Letter::Builder out) {
-  encode(in.sent, out.initSent());
-  encode(in.heard, out.initHeard());
+  encodeMoment(in.sent, out.initSent());
+  encodeMoment(in.heard, out.initHeard());
   out.setHead(bytes(in.head));
   auto entries = out.initEntries(in.entries.size());
   for (size_t i = 0; i < in.entries.size(); ++i) {

@@ -16,8 +16,8 @@ namespace {
 
 constexpr uint32_t kLinksOfEmpty = 2;
 
-struct Role {
-  Role(const StripesPart& part, const View& view)
+struct StripeRole {
+  StripeRole(const StripesPart& part, const View& view)
       : mdt(mdtIndex(view)), directory(part.directory.inode) {
     bool any = part.first < part.end;
     loses = any && striping::mdtOf(part.before, directory, part.first) == mdt;
@@ -58,11 +58,11 @@ void putXattrs(Txn& txn, const NewInodePart& directory) {
 }  // namespace
 
 bool hasNamesAfter(const StripesPart& part, const View& view) {
-  return Role(part, view).stays;
+  return StripeRole(part, view).stays;
 }
 
 bool isAsPlanned(const StripesPart& part, const View& view) {
-  Role role(part, view);
+  StripeRole role(part, view);
   auto record = findInode(view, role.directory);
   if (record.has_value() != role.had) return false;
   if (!record) return !part.directory.record.empty();
@@ -78,7 +78,7 @@ bool isAsPlanned(const StripesPart& part, const View& view) {
 }
 
 void change(const StripesPart& part, Txn& txn) {
-  Role role(part, txn);
+  StripeRole role(part, txn);
   auto record = findInode(txn, role.directory);
   if (!record) {
     record = decodeInode(role.directory, part.directory.record);
