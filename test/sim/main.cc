@@ -200,9 +200,9 @@ class Schedule {
   void requireSound(Mds& leader) {
     auto problems = mds::problemsOf(*leader.store().snapshot());
     auto& core = leader.core();
-    mds::NameCheck names(
-        mds::NameCheck::Task::kFind,
-        {core.store(), core.participant, core.coordinator, core.choices, core.timer()});
+    mds::NameCheck names(mds::NameCheck::Task::kFind,
+                         {core.leader.store, core.crossMdt.participant, core.crossMdt.coordinator,
+                          core.mutations.choices, core.leader.timer});
     for (bool end = false; !end;) {
       auto found = await(names.next());
       end = found.end;

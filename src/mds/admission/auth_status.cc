@@ -41,7 +41,7 @@ void encodeAuthStatus(auth::Keyring& keyring, const ServerPeer::All& servers, co
   out.setKeyFile(keyring.file().c_str());
 
   std::vector<std::shared_ptr<Session>> sessions;
-  if (core != nullptr) sessions = core->sessions.all();
+  if (core != nullptr) sessions = core->clients.sessions.all();
   std::erase_if(sessions, [](const auto& session) { return session->ending; });
   auto peers = out.initPeers(servers.size() + sessions.size());
   uint32_t next = 0;

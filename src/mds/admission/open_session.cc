@@ -19,11 +19,11 @@ namespace {
 // Whether the peer's key may resume the session. A client that has just got its key keeps its
 // session, which then belongs to that key.
 kj::Promise<bool> claimSession(Core& core, Peer peer, std::shared_ptr<Session> session) {
-  const bool isOptional = core.options.keyring->policy()->mode == auth::Mode::kOptional;
+  const bool isOptional = core.leader.options.keyring->policy()->mode == auth::Mode::kOptional;
   if (session->keyId == 0 && (isOptional || !peer.isRestricted()))
     co_await core.service.bind(session, peer.key->id);
   if (session->keyId == peer.key->id) co_return true;
-  core.statistics.accessDenied.add();
+  core.leader.statistics.accessDenied.add();
   auth::auditRefusal(peer.actor(), "Mds.openSession",
                      "session " + std::to_string(session->id.value) + " is not this key's");
   co_return false;
@@ -63,7 +63,7 @@ kj::Promise<OpenedSession> openOrResume(std::shared_ptr<Core> core, Peer peer,
   claims.locks = *std::move(locks);
   claims.reclaim = decodeReclaim(request);
   if (core->service.valid(id, request.getResumeEpoch())) {
-    auto session = core->sessions.find(id);
+    auto session = core->clients.sessions.find(id);
     // While keys are optional, a client with a key may reach a replica that has none yet.
     if (peer.key && !co_await claimSession(*core, peer, session))
       co_return OpenedSession{.error = ESTALE, .message = "the session belongs to another key"};

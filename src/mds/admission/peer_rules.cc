@@ -13,7 +13,7 @@ namespace {
 
 // The floor rises first, so no session can slip in between the steps of an upgrade.
 bool hasKeyLevel(const Core& core) {
-  return core.levels.stored().floor >= kLevelKeys;
+  return core.cluster.levels.stored().floor >= kLevelKeys;
 }
 
 bool needsReservedPort(const Core& core) {
@@ -21,7 +21,7 @@ bool needsReservedPort(const Core& core) {
 }
 
 OpenedSession denySession(Core& core, const Peer& peer, const std::string& reason) {
-  core.statistics.accessDenied.add();
+  core.leader.statistics.accessDenied.add();
   auth::auditRefusal(peer.actor(), "Mds.openSession", reason);
   return {.error = EACCES, .message = auth::kAccessDenied + reason};
 }
@@ -49,9 +49,9 @@ OpenedSession refusalOfSession(Core& core, const Peer& peer) {
 }
 
 void evictBarredSessions(Core& core) {
-  const auto policy = core.options.keyring->policy();
+  const auto policy = core.leader.options.keyring->policy();
   const bool checksPorts = needsReservedPort(core);
-  for (const auto& session : core.sessions.all()) {
+  for (const auto& session : core.clients.sessions.all()) {
     if (policy->isRevoked(session->keyId))
       core.service.evict(session, "its key has been revoked");
     else if (checksPorts && session->known && !session->actor.key && !session->hasReservedPort)

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "mds/cluster/ost_figures.h"
-#include "mds/model/keys.h"
 #include "mds/model/records.h"
 #include "mds/namespace/inodes.h"
 #include "mds/namespace/namespace.h"
@@ -17,18 +16,18 @@
 namespace trainfs::mds {
 namespace {
 
-// The event loop does nothing else while it reads the inodes of one batch.
-constexpr size_t kInodesPerBatch = 1024;
+constexpr size_t kRecreatedPerPage = 1024;  // objects
 // Together these stay below the OSS's timeout for a registration.
 constexpr kj::Duration kScanTimePerCall = 1 * kj::SECONDS;
 constexpr kj::Duration kRecreateTimeout = 8 * kj::SECONDS;
 constexpr kj::Duration kLeasePoll = 100 * kj::MILLISECONDS;
 
-// Adds the objects of the inode that the OST had or may have had. The `exists` flags alone are not
+using SizedObjects = std::vector<std::pair<ObjectId, uint64_t>>;  // with their sizes in bytes
+
+// Adds the objects of the file that the OST had or may have had. The `exists` flags alone are not
 // enough while the file is open for writing, because a writer reports them late.
 void addObjectsOn(uint32_t index, const View& view, const InodeRecord& record,
-                  std::vector<std::pair<ObjectId, uint64_t>>& objects) {
-  if (!record.isRegular()) return;
+                  SizedObjects& objects) {
   const InodeId inode = record.attributes.inode;
   const auto layout = decodeLayoutOf(record);
   for (const auto& [object, chain, exists] : striping::objectsOf(inode, layout, false)) {
@@ -42,8 +41,18 @@ void addObjectsOn(uint32_t index, const View& view, const InodeRecord& record,
   }
 }
 
-kj::Promise<void> recreate(rpc::OssControl::Client control,
-                           const std::vector<std::pair<ObjectId, uint64_t>>& objects) {
+SizedObjects nextObjectsOn(uint32_t index, const View& view, FileCursor& files) {
+  SizedObjects objects;
+  ScanPage page({.workMax = kRecreatedPerPage, .skipsCorrupt = true});
+  files.advance(view, page, [&](const InodeRecord& record) {
+    const size_t before = objects.size();
+    addObjectsOn(index, view, record, objects);
+    page.addWork(objects.size() - before);
+  });
+  return objects;
+}
+
+kj::Promise<void> recreate(rpc::OssControl::Client control, const SizedObjects& objects) {
   if (objects.empty()) return kj::evalLast([] {});
   auto request = control.recreateRequest();
   auto list = request.initObjects(objects.size());
@@ -162,23 +171,6 @@ kj::Promise<Refusal> LostOsts::prepareReplacement(Candidate candidate,
                   nameOf(index), index)};
 }
 
-LostOsts::Batch LostOsts::nextBatch(uint32_t index, const std::string& fromKey) const {
-  Batch batch;
-  const auto view = parts_.store.snapshot();
-  size_t inodes = 0;
-  view->scan(fromKey, inodesPrefix(), [&](std::string_view key, std::string_view value) {
-    if (inodes++ == kInodesPerBatch || batch.objects.size() >= kInodesPerBatch) {
-      batch.nextKey = key;
-      return false;
-    }
-    // The data of a corrupt inode cannot be read anyway, and `tfs fsck` reports the inode.
-    (void)kj::runCatchingExceptions(
-        [&] { addObjectsOn(index, *view, decodeInode(inodeOfKey(key), value), batch.objects); });
-    return true;
-  });
-  return batch;
-}
-
 // The OST stays lost during the scan, so no file gets new data on it.
 kj::Promise<Refusal> LostOsts::continueScan(Candidate candidate, rpc::OssControl::Client control) {
   const auto start = parts_.timer.now();
@@ -187,22 +179,22 @@ kj::Promise<Refusal> LostOsts::continueScan(Candidate candidate, rpc::OssControl
       co_return Refusal{EBUSY, "another target is taking over this index"};
     spdlog::info("{}: target {} is taking over; marking the lost objects on it",
                  nameOf(candidate.index), candidate.uuid);
-    scan = {.uuid = candidate.uuid, .nextKey = inodesPrefix()};
+    scan = {.uuid = candidate.uuid};
   }
-  for (std::string nextKey = scans_[candidate.index].nextKey; !nextKey.empty();) {
+  for (FileCursor files = scans_[candidate.index].files; !files.isAtEnd();) {
     if (parts_.timer.now() - start >= kScanTimePerCall)
       co_return Refusal{EBUSY, "marking the objects of the former target as lost"};
     scans_[candidate.index].lastCall = parts_.timer.now();
-    const auto batch = nextBatch(candidate.index, nextKey);
+    const auto objects = nextObjectsOn(candidate.index, *parts_.store.snapshot(), files);
     try {
-      co_await parts_.timer.timeoutAfter(kRecreateTimeout, recreate(control, batch.objects));
+      co_await parts_.timer.timeoutAfter(kRecreateTimeout, recreate(control, objects));
     } catch (const kj::Exception& exception) {
       co_return Refusal{EAGAIN, "cannot mark the lost objects: " + words(exception)};
     }
     const auto scan = scans_.find(candidate.index);
     if (scan == scans_.end() || scan->second.uuid != candidate.uuid)
       co_return Refusal{EBUSY, "the state of the OST has changed"};
-    scan->second.nextKey = nextKey = batch.nextKey;
+    scan->second.files = files;
   }
   co_return Refusal{};
 }

@@ -13,6 +13,7 @@
 
 #include "mds/cluster/cluster_map.h"
 #include "mds/cluster/config_service.h"
+#include "mds/namespace/paged_scan.h"
 #include "mds/store/store.h"
 #include "oss.capnp.h"
 
@@ -48,12 +49,8 @@ class LostOsts {
   // How far the inodes have been searched for a candidate. A new leader starts again.
   struct Scan {
     std::string uuid;
-    std::string nextKey;  // empty: finished
+    FileCursor files;
     kj::TimePoint lastCall = kj::origin<kj::TimePoint>();
-  };
-  struct Batch {
-    std::vector<std::pair<ObjectId, uint64_t>> objects;  // with their sizes in bytes
-    std::string nextKey;
   };
 
   std::string nameOf(uint32_t index) const { return ostName(parts_.osts.map().fsname, index); }
@@ -62,7 +59,6 @@ class LostOsts {
   bool mayBeServing(uint32_t index) const;
   kj::Promise<bool> responds(uint32_t index);
   kj::Promise<Refusal> addToConfig(uint32_t index);
-  Batch nextBatch(uint32_t index, const std::string& fromKey) const;
   kj::Promise<Refusal> continueScan(Candidate candidate, rpc::OssControl::Client control);
 
   Parts parts_;

@@ -1,7 +1,5 @@
 #include "mds/drain/ost_scan.h"
 
-#include <kj/exception.h>
-
 #include <algorithm>
 #include <string_view>
 
@@ -10,6 +8,7 @@
 #include "mds/model/records.h"
 #include "mds/namespace/held_directories.h"
 #include "mds/namespace/moves.h"
+#include "mds/namespace/paged_scan.h"
 #include "mds/namespace/shares.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
@@ -32,25 +31,14 @@ class OstScan {
     for (size_t kind = from.empty() ? 0 : kScanOrder.find(from[0]); kind < kScanOrder.size();
          ++kind, from.clear()) {
       const auto prefix = kScanOrder.substr(kind, 1);
-      view.scan(
-          from.empty() ? prefix : std::string_view(from), prefix,
-          [&](std::string_view key, std::string_view value) { return visit(view, key, value); });
+      step_.next = page_.read(view, from.empty() ? prefix : std::string_view(from), prefix,
+                              [&](auto key, auto value) { read(view, key, value); });
       if (!step_.next.empty()) break;
     }
     return std::move(step_);
   }
 
  private:
-  bool visit(const View& view, std::string_view key, std::string_view value) {
-    if (records_++ == kScanRecordsPerStep || stripes_ >= kScanStripesPerStep) {
-      step_.next = key;
-      return false;
-    }
-    // The data of a corrupt record cannot be read anyway, and `tfs fsck` reports the record.
-    (void)kj::runCatchingExceptions([&] { read(view, key, value); });
-    return true;
-  }
-
   void read(const View& view, std::string_view key, std::string_view value) {
     if (key.starts_with(kReservationsPrefix)) {
       const Reservation reservation = decodeReservation(value);
@@ -75,7 +63,7 @@ class OstScan {
   std::set<uint32_t> ostsOf(const Layout& layout) {
     std::set<uint32_t> named;
     for (const Component& component : layout.components) {
-      stripes_ += component.chains.size();
+      page_.addWork(component.chains.size());
       for (const ChainId chain : component.chains)
         if (osts_.contains(chain.value)) named.insert(chain.value);
     }
@@ -126,7 +114,7 @@ class OstScan {
   const OstTable& table_;
   const std::set<uint32_t>& osts_;
   ScanStep step_;
-  size_t records_ = 0, stripes_ = 0;
+  ScanPage page_{{.workMax = kScanStripesPerStep, .skipsCorrupt = true}};
 };
 
 }  // namespace

@@ -12,8 +12,6 @@
 
 namespace trainfs::mds {
 
-inline constexpr size_t kScanRecordsPerStep = 1024;
-
 struct ScanStep {
   DrainCensus found;
   std::set<InodeId> heldDirectories;  // with a reserved layout on a draining OST

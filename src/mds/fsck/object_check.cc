@@ -20,9 +20,7 @@
 namespace trainfs::mds {
 namespace {
 
-// At once. The event loop does nothing else while it reads their records.
-constexpr size_t kFilesMax = 1024;
-constexpr size_t kObjectsMax = 4096;
+constexpr size_t kCheckedPerPage = 4096;  // objects
 // For a new row to reach this MDT, and for a former member to delete its replicas.
 constexpr kj::Duration kChainGrace = 1 * kj::SECONDS;
 
@@ -102,7 +100,7 @@ ObjectCheck::ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& tim
       fsname_(std::move(fsname)),
       pathOf_(std::move(pathOf)),
       mdt_(mdtIndex(*store.snapshot())),
-      from_(task == Task::kFind ? inodesPrefix() : std::string()) {
+      files_(task == Task::kFind ? FileCursor() : FileCursor::atEnd()) {
   for (auto& [index, ost] : osts_.all()) left_.push_back(index);
 }
 
@@ -120,7 +118,7 @@ kj::Promise<ObjectCheck::Found> ObjectCheck::next() {
 }
 
 kj::Promise<void> ObjectCheck::goOn(Found& found) {
-  if (!from_.empty()) {
+  if (!files_.isAtEnd()) {
     std::map<uint32_t, std::vector<Expected>> byOst;
     std::vector<Replicated> replicated;
     nextFiles(byOst, replicated);
@@ -131,7 +129,7 @@ kj::Promise<void> ObjectCheck::goOn(Found& found) {
     if (place_ == 0) left_.pop_front();
   }
   found.objects = seen_;
-  found.end = from_.empty() && left_.empty();
+  found.end = files_.isAtEnd() && left_.empty();
 }
 
 void ObjectCheck::giveUp(uint32_t ost, const std::string& why, Found& found) {
@@ -150,14 +148,12 @@ kj::Maybe<rpc::OssControl::Client> ObjectCheck::reach(uint32_t ost, Found& found
 void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
                             std::vector<Replicated>& replicated) {
   auto view = store_.snapshot();
-  size_t files = 0, objects = 0;
-  bool all = true;
   // On these OSTs an object can be lost although the MDT never learned that it exists.
   std::set<uint32_t> everLost;
   for (auto& target : osts_.config().lostTargets) everLost.insert(target.index);
-  auto addObjects = [&](InodeId inode, std::string_view value) {
-    auto record = decodeInode(inode, value);
-    if (!record.isRegular()) return;
+  ScanPage page({.workMax = kCheckedPerPage, .skipsCorrupt = true});
+  files_.advance(*view, page, [&](const InodeRecord& record) {
+    const InodeId inode = record.attributes.inode;
     auto layout = decodeLayoutOf(record);
     if (isFurtherHolder(*view, inode, layout)) return;
     for (auto& [object, chain, exists] : striping::objectsOf(inode, layout, false)) {
@@ -168,19 +164,9 @@ void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
         replicated.push_back({object, chain, size != 0});
       else
         byOst[chain.value].push_back({object, exists, size != 0});
-      ++objects;
+      page.addWork(1);
     }
-  };
-  view->scan(from_, inodesPrefix(), [&](std::string_view key, std::string_view value) {
-    if (files++ == kFilesMax || objects >= kObjectsMax) {
-      from_ = key;
-      return all = false;
-    }
-    // The check of the store reports a record that cannot be read.
-    (void)kj::runCatchingExceptions([&] { addObjects(inodeOfKey(key), value); });
-    return true;
   });
-  if (all) from_.clear();
 }
 
 kj::Promise<std::string> ObjectCheck::pathOfObject(const ObjectId& object) {

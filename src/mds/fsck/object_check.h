@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "mds/cluster/cluster_map.h"
+#include "mds/namespace/paged_scan.h"
 #include "mds/store/store.h"
 
 namespace trainfs::mds {
@@ -82,7 +83,7 @@ class ObjectCheck {
   const std::string fsname_;
   const PathOf pathOf_;
   const uint16_t mdt_;
-  std::string from_;           // the next file's record; empty: all were looked at
+  FileCursor files_;
   std::deque<uint32_t> left_;  // OSTs whose objects were not all looked at
   uint32_t place_ = 0;         // in the first of them
   std::set<uint32_t> givenUp_;  // OSTs and replicated chains

@@ -17,7 +17,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr size_t kComparedAtOnce = 1024;  // records and objects
+constexpr size_t kComparedPerPage = 1024;  // objects
 
 bool isKnownObject(const View& view, const ObjectId& object) {
   if (const auto file = fileOfObject(view, object)) {
@@ -36,8 +36,7 @@ bool isKnownObject(const View& view, const ObjectId& object) {
 RecoveryCheck::RecoveryCheck(Parts parts, bool discards)
     : parts_(std::move(parts)),
       discards_(discards),
-      checkpointTime_(decodeTime(parts_.store.snapshot()->get(kRecoveredAtKey).value_or(""))),
-      from_(inodesPrefix()) {
+      checkpointTime_(decodeTime(parts_.store.snapshot()->get(kRecoveredAtKey).value_or(""))) {
   for (const auto& [index, ost] : parts_.osts.all())
     if (!parts_.osts.isLost(index)) left_.push_back(index);
 }
@@ -46,11 +45,11 @@ kj::Promise<ObjectCheck::Found> RecoveryCheck::next() {
   ObjectCheck::Found found;
   const auto enough = parts_.timer.now() + kTime;
   while (!found.end && found.problems.size() < kProblemsMax && parts_.timer.now() < enough) {
-    if (!from_.empty())
+    if (!files_.isAtEnd())
       co_await examineFiles(found.problems);
     else if (!left_.empty())
       co_await examineOst(found.problems);
-    found.end = from_.empty() && left_.empty();
+    found.end = files_.isAtEnd() && left_.empty();
     co_await parts_.timer.afterDelay(0 * kj::SECONDS);  // a step may have waited for nothing
   }
   found.objects = seen_;
@@ -59,25 +58,18 @@ kj::Promise<ObjectCheck::Found> RecoveryCheck::next() {
 
 std::map<ChainId, RecoveryCheck::Expected> RecoveryCheck::nextFiles() {
   std::map<ChainId, Expected> byChain;
-  size_t count = 0;
-  const std::string from = std::exchange(from_, {});
-  parts_.store.snapshot()->scan(from, inodesPrefix(), [&](auto key, auto value) {
-    if (count++ >= kComparedAtOnce) {
-      from_ = key;
-      return false;
-    }
-    const auto record = decodeInode(inodeOfKey(key), value);
+  ScanPage page({.workMax = kComparedPerPage});
+  files_.advance(*parts_.store.snapshot(), page, [&](const InodeRecord& record) {
     const auto& file = record.attributes;
-    if (!record.isRegular() || file.links == 0) return true;
+    if (file.links == 0) return;
     // What has been written since the recovery is no difference.
     const bool isOld = file.ctime <= checkpointTime_ || file.mtime <= checkpointTime_;
-    if (file.btime > checkpointTime_ || !isOld) return true;
+    if (file.btime > checkpointTime_ || !isOld) return;
     for (const auto& placed : striping::objectsOf(file.inode, decodeLayoutOf(record), false)) {
       byChain[placed.chain].objects.push_back(placed.object);
       byChain[placed.chain].files.emplace_back(file.inode, placed.exists);
-      ++count;
+      page.addWork(1);
     }
-    return true;
   });
   return byChain;
 }

@@ -49,7 +49,7 @@ class RecoveryCheck {
   const Parts parts_;
   const bool discards_;
   const Time checkpointTime_;
-  std::string from_;           // the next file's record; empty: all were examined
+  FileCursor files_;
   std::deque<uint32_t> left_;  // OSTs
   uint32_t place_ = 0;         // in the list of the first
   std::set<ChainId> skipped_;

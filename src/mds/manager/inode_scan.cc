@@ -2,8 +2,7 @@
 
 #include <utility>
 
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
+#include "mds/namespace/paged_scan.h"
 #include "mds/namespace/shares.h"
 #include "striping/stripe_bytes.h"
 
@@ -12,11 +11,13 @@ namespace trainfs::mds {
 InodeScanStep scanInodesOnOsts(const View& view, InodeId after, const std::set<uint32_t>& osts,
                                bool sumChains) {
   InodeScanStep step;
-  const auto examine = [&](InodeId inode, InodeRecord record) {
-    if (!record.isRegular() || record.layout.empty()) return;
+  ScanPage page({.recordsMax = 2048, .bytesMax = 512 * kKiB});
+  FileCursor files(after);
+  files.advance(view, page, [&](InodeRecord& record) {
+    if (record.layout.empty()) return;
     const auto& file = record.attributes;
     const auto layout = decodeLayoutOf(record);
-    if (isFurtherHolder(view, inode, layout)) return;
+    if (isFurtherHolder(view, file.inode, layout)) return;
     bool wanted = false;
     for (const auto& stripe : striping::stripeBytes(layout, file.sizeBytes, file.usedBytes)) {
       if (!isReplicated(stripe.chain))
@@ -25,19 +26,9 @@ InodeScanStep scanInodesOnOsts(const View& view, InodeId after, const std::set<u
         step.chainBytes[stripe.chain.value] += stripe.bytes;
     }
     if (wanted)
-      step.files.push_back({inode, file.sizeBytes, file.usedBytes, std::move(record.layout)});
-  };
-  size_t inodes = 0;
-  size_t bytes = 0;
-  view.scan(inodeKey(after) + '\0', inodesPrefix(),
-            [&](std::string_view key, std::string_view value) {
-              const InodeId inode = inodeOfKey(key);
-              examine(inode, decodeInode(inode, value));
-              bytes += value.size();
-              if (++inodes < kScanStepInodesMax && bytes < kScanStepBytesMax) return true;
-              step.last = inode;
-              return false;
-            });
+      step.files.push_back({file.inode, file.sizeBytes, file.usedBytes, std::move(record.layout)});
+  });
+  step.last = files.position();
   return step;
 }
 

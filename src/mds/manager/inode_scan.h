@@ -2,7 +2,6 @@
 // the store.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -13,9 +12,6 @@
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
-
-// A step ends after so many inodes, or so many bytes of their records.
-inline constexpr size_t kScanStepInodesMax = 2048, kScanStepBytesMax = 512 * kKiB;
 
 struct InodeScanStep {
   struct File {

@@ -85,6 +85,12 @@ void encode(const std::vector<Recall>& in, capnp::List<rpc::Recall>::Builder out
 
 QuotaKind decode(rpc::QuotaKind in);  // throws for one of a newer protocol
 
+// For any outcome and any results that have the fields error and message.
+void encodeRefusal(const auto& outcome, auto results) {
+  results.setError(outcome.error);
+  results.setMessage(outcome.message.c_str());
+}
+
 // Views into a message; what they point into lives as long as the request.
 std::string_view text(capnp::Text::Reader in);
 std::string_view text(capnp::Data::Reader in);

@@ -61,7 +61,7 @@ kj::Promise<void> RestrictedSession::open(OpenContext context) {
 // Releasing any other inode changes nothing, but the reply would show whether it is an orphan.
 bool RestrictedSession::mayHold(InodeId inode) const {
   if (session_->opens.contains(inode) || rights_->principal().notedAccess(inode)) return true;
-  return related(*core_->store().snapshot(), Relation::kOrphan, session_->id, inode);
+  return related(*leader_->store.snapshot(), Relation::kOrphan, session_->id, inode);
 }
 
 kj::Promise<void> RestrictedSession::release(ReleaseContext context) {
@@ -133,7 +133,7 @@ kj::Promise<void> RestrictedSession::serveGrants(Inquiry& inquiry, GrantContext 
     uint8_t access = 0;
     verdicts[i] = inquiry.grantable({inodes[i]}, access);
     if (access == 0)
-      grantByClones(inquiry, *core_->store().snapshot(), {inodes[i]}, verdicts[i], access);
+      grantByClones(inquiry, *leader_->store.snapshot(), {inodes[i]}, verdicts[i], access);
     grants.set(i, rights_->principal().sign({inodes[i]}, access));
     return verdicts[i];
   });
@@ -164,7 +164,7 @@ kj::Promise<void> RestrictedSession::serveHeat(Inquiry& inquiry, ReportHeatConte
   capnp::MallocMessageBuilder message;
   auto kept = message.initRoot<rpc::Session::ReportHeatParams>().initReads(readable.size());
   for (size_t i = 0; i < readable.size(); ++i) kept.setWithCaveats(i, reads[readable[i]]);
-  context.getResults().setError(core_->tiers->reportHeat(kept.asReader()));
+  context.getResults().setError(tiers_.reportHeat(kept.asReader()));
 }
 
 // ---- locks ----
@@ -178,8 +178,8 @@ kj::Promise<void> RestrictedSession::lock(LockContext context) {
     context.getResults().setError(error);
     if (endedWait == 0) return;
     // The wait may have begun while the key could still use the file.
-    (void)core_->locks.giveUp(session_, lock, endedWait);
-    core_->locks.unlock(*session_, lock);
+    (void)locks_.giveUp(session_, lock, endedWait);
+    locks_.unlock(*session_, lock);
   };
   const auto rule = [lock = *lock](Inquiry& inquiry) { return checkLock(inquiry, lock); };
   return check({"lock", lock->inode, rule, refuse});

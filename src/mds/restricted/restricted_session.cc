@@ -8,18 +8,23 @@
 #include <vector>
 
 #include "mds/access/read_rules.h"
+#include "mds/service/relocation_services.h"
 
 namespace trainfs::mds {
 
-RestrictedSession::RestrictedSession(std::shared_ptr<Core> core, std::shared_ptr<Session> session,
-                                     uint64_t attachment, kj::Own<rpc::Session::Server> ordinary)
-    : core_(std::move(core)),
+RestrictedSession::RestrictedSession(const std::shared_ptr<Core>& core,
+                                     std::shared_ptr<Session> session, uint64_t attachment,
+                                     kj::Own<rpc::Session::Server> ordinary)
+    : leader_(leaderOf(core)),
+      operations_(core->operations),
+      locks_(core->clients.locks),
+      tiers_(core->relocation->tiers),
       session_(std::move(session)),
       attachment_(attachment),
       ordinary_(kj::mv(ordinary)),
-      rights_(SessionRights::attach(core_->access->state(), *session_, session_->actor.key)) {
-  rights_->state().statistics = &core_->statistics;
-  rights_->state().searchable.follow(core_->operations.pathChanges());
+      rights_(SessionRights::attach(core->access->state(), *session_, session_->actor.key)) {
+  rights_->state().statistics = &leader_->statistics;
+  rights_->state().searchable.follow(operations_.pathChanges());
   rights_->adoptOpens();
 }
 
@@ -33,7 +38,7 @@ RestrictedSession::DispatchCallResult RestrictedSession::dispatchCall(uint64_t i
 }
 
 void RestrictedSession::requireLive() const {
-  core_->requireServing();
+  leader_->requireServing();
   if (session_->ending || session_->attachment != attachment_) {
     kj::throwFatalException(
         KJ_EXCEPTION(DISCONNECTED, "the session has ended or has a newer connection"));
@@ -46,7 +51,7 @@ kj::Promise<void> RestrictedSession::forward(const Arrival& arrival) {
 
 kj::Promise<void> RestrictedSession::check(Steps steps) {
   requireLive();
-  return core_->guard(run(*arrived_, std::move(steps)));
+  return leader_->guard(run(*arrived_, std::move(steps)));
 }
 
 // Unless a check has to wait, the call reaches the ordinary server before this returns.
@@ -210,7 +215,7 @@ kj::Promise<void> RestrictedSession::names(NamesContext context) {
 kj::Promise<void> RestrictedSession::serveNames(Inquiry& inquiry, NamesContext context) {
   const auto params = context.getParams();
   const NameCursor after{params.getAfter().getParent(), params.getAfter().getPlace()};
-  auto page = co_await core_->operations.names({params.getInode()}, {params.getRoot()}, after);
+  auto page = co_await operations_.names({params.getInode()}, {params.getRoot()}, after);
   context.getResults().setError(page.errnoOrZero());
   if (!page) co_return;
   const auto found = std::exchange(page->names, {});

@@ -17,7 +17,7 @@ namespace trainfs::mds {
 
 class RestrictedSession final : public rpc::Session::Server {
  public:
-  RestrictedSession(std::shared_ptr<Core> core, std::shared_ptr<Session> session,
+  RestrictedSession(const std::shared_ptr<Core>& core, std::shared_ptr<Session> session,
                     uint64_t attachment, kj::Own<rpc::Session::Server> ordinary);
 
   using AnyContext = capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer>;
@@ -115,7 +115,10 @@ class RestrictedSession final : public rpc::Session::Server {
                                   std::function<void(int)> refuse,
                                   std::function<void(ReplyFilter&)> finish = nullptr);
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  Operations& operations_;
+  LockService& locks_;
+  TierService& tiers_;
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
   kj::Own<rpc::Session::Server> ordinary_;

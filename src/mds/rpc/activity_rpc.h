@@ -10,14 +10,18 @@
 
 namespace trainfs::mds {
 
+struct ActivityState;
 class Core;
+class Leadership;
+class OstTable;
 struct Session;
 
 inline int64_t millisecondsOf(Time time) {
   return (time.seconds * 1000) + (time.nanoseconds / 1'000'000);
 }
 
-void takeActivityReport(Core& core, const Session& session, capnp::AnyPointer::Reader report,
+void takeActivityReport(Leadership& leader, ActivityState& state, const OstTable& osts,
+                        const Session& session, capnp::AnyPointer::Reader report,
                         capnp::AnyPointer::Builder reply);
 
 kj::Promise<void> answerActivityQuery(

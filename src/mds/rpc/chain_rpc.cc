@@ -11,40 +11,41 @@ namespace {
 
 class ChainKeeperRpc final : public rpc::ChainKeeper::Server {
  public:
-  explicit ChainKeeperRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  ChainKeeperRpc(LeadershipPtr leader, OstTable& osts) : leader_(std::move(leader)), osts_(osts) {}
 
   kj::Promise<void> follow(FollowContext context) override {
-    core_->requireServing();
-    return core_->guard(runFollow(context));
+    leader_->requireServing();
+    return leader_->guard(runFollow(context));
   }
   kj::Promise<void> want(WantContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     const auto params = context.getParams();
-    core_->osts.wantChains(std::string(text(params.getPool())), params.getCopies());
-    return core_->guard(kj::READY_NOW);
+    osts_.wantChains(std::string(text(params.getPool())), params.getCopies());
+    return leader_->guard(kj::READY_NOW);
   }
 
  private:
   // The versions are those of this leader's cluster map.
   kj::Promise<void> runFollow(FollowContext context) {
     const uint64_t known = context.getParams().getVersion();
-    auto rows = core_->osts.history().chainsSince(known);
+    auto rows = osts_.history().chainsSince(known);
     while (known != 0 && rows.empty()) {
-      co_await core_->osts.changed();
-      rows = core_->osts.history().chainsSince(known);
+      co_await osts_.changed();
+      rows = osts_.history().chainsSince(known);
     }
     auto results = context.getResults();
-    results.setVersion(core_->osts.version());
+    results.setVersion(osts_.version());
     encodeChains(rows, results.initRows(rows.size()));
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  OstTable& osts_;
 };
 
 }  // namespace
 
-rpc::ChainKeeper::Client makeChainKeeper(std::shared_ptr<Core> core) {
-  return kj::heap<ChainKeeperRpc>(std::move(core));
+rpc::ChainKeeper::Client makeChainKeeper(LeadershipPtr leader, OstTable& osts) {
+  return kj::heap<ChainKeeperRpc>(std::move(leader), osts);
 }
 
 }  // namespace trainfs::mds

@@ -1,13 +1,12 @@
 // ChainKeeper (oss.capnp): how the other MDTs get the chain table from MDT0.
 #pragma once
 
-#include <memory>
-
-#include "mds/service/core.h"
+#include "mds/cluster/cluster_map.h"
+#include "mds/service/leadership.h"
 #include "oss.capnp.h"
 
 namespace trainfs::mds {
 
-rpc::ChainKeeper::Client makeChainKeeper(std::shared_ptr<Core> core);
+rpc::ChainKeeper::Client makeChainKeeper(LeadershipPtr leader, OstTable& osts);
 
 }  // namespace trainfs::mds

@@ -5,8 +5,6 @@
 #include <functional>
 #include <utility>
 
-#include "mds/fsck/name_check.h"
-#include "mds/fsck/object_check.h"
 #include "mds/fsck/recovery_check.h"
 
 namespace trainfs::mds {
@@ -55,18 +53,18 @@ class StoreCheckRpc final : public rpc::Check::Server {
 // What the leader does while somebody waits for it: one answer at a time.
 class LeaderCheckRpc : public rpc::Check::Server {
  public:
-  explicit LeaderCheckRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  explicit LeaderCheckRpc(LeadershipPtr leader) : leader_(std::move(leader)) {}
 
   kj::Promise<void> next(NextContext context) final {
-    core_->requireServing();
+    leader_->requireServing();
     KJ_REQUIRE(!std::exchange(busy_, true),
                "the previous request of this check is still in progress");
-    return core_->guard(run(context)).attach(kj::defer([this] { busy_ = false; }));
+    return leader_->guard(run(context)).attach(kj::defer([this] { busy_ = false; }));
   }
 
  protected:
   virtual kj::Promise<void> run(NextContext context) = 0;
-  const std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
 
  private:
   bool busy_ = false;
@@ -75,13 +73,16 @@ class LeaderCheckRpc : public rpc::Check::Server {
 class StoreMendRpc final : public LeaderCheckRpc {
  public:
   explicit StoreMendRpc(std::shared_ptr<Endpoint> endpoint)
-      : LeaderCheckRpc(endpoint->leading()), endpoint_(std::move(endpoint)) {
+      : LeaderCheckRpc(leaderOf(endpoint->leading())),
+        mutations_(endpoint->core->mutations),
+        leases_(endpoint->core->clients.leases),
+        endpoint_(std::move(endpoint)) {
     begin();
   }
   ~StoreMendRpc() { endpoint_->check = nullptr; }
 
  private:
-  void begin() { endpoint_->check = std::make_unique<RunningCheck>(core_->store()); }
+  void begin() { endpoint_->check = std::make_unique<RunningCheck>(leader_->store); }
 
   kj::Promise<void> run(NextContext context) override {
     auto found = endpoint_->check->take();
@@ -90,7 +91,7 @@ class StoreMendRpc final : public LeaderCheckRpc {
       co_await mend(std::move(problem.mend));
     }
     // The first time in any case: an earlier leader may have mended, and not have got this far.
-    if (found.end && (found_ != 0 || rounds_ == 0)) co_await core_->leases.recallAll();
+    if (found.end && (found_ != 0 || rounds_ == 0)) co_await leases_.recallAll();
     if (found.end && found_ != 0) {
       // What is found twice in the same way cannot be mended.
       bool isNew = std::exchange(foundBefore_, found_) != found_;
@@ -106,72 +107,46 @@ class StoreMendRpc final : public LeaderCheckRpc {
   // What cannot be read stays as it is.
   kj::Promise<void> mend(MendOp op) {
     if (op.key.empty()) co_return;  // of no record
-    op.newInode = core_->choices.newInode();
+    op.newInode = mutations_.choices.newInode();
     try {
-      co_await core_->commands.run(std::move(op));
+      co_await mutations_.commands.run(std::move(op));
     } catch (const kj::Exception& e) {
       if (e.getType() != kj::Exception::Type::FAILED) throw;
     }
-    core_->choices.skipInodes(nextInode(*core_->store().snapshot()));
+    mutations_.choices.skipInodes(nextInode(*leader_->store.snapshot()));
   }
 
+  MutationServices& mutations_;
+  LeaseService& leases_;
   const std::shared_ptr<Endpoint> endpoint_;
   size_t found_ = 0, foundBefore_ = 0;  // sums of the problems of a round; 0: none
   int rounds_ = 0;
 };
 
-kj::Promise<std::string> pathOfFile(std::shared_ptr<Core> core, InodeId inode) {
-  auto page = co_await core->operations.names(inode, kRootInode, {});
+kj::Promise<std::string> pathOfFile(Operations& operations, InodeId inode) {
+  auto page = co_await operations.names(inode, kRootInode, {});
   co_return page && !page->names.empty() ? page->names[0].path : "path unknown";
 }
 
-class ObjectCheckRpc final : public LeaderCheckRpc {
+ObjectCheck::PathOf pathFinder(Operations& operations) {
+  return [&operations](InodeId inode) { return pathOfFile(operations, inode); };
+}
+
+// Runs a check whose next() finds problems. `kSeen` is the field that counts its progress.
+template <typename Check, auto kSeen>
+class SteppedCheckRpc final : public LeaderCheckRpc {
  public:
-  ObjectCheckRpc(std::shared_ptr<Core> core, ObjectCheck::Task task)
-      : LeaderCheckRpc(std::move(core)),
-        check_(task, core_->store(), core_->osts, core_->timer(), core_->fsname,
-               [this](InodeId inode) { return pathOfFile(core_, inode); }) {}
+  template <typename... Arguments>
+  explicit SteppedCheckRpc(LeadershipPtr leader, Arguments&&... arguments)
+      : LeaderCheckRpc(std::move(leader)), check_(std::forward<Arguments>(arguments)...) {}
 
  private:
   kj::Promise<void> run(NextContext context) override {
     auto found = co_await check_.next();
-    answer(found.problems, found.objects, found.end, context.getResults());
+    answer(found.problems, found.*kSeen, found.end, context.getResults());
   }
 
-  ObjectCheck check_;
-};
-
-class RecoveryCheckRpc final : public LeaderCheckRpc {
- public:
-  RecoveryCheckRpc(std::shared_ptr<Core> core, bool discards)
-      : LeaderCheckRpc(std::move(core)),
-        check_({core_->store(), core_->osts, core_->timer(),
-                [this](InodeId inode) { return pathOfFile(core_, inode); }},
-               discards) {}
-
- private:
-  kj::Promise<void> run(NextContext context) override {
-    auto found = co_await check_.next();
-    answer(found.problems, found.objects, found.end, context.getResults());
-  }
-
-  RecoveryCheck check_;
-};
-
-class NameCheckRpc final : public LeaderCheckRpc {
- public:
-  NameCheckRpc(std::shared_ptr<Core> core, NameCheck::Task task)
-      : LeaderCheckRpc(std::move(core)),
-        check_(task, {core_->store(), core_->participant, core_->coordinator, core_->choices,
-                      core_->timer()}) {}
-
- private:
-  kj::Promise<void> run(NextContext context) override {
-    auto found = co_await check_.next();
-    answer(found.problems, found.names, found.end, context.getResults());
-  }
-
-  NameCheck check_;
+  Check check_;
 };
 
 }  // namespace
@@ -186,24 +161,26 @@ rpc::Check::Client makeStoreMend(std::shared_ptr<Endpoint> endpoint) {
   return kj::heap<StoreMendRpc>(std::move(endpoint));
 }
 
-rpc::Check::Client makeObjectCheck(std::shared_ptr<Core> core) {
-  return kj::heap<ObjectCheckRpc>(std::move(core), ObjectCheck::Task::kFind);
+rpc::Check::Client makeObjectCheck(const std::shared_ptr<Core>& core, ObjectCheck::Task task) {
+  auto& leader = core->leader;
+  return kj::heap<SteppedCheckRpc<ObjectCheck, &ObjectCheck::Found::objects>>(
+      leaderOf(core), task, leader.store, core->osts, leader.timer, leader.fsname,
+      pathFinder(core->operations));
 }
 
-rpc::Check::Client makeObjectMend(std::shared_ptr<Core> core) {
-  return kj::heap<ObjectCheckRpc>(std::move(core), ObjectCheck::Task::kRemove);
+rpc::Check::Client makeNameCheck(const std::shared_ptr<Core>& core, NameCheck::Task task) {
+  const NameCheck::Parts parts{core->leader.store, core->crossMdt.participant,
+                               core->crossMdt.coordinator, core->mutations.choices,
+                               core->leader.timer};
+  return kj::heap<SteppedCheckRpc<NameCheck, &NameCheck::Found::names>>(leaderOf(core), task,
+                                                                        parts);
 }
 
-rpc::Check::Client makeNameCheck(std::shared_ptr<Core> core) {
-  return kj::heap<NameCheckRpc>(std::move(core), NameCheck::Task::kFind);
-}
-
-rpc::Check::Client makeNameMend(std::shared_ptr<Core> core) {
-  return kj::heap<NameCheckRpc>(std::move(core), NameCheck::Task::kMend);
-}
-
-rpc::Check::Client makeRecoveryCheck(std::shared_ptr<Core> core, bool discards) {
-  return kj::heap<RecoveryCheckRpc>(std::move(core), discards);
+rpc::Check::Client makeRecoveryCheck(const std::shared_ptr<Core>& core, bool discards) {
+  const RecoveryCheck::Parts parts{core->leader.store, core->osts, core->leader.timer,
+                                   pathFinder(core->operations)};
+  return kj::heap<SteppedCheckRpc<RecoveryCheck, &ObjectCheck::Found::objects>>(leaderOf(core),
+                                                                                parts, discards);
 }
 
 }  // namespace trainfs::mds

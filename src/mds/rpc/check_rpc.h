@@ -4,6 +4,8 @@
 #include <memory>
 
 #include "mds.capnp.h"
+#include "mds/fsck/name_check.h"
+#include "mds/fsck/object_check.h"
 #include "mds/rpc/endpoint.h"
 
 namespace trainfs::mds {
@@ -12,16 +14,8 @@ namespace trainfs::mds {
 rpc::Check::Client makeStoreCheck(std::shared_ptr<Endpoint> endpoint);
 // The same of the leader's, and puts right what it can.
 rpc::Check::Client makeStoreMend(std::shared_ptr<Endpoint> endpoint);
-// Of all objects; see ObjectCheck.
-rpc::Check::Client makeObjectCheck(std::shared_ptr<Core> core);
-// Removes those that are nobody's.
-rpc::Check::Client makeObjectMend(std::shared_ptr<Core> core);
-// Of names that other MDTs have a part in; see NameCheck.
-rpc::Check::Client makeNameCheck(std::shared_ptr<Core> core);
-// Puts right what those MDTs do not agree on.
-rpc::Check::Client makeNameMend(std::shared_ptr<Core> core);
-
-// See RecoveryCheck.
-rpc::Check::Client makeRecoveryCheck(std::shared_ptr<Core> core, bool discards);
+rpc::Check::Client makeObjectCheck(const std::shared_ptr<Core>& core, ObjectCheck::Task task);
+rpc::Check::Client makeNameCheck(const std::shared_ptr<Core>& core, NameCheck::Task task);
+rpc::Check::Client makeRecoveryCheck(const std::shared_ptr<Core>& core, bool discards);
 
 }  // namespace trainfs::mds

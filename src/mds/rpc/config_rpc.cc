@@ -27,57 +27,54 @@ FeatureLevel levelOfParameter(const std::string& name) {
 
 class ConfigRpc final : public rpc::ConfigKeeper::Server {
  public:
-  explicit ConfigRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
-  ~ConfigRpc() { core_->config.gone(this); }
+  ConfigRpc(LeadershipPtr leader, OstTable& osts, ConfigService& config)
+      : leader_(std::move(leader)), osts_(osts), config_(config) {}
+  ~ConfigRpc() { config_.gone(this); }
 
   kj::Promise<void> changePool(ChangePoolContext context) override {
-    return core_->guard(runChangePool(context));
+    return leader_->guard(runChangePool(context));
   }
   kj::Promise<void> setParameter(SetParameterContext context) override {
-    return core_->guard(runSetParameter(context));
+    return leader_->guard(runSetParameter(context));
   }
   kj::Promise<void> follow(FollowContext context) override {
-    return core_->guard(runFollow(context));
+    return leader_->guard(runFollow(context));
   }
   kj::Promise<void> setPoolCopies(SetPoolCopiesContext context) override {
-    return core_->guard(runSetPoolCopies(context));
+    return leader_->guard(runSetPoolCopies(context));
   }
 
  private:
-  static void answerWith(const Refusal& refusal, auto& context) {
-    context.getResults().setError(refusal.error);
-    context.getResults().setMessage(refusal.message.c_str());
-  }
-
   kj::Promise<void> runChangePool(ChangePoolContext context) {
-    core_->requireServing();
+    leader_->requireServing();
     auto params = context.getParams();
     std::string name(text(params.getPool()));
     auto change = decodePoolChange(params.getChange());
     std::vector<uint32_t> osts;
     for (uint32_t ost : params.getOsts()) osts.push_back(ost);
     auto isMissing = [&](uint32_t ost) {
-      return core_->osts.find(ost) == nullptr || core_->osts.config().isRemoved(ost);
+      return osts_.find(ost) == nullptr || osts_.config().isRemoved(ost);
     };
     if (auto missing = std::ranges::find_if(osts, isMissing); missing != osts.end())
-      co_return answerWith({ENOENT, "there is no " + ostName(core_->fsname, *missing)}, context);
-    auto refusal = co_await core_->config.change(
+      co_return encodeRefusal(Refusal{ENOENT, "there is no " + ostName(leader_->fsname, *missing)},
+                              context.getResults());
+    auto refusal = co_await config_.change(
         [&](ClusterConfig& config) { return mds::changePool(config, name, change, osts); });
     if (refusal.error == 0) spdlog::info("pool {} changed", name);
-    answerWith(refusal, context);
+    encodeRefusal(refusal, context.getResults());
   }
 
   kj::Promise<void> runSetParameter(SetParameterContext context) {
-    core_->requireServing();
+    leader_->requireServing();
     auto params = context.getParams();
     std::string name(text(params.getName()));
     std::optional<uint64_t> value;
     if (!params.getIsDefault()) value = params.getValue();
     if (value && isReplicationParameter(name)) {
-      auto tooLow = checkFeatureLevel(core_->osts, levelOfParameter(name), "parameter " + name);
-      if (tooLow.error != 0) co_return answerWith(tooLow, context);
+      auto tooLow = checkFeatureLevel(osts_, levelOfParameter(name), "parameter " + name);
+      if (tooLow.error != 0) co_return encodeRefusal(tooLow, context.getResults());
     }
-    auto refusal = co_await core_->config.change([&](ClusterConfig& config) -> Refusal {
+    auto refusal = co_await config_.change([&](ClusterConfig& config) -> Refusal {
       const bool isStatus = backup::isStatusParameter(name);
       if (!isStatus && !activity::isLimitParameter(name))
         return mds::setParameter(config, name, value);
@@ -91,36 +88,39 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     });
     if (refusal.error == 0)
       spdlog::info("parameter {} set to {}", name, value ? std::to_string(*value) : "the default");
-    answerWith(refusal, context);
+    encodeRefusal(refusal, context.getResults());
   }
 
   kj::Promise<void> runSetPoolCopies(SetPoolCopiesContext context) {
-    core_->requireServing();
+    leader_->requireServing();
     std::string name(text(context.getParams().getPool()));
     const uint8_t copies = context.getParams().getCopies();
-    auto refusal = co_await changePoolCopies(core_->osts, core_->config, name, copies);
+    auto refusal = co_await changePoolCopies(osts_, config_, name, copies);
     if (refusal.error == 0)
       spdlog::info("copies of pool {} set to {}", name,
                    copies != 0 ? std::to_string(copies) : "the default");
-    answerWith(refusal, context);
+    encodeRefusal(refusal, context.getResults());
   }
 
   kj::Promise<void> runFollow(FollowContext context) {
-    core_->requireServing();
+    leader_->requireServing();
     auto known = context.getParams().getVersion();
-    core_->config.followed(this, known);
-    while (core_->osts.config().version == known) co_await core_->osts.changed();
-    encodeConfig(core_->osts.config(), context.getResults().initConfig());
-    context.getResults().getConfig().setTierRules(bytes(core_->osts.config().tierRules));
+    config_.followed(this, known);
+    while (osts_.config().version == known) co_await osts_.changed();
+    encodeConfig(osts_.config(), context.getResults().initConfig());
+    context.getResults().getConfig().setTierRules(bytes(osts_.config().tierRules));
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  OstTable& osts_;
+  ConfigService& config_;
 };
 
 }  // namespace
 
-rpc::ConfigKeeper::Client makeConfigRpc(std::shared_ptr<Core> core) {
-  return kj::heap<ConfigRpc>(std::move(core));
+rpc::ConfigKeeper::Client makeConfigRpc(LeadershipPtr leader, OstTable& osts,
+                                        ConfigService& config) {
+  return kj::heap<ConfigRpc>(std::move(leader), osts, config);
 }
 
 }  // namespace trainfs::mds

@@ -2,13 +2,13 @@
 // configuration by.
 #pragma once
 
-#include <memory>
-
 #include "cluster_config.capnp.h"
-#include "mds/service/core.h"
+#include "mds/cluster/config_service.h"
+#include "mds/service/leadership.h"
 
 namespace trainfs::mds {
 
-rpc::ConfigKeeper::Client makeConfigRpc(std::shared_ptr<Core> core);
+rpc::ConfigKeeper::Client makeConfigRpc(LeadershipPtr leader, OstTable& osts,
+                                        ConfigService& config);
 
 }  // namespace trainfs::mds

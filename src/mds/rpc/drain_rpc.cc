@@ -3,15 +3,15 @@
 #include <utility>
 
 #include "drain.capnp.h"
+#include "mds/chains/table.h"
 #include "mds/drain/drain_service.h"
 #include "mds/net/wire.h"
 #include "mds/rpc/policy_rpc.h"
-#include "mds/service/core.h"
 
 namespace trainfs::mds {
 namespace {
 
-DrainService::Osts decodeOsts(capnp::List<uint32_t>::Reader in) {
+DrainService::Osts decodeOstSet(capnp::List<uint32_t>::Reader in) {
   KJ_REQUIRE(in.size() <= kSingleOstChains, "too many OSTs in one request", in.size());
   DrainService::Osts osts;
   for (const uint32_t ost : in) {
@@ -21,15 +21,9 @@ DrainService::Osts decodeOsts(capnp::List<uint32_t>::Reader in) {
   return osts;
 }
 
-template <typename Results>
-void encodeRefusal(const Refusal& refusal, Results results) {
-  results.setError(refusal.error);
-  results.setMessage(refusal.message.c_str());
-}
-
 class DrainRpc final : public rpc::DrainService::Server {
  public:
-  explicit DrainRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  DrainRpc(LeadershipPtr leader, DrainService& drain) : leader_(std::move(leader)), drain_(drain) {}
 
   kj::Promise<void> moveMember(MoveMemberContext context) override {
     const auto in = context.getParams();
@@ -41,17 +35,17 @@ class DrainRpc final : public rpc::DrainService::Server {
                "too many loads in one request");
     std::optional<DrainCensus> census;
     if (in.getMeasured()) census.emplace().addLoads(in);
-    return reply(context, service().drain(decodeOsts(in.getOsts()), std::move(census)));
+    return reply(context, service().drain(decodeOstSet(in.getOsts()), std::move(census)));
   }
   kj::Promise<void> cancel(CancelContext context) override {
-    return reply(context, service().cancel(decodeOsts(context.getParams().getOsts())));
+    return reply(context, service().cancel(decodeOstSet(context.getParams().getOsts())));
   }
   kj::Promise<void> scan(ScanContext context) override {
     const auto in = context.getParams();
     const auto cursor = in.getCursor().asChars();
-    auto step = service().scan(decodeOsts(in.getOsts()), in.getConfigVersion(),
+    auto step = service().scan(decodeOstSet(in.getOsts()), in.getConfigVersion(),
                                std::string(cursor.begin(), cursor.size()));
-    return core_->guard(step.then([context](const DrainService::Scanned& scanned) mutable {
+    return leader_->guard(step.then([context](const DrainService::Scanned& scanned) mutable {
       auto out = context.getResults();
       encodeRefusal(scanned.refusal, out);
       out.setNext(bytes(scanned.next));
@@ -72,29 +66,30 @@ class DrainRpc final : public rpc::DrainService::Server {
     KJ_REQUIRE(in.getScannedMdts().size() <= kMdtsMax, "too many MDTs in one request");
     std::set<uint16_t> mdts;
     for (const uint16_t mdt : in.getScannedMdts()) mdts.insert(mdt);
-    return reply(context, service().remove(decodeOsts(in.getOsts()), in.getConfigVersion(),
+    return reply(context, service().remove(decodeOstSet(in.getOsts()), in.getConfigVersion(),
                                            std::move(mdts)));
   }
 
  private:
   DrainService& service() {
-    core_->requireServing();
-    return *core_->drain;
+    leader_->requireServing();
+    return drain_;
   }
   template <typename Context>
   kj::Promise<void> reply(Context context, kj::Promise<Refusal> outcome) {
-    return core_->guard(outcome.then([context](const Refusal& refusal) mutable {
+    return leader_->guard(outcome.then([context](const Refusal& refusal) mutable {
       encodeRefusal(refusal, context.getResults());
     }));
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  DrainService& drain_;
 };
 
 }  // namespace
 
-capnp::Capability::Client makeDrainService(std::shared_ptr<Core> core) {
-  return rpc::DrainService::Client(kj::heap<DrainRpc>(std::move(core)));
+capnp::Capability::Client makeDrainService(LeadershipPtr leader, DrainService& drain) {
+  return rpc::DrainService::Client(kj::heap<DrainRpc>(std::move(leader), drain));
 }
 
 }  // namespace trainfs::mds

@@ -5,37 +5,39 @@
 #include <utility>
 
 #include "keys.capnp.h"
+#include "mds/cluster/choices.h"
 #include "mds/keys/key_changes.h"
 #include "mds/model/keys.h"
+#include "mds/net/wire.h"
 #include "mds/rpc/policy_rpc.h"
-#include "mds/service/core.h"
 
 namespace trainfs::mds {
 namespace {
 
 class KeyRpc final : public rpc::KeyService::Server {
  public:
-  explicit KeyRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  KeyRpc(LeadershipPtr leader, KeyService& keys, Choices& choices)
+      : leader_(std::move(leader)), keys_(keys), choices_(choices) {}
 
   kj::Promise<void> status(StatusContext context) override {
-    core_->requireServing();
-    const auto view = core_->store().snapshot();
-    context.getResults().setPolicy(asData(view->get(kAuthPolicyKey).value_or("")));
+    leader_->requireServing();
+    const auto view = leader_->store.snapshot();
+    context.getResults().setPolicy(bytes(view->get(kAuthPolicyKey).value_or("")));
     if (const auto authorities = decodeAuthorities(view->get(kAuthoritiesKey).value_or("")))
       context.getResults().setOwnAuthority(authorities->own);
-    return core_->guard(kj::READY_NOW);
+    return leader_->guard(kj::READY_NOW);
   }
 
   kj::Promise<void> list(ListContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     const auto params = context.getParams();
-    const int64_t now = core_->choices.clock().now().seconds;
+    const int64_t now = choices_.clock().now().seconds;
     const auto page =
-        listKeys(*core_->store().snapshot(), copyOf(params.getName()), params.getAfter(), now);
+        listKeys(*leader_->store.snapshot(), copyOf(params.getName()), params.getAfter(), now);
     auto entries = context.getResults().initKeys(page.records.size());
     for (size_t i = 0; i < page.records.size(); ++i) {
       const KeyRecord& record = page.records[i];
-      entries[i].setInfo(asData(auth::encodeKeyInfo(record.key)));
+      entries[i].setInfo(bytes(auth::encodeKeyInfo(record.key)));
       entries[i].setAuthority(record.key.authority);
       entries[i].setCreated(record.created);
       entries[i].setPreviousUntil(record.previousUntil);
@@ -44,11 +46,11 @@ class KeyRpc final : public rpc::KeyService::Server {
       entries[i].setInGrace(now < record.previousUntil);
     }
     context.getResults().setNext(page.next);
-    return core_->guard(kj::READY_NOW);
+    return leader_->guard(kj::READY_NOW);
   }
 
   kj::Promise<void> create(CreateContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     const auto in = context.getParams().getKey();
     auth::KeyInfo key{.name = copyOf(in.getName()),
                       .role = static_cast<auth::Role>(in.getRole()),
@@ -62,8 +64,8 @@ class KeyRpc final : public rpc::KeyService::Server {
       for (const uint32_t group : in.getGroups())
         if (key.user->groups.size() <= auth::kKeyGroupsMax) key.user->groups.push_back(group);
     }
-    return reply(context, core_->keys->state().create(std::move(key), {in.getInode()},
-                                                      copyOf(context.getParams().getPublicKey())));
+    return reply(context, keys_.state().create(std::move(key), {in.getInode()},
+                                               copyOf(context.getParams().getPublicKey())));
   }
 
   kj::Promise<void> rotate(RotateContext context) override {
@@ -115,9 +117,6 @@ class KeyRpc final : public rpc::KeyService::Server {
   }
 
  private:
-  static capnp::Data::Reader asData(std::string_view bytes) {
-    return kj::arrayPtr(bytes.data(), bytes.size()).asBytes();
-  }
   // No valid text is longer than a path. A cut one is still too long, and is refused later.
   static std::string copyOf(auto in) {
     return {in.begin(), in.begin() + std::min(in.size(), auth::kKeyPathBytesMax + 1)};
@@ -125,27 +124,28 @@ class KeyRpc final : public rpc::KeyService::Server {
   static NamedKey namedKey(rpc::KeyName::Reader in) { return {copyOf(in.getName()), in.getId()}; }
 
   kj::Promise<void> change(auto context, std::function<Refusal(KeyTable&)> edit) {
-    core_->requireServing();
-    return reply(context, core_->keys->state().change(std::move(edit)));
+    leader_->requireServing();
+    return reply(context, keys_.state().change(std::move(edit)));
   }
 
   kj::Promise<void> reply(auto context, kj::Promise<KeyOutcome> pending) {
-    return core_->guard(pending.then([context](const KeyOutcome& outcome) mutable {
+    return leader_->guard(pending.then([context](const KeyOutcome& outcome) mutable {
       auto results = context.getResults();
-      results.setError(outcome.refusal.error);
-      results.setMessage(outcome.refusal.message.c_str());
+      encodeRefusal(outcome.refusal, results);
       results.setPolicyVersion(outcome.policyVersion);
       results.setCertificates(outcome.certificates.c_str());
     }));
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  KeyService& keys_;
+  Choices& choices_;
 };
 
 }  // namespace
 
-capnp::Capability::Client makeKeyService(std::shared_ptr<Core> core) {
-  return rpc::KeyService::Client(kj::heap<KeyRpc>(std::move(core)));
+capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices) {
+  return rpc::KeyService::Client(kj::heap<KeyRpc>(std::move(leader), keys, choices));
 }
 
 }  // namespace trainfs::mds

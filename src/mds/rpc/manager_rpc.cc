@@ -5,11 +5,12 @@
 #include <utility>
 
 #include "manager.capnp.h"
+#include "mds/cluster/cluster_map.h"
 #include "mds/manager/inode_scan.h"
 #include "mds/manager/manager_service.h"
 #include "mds/namespace/inodes.h"
+#include "mds/net/wire.h"
 #include "mds/rpc/policy_rpc.h"
-#include "mds/service/core.h"
 #include "protocol/manager_wire.h"
 
 namespace trainfs::mds {
@@ -17,59 +18,60 @@ namespace {
 
 class ManagerRpc final : public rpc::ManagerService::Server {
  public:
-  explicit ManagerRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
-  ~ManagerRpc() { core_->manager->disconnected(this); }
+  ManagerRpc(LeadershipPtr leader, ManagerService& manager, OstTable& osts)
+      : leader_(std::move(leader)), manager_(manager), osts_(osts) {}
+  ~ManagerRpc() { manager_.disconnected(this); }
 
   kj::Promise<void> lead(LeadContext context) override {
     requireMdt0();
-    return core_->guard(runLead(context));
+    return leader_->guard(runLead(context));
   }
 
   kj::Promise<void> status(StatusContext context) override {
     requireMdt0();
-    encodeManagerStatus(core_->manager->status(), context.getResults().initStatus());
-    return core_->guard(kj::READY_NOW);
+    encodeManagerStatus(manager_.status(), context.getResults().initStatus());
+    return leader_->guard(kj::READY_NOW);
   }
 
   kj::Promise<void> startRebalance(StartRebalanceContext context) override {
     requireMdt0();
-    return core_->guard(runStartRebalance(context));
+    return leader_->guard(runStartRebalance(context));
   }
 
   kj::Promise<void> endRebalance(EndRebalanceContext context) override {
     requireMdt0();
-    return core_->guard(runEndRebalance(context));
+    return leader_->guard(runEndRebalance(context));
   }
 
   kj::Promise<void> scanFiles(ScanFilesContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     const auto params = context.getParams();
     KJ_REQUIRE(params.getOsts().size() <= kSingleOstChains, "too many OSTs");
     std::set<uint32_t> osts;
     for (const uint32_t ost : params.getOsts()) osts.insert(ost);
-    encodeStep(scanInodesOnOsts(*core_->store().snapshot(), {params.getAfter()}, osts,
+    encodeStep(scanInodesOnOsts(*leader_->store.snapshot(), {params.getAfter()}, osts,
                                 params.getSumChains()),
                context.getResults());
-    return core_->guard(kj::READY_NOW);
+    return leader_->guard(kj::READY_NOW);
   }
 
   kj::Promise<void> awaitGarbage(AwaitGarbageContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     context.getResults().setNeedsCheckpoint(
-        !keysOf(*core_->store().snapshot(), kReplacedPrefix, 1).empty());
-    return core_->guard(core_->manager->awaitGarbage().then(
+        !keysOf(*leader_->store.snapshot(), kReplacedPrefix, 1).empty());
+    return leader_->guard(manager_.awaitGarbage().then(
         [context](bool done) mutable { context.getResults().setDone(done); }));
   }
 
   kj::Promise<void> awaitSpace(AwaitSpaceContext /*context*/) override {
-    core_->requireServing();
-    return core_->guard(core_->manager->awaitSpace());
+    leader_->requireServing();
+    return leader_->guard(manager_.awaitSpace());
   }
 
  private:
   void requireMdt0() const {
-    core_->requireServing();
-    KJ_REQUIRE(core_->mdtIndex == 0, "this server does not serve MDT0000");
+    leader_->requireServing();
+    KJ_REQUIRE(leader_->mdtIndex == 0, "this server does not serve MDT0000");
   }
 
   kj::Promise<void> runLead(LeadContext context) {
@@ -83,12 +85,12 @@ class ManagerRpc final : public rpc::ManagerService::Server {
                                 .activities = decodeActivities(params.getActivities()),
                                 .progress = decodeRebalanceJob(params.getRebalance())};
     KJ_REQUIRE(!claim.name.empty(), "the manager has no name");
-    const bool active = co_await core_->manager->lead(std::move(claim));
+    const bool active = co_await manager_.lead(std::move(claim));
     auto results = context.getResults();
     results.setActive(active);
     results.setLeaseMilliseconds(kManagerLease / kj::MILLISECONDS);
-    results.setConfigVersion(core_->osts.config().version);
-    results.setFeatureLevel(core_->osts.map().featureLevel);
+    results.setConfigVersion(osts_.config().version);
+    results.setFeatureLevel(osts_.map().featureLevel);
   }
 
   kj::Promise<void> runStartRebalance(StartRebalanceContext context) {
@@ -96,18 +98,16 @@ class ManagerRpc final : public rpc::ManagerService::Server {
     RebalanceJob wanted{.pool = decodeStatusText(params.getPool()),
                         .thresholdPercent = params.getThresholdPercent(),
                         .automatic = params.getAutomatic()};
-    const auto refusal = co_await core_->manager->startRebalance(std::move(wanted));
+    const auto refusal = co_await manager_.startRebalance(std::move(wanted));
     auto results = context.getResults();
-    results.setError(refusal.error);
-    results.setMessage(refusal.message);
-    encodeRebalanceJob(core_->manager->status().rebalance, results.initJob());
+    encodeRefusal(refusal, results);
+    encodeRebalanceJob(manager_.status().rebalance, results.initJob());
   }
 
   kj::Promise<void> runEndRebalance(EndRebalanceContext context) {
     const auto refusal =
-        co_await core_->manager->endRebalance(decodeRebalanceJob(context.getParams().getJob()));
-    context.getResults().setError(refusal.error);
-    context.getResults().setMessage(refusal.message);
+        co_await manager_.endRebalance(decodeRebalanceJob(context.getParams().getJob()));
+    encodeRefusal(refusal, context.getResults());
   }
 
   static void encodeStep(const InodeScanStep& step, ScanFilesResults::Builder out) {
@@ -117,8 +117,7 @@ class ManagerRpc final : public rpc::ManagerService::Server {
       files[i].setInode(file.inode.value);
       files[i].setSizeBytes(file.sizeBytes);
       files[i].setUsedBytes(file.usedBytes);
-      files[i].setLayout(
-          kj::arrayPtr(file.layoutRecord.data(), file.layoutRecord.size()).asBytes());
+      files[i].setLayout(bytes(file.layoutRecord));
     }
     auto chains = out.initChains(step.chainBytes.size());
     size_t next = 0;
@@ -129,13 +128,16 @@ class ManagerRpc final : public rpc::ManagerService::Server {
     out.setLast(step.last.value);
   }
 
-  const std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  ManagerService& manager_;
+  OstTable& osts_;
 };
 
 }  // namespace
 
-capnp::Capability::Client makeManagerService(std::shared_ptr<Core> core) {
-  return rpc::ManagerService::Client(kj::heap<ManagerRpc>(std::move(core)));
+capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
+                                             OstTable& osts) {
+  return rpc::ManagerService::Client(kj::heap<ManagerRpc>(std::move(leader), manager, osts));
 }
 
 }  // namespace trainfs::mds

@@ -31,6 +31,7 @@
 #include "mds/rpc/session_rpc.h"
 #include "mds/rpc/status_rpc.h"
 #include "mds/rpc/upgrade_rpc.h"
+#include "mds/service/relocation_services.h"
 #include "process/host_counters.h"
 #include "process/start_number.h"
 #include "protocol/hello.h"
@@ -111,16 +112,14 @@ class MdsRpc final : public rpc::Mds::Server {
     if (greetedIn_ && *greetedIn_ != endpoint_->leadingTerm())
       return KJ_EXCEPTION(DISCONNECTED,
                           "this server became the leader after the connection handshake");
-    return core->guard(runOpenSession(context));
+    return core->leader.guard(runOpenSession(context));
   }
   kj::Promise<void> registerOst(RegisterOstContext context) override {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
-    return core->guard(runRegisterOst(context));
+    auto core = servingCore();
+    return core->leader.guard(runRegisterOst(context));
   }
   kj::Promise<void> reportDiskFault(ReportDiskFaultContext context) override {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
+    auto core = servingCore();
     const auto params = context.getParams();
     const Ost* ost = core->osts.find(params.getIndex());
     if (ost != nullptr && !ost->active && ost->record.uuid == text(params.getUuid()))
@@ -165,16 +164,16 @@ class MdsRpc final : public rpc::Mds::Server {
   }
   kj::Promise<void> checkStore(CheckStoreContext context) override;
   kj::Promise<void> checkObjects(CheckObjectsContext context) override {
-    return check(context, makeObjectCheck);
+    return offerCheck(context, makeObjectCheck(endpoint_->leading(), ObjectCheck::Task::kFind));
   }
   kj::Promise<void> mendObjects(MendObjectsContext context) override {
-    return check(context, makeObjectMend);
+    return offerCheck(context, makeObjectCheck(endpoint_->leading(), ObjectCheck::Task::kRemove));
   }
   kj::Promise<void> checkNames(CheckNamesContext context) override {
-    return check(context, makeNameCheck);
+    return offerCheck(context, makeNameCheck(endpoint_->leading(), NameCheck::Task::kFind));
   }
   kj::Promise<void> mendNames(MendNamesContext context) override {
-    return check(context, makeNameMend);
+    return offerCheck(context, makeNameCheck(endpoint_->leading(), NameCheck::Task::kMend));
   }
   kj::Promise<void> mendStore(MendStoreContext context) override;
   kj::Promise<void> statistics(StatisticsContext context) override {
@@ -188,26 +187,37 @@ class MdsRpc final : public rpc::Mds::Server {
   }
   kj::Promise<void> ostAdmin(OstAdminContext context) override {
     auto core = endpoint_->leading();
-    context.getResults().setAdmin(guarded<rpc::OstAdmin>(makeOstAdmin(endpoint_)));
-    return core->guard(kj::READY_NOW);
+    context.getResults().setAdmin(
+        guarded<rpc::OstAdmin>(makeOstAdmin(leaderOf(core), core->osts, core->cluster)));
+    return core->leader.guard(kj::READY_NOW);
   }
   kj::Promise<void> chainKeeper(ChainKeeperContext context) override {
     return runAsLeader(context, &MdsRpc::runChainKeeper);
   }
   kj::Promise<void> managerService(ManagerServiceContext context) override {
     serverPeer_.identify("manager", "trainfs-manager or tfs rebalance");
-    return offer<rpc::ManagerService>(context, makeManagerService);
+    auto core = servingCore();
+    return offer<rpc::ManagerService>(
+        context, makeManagerService(leaderOf(core), core->relocation->manager, core->osts));
   }
   kj::Promise<void> drainService(DrainServiceContext context) override {
-    return offer<rpc::DrainService>(context, makeDrainService);
+    auto core = servingCore();
+    return offer<rpc::DrainService>(context,
+                                    makeDrainService(leaderOf(core), core->relocation->drain));
   }
   kj::Promise<void> tierService(TierServiceContext context) override {
-    return offer<rpc::TierService>(context, makeTierService);
+    auto core = servingCore();
+    return offer<rpc::TierService>(context, makeTierService(leaderOf(core), core->relocation->tiers,
+                                                            core->osts, core->operations));
   }
   kj::Promise<void> keyService(KeyServiceContext context) override {
-    if (endpoint_->mdtIndex == 0) return offer<rpc::KeyService>(context, makeKeyService);
-    context.getResults().setError(EINVAL);
-    return kj::READY_NOW;
+    if (endpoint_->mdtIndex != 0) {
+      context.getResults().setError(EINVAL);
+      return kj::READY_NOW;
+    }
+    auto core = servingCore();
+    return offer<rpc::KeyService>(
+        context, makeKeyService(leaderOf(core), *core->keys, core->mutations.choices));
   }
   kj::Promise<void> authStatus(AuthStatusContext context) override {
     endpoint_->requireRunning();
@@ -216,24 +226,23 @@ class MdsRpc final : public rpc::Mds::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> activity(ActivityContext context) override {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
-    return core->guard(answerActivityQuery(core, peer_, context).attach(kj::heap<Waiting>(waiting_)));
+    auto core = servingCore();
+    return core->leader.guard(
+        answerActivityQuery(core, peer_, context).attach(kj::heap<Waiting>(waiting_)));
   }
   kj::Promise<void> dumpStore(DumpStoreContext context) override {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
-    return core->guard(serveDumpStore(endpoint_, context).attach(kj::heap<Waiting>(waiting_)));
+    auto core = servingCore();
+    return core->leader.guard(
+        serveDumpStore(endpoint_, context).attach(kj::heap<Waiting>(waiting_)));
   }
   kj::Promise<void> releaseReplaced(ReleaseReplacedContext context) override {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
-    return core->guard(serveReleaseReplaced(core, context).attach(kj::heap<Waiting>(waiting_)));
+    auto core = servingCore();
+    return core->leader.guard(
+        serveReleaseReplaced(core, context).attach(kj::heap<Waiting>(waiting_)));
   }
   kj::Promise<void> compareObjects(CompareObjectsContext context) override {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
-    if (core->store().snapshot()->get(kRecoveredAtKey))
+    auto core = servingCore();
+    if (core->leader.store.snapshot()->get(kRecoveredAtKey))
       context.getResults().setCheck(makeRecoveryCheck(core, context.getParams().getDiscard()));
     else
       context.getResults().setError(ENODATA);
@@ -252,11 +261,8 @@ class MdsRpc final : public rpc::Mds::Server {
     const auto& wrong = keeper().superseded().empty() ? mismatch_ : keeper().superseded();
     KJ_REQUIRE(wrong.empty(), "the server refuses this connection", wrong);
   }
-  // What the leader checks.
-  template <typename Context>
-  kj::Promise<void> check(Context context, rpc::Check::Client (*make)(std::shared_ptr<Core>)) {
-    auto core = endpoint_->leading();
-    context.getResults().setCheck(make(std::move(core)));
+  static kj::Promise<void> offerCheck(auto context, rpc::Check::Client check) {
+    context.getResults().setCheck(kj::mv(check));
     return kj::READY_NOW;
   }
   // A call that may wait long, of which a connection has few at a time.
@@ -292,15 +298,10 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> runStatistics(StatisticsContext context);
   kj::Promise<void> runUpgrade(UpgradeContext context);
   kj::Promise<void> runEvictSession(EvictSessionContext context);
-  static void answerWith(const Membership::Answer& answer, auto& context) {
-    context.getResults().setError(answer.error);
-    context.getResults().setMessage(answer.message.c_str());
-  }
   template <typename Context>
   kj::Promise<void> runAsLeader(Context context, kj::Promise<void> (MdsRpc::*run)(Context)) {
-    auto core = endpoint_->leading();
-    requireSameIdentity();
-    return core->guard((this->*run)(context));
+    auto core = servingCore();
+    return core->leader.guard((this->*run)(context));
   }
   template <typename Interface>
   typename Interface::Client guarded(capnp::Capability::Client inner) {
@@ -308,12 +309,16 @@ class MdsRpc final : public rpc::Mds::Server {
                            endpoint_->statistics)
         .template castAs<Interface>();
   }
-  template <typename Interface>
-  kj::Promise<void> offer(auto context, capnp::Capability::Client (*make)(std::shared_ptr<Core>)) {
+  // Throws unless this replica leads, and is the server that the peer has expected.
+  std::shared_ptr<Core> servingCore() const {
     auto core = endpoint_->leading();
     requireSameIdentity();
-    context.getResults().setService(guarded<Interface>(make(core)));
-    return core->guard(kj::READY_NOW);
+    return core;
+  }
+  template <typename Interface>
+  kj::Promise<void> offer(auto context, capnp::Capability::Client service) {
+    context.getResults().setService(guarded<Interface>(kj::mv(service)));
+    return endpoint_->leading()->leader.guard(kj::READY_NOW);
   }
 
   std::shared_ptr<Endpoint> endpoint_;
@@ -350,10 +355,10 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   auto request = context.getParams().getRequest();
   OpenedSession opened;
   const FeatureLevel peerLevel = peerLevel_;
-  const LevelService::Joining joining(core->levels, peerLevel);
+  const LevelService::Joining joining(core->cluster.levels, peerLevel);
   if (auto wrong = endpoint_->wrongFsname(text(request.getFsname())); !wrong.empty()) {
     opened = {.error = EINVAL, .message = wrong};
-  } else if (auto tooOld = core->levels.refusal(peerLevel); !tooOld.empty()) {
+  } else if (auto tooOld = core->cluster.levels.refusal(peerLevel); !tooOld.empty()) {
     opened = {.error = EPROTO, .message = tooOld};
   } else if (auto denied = refusalOfSession(*core, peer_); denied.error != 0) {
     opened = std::move(denied);
@@ -386,7 +391,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   out.setEpoch(session.epoch);
   out.setWritesBack(session.writesBack);
   out.setTerm(endpoint_->leadingTerm());
-  out.setTermMilliseconds(core->options.clientTerm / kj::MILLISECONDS);
+  out.setTermMilliseconds(core->leader.options.clientTerm / kj::MILLISECONDS);
   auto removed = out.initRemoved(opened.removed.size());
   for (uint32_t i = 0; i < opened.removed.size(); ++i) removed.set(i, opened.removed[i].value);
   core->service.subscribeToMap(opened, request, out, mapPin_);
@@ -396,13 +401,13 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   const FeatureLevel peerLevel = peerLevel_;
-  if (auto tooOld = core->levels.refusal(peerLevel); !tooOld.empty())
-    co_return answerWith({EPROTO, tooOld}, context);
-  const LevelService::Joining joining(core->levels, peerLevel);
+  if (auto tooOld = core->cluster.levels.refusal(peerLevel); !tooOld.empty())
+    co_return encodeRefusal(Refusal{EPROTO, tooOld}, context.getResults());
+  const LevelService::Joining joining(core->cluster.levels, peerLevel);
   const uint32_t index = context.getParams().getRequest().getIndex();
   auto params = context.getParams();
   std::optional<capnp::MallocMessageBuilder> copy;
-  if (mayBeNewerThanMdt(core->store(), params.getRequest())) {
+  if (mayBeNewerThanMdt(core->leader.store, params.getRequest())) {
     copy.emplace().setRoot(params);
     auto accepting = copy->getRoot<rpc::Mds::RegisterOstParams>();
     accepting.getRequest().setOlderCopy(true);
@@ -412,23 +417,23 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
   if (!leased) co_return;
   *served_ = true;
   slot_.take();
-  serverPeer_.identify("oss", ostName(core->fsname, index));
-  core->levels.ostRegistered(index, peerLevel);
+  serverPeer_.identify("oss", ostName(core->leader.fsname, index));
+  core->cluster.levels.ostRegistered(index, peerLevel);
 }
 
 kj::Promise<void> MdsRpc::status(StatusContext context) {
   auto core = endpoint_->leading();
   encodeClusterStatus(*core, peer_, context.getResults().initStatus());
-  return core->guard(kj::READY_NOW);
+  return core->leader.guard(kj::READY_NOW);
 }
 
 kj::Promise<void> MdsRpc::runEvictSession(EvictSessionContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
-  auto session = core->sessions.find({context.getParams().getSession()});
+  auto session = core->clients.sessions.find({context.getParams().getSession()});
   if (!session) co_return;
   core->service.evict(session, ("an administrator at " + peer_.host + " requested it").c_str());
-  while (core->sessions.find(session->id) == session) co_await session->changed.wait();
+  while (core->clients.sessions.find(session->id) == session) co_await session->changed.wait();
 }
 
 // ---- the changelog ----
@@ -436,19 +441,19 @@ kj::Promise<void> MdsRpc::runEvictSession(EvictSessionContext context) {
 kj::Promise<void> MdsRpc::changelog(ChangelogContext context) {
   auto core = endpoint_->leading();
   auto params = context.getParams();
-  auto [changes, last] = core->changelog.read(params.getFirst(), params.getMost());
+  auto [changes, last] = core->upkeep.changelog.read(params.getFirst(), params.getMost());
   auto results = context.getResults();
   auto out = results.initChanges(changes.size());
   for (size_t i = 0; i < changes.size(); ++i) encode(changes[i], out[i]);
   results.setLast(last);
-  return core->guard(kj::READY_NOW);
+  return core->leader.guard(kj::READY_NOW);
 }
 
 kj::Promise<void> MdsRpc::changelogUsers(ChangelogUsersContext context) {
   auto core = endpoint_->leading();
-  auto [users, last] = core->changelog.users();
+  auto [users, last] = core->upkeep.changelog.users();
   auto results = context.getResults();
-  auto now = core->choices.now().seconds;
+  auto now = core->mutations.choices.now().seconds;
   auto out = results.initUsers(users.size());
   for (size_t i = 0; i < users.size(); ++i) {
     out[i].setId(users[i].id);
@@ -457,13 +462,13 @@ kj::Promise<void> MdsRpc::changelogUsers(ChangelogUsersContext context) {
     out[i].setIdleSeconds(now - users[i].lastUse.seconds);
   }
   results.setLast(last);
-  return core->guard(kj::READY_NOW);
+  return core->leader.guard(kj::READY_NOW);
 }
 
 kj::Promise<void> MdsRpc::runRegisterChangelog(RegisterChangelogContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
-  auto user = co_await core->changelog.add(std::string(text(context.getParams().getName())));
+  auto user = co_await core->upkeep.changelog.add(std::string(text(context.getParams().getName())));
   context.getResults().setError(user.errnoOrZero());
   if (user) context.getResults().setUser(*user);
 }
@@ -471,7 +476,7 @@ kj::Promise<void> MdsRpc::runRegisterChangelog(RegisterChangelogContext context)
 kj::Promise<void> MdsRpc::runDeregisterChangelog(DeregisterChangelogContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
-  auto done = co_await core->changelog.remove(context.getParams().getUser());
+  auto done = co_await core->upkeep.changelog.remove(context.getParams().getUser());
   context.getResults().setError(done.errnoOrZero());
 }
 
@@ -479,7 +484,7 @@ kj::Promise<void> MdsRpc::runClearChangelog(ClearChangelogContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto params = context.getParams();
-  auto done = co_await core->changelog.clear(params.getUser(), params.getUpTo());
+  auto done = co_await core->upkeep.changelog.clear(params.getUser(), params.getUpTo());
   context.getResults().setError(done.errnoOrZero());
 }
 
@@ -494,12 +499,12 @@ kj::Promise<void> MdsRpc::quotas(QuotasContext context) {
   const uint32_t most = std::min(params.getMost(), access == QuotaAccess::kAll ? UINT32_MAX : 1);
   if (access == QuotaAccess::kNone && most != 0) {
     const char* reason = "only root sees the quotas of others; ask through a mount point";
-    core->statistics.accessDenied.add();
+    core->leader.statistics.accessDenied.add();
     auth::auditRefusal(peer_.actor(), "Mds.quotas", reason);
     return kj::Exception(kj::Exception::Type::FAILED, __FILE__, __LINE__,
                          kj::str(auth::kAccessDenied, reason));
   }
-  auto view = core->store().snapshot();
+  auto view = core->leader.store.snapshot();
   auto found = mds::quotas(*view, kind, first, most);
   if (access != QuotaAccess::kAll && !found.empty() && found.front().id != first) found.clear();
   auto grace = quotaGrace(*view, kind);
@@ -508,7 +513,7 @@ kj::Promise<void> MdsRpc::quotas(QuotasContext context) {
   for (size_t i = 0; i < found.size(); ++i) encode(found[i], out[i]);
   results.setGraceBytesSeconds(grace.bytesSeconds);
   results.setGraceInodesSeconds(grace.inodesSeconds);
-  return core->guard(kj::READY_NOW);
+  return core->leader.guard(kj::READY_NOW);
 }
 
 kj::Promise<void> MdsRpc::runSetQuota(SetQuotaContext context) {
@@ -516,12 +521,13 @@ kj::Promise<void> MdsRpc::runSetQuota(SetQuotaContext context) {
   auto core = endpoint_->leading();
   auto params = context.getParams();
   auto quota = params.getQuota();
-  auto outcome = co_await core->commands.run(SetQuotaOp{.kind = decode(params.getKind()),
-                                                        .id = quota.getId(),
-                                                        .bytesSoft = quota.getBytes().getSoft(),
-                                                        .bytesHard = quota.getBytes().getHard(),
-                                                        .inodesSoft = quota.getInodes().getSoft(),
-                                                        .inodesHard = quota.getInodes().getHard()});
+  auto outcome =
+      co_await core->mutations.commands.run(SetQuotaOp{.kind = decode(params.getKind()),
+                                                       .id = quota.getId(),
+                                                       .bytesSoft = quota.getBytes().getSoft(),
+                                                       .bytesHard = quota.getBytes().getHard(),
+                                                       .inodesSoft = quota.getInodes().getSoft(),
+                                                       .inodesHard = quota.getInodes().getHard()});
   context.getResults().setError(outcome.error);
 }
 
@@ -529,10 +535,10 @@ kj::Promise<void> MdsRpc::runSetQuotaGrace(SetQuotaGraceContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto params = context.getParams();
-  auto outcome =
-      co_await core->commands.run(SetQuotaGraceOp{.kind = decode(params.getKind()),
-                                                  .bytesSeconds = params.getBytesSeconds(),
-                                                  .inodesSeconds = params.getInodesSeconds()});
+  auto outcome = co_await core->mutations.commands.run(
+      SetQuotaGraceOp{.kind = decode(params.getKind()),
+                      .bytesSeconds = params.getBytesSeconds(),
+                      .inodesSeconds = params.getInodesSeconds()});
   context.getResults().setError(outcome.error);
 }
 
@@ -596,24 +602,27 @@ kj::Promise<void> MdsRpc::mendStore(MendStoreContext context) {
 kj::Promise<void> MdsRpc::runAddReplica(AddReplicaContext context) {
   Waiting waiting(waiting_);
   auto refusal = [core = endpoint_->leading()](FeatureLevel highest) {
-    return core->levels.refusal(highest);
+    return core->cluster.levels.refusal(highest);
   };
   auto answer = co_await endpoint_->membership.add(
       std::string(text(context.getParams().getAddress())), refusal);
   // The next thing may be that the only server goes which the other MDTs know.
-  if (auto core = endpoint_->core; core && answer.error == 0) co_await core->mdts.othersLearned();
-  answerWith(answer, context);
+  if (auto core = endpoint_->core; core && answer.error == 0)
+    co_await core->cluster.mdts.othersLearned();
+  encodeRefusal(answer, context.getResults());
 }
 
 kj::Promise<void> MdsRpc::runRemoveReplica(RemoveReplicaContext context) {
   Waiting waiting(waiting_);
-  answerWith(co_await endpoint_->membership.remove(context.getParams().getReplica()), context);
+  const auto answer = co_await endpoint_->membership.remove(context.getParams().getReplica());
+  encodeRefusal(answer, context.getResults());
 }
 
 kj::Promise<void> MdsRpc::runHandOver(HandOverContext context) {
   endpoint_->leading();
   Waiting waiting(waiting_);
-  answerWith(co_await endpoint_->membership.handOver(context.getParams().getReplica()), context);
+  const auto answer = co_await endpoint_->membership.handOver(context.getParams().getReplica());
+  encodeRefusal(answer, context.getResults());
 }
 
 // ---- other MDTs ----
@@ -625,15 +634,16 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   auto results = context.getResults();
   auto in = params.getStatus();
   auto refuse = [&](int error, const std::string& message) {
-    auto name = fmt::format("{}-MDT{:04x}", core->fsname, in.getIndex());
-    core->refusedTargets.add(text(in.getUuid()), {name, peer_.host, message, core->timer().now()});
+    auto name = fmt::format("{}-MDT{:04x}", core->leader.fsname, in.getIndex());
+    core->cluster.refusedTargets.add(text(in.getUuid()),
+                                     {name, peer_.host, message, core->leader.timer.now()});
     results.setError(error);
     results.setMessage(message.c_str());
   };
   if (auto wrong = endpoint_->wrongFsname(text(params.getFsname())); !wrong.empty())
     co_return refuse(EINVAL, wrong);
-  if (core->mdtIndex != 0) co_return refuse(EINVAL, "this server does not serve MDT0000");
-  if (auto tooOld = core->levels.refusal(peerLevel_); !tooOld.empty())
+  if (core->leader.mdtIndex != 0) co_return refuse(EINVAL, "this server does not serve MDT0000");
+  if (auto tooOld = core->cluster.levels.refusal(peerLevel_); !tooOld.empty())
     co_return refuse(EPROTO, tooOld);
   MdtRecord record{
       .index = static_cast<uint16_t>(in.getIndex()), .id = params.getId(), .servers = {}};
@@ -642,14 +652,14 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   // An MDT learns the UUID only after it has registered. Until then its ID vouches for it.
   if (params.hasIdentity() && identity.uuid.empty()) identity.uuid = keeper().own().uuid;
   if (auto wrong = keeper().refusalOfMdt(index, identity);
-      !wrong.empty() && !core->mdts.isTaken(index, record.id)) {
+      !wrong.empty() && !core->cluster.mdts.isTaken(index, record.id)) {
     keeper().logRefusal(peer_.host, fmt::format("refusing MDT{:04x} at {}: {}; stop that server",
                                                 index, peer_.host, wrong));
     co_return refuse(ESTALE, wrong);
   }
   if (params.getServers().size() > kMdtServersMax) co_return refuse(EINVAL, "too many servers");
   for (auto server : params.getServers()) record.servers.emplace_back(text(server));
-  auto good = co_await core->mdts.heard(
+  auto good = co_await core->cluster.mdts.heard(
       std::move(record),
       {in.getIndex(), std::string(text(in.getUuid())), std::string(text(in.getAddress())),
        decodeSpace(in), true, decodeConnections(in.getConnections())});
@@ -663,14 +673,14 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
     co_return refuse(EEXIST, wrong);
   }
   if (!good) co_return refuse(good.errnoOrZero(), "malformed registration");
-  core->refusedTargets.accepted(text(in.getUuid()));
+  core->cluster.refusedTargets.accepted(text(in.getUuid()));
   keeper().learn(index, identity);
-  serverPeer_.identify("mdt", fmt::format("{}-MDT{:04x}", core->fsname, index));
+  serverPeer_.identify("mdt", fmt::format("{}-MDT{:04x}", core->leader.fsname, index));
   results.setPolicy(bytes(policyFor(keyring(), peer_, params.getPolicyVersion())));
-  auto mdts = core->mdts.addresses();
+  auto mdts = core->cluster.mdts.addresses();
   encode(mdts, results.initMdts(mdts.size()));
-  results.setFeatureLevel(core->levels.stored().level);
-  if (auto root = findInode(*core->store().snapshot(), kRootInode))
+  results.setFeatureLevel(core->cluster.levels.stored().level);
+  if (auto root = findInode(*core->leader.store.snapshot(), kRootInode))
     results.setLayout(bytes(root->layout));
 }
 
@@ -679,25 +689,27 @@ kj::Promise<void> MdsRpc::runPeer(PeerContext context) {
   if (!endpoint_->wrongFsname(text(context.getParams().getFsname())).empty())
     context.getResults().setError(EINVAL);
   else
-    context.getResults().setPeer(makePeerRpc(core));
+    context.getResults().setPeer(
+        makePeerRpc(leaderOf(core), core->cluster.mdts, core->crossMdt.participant));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> MdsRpc::runConfig(ConfigContext context) {
   auto core = endpoint_->leading();
-  if (core->mdtIndex != 0)
+  if (core->leader.mdtIndex != 0)
     context.getResults().setError(EINVAL);
   else
-    context.getResults().setKeeper(guarded<rpc::ConfigKeeper>(makeConfigRpc(core)));
+    context.getResults().setKeeper(guarded<rpc::ConfigKeeper>(
+        makeConfigRpc(leaderOf(core), core->osts, core->cluster.config)));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> MdsRpc::runChainKeeper(ChainKeeperContext context) {
   auto core = endpoint_->leading();
-  if (core->mdtIndex != 0)
+  if (core->leader.mdtIndex != 0)
     context.getResults().setError(EINVAL);
   else
-    context.getResults().setKeeper(makeChainKeeper(core));
+    context.getResults().setKeeper(makeChainKeeper(leaderOf(core), core->osts));
   return kj::READY_NOW;
 }
 
@@ -706,14 +718,17 @@ kj::Promise<void> MdsRpc::runStatistics(StatisticsContext context) {
   auto core = endpoint_->leading();
   std::vector<uint32_t> indexes;
   for (uint32_t index : context.getParams().getOsts()) indexes.push_back(index);
-  auto figures = co_await figuresOf(core->osts, core->timer(), std::move(indexes));
+  auto figures = co_await figuresOf(core->osts, core->leader.timer, std::move(indexes));
   auto results = context.getResults();
-  results.setMdt((core->statistics.text() + recentHostCounters() + core->options.disk()).c_str());
+  results.setMdt(
+      (core->leader.statistics.text() + recentHostCounters() + core->leader.options.disk())
+          .c_str());
   auto osts = results.initOsts(figures.size());
   for (size_t i = 0; i < figures.size(); ++i) {
     osts[i].setError(figures[i].error);
     if (figures[i].error == 0)
-      appendHostValue(figures[i].text, "mds_clock_ms", millisecondsOf(core->options.wallClock()));
+      appendHostValue(figures[i].text, "mds_clock_ms",
+                      millisecondsOf(core->leader.options.wallClock()));
     osts[i].setText(figures[i].text.c_str());
   }
 }

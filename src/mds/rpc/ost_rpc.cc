@@ -12,7 +12,7 @@ namespace trainfs::mds {
 namespace {
 
 std::string refusalOf(int error, const Core& core, const OstRecord& record) {
-  const auto ost = ostName(core.fsname, record.index);
+  const auto ost = ostName(core.leader.fsname, record.index);
   if (error == ENOTRECOVERABLE && core.osts.config().isRemoved(record.index))
     return ost +
            " has been removed from the file system, and its index is not used again; stop serving "
@@ -56,108 +56,119 @@ bool areValidAddresses(capnp::List<capnp::Text>::Reader hosts) {
 
 constexpr uint32_t kChainWatchesMax = 4;  // pending on one lease
 
-bool isCurrent(const Core& core, uint32_t index, uint64_t registration) {
-  const Ost& ost = *core.osts.find(index);
+bool isCurrent(const OstTable& osts, uint32_t index, uint64_t registration) {
+  const Ost& ost = *osts.find(index);
   return ost.active && ost.registration == registration;
 }
 
 // Held by an OSS for one OST; dropped with its connection.
 class OstLeaseRpc final : public rpc::OstLease::Server {
  public:
-  OstLeaseRpc(std::shared_ptr<Core> core, uint32_t index, uint64_t registration, Peer peer)
-      : core_(std::move(core)), index_(index), registration_(registration), peer_(std::move(peer)) {}
-  ~OstLeaseRpc() { core_->osts.lost(index_, registration_, "its connection was lost"); }
+  OstLeaseRpc(const std::shared_ptr<Core>& core, uint32_t index, uint64_t registration, Peer peer)
+      : leader_(leaderOf(core)),
+        osts_(core->osts),
+        cluster_(core->cluster),
+        sessions_(core->clients.sessions),
+        service_(core->service),
+        index_(index),
+        registration_(registration),
+        peer_(std::move(peer)) {}
+  ~OstLeaseRpc() { osts_.lost(index_, registration_, "its connection was lost"); }
 
   kj::Promise<void> renew(RenewContext context) override {
-    core_->requireServing();
-    if (!core_->osts.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
+    leader_->requireServing();
+    if (!osts_.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
     auto connections = context.getParams().getStats().getConnections();
-    core_->osts.setConnections(index_, decodeConnections(connections));
-    core_->osts.setDiskFault(index_, text(context.getParams().getStats().getDiskFault()));
+    osts_.setConnections(index_, decodeConnections(connections));
+    osts_.setDiskFault(index_, text(context.getParams().getStats().getDiskFault()));
     auto results = context.getResults();
-    results.setChainVersion(core_->osts.find(index_)->record.chainVersion);
+    results.setChainVersion(osts_.find(index_)->record.chainVersion);
     results.setPolicy(
-        bytes(policyFor(*core_->options.keyring, peer_, context.getParams().getPolicyVersion())));
-    if (core_->mdtIndex == 0) {
-      auto mdts = core_->mdts.addresses();
+        bytes(policyFor(*leader_->options.keyring, peer_, context.getParams().getPolicyVersion())));
+    if (leader_->mdtIndex == 0) {
+      auto mdts = cluster_.mdts.addresses();
       encode(mdts, results.initMdts(mdts.size()));
-      core_->chainService.renewed(index_, context.getParams().getStats());
+      cluster_.chains.renewed(index_, context.getParams().getStats());
     }
-    return core_->guard(kj::READY_NOW);
+    return leader_->guard(kj::READY_NOW);
   }
   kj::Promise<void> checkSession(CheckSessionContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     auto params = context.getParams();
-    bool valid = core_->service.valid({params.getSession()}, params.getEpoch());
+    bool valid = service_.valid({params.getSession()}, params.getEpoch());
     context.getResults().setValid(valid);
     if (valid) encodeKey({params.getSession()}, context.getResults().initKey());
-    return core_->guard(kj::READY_NOW);
+    return leader_->guard(kj::READY_NOW);
   }
   kj::Promise<void> checkSessions(CheckSessionsContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     auto sessions = context.getParams().getSessions();
     KJ_REQUIRE(sessions.size() <= rpc::SESSIONS_PER_CALL_MAX, "too many sessions in one request",
                sessions.size());
     auto valid = context.getResults(capnp::MessageSize{sessions.size() / 64 + 8, 0})
                      .initValid(sessions.size());
     for (uint32_t i = 0; i < sessions.size(); ++i)
-      valid.set(i, core_->service.valid({sessions[i].getSession()}, sessions[i].getEpoch()));
+      valid.set(i, service_.valid({sessions[i].getSession()}, sessions[i].getEpoch()));
     if (peer_.key) {
       auto keys = context.getResults().initKeys(sessions.size());
       for (uint32_t i = 0; i < sessions.size(); ++i)
         if (valid[i]) encodeKey({sessions[i].getSession()}, keys[i]);
     }
-    return core_->guard(kj::READY_NOW);
+    return leader_->guard(kj::READY_NOW);
   }
   kj::Promise<void> watchChains(WatchChainsContext context) override {
     requireChainAccess();
     if (watches_ >= kChainWatchesMax)
       return KJ_EXCEPTION(OVERLOADED, "too many pending watchChains calls", index_);
-    return core_->guard(runWatchChains(context));
+    return leader_->guard(runWatchChains(context));
   }
   kj::Promise<void> reportChains(ReportChainsContext context) override {
     requireChainAccess();
     auto reports = context.getParams().getReports();
     KJ_REQUIRE(reports.size() <= rpc::CHAINS_PER_OST_MAX, "too many reports in one request",
                reports.size());
-    core_->chainService.report(index_, reports);
-    return core_->guard(kj::READY_NOW);
+    cluster_.chains.report(index_, reports);
+    return leader_->guard(kj::READY_NOW);
   }
   kj::Promise<void> resignAll(ResignAllContext) override {
     requireChainAccess();
-    return core_->guard(core_->chainService.resignAll(index_));
+    return leader_->guard(cluster_.chains.resignAll(index_));
   }
 
  private:
   // Of a valid session. The secret must not cross the network unencrypted.
   void encodeKey(SessionId id, rpc::SessionKey::Builder out) const {
     if (!peer_.key) return;
-    const auto session = core_->sessions.find(id);
+    const auto session = sessions_.find(id);
     out.setId(session->keyId);
     out.setSecret(bytes(session->secret));
   }
   // A call of an earlier registration must not act on the members of a later one.
   void requireChainAccess() const {
-    core_->requireServing();
-    KJ_REQUIRE(core_->mdtIndex == 0, "only MDT0000 has the chain table");
-    if (!isCurrent(*core_, index_, registration_))
+    leader_->requireServing();
+    KJ_REQUIRE(leader_->mdtIndex == 0, "only MDT0000 has the chain table");
+    if (!isCurrent(osts_, index_, registration_))
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
   }
   kj::Promise<void> runWatchChains(WatchChainsContext context) {
     ++watches_;
     KJ_DEFER(--watches_);
-    auto& updates = core_->chainService.updates();
+    auto& updates = cluster_.chains.updates();
     while (updates.version(index_) == context.getParams().getVersion()) {
-      co_await updates.changed(index_).exclusiveJoin(core_->osts.changed(index_));
+      co_await updates.changed(index_).exclusiveJoin(osts_.changed(index_));
       requireChainAccess();
     }
     updates.encode(index_, context.getResults().initUpdate());
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  OstTable& osts_;
+  ClusterServices& cluster_;
+  SessionTable& sessions_;
+  SessionService& service_;
   const uint32_t index_;
   const uint64_t registration_;
   const Peer peer_;
@@ -166,40 +177,41 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
 
 class OstAdminRpc final : public rpc::OstAdmin::Server {
  public:
-  explicit OstAdminRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  OstAdminRpc(LeadershipPtr leader, OstTable& osts, ClusterServices& cluster)
+      : leader_(std::move(leader)), osts_(osts), cluster_(cluster) {}
 
   kj::Promise<void> declareLost(DeclareLostContext context) override {
-    core_->requireServing();
-    return reply(context, core_->lostOsts.declareLost(context.getParams().getIndex()));
+    leader_->requireServing();
+    return reply(context, cluster_.lostOsts.declareLost(context.getParams().getIndex()));
   }
   kj::Promise<void> declareFound(DeclareFoundContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     // The OSS retries only every 30 s, and `tfs health` would show its last refusal until then.
-    if (const auto* ost = core_->osts.find(context.getParams().getIndex()); ost && ost->lost)
-      core_->refusedTargets.accepted(ost->record.uuid);
-    return reply(context, core_->lostOsts.declareFound(context.getParams().getIndex()));
+    if (const auto* ost = osts_.find(context.getParams().getIndex()); ost && ost->lost)
+      cluster_.refusedTargets.accepted(ost->record.uuid);
+    return reply(context, cluster_.lostOsts.declareFound(context.getParams().getIndex()));
   }
   kj::Promise<void> setMaintenance(SetMaintenanceContext context) override {
-    core_->requireServing();
-    if (core_->mdtIndex != 0) return reply(context, notMdt0());
+    leader_->requireServing();
+    if (leader_->mdtIndex != 0) return reply(context, notMdt0());
     auto params = context.getParams();
     return reply(context,
-                 changeMaintenance(core_->osts, core_->config, params.getIndex(), params.getOn()));
+                 changeMaintenance(osts_, cluster_.config, params.getIndex(), params.getOn()));
   }
   kj::Promise<void> forceChain(ForceChainContext context) override {
-    core_->requireServing();
-    if (core_->mdtIndex != 0) return reply(context, notMdt0());
+    leader_->requireServing();
+    if (leader_->mdtIndex != 0) return reply(context, notMdt0());
     auto params = context.getParams();
-    return reply(context, core_->chainService.force({params.getChain()}, params.getIndex()));
+    return reply(context, cluster_.chains.force({params.getChain()}, params.getIndex()));
   }
   kj::Promise<void> startScrub(StartScrubContext context) override {
-    core_->requireServing();
-    if (core_->mdtIndex != 0) return reply(context, notMdt0());
+    leader_->requireServing();
+    if (leader_->mdtIndex != 0) return reply(context, notMdt0());
     auto listed = context.getParams().getOsts();
     KJ_REQUIRE(listed.size() <= kSingleOstChains, "too many OSTs in one request", listed.size());
     std::vector<uint32_t> indexes;
     for (uint32_t index : listed) indexes.push_back(index);
-    return reply(context, startScrubs(core_->osts, core_->timer(), std::move(indexes)));
+    return reply(context, startScrubs(osts_, leader_->timer, std::move(indexes)));
   }
 
  private:
@@ -208,13 +220,13 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
   }
   template <typename Context>
   kj::Promise<void> reply(Context context, kj::Promise<Refusal> outcome) {
-    return core_->guard(outcome.then([context](Refusal refusal) mutable {
-      context.getResults().setError(refusal.error);
-      context.getResults().setMessage(refusal.message.c_str());
-    }));
+    return leader_->guard(outcome.then(
+        [context](Refusal refusal) mutable { encodeRefusal(refusal, context.getResults()); }));
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  OstTable& osts_;
+  ClusterServices& cluster_;
 };
 
 // A new disk must not displace one that is only down, for example after a mistyped --index. So the
@@ -228,33 +240,33 @@ bool isDiskGone(const Ost& old, const OstRecord& replacement) {
 
 // EBUSY makes the replacement register again.
 kj::Promise<Refusal> giveUpForReplacement(Core& core, const Ost& old) {
-  if (old.diskFault.empty() && (old.active || old.leaseUntil > core.timer().now()))
+  if (old.diskFault.empty() && (old.active || old.leaseUntil > core.leader.timer.now()))
     return Refusal{EBUSY, "waiting for the lease of the former target to expire"};
-  return core.lostOsts.declareLost(old.record.index).then([](Refusal refusal) {
+  return core.cluster.lostOsts.declareLost(old.record.index).then([](Refusal refusal) {
     return refusal.error != 0 ? refusal : Refusal{EBUSY, "the former target is now declared lost"};
   });
 }
 
 // No error: the target may register, as far as lost targets and replacements are concerned.
-kj::Promise<Refusal> admit(Core& core, const OstRecord& record,
-                           rpc::Mds::RegisterOstParams::Reader params) {
+kj::Promise<Refusal> admitTarget(Core& core, const OstRecord& record,
+                                 rpc::Mds::RegisterOstParams::Reader params) {
   if (isBarred(core, record))
     return Refusal{ENOTRECOVERABLE, refusalOf(ENOTRECOVERABLE, core, record)};
   const auto* known = core.osts.find(record.index);
   const auto replaces = params.getRequest().getReplaces();
   // Only a target that MDT0 has never accepted sends DOWN_TARGET.
-  if (known == nullptr && core.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET)
+  if (known == nullptr && core.leader.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET)
     return Refusal{ENOENT, fmt::format("there is no {} to replace; check --index or, to add an "
                                        "OST, format without --replace",
-                                       ostName(core.fsname, record.index))};
+                                       ostName(core.leader.fsname, record.index))};
   if (known == nullptr || known->record.uuid == record.uuid) return Refusal{};
   if (replaces == rpc::Replaces::NOTHING) return Refusal{EEXIST, refusalOf(EEXIST, core, record)};
   if (record.uuid.empty() || record.ports.empty() || params.getRequest().getStart() == 0)
     return Refusal{EINVAL, refusalOf(EINVAL, core, record)};
-  if (core.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET && !known->lost &&
+  if (core.leader.mdtIndex == 0 && replaces == rpc::Replaces::DOWN_TARGET && !known->lost &&
       isDiskGone(*known, record))
     return giveUpForReplacement(core, *known);
-  return core.lostOsts.prepareReplacement({record.index, record.uuid}, params.getControl());
+  return core.cluster.lostOsts.prepareReplacement({record.index, record.uuid}, params.getControl());
 }
 
 // The OST is in the store. From here on its lease counts, and calls of its earlier registrations
@@ -269,26 +281,26 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
                                             in.getServer(), std::move(addresses), in.getVerifier());
   core->osts.setDiskFault(record.index, text(in.getStats().getDiskFault()));
   auto lease = kj::heap<OstLeaseRpc>(core, record.index, registration, std::move(peer));
-  if (core->mdtIndex == 0) {
-    core->chainService.registered(in);
-    if (core->chainService.hasUnstored()) co_await core->chainService.flush();
-    if (!isCurrent(*core, record.index, registration)) {
+  if (core->leader.mdtIndex == 0) {
+    core->cluster.chains.registered(in);
+    if (core->cluster.chains.hasUnstored()) co_await core->cluster.chains.flush();
+    if (!isCurrent(core->osts, record.index, registration)) {
       results.setError(EBUSY);
       results.setMessage("the lease ended before the MDS had stored the chains of this OST");
       co_return false;
     }
-    core->chainService.updates().encode(record.index, results.initChains());
+    core->cluster.chains.updates().encode(record.index, results.initChains());
   }
   results.setLease(kj::mv(lease));
   results.setChainVersion(record.chainVersion);
-  results.setTermMilliseconds(core->options.ostTerm / kj::MILLISECONDS);
+  results.setTermMilliseconds(core->leader.options.ostTerm / kj::MILLISECONDS);
   co_return true;
 }
 
 }  // namespace
 
-rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint> endpoint) {
-  return kj::heap<OstAdminRpc>(endpoint->leading());
+rpc::OstAdmin::Client makeOstAdmin(LeadershipPtr leader, OstTable& osts, ClusterServices& cluster) {
+  return kj::heap<OstAdminRpc>(std::move(leader), osts, cluster);
 }
 
 kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
@@ -303,8 +315,9 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
     const Ost* known = core->osts.find(in.getIndex());
     if (known == nullptr || known->record.uuid != text(in.getUuid()) ||
         !core->osts.config().isRemoved(in.getIndex()))
-      core->refusedTargets.add(text(in.getUuid()), {ostName(core->fsname, in.getIndex()), host,
-                                                    message, core->timer().now()});
+      core->cluster.refusedTargets.add(
+          text(in.getUuid()),
+          {ostName(core->leader.fsname, in.getIndex()), host, message, core->leader.timer.now()});
     results.setError(error);
     results.setMessage(message.c_str());
   };
@@ -337,7 +350,7 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
                    .ports = op.ports,
                    .node = op.node,
                    .rack = op.rack};
-  auto admitting = admit(*core, record, params);
+  auto admitting = admitTarget(*core, record, params);
   const Refusal admission = co_await admitting;
   if (admission.error == EBUSY) {  // a replacement is in progress
     results.setError(EBUSY);
@@ -354,24 +367,23 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
         EBUSY,
         fmt::format(
             "{} may still be served at {}:{}; two copies of a target must not run at the same time",
-            ostName(core->fsname, record.index), there.host, there.ports[0]));
+            ostName(core->leader.fsname, record.index), there.host, there.ports[0]));
     co_return false;
   }
-  const ChainService::Arrival arrival(core->chainService, record.index);
-  auto preparing = core->chainService.prepare(op);
+  const ChainService::Arrival arrival(core->cluster.chains, record.index);
+  auto preparing = core->cluster.chains.prepare(op);
   if (const Refusal busy = co_await preparing; busy.error != 0) {
-    results.setError(busy.error);
-    results.setMessage(busy.message.c_str());
+    encodeRefusal(busy, results);
     co_return false;
   }
-  auto outcome = co_await core->commands.run(std::move(op));
+  auto outcome = co_await core->mutations.commands.run(std::move(op));
   if (isBarred(*core, record)) outcome.error = ENOTRECOVERABLE;
   if (outcome.error != 0) {
     refuse(outcome.error, refusalOf(outcome.error, *core, record));
     co_return false;
   }
-  core->refusedTargets.accepted(record.uuid);
-  core->lostOsts.registered(record.index);
+  core->cluster.refusedTargets.accepted(record.uuid);
+  core->cluster.lostOsts.registered(record.index);
   record.chainVersion = outcome.value;
   co_return co_await grantLease(core, std::move(record), peer, params, results);
 }

@@ -15,6 +15,6 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
                               rpc::Mds::RegisterOstParams::Reader params,
                               rpc::Mds::RegisterOstResults::Builder results);
 
-rpc::OstAdmin::Client makeOstAdmin(std::shared_ptr<Endpoint> endpoint);
+rpc::OstAdmin::Client makeOstAdmin(LeadershipPtr leader, OstTable& osts, ClusterServices& cluster);
 
 }  // namespace trainfs::mds

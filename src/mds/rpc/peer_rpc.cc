@@ -10,7 +10,8 @@ namespace {
 
 class PeerRpc final : public rpc::MdtPeer::Server {
  public:
-  explicit PeerRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant)
+      : leader_(std::move(leader)), mdts_(mdts), participant_(participant) {}
 
   kj::Promise<void> seeName(SeeNameContext context) override { return guard(runSeeName(context)); }
   kj::Promise<void> seeInode(SeeInodeContext context) override {
@@ -35,18 +36,18 @@ class PeerRpc final : public rpc::MdtPeer::Server {
   }
 
   kj::Promise<void> introduce(IntroduceContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     auto params = context.getParams();
     const auto identity = decodeFileSystemId(params.getIdentity());
-    context.getResults().setRefusal(core_->mdts.admit(params.getMdt(), identity, "another server"));
+    context.getResults().setRefusal(mdts_.admit(params.getMdt(), identity, "another server"));
     return kj::READY_NOW;
   }
 
  private:
-  kj::Promise<void> guard(kj::Promise<void> call) { return core_->guard(kj::mv(call)); }
+  kj::Promise<void> guard(kj::Promise<void> call) { return leader_->guard(kj::mv(call)); }
   Participant& participant() {
-    core_->requireServing();
-    return core_->participant;
+    leader_->requireServing();
+    return participant_;
   }
 
   kj::Promise<void> runSeeName(SeeNameContext context) {
@@ -152,13 +153,15 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     encode(quotas, context.getResults().initQuotas(quotas.size()));
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  MdtTable& mdts_;
+  Participant& participant_;
 };
 
 }  // namespace
 
-rpc::MdtPeer::Client makePeerRpc(std::shared_ptr<Core> core) {
-  return kj::heap<PeerRpc>(std::move(core));
+rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant) {
+  return kj::heap<PeerRpc>(std::move(leader), mdts, participant);
 }
 
 }  // namespace trainfs::mds

@@ -2,13 +2,13 @@
 // encodes.
 #pragma once
 
-#include <memory>
-
-#include "mds/service/core.h"
+#include "mds/cluster/mdt_table.h"
+#include "mds/multi_mdt/participant.h"
+#include "mds/service/leadership.h"
 #include "mdt_peer.capnp.h"
 
 namespace trainfs::mds {
 
-rpc::MdtPeer::Client makePeerRpc(std::shared_ptr<Core> core);
+rpc::MdtPeer::Client makePeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant);
 
 }  // namespace trainfs::mds

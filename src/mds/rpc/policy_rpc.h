@@ -1,17 +1,26 @@
-// The capabilities that an MDT's leader gives to tools and to trainfs-manager.
+// The capabilities that an MDT's leader gives to tools and to trainfs-manager: see drain.capnp,
+// keys.capnp, manager.capnp and tiers.capnp.
 #pragma once
 
 #include <capnp/capability.h>
 
-#include <memory>
+#include "mds/service/leadership.h"
 
 namespace trainfs::mds {
 
-class Core;
+class Choices;
+class DrainService;
+class KeyService;
+class ManagerService;
+class Operations;
+class OstTable;
+class TierService;
 
-capnp::Capability::Client makeDrainService(std::shared_ptr<Core> core);    // drain.capnp
-capnp::Capability::Client makeKeyService(std::shared_ptr<Core> core);      // keys.capnp
-capnp::Capability::Client makeManagerService(std::shared_ptr<Core> core);  // manager.capnp
-capnp::Capability::Client makeTierService(std::shared_ptr<Core> core);     // tiers.capnp
+capnp::Capability::Client makeDrainService(LeadershipPtr leader, DrainService& drain);
+capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices);
+capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
+                                             OstTable& osts);
+capnp::Capability::Client makeTierService(LeadershipPtr leader, TierService& tiers, OstTable& osts,
+                                          Operations& operations);
 
 }  // namespace trainfs::mds

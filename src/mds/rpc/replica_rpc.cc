@@ -15,7 +15,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr uint32_t kCopiesMax = 2;       // at a time; each keeps a snapshot
+constexpr uint32_t kStoreCopiesMax = 2;  // at a time; each keeps a snapshot
 constexpr size_t kCopyBytes = 1 * kMiB;  // of one answer; a pair more at most
 
 class StoreCopyRpc final : public rpc::StoreCopy::Server {
@@ -87,7 +87,7 @@ class ReplicaRpc final : public rpc::Replica::Server {
 
   kj::Promise<void> copyStore(CopyStoreContext context) override {
     endpoint_->requireRunning();
-    if (endpoint_->copied.size() >= kCopiesMax)
+    if (endpoint_->copied.size() >= kStoreCopiesMax)
       kj::throwFatalException(
           KJ_EXCEPTION(OVERLOADED, "other replicas are already copying this metadata store"));
     spdlog::info("the replica at {} is copying this metadata store", from_.address);
@@ -106,26 +106,27 @@ class ReplicaRpc final : public rpc::Replica::Server {
 // Replaced objects are kept from before the snapshot on.
 kj::Promise<void> serveDumpStore(std::shared_ptr<Endpoint> endpoint, DumpStoreCall call) {
   const auto core = endpoint->leading();
-  if (featureLevels(*core->store().snapshot()).level < kLevelSnapshots)
+  if (featureLevels(*core->leader.store.snapshot()).level < kLevelSnapshots)
     co_return call.getResults().setError(EOPNOTSUPP);
-  const KeepReplacedOp keep{core->choices.now().seconds + call.getParams().getKeepSeconds()};
-  const auto outcome = co_await core->commands.run(keep);
+  const KeepReplacedOp keep{core->mutations.choices.now().seconds +
+                            call.getParams().getKeepSeconds()};
+  const auto outcome = co_await core->mutations.commands.run(keep);
   if (outcome.error != 0) co_return call.getResults().setError(outcome.error);
-  core->reaper.kick();
-  if (endpoint->copied.size() >= kCopiesMax) co_return call.getResults().setError(EBUSY);
+  core->upkeep.reaper.kick();
+  if (endpoint->copied.size() >= kStoreCopiesMax) co_return call.getResults().setError(EBUSY);
   call.getResults().setCopy(kj::heap<StoreCopyRpc>(std::move(endpoint), ReplicaId{0}));
 }
 
 kj::Promise<void> serveReleaseReplaced(std::shared_ptr<Core> core, ReleaseReplacedCall call) {
-  if (featureLevels(*core->store().snapshot()).level < kLevelSnapshots)
+  if (featureLevels(*core->leader.store.snapshot()).level < kLevelSnapshots)
     co_return call.getResults().setError(EOPNOTSUPP);
   const auto keys = call.getParams().getKeys();
   KJ_REQUIRE(keys.size() <= kReleasedAtOnce, "too many keys in one request");
   ReleaseReplacedOp op;
   for (const auto key : keys)
     if (key.size() == replacedKey({}, 0).size()) op.keys.emplace_back(text(key));
-  const auto outcome = co_await core->commands.run(std::move(op));
-  core->reaper.kick();
+  const auto outcome = co_await core->mutations.commands.run(std::move(op));
+  core->upkeep.reaper.kick();
   call.getResults().setError(outcome.error);
 }
 

@@ -97,8 +97,8 @@ void keepAlive(kj::AsyncIoStream& stream) {
 // Their clients may have cached what was lost with the majority, so they must not resume.
 void evictEarlierGenerations(Core& core, uint64_t generation) {
   if (generation == 0) return;
-  for (auto& session : core.sessions.all())
-    if (session->id.value < firstSessionOf(core.mdtIndex, generation).value)
+  for (auto& session : core.clients.sessions.all())
+    if (session->id.value < firstSessionOf(core.leader.mdtIndex, generation).value)
       core.service.evict(session, "the MDT was recovered with --force-new-cluster");
 }
 
@@ -212,14 +212,14 @@ void Server::publish() {
   figures.queuedMessages.set(scheduler_.queuedMessages());
   uint64_t executing = 0, serving = 0, sessions = 0, locks = 0, waits = 0, osts = 0;
   if (auto& core = endpoint_->core; core != nullptr) {
-    for (auto& session : core->sessions.all()) executing += session->requestsInFlight;
+    for (auto& session : core->clients.sessions.all()) executing += session->requestsInFlight;
     for (auto& [index, ost] : core->osts.all()) {
       serving += ost.active;
       osts += !ost.lost;
     }
-    sessions = core->sessions.size();
-    locks = core->locks.table().locks();
-    waits = core->locks.table().waiting();
+    sessions = core->clients.sessions.size();
+    locks = core->clients.locks.table().locks();
+    waits = core->clients.locks.table().waiting();
   }
   figures.leadingTerm.set(endpoint_->leadingTerm());
   figures.appliedIndex.set(endpoint_->replica.appliedIndex());
@@ -229,7 +229,7 @@ void Server::publish() {
   figures.lockWaits.set(waits);
   figures.osts.set(osts);
   figures.ostsServing.set(serving);
-  figures.setChains(endpoint_->core ? endpoint_->core->chainService.counts() : ChainCounts{});
+  figures.setChains(endpoint_->core ? endpoint_->core->cluster.chains.counts() : ChainCounts{});
 }
 
 kj::Promise<void> Server::publishForever() {

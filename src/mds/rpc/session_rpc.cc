@@ -10,7 +10,7 @@
 #include "mds/relocation/move_wire.h"
 #include "mds/restricted/restricted_session.h"
 #include "mds/rpc/activity_rpc.h"
-#include "mds/tiers/tier_service.h"
+#include "mds/service/relocation_services.h"
 #include "striping/layout_record.h"
 #include "trainfs/base/logging.h"
 
@@ -24,9 +24,20 @@ constexpr capnp::MessageSize kAnswerSize{128, 0};
 
 class SessionRpc final : public rpc::Session::Server {
  public:
-  SessionRpc(std::shared_ptr<Core> core, std::shared_ptr<Session> session, uint64_t attachment)
-      : core_(std::move(core)), session_(std::move(session)), attachment_(attachment) {}
-  ~SessionRpc() { core_->service.detached(*session_, attachment_); }
+  SessionRpc(const std::shared_ptr<Core>& core, std::shared_ptr<Session> session,
+             uint64_t attachment)
+      : leader_(leaderOf(core)),
+        operations_(core->operations),
+        service_(core->service),
+        clients_(core->clients),
+        relocation_(*core->relocation),
+        osts_(core->osts),
+        mdts_(core->cluster.mdts),
+        choices_(core->mutations.choices),
+        activity_(*core->activity),
+        session_(std::move(session)),
+        attachment_(attachment) {}
+  ~SessionRpc() { service_.detached(*session_, attachment_); }
 
   // Cap'n Proto forks the promise of every call that may not be cancelled. A finished one may be.
   DispatchCallResult dispatchCall(
@@ -46,7 +57,7 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
   kj::Promise<void> releaseMany(ReleaseManyContext context) override;
   kj::Promise<void> end(EndContext context) override {
-    return start(core_->service.end(session_, context.getParams().getSettled()));
+    return start(service_.end(session_, context.getParams().getSettled()));
   }
   kj::Promise<void> instantiate(InstantiateContext context) override {
     return start(runInstantiate(context));
@@ -85,12 +96,12 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> extendLayout(ExtendLayoutContext context) override { return relocate(context); }
   kj::Promise<void> reportHeat(ReportHeatContext context) override {
     requireLive();
-    context.getResults().setError(core_->tiers->reportHeat(context.getParams().getReads()));
+    context.getResults().setError(relocation_.tiers.reportHeat(context.getParams().getReads()));
     return finished();
   }
   kj::Promise<void> reportActivity(ReportActivityContext context) override {
     requireLive();
-    takeActivityReport(*core_, *session_, context.getParams().getReport(),
+    takeActivityReport(*leader_, activity_, osts_, *session_, context.getParams().getReport(),
                        context.getResults(capnp::MessageSize{32, 0}).getReply());
     return finished();
   }
@@ -108,7 +119,7 @@ class SessionRpc final : public rpc::Session::Server {
   class InFlight {
    public:
     InFlight(SessionRpc& rpc, Call call)
-        : session_(rpc.session_), timed_(rpc.core_->statistics, call) {
+        : session_(rpc.session_), timed_(rpc.leader_->statistics, call) {
       rpc.requireLive();
       if (session_->requestsInFlight >= kSlotsPerSession)
         kj::throwFatalException(
@@ -126,16 +137,16 @@ class SessionRpc final : public rpc::Session::Server {
     Timed timed_;
   };
 
-  kj::Promise<void> start(kj::Promise<void> call) { return core_->guard(kj::mv(call)); }
+  kj::Promise<void> start(kj::Promise<void> call) { return leader_->guard(kj::mv(call)); }
   // An error can mean that the session has ended meanwhile. The client then asks in its next one.
   kj::Promise<void> relocate(auto context, auto... more) {
     requireLive();
     return start(
-        serve(*core_->moves, session_->id, context, more...).then([this] { requireLive(); }));
+        serve(relocation_.moves, session_->id, context, more...).then([this] { requireLive(); }));
   }
   // For a call whose reply is complete. Most calls are, and this spares them several promises.
   kj::Promise<void> finished() {
-    callIsFinished_ = core_->isConfirmed();
+    callIsFinished_ = leader_->isConfirmed();
     return callIsFinished_ ? kj::READY_NOW : start(kj::READY_NOW);
   }
   void requireLive() const;
@@ -176,14 +187,22 @@ class SessionRpc final : public rpc::Session::Server {
     answer(inFlight, found.node, results);
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  Operations& operations_;
+  SessionService& service_;
+  ClientState& clients_;
+  RelocationServices& relocation_;
+  OstTable& osts_;
+  MdtTable& mdts_;
+  Choices& choices_;
+  ActivityState& activity_;
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
   bool callIsFinished_ = false;
 };
 
 void SessionRpc::requireLive() const {
-  core_->requireServing();
+  leader_->requireServing();
   if (session_->ending)
     kj::throwFatalException(
         KJ_EXCEPTION(DISCONNECTED, "this session has ended", session_->id.value));
@@ -200,8 +219,8 @@ void SessionRpc::requireLatest() const {
 }
 
 std::string SessionRpc::newerPolicy(uint64_t knownVersion) const {
-  if (!core_->options.keyring) return {};
-  const auto policy = core_->options.keyring->policy();
+  if (!leader_->options.keyring) return {};
+  const auto policy = leader_->options.keyring->policy();
   if (policy->version <= knownVersion) return {};
   const auto& key = session_->actor.key;
   if (key && key->role == auth::Role::kAdmin) return auth::encodePolicy(*policy);
@@ -227,13 +246,13 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
   auto good = decode(params.getOp(), request);
   context.releaseParams();
   ChangeReply reply{.error = good.errnoOrZero()};
-  if (good) co_await core_->operations.execute(session_, std::move(request), reply);
+  if (good) co_await operations_.execute(session_, std::move(request), reply);
   auto took = inFlight.took();
   inFlight.answered(reply.error, reply.time);
-  core_->statistics.changes[kind].add(took, reply.error != 0, reply.time);
+  leader_->statistics.changes[kind].add(took, reply.error != 0, reply.time);
   logChange(kind, reply.error, took);
   if (reply.sessionOver)
-    core_->service.evict(session_, "it reused a request slot with an old sequence number");
+    service_.evict(session_, "it reused a request slot with an old sequence number");
   // What an ended session has done nobody knows any more, so an error may be what that has left.
   if (reply.error != 0) requireLive();
   auto results = context.getResults(kAnswerSize);
@@ -257,7 +276,7 @@ kj::Promise<void> SessionRpc::runHold(HoldDirectoryContext context) {
   auto params = context.getParams();
   const HoldRequest request{
       {params.getDirectory()}, params.getUid(), params.getGid(), params.getNumbers()};
-  const auto grant = co_await core_->operations.holdDirectory(session_, request);
+  const auto grant = co_await operations_.holdDirectory(session_, request);
   auto results = context.getResults();
   results.setError(grant.errnoOrZero());
   if (!grant) co_return;
@@ -275,9 +294,9 @@ kj::Promise<void> SessionRpc::runBatch(ExecuteBatchContext context) {
   KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
   BatchRequest request{params.getSlot(), params.getSequence(), decode(params.getChanges())};
   context.releaseParams();
-  const auto reply = co_await core_->operations.executeBatch(session_, std::move(request));
+  const auto reply = co_await operations_.executeBatch(session_, std::move(request));
   if (reply.error == ESTALE)
-    core_->service.evict(session_, "it reused a request slot with an old sequence number");
+    service_.evict(session_, "it reused a request slot with an old sequence number");
   if (reply.error != 0) requireLive();
   if (reply.error != 0 && reply.error != E2BIG)
     spdlog::error("a batch of asynchronous changes from {} failed: {}", session_->clientName,
@@ -297,8 +316,7 @@ kj::Promise<void> SessionRpc::runBatch(ExecuteBatchContext context) {
 kj::Promise<void> SessionRpc::lookup(LookupContext context) {
   auto inFlight = kj::heap<InFlight>(*this, Call::kLookup);
   auto params = context.getParams();
-  auto found =
-      core_->operations.lookupAtOnce(*session_, {params.getParent()}, text(params.getName()));
+  auto found = operations_.lookupAtOnce(*session_, {params.getParent()}, text(params.getName()));
   if (!found) return start(runLookup(context, kj::mv(inFlight)));
   answer(*inFlight, *found, context.getResults(kAnswerSize));
   return finished();
@@ -306,8 +324,7 @@ kj::Promise<void> SessionRpc::lookup(LookupContext context) {
 
 kj::Promise<void> SessionRpc::runLookup(LookupContext context, kj::Own<InFlight> inFlight) {
   auto params = context.getParams();
-  auto found =
-      co_await core_->operations.lookup(session_, {params.getParent()}, text(params.getName()));
+  auto found = co_await operations_.lookup(session_, {params.getParent()}, text(params.getName()));
   answer(*inFlight, found, context.getResults(kAnswerSize));
 }
 
@@ -315,7 +332,7 @@ kj::Promise<void> SessionRpc::getattr(GetattrContext context) {
   auto inFlight = kj::heap<InFlight>(*this, Call::kGetattr);
   auto params = context.getParams();
   if (params.getFilling()) return start(runGetattr(context, kj::mv(inFlight)));
-  auto node = core_->operations.getattrAtOnce(*session_, {params.getInode()});
+  auto node = operations_.getattrAtOnce(*session_, {params.getInode()});
   if (!node) return start(runGetattr(context, kj::mv(inFlight)));
   answer(*inFlight, *node, context.getResults(kAnswerSize));
   return finished();
@@ -325,20 +342,20 @@ kj::Promise<void> SessionRpc::runGetattr(GetattrContext context, kj::Own<InFligh
   InodeId inode{context.getParams().getInode()};
   // First, so that what is told of the file's size is not older.
   if (context.getParams().getFilling())
-    context.getResults(kAnswerSize).setMayFill(co_await core_->operations.fill(session_, inode));
+    context.getResults(kAnswerSize).setMayFill(co_await operations_.fill(session_, inode));
   const auto size = context.getParams().getMayEstimate() ? Size::kMayEstimate : Size::kExact;
-  answer(*inFlight, co_await core_->operations.getattr(session_, inode, size),
+  answer(*inFlight, co_await operations_.getattr(session_, inode, size),
          context.getResults(kAnswerSize));
 }
 
 kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
   InFlight inFlight(*this, Call::kReaddir);
   auto params = context.getParams();
-  auto page = co_await core_->operations.readdir(session_, {params.getInode()}, params.getCookie(),
-                                                 std::max(params.getEntriesMax(), 1u),
-                                                 params.getNamesOnly()  ? Listed::kNames
-                                                 : params.getWithData() ? Listed::kNodesWithData
-                                                                        : Listed::kNodes);
+  auto page = co_await operations_.readdir(session_, {params.getInode()}, params.getCookie(),
+                                           std::max(params.getEntriesMax(), 1u),
+                                           params.getNamesOnly()  ? Listed::kNames
+                                           : params.getWithData() ? Listed::kNodesWithData
+                                                                  : Listed::kNodes);
   auto results = context.getResults();
   if (!page) co_return finish(inFlight, page.errnoOrZero(), results);
   results.setEnd(page->end);
@@ -355,26 +372,26 @@ kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
   InFlight inFlight(*this, Call::kOpen);
   auto params = context.getParams();
   OpenedFile file{{params.getInode()}, params.getWriting(), params.getExecuting()};
-  auto node = co_await core_->operations.open(session_, file);
+  auto node = co_await operations_.open(session_, file);
   auto results = context.getResults(kAnswerSize);
-  results.setShared(core_->leases.openers().any(file.inode, session_->id));
+  results.setShared(clients_.leases.openers().any(file.inode, session_->id));
   answer(inFlight, node, results);
 }
 
 kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
   InFlight inFlight(*this, Call::kRelease);
-  auto done = co_await core_->operations.release(session_, {context.getParams().getInode()});
+  auto done = co_await operations_.release(session_, {context.getParams().getInode()});
   finish(inFlight, done.errnoOrZero(), context.getResults(kAnswerSize));
 }
 
 kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
-  Timed timed(core_->statistics, Call::kRelease);
+  Timed timed(leader_->statistics, Call::kRelease);
   requireLive();
   auto inodes = context.getParams().getInodes();
   KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases in one request", inodes.size());
   std::vector<uint64_t> left;
   for (uint64_t inode : inodes)
-    if (!core_->operations.releaseAtOnce(*session_, {inode})) left.push_back(inode);
+    if (!operations_.releaseAtOnce(*session_, {inode})) left.push_back(inode);
   auto results = context.getResults(kAnswerSize);
   results.setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
   finish(timed, 0, results);
@@ -385,20 +402,20 @@ kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
   InFlight inFlight(*this, Call::kInstantiate);
   auto params = context.getParams();
   auto node =
-      co_await core_->operations.instantiate(session_, {params.getInode()}, params.getComponent());
+      co_await operations_.instantiate(session_, {params.getInode()}, params.getComponent());
   answer(inFlight, node, context.getResults(kAnswerSize));
 }
 
 kj::Promise<void> SessionRpc::runWrote(WroteContext context) {
   requireLive();
   InodeId inode{context.getParams().getInode()};
-  context.getResults().setGoOn(co_await core_->leases.wrote(session_->id, inode));
+  context.getResults().setGoOn(co_await clients_.leases.wrote(session_->id, inode));
 }
 
 kj::Promise<void> SessionRpc::runGrew(GrewContext context) {
   requireLive();
   auto params = context.getParams();
-  const bool goOn = co_await core_->leases.openers().announceWrite(
+  const bool goOn = co_await clients_.leases.openers().announceWrite(
       session_->id, {params.getInode()}, params.getSizeBytes());
   context.getResults(kAnswerSize).setGoOn(goOn);
 }
@@ -416,7 +433,7 @@ kj::Promise<void> SessionRpc::runLock(LockContext context) {
   auto results = context.getResults();
   results.setError(lock.errnoOrZero());
   if (!lock) co_return;
-  auto& locks = core_->locks;
+  auto& locks = clients_.locks;
   if (wait == 0) {
     co_await locks.settled();
     InFlight inFlight(*this, Call::kLock);
@@ -431,11 +448,11 @@ kj::Promise<void> SessionRpc::runLock(LockContext context) {
 }
 
 kj::Promise<void> SessionRpc::unlock(UnlockContext context) {
-  Timed timed(core_->statistics, Call::kUnlock);
+  Timed timed(leader_->statistics, Call::kUnlock);
   requireLive();
   auto lock = decodeLock(context.getParams().getLock());
   timed.answered(lock.errnoOrZero());
-  if (lock) core_->locks.unlock(*session_, *lock);
+  if (lock) clients_.locks.unlock(*session_, *lock);
   context.getResults().setError(lock.errnoOrZero());
   return finished();
 }
@@ -447,9 +464,9 @@ kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
   auto results = context.getResults();
   results.setError(lock.errnoOrZero());
   if (!lock) co_return;
-  co_await core_->locks.settled();
+  co_await clients_.locks.settled();
   InFlight inFlight(*this, Call::kTestLock);
-  auto conflict = core_->locks.conflict(*session_, *lock);
+  auto conflict = clients_.locks.conflict(*session_, *lock);
   results.setFound(conflict.has_value());
   if (!conflict) co_return;
   // Elsewhere the number means another process.
@@ -458,9 +475,9 @@ kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
 }
 
 kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
-  Timed timed(core_->statistics, Call::kReadlink);
+  Timed timed(leader_->statistics, Call::kReadlink);
   requireLive();
-  auto target = core_->operations.readlink({context.getParams().getInode()});
+  auto target = operations_.readlink({context.getParams().getInode()});
   auto results = context.getResults();
   if (target) results.setTarget(bytes(*target));
   finish(timed, target.errnoOrZero(), results);
@@ -468,9 +485,9 @@ kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
 }
 
 kj::Promise<void> SessionRpc::read(ReadContext context) {
-  Timed timed(core_->statistics, Call::kRead);
+  Timed timed(leader_->statistics, Call::kRead);
   requireLive();
-  auto data = core_->operations.read({context.getParams().getInode()});
+  auto data = operations_.read({context.getParams().getInode()});
   auto results = context.getResults();
   if (data) results.setData(bytes(*data));
   finish(timed, data.errnoOrZero(), results);
@@ -478,10 +495,10 @@ kj::Promise<void> SessionRpc::read(ReadContext context) {
 }
 
 kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
-  Timed timed(core_->statistics, Call::kGetxattr);
+  Timed timed(leader_->statistics, Call::kGetxattr);
   requireLive();
   auto params = context.getParams();
-  auto value = core_->operations.getxattr({params.getInode()}, text(params.getName()));
+  auto value = operations_.getxattr({params.getInode()}, text(params.getName()));
   auto results = context.getResults();
   if (value) results.setValue(bytes(*value));
   finish(timed, value.errnoOrZero(), results);
@@ -489,9 +506,9 @@ kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
 }
 
 kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
-  Timed timed(core_->statistics, Call::kListxattr);
+  Timed timed(leader_->statistics, Call::kListxattr);
   requireLive();
-  auto names = core_->operations.listxattr({context.getParams().getInode()});
+  auto names = operations_.listxattr({context.getParams().getInode()});
   auto results = context.getResults();
   finish(timed, names.errnoOrZero(), results);
   if (!names) return start(kj::READY_NOW);
@@ -504,8 +521,8 @@ kj::Promise<void> SessionRpc::runNames(NamesContext context) {
   requireLive();
   auto params = context.getParams();
   auto after = params.getAfter();
-  auto page = co_await core_->operations.names({params.getInode()}, {params.getRoot()},
-                                               {after.getParent(), after.getPlace()});
+  auto page = co_await operations_.names({params.getInode()}, {params.getRoot()},
+                                         {after.getParent(), after.getPlace()});
   auto results = context.getResults();
   results.setError(page.errnoOrZero());
   if (page) encode(*page, results);
@@ -513,22 +530,21 @@ kj::Promise<void> SessionRpc::runNames(NamesContext context) {
 
 // Data space is the OSTs', as far as they can be reached; inodes are the MDTs', as MDT0 has heard.
 kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
-  Timed timed(core_->statistics, Call::kStatfs);
+  Timed timed(leader_->statistics, Call::kStatfs);
   requireLive();
   // Most bytes of large files are in the last component.
-  const auto layout =
-      inheritedLayout(*core_->store().snapshot(), kRootInode, core_->mdts.rootLayout());
+  const auto layout = inheritedLayout(*leader_->store.snapshot(), kRootInode, mdts_.rootLayout());
   const uint32_t copies =
-      layout.components.empty() ? 1 : core_->choices.copiesFor(layout.components.back());
-  Space osts = core_->osts.totalSpace();
+      layout.components.empty() ? 1 : choices_.copiesFor(layout.components.back());
+  Space osts = osts_.totalSpace();
   for (auto field : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes, &Space::files,
                      &Space::freeFiles})
     osts.*field /= copies;
   Space space = osts;
-  auto mdt = core_->mdts.own().space;
+  auto mdt = mdts_.own().space;
   space.files = mdt.files;
   space.freeFiles = mdt.freeFiles;
-  for (auto& [index, other] : core_->mdts.others()) {
+  for (auto& [index, other] : mdts_.others()) {
     if (!other.status.active) continue;
     space.files += other.status.space.files;
     space.freeFiles += other.status.space.freeFiles;
@@ -536,7 +552,7 @@ kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
   limitFilesToObjects(space, osts.files, osts.freeFiles);
   if (const uint32_t project = context.getParams().getProject();
       project != 0 && (!session_->access || session_->access->maySeeProject(project))) {
-    const auto quota = quotaOf(*core_->store().snapshot(), QuotaKind::kProject, project);
+    const auto quota = quotaOf(*leader_->store.snapshot(), QuotaKind::kProject, project);
     space = spaceWithinQuota(space, quota);
   }
   encodeSpace(space, context.getResults().initStats());
@@ -544,35 +560,34 @@ kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
 }
 
 kj::Promise<void> SessionRpc::renew(RenewContext context) {
-  Timed timed(core_->statistics, Call::kRenew);
-  core_->requireServing();
+  Timed timed(leader_->statistics, Call::kRenew);
+  leader_->requireServing();
   requireLatest();
   context.getResults(kAnswerSize)
-      .setSpreadMilliseconds(core_->service.reconnectSpread() / kj::MILLISECONDS);
+      .setSpreadMilliseconds(service_.reconnectSpread() / kj::MILLISECONDS);
   if (const auto policy = newerPolicy(context.getParams().getPolicyVersion()); !policy.empty())
     context.getResults().setPolicy(bytes(policy));
-  if (core_->service.renewAtOnce(*session_)) {
+  if (service_.renewAtOnce(*session_)) {
     context.getResults().setValid(true);
     return finished();
   }
-  return start(core_->service.renew(session_).then(
+  return start(service_.renew(session_).then(
       [context](bool valid) mutable { context.getResults().setValid(valid); }));
 }
 
 kj::Promise<void> SessionRpc::map(MapContext context) {
   requireLive();
-  encode(core_->osts.map(), context.getResults().initMap());
+  encode(osts_.map(), context.getResults().initMap());
   return finished();
 }
 
 }  // namespace
 
-rpc::Session::Client makeSessionRpc(std::shared_ptr<Core> core, std::shared_ptr<Session> session,
-                                    uint64_t attachment) {
+rpc::Session::Client makeSessionRpc(const std::shared_ptr<Core>& core,
+                                    std::shared_ptr<Session> session, uint64_t attachment) {
   auto ordinary = kj::heap<SessionRpc>(core, session, attachment);
   if (session->actor.key && session->actor.key->isRestricted())
-    return kj::heap<RestrictedSession>(std::move(core), std::move(session), attachment,
-                                       kj::mv(ordinary));
+    return kj::heap<RestrictedSession>(core, std::move(session), attachment, kj::mv(ordinary));
   if (session->attachment == attachment) {
     session->access = nullptr;
     session->mayHaveOpen = nullptr;

@@ -9,7 +9,7 @@
 
 namespace trainfs::mds {
 
-rpc::Session::Client makeSessionRpc(std::shared_ptr<Core> core, std::shared_ptr<Session> session,
-                                    uint64_t attachment);
+rpc::Session::Client makeSessionRpc(const std::shared_ptr<Core>& core,
+                                    std::shared_ptr<Session> session, uint64_t attachment);
 
 }  // namespace trainfs::mds

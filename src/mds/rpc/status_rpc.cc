@@ -9,10 +9,10 @@ namespace trainfs::mds {
 namespace {
 
 void encodeTargetList(Core& core, rpc::ClusterStatus::Builder out) {
-  const auto& others = core.mdts.others();
+  const auto& others = core.cluster.mdts.others();
   auto mdts = out.initMdts(others.size() + 1);
   uint32_t next = 0;
-  encode(core.mdts.own(), mdts[next++]);
+  encode(core.cluster.mdts.own(), mdts[next++]);
   for (const auto& [index, mdt] : others) encode(mdt.status, mdts[next++]);
 
   const auto isListed = [&](const auto& ost) { return !core.osts.config().isRemoved(ost.first); };
@@ -27,8 +27,8 @@ void encodeTargetList(Core& core, rpc::ClusterStatus::Builder out) {
 }
 
 void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {
-  const auto sessions = core.sessions.all();
-  const auto now = core.leases.clock().now();
+  const auto sessions = core.clients.sessions.all();
+  const auto now = core.clients.leases.clock().now();
   auto list = out.initSessions(sessions.size());
   for (size_t i = 0; i < sessions.size(); ++i) {
     const Session& session = *sessions[i];
@@ -36,7 +36,7 @@ void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {
     list[i].setEpoch(session.epoch);
     list[i].setClientName(session.clientName.c_str());
     list[i].setConnected(session.callback != nullptr);
-    list[i].setDelegations(core.leases.delegations(session.id));
+    list[i].setDelegations(core.clients.leases.delegations(session.id));
     list[i].setEnding(session.ending);
     list[i].setSilentSeconds((now - session.lastRenewal) / kj::SECONDS);
     list[i].setOpenFiles(session.opens.size());
@@ -45,7 +45,7 @@ void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {
 }
 
 void encodeRefusalList(Core& core, rpc::ClusterStatus::Builder out) {
-  const auto refused = core.refusedTargets.recent(core.timer().now());
+  const auto refused = core.cluster.refusedTargets.recent(core.leader.timer.now());
   auto list = out.initRefused(refused.size());
   for (size_t i = 0; i < refused.size(); ++i) {
     list[i].setTarget(refused[i].target.c_str());
@@ -57,13 +57,13 @@ void encodeRefusalList(Core& core, rpc::ClusterStatus::Builder out) {
 }  // namespace
 
 void encodeClusterStatus(Core& core, const Peer& peer, rpc::ClusterStatus::Builder out) {
-  out.setFsname(core.fsname.c_str());
+  out.setFsname(core.leader.fsname.c_str());
   encode(core.osts.map(), out.initMap());
   encodeTargetList(core, out);
-  const auto policy = core.options.keyring->policy();
+  const auto policy = core.leader.options.keyring->policy();
   out.setAuthMode(static_cast<uint8_t>(policy->mode));
   out.setEncryptData(policy->encryptData);
-  if (core.mdtIndex == 0) core.chainService.encodeStatus(out.initReplication());
+  if (core.leader.mdtIndex == 0) core.cluster.chains.encodeStatus(out.initReplication());
   // A restricted key learns nothing about paths and mounts of others.
   const std::string_view rules = core.osts.config().tierRules;
   out.getMap().getConfig().setTierRules(bytes(peer.isRestricted() ? "" : rules));

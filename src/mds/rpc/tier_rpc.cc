@@ -5,7 +5,7 @@
 
 #include "mds/net/wire.h"
 #include "mds/rpc/policy_rpc.h"
-#include "mds/service/core.h"
+#include "mds/service/operations.h"
 #include "mds/tiers/tier_service.h"
 #include "tiering/tier_wire.h"
 
@@ -14,29 +14,28 @@ namespace {
 
 class TierRpc final : public rpc::TierService::Server {
  public:
-  explicit TierRpc(std::shared_ptr<Core> core) : core_(std::move(core)) {}
+  TierRpc(LeadershipPtr leader, TierService& tiers, OstTable& osts, Operations& operations)
+      : leader_(std::move(leader)), tiers_(tiers), osts_(osts), operations_(operations) {}
 
-  kj::Promise<void> load(LoadContext context) override { return core_->guard(runLoad(context)); }
-  kj::Promise<void> scan(ScanContext context) override { return core_->guard(runScan(context)); }
-  kj::Promise<void> paths(PathsContext context) override { return core_->guard(runPaths(context)); }
+  kj::Promise<void> load(LoadContext context) override { return leader_->guard(runLoad(context)); }
+  kj::Promise<void> scan(ScanContext context) override { return leader_->guard(runScan(context)); }
+  kj::Promise<void> paths(PathsContext context) override {
+    return leader_->guard(runPaths(context));
+  }
 
   kj::Promise<void> state(StateContext context) override {
-    core_->requireServing();
+    leader_->requireServing();
     auto out = context.getResults().initState();
-    tiering::encodeState(core_->tiers->state(), out);
-    out.setRules(asData(core_->osts.config().tierRules));
-    out.setHourMs(core_->tiers->hourMs());
-    out.setDroppedReads(core_->tiers->droppedReads());
-    return core_->guard(kj::READY_NOW);
+    tiering::encodeState(tiers_.state(), out);
+    out.setRules(bytes(osts_.config().tierRules));
+    out.setHourMs(tiers_.hourMs());
+    out.setDroppedReads(tiers_.droppedReads());
+    return leader_->guard(kj::READY_NOW);
   }
 
  private:
-  static capnp::Data::Reader asData(const std::string& bytes) {
-    return kj::arrayPtr(bytes.data(), bytes.size()).asBytes();
-  }
-
   kj::Promise<void> runLoad(LoadContext context) {
-    core_->requireServing();
+    leader_->requireServing();
     const auto params = context.getParams();
     KJ_REQUIRE(params.getTiers().size() <= kPoolsMax, "too many pools");
     std::vector<PoolTier> tiers;
@@ -47,40 +46,43 @@ class TierRpc final : public rpc::TierService::Server {
       tiers.push_back({each.getPool().cStr(), *tier});
     }
     std::string rules(params.getRules().begin(), params.getRules().end());
-    const auto refusal = co_await core_->tiers->load(std::move(tiers), std::move(rules));
-    context.getResults().setError(refusal.error);
-    context.getResults().setMessage(refusal.message.c_str());
+    const auto refusal = co_await tiers_.load(std::move(tiers), std::move(rules));
+    encodeRefusal(refusal, context.getResults());
   }
 
   kj::Promise<void> runScan(ScanContext context) {
-    core_->requireServing();
-    const auto page = co_await core_->tiers->scan({context.getParams().getAfter()});
+    leader_->requireServing();
+    const auto page = co_await tiers_.scan({context.getParams().getAfter()});
     auto files = context.getResults().initFiles(page.files.size());
     for (size_t i = 0; i < page.files.size(); ++i) {
       tiering::encodeFacts(page.files[i], files[i]);
-      if (context.getParams().getWithLayouts()) files[i].setLayout(asData(page.layouts[i]));
+      if (context.getParams().getWithLayouts()) files[i].setLayout(bytes(page.layouts[i]));
     }
     context.getResults().setNext(page.next.value);
   }
 
   kj::Promise<void> runPaths(PathsContext context) {
-    core_->requireServing();
+    leader_->requireServing();
     const auto inodes = context.getParams().getInodes();
     KJ_REQUIRE(inodes.size() <= kInodesPerTierPage, "too many inodes");
     auto paths = context.getResults().initPaths(inodes.size());
     for (size_t i = 0; i < inodes.size(); ++i) {
-      const auto page = co_await core_->operations.names({inodes[i]}, kRootInode, {});
-      if (page && !page->names.empty()) paths.set(i, asData(page->names.front().path));
+      const auto page = co_await operations_.names({inodes[i]}, kRootInode, {});
+      if (page && !page->names.empty()) paths.set(i, bytes(page->names.front().path));
     }
   }
 
-  std::shared_ptr<Core> core_;
+  const LeadershipPtr leader_;
+  TierService& tiers_;
+  OstTable& osts_;
+  Operations& operations_;
 };
 
 }  // namespace
 
-capnp::Capability::Client makeTierService(std::shared_ptr<Core> core) {
-  return rpc::TierService::Client(kj::heap<TierRpc>(std::move(core)));
+capnp::Capability::Client makeTierService(LeadershipPtr leader, TierService& tiers, OstTable& osts,
+                                          Operations& operations) {
+  return rpc::TierService::Client(kj::heap<TierRpc>(std::move(leader), tiers, osts, operations));
 }
 
 }  // namespace trainfs::mds

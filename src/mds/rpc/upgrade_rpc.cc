@@ -35,17 +35,17 @@ kj::Promise<void> runUpgradeStep(std::shared_ptr<Core> core, rpc::Mds::UpgradePa
   const auto step = params.getStep();
   UpgradeBlockers blockers;
   if (step == rpc::UpgradeStep::CHECK) {
-    blockers = co_await core->levels.check(request);
+    blockers = co_await core->cluster.levels.check(request);
   } else if (step == rpc::UpgradeStep::RAISE_FLOOR) {
-    blockers = co_await core->levels.raiseFloor(request);
-  } else if (step == rpc::UpgradeStep::ACTIVATE && core->mdtIndex == 0) {
-    blockers = co_await core->levels.activate(request.level);
+    blockers = co_await core->cluster.levels.raiseFloor(request);
+  } else if (step == rpc::UpgradeStep::ACTIVATE && core->leader.mdtIndex == 0) {
+    blockers = co_await core->cluster.levels.activate(request.level);
   } else {
     results.setError(EINVAL);
     co_return;
   }
   results.setError(blockers.empty() ? 0 : EBUSY);
-  encodeLevelStatus(core->levels.stored(), blockers, results.initStatus());
+  encodeLevelStatus(core->cluster.levels.stored(), blockers, results.initStatus());
 }
 
 }  // namespace trainfs::mds

@@ -1,12 +1,10 @@
-// Everything of a serving MDS but its connections, wired together. Owned by the MDS event loop;
-// shared by the RPC objects, so that a capability that outlives the server finds it stopped, not
-// gone.
+// The services of an MDT's leader, in groups by responsibility. A group refers only to the groups
+// above it in the Core, so the order of the members is the order of dependency. Used only by the
+// MDS event loop.
 #pragma once
 
-#include <kj/async.h>
-#include <kj/timer.h>
+#include <memory>
 
-#include "mds/base/statistics.h"
 #include "mds/cluster/changelog_service.h"
 #include "mds/cluster/choices.h"
 #include "mds/cluster/cluster_map.h"
@@ -21,8 +19,8 @@
 #include "mds/multi_mdt/mdt_links.h"
 #include "mds/multi_mdt/participant.h"
 #include "mds/multi_mdt/quota_exchange.h"
-#include "mds/policy/policy_parts.h"
 #include "mds/replication/chain_service.h"
+#include "mds/service/leadership.h"
 #include "mds/service/level_service.h"
 #include "mds/service/operations.h"
 #include "mds/session/ended_sessions.h"
@@ -38,85 +36,94 @@ namespace trainfs::mds {
 
 class AccessService;
 struct ActivityState;
-class DrainService;
 class KeyService;
-class ManagerService;
-class MoveService;
-class TierService;
-class WritePauses;
+struct PolicyParts;
+struct RelocationServices;
 
-class Core final : private kj::TaskSet::ErrorHandler {
- public:
-  struct Parts {
-    const Network& network;  // to other MDTs
-    Store& store;
-    Log& log;
-    Statistics& statistics;
-    std::function<std::vector<std::string>()> servers;  // of this MDT
-  };
-  // The statistics must stay until the end, the others until stop().
-  Core(const Parts& parts, ServerOptions options);
+// The sessions of clients, and the locks and delegations that they hold.
+struct ClientState {
+  ClientState(Leadership& leader, OstTable& osts);
 
-  ~Core() noexcept(false);
-
-  // Every call that came over RPC runs under this: after stop() it is rejected and touches nothing.
-  // Its answer leaves when no other server can have answered anything that it does not know.
-  kj::Promise<void> guard(kj::Promise<void> call) { return calls_.wrap(confirmed(kj::mv(call))); }
-  // True if a reply that is complete now may leave without guard().
-  bool isConfirmed() const { return !stopped_ && log_.isConfirmed(); }
-  void requireServing() const;
-  Store& store() { return store_; }
-  kj::Timer& timer() { return timer_; }
-  void stop();
-
- private:
-  kj::Promise<void> confirmed(kj::Promise<void> call);
-  void taskFailed(kj::Exception&& exception) override;
-  void takeParameters();
-
-  Store& store_;
-  Log& log_;
-  kj::Timer& timer_;
-  kj::Own<kj::TaskSet> tasks_;
-  const ServerOptions given_;
-  ServerOptions options_;  // these, but for what is set for the whole cluster
-
- public:
-  const ServerOptions& options = options_;
-  const std::string fsname;
-  const uint16_t mdtIndex;
-
-  Statistics& statistics;
-  OstTable osts;
-  RefusedTargets refusedTargets;
   SessionTable sessions;
   LockService locks;
   LeaseService leases;
+};
+
+// What a mutation passes through on its way to the log.
+struct MutationServices {
+  MutationServices(Leadership& leader, OstTable& osts);
+
   Choices choices;
   OwnCommands commands;
   NamesInFlight names;
+};
+
+// Work that follows mutations: sizes and objects on the OSTs, and records that have expired.
+struct UpkeepServices {
+  UpkeepServices(Leadership& leader, OstTable& osts, MutationServices& mutations);
+
   Glimpse glimpse;
   Truncations truncations;
   SizeRecovery recovery;
   Reaper reaper;
   EndedSessions ended;
   ChangelogService changelog;
+};
+
+// The targets, chains, configuration and feature level of the file system.
+struct ClusterServices {
+  using Servers = std::function<std::vector<std::string>()>;  // of this MDT
+  ClusterServices(Leadership& leader, OstTable& osts, SessionTable& sessions, OwnCommands& commands,
+                  const Network& network, const Servers& servers);
+
+  RefusedTargets refusedTargets;
   MdtTable mdts;
   ConfigService config;
   LostOsts lostOsts;
-  ChainService chainService;
+  ChainService chains;
   LevelService levels;
+};
+
+// Transactions and quotas that span several MDTs.
+class CrossMdtServices {
+ public:
+  CrossMdtServices(Leadership& leader, ClientState& clients, MutationServices& mutations,
+                   Reaper& reaper, MdtTable& mdts, const Network& network);
+
+  // Finds this MDT or another by its index.
+  std::function<PeerMdt&(uint16_t)> peerFinder(uint16_t ownIndex);
+
   QuotaExchange quotas;
   MdtLinks links;
   PromisedInodes promised;
   Coordinator coordinator;
   Participant participant;
+};
+
+class Core final {
+ public:
+  struct Parts {
+    const Network& network;  // to other MDTs
+    Store& store;
+    Log& log;
+    Statistics& statistics;
+    ClusterServices::Servers servers;
+  };
+  // The statistics must stay until the end, the others until stop().
+  Core(const Parts& parts, ServerOptions options);
+  ~Core() noexcept(false);
+
+  void stop();
+
+  Leadership leader;
+  OstTable osts;
+  ClientState clients;
+  MutationServices mutations;
+  UpkeepServices upkeep;
+  ClusterServices cluster;
+  CrossMdtServices crossMdt;
   SessionService service;
-  const std::unique_ptr<WritePauses> pauses;
-  const std::unique_ptr<MoveService> moves;
-  const std::unique_ptr<DrainService> drain;
-  const std::unique_ptr<ManagerService> manager;
-  const std::unique_ptr<TierService> tiers;
+  const std::unique_ptr<RelocationServices> relocation;
   const std::unique_ptr<AccessService> access;
   const std::unique_ptr<KeyService> keys;
   const std::unique_ptr<ActivityState> activity;
@@ -124,10 +131,12 @@ class Core final : private kj::TaskSet::ErrorHandler {
 
  private:
   PolicyParts policyParts();
-  PeerMdt& peer(uint16_t mdt);
-
-  kj::Canceler calls_;
-  bool stopped_ = false;
+  void connectServices();
+  void startTasks();
 };
+
+inline LeadershipPtr leaderOf(const std::shared_ptr<Core>& core) {
+  return {core, &core->leader};
+}
 
 }  // namespace trainfs::mds

@@ -7,6 +7,7 @@
 #include "mds/cluster/config_service.h"
 #include "mds/cluster/mdt_table.h"
 #include "mds/namespace/inodes.h"
+#include "mds/namespace/paged_scan.h"
 #include "mds/namespace/shares.h"
 #include "mds/tiers/file_facts.h"
 #include "striping/layout.h"
@@ -16,7 +17,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr size_t kStripesPerTierPage = 65'536;
+constexpr size_t kLayoutBytesPerTierPage = 65'536 * sizeof(ChainId);
 constexpr kj::Duration kTrackingRetryDelay = 10 * kj::SECONDS;
 
 }  // namespace
@@ -90,20 +91,14 @@ tiering::TierState TierService::state() {
 TierService::Page TierService::readPage(InodeId after, std::vector<Way::Above>& stale) {
   const auto view = parts_.store.snapshot();
   std::vector<InodeRecord> records;
-  size_t seen = 0, layoutBytes = 0;
+  ScanPage limits({.recordsMax = kInodesPerTierPage, .workMax = kLayoutBytesPerTierPage});
+  FileCursor files(after);
+  files.advance(*view, limits, [&](InodeRecord& record) {
+    limits.addWork(record.layout.size());
+    if (record.attributes.links != 0) records.push_back(std::move(record));
+  });
   Page page;
-  view->scan(
-      inodeKey({after.value + 1}), inodesPrefix(),
-      [&](std::string_view key, std::string_view value) {
-        const InodeId inode = inodeOfKey(key);
-        auto record = decodeInode(inode, value);
-        layoutBytes += record.layout.size();
-        if (record.isRegular() && record.attributes.links != 0)
-          records.push_back(std::move(record));
-        if (++seen == kInodesPerTierPage || layoutBytes > kStripesPerTierPage * sizeof(ChainId))
-          page.next = inode;
-        return page.next == kNoInode;
-      });
+  page.next = files.position();
   FactFinder finder(*view, table_, paths_, heat_, parts_.mdts.rootLayout());
   for (const InodeRecord& record : records) {
     const Layout layout = decodeLayoutOf(record);
@@ -117,7 +112,6 @@ TierService::Page TierService::readPage(InodeId after, std::vector<Way::Above>& 
 }
 
 kj::Promise<TierService::Page> TierService::scan(InodeId after) {
-  if (after.value == UINT64_MAX) co_return Page{};
   std::vector<Way::Above> stale;
   auto page = readPage(after, stale);
   if (stale.empty()) co_return page;

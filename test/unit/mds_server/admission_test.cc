@@ -196,13 +196,13 @@ TEST_CASE("clients beyond the limit are told why, and the reserve admits servers
   CHECK(b.error == EAGAIN);
   CHECK(b.message.find("limit of 1 connections") != std::string::npos);
   b.disconnect();
-  fixture.until([&] { return fixture.server->core().mdts.own().connections.open == 1; });
+  fixture.until([&] { return fixture.server->core().cluster.mdts.own().connections.open == 1; });
 
   OstClient ost(fixture, 0);
   CHECK(ost.registerOst() == 0);
   auto silent = silentConnection(fixture);
   CHECK(helloFailure(fixture).find("limit of 1 connections") != std::string::npos);
-  auto stats = fixture.server->core().mdts.own().connections;
+  auto stats = fixture.server->core().cluster.mdts.own().connections;
   CHECK((stats.open == 3 && stats.limit == 1 && stats.refused == 2));
 
   // The silent connection makes room, but a session or a lease never does.

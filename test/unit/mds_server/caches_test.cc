@@ -160,7 +160,7 @@ TEST_CASE("who exchanges two files keeps both, each by the directory in which it
 TEST_CASE("nothing is remembered of who has looked into a directory that is gone") {
   TwoClients t;
   auto delegations = [&] {
-    auto& table = t.fixture.server->core().leases.table();
+    auto& table = t.fixture.server->core().clients.leases.table();
     return table.delegations({t.a.id}) + table.delegations({t.b.id});
   };
   auto before = delegations();
@@ -211,7 +211,7 @@ TEST_CASE("a client that is evicted while it waits is not told an error") {
   t.fixture.until([&] { return !t.a.notes->recalls.empty(); });
   CHECK(t.waits(answer));
   auto& core = t.fixture.server->core();
-  core.service.evict(core.sessions.find({t.b.id}), "this test wants it");
+  core.service.evict(core.clients.sessions.find({t.b.id}), "this test wants it");
   t.a.notes->release();
   CHECK_THROWS_AS(answer.wait(t.fixture.io.waitScope), kj::Exception);
 }
@@ -238,7 +238,7 @@ TEST_CASE("a client that has to give a file up is not kept waiting for it") {
   t.fixture.until([&] {
     t.a.notes->release();
     t.b.notes->release();
-    return t.fixture.server->core().leases.table().ledger().empty();
+    return t.fixture.server->core().clients.leases.table().ledger().empty();
   });
   t.a.notes->answers = t.b.notes->answers = true;
   CHECK(t.b.openFile(t.file, true) == 0);

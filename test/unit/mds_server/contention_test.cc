@@ -165,8 +165,9 @@ TEST_CASE("concurrent requests for the size of a file share their questions") {
     auto request = KJ_ASSERT_NONNULL(client.session).getattrRequest();
     request.setInode(t.old.value);
     replies.push_back(request.send());
-    t.fixture.until(
-        [&] { return t.fixture.server->core().sessions.find({client.id})->requestsInFlight == 1; });
+    t.fixture.until([&] {
+      return t.fixture.server->core().clients.sessions.find({client.id})->requestsInFlight == 1;
+    });
   }
   t.fixture.until([&] { return !t.ost.notes->held.empty(); });
   t.ost.notes->answersStats = true;
@@ -223,7 +224,7 @@ TEST_CASE("a client is not evicted while its resumption waits for the log") {
   Client a(fixture, "a");
   a.open();
   const InodeId file = a.create("f");
-  auto session = fixture.server->core().sessions.find({a.id});
+  auto session = fixture.server->core().clients.sessions.find({a.id});
   a.disconnect();
   fixture.storage->close();
   auto resuming = a.opening(a.id, {{file, true}});
@@ -316,8 +317,8 @@ TEST_CASE("after a restart no client is evicted while others are still resuming"
     slow[i].resume({});
     REQUIRE(slow[i].error == 0);
   }
-  CHECK(fixture.server->core().sessions.find({dead.id}) != nullptr);
+  CHECK(fixture.server->core().clients.sessions.find({dead.id}) != nullptr);
   for (int second = 0; second < 4; ++second) passSecond(slow.size());
   CHECK(unlinking.wait(fixture.io.waitScope) == 0);
-  CHECK(fixture.server->core().sessions.find({dead.id}) == nullptr);
+  CHECK(fixture.server->core().clients.sessions.find({dead.id}) == nullptr);
 }

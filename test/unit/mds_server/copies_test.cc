@@ -91,7 +91,7 @@ bool mentions(const std::string& text, const char* part) {
 
 TEST_CASE("a move gets only space that is not promised to another") {
   ThreeCopies t;
-  Choices& choices = t.fixture.server->core().choices;
+  Choices& choices = t.fixture.server->core().mutations.choices;
   // Above the reserve of 5 GiB, OST 0 has 10 GiB and the others 5 GiB.
   for (uint32_t ost = 0; ost < 4; ++ost)
     REQUIRE(

@@ -234,7 +234,7 @@ TEST_CASE("a settled session ends without a fence, even while an OST is down") {
     auto ended = request.send();
     crowd.fixture.until([&] { return ended.poll(crowd.fixture.io.waitScope); });
   }
-  CHECK(crowd.core().sessions.size() == 0);
+  CHECK(crowd.core().clients.sessions.size() == 0);
   for (auto& [oss, log] : crowd.fences) CHECK(log.calls == 0);
 }
 
@@ -242,7 +242,7 @@ TEST_CASE("the sessions of a dead job are fenced with a few calls per OSS") {
   Crowd crowd;
   crowd.registerOsts(80);
   crowd.addClients(300);
-  crowd.advanceUntil([&] { return crowd.core().sessions.size() == 0; });
+  crowd.advanceUntil([&] { return crowd.core().clients.sessions.size() == 0; });
   for (auto& [oss, log] : crowd.fences) {
     CHECK(log.sessions.size() == 300);
     CHECK(log.calls <= 2);

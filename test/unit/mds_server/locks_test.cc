@@ -315,5 +315,5 @@ TEST_CASE("a client waits for many locks beside its other requests, and not for 
   CHECK(LockCall(t.b, exclusive(1), kLockWaitsPerSessionMax + 1).now() == ENOLCK);
   t.b.create("f");
   end(t.b);
-  CHECK(t.fixture.server->core().locks.table().waiting() == 0);
+  CHECK(t.fixture.server->core().clients.locks.table().waiting() == 0);
 }

@@ -169,7 +169,7 @@ TEST_CASE("the size that an evicted writer left is taken over, also if the OST c
   a.disconnect();
   ost.disconnect();
   fixture.advance(62 * kj::SECONDS);
-  auto& sessions = fixture.server->core().sessions;
+  auto& sessions = fixture.server->core().clients.sessions;
   CHECK(sessions.size() == 0);  // an eviction does not wait for an OST whose lease is over
   b.open();
   auto recorded = [&] { return loadNode(*fixture.store.snapshot(), file)->attributes.sizeBytes; };

@@ -48,7 +48,9 @@ class SecondMdt {
     first_.settle();
   }
 
-  void run(Operation op) { server_->core().commands.run(std::move(op)).wait(first_.io.waitScope); }
+  void run(Operation op) {
+    server_->core().mutations.commands.run(std::move(op)).wait(first_.io.waitScope);
+  }
 
   MemStore store;
   int connectionsHere = 0, connectionsToFirst = 0;
@@ -82,11 +84,11 @@ TEST_CASE("a limit is one for all MDTs, and where there is none, MDT0 asks nobod
   SecondMdt second(fixture);
   auto limit = [&](uint64_t inodes) {
     SetQuotaOp op{.kind = kAda.kind, .id = kAda.id, .inodesHard = inodes};
-    fixture.server->core().commands.run(op).wait(fixture.io.waitScope);
+    fixture.server->core().mutations.commands.run(op).wait(fixture.io.waitScope);
     fixture.advance(7 * kj::SECONDS);
   };
   fixture.advance(20 * kj::SECONDS);
-  REQUIRE(fixture.server->core().mdts.several());
+  REQUIRE(fixture.server->core().cluster.mdts.several());
   second.run(MendOp{.key = quotaKey(kAda.kind, kAda.id), .inodes = 3});
   CHECK(second.connectionsHere == 0);
 

@@ -186,9 +186,9 @@ TEST_CASE("an old sequence ends the session, but not while the client may trust 
         }) != nullptr);
   fixture.passThroughLog();
   fixture.settle();
-  CHECK(fixture.server->core().sessions.size() == 1);
+  CHECK(fixture.server->core().clients.sessions.size() == 1);
   fixture.advance(fixture.options.clientTerm);
-  fixture.until([&] { return fixture.server->core().sessions.size() == 0; });
+  fixture.until([&] { return fixture.server->core().clients.sessions.size() == 0; });
 }
 
 TEST_CASE("what another client has open stays when its name goes, until it is released") {

@@ -220,7 +220,7 @@ TEST_CASE("a resumption that set out before the server began to lead is refused"
   request.setResumeId(a.id);
   request.setResumeEpoch(a.epoch);
   CHECK_THROWS(call.send().wait(scope));
-  CHECK(!endpoint->core->sessions.allKnown());
+  CHECK(!endpoint->core->clients.sessions.allKnown());
   a.resume({});
   CHECK(a.error == 0);
 }

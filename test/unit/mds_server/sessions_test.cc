@@ -46,10 +46,10 @@ TEST_CASE("a session that ends is fenced at every OST first") {
   a.open();
   auto ending = KJ_ASSERT_NONNULL(a.session).endRequest().send();
   fixture.until([&] { return ost.notes->fenced == std::vector<uint64_t>{a.id}; });
-  CHECK(fixture.server->core().sessions.size() == 1);
+  CHECK(fixture.server->core().clients.sessions.size() == 1);
   ost.notes->release();
   ending.wait(fixture.io.waitScope);
-  CHECK(fixture.server->core().sessions.size() == 0);
+  CHECK(fixture.server->core().clients.sessions.size() == 0);
 }
 
 TEST_CASE("an OST that cannot be reached is waited for until its lease is over") {
@@ -77,9 +77,9 @@ TEST_CASE("a client whose connection is lost is evicted after its silence") {
   a.open();
   a.disconnect();
   fixture.advance(59 * kj::SECONDS);
-  CHECK(fixture.server->core().sessions.size() == 1);
+  CHECK(fixture.server->core().clients.sessions.size() == 1);
   fixture.advance(2 * kj::SECONDS);
-  fixture.until([&] { return fixture.server->core().sessions.size() == 0; });
+  fixture.until([&] { return fixture.server->core().clients.sessions.size() == 0; });
 }
 
 TEST_CASE(
@@ -90,7 +90,7 @@ TEST_CASE(
   auto gone = a.create("gone", true), kept = a.create("kept", true), named = a.create("named");
   a.disconnect();
   fixture.advance(61 * kj::SECONDS);
-  fixture.until([&] { return fixture.server->core().sessions.size() == 0; });
+  fixture.until([&] { return fixture.server->core().clients.sessions.size() == 0; });
   b.open();
   REQUIRE(b.openFile(kept) == 0);
   REQUIRE(b.unlink("gone") == 0);
@@ -100,7 +100,7 @@ TEST_CASE(
   REQUIRE(a.error == 0);
   std::sort(a.removed.begin(), a.removed.end());
   CHECK(a.removed == std::vector{gone.value, kept.value});
-  auto& sessions = fixture.server->core().sessions;
+  auto& sessions = fixture.server->core().clients.sessions;
   auto back = sessions.find({a.id});
   CHECK(back->opens.size() == 1);
   CHECK(back->opens.contains(named));

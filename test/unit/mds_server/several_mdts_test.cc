@@ -105,8 +105,9 @@ int removeName(Fixture& fixture, PeerMdt& other) {
   kj::TaskSet tasks(errors);
   auto& core = fixture.server->core();
   Coordinator coordinator(
-      {core.store(), *fixture.log, core.choices, core.commands, core.sessions, core.leases,
-       core.names, core.promised, core.mdts, core.timer(), core.options, tasks},
+      {core.leader.store, *fixture.log, core.mutations.choices, core.mutations.commands,
+       core.clients.sessions, core.clients.leases, core.mutations.names, core.crossMdt.promised,
+       core.cluster.mdts, core.leader.timer, core.leader.options, tasks},
       [&](uint16_t) -> PeerMdt& { return other; });
   Command command{.op = UnlinkOp{.parent = kRootInode, .name = "f", .holders = {}}};
   return coordinator.run({.command = std::move(command)}).wait(fixture.io.waitScope).error;
@@ -128,7 +129,7 @@ TEST_CASE("a file that is promised to another change while its removal is planne
   Client client(fixture, "a");
   client.open();
   client.create("f");
-  PromisingMdt mdt(fixture.server->core().participant);
+  PromisingMdt mdt(fixture.server->core().crossMdt.participant);
   CHECK(removeName(fixture, mdt) == kPlanAnew);
 }
 
@@ -153,7 +154,7 @@ TEST_CASE("what no store could have is not promised to another MDT") {
       moving(inodeKey(kRootInode), entry),
       moving(entryKey(kThere, {1, 0}, "n"), "rubbish")};
   auto prepare = [&](const Parts& parts) {
-    auto& participant = fixture.server->core().participant;
+    auto& participant = fixture.server->core().crossMdt.participant;
     return participant.prepare(kThere.value, parts).wait(fixture.io.waitScope);
   };
   for (auto& parts : unsound) CHECK_THROWS(prepare(parts));
@@ -178,10 +179,10 @@ TEST_CASE("a rename is led by the MDT that has the old name") {
   Fixture fixture;
   fixture.settle();
   auto& core = fixture.server->core();
-  auto heard = core.mdts.heard({.index = 1, .id = 1, .servers = {"there"}}, {.index = 1});
+  auto heard = core.cluster.mdts.heard({.index = 1, .id = 1, .servers = {"there"}}, {.index = 1});
   REQUIRE(heard.wait(fixture.io.waitScope).ok());
   RenameOp op{.parent = kThere, .name = "a", .newParent = kThere, .newName = "b", .holders = {}};
-  CHECK_FALSE(core.coordinator.concerns(op, kAnyMdt));
+  CHECK_FALSE(core.crossMdt.coordinator.concerns(op, kAnyMdt));
 }
 
 // It may have been told of an error there.
@@ -190,8 +191,8 @@ TEST_CASE("a change that waits when its client comes back is done only if it is 
   Client client(fixture, "a");
   client.open();
   client.create("f");
-  auto hold =
-      std::make_unique<PromisedInodes::Hold>(fixture.server->core().promised.take({kRootInode}));
+  auto hold = std::make_unique<PromisedInodes::Hold>(
+      fixture.server->core().crossMdt.promised.take({kRootInode}));
   auto unlinking = client.unlinking("f").catch_([](kj::Exception&&) { return 0; });
   fixture.settle();
   client.disconnect();
@@ -225,7 +226,7 @@ TEST_CASE("an MDT that cannot ask MDT0 for another one does not say that there i
   txn->commit();
   txn = nullptr;
   auto& core = fixture.server->core();
-  MdtTable table(fixture.network, store, core.commands, core.options,
+  MdtTable table(fixture.network, store, core.mutations.commands, core.leader.options,
                  [] { return std::vector<std::string>(); });
   auto servers = table.findServers(2);
   fixture.advance(10 * kj::SECONDS);

@@ -157,7 +157,7 @@ TEST_CASE("a truncation is finished when the session is over") {
     t.b.renew();
     t.ost.renew();
     t.fixture.advance(1 * kj::SECONDS);
-    return t.fixture.server->core().sessions.find({t.a.id}) == nullptr;
+    return t.fixture.server->core().clients.sessions.find({t.a.id}) == nullptr;
   });
   CHECK(t.underWay());
   auto other = t.asking(t.b);
