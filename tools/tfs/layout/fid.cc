@@ -3,8 +3,6 @@
 #include <cinttypes>
 #include <cstdio>
 
-#include "tfs/layout/layout_format.h"
-
 namespace trainfs::tfs {
 
 bool parseFid(const std::string& text, InodeId& inode) {

@@ -8,7 +8,6 @@
 
 namespace trainfs::tfs {
 
-
 // With or without brackets, numbers in hexadecimal. False: not a FID, or not one of trainfs.
 bool parseFid(const std::string& text, InodeId& inode);
 
