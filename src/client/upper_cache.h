@@ -29,9 +29,6 @@ class UpperCache {
   virtual void extend(InodeId inode, uint64_t sizeBytes, std::function<void()> done) { done(); }
   // Drops the inode's ACLs at once, including one that a reply in flight is about to deliver.
   virtual void invalidateAcls(InodeId inode) = 0;
-  // The client calls neither of these.
-  virtual void expireNames() {}
-  virtual bool cachesNames() const { return false; }
 
   void invalidateAttributes(InodeId inode, std::function<void()> done) {
     invalidate({.attributes = {inode}}, std::move(done));

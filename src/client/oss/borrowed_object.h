@@ -42,7 +42,6 @@ class BorrowedObject {
   // end.
   Outcome read(uint64_t offsetBytes, std::span<std::byte> into) const;
 
-  const Descriptor& file() const { return loan_.file; }
   // The OSS has ended, see above.
   bool isForfeit() const { return isOver(**lender_); }
   // It was destroyed: its space is free only when this is gone.

@@ -22,7 +22,6 @@ BorrowedObjects::~BorrowedObjects() {
   }
   wake_.notify_one();
   thread_.join();
-  for (auto& asked : asked_) asked.answer(nullptr);
 }
 
 void BorrowedObjects::setMap(const ClusterMap& map) {
@@ -82,21 +81,16 @@ bool BorrowedObjects::read(const ObjectExtent& extent, std::span<std::byte> into
   return outcome == BorrowedObject::Outcome::kRead;
 }
 
-// mutex_ held, if only shared.
-std::shared_ptr<const BorrowedObject> BorrowedObjects::use(const ObjectId& id, uint32_t* ost) {
-  auto found = objects_.find(id);
-  if (found == objects_.end() || !found->second.object) return nullptr;
-  found->second.used.store(now(), std::memory_order_relaxed);
-  if (ost != nullptr) *ost = found->second.ost;
-  return found->second.object;
-}
-
 std::shared_ptr<const BorrowedObject> BorrowedObjects::find(const ObjectExtent& extent,
                                                             uint32_t* ost) {
   {
     std::shared_lock lock(mutex_);
-    if (auto object = use(extent.object, ost)) return object;
     auto found = objects_.find(extent.object);
+    if (found != objects_.end() && found->second.object) {
+      found->second.used.store(now(), std::memory_order_relaxed);
+      if (ost != nullptr) *ost = found->second.ost;
+      return found->second.object;
+    }
     if (found != objects_.end() ? now() < found->second.askAgain
                                 : extent.objectOffsetBytes < kLeastOffsetBytes)
       return nullptr;
@@ -127,61 +121,17 @@ void BorrowedObjects::forgetChanged(const ObjectId& id, const BorrowedObject& ob
   found->second.askAgain = in(kAskAgain);
 }
 
-// ---- lending on ----
-
-void BorrowedObjects::lend(const ObjectRef& object, FileAnswer answer) {
-  // The loan of a replica expires, but a file that the kernel has cannot be revoked.
-  if (isReplicated(object.chain)) return answer(nullptr);
-  if (auto file = fileOf(object.object)) return answer(std::move(file));
-  {
-    std::lock_guard lock(mutex_);
-    if (lends(object.chain) && asked_.size() < kWantedMax && !stopping_) {
-      asked_.push_back({object, std::move(answer)});
-      wake_.notify_one();
-      return;
-    }
-  }
-  answer(nullptr);
-}
-
-ObjectFile BorrowedObjects::fileOf(const ObjectId& id) {
-  std::shared_lock lock(mutex_);
-  auto object = use(id);
-  return !object || object->isForfeit() ? nullptr : ObjectFile(object, &object->file());
-}
-
-// Several may have asked for the same one.
-void BorrowedObjects::borrowFile(const Asked& asked) {
-  auto& [object, answer] = asked;
-  auto file = fileOf(object.object);
-  if (!file) {
-    {
-      std::lock_guard lock(mutex_);
-      objects_[object.object].ost = object.chain.value;
-    }
-    borrow(object.object);
-    file = fileOf(object.object);
-  }
-  answer(std::move(file));
-}
-
 // ---- borrowing ----
 
 void BorrowedObjects::run() {
   auto tidyAt = Clock::now(), lookAt = tidyAt, renewAt = tidyAt;
   std::unique_lock lock(mutex_);
   while (!stopping_) {
-    wake_.wait_until(lock, validities_.empty() ? tidyAt : std::min(tidyAt, renewAt), [this] {
-      return stopping_ || lookAround_ || !wanted_.empty() || !asked_.empty();
-    });
+    wake_.wait_until(lock, validities_.empty() ? tidyAt : std::min(tidyAt, renewAt), [this] { return stopping_ || lookAround_ || !wanted_.empty(); });
     if (stopping_) break;
     bool look = std::exchange(lookAround_, false);
-    std::optional<Asked> asked;  // somebody waits for it
     std::optional<ObjectId> wanted;
-    if (!look && !asked_.empty()) {
-      asked = std::move(asked_.front());
-      asked_.pop_front();
-    } else if (!look && !wanted_.empty()) {
+    if (!look && !wanted_.empty()) {
       wanted = wanted_.front();
       wanted_.pop_front();
     }
@@ -195,7 +145,6 @@ void BorrowedObjects::run() {
       lookAround();
       lookAt = now + kLookAround;
     }
-    if (asked) borrowFile(*asked);
     if (wanted) borrow(*wanted);
     if (now >= tidyAt) {
       tidyUp();

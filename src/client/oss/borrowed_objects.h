@@ -40,9 +40,6 @@ class BorrowedObjects {
   // True: it is read, and verified. False: the OSS is to be asked; `into` may hold anything.
   // `ost` receives the lender's index.
   bool read(const ObjectExtent& extent, std::span<std::byte> into, uint32_t* ost = nullptr);
-  // Its file, or null: at once, or when the OSS has answered or is given up, on the thread.
-  using FileAnswer = std::function<void(ObjectFile)>;
-  void lend(const ObjectRef& object, FileAnswer answer);
   // How many OSTs were found on this machine.
   size_t ostsHere() const;
   bool isHere(ChainId chain) const;
@@ -65,7 +62,7 @@ class BorrowedObjects {
   static constexpr uint64_t kLeastOffsetBytes = kMiB;
   static constexpr size_t kObjectsMax = 1024;     // and as many descriptors
   static constexpr size_t kBlocksMax = 8 * kMiB;  // whose sums are kept: of 512 GiB
-  static constexpr size_t kWantedMax = 256;       // and as many whose file is asked for
+  static constexpr size_t kWantedMax = 256;
   static constexpr std::chrono::seconds kTick{1};
   static constexpr std::chrono::seconds kIdleMax{10};    // then it is given back
   static constexpr std::chrono::seconds kAskAgain{1};    // for what has changed, or was refused
@@ -78,20 +75,13 @@ class BorrowedObjects {
 
   std::optional<uint32_t> localMember(ChainId chain) const;
   bool lends(ChainId chain) const { return localMember(chain).has_value(); }
-  std::shared_ptr<const BorrowedObject> use(const ObjectId& id, uint32_t* ost = nullptr);  // null: it is not borrowed
   std::shared_ptr<const BorrowedObject> find(const ObjectExtent& extent, uint32_t* ost);
   void want(const ObjectExtent& extent);
   void forgetChanged(const ObjectId& id, const BorrowedObject& object);
-  struct Asked {
-    ObjectRef object;
-    FileAnswer answer;
-  };
-  ObjectFile fileOf(const ObjectId& id);
 
   // The thread's.
   void run();
   void borrow(const ObjectId& id);
-  void borrowFile(const Asked& asked);
   using LoanKey = std::pair<uint32_t, uint32_t>;  // OST, chain
   std::shared_ptr<const BorrowedObject> borrowReplica(
       LoanKey key, uint32_t worker, const LoanConnection& lender, LoanRequest request,
@@ -115,7 +105,6 @@ class BorrowedObjects {
   std::unordered_map<ObjectId, Entry> objects_;
   std::map<uint32_t, Ost> osts_;  // by index
   std::deque<ObjectId> wanted_;
-  std::deque<Asked> asked_;
   uint64_t returns_ = 0;  // counts giveBack()
   bool lookAround_ = false, stopping_ = false;
 

@@ -53,10 +53,6 @@ class RoutedDataClient final : public DataClient {
   }
   size_t localOsts() const override { return borrowed_ ? borrowed_->ostsHere() : 0; }
   bool isLocal(ChainId chain) const override { return borrowed_ && borrowed_->isHere(chain); }
-  void lend(const ObjectRef& object, std::function<void(ObjectFile)> answer) override {
-    if (!borrowed_) return answer(nullptr);
-    borrowed_->lend(object, std::move(answer));
-  }
 
   void read(std::vector<ReadPiece> pieces, Completion done, Unwanted unwanted) override {
     if (readLocally(pieces)) return done(Done{});

@@ -93,9 +93,6 @@ struct CopyPlace {
   std::string node, rack;  // empty: the OSS has not named it
 };
 
-// An object's own, open for reading only.
-using ObjectFile = std::shared_ptr<const Descriptor>;
-
 // Set when nobody waits for a read or write any more, whose memory it may keep. Null: never.
 using Unwanted = std::shared_ptr<const std::atomic<bool>>;
 // The data of an unwanted write may change. False: what was read of it until now is the caller's.
@@ -152,9 +149,6 @@ class DataClient {
   // How many OSTs are found to be on this machine, and are read without their OSS.
   virtual size_t localOsts() const = 0;
   virtual bool isLocal(ChainId chain) const = 0;
-  // The file of an object on one of these, for others to read; null: it cannot be had. Answers at
-  // once, or within seconds, on a thread of its own. Always null for a replicated object.
-  virtual void lend(const ObjectRef& object, std::function<void(ObjectFile)> answer) = 0;
 
   // The memory of the pieces must stay valid until the completion has run. Bytes beyond an object's
   // end, and objects that need not exist, read as zeros.

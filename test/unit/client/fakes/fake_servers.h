@@ -171,7 +171,6 @@ class FakeData final : public DataClient {
   void setMap(ClusterMap) override {}
   size_t localOsts() const override { return 0; }
   bool isLocal(ChainId) const override { return false; }
-  void lend(const ObjectRef&, std::function<void(ObjectFile)> answer) override { answer(nullptr); }
   void setSession(SessionId, uint32_t) override {}
   void setRemoved(uint16_t, std::vector<InodeId>) override {}
   void onStaleSession(std::function<void()>) override {}

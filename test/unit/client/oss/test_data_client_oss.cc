@@ -399,31 +399,18 @@ TEST_CASE("what an OSS has lent is given back when it ends", "[data_client]") {
   lent.untilLent(0);
 }
 
-TEST_CASE("the file of an object of this machine is lent on, and not when its OSS has ended",
-          "[data_client]") {
+TEST_CASE("a borrowed object is not read after its OSS has restarted", "[data_client]") {
   SEEDED(random);
   RealOss oss(1);
-  LentObjects lent(oss, 2);
+  LentObjects lent(oss, 1);
   lent.fill(random, 0, 0, kBytes);
   lent.untilLent(0);
-  lent.fill(random, 1, 0, kBytes);  // not known here yet
-  auto fileOf = [&](uint32_t object) {
-    auto extent = extentOf(object, 0, 1);
-    std::promise<ObjectFile> answer;
-    lent.client->lend({extent.object, extent.chain},
-                      [&](ObjectFile file) { answer.set_value(std::move(file)); });
-    return answer.get_future().get();
-  };
-  for (uint32_t object : {0, 1}) {
-    auto file = fileOf(object);
-    REQUIRE(file);
-    std::vector<std::byte> back(kBytes);
-    CHECK(pread(**file, back.data(), kBytes, kBegin) == kBytes);
-    CHECK(back == lent.contents[object]);
-  }
-  CHECK_FALSE(fileOf(2));  // there is none
   oss.stop();
-  CHECK_FALSE(fileOf(0));
+  oss.start();
+  lent.client->setMap(oss.map(2));
+  const uint64_t before = lent.statistics.bytesReadLocally;
+  lent.check(0, 0, kBytes);
+  CHECK(lent.statistics.bytesReadLocally == before);
 }
 
 }  // namespace trainfs::client

@@ -309,9 +309,6 @@ TEST_CASE("short-circuit reads of a replica end with a refusal, or when their ti
     };
     REQUIRE(eventually(readsLocally));
     CHECK(chain.client.client->isLocal(kTriple));
-    bool lent = true;
-    chain.client.client->lend({objectId(stripe), kTriple}, [&](auto file) { lent = !!file; });
-    CHECK(!lent);
 
     if (refuses)
       lender.refuses = true;
