@@ -30,7 +30,7 @@ void inheritFile(FuseMount& mount, Takeover& takeover, HandleTable::Entry& entry
   handle.pages = mount.invalidator().pages().open(record.inode, isFirst);
   handle.pages->opened(handle.dirtiesPages(), false);
   if (handle.file.mappable) mount.inheritedSizes().add(record.inode, record.settings);
-  const std::lock_guard lock(handle.file.inode->mutex);
+  const MutexLock lock(handle.file.inode->mutex);
   handle.file.inode->attributes.flags |= record.inodeFlags;
 }
 

@@ -5,8 +5,7 @@
 namespace trainfs::client {
 
 std::unique_ptr<CompactInode> CompactInode::of(const Inode& inode, SharedValues& values) {
-  if (!inode.inTable || !inode.known || !inode.kept || inode.attributes.links == 0 ||
-      inode.isUnmeasured())
+  if (!inode.inTable || !inode.isCached() || inode.attributes.links == 0 || inode.isUnmeasured())
     return nullptr;
   auto compact = std::make_unique<CompactInode>();
   if (inode.layout) {

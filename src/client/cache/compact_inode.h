@@ -13,8 +13,9 @@
 namespace trainfs::client {
 
 struct CompactInode {
-  // Returns null if the inode's state may not be cached. Needs the inode's mutex.
-  static std::unique_ptr<CompactInode> of(const Inode& inode, SharedValues& values);
+  // Returns null if the inode's state may not be cached.
+  static std::unique_ptr<CompactInode> of(const Inode& inode, SharedValues& values)
+      REQUIRES(inode.mutex);
   // Moves the state into a new Inode whose stamps are set.
   void restore(Inode& inode);
 

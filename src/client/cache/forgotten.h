@@ -35,7 +35,7 @@ class Forgotten {
   struct Past {
     UnsyncedObjects unsynced;
     bool lossUntold = false;
-    bool strayBytes = false;  // Inode::strayBytes
+    bool strayBytes = false;  // see SyncState
     std::shared_ptr<void> lossRecord = {};
     bool empty() const { return unsynced.empty() && !lossUntold && !strayBytes; }
   };

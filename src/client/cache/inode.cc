@@ -49,36 +49,16 @@ Attributes Inode::withUnreported(Attributes result) const {
     noteWritten(result, unreported.mtime);
   // Not measured yet. Without blocks a file counts as one hole for some archivers; with all of them
   // cp(1) reads its holes. So it is what was written here, or else as if there were none.
-  bool measured = result.usedBytes != 0 && !(grownInOrder && unreported.endBytes != 0);
+  bool measured = result.usedBytes != 0 && !(allocation.isDense() && unreported.endBytes != 0);
   if (measured || !layout || !striping::anyExists(*layout)) return result;
-  uint64_t guess = roundUpToAllocation(result.sizeBytes);
-  if (!grownInOrder && allocatedHere != 0) guess = std::min(guess, allocatedHere);
-  result.usedBytes = std::max(result.usedBytes, guess);
+  result.usedBytes = std::max(result.usedBytes, allocation.estimate(result.sizeBytes));
   return result;
 }
 
-uint64_t Inode::allocatedBy(FileRange range) const {
-  uint64_t size = present().sizeBytes, end = roundUpToAllocation(range.endBytes());
-  bool mayFillHole = !grownInOrder || range.offsetBytes > size;
-  uint64_t from = mayFillHole ? range.offsetBytes / kAllocationBytes * kAllocationBytes
-                              : roundUpToAllocation(size);
-  return end - std::min(end, from);
-}
-
 bool Inode::isUnmeasured() const {
-  return !grownInOrder && (attributes.usedBytes == 0 || measured != unreported.changes) && layout &&
+  return !allocation.isDense() &&
+         (attributes.usedBytes == 0 || !allocation.isMeasured(unreported.changes)) && layout &&
          striping::anyExists(*layout);
-}
-
-void Inode::noteUnsynced(const ObjectRef& object, uint64_t verifier) {
-  if (verifier == 0) return;  // there is no such object
-  auto [at, added] = unsynced.try_emplace(object.object, Unsynced{object.chain, verifier});
-  if (!added && at->second.verifier == verifier) return;
-  if (!added) losses.add();
-  at->second.verifier = verifier;
-  const auto& [inode, generation, component, stripe] = object.object;
-  at->second.record = shareRecord(
-      records, UnsyncedRecord{inode, generation, component, stripe, object.chain, verifier});
 }
 
 void Inode::recordUnreported() {
@@ -92,7 +72,7 @@ ReportOp Inode::report() const {
   bool written = unreported.endBytes != 0 || unreported.mtime != Time{};
   return {.inode = id,
           .sizeBytes = unreported.endBytes,
-          .usedBytes = grownInOrder ? roundUpToAllocation(present().sizeBytes) : 0,
+          .usedBytes = allocation.isDense() ? roundUpToAllocation(present().sizeBytes) : 0,
           .mtime = unreported.mtime,
           .exists = unreported.exists,
           .stillWriting = true,
@@ -104,14 +84,7 @@ ReportOp Inode::report() const {
 
 Forgotten::Past Inode::takePast() {
   if (known && attributes.links == 0) return {};
-  return {std::move(unsynced), losses.untold(), strayBytes, losses.recorded()};
-}
-
-std::optional<OpenFile> Inode::asOpen() const {
-  // Also while a last report is to come, which says that nobody writes any more.
-  bool writing = writers != 0 || (toldWriting && (unreported.any() || handles != 0));
-  if (!writing && handles == 0) return std::nullopt;
-  return OpenFile{id, writing, executors != 0};
+  return unsynced.takePast(losses);
 }
 
 }  // namespace trainfs::client

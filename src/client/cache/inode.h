@@ -1,12 +1,11 @@
 // One inode as this client knows it: what the MDS said last, who has it open, and what was written
-// here and is not yet reported. Any thread; its state is under its mutex, which is held for moments
-// only.
+// here and is not yet reported. Thread-safe. One mutex guards all parts, because present() and
+// Inodes::rest() span them. It is held for moments only.
 #pragma once
 
 #include <atomic>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,15 +16,16 @@
 #include "client/cache/held_write.h"
 #include "client/cache/layout_guard.h"
 #include "client/cache/losses.h"
+#include "client/cache/open_state.h"
 #include "client/cache/pending_writes.h"
 #include "client/cache/quota_rooms.h"
+#include "client/cache/write_state.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
+#include "trainfs/base/mutex.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
-
-using Instant = uint64_t;  // of the clock of changes
 
 // Written here and not yet known to the MDS.
 struct Unreported {
@@ -72,6 +72,16 @@ struct DataVersion {
 
 struct RetainedData;
 
+// How the file is being read. Prefetching and streaming go by this; correctness does not.
+struct ReadHints {
+  std::shared_ptr<RetainedData> retained;  // in the memory cache; under the mutex of ReadAhead
+  std::atomic<uint64_t> streamedBytes{0};
+  std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
+  // These two are under the inode's mutex.
+  uint32_t readBytes = 0;   // of a small file, see OpenAhead
+  bool wantsPages = false;  // it, or the files in it: see Streaming
+};
+
 struct Inode {
   explicit Inode(InodeId inode, RecordFile* file = nullptr)
       : id(inode), records(file), losses(file, inode) {}
@@ -83,9 +93,14 @@ struct Inode {
   const std::shared_ptr<OrderedAccess> syncs = OrderedAccess::create();  // one fsync after another
   PendingWrites writes;
 
-  std::mutex mutex;
+  ReadHints hints;
+  std::atomic<uint64_t> shownSizeBytes{UINT64_MAX};  // that the upper cache was last given
+
+  Mutex mutex;         // guards all that follows
   bool known = false;  // attributes and layout are the MDS's last word
   bool kept = false;   // and are true until it recalls them
+  bool inTable = false;  // the entry table names it, so its state outlives its use
+  bool recent = false;   // something was told of it since Inodes looked for unused ones
   // The directory by whose delegation this client, and the kernel, may keep the file's data until
   // it is recalled. None: others may be writing it.
   InodeId lease;
@@ -96,7 +111,6 @@ struct Inode {
   Instant changedAt = 0;  // when the MDS last answered a change of it, or it was forgotten
   Instant recalledAt = 0;
   InodeId parent;  // where it was seen last; for ".." of directories
-  bool inTable = false;  // the entry table names it, so its state outlives its use
   std::shared_ptr<const std::string> linkTarget;
   // Null: not fetched. Any change of the inode may change them.
   struct Acls {
@@ -107,79 +121,55 @@ struct Inode {
 
   uint64_t lookups = 0;  // of the kernel
   Recorded<LookupRecord> lookupRecord;
-  bool recent = false;   // something was told of it since Inodes looked for unused ones
-  uint32_t handles = 0, writers = 0;
-  uint32_t mappable = 0, executors = 0;  // handles that can read, and those of running programs
-  std::shared_ptr<void> grantPin;        // see Inodes::pinGrant
-  bool toldOpen = false, toldWriting = false;  // the MDS was told, or may have been
-  bool releasing = false;                      // and is being told that it is not open any more
-  bool marked = false;  // the MDS has said that it knows of the writing, and has not been told
-                        // since that it is over
-  bool orphan = false;  // unlinked, maybe, and kept for this client until its last handle goes
-  bool createdLocally = false;  // and not released; the MDS may learn of it after a resumption
-
-  // Others keep pages of it, and are to forget them after each write: when the MDS said so last. 0:
-  // nobody does.
-  Instant tellsWritesSince = 0;
-  // The same for others that have it open, and must learn when it grows.
-  Instant tellsGrowthSince = 0;
-  bool watched = false;  // that was so at some time since it was opened
-
-  QuotaRooms::Taken taken;
+  OpenState open GUARDED_BY(mutex);
   LastRead lastRead;
-  uint32_t readBytes = 0;   // of a small file, see OpenAhead
-  bool wantsPages = false;  // it, or the files in it: see Streaming
-  std::atomic<uint64_t> streamedBytes{0};
-  std::shared_ptr<RetainedData> retained;  // in the memory cache; under the mutex of ReadAhead
-  std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
-  std::atomic<uint64_t> shownSizeBytes{UINT64_MAX};  // that the upper cache was last given
+
   Unreported unreported;
   Recorded<ChangeRecord> unreportedRecord;
   std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
-  bool reporting = false;     // the reporter's last report is in line or under way
-  UnsyncedObjects unsynced;   // changed since the last fsync
-  bool pastUnknown = true;    // there may be more: a write failed, or the inode was met only now
-  uint32_t failedChanges = 0;
-  uint32_t fencedChanges = 0;  // of those, how many a fence at the OSTs has followed
-  bool grownInOrder = true;    // every byte was appended: allocated bytes follow from the size
-  uint64_t allocatedHere = 0;  // at most, by this client's writes
-  uint64_t measured = 0;    // the last of the changes after which the MDS was told allocated bytes
-  bool strayBytes = false;  // a write failed that may have left bytes beyond the size
+  QuotaRooms::Taken taken;
+  Allocation allocation GUARDED_BY(mutex);
+  SyncState unsynced GUARDED_BY(mutex);
+  Losses losses;            // an error at the next fsync or close
+  bool reporting = false;   // the reporter's last report is in line or under way
   bool truncating = false;  // other clients may see the new size before this one has the reply
   bool cutUnknown = false;  // a truncation failed that may still be done
-  Losses losses;            // an error at the next fsync or close
 
-  // No other client writes it, or will before this one has been asked. mutex held.
-  bool isLent() const { return lease != kNoInode; }
-  bool hasValidAcls() const { return known && kept && aclsAt == changedAt; }  // mutex held
-  // As the MDS is told of it; nothing: it is not open. mutex held.
-  std::optional<OpenFile> asOpen() const;
-  // What a write there allocates at most: overwriting takes nothing where no hole can be. mutex
-  // held.
-  uint64_t allocatedBy(FileRange range) const;
-  // It was changed where holes are or may come to be: only the OSTs know what it takes. mutex held.
-  bool isUnmeasured() const;
-  // An OST has answered a change of the object with that verifier. mutex held.
-  void noteUnsynced(const ObjectRef& object, uint64_t verifier);
-  // Call it when Unreported::any() may have changed. mutex held.
-  void recordUnreported();
-  // It may have happened in part. mutex held.
-  void noteFailedChange() { pastUnknown = true, ++failedChanges; }
-  // What was written here and the MDS does not know. mutex held.
-  ReportOp report() const;
-  // Is to be remembered when the inode is forgotten. mutex held.
-  Forgotten::Past takePast();
-  // Attributes with what was written here on top. mutex held.
-  Attributes present() const { return withUnreported(attributes); }
-  Attributes withUnreported(Attributes attributes) const;
-  DataVersion dataVersion() const {  // mutex held
-    return {changedAt, unreported.changes + failedChanges, attributes.settings, present().sizeBytes};
+  // The attributes and the layout are true until the MDS recalls them.
+  bool isCached() const REQUIRES(mutex) { return known && kept; }
+  // It has changed in a way that no reply describes.
+  void invalidate(Instant now) REQUIRES(mutex) { changedAt = now, known = false; }
+  // No other client writes it, or will before this one has been asked.
+  bool isLent() const REQUIRES(mutex) { return lease != kNoInode; }
+  bool hasValidAcls() const REQUIRES(mutex) { return isCached() && aclsAt == changedAt; }
+  // This client writes it, or the MDS has yet to learn that the writing has ended.
+  bool isWrittenHere() const REQUIRES(mutex) {
+    return open.hasWriters() || open.told() >= OpenState::Told::kWriting || unreported.any();
+  }
+  // It was changed where holes are or may come to be: only the OSTs know what it takes.
+  bool isUnmeasured() const REQUIRES(mutex);
+  // An OST has answered a change of the object with that verifier.
+  void noteUnsynced(const ObjectRef& object, uint64_t verifier) REQUIRES(mutex) {
+    unsynced.noteChange(object, verifier, records, losses);
+  }
+  // Call it when Unreported::any() may have changed.
+  void recordUnreported() REQUIRES(mutex);
+  // What was written here and the MDS does not know.
+  ReportOp report() const REQUIRES(mutex);
+  // Is to be remembered when the inode is forgotten.
+  Forgotten::Past takePast() REQUIRES(mutex);
+  // Attributes with what was written here on top.
+  Attributes present() const REQUIRES(mutex) { return withUnreported(attributes); }
+  Attributes withUnreported(Attributes attributes) const REQUIRES(mutex);
+  DataVersion dataVersion() const REQUIRES(mutex) {
+    return {changedAt, unreported.changes + unsynced.failures(), attributes.settings,
+            present().sizeBytes};
   }
   // Others have set the size since some of what was written here was sent: until that is reported,
-  // nobody but the objects knows the size. mutex held.
-  bool overtaken() const;
-  // present() needs no request while the lease lasts. mutex held.
-  bool hasValidSize() const { return known && kept && !truncating && !overtaken(); }
+  // nobody but the objects knows the size.
+  bool overtaken() const REQUIRES(mutex);
+  // present() needs no request while the lease lasts.
+  bool hasValidSize() const REQUIRES(mutex) { return isCached() && !truncating && !overtaken(); }
 };
 using InodePtr = std::shared_ptr<Inode>;
 

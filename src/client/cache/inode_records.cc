@@ -45,7 +45,7 @@ bool Inodes::hasOnlyInheritedLookups(InodeId id) {
   auto& shard = shardOf(id);
   const std::lock_guard lock(shard.mutex);
   if (const auto found = shard.inodes.find(id); found != shard.inodes.end()) {
-    const std::lock_guard inner(found->second->mutex);
+    const MutexLock inner(found->second->mutex);
     return allInherited(found->second->lookupRecord);
   }
   const auto rest = shard.resting.find(id);
@@ -58,7 +58,7 @@ void Inodes::recordLeases() {
     for (const auto& [id, rest] : shard.resting)
       if (rest.record) rest.record->lease = rest.lease;
     for (const auto& [id, inode] : shard.inodes) {
-      const std::lock_guard inner(inode->mutex);
+      const MutexLock inner(inode->mutex);
       if (!inode->lookupRecord) continue;
       inode->lookupRecord->lease = inode->lease;
       if (S_ISDIR(inode->attributes.mode)) inode->lookupRecord->parent = inode->parent;

@@ -54,12 +54,12 @@ std::shared_ptr<const Layout> layoutKnowing(const Inode& inode, const Node& node
 }
 
 // Applies to every reply, even one whose attributes are too old to be used.
-void takeNewerLayout(Inode& inode, const Node& node) {
+void takeNewerLayout(Inode& inode, const Node& node) REQUIRES(inode.mutex) {
   if (node.paused) inode.layoutGuard.doubt();
   if (!isNewer(node.layout.get(), inode.layout.get())) return;
   if (inode.layout->generation < node.layout->generation) {
     inode.unreported.exists.clear();  // the objects of the old layout are garbage
-    inode.unsynced.clear();
+    inode.unsynced.dropObjects();
   }
   inode.layout = withExisting(node.layout, inode.unreported.exists);
 }
@@ -76,7 +76,7 @@ InodePtr Inodes::find(InodeId id) {
 InodeId Inodes::parentOf(InodeId id) {
   const auto inode = find(id);
   if (!inode) return kNoInode;
-  std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   return inode->parent;
 }
 
@@ -125,10 +125,8 @@ InodePtr Inodes::add(Shard& shard, InodeId id) {
     slot->lease = rest.mapped().lease;
     if (rest.mapped().compact) rest.mapped().compact->restore(*slot);
   }
-  auto past = forgotten_.take(id);
-  slot->unsynced = std::move(past.unsynced);
-  slot->strayBytes = past.strayBytes;
-  if (past.lossUntold) slot->losses.add();
+  slot->mutex.assertHeld();  // no other thread can reach it yet
+  slot->unsynced.restore(forgotten_.take(id), slot->losses);
   return slot;
 }
 
@@ -146,10 +144,8 @@ void Inodes::restSome(Shard& shard) {
 }
 
 bool Inodes::rest(Shard& shard, const InodePtr& inode) {
-  std::lock_guard lock(inode->mutex);
-  bool used = inode->handles != 0 || inode->unreported.any() || inode->toldOpen ||
-              inode->toldWriting || inode->orphan || inode->tellsWritesSince != 0 ||
-              inode->id == root_;
+  const MutexLock lock(inode->mutex);
+  bool used = !inode->open.isIdle() || inode->unreported.any() || inode->id == root_;
   // A directory knows its parent. Beside the map's reference there is the caller's.
   if (used || inode->lookups == 0 || S_ISDIR(inode->attributes.mode) || inode.use_count() > 2)
     return false;
@@ -163,7 +159,7 @@ bool Inodes::rest(Shard& shard, const InodePtr& inode) {
 }
 
 Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
-  std::unique_lock lock(inode.mutex);
+  MutexLock lock(inode.mutex);
   takeNewerLayout(inode, node);
   if (node.estimated && inode.changedAt <= askedAt) return adoptEstimate(inode, node);
   if (inode.changedAt > askedAt) {
@@ -195,7 +191,7 @@ Inodes::Taken Inodes::take(Inode& inode, const Node& node, Instant askedAt) {
 
 void Inodes::putEntry(EntryName entry, Inode& inode, bool foreign, Instant askedAt) {
   // The flag comes first, so that it cannot outlast an entry that is dropped at once.
-  std::unique_lock lock(inode.mutex);
+  MutexLock lock(inode.mutex);
   const bool wasInTable = std::exchange(inode.inTable, true);
   lock.unlock();
   if (!entries_.put(entry, {inode.id, foreign}, askedAt) && !wasInTable) leaveTable(inode.id);
@@ -204,7 +200,7 @@ void Inodes::putEntry(EntryName entry, Inode& inode, bool foreign, Instant asked
 void Inodes::endEntryChange(EntryName entry, std::optional<InodeId> result, Instant askedAt) {
   auto inode = result.value_or(kNoInode) == kNoInode ? nullptr : obtain(*result);
   if (inode) {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->inTable = true;
   }
   if (!entries_.endChange(entry, result, askedAt, tick()) && inode) leaveTable(inode->id);
@@ -215,7 +211,7 @@ void Inodes::leaveTable(InodeId id) {
   auto& shard = shardOf(id);
   std::lock_guard lock(shard.mutex);
   if (auto found = shard.inodes.find(id); found != shard.inodes.end()) {
-    std::lock_guard inner(found->second->mutex);
+    const MutexLock inner(found->second->mutex);
     found->second->inTable = false;
   } else if (auto rest = shard.resting.find(id); rest != shard.resting.end()) {
     dropCompact(shard, rest);
@@ -230,7 +226,7 @@ std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, 
     auto& inode = *taken.emplace_back(obtain(entry.node.attributes.inode));
     if (!take(inode, entry.node, askedAt).current || !page.keepNames) continue;
     putEntry({directory, entry.name}, inode, false, askedAt);
-    std::lock_guard lock(inode.mutex);
+    const MutexLock lock(inode.mutex);
     if (inode.changedAt <= askedAt) inode.parent = directory;
   }
   return {nullptr, [this, taken = std::move(taken)](void*) mutable {
@@ -268,7 +264,7 @@ void Inodes::adopt(Inode& inode, const Node& node) {
 }
 
 Inodes::Taken Inodes::takeChange(Inode& inode, const Node& node, Instant askedAt) {
-  std::unique_lock lock(inode.mutex);
+  MutexLock lock(inode.mutex);
   inode.changedAt = tick();
   takeNewerLayout(inode, node);
   if (node.estimated) return adoptEstimate(inode, node);
@@ -298,11 +294,10 @@ void Inodes::takeDirectories(const std::vector<InodeId>& directories, const std:
     auto inode = findToChange(id);
     if (!inode) continue;
     auto node = std::ranges::find(told, id, [](auto& each) { return each.attributes.inode; });
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     bool newest = std::max<Instant>(inode->changedAt, directoriesRecalledAt_) <= askedAt;
     const bool hadAcls = inode->hasValidAcls();
-    inode->changedAt = tick();
-    inode->known = false;
+    inode->invalidate(tick());
     if (node == told.end() || !newest) continue;
     adopt(*inode, *node);
     if (hadAcls) inode->aclsAt = inode->changedAt;  // entries do not affect them
@@ -310,13 +305,13 @@ void Inodes::takeDirectories(const std::vector<InodeId>& directories, const std:
 }
 
 void Inodes::takeLayout(Inode& inode, const Node& node) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   takeNewerLayout(inode, node);
   inode.layout = layoutKnowing(inode, node);
 }
 
 void Inodes::confirmLayout(Inode& inode, const Node& node, uint64_t doubts) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   takeNewerLayout(inode, node);
   inode.layoutGuard.confirm(doubts);
 }
@@ -324,9 +319,8 @@ void Inodes::confirmLayout(Inode& inode, const Node& node, uint64_t doubts) {
 void Inodes::forgetState(InodeId id) {
   auto inode = findToChange(id);
   if (!inode) return;
-  std::lock_guard lock(inode->mutex);
-  inode->changedAt = tick();
-  inode->known = false;
+  const MutexLock lock(inode->mutex);
+  inode->invalidate(tick());
 }
 
 // An answer about an inode that is not here may still be on its way, or in a page of a directory.
@@ -346,7 +340,7 @@ void Inodes::forgetTold(InodeId id, bool data) {
     }
     inode = found->second;
   }
-  std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   inode->changedAt = inode->recalledAt = tick();
   inode->known = inode->kept = false;
   if (data) delegations_.move(id, std::exchange(inode->lease, kNoInode), kNoInode);
@@ -356,8 +350,8 @@ std::vector<InodeId> Inodes::openUnnoticed() {
   std::vector<InodeId> ids;
   std::lock_guard lock(openMutex_);
   for (auto& [id, inode] : open_) {
-    std::lock_guard inner(inode->mutex);
-    if (!inode->toldOpen && !inode->isLent()) ids.push_back(id);
+    const MutexLock inner(inode->mutex);
+    if (inode->open.told() == OpenState::Told::kClosed && !inode->isLent()) ids.push_back(id);
   }
   return ids;
 }
@@ -399,7 +393,7 @@ void Inodes::recallNames(InodeId directory, const std::string& name, Stale& stal
 InodeId Inodes::parentElsewhere(InodeId id) {
   auto inode = find(id);
   if (!inode) return kNoInode;
-  std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   return inode->parent == kNoInode || onSameMdt(inode->parent, id) ? kNoInode : inode->parent;
 }
 
@@ -428,7 +422,7 @@ std::vector<InodeId> Inodes::filesOn(const std::unordered_set<uint32_t>& chains)
   for (auto& shard : shards_) {
     std::lock_guard lock(shard.mutex);
     for (auto& [id, inode] : shard.inodes) {
-      std::lock_guard inner(inode->mutex);
+      const MutexLock inner(inode->mutex);
       if (mayUse(*inode)) ids.push_back(id);
     }
     for (auto& [id, rest] : shard.resting)
@@ -445,7 +439,7 @@ void Inodes::forgetAll() {
     for (auto rest = shard.resting.begin(); rest != shard.resting.end();)
       rest = dropCompact(shard, rest);
     for (auto& [id, inode] : shard.inodes) {
-      std::lock_guard inner(inode->mutex);
+      const MutexLock inner(inode->mutex);
       inode->changedAt = tick();
       inode->known = inode->kept = inode->inTable = false;
     }
@@ -462,7 +456,7 @@ void Inodes::forgetHardLinked() {
 }
 
 void Inodes::setParent(Inode& inode, InodeId parent) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   inode.parent = parent;
 }
 
@@ -474,27 +468,27 @@ bool Inodes::isOpen(InodeId id) {
 bool Inodes::isKept(InodeId id) {
   auto inode = find(id);
   if (!inode) return false;
-  std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   return inode->isLent();
 }
 
 bool Inodes::isUnchangedSince(Inode& inode, Instant askedAt) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return inode.changedAt <= askedAt;
 }
 
 bool Inodes::isUnlinked(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return inode.attributes.links == 0;
 }
 
 bool Inodes::isUnreported(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return inode.unreported.any();
 }
 
 void Inodes::addLookup(const InodePtr& inode) {
-  std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   recordLookups(inode->lookupRecord, inode->id, ++inode->lookups);
 }
 
@@ -502,7 +496,7 @@ uint64_t Inodes::lookupsOf(InodeId id) {
   auto& shard = shardOf(id);
   std::lock_guard lock(shard.mutex);
   if (auto found = shard.inodes.find(id); found != shard.inodes.end()) {
-    std::lock_guard inner(found->second->mutex);
+    const MutexLock inner(found->second->mutex);
     return found->second->lookups;
   }
   auto rest = shard.resting.find(id);
@@ -515,7 +509,7 @@ void Inodes::forget(InodeId id, uint64_t lookups) {
   if (!inode) return;
   bool isDirectory = false;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->lookups -= std::min(lookups, inode->lookups);
     recordLookups(inode->lookupRecord, id, inode->lookups);
     if (inode->lookups != 0) return;
@@ -548,8 +542,8 @@ void Inodes::dropIfUnused(InodeId id) {
   if (found == shard.inodes.end()) return;
   auto& inode = *found->second;
   {
-    std::lock_guard inner(inode.mutex);
-    if (inode.lookups != 0 || inode.handles != 0 || inode.unreported.any()) return;
+    const MutexLock inner(inode.mutex);
+    if (inode.lookups != 0 || inode.open.hasHandles() || inode.unreported.any()) return;
     // An operation that still runs, as the write of a caller that was killed, may yet change it;
     // and who meets it again meanwhile must meet the same one. The map's reference is the only way
     // to another one, so if it is the last it stays the last.
@@ -580,7 +574,7 @@ void Inodes::dropIdle() {
 
 void Inodes::dropData() {
   for (auto& inode : all()) {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->data.reset();
   }
   for (auto& shard : shards_) {
@@ -593,16 +587,16 @@ void Inodes::dropData() {
 void Inodes::addHandle(const InodePtr& inode, bool writing) {
   // Both locks, in this order, so that an inode is in open_ exactly while it has handles.
   std::lock_guard openLock(openMutex_);
-  std::lock_guard lock(inode->mutex);
-  if (inode->handles++ == 0) open_[inode->id] = inode;
-  if (writing) ++inode->writers;
+  const MutexLock lock(inode->mutex);
+  if (inode->open.addHandle(writing)) open_[inode->id] = inode;
   pinGrant(*inode);
 }
 
 void Inodes::pinGrant(Inode& inode) {
-  if (!key_.needsGrants() || inode.grantPin) return;
+  if (!key_.needsGrants() || inode.open.hasGrantPin()) return;
   grants_->pin(inode.id);
-  inode.grantPin = {grants_.get(), [grants = grants_, id = inode.id](void*) { grants->unpin(id); }};
+  inode.open.keepGrantPin(
+      {grants_.get(), [grants = grants_, id = inode.id](void*) { grants->unpin(id); }});
 }
 
 void Inodes::renewGrants(uint16_t mdt) {
@@ -611,7 +605,7 @@ void Inodes::renewGrants(uint16_t mdt) {
   {
     std::lock_guard openLock(openMutex_);
     for (auto& [id, inode] : open_) {
-      std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       if (id.birthMdt() != mdt || !S_ISREG(inode->attributes.mode)) continue;
       pinGrant(*inode);
       if (grants_->find(id) == 0) missing.push_back(id);
@@ -620,15 +614,13 @@ void Inodes::renewGrants(uint16_t mdt) {
   for (auto id : missing) grants_->fetch(id, [](Status) {});
 }
 
-Inodes::Left Inodes::dropHandle(const InodePtr& inode, bool writing) {
-  Left left;
+OpenState::Left Inodes::dropHandle(const InodePtr& inode, bool writing) {
+  OpenState::Left left;
   {
     std::lock_guard openLock(openMutex_);
-    std::lock_guard lock(inode->mutex);
-    left.lastWriter = writing && --inode->writers == 0;
-    left.last = --inode->handles == 0;
+    const MutexLock lock(inode->mutex);
+    left = inode->open.dropHandle(writing);
     if (left.last) open_.erase(inode->id);
-    if (left.last && !inode->toldOpen) inode->grantPin.reset();
   }
   if (left.last) dropIfUnused(inode->id);
   return left;
@@ -638,14 +630,9 @@ std::vector<OpenFile> Inodes::openFiles(uint16_t mdt) {
   std::vector<OpenFile> files;
   for (auto& inode : all()) {
     if (inode->id.birthMdt() != mdt) continue;
-    std::lock_guard lock(inode->mutex);
-    auto open = inode->asOpen();
-    // Its create may still be queued, and will open it at the MDS. So its release has to follow.
-    if (!open && inode->createdLocally) open = OpenFile{inode->id, inode->toldWriting};
-    if (open) files.push_back(*open);
-    inode->toldOpen = open.has_value();
-    inode->toldWriting = open && open->writing;
-    inode->marked &= inode->toldWriting;  // not anew: the last report may be under way
+    const MutexLock lock(inode->mutex);
+    if (auto open = inode->open.announceAgain(inode->id, inode->unreported.any()))
+      files.push_back(*open);
   }
   return files;
 }
@@ -655,11 +642,8 @@ std::vector<OpenFile> Inodes::openAmong(const std::vector<InodeId>& ids) {
   for (auto id : ids) {
     auto inode = find(id);
     if (!inode) continue;
-    std::lock_guard lock(inode->mutex);
-    auto open = inode->asOpen();
-    if (!open) continue;
-    files.push_back(*open);
-    inode->toldOpen = true;
+    const MutexLock lock(inode->mutex);
+    if (auto open = inode->open.announce(id, inode->unreported.any())) files.push_back(*open);
   }
   return files;
 }
@@ -700,20 +684,19 @@ Inodes::Figures Inodes::figures() {
 void Inodes::tellWrites(InodeId id) {
   auto inode = find(id);
   if (!inode) return;  // nor does it write it any more
-  std::lock_guard lock(inode->mutex);
-  inode->tellsWritesSince = tick();
+  const MutexLock lock(inode->mutex);
+  inode->open.subscribe(OpenState::Event::kWrite, tick());
 }
 
 void Inodes::tellGrowth(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
-  inode.tellsGrowthSince = tick();
-  inode.watched = true;
+  const MutexLock lock(inode.mutex);
+  inode.open.subscribe(OpenState::Event::kGrowth, tick());
 }
 
 ReportOp Inodes::unreported(InodeId id) {
   auto inode = find(id);
   if (!inode) return {.inode = id};
-  std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   return inode->report();
 }
 
@@ -728,7 +711,7 @@ std::vector<InodePtr> Inodes::unreported() {
   {
     std::lock_guard lock(unreportedMutex_);
     for (auto& [id, inode] : unreported_) {
-      std::lock_guard inner(inode->mutex);
+      const MutexLock inner(inode->mutex);
       if (inode->unreported.any())
         result.push_back(inode);
       else

@@ -148,11 +148,7 @@ class Inodes {
   std::vector<InodeId> inheritLookups(bool withLeases);
 
   void addHandle(const InodePtr& inode, bool writing);
-  // True: that was the last writing handle, or the last handle.
-  struct Left {
-    bool lastWriter = false, last = false;
-  };
-  Left dropHandle(const InodePtr& inode, bool writing);
+  OpenState::Left dropHandle(const InodePtr& inode, bool writing);
 
   // What is open, or closed with the last report still on its way, to be told to the MDS: marked as
   // told. All of one MDT, which replaces what its MDS knew; or what of these is open.
@@ -203,10 +199,10 @@ class Inodes {
   RestingMap::iterator dropCompact(Shard& shard, RestingMap::iterator rest);
   void restSome(Shard& shard);
   bool rest(Shard& shard, const InodePtr& inode);
-  void adopt(Inode& inode, const Node& node);  // its mutex held
-  static Taken adoptEstimate(Inode& inode, const Node& node);  // its mutex held
-  // Keeps the grant from the first handle until the MDS knows of the close. Its mutex held.
-  void pinGrant(Inode& inode);
+  void adopt(Inode& inode, const Node& node) REQUIRES(inode.mutex);
+  static Taken adoptEstimate(Inode& inode, const Node& node) REQUIRES(inode.mutex);
+  // Keeps the grant from the first handle until the MDS knows of the close.
+  void pinGrant(Inode& inode) REQUIRES(inode.mutex);
   InodePtr findToChange(InodeId id);
   void leaveTable(InodeId id);
   void recallNames(InodeId directory, const std::string& name, Stale& stale);

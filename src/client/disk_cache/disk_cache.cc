@@ -94,10 +94,9 @@ DiskCache::Charge DiskCache::charge(uint64_t bytes) {
 std::optional<DiskCache::Snapshot> DiskCache::snapshotOf(Inode& inode) const {
   // First: an exclusive operation has changed the inode by the time that it ends.
   if (!inode.access->admitsShared()) return std::nullopt;
-  const std::lock_guard lock(inode.mutex);
-  const bool delegated = inode.known && inode.kept && inode.isLent() && coherence_.mayCache();
-  const bool written =
-      inode.writers != 0 || inode.toldWriting || inode.unreported.any() || inode.cutUnknown;
+  const MutexLock lock(inode.mutex);
+  const bool delegated = inode.isCached() && inode.isLent() && coherence_.mayCache();
+  const bool written = inode.isWrittenHere() || inode.cutUnknown;
   if (!delegated || written || !inode.layout) return std::nullopt;
   const uint64_t onMdt = striping::bytesOnMdt(*inode.layout, {0, inode.attributes.sizeBytes});
   // Without the servers' tags, an entry lasts only as long as this process holds the delegation.
@@ -112,8 +111,8 @@ void DiskCache::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
                      Answer<size_t> answer, TransferPtr transfer) {
   const auto read = std::make_shared<Read>(
       Read{std::move(inode), offset, into, std::move(answer), std::move(transfer)});
-  std::unique_lock lock(read->inode->mutex);
-  const bool needsAttributes = !read->inode->known && read->inode->writers == 0;
+  MutexLock lock(read->inode->mutex);
+  const bool needsAttributes = !read->inode->known && !read->inode->open.hasWriters();
   lock.unlock();
   if (!needsAttributes) return lookUp(read);
   files_.attributes().get(read->inode, [this, read](Result<Inodes::Taken> taken) {
@@ -155,7 +154,7 @@ void DiskCache::lookedUp(const ReadPtr& read, const BlocksPtr& blocks) {
   if (missing.lengthBytes == 0) {
     if (read->transfer && !read->transfer->begin()) return read->answer(Errno(EINTR));
     counters_->hitBytes += read->bytes;
-    read->inode->readsAtHand = 0;  // a disk has a latency that read-ahead can hide
+    read->inode->hints.readsAtHand = 0;  // a disk has a latency that read-ahead can hide
     return read->deliver(*blocks);
   }
   auto& store = *blocks->store;

@@ -37,7 +37,7 @@ bool AccessTimes::isKept(uint32_t mode, uint32_t flags, int openFlags) const {
 
 void AccessTimes::read(const InodePtr& inode, int openFlags) {
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     auto attributes = inode->present();
     if (!inode->known || !isKept(attributes.mode, attributes.flags, openFlags)) return;
     auto now = realtime();
@@ -85,7 +85,7 @@ void AccessTimes::tellMore() {
   if (some.empty()) return;
   AccessedOp op;
   for (auto& inode : some) {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     auto& last = inode->lastRead;
     last.untold = false;
     if (last.at) op.files.push_back({inode->id, *last.at, last.settings});

@@ -13,7 +13,7 @@
 namespace trainfs::client {
 
 inline uint32_t flagsOf(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return inode.attributes.flags;
 }
 

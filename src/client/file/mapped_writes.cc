@@ -85,7 +85,7 @@ void MappedWrites::finish(const WritePtr& write) {
   if (!answer && error != 0) {
     spdlog::error("file {:x}: write-back of {} mapped bytes at offset {} failed: {}",
                   inode.id.value, bytes, write->offsetBytes, std::strerror(error));
-    std::lock_guard inodeLock(inode.mutex);
+    const MutexLock inodeLock(inode.mutex);
     inode.losses.add(Errno(error));
   }
   inode.writes.stored(write->ticket);

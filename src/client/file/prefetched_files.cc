@@ -8,9 +8,9 @@
 namespace trainfs::client {
 
 std::optional<DataVersion> PrefetchedFiles::versionOf(Inode& inode) const {
-  std::lock_guard lock(inode.mutex);
-  if (!inode.known || !inode.kept || inode.writers != 0 || inode.unreported.any() ||
-      inode.cutUnknown || !coherence_.mayCache())
+  const MutexLock lock(inode.mutex);
+  if (!inode.isCached() || inode.open.hasWriters() || inode.unreported.any() || inode.cutUnknown ||
+      !coherence_.mayCache())
     return std::nullopt;
   return inode.dataVersion();
 }

@@ -61,7 +61,7 @@ HeldWrite& WriteBack::placeFor(Inode& inode, const ObjectExtent& extent) {
 void WriteBack::sendFull(const InodePtr& inode) {
   std::vector<Held> full;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     for (auto write = inode->held.begin(); write != inode->held.end(); ++write) {
       if (write->state != HeldWrite::State::kFull) continue;
       write->state = HeldWrite::State::kSent;
@@ -72,7 +72,7 @@ void WriteBack::sendFull(const InodePtr& inode) {
 }
 
 bool WriteBack::isStuck(Inode& inode) const {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return std::ranges::any_of(inode.held, [&](const HeldWrite& write) {
     return data_.isDown(inode.id.birthMdt(), write.extent.chain);
   });
@@ -80,7 +80,7 @@ bool WriteBack::isStuck(Inode& inode) const {
 
 void WriteBack::flushFor(const InodePtr& inode, std::shared_ptr<void> waiter) {
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     for (auto& write : inode->held) {
       write.state = std::max(write.state, HeldWrite::State::kFull);
       write.awaitedBy.push_back(waiter);
@@ -92,7 +92,7 @@ void WriteBack::flushFor(const InodePtr& inode, std::shared_ptr<void> waiter) {
 void WriteBack::send(const InodePtr& inode, Held write) {
   auto done = [this, inode, write](Result<Verifiers> verifiers) {
     std::list<HeldWrite> over;  // ends without the lock: who has waited for it goes on then
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     auto& extent = write->extent;
     if (verifiers) {
       inode->noteUnsynced({extent.object, extent.chain}, verifiers->front());
@@ -101,7 +101,7 @@ void WriteBack::send(const InodePtr& inode, Held write) {
                     extent.lengthBytes, extent.fileOffsetBytes,
                     std::strerror(verifiers.error().code()));
       inode->losses.add(verifiers.error());
-      inode->noteFailedChange();
+      inode->unsynced.noteFailure();
     }
     over.splice(over.end(), inode->held, write);
     --held_;

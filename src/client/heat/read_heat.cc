@@ -52,7 +52,7 @@ void ReadHeat::opened(InodeId inode, int flags) {
 
 void ReadHeat::read(Inode& inode, FileRange range, int flags) {
   if (!counts(flags)) return;
-  std::unique_lock lock(inode.mutex);
+  MutexLock lock(inode.mutex);
   const uint64_t sizeBytes = inode.present().sizeBytes;
   lock.unlock();
   update(inode.id, [&](File& file) { file.counter.read(range, sizeBytes); });

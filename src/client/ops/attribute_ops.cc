@@ -22,15 +22,15 @@ namespace {
 
 // The kernel leaves these bits to the file system, so it has not checked this.
 bool mayClearPrivileges(Inode& inode, const Identity& caller) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   auto& attributes = inode.attributes;
   return caller.uid == 0 || caller.uid == attributes.uid || S_ISDIR(attributes.mode) ||
          (attributes.mode & (S_ISUID | S_ISGID)) == 0;
 }
 
 bool isOpenForWriting(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
-  return inode.writers != 0;
+  const MutexLock lock(inode.mutex);
+  return inode.open.hasWriters();
 }
 
 struct AttributeChange {
@@ -89,14 +89,14 @@ bool isVirtualXattr(std::string_view name) {
 
 // True if a reply to a request sent at `askedAt` is still valid, and stays so until a recall.
 bool isCachedSince(Client& client, Inode& inode, Instant askedAt) {
-  std::lock_guard lock(inode.mutex);
-  return client.coherence().mayCache() && inode.known && inode.kept && inode.changedAt <= askedAt;
+  const MutexLock lock(inode.mutex);
+  return client.coherence().mayCache() && inode.isCached() && inode.changedAt <= askedAt;
 }
 
 // True if the cached attributes show that the inode has none of these xattrs and ACLs.
 bool isKnownAbsent(Client& client, Inode& inode, uint8_t xattrBits, uint8_t aclBits) {
   if (!isCachedSince(client, inode, client.inodes().now())) return false;
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return (inode.attributes.absentXattrs & xattrBits) == xattrBits &&
          (inode.attributes.acls & aclBits) == 0;
 }
@@ -106,14 +106,14 @@ std::shared_ptr<const std::string>& aclOf(Inode& inode, AclBits which) {
 }
 
 std::shared_ptr<const std::string> cachedAcl(Client& client, Inode& inode, AclBits which) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return client.coherence().mayCache() && inode.hasValidAcls() ? aclOf(inode, which) : nullptr;
 }
 
 // For a request that was sent at `askedAt`, while the inode was delegated.
 void cacheAcl(Client& client, Inode& inode, AclBits which, const std::string& value,
               Instant askedAt) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   if (inode.changedAt > askedAt) return;
   if (!inode.hasValidAcls()) inode.acls = {};
   inode.aclsAt = inode.changedAt;
@@ -200,8 +200,8 @@ void setAttributes(const CallPtr& call, const InodePtr& inode, SetAttrOp op,
 void announceSize(const CallPtr& call, const InodePtr& inode, uint64_t sizeBytes,
                   std::function<void()> next) {
   if (sizeBytes == 0 || !call->client().heat().sizesMatter()) return next();
-  std::unique_lock lock(inode->mutex);
-  const bool isNew = inode->writers != 0 && inode->present().sizeBytes == 0 && inode->layout &&
+  MutexLock lock(inode->mutex);
+  const bool isNew = inode->open.hasWriters() && inode->present().sizeBytes == 0 && inode->layout &&
                      inode->layout->generation <= 1;
   lock.unlock();
   if (!isNew) return next();
@@ -270,7 +270,7 @@ void listXattrs(const CallPtr& call, InodeId id, Answer<std::vector<std::string>
 void statfs(const CallPtr& call, InodeId id, Answer<FsStats> answer) {
   auto& client = call->client();
   auto inode = client.inodes().obtain(id);
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   const Attributes cached = inode->attributes;
   lock.unlock();
   // The current attributes of a file could need an OST that is down.

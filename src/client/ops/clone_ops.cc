@@ -57,9 +57,9 @@ void startCloning(const CloningPtr& cloning) {
         return cloning->answer(node.error());
       }
       {
-        const std::lock_guard lock(cloning->target->mutex);
+        const MutexLock lock(cloning->target->mutex);
         cloning->target->unreported.noteSet(true, node->attributes.settings);
-        cloning->target->grownInOrder = false;
+        cloning->target->allocation.noteHole();
       }
       client.inodes().takeChange(*cloning->target, *node, askedAt);
       client.upperCache().invalidateAcls(id);
@@ -78,7 +78,7 @@ void cloneFile(const CallPtr& call, InodeId source, const InodePtr& target, bool
   FileClone clone{.source = source, .target = target->id, .seal = seal};
   clone.caller = call->identity().uid == 0 ? call->identity() : call->identityWithGroups();
   {
-    const std::lock_guard lock(target->mutex);
+    const MutexLock lock(target->mutex);
     clone.settings = target->attributes.settings;
   }
   startCloning(std::make_shared<Cloning>(call, target, std::move(clone), std::move(answer)));

@@ -84,7 +84,7 @@ Answer<size_t> afterSync(Client& client, const FileHandle& handle, Answer<size_t
 void checkFreeSpace(Client& client, const InodePtr& inode, uint64_t bytes, Answer<Done> answer) {
   client.mds().statfs(0, [inode, bytes, answer = std::move(answer)](Result<FsStats> stats) {
     if (!stats) return answer(stats.error());
-    std::unique_lock lock(inode->mutex);
+    MutexLock lock(inode->mutex);
     const uint64_t used = inode->present().usedBytes;
     lock.unlock();
     // The total is 0 until an OST has reported, for example just after a restart.
@@ -97,7 +97,7 @@ void checkFreeSpace(Client& client, const InodePtr& inode, uint64_t bytes, Answe
 // Like a write, fallocate clears the set-user-ID and set-group-ID bits. The kernel does not say
 // here whether the caller has CAP_FSETID, so only root keeps them.
 void clearPrivileges(const CallPtr& call, const InodePtr& inode, Answer<Done> answer) {
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   const bool privileged = (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
   lock.unlock();
   const bool isRoot = call->identity().uid == 0 && !actsAsOtherUser(*call);
@@ -108,7 +108,7 @@ void clearPrivileges(const CallPtr& call, const InodePtr& inode, Answer<Done> an
 
 // A size report clears the other privileges, but it names no caller.
 bool writeClearsSetGroupId(CallContext& call, Inode& inode, const WriteMode& mode) {
-  std::unique_lock lock(inode.mutex);
+  MutexLock lock(inode.mutex);
   if (!isSetGroupIdWithoutExecute(inode.attributes.mode)) return false;
   const uint32_t gid = inode.attributes.gid;
   lock.unlock();
@@ -261,8 +261,8 @@ void seek(const CallPtr& call, const InodePtr& inode, uint64_t offsetBytes, Soug
       client.files().reads().seek(inode, offsetBytes, sought, answer);
     });
   };
-  std::unique_lock lock(inode->mutex);
-  const bool hasWriters = inode->writers != 0 && inode->mappable != 0;
+  MutexLock lock(inode->mutex);
+  const bool hasWriters = inode->open.hasWriters() && inode->open.isMappable();
   lock.unlock();
   // Dirty pages of a shared mapping may cover what is still a hole on the OSTs.
   if (hasWriters) return client.upperCache().invalidatePages(inode->id, std::move(search));

@@ -65,14 +65,14 @@ bool DirectoryReader::Page::covers(uint64_t cookie) const {
 DirectoryReader::DirectoryReader(Client& client, InodeId directory, int flags)
     : client_(client), directory_(client.inodes().obtain(directory)), flags_(flags) {
   client_.inodes().addHandle(directory_, false);
-  const std::lock_guard lock(directory_->mutex);
+  const MutexLock lock(directory_->mutex);
   losses_ = directory_->losses.newMark();
 }
 
 void DirectoryReader::sync(Answer<Done> answer) {
   client_.mds().afterLocalChanges(
       directory_->id, [directory = directory_, mark = losses_, answer = std::move(answer)] {
-        std::unique_lock lock(directory->mutex);
+        MutexLock lock(directory->mutex);
         const Status status = directory->losses.take(mark);
         lock.unlock();
         answer(status);
@@ -80,12 +80,12 @@ void DirectoryReader::sync(Answer<Done> answer) {
 }
 
 uint64_t DirectoryReader::lossMark() const {
-  const std::lock_guard lock(directory_->mutex);
+  const MutexLock lock(directory_->mutex);
   return *losses_;
 }
 
 void DirectoryReader::inheritLossMark(uint64_t earlier) {
-  const std::lock_guard lock(directory_->mutex);
+  const MutexLock lock(directory_->mutex);
   losses_ = directory_->losses.inheritMark(earlier);
 }
 
@@ -195,7 +195,7 @@ Status DirectoryReader::copyTo(DirectorySink& sink, Position position) {
 
 bool DirectoryReader::hides(std::string_view name) const {
   if (name != kSnapshotsName) return false;
-  const std::lock_guard lock(directory_->mutex);
+  const MutexLock lock(directory_->mutex);
   return (directory_->attributes.flags & kHasSnapshots) != 0;
 }
 
@@ -213,7 +213,7 @@ uint64_t DirectoryReader::skipHidden(uint64_t cookie) const {
 // Returns false if the sink is full.
 bool DirectoryReader::copyDots(DirectorySink& sink, uint64_t cookie) const {
   if (cookie >= kCookieDotDot) return true;
-  std::unique_lock lock(directory_->mutex);
+  MutexLock lock(directory_->mutex);
   const InodeId parent = directory_->parent == kNoInode ? directory_->id : directory_->parent;
   lock.unlock();
   if (cookie < kCookieDot && !sink.addName(".", directory_->id, S_IFDIR, kCookieDot)) return false;

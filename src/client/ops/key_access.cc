@@ -31,7 +31,7 @@ class KeyCheck final : public std::enable_shared_from_this<KeyCheck> {
   void start(InodePtr inode, uint8_t wanted) {
     inode_ = std::move(inode);
     wanted_ = wanted;
-    std::unique_lock lock(inode_->mutex);
+    MutexLock lock(inode_->mutex);
     const auto known = inode_->known ? std::optional(inode_->attributes) : std::nullopt;
     lock.unlock();
     if (known) return fetchAcl(*known);

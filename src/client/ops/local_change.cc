@@ -49,9 +49,9 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
 bool LocalChange::readDirectory(InodeId id) {
   const auto inode = client_.inodes().find(id);
   if (!inode) return false;
-  const std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   directory_ = {.attributes = inode->attributes, .layout = inode->layout, .lease = inode->lease};
-  return inode->known && inode->kept && inode->attributes.links != 0 &&
+  return inode->isCached() && inode->attributes.links != 0 &&
          (inode->attributes.flags & kFlagsAgainstHolds) == 0;
 }
 
@@ -78,10 +78,10 @@ bool LocalChange::planUnlink(const UnlinkOp& op) {
   change_.inode = entry->target.inode;
   auto inode = inodes.findCached(change_.inode);
   if (!inode) return false;
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   const auto& file = inode->attributes;
-  const bool isPlain = inode->known && inode->kept && inode->lease == op.parent &&
-                       inode->handles == 0 && S_ISREG(file.mode) && file.links == 1 &&
+  const bool isPlain = inode->isCached() && inode->lease == op.parent &&
+                       !inode->open.hasHandles() && S_ISREG(file.mode) && file.links == 1 &&
                        (file.flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) == 0;
   lock.unlock();
   inode.reset();

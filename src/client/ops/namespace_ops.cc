@@ -55,7 +55,7 @@ std::optional<Entry> cachedEntry(CallContext& call, InodeId directory, std::stri
     if (!entry.inode) return std::nullopt;
     const bool mustHoldOpen = call.isLastAttempt();
     auto& inode = *entry.inode;
-    std::unique_lock lock(inode.mutex);
+    MutexLock lock(inode.mutex);
     if (!inode.hasValidSize() || (mustHoldOpen && !S_ISDIR(inode.attributes.mode))) {
       lock.unlock();
       inodes.dropIfUnused(id);
@@ -277,9 +277,9 @@ void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
 void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {
   auto& client = call->client();
   auto inode = client.inodes().obtain(id);
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   // The target never changes, but without a delegation the symlink may be gone.
-  const bool valid = inode->known && inode->kept && client.coherence().mayCache();
+  const bool valid = inode->isCached() && client.coherence().mayCache();
   const auto cached = valid ? inode->linkTarget : nullptr;
   lock.unlock();
   if (cached) {
@@ -291,7 +291,7 @@ void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {
                           if (!target) return answer(target.error());
                           client.accessTimes().read(inode);
                           {
-                            std::lock_guard inner(inode->mutex);
+                            const MutexLock inner(inode->mutex);
                             inode->linkTarget = client.inodes().sharedValues().share(*target);
                           }
                           answer(std::move(target));

@@ -31,22 +31,20 @@ FileHandle countUse(const InodePtr& inode, int flags) {
                     .writing = isWriting(flags),
                     .mappable = (flags & O_ACCMODE) != O_WRONLY,
                     .executing = (flags & kOpenToExecute) != 0};
-  std::lock_guard lock(inode->mutex);
-  inode->mappable += handle.mappable;
-  inode->executors += handle.executing;
+  const MutexLock lock(inode->mutex);
+  inode->open.addUse(handle.mappable, handle.executing);
   return handle;
 }
 
 void uncountUse(const FileHandle& handle) {
-  std::lock_guard lock(handle.inode->mutex);
-  handle.inode->mappable -= handle.mappable;
-  handle.inode->executors -= handle.executing;
+  const MutexLock lock(handle.inode->mutex);
+  handle.inode->open.dropUse(handle.mappable, handle.executing);
 }
 
 // For an inode that FileHandles has opened.
 FileHandle finishHandle(FileHandle handle) {
   auto& inode = *handle.inode;
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   handle.losses = inode.losses.newMark();
   handle.appendOnly = handle.writing && (inode.attributes.flags & FS_APPEND_FL) != 0;
   return handle;
@@ -56,7 +54,7 @@ FileHandle finishHandle(FileHandle handle) {
 void hintDataOnMdt(Client& client, Inode& inode) {
   InodeId directory;
   {
-    std::lock_guard lock(inode.mutex);
+    const MutexLock lock(inode.mutex);
     if (!inode.data && inode.layout && striping::bytesOnMdt(*inode.layout, {0, 1}) != 0)
       directory = inode.parent;
   }
@@ -74,13 +72,10 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Ou
   client.inodes().addHandle(inode, writing);
   auto taken = client.inodes().takeChange(*inode, node, askedAt);
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->parent = op.parent;
-    inode->pastUnknown = false;
-    inode->toldOpen = true;
-    inode->toldWriting = inode->marked = writing;
-    inode->orphan = op.unnamed;
-    inode->createdLocally = outcome.local;
+    inode->unsynced.notePastKnown();
+    inode->open.noteCreated(writing, op.unnamed, outcome.local);
     if (!outcome.local) client.files().reports().noteRoom(*inode, node.room);
   }
   return {finishHandle(countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
@@ -197,7 +192,7 @@ void open(const CallPtr& call, InodeId id, int flags, Answer<FileHandle> answer)
 FileHandle inheritHandle(Client& client, InodeId id, int flags, uint64_t lossMark) {
   auto handle = countUse(client.inodes().obtain(id), flags);
   client.inodes().addHandle(handle.inode, handle.writing);
-  std::lock_guard lock(handle.inode->mutex);
+  const MutexLock lock(handle.inode->mutex);
   handle.losses = handle.inode->losses.inheritMark(lossMark);
   return handle;
 }

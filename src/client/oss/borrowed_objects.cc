@@ -127,7 +127,8 @@ void BorrowedObjects::run() {
   auto tidyAt = Clock::now(), lookAt = tidyAt, renewAt = tidyAt;
   std::unique_lock lock(mutex_);
   while (!stopping_) {
-    wake_.wait_until(lock, validities_.empty() ? tidyAt : std::min(tidyAt, renewAt), [this] { return stopping_ || lookAround_ || !wanted_.empty(); });
+    wake_.wait_until(lock, validities_.empty() ? tidyAt : std::min(tidyAt, renewAt),
+                     [this] { return stopping_ || lookAround_ || !wanted_.empty(); });
     if (stopping_) break;
     bool look = std::exchange(lookAround_, false);
     std::optional<ObjectId> wanted;

@@ -70,9 +70,9 @@ uint64_t EpochAhead::bytesToPrefetch(InodeId file) {
   if (!reads_.mayRead(file)) return 0;
   auto inode = inodes_.findCached(file);
   if (!inode) return 0;
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   const uint64_t bytes = inode->attributes.sizeBytes;
-  const bool suits = inode->known && inode->kept && inode->handles == 0 &&
+  const bool suits = inode->isCached() && !inode->open.hasHandles() &&
                      S_ISREG(inode->attributes.mode) && bytes <= kFileBytesLimit && inode->layout &&
                      striping::anyExists(*inode->layout);
   lock.unlock();

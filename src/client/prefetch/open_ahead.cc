@@ -44,9 +44,9 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
   InodeId id;
   uint64_t sizeBytes;
   {
-    std::lock_guard lock(inode.mutex);
-    if (!isSmall(inode) || (inode.readBytes += bytes) < inode.attributes.sizeBytes) return;
-    inode.readBytes = 0;
+    const MutexLock lock(inode.mutex);
+    if (!isSmall(inode) || (inode.hints.readBytes += bytes) < inode.attributes.sizeBytes) return;
+    inode.hints.readBytes = 0;
     id = inode.parent;
     sizeBytes = inode.attributes.sizeBytes;
   }
@@ -87,7 +87,7 @@ void OpenAhead::open(InodeId file) {
   if (epoch_->has(file)) return;
   auto inode = inodes_.findCached(file);
   if (!inode) return;
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   bool small = isSmall(*inode);
   lock.unlock();
   if (small) data_.fetch(inode, {{0, kSmallBytesMax}});

@@ -77,7 +77,7 @@ FileRange within(FileRange range, FileRange bounds) {
 
 bool isWholeFile(Inode& inode, FileRange range) {
   if (range.offsetBytes != 0) return false;
-  const std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return range.lengthBytes >= inode.present().sizeBytes;
 }
 
@@ -107,9 +107,8 @@ void ReadAhead::reportMemoryCache() {
 }
 
 std::optional<DataVersion> ReadAhead::versionOf(Inode& inode) const {
-  const std::lock_guard lock(inode.mutex);
-  if (!inode.known || !inode.kept || inode.overtaken() || inode.cutUnknown ||
-      !coherence_.mayCache())
+  const MutexLock lock(inode.mutex);
+  if (!inode.isCached() || inode.overtaken() || inode.cutUnknown || !coherence_.mayCache())
     return std::nullopt;
   return inode.dataVersion();
 }
@@ -119,7 +118,8 @@ ReadAhead::File* ReadAhead::fileOf(const InodePtr& inode) {
   if (!inode->access->admitsShared()) return nullptr;
   const auto version = versionOf(*inode);
   if (!version || (known_.size() >= kFilesMax && !known_.contains(inode->id))) return nullptr;
-  if (inode->retained && inode->retained->version != *version) inode->retained.reset();
+  if (inode->hints.retained && inode->hints.retained->version != *version)
+    inode->hints.retained.reset();
   auto& file = known_[inode->id];
   if (!file || file->version != *version) file = std::make_unique<File>(File{inode, *version});
   return file.get();
@@ -129,7 +129,7 @@ ReadAhead::File* ReadAhead::fileOf(const InodePtr& inode) {
 ReadPattern::Reach ReadAhead::reachOf(Inode& inode, FileRange range, Reader reader) const {
   const uint64_t window = windowBytes_;
   uint64_t width = 0;
-  const std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   if (auto index =
           inode.layout ? striping::componentAt(*inode.layout, range.offsetBytes) : std::nullopt) {
     const auto& component = inode.layout->components[*index];
@@ -190,7 +190,7 @@ std::optional<ReadAhead::Sources> ReadAhead::plan(File& file, FileRange range,
   if (reach.readerCaches && range.offsetBytes == 0 && range.lengthBytes >= kKernelWindowBytes &&
       sizeBytes <= reach.sequentialBytes && sizeBytes <= windowBytes_)
     next = {{{range.endBytes(), sizeBytes}}};
-  if (file.inode->readsAtHand < kReadsAtHand)
+  if (file.inode->hints.readsAtHand < kReadsAtHand)
     for (const auto& expected : next) prefetch(file, expected, fresh);
   return complete ? std::optional(std::move(sources)) : std::nullopt;
 }
@@ -205,7 +205,8 @@ std::vector<FileRange> ReadAhead::take(File& file, Sources& sources) {
     piece.wantedBytes -= std::min(within(range, piece.range()).lengthBytes, piece.wantedBytes);
     at = piece.isSpent() ? file.pieces.erase(at) : std::next(at);
   }
-  if (file.inode->retained) cache_->find(file.inode->retained->cached, gaps, &sources.blocks);
+  if (file.inode->hints.retained)
+    cache_->find(file.inode->hints.retained->cached, gaps, &sources.blocks);
   return gaps;
 }
 
@@ -284,7 +285,7 @@ void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
   for (auto at = file.pieces.upper_bound(range.offsetBytes);
        at != file.pieces.end() && at->second->range().offsetBytes < range.endBytes(); ++at)
     subtract(gaps, at->second->range());
-  if (file.inode->retained) cache_->find(file.inode->retained->cached, gaps);
+  if (file.inode->hints.retained) cache_->find(file.inode->hints.retained->cached, gaps);
   for (const FileRange gap : gaps) {
     for (uint64_t at = gap.offsetBytes; at < gap.endBytes() && *pieces_ < piecesMax();) {
       Piece& piece = *fresh.emplace_back(newPiece(file, {at, gap.endBytes() - at}, true, true));
@@ -300,7 +301,7 @@ void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
 // For a first part of the range. Null: there is no memory.
 ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUsePool, bool ahead) {
   range.lengthBytes = std::min(range.lengthBytes, kPieceBytes);
-  auto& retained = file.inode->retained;
+  auto& retained = file.inode->hints.retained;
   if (file.retains && !retained) retained = std::make_shared<RetainedData>(file.version, cache_);
   const auto block = file.retains ? cache_->reserve(retained->cached, range) : std::nullopt;
   if (!block && !mayUsePool) return nullptr;

@@ -33,7 +33,7 @@ void forgetMetadata(Client& client) {
 // The next report makes the MDS take the size from the objects, and `stat` waits for that report.
 void forgetSize(Client& client, const InodePtr& inode) {
   {
-    const std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->unreported.overtakenUpTo = ++inode->unreported.changes;
     inode->recordUnreported();
   }
@@ -46,7 +46,7 @@ void forgetSize(Client& client, const InodePtr& inode) {
 void markChanged(Client& client, const InodePtr& inode, std::function<void()> next) {
   auto marked = [&client, inode, next = std::move(next)](const Result<Outcome>& outcome) {
     if (!outcome && !isGone(outcome.errnoOrZero())) {
-      std::unique_lock lock(inode->mutex);
+      MutexLock lock(inode->mutex);
       inode->unreported.add(inode->attributes.settings, 0, realtime());
       inode->recordUnreported();
       lock.unlock();
@@ -60,7 +60,7 @@ void markChanged(Client& client, const InodePtr& inode, std::function<void()> ne
 }
 
 std::vector<ObjectRef> possibleObjectsOf(Inode& inode) {
-  const std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   std::vector<ObjectRef> objects;
   if (!inode.layout) return objects;
   for (const auto& placed : striping::objectsOf(inode.id, *inode.layout, false))
@@ -87,7 +87,7 @@ void Takeover::inheritPast() {
   std::set<InodeId> met;
   const auto change = [&](InodeId id, const auto& apply) {
     const auto inode = inodes.obtain(id);
-    const std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     apply(*inode);
     met.insert(id);
   };
@@ -96,8 +96,10 @@ void Takeover::inheritPast() {
   for (const auto& record : client_.records()->take<UnsyncedRecord>()) {
     const ObjectId object{record->inode, record->generation,
                           static_cast<uint8_t>(record->component), record->stripe};
-    change(record->inode,
-           [&](Inode& inode) { inode.noteUnsynced({object, record->chain}, record->verifier); });
+    change(record->inode, [&](Inode& inode) {
+      inode.mutex.assertHeld();
+      inode.noteUnsynced({object, record->chain}, record->verifier);
+    });
   }
   for (const InodeId id : met) inodes.dropIfUnused(id);
 }
@@ -116,7 +118,7 @@ void Takeover::inheritChanges() {
     }
     writer.mayBeInFlight |= record->stage != ChangeRecord::Stage::kUnreported;
     if (record->stage == ChangeRecord::Stage::kBuffered && lost.insert(inode->id).second) {
-      const std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       inode->losses.add();
     }
     writer.changes.push_back(std::move(record));
@@ -160,13 +162,12 @@ Takeover::Writer& Takeover::writerOf(const InodePtr& inode) {
   writer = std::make_shared<Writer>(Writer{.inode = inode});
   client_.inodes().tellWrites(inode->id);
   client_.inodes().tellGrowth(*inode);
-  const std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   writer->ticket = inode->layoutGuard.admit();
   inode->layoutGuard.doubt();
-  inode->grownInOrder = false;
-  inode->strayBytes = true;
-  inode->noteFailedChange();  // a write that has timed out can still reach its OST
-  inode->toldOpen = inode->toldWriting = true;
+  inode->allocation.noteHole();
+  inode->unsynced.noteFailure(true);  // a write that has timed out can still reach its OST
+  inode->open.raiseTo(OpenState::Told::kWriting);
   return *writer;
 }
 
@@ -230,8 +231,8 @@ void Takeover::report(Client& client, const WriterPtr& writer, const Pass& pass)
   const auto finish = [&client, writer, pass](const Result<Inodes::Taken>& taken) {
     Inode& inode = *writer->inode;
     if (taken && writer->changes.empty()) {
-      const std::lock_guard lock(inode.mutex);
-      inode.grownInOrder = inode.attributes.usedBytes >= inode.attributes.sizeBytes;
+      const MutexLock lock(inode.mutex);
+      inode.allocation.adopt(inode.attributes);
     }
     if (writer->changes.empty()) return;
     markChanged(client, writer->inode, [&client, writer] {

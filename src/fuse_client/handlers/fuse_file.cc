@@ -48,7 +48,7 @@ void fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* file) {
   };
   // A handle of an earlier process may not have been used yet.
   const auto inode = handle->file.inode;
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   const bool hasLayout = inode->layout != nullptr;
   lock.unlock();
   if (hasLayout) return sync(Inodes::Taken{});

@@ -40,7 +40,7 @@ Recorded<HandleRecord> recordOf(Request& request, const KernelHandle& handle,
   auto& client = request.client();
   auto& inode = *handle.file.inode;
   const auto grant = client.inodes().grants()->find(inode.id);
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return {client.records(),
           {.handle = file.fh,
            .inode = inode.id,
@@ -58,7 +58,7 @@ Recorded<HandleRecord> recordOf(Request& request, const KernelHandle& handle,
 
 // Another client can truncate the file between its lookup and its open.
 void noteSizeUnlessShrunk(Inode& inode, PageUse& pages) {
-  const std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   const uint64_t shown = inode.shownSizeBytes;
   if (shown == UINT64_MAX || shown <= inode.present().sizeBytes)
     pages.noteSizeIsCurrent(static_cast<uint32_t>(inode.attributes.settings));
@@ -93,7 +93,7 @@ void replyWithHandle(const RequestPtr& request, ops::FileHandle opened, fuse_fil
 
 // The file's size if the kernel knows a smaller one, else 0.
 uint64_t unseenSize(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   const uint64_t sizeBytes = inode.present().sizeBytes;
   return sizeBytes > inode.shownSizeBytes ? sizeBytes : 0;
 }
@@ -125,7 +125,7 @@ void updateHandleRecords(FuseMount& mount, bool marks) {
     if (!entry.file) return;
     const auto& handle = *entry.file;
     if (const auto grant = grants.find(record.inode); grant != 0) record.grant = grant;
-    std::lock_guard lock(handle.file.inode->mutex);
+    const MutexLock lock(handle.file.inode->mutex);
     if (marks) record.lossMark = *handle.file.losses;
   });
 }
@@ -143,7 +143,7 @@ void closeHandle(FuseMount& mount, uint64_t number) {
 }
 
 uint32_t settingsOf(Inode& inode) {
-  const std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return static_cast<uint32_t>(inode.attributes.settings);
 }
 

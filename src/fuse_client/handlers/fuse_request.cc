@@ -113,9 +113,9 @@ bool mayClearSetGroupId(Inodes& inodes) {
     return false;
   const auto inode = inodes.findCached(inodes.ofNode(beginning.node));
   if (!inode) return true;
-  const std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   return isSetGroupIdWithoutExecute(inode->attributes.mode) ||
-         (beginning.kind == kSetattr && !(inode->known && inode->kept));
+         (beginning.kind == kSetattr && !inode->isCached());
 }
 
 // Reading the groups is slow, so they are included only where the MDS checks a change against them.
@@ -301,7 +301,7 @@ fuse_entry_param entryOf(FuseMount& mount, Inode& inode, const Inodes::Taken& ta
 // fuse_do_setattr() in fs/fuse). Of an inode that is new to it, see Invalidator::invalidate.
 Inodes::Taken Request::withoutRace(Inode& inode, Inodes::Taken taken) const {
   bool question = kind_ == RequestKind::kLookup || kind_ == RequestKind::kGetattr;
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   taken.current &= question || inode.lookups == 0;
   return taken;
 }

@@ -49,8 +49,8 @@ NameLeases::Clock::duration quietByCtime(Client& client, const NameLeases& lease
   if (!inode) return {};
   const auto sinceRecall = leases.sinceRecall(directory);
   const Time now = realtime();
-  std::lock_guard lock(inode->mutex);
-  if (!inode->known || !inode->kept) return {};
+  const MutexLock lock(inode->mutex);
+  if (!inode->isCached()) return {};
   const Time changed = inode->attributes.ctime;
   const int64_t seconds = std::clamp(changed.seconds, now.seconds - kSecondsMax, now.seconds + 1);
   const auto sinceChange = std::chrono::seconds(now.seconds - seconds) +

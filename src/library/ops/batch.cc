@@ -66,7 +66,7 @@ Task<size_t> Batch::perform(BatchedRead& read) {
     done += *bytes;
     if (*bytes < part.size()) break;
   }
-  const std::lock_guard lock(file->inode()->mutex);
+  const MutexLock lock(file->inode()->mutex);
   read.fileBytes = file->inode()->present().sizeBytes;
   co_return done;
 }

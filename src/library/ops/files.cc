@@ -130,7 +130,7 @@ Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
       .kind = CallEvent::Kind::kRead, .file = file.inode()->id, .offsetBytes = read.offsetBytes};
   {
     // A limit must not charge for the part of a buffer that lies beyond the end.
-    const std::lock_guard lock(file.inode()->mutex);
+    const MutexLock lock(file.inode()->mutex);
     const uint64_t size = file.inode()->present().sizeBytes;
     event.bytes = std::min(read.buffer.size(), size - std::min(size, read.offsetBytes));
   }

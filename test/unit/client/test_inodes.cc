@@ -28,6 +28,21 @@ Node fileNode(uint64_t sizeBytes, int64_t ctime = 1) {
           .lease = kRootInode};
 }
 
+uint64_t sizeOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.present().sizeBytes;
+}
+
+OpenState::Told toldOf(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  return inode.open.told();
+}
+
+void noteToldWriting(Inode& inode) {
+  const MutexLock lock(inode.mutex);
+  inode.open.raiseTo(OpenState::Told::kWriting);
+}
+
 }  // namespace
 
 TEST_CASE("an answer that a change has overtaken is not taken over", "[client]") {
@@ -103,9 +118,9 @@ TEST_CASE("the answer to a change that was recalled before it was met is not kep
   if (!known) inode = inodes.obtain(kFile);
   CHECK(!inodes.takeChange(*inode, fileNode(10), asked).current);
   CHECK(!inode->kept);
-  CHECK(!inode->isLent());
+  CHECK(!inodes.isKept(kFile));
   CHECK(inodes.takeChange(*inode, fileNode(10, 2), inodes.now()).current);
-  CHECK(inode->isLent());
+  CHECK(inodes.isKept(kFile));
 }
 
 TEST_CASE("answers to two changes may arrive the other way round", "[client]") {
@@ -160,7 +175,7 @@ TEST_CASE("an inode stays while the kernel, a handle or an unreported change hol
   {
     auto inode = inodes.find(kFile);
     inode->unreported.changes = 1;
-    inode->toldWriting = true;
+    noteToldWriting(*inode);
     inodes.noteUnreported(inode);
     auto left = inodes.dropHandle(inode, true);
     CHECK(left.last);
@@ -180,12 +195,11 @@ TEST_CASE("an inode stays while the kernel, a handle or an unreported change hol
 TEST_CASE("a list that replaces what the MDS knew leaves out what it need not know", "[client]") {
   Inodes inodes;
   auto inode = inodes.obtain(kFile);
-  inode->toldOpen = inode->toldWriting = true;  // closed, and about to be released
+  noteToldWriting(*inode);  // closed, and about to be released
   CHECK(inodes.openAmong({kFile}).empty());
-  CHECK(inode->toldOpen);
+  CHECK(toldOf(*inode) == OpenState::Told::kWriting);
   CHECK(inodes.openFiles(0).empty());
-  CHECK_FALSE(inode->toldOpen);
-  CHECK_FALSE(inode->toldWriting);  // or the next writer would not be told
+  CHECK(toldOf(*inode) == OpenState::Told::kClosed);  // or the next writer would not be told
 }
 
 TEST_CASE("too many open files are not listed for an unlink", "[client]") {
@@ -233,8 +247,8 @@ TEST_CASE("what a question says of the size is not lost to the answer of a repor
     CHECK(inodes.takeChange(*inode, record, inodes.now()).attributes.sizeBytes == 10);
     CHECK(inodes.take(*inode, glimpsed, askedAt).attributes.sizeBytes == 10);
   }
-  std::lock_guard lock(inode->mutex);
-  CHECK(inode->present().sizeBytes == (inode->attributes.settings == 1 ? 10 : 30));
+  const MutexLock lock(inode->mutex);
+  CHECK(sizeOf(*inode) == (inode->attributes.settings == 1 ? 10 : 30));
 }
 
 TEST_CASE("an overtaken reply still shows another client's truncation", "[client]") {
@@ -245,8 +259,8 @@ TEST_CASE("an overtaken reply still shows another client's truncation", "[client
   auto truncated = fileNode(GENERATE(10, 200), 2);
   truncated.attributes.settings = 1;
   inodes.take(*inode, truncated, askedAt);
-  const std::lock_guard lock(inode->mutex);
-  CHECK(inode->present().sizeBytes == truncated.attributes.sizeBytes);
+  const MutexLock lock(inode->mutex);
+  CHECK(sizeOf(*inode) == truncated.attributes.sizeBytes);
   CHECK(inode->attributes.settings == 1);
 }
 
@@ -257,7 +271,7 @@ TEST_CASE("a write of this client's own does not hide what others have changed",
   inodes.take(*inode, node, inodes.now());
   auto askedAt = inodes.now();
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->unreported.add(0, 20, {2, 0});
   }
   node.attributes.mode = S_IFREG | 0600;

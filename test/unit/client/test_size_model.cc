@@ -88,10 +88,16 @@ class Explorer {
     uint64_t bytes = 0;
   };
 
-  const Inode& inodeOf(const Writer& writer) {
+  struct View {
+    ReportOp report;
+    bool overtaken = false;
+    uint64_t sizeBytes = 0;
+  };
+  View viewOf(const Writer& writer) {
+    const MutexLock lock(inode_.mutex);
     inode_.attributes = writer.known;
     inode_.unreported = writer.unreported;
-    return inode_;
+    return {inode_.report(), inode_.overtaken(), inode_.present().sizeBytes};
   }
 
   static void apply(World& world, const ReportOp& report) {
@@ -106,7 +112,7 @@ class Explorer {
     uint64_t highestCount = 0;
     for (size_t other = 0; other < kClients; ++other) {
       if (other == asker) continue;
-      const auto report = inodeOf(world.writers.at(other)).report();
+      const auto report = viewOf(world.writers.at(other)).report;
       writes.add(report);
       highestCount = std::max(highestCount, report.settings);
     }
@@ -122,12 +128,12 @@ class Explorer {
   uint64_t sizeSeenBy(World world, size_t client) {
     auto& writer = world.writers.at(client);
     striping::takeLaterSize(writer.known, replyTo(world, client));
-    if (inodeOf(writer).overtaken()) {
-      apply(world, inodeOf(writer).report());
+    if (viewOf(writer).overtaken) {
+      apply(world, viewOf(writer).report);
       writer.unreported.noteReported(writer.unreported.changes);
       striping::takeLaterSize(writer.known, replyTo(world, client));
     }
-    return inodeOf(writer).present().sizeBytes;
+    return viewOf(writer).sizeBytes;
   }
 
   void visit(const World& world) {
@@ -202,7 +208,7 @@ class Explorer {
         writer.report.reset();
         writer.reply = world.truncation ? writer.known : replyTo(world, client);
       } else if (writer.unreported.any()) {
-        writer.report = inodeOf(writer).report();
+        writer.report = viewOf(writer).report;
         writer.reportCovers = writer.unreported.changes;
       }
     });

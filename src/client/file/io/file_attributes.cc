@@ -24,9 +24,9 @@ void FileAttributes::getForStat(InodePtr inode, Answer<Inodes::Taken> answer) {
     if (!isGone(taken.errnoOrZero())) return answer(taken);
     Inodes::Taken last;
     {
-      std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       // An open file that is gone was lost, with what was written into it.
-      bool lost = S_ISREG(inode->attributes.mode) && inode->handles != 0;
+      bool lost = S_ISREG(inode->attributes.mode) && inode->open.hasHandles();
       if (!lost) last.attributes = inode->attributes;
     }
     if (last.attributes.mode == 0) return answer(taken);
@@ -41,7 +41,7 @@ void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t repor
                          Answer<Inodes::Taken> answer) {
   bool overtaken;
   {
-    std::unique_lock lock(inode->mutex);
+    MutexLock lock(inode->mutex);
     overtaken = reportsLeft != 0 && inode->overtaken();
     if (inode->hasValidSize() && io_.coherence.mayCache()) {
       Inodes::Taken taken{inode->present(), true, inode->changedAt};
@@ -64,7 +64,7 @@ void FileAttributes::ask(const InodePtr& inode, bool mayEstimate, uint32_t repor
     auto taken = io_.inodes.take(*inode, *node, askedAt);
     bool again;
     {
-      std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       again = reportsLeft != 0 && inode->overtaken();
     }
     if (again) return ask(inode, mayEstimate, reportsLeft, answer);

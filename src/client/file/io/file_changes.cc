@@ -14,11 +14,11 @@ constexpr uint32_t kCutsMax = 128;
 
 // Sets Inode::truncating until the answer. The caller has exclusive access.
 Answer<Inodes::Taken> whileTruncating(const InodePtr& inode, Answer<Inodes::Taken> answer) {
-  const std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   inode->truncating = true;
   return [inode, answer = std::move(answer)](Result<Inodes::Taken> taken) {
     {
-      const std::lock_guard again(inode->mutex);
+      const MutexLock again(inode->mutex);
       inode->truncating = false;
       if (!taken) inode->known = false;  // a part of it may have happened
     }
@@ -77,22 +77,22 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
         cuts_ -= cuts;
         if (outcome.errnoOrZero() == kObjectsAreShared) return answer(outcome.error());
         if (!outcome) {
-          std::lock_guard lock(inode->mutex);
+          const MutexLock lock(inode->mutex);
           inode->cutUnknown |= (op.mask & kCutObjects) != 0;
         }
         if (!outcome) return answer(outcome.error());
         if (!outcome->node) return answer(Errno(ESTALE));
         if (op.mask & (kSetSizeOrMtime | kGrowSize)) {
           // The MDS's values count from here on. Only the new objects remain to be reported.
-          std::lock_guard lock(inode->mutex);
+          const MutexLock lock(inode->mutex);
           if (op.mask & kSetSizeOrMtime)
             inode->unreported.noteSet(op.mask & kSetSize, outcome->node->attributes.settings);
           else  // growth is not counted, so a higher count is another client's
             inode->unreported.mtime = {};
-          if (op.mask & (kSetSize | kGrowSize)) inode->strayBytes = false;
+          if (op.mask & (kSetSize | kGrowSize)) inode->unsynced.noteResized();
         }
         if (op.mask & (kSetAtime | kSetAtimeNow)) {
-          std::lock_guard lock(inode->mutex);
+          const MutexLock lock(inode->mutex);
           inode->lastRead.at.reset();
         }
         answer(io_.inodes.takeChange(*inode, *outcome->node, askedAt));
@@ -102,13 +102,13 @@ void FileChanges::setAttributesNow(const InodePtr& inode, const Identity& identi
 // Objects that reach beyond the new size are truncated first. Growing truncates nothing, unless a
 // failed write may have left bytes beyond the present end.
 void FileChanges::cutIfNeeded(Inode& inode, SetAttrOp& op) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   uint64_t present = inode.present().sizeBytes;
-  inode.grownInOrder &= op.sizeBytes <= present;
-  if (!inode.layout || (op.sizeBytes >= present && !inode.strayBytes)) return;
+  inode.allocation.noteSeek(op.sizeBytes, present);
+  if (!inode.layout || (op.sizeBytes >= present && !inode.unsynced.hasStrayBytes())) return;
   if ((op.mask & kGrowSize) && op.sizeBytes < present) return;  // another client has extended it
   op.keepBytes = std::min(op.sizeBytes, present);
-  bool alone = io_.coherence.mayCache() && inode.isLent() && !inode.strayBytes;
+  bool alone = io_.coherence.mayCache() && inode.isLent() && !inode.unsynced.hasStrayBytes();
   auto objects = striping::objectsOf(inode.id, *inode.layout, alone);
   auto reachesBeyond = [&](const striping::PlacedObject& placed) {
     auto size = [&](uint64_t fileBytes) {
@@ -138,7 +138,7 @@ void FileChanges::punch(InodePtr inode, FileRange range, bool extend, Answer<Don
 void FileChanges::punchNow(const InodePtr& inode, FileRange range, Answer<Done> answer) {
   bool cutUnknown;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     cutUnknown = inode->cutUnknown;
   }
   if (cutUnknown)
@@ -159,7 +159,7 @@ void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Do
   const auto whenEvicted = layouts_.evicted(inode->id.birthMdt());
   LayoutGuard::Ticket ticket;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     ticket = inode->layoutGuard.admit();
     uint64_t size = inode->present().sizeBytes;
     placed = inode->layout != nullptr;
@@ -169,7 +169,7 @@ void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Do
       extents = striping::objectRanges(inode->id, *inode->layout, inside, true);
       isShared = inode->layout->isShared() && !extents.empty();
     }
-    inode->grownInOrder = false;
+    inode->allocation.noteHole();
   }
   if (!placed) return answer(Errno(EIO));
   if (!ticket || isShared) {
@@ -184,8 +184,8 @@ void FileChanges::punchObjects(const InodePtr& inode, FileRange range, Answer<Do
   for (auto& extent : extents) objects.push_back({extent.object, extent.chain});
   auto punched = [=, this, ticket = std::move(ticket)](Result<Verifiers> verifiers) {
     {
-      std::lock_guard lock(inode->mutex);
-      if (!verifiers) inode->noteFailedChange();
+      const MutexLock lock(inode->mutex);
+      if (!verifiers) inode->unsynced.noteFailure();
       for (size_t i = 0; verifiers && i < objects.size(); ++i)
         inode->noteUnsynced(objects[i], (*verifiers)[i]);
     }
@@ -221,9 +221,9 @@ void FileChanges::extend(InodePtr inode, uint64_t sizeBytes, Answer<Done> answer
 void FileChanges::extendNow(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer) {
   bool grows;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     grows = sizeBytes > inode->present().sizeBytes;
-    if (grows) inode->grownInOrder = false;
+    if (grows) inode->allocation.noteHole();
   }
   if (!grows) return answer(Done{});  // not under the lock: what comes next takes it
   inode->syncs->exclusive([=, this, answer = std::move(answer)](Pass pass) {

@@ -17,9 +17,9 @@ void FileHandles::open(InodePtr inode, bool writing, Answer<Done> answer) {
   // After the handle is there: either this open sees a removal, or the removal sees it.
   bool mayNeedNobody = removals_ == 0;
   {
-    std::lock_guard lock(inode->mutex);
-    mayNeedNobody = mayNeedNobody && !writing && !inode->releasing && io_.coherence.mayCache() &&
-                    (!inode->known || inode->kept);
+    const MutexLock lock(inode->mutex);
+    mayNeedNobody = mayNeedNobody && !writing && !inode->open.isReleasing() &&
+                    io_.coherence.mayCache() && (!inode->known || inode->kept);
   }
   if (!mayNeedNobody) return openInTurn(inode, writing, opened);
   // A reader with a delegation sends no request. The MDS learns of the open when it recalls.
@@ -45,9 +45,10 @@ void FileHandles::openInTurn(const InodePtr& inode, bool writing, Answer<Done> a
   auto tell = [=, this](Pass pass) {
     OpenFile file{inode->id, writing};
     {
-      std::unique_lock lock(inode->mutex);
-      file.executing = !writing && inode->executors != 0;
-      if (writing && inode->marked && inode->isLent() && io_.coherence.mayCache()) {
+      MutexLock lock(inode->mutex);
+      file.executing = !writing && inode->open.isExecuting();
+      if (writing && inode->open.told() == OpenState::Told::kMarked && inode->isLent() &&
+          io_.coherence.mayCache()) {
         lock.unlock();
         return answer(Done{});
       }
@@ -56,23 +57,21 @@ void FileHandles::openInTurn(const InodePtr& inode, bool writing, Answer<Done> a
     io_.mds.open(file, [=, this, pass = pass](Result<Node> node) {
       if (node.errnoOrZero() == EINPROGRESS) return answer(node.error());  // it was not recorded
       {
-        std::lock_guard lock(inode->mutex);
-        inode->toldOpen = true;
-        inode->toldWriting |= writing;
+        const MutexLock lock(inode->mutex);
+        inode->open.raiseTo(writing ? OpenState::Told::kWriting : OpenState::Told::kOpen);
       }
       if (!node) return answer(node.error());
       io_.inodes.take(*inode, *node, askedAt);
       if (writing && node->shared) io_.inodes.tellGrowth(*inode);
-      std::unique_lock lock(inode->mutex);
-      inode->marked |= writing;
+      MutexLock lock(inode->mutex);
+      if (writing) inode->open.raiseTo(OpenState::Told::kMarked);
       // If a recall has overtaken the reply, writes must still be timed after the recorded mtime.
       if (writing && !inode->known && node->attributes.ctime >= inode->attributes.ctime) {
         inode->attributes.mtime = node->attributes.mtime;
         inode->attributes.ctime = node->attributes.ctime;
       }
       if (writing) reports_.noteRoom(*inode, node->room);
-      if (!inode->unreported.any())
-        inode->grownInOrder = inode->attributes.usedBytes >= inode->attributes.sizeBytes;
+      if (!inode->unreported.any()) inode->allocation.adopt(inode->attributes);
       lock.unlock();
       answer(Done{});
     });
@@ -112,8 +111,8 @@ void FileHandles::closeNow(const InodePtr& inode, bool writing) {
 // The last report may not be queued yet. It must come first, because it needs the open state.
 void FileHandles::releaseInTurn(const InodePtr& inode) {
   {
-    std::lock_guard lock(inode->mutex);
-    if (inode->handles != 0 || !(inode->toldOpen || inode->orphan)) return;
+    const MutexLock lock(inode->mutex);
+    if (!inode->open.needsRelease()) return;
   }
   inode->access->exclusive([=, this](Pass pass) { reportLast(inode, std::move(pass)); });
 }
@@ -122,12 +121,12 @@ void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
   if (staysOpenForLateChanges(inode)) return;
   bool report;
   {
-    std::lock_guard lock(inode->mutex);
-    if (inode->writers != 0) return;  // opened again meanwhile
+    const MutexLock lock(inode->mutex);
+    if (inode->open.hasWriters()) return;  // opened again meanwhile
     // With nothing to report, the release ends the writing, but it waits for the readers. Each
     // fsync has reported the size. Only this report has the allocated bytes of a sparse file.
-    report = inode->unreported.any() ||
-             (inode->toldWriting && (inode->handles != 0 || inode->isUnmeasured()));
+    report = inode->unreported.any() || (inode->open.told() >= OpenState::Told::kWriting &&
+                                         (inode->open.hasHandles() || inode->isUnmeasured()));
   }
   if (!report) return releaseIfClosed(inode, std::move(pass));
   reports_.measure(inode, [=, this](Measured measured) {
@@ -137,7 +136,7 @@ void FileHandles::reportLast(const InodePtr& inode, Pass pass) {
                     [=, this](Status status) {
                       (void)syncPass;
                       if (!status) {
-                        std::lock_guard lock(inode->mutex);
+                        const MutexLock lock(inode->mutex);
                         inode->losses.add();
                       }
                       releaseIfClosed(inode, pass);
@@ -152,10 +151,8 @@ bool FileHandles::staysOpenForLateChanges(const InodePtr& inode) {
   if (!io_.data.timesOutChanges()) return false;
   std::vector<ObjectRef> objects;
   {
-    const std::lock_guard lock(inode->mutex);
-    if (inode->writers != 0 || !inode->layout ||
-        std::exchange(inode->fencedChanges, inode->failedChanges) == inode->failedChanges)
-      return false;
+    const MutexLock lock(inode->mutex);
+    if (inode->open.hasWriters() || !inode->layout || !inode->unsynced.takeUnfenced()) return false;
     for (const auto& placed : striping::objectsOf(inode->id, *inode->layout, false))
       objects.push_back({placed.object, placed.chain});
   }
@@ -173,9 +170,9 @@ bool FileHandles::staysOpenForLateChanges(const InodePtr& inode) {
 
 void FileHandles::noteUnlinked(const InodePtr& inode) {
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     if (inode->attributes.links != 0) return;
-    inode->orphan = true;
+    inode->open.setOrphan(true);
   }
   releaseInTurn(inode);  // it may have been closed while the unlink was in flight
 }
@@ -184,10 +181,9 @@ void FileHandles::noteReplaced(InodeId id) {
   auto inode = io_.inodes.find(id);
   if (!inode) return;
   {
-    std::lock_guard lock(inode->mutex);
-    inode->orphan = true;
-    inode->known = false;
-    inode->changedAt = io_.inodes.tick();
+    const MutexLock lock(inode->mutex);
+    inode->open.setOrphan(true);
+    inode->invalidate(io_.inodes.tick());
   }
   releaseInTurn(inode);
 }
@@ -196,12 +192,9 @@ void FileHandles::noteReplaced(InodeId id) {
 // client. Under exclusive access until it is answered, so that it cannot undo the next open.
 void FileHandles::releaseIfClosed(const InodePtr& inode, Pass pass) {
   {
-    std::lock_guard lock(inode->mutex);
-    if (inode->handles != 0 || !(inode->toldOpen || inode->orphan)) return;
-    inode->toldOpen = inode->toldWriting = inode->marked = inode->orphan = false;
-    inode->watched = inode->createdLocally = false;
-    inode->tellsGrowthSince = 0;
-    inode->releasing = true;
+    const MutexLock lock(inode->mutex);
+    if (!inode->open.needsRelease()) return;
+    inode->open.beginRelease();
     reports_.dropRoom(*inode);
   }
   // An open that has begun meanwhile waits for the pass, and then sends its request.
@@ -209,9 +202,8 @@ void FileHandles::releaseIfClosed(const InodePtr& inode, Pass pass) {
     // The MDS now removes an unlinked file without a recall. A process that has looked it up may
     // still be about to open it.
     if (io_.inodes.isUnlinked(*inode)) io_.inodes.forgetRemoved(inode->id);
-    std::lock_guard lock(inode->mutex);
-    inode->toldOpen = inode->toldWriting = inode->releasing = false;
-    if (inode->handles == 0) inode->grantPin.reset();
+    const MutexLock lock(inode->mutex);
+    inode->open.endRelease();
   });
 }
 

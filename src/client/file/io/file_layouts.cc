@@ -5,7 +5,7 @@
 namespace trainfs::client {
 
 void FileLayouts::confirmLayout(const InodePtr& inode, Answer<Done> next) {
-  std::unique_lock lock(inode->mutex);
+  MutexLock lock(inode->mutex);
   const uint64_t doubts = inode->layoutGuard.doubts();
   lock.unlock();
   currentLayout(io_.mds, inode->id, [inode, doubts, next = std::move(next)](Result<Node> node) {
@@ -21,7 +21,7 @@ void FileLayouts::confirmLayout(const InodePtr& inode, Answer<Done> next) {
 void FileLayouts::doubtLayouts(uint16_t mdt) {
   for (const auto& inode : io_.inodes.all()) {
     if (inode->id.birthMdt() != mdt) continue;
-    const std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->layoutGuard.doubt();
   }
   const MutexLock lock(evictedMutex_);
@@ -38,7 +38,7 @@ Misplaced FileLayouts::evicted(uint16_t mdt) {
 void FileLayouts::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout,
                              bool hasFailed, Answer<bool> next) {
   auto hasMoved = [inode, layout = std::move(layout)] {
-    const std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     return inode->layout && inode->layout->generation > layout->generation;
   };
   attributes_.getOrEstimate(inode, [=, this, next = std::move(next)](const auto& taken) {

@@ -36,7 +36,7 @@ void FileReads::read(InodePtr inode, uint64_t offset, std::span<std::byte> into,
 void FileReads::readNow(const ReadPtr& read) {
   uint64_t size;
   {
-    std::lock_guard lock(read->inode->mutex);
+    const MutexLock lock(read->inode->mutex);
     size = read->inode->present().sizeBytes;
     read->layout = read->inode->layout;
   }
@@ -68,8 +68,8 @@ bool FileReads::readPrefetched(const ReadPtr& read) {
 void FileReads::readOnMdt(const InodePtr& inode, FileRange range, Answer<std::string_view> answer) {
   std::shared_ptr<const std::string> told;
   {
-    std::lock_guard lock(inode->mutex);
-    if (inode->known && inode->kept && io_.coherence.mayCache()) told = inode->data;
+    const MutexLock lock(inode->mutex);
+    if (inode->isCached() && io_.coherence.mayCache()) told = inode->data;
     if (told && range.endBytes() >= told->size()) inode->data.reset();
   }
   if (told) return answer(partOf(*told, range));
@@ -88,7 +88,7 @@ void FileReads::readParts(const ReadPtr& read, size_t onMdt, std::string_view th
   if (pieces.empty()) return read->answer(read->into.size());
   const bool mayBeAbsent = !std::ranges::all_of(pieces, &ReadPiece::mustExist);
   auto done = [this, read, mayBeAbsent, caller = std::this_thread::get_id()](Status status) {
-    auto& atHand = read->inode->readsAtHand;
+    auto& atHand = read->inode->hints.readsAtHand;
     atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
     const auto result = status ? Result<size_t>(read->into.size()) : status.error();
     if (status ? !mayBeAbsent : status.error() != Errno(EIO)) return read->answer(result);
@@ -161,7 +161,7 @@ void FileReads::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, P
   uint64_t size;
   std::shared_ptr<const Layout> layout;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     size = inode->present().sizeBytes;
     layout = inode->layout;
   }

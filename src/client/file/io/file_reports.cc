@@ -28,20 +28,19 @@ std::function<void()> onlyOnce(std::function<void()> function) {
 // A request of the MDS to be notified of writes or growth, as it was when the call was sent.
 class Subscription {
  public:
-  Subscription(InodePtr inode, Instant Inode::* field) : inode_(std::move(inode)), field_(field) {
-    std::lock_guard lock(inode_->mutex);
-    since_ = (*inode_).*field_;
+  Subscription(InodePtr inode, OpenState::Event event) : inode_(std::move(inode)), event_(event) {
+    const MutexLock lock(inode_->mutex);
+    since_ = inode_->open.since(event_);
   }
   bool isActive() const { return since_ != 0; }
-  // Unless the MDS has asked again meanwhile.
   void end() const {
-    std::lock_guard lock(inode_->mutex);
-    if ((*inode_).*field_ == since_) (*inode_).*field_ = 0;
+    const MutexLock lock(inode_->mutex);
+    inode_->open.unsubscribe(event_, since_);
   }
 
  private:
   InodePtr inode_;
-  Instant Inode::* field_;
+  OpenState::Event event_;
   Instant since_;
 };
 
@@ -54,9 +53,9 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
   bool marked;
   Misplaced lost;  // buffered writes were lost with a session, so the size is wrong
   {
-    std::lock_guard lock(inode->mutex);
-    marked = inode->marked;
-    inode->marked &= stillWriting;
+    const MutexLock lock(inode->mutex);
+    marked = inode->open.told() == OpenState::Told::kMarked;
+    if (!stillWriting) inode->open.lowerTo(OpenState::Told::kWriting);
     op = inode->report();
     if (!inode->held.empty()) lost = inode->held.front().lost;
     upTo = inode->unreported.changes;
@@ -74,10 +73,10 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
     if (!gone && outcome->node) io_.inodes.takeChange(*inode, *outcome->node, askedAt);
     bool unknown;
     {
-      std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       // With a writer it cannot be gone: the MDS does not know of this writer, and will not be
       // told the size.
-      unknown = gone && marked && inode->writers != 0;
+      unknown = gone && marked && inode->open.hasWriters();
       if (unknown) inode->losses.add();
       inode->unreported.noteReported(upTo);
       inode->recordUnreported();
@@ -86,15 +85,13 @@ void FileReports::send(const InodePtr& inode, bool stillWriting, Measured measur
         if (outcome->node->attributes.ctime < inode->attributes.ctime) inode->known = false;
         // It does not count where others have set the size meanwhile.
         if (outcome->node->attributes.usedBytes == measured.usedBytes)
-          inode->measured = std::max(inode->measured, measured.changes);
+          inode->allocation.noteMeasured(measured.changes);
         noteRoom(*inode, outcome->node->room, taken);
       }
       // Not earlier: a restarted MDS must learn of every writer whose last report it may lack.
-      if (!stillWriting) inode->toldWriting = false;
-      if (gone || !outcome->node) {  // during a truncation the reply has no size
-        inode->known = false;
-        inode->changedAt = io_.inodes.tick();
-      }
+      if (!stillWriting) inode->open.lowerTo(OpenState::Told::kOpen);
+      // During a truncation the reply has no size.
+      if (gone || !outcome->node) inode->invalidate(io_.inodes.tick());
     }
     if (unknown) return answer(Errno(EIO));
     answer(Done{});
@@ -125,9 +122,9 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
   std::vector<ObjectRef> refs;
   Measured measured;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     measured.changes = inode->unreported.changes;
-    if (inode->grownInOrder || !inode->layout) {
+    if (inode->allocation.isDense() || !inode->layout) {
       measured.usedBytes = roundUpToAllocation(inode->present().sizeBytes);
     } else {
       auto onMdt = striping::bytesOnMdt(*inode->layout, {0, inode->present().sizeBytes});
@@ -150,13 +147,14 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
 }
 
 bool FileReports::takeRoom(Inode& inode, FileRange range) {
-  std::lock_guard lock(inode.mutex);
-  return rooms_.take(inode.taken, QuotaRooms::ownersOf(inode.attributes), inode.allocatedBy(range));
+  const MutexLock lock(inode.mutex);
+  return rooms_.take(inode.taken, QuotaRooms::ownersOf(inode.attributes),
+                     inode.allocation.neededBy(range, inode.present().sizeBytes));
 }
 
 void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
   auto ownersOf = [](Inode& file) {
-    std::lock_guard lock(file.mutex);
+    const MutexLock lock(file.mutex);
     return QuotaRooms::ownersOf(file.attributes);
   };
   auto others = io_.inodes.unreported();
@@ -177,11 +175,11 @@ void FileReports::reportForRoom(const InodePtr& inode, Answer<Done> answer) {
 
 void FileReports::reportInPassing(const InodePtr& inode) {
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     if (std::exchange(inode->reporting, true)) return;
   }
   report(inode, [inode](Status) {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->reporting = false;
   });
 }
@@ -192,7 +190,7 @@ void FileReports::reportForRecall(const InodePtr& inode, std::function<void()> d
     if (io_.writeBack.isStuck(*inode)) return done();
     done = onlyOnce(std::move(done));
     io_.alarms.after(kFlushTimeout, [inode, done] {
-      std::unique_lock lock(inode->mutex);
+      MutexLock lock(inode->mutex);
       const bool stuck = !inode->held.empty();
       lock.unlock();
       if (stuck) done();
@@ -212,8 +210,8 @@ void FileReports::loseUnreported(uint16_t mdt) {
   for (auto& inode : io_.inodes.all()) {
     if (inode->id.birthMdt() != mdt) continue;
     io_.writeBack.flush(inode, [] {});  // nothing of it is sent, and its memory is free
-    std::lock_guard lock(inode->mutex);
-    inode->orphan = false;
+    const MutexLock lock(inode->mutex);
+    inode->open.setOrphan(false);
     dropRoom(*inode);
     auto& unreported = inode->unreported;
     if (!unreported.any()) continue;
@@ -241,7 +239,7 @@ void FileReports::tellOthers(const InodePtr& inode, Result<size_t> written, uint
 }
 
 void FileReports::tellPages(const InodePtr& inode, Answer<Done> answer) {
-  const Subscription readers(inode, &Inode::tellsWritesSince);
+  const Subscription readers(inode, OpenState::Event::kWrite);
   if (!readers.isActive()) return answer(Done{});
   io_.mds.wrote(inode->id, [readers, answer = std::move(answer)](Result<bool> goOn) {
     if (!goOn) return answer(goOn.error());
@@ -253,7 +251,7 @@ void FileReports::tellPages(const InodePtr& inode, Answer<Done> answer) {
 // An older MDS does not have this call.
 void FileReports::tellGrowth(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer) {
   if (sizeBytes == 0) return answer(Done{});
-  const Subscription openers(inode, &Inode::tellsGrowthSince);
+  const Subscription openers(inode, OpenState::Event::kGrowth);
   if (!openers.isActive()) return answer(Done{});
   io_.mds.grew(inode->id, sizeBytes, [openers, answer = std::move(answer)](Result<bool> goOn) {
     if (!goOn || !*goOn) openers.end();

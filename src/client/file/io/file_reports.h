@@ -42,11 +42,10 @@ class FileReports {
   bool takeRoom(Inode& inode, FileRange range);
   // Reports all files of the same owners, so that the last reply has the current grant.
   void reportForRoom(const InodePtr& inode, Answer<Done> answer);
-  // These two need the inode's mutex.
-  void noteRoom(Inode& inode, uint64_t room, uint64_t reported = 0) {
+  void noteRoom(Inode& inode, uint64_t room, uint64_t reported = 0) REQUIRES(inode.mutex) {
     rooms_.told(inode.taken, QuotaRooms::ownersOf(inode.attributes), reported, room);
   }
-  void dropRoom(Inode& inode) { rooms_.drop(inode.taken); }
+  void dropRoom(Inode& inode) REQUIRES(inode.mutex) { rooms_.drop(inode.taken); }
 
   // Makes other clients invalidate their cached pages of the file.
   void tellPages(const InodePtr& inode, Answer<Done> answer);

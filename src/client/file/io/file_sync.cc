@@ -10,21 +10,8 @@ namespace trainfs::client {
 namespace {
 
 Status takeLosses(Inode& inode, const Losses::Mark& mark) {
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   return inode.losses.take(mark);
-}
-
-// Returns the objects that a sync must cover. It needs the inode's mutex.
-UnsyncedObjects takeUnsynced(Inode& inode) {
-  UnsyncedObjects objects;
-  objects.swap(inode.unsynced);
-  std::erase_if(objects, [&](auto& entry) {  // the inode was forgotten, and the file moved since
-    return inode.layout && entry.first.generation < inode.layout->generation;
-  });
-  if (inode.pastUnknown && inode.layout)
-    for (auto& placed : striping::objectsOf(inode.id, *inode.layout, true))
-      objects.emplace(placed.object, Unsynced{placed.chain});
-  return objects;
 }
 
 }  // namespace
@@ -43,8 +30,8 @@ void FileSync::syncObjects(const InodePtr& inode, std::function<void(Status, Pas
     UnsyncedObjects objects;
     std::shared_ptr<const Layout> layout;
     {
-      std::lock_guard lock(inode->mutex);
-      objects = takeUnsynced(*inode);
+      const MutexLock lock(inode->mutex);
+      objects = inode->unsynced.take(inode->id, inode->layout.get());
       layout = inode->layout;
     }
     std::vector<ObjectRef> refs;
@@ -52,7 +39,7 @@ void FileSync::syncObjects(const InodePtr& inode, std::function<void(Status, Pas
     for (auto& [object, change] : objects) refs.push_back({object, change.chain});
     auto note = [=, this](Result<Verifiers> verifiers) {
       {
-        std::lock_guard lock(inode->mutex);
+        const MutexLock lock(inode->mutex);
         noteSynced(*inode, objects, verifiers);
       }
       next(verifiers ? Status(Done{}) : Status(verifiers.error()), pass);
@@ -69,18 +56,17 @@ void FileSync::syncObjects(const InodePtr& inode, std::function<void(Status, Pas
   });
 }
 
-// `verifiers` are those of the sync of `objects`. It needs the inode's mutex.
+// `verifiers` are those of the sync of `objects`.
 void FileSync::noteSynced(Inode& inode, const UnsyncedObjects& objects,
                           const Result<Verifiers>& verifiers) {
-  if (verifiers) inode.pastUnknown = false;
+  if (verifiers) inode.unsynced.notePastKnown();
   size_t i = 0;
   for (auto& [object, change] : objects) {
     bool known = change.verifier != 0;  // else it was written before the inode was cached
     // Such an object may be among those that Forgotten had no space for.
     uint64_t expected = known ? change.verifier : io_.inodes.forgotten().dropped(change.chain);
     if (!verifiers && known) {
-      auto [at, added] = inode.unsynced.try_emplace(object, change);
-      if (!added && at->second.verifier != change.verifier) inode.losses.add();
+      inode.unsynced.putBack(object, change, inode.losses);
     } else if (verifiers && expected != 0 && expected != (*verifiers)[i]) {
       spdlog::error("file {:x}: object {}: the OSS lost data that was written but not yet synced",
                     inode.id.value, objectIdHex(object));
@@ -106,8 +92,8 @@ void FileSync::reportSynced(const InodePtr& inode, Losses::Mark mark, Status syn
 void FileSync::flush(InodePtr inode, bool writing, Losses::Mark mark, Answer<Done> answer) {
   auto flushed = [=, this, answer = std::move(answer)] {
     auto whole = takeLosses(*inode, mark);
-    std::unique_lock lock(inode->mutex);
-    const bool watched = inode->watched;
+    MutexLock lock(inode->mutex);
+    const bool watched = inode->open.wasShared();
     lock.unlock();
     if (!whole || !writing || (io_.isAlone(inode) && !watched)) return answer(whole);
     reports_.report(inode, answer);
@@ -130,10 +116,9 @@ void FileSync::pauseWrites(const InodePtr& inode, bool sync, std::function<void(
   };
   LayoutGuard::Ticket former;
   {
-    const std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     // Otherwise the reply to a create may be on its way, and this inode may be dropped before that.
-    if (inode->writers != 0 || inode->toldWriting || inode->unreported.any())
-      former = inode->layoutGuard.pause(std::move(drained));
+    if (inode->isWrittenHere()) former = inode->layoutGuard.pause(std::move(drained));
   }
   if (!former) done(false);
 }

@@ -21,7 +21,8 @@ class FileSync {
  private:
   // `next` runs before any other sync or ordinary report, for as long as it keeps the pass.
   void syncObjects(const InodePtr& inode, std::function<void(Status, Pass)> next);
-  void noteSynced(Inode& inode, const UnsyncedObjects& objects, const Result<Verifiers>& verifiers);
+  void noteSynced(Inode& inode, const UnsyncedObjects& objects, const Result<Verifiers>& verifiers)
+      REQUIRES(inode.mutex);
   void reportSynced(const InodePtr& inode, Losses::Mark mark, Status synced, Answer<Done> answer);
 
   IoContext& io_;

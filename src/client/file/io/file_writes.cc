@@ -57,9 +57,9 @@ void FileWrites::write(InodePtr inode, uint64_t offset, std::span<const std::byt
                        Writer writer, Answer<size_t> answer, TransferPtr transfer) {
   bool grows;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     // Without the delegation the size can be too large: another client may have truncated the file.
-    grows = !inode->known || !inode->kept || offset + data.size() > inode->present().sizeBytes;
+    grows = !inode->isCached() || offset + data.size() > inode->present().sizeBytes;
   }
   answer = [=, this, onStored = std::exchange(writer.onStored, nullptr),
             answer = std::move(answer)](Result<size_t> written) {
@@ -91,7 +91,7 @@ void FileWrites::append(InodePtr inode, std::span<const std::byte> data, Writer 
             if (!taken) return answer(taken.error());
             uint64_t end;
             {
-              std::lock_guard lock(inode->mutex);
+              const MutexLock lock(inode->mutex);
               end = inode->present().sizeBytes;
             }
             auto appended = [end, answer = std::move(answer)](Result<size_t> bytes) {
@@ -121,7 +121,7 @@ void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<cons
   auto whenEvicted = layouts_.evicted(inode->id.birthMdt());
   LayoutGuard::Ticket ticket;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     ticket = inode->layoutGuard.admit();
     mayExtend =
         !hold.usesReserve && inode->layoutGuard.extendAfter <= std::chrono::steady_clock::now();
@@ -219,8 +219,8 @@ void FileWrites::startOnMdt(const InodePtr& inode, uint64_t offset, std::span<co
 void FileWrites::writeOnMdt(const InodePtr& inode, WriteOp op, Writer writer, Answer<Done> answer) {
   bool privileged;
   {
-    std::lock_guard lock(inode->mutex);
-    if (op.offsetBytes > inode->present().sizeBytes) inode->grownInOrder = false;
+    const MutexLock lock(inode->mutex);
+    inode->allocation.noteSeek(op.offsetBytes, inode->present().sizeBytes);
     privileged = op.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
   }
   auto written = [=, this, askedAt = io_.inodes.now(),
@@ -238,7 +238,7 @@ void FileWrites::writeOnMdt(const InodePtr& inode, WriteOp op, Writer writer, An
 void FileWrites::zeroOnMdt(const InodePtr& inode, FileRange range, Answer<Done> answer) {
   uint64_t bytes = 0;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     uint64_t size = inode->present().sizeBytes;
     range.lengthBytes = std::min(range.lengthBytes, size - std::min(size, range.offsetBytes));
     if (inode->layout) bytes = striping::bytesOnMdt(*inode->layout, range);
@@ -256,9 +256,8 @@ void FileWrites::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold,
   auto done = [=, this, sent = std::move(sent), answer = std::move(answer),
                hold = std::move(hold)](Result<Verifiers> verifiers) {
     if (!verifiers) {
-      std::unique_lock lock(inode->mutex);
-      inode->strayBytes |= sent.end > inode->present().sizeBytes;
-      inode->noteFailedChange();
+      MutexLock lock(inode->mutex);
+      inode->unsynced.noteFailure(sent.end > inode->present().sizeBytes);
       lock.unlock();
       if (retryWrite(inode, sent, verifiers.error(), hold, answer, transfer)) return;
       noteMaybeModified(inode);
@@ -299,7 +298,7 @@ bool FileWrites::retryWrite(const InodePtr& inode, const SentWrite& sent, Errno 
   const auto piece = std::ranges::find(sent.pieces, true, &WritePiece::keepReserve);
   extendLayout(io_.mds, piece->extent.object, sent.end, full, [inode, again](Status extended) {
     {
-      const std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       if (extended)
         inode->layoutGuard.doubt();
       else
@@ -319,7 +318,7 @@ void FileWrites::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
     io_.mds.getattr(inode->id, [inode, next](Result<Node> node) {
       if (!node) return next(node.error());
       {
-        std::lock_guard lock(inode->mutex);
+        const MutexLock lock(inode->mutex);
         inode->cutUnknown = false;
       }
       next(Done{});
@@ -332,12 +331,13 @@ void FileWrites::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
 bool FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
   bool first;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     auto isThere = [&](auto& piece) {
       auto& object = piece.extent.object;
       return isOf(inode->layout.get(), object) && striping::exists(*inode->layout, object);
     };
-    bool alone = inode->isLent() && inode->tellsWritesSince == 0 && io_.coherence.mayCache();
+    bool alone = inode->isLent() && inode->open.since(OpenState::Event::kWrite) == 0 &&
+                 io_.coherence.mayCache();
     bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
     if (!alone || !plain || !std::ranges::all_of(write.pieces, isThere) ||
         !io_.writeBack.hold(*inode, write.pieces))
@@ -351,8 +351,7 @@ bool FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
 
 bool FileWrites::noteWrite(Inode& inode, const SentWrite& write) {
   bool first = !inode.unreported.any();
-  inode.allocatedHere += inode.allocatedBy({write.offset, write.end - write.offset});
-  if (write.offset > inode.present().sizeBytes) inode.grownInOrder = false;
+  inode.allocation.noteWrite({write.offset, write.end - write.offset}, inode.present().sizeBytes);
   inode.unreported.add(write.settings, write.end, modificationTime(inode.attributes));
   inode.recordUnreported();
   return first;
@@ -361,7 +360,7 @@ bool FileWrites::noteWrite(Inode& inode, const SentWrite& write) {
 bool FileWrites::wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers) {
   bool first, privileged;
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     auto& unreported = inode->unreported;
     first = noteWrite(*inode, sent);
     privileged = sent.writer.killPrivileges && (inode->attributes.mode & (S_ISUID | S_ISGID)) != 0;
@@ -390,7 +389,7 @@ void FileWrites::noteMaybeModified(const InodePtr& inode) {
 
 void FileWrites::noteModified(const InodePtr& inode) {
   {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     inode->unreported.add(inode->attributes.settings, 0, modificationTime(inode->attributes));
     inode->recordUnreported();
   }

@@ -82,8 +82,8 @@ class FileWrites {
   // Repeats a failed write if another layout may help. False: the failure stands.
   bool retryWrite(const InodePtr& inode, const SentWrite& sent, Errno error, Hold hold,
                   const Answer<size_t>& answer, const TransferPtr& transfer);
-  // True: nothing else is unreported. It needs the inode's mutex.
-  static bool noteWrite(Inode& inode, const SentWrite& write);
+  // True: nothing else is unreported.
+  static bool noteWrite(Inode& inode, const SentWrite& write) REQUIRES(inode.mutex);
   // True: set-user-ID bits have to go first.
   bool wrote(const InodePtr& inode, const SentWrite& sent, const Verifiers& verifiers);
 

@@ -5,7 +5,7 @@
 namespace trainfs::client {
 
 bool IoContext::needsDownOst(Inode& inode) const {
-  std::unique_lock lock(inode.mutex);
+  MutexLock lock(inode.mutex);
   const auto layout = inode.layout;
   lock.unlock();
   auto isDown = [&](ChainId chain) { return data.isDown(inode.id.birthMdt(), chain); };

@@ -25,7 +25,7 @@ struct IoContext {
 
   // No other client writes the file, or will before this one has been recalled.
   bool isAlone(const InodePtr& inode) const {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     return inode->isLent() && coherence.mayCache();
   }
   // An OST that may hold part of the file is down.

@@ -164,11 +164,11 @@ TEST_CASE_METHOD(FileFixture, "a file stays open for writing while a failed writ
   REQUIRE(script.answer("write"));
   files.handles().close(inode, true);
   script.answerAll();
-  CHECK(inode->toldWriting);
+  CHECK(told() >= OpenState::Told::kWriting);
   REQUIRE(data.fence);
   std::exchange(data.fence, nullptr)();
   script.answerAll();
-  CHECK(!inode->toldWriting);
+  CHECK(told() < OpenState::Told::kWriting);
   CHECK(!data.fence);
 }
 

@@ -82,6 +82,22 @@ struct FileFixture {
     text.resize(*got);
     return text;
   }
+  Attributes present() const {
+    const MutexLock lock(inode->mutex);
+    return inode->present();
+  }
+  bool overtaken() const {
+    const MutexLock lock(inode->mutex);
+    return inode->overtaken();
+  }
+  OpenState::Told told() const {
+    const MutexLock lock(inode->mutex);
+    return inode->open.told();
+  }
+  void notePastKnown() const {
+    const MutexLock lock(inode->mutex);
+    inode->unsynced.notePastKnown();
+  }
   const ReportOp& lastReport() { return std::get<ReportOp>(mds.executed.back()); }
 };
 

@@ -21,7 +21,7 @@ struct AccessFixture : FileFixture {
     REQUIRE(inodes.take(*inode, mds.node, inodes.now()).current);
   }
   Time seen() {
-    std::lock_guard lock(inode->mutex);
+    const MutexLock lock(inode->mutex);
     return inode->present().atime;
   }
   size_t told() {

@@ -11,7 +11,7 @@ TEST_CASE("a new file's size, data and holes are seen before anything is reporte
   f.write(70'000, "hello");
   CHECK(f.read(69'998, 100) == std::string("\0\0hello", 7));
   CHECK(f.read(70'005, 10).empty());
-  CHECK(f.inode->present().sizeBytes == 70'005);
+  CHECK(f.present().sizeBytes == 70'005);
   size_t before = f.data.readPieces;
   CHECK(f.read(0, 10) ==
         std::string(10, '\0'));  // the first stripe was never written: nobody is asked

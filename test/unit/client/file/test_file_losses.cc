@@ -8,7 +8,7 @@ using namespace trainfs::client::test;
 TEST_CASE("changes lost with a session are an error at the next fsync, once", "[client]") {
   FileFixture f;
   f.inode->losses.add();
-  f.inode->pastUnknown = false;
+  f.notePastKnown();
   Status status(Done{});
   f.files.syncs().sync(f.inode, f.handle, [&](Status result) { status = result; });
   CHECK(status.errnoOrZero() == EIO);

@@ -36,7 +36,7 @@ TEST_CASE("what is written on the MDT is known there, and not reported", "[clien
   CHECK(f.lastWrite().offsetBytes == 3);
   CHECK(f.lastWrite().data == "data");
   CHECK(!f.lastWrite().atEnd);
-  CHECK(f.inode->present().sizeBytes == 7);
+  CHECK(f.present().sizeBytes == 7);
   CHECK(!Inodes::isUnreported(*f.inode));
   f.mds.data = std::string("\0\0\0da", 5);
   CHECK(f.read(2, 100) == std::string("\0da\0\0", 5));  // what the MDT does not have is zeros
@@ -55,7 +55,7 @@ TEST_CASE("a write across the end of what the MDT takes goes on at an OST", "[cl
   REQUIRE(f.script.answer("write"));
   CHECK(*written == 5);
   CHECK(f.data.objects.begin()->second.size() == 3);
-  CHECK(f.inode->present().sizeBytes == kMdtBytesMax + 3);
+  CHECK(f.present().sizeBytes == kMdtBytesMax + 3);
 
   // Of it the first part is all that can be told when the second fails.
   f.files.writes().write(f.inode, kMdtBytesMax - 2, std::as_bytes(std::span(text)), {},

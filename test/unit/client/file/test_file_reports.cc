@@ -15,9 +15,9 @@ TEST_CASE("the last close reports size and objects, then lets go", "[client]") {
   CHECK(f.lastReport().usedBytes == 4096);
   CHECK(f.lastReport().exists == std::vector<std::pair<uint8_t, uint32_t>>{{0, 0}});
   CHECK(!f.lastReport().stillWriting);
-  CHECK(f.inode->toldWriting);  // until it is answered
+  CHECK(f.told() >= OpenState::Told::kWriting);  // until it is answered
   f.script.answer("report");
-  CHECK(!f.inode->toldWriting);
+  CHECK(f.told() < OpenState::Told::kWriting);
   CHECK(!f.inode->unreported.any());
   CHECK(f.script.asked() == Names{"release"});
 }
@@ -86,7 +86,7 @@ TEST_CASE("an open that waits for a release is told after it, also if a resumpti
   REQUIRE(f.script.asked() == Names{"open to write"});
   f.script.answer("open to write");
   CHECK(open);
-  CHECK(f.inode->toldWriting);
+  CHECK(f.told() >= OpenState::Told::kWriting);
 }
 
 // The second attempt took the first for an answer. The MDS knew of no writer, and gave others the
@@ -98,7 +98,7 @@ TEST_CASE("an open that had to give way to a recall is told again", "[client]") 
   f.files.handles().open(f.inode, true, [&](Status status) { open = status.ok(); });
   REQUIRE(f.script.answer("open to write"));
   CHECK(!open);
-  CHECK(!f.inode->toldOpen);
+  CHECK(f.told() == OpenState::Told::kClosed);
   f.mds.openError = 0;
   REQUIRE(f.script.answer("open to write"));
   CHECK(open);
@@ -150,7 +150,7 @@ TEST_CASE("who opens an unlinked file after its last close is told by the MDS th
 TEST_CASE("fsync syncs every object touched since the last one, then reports", "[client]") {
   FileFixture f;
   f.openToWrite();
-  f.inode->pastUnknown = false;
+  f.notePastKnown();
   f.write(0, "a");
   f.write(kBlockBytes, "b");
   bool done = false;
@@ -176,7 +176,7 @@ TEST_CASE("fsync syncs every object touched since the last one, then reports", "
 TEST_CASE("a sync that fails is tried again by the next fsync", "[client]") {
   FileFixture f;
   f.openToWrite();
-  f.inode->pastUnknown = false;
+  f.notePastKnown();
   f.write(0, "a");
   Status first(Done{});
   f.data.error = EIO;

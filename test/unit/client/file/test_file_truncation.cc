@@ -98,7 +98,7 @@ TEST_CASE("times that were set are not overwritten by those of earlier writes", 
   f.script.answer("setattr");
   f.files.handles().close(f.inode, true);
   CHECK(f.lastReport().mtime == Time{});
-  CHECK(f.inode->present().mtime == Time{981, 0});
+  CHECK(f.present().mtime == Time{981, 0});
 }
 
 TEST_CASE("a file that is allocated longer is so at the MDS before it is answered", "[client]") {
@@ -118,7 +118,7 @@ TEST_CASE("a file that is allocated longer is so at the MDS before it is answere
   f.mds.node.attributes.sizeBytes = 5000;
   f.script.answer("setattr");
   CHECK(extended.ok());
-  CHECK(f.inode->present().sizeBytes == 5000);
+  CHECK(f.present().sizeBytes == 5000);
 
   // Zeroing beyond what the layout can have changes nothing.
   f.files.changes().punch(f.inode, {0, 6000}, true, [&](Status status) { extended = status; });
@@ -147,7 +147,7 @@ TEST_CASE("what another client has cut is reported under its old count before a 
   CHECK(taken->attributes.sizeBytes == 0);
   // What is written now is written under the new count.
   f.write(10, "abc");
-  CHECK(f.inode->present().sizeBytes == 13);
+  CHECK(f.present().sizeBytes == 13);
   CHECK(f.inode->unreported.settings == 1);
 }
 
@@ -165,16 +165,16 @@ TEST_CASE("a write that was sent before a truncation is known and answered after
   f.script.answer("getattr");
   write(0);
   f.script.answer("write");
-  CHECK(f.inode->overtaken());
+  CHECK(f.overtaken());
   f.script.answer("write");
-  CHECK(f.inode->overtaken());
-  CHECK(f.inode->present().sizeBytes == 1000);
+  CHECK(f.overtaken());
+  CHECK(f.present().sizeBytes == 1000);
   f.files.reports().report(f.inode, [](Status) {});
   CHECK(f.lastReport().overtaken);
   CHECK(f.lastReport().settings == 1);
   CHECK(f.lastReport().sizeBytes == 1000);
   f.script.answer("report");
-  CHECK(!f.inode->overtaken());
+  CHECK(!f.overtaken());
 }
 
 // The kernel was told of no bytes, and copied none.
@@ -205,8 +205,8 @@ TEST_CASE("a time that this client sets itself leaves its unreported size in for
   f.files.changes().setAttributes(
       f.inode, {}, {.inode = kFile, .mask = kSetMtime, .mtime = {981, 0}}, [](auto) {});
   f.script.answer("setattr");
-  CHECK(!f.inode->overtaken());
-  CHECK(f.inode->present().sizeBytes == 1000);
+  CHECK(!f.overtaken());
+  CHECK(f.present().sizeBytes == 1000);
   f.files.reports().report(f.inode, [](Status) {});
   CHECK(f.lastReport().settings == 1);
   CHECK(f.lastReport().sizeBytes == 1000);

@@ -44,7 +44,7 @@ TEST_CASE("small writes become one for each stripe, all at once") {
   for (uint64_t at = 0; at < 4 * kBlockBytes; at += 1000)
     REQUIRE(f.hold(at, std::string(1000, 'x')));
   CHECK(f.script.asked().empty());
-  CHECK(f.inode->present().sizeBytes == 263'000);
+  CHECK(f.present().sizeBytes == 263'000);
   f.files.syncs().sync(f.inode, f.handle, kIgnored);
   CHECK(f.script.asked() == Names{"write", "write"});
   f.script.answer("write");
