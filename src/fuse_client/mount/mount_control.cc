@@ -31,6 +31,7 @@ std::string MountControl::change(const std::string& list) {
   MountOptions wanted = options_;
   wanted.readOnly = false;  // the list says all
   wanted.kernelOptions.clear();
+  wanted.jobVariables.clear();  // a list leaves out job_var=none
   if (auto wrong = parseOptionList(list, false, wanted); !wrong.empty()) return wrong;
   if (auto wrong = checkRemount(options_, wanted); !wrong.empty()) return wrong;
   if (wanted.readaheadKib != options_.readaheadKib && setReadahead_)

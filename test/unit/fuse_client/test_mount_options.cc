@@ -4,6 +4,7 @@
 
 #include <sys/mount.h>
 
+#include "fuse_client/mount/mount_control.h"
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/mount/remount.h"
 
@@ -244,7 +245,7 @@ TEST_CASE("passthrough is for mounts that are read-only, and stay so", "[client]
 
 TEST_CASE("flags of a mount come from its line or its options, of which the last counts",
           "[client]") {
-  MountLine line;
+  trainfs::MountLine line;
   REQUIRE(
       parseMountLine("36 25 0:45 / /mnt/a\\040b rw,nosuid,noatime shared:1 - fuse.trainfs "
                      "mds1:/trainfs ro,user_id=0",
@@ -304,4 +305,15 @@ TEST_CASE("the disk cache has an absolute directory and a size, which a remount 
   }
   wanted.cacheBytes = 1 << 30;
   CHECK(checkRemount(options, wanted).find("cache_size") != std::string::npos);
+}
+
+TEST_CASE("a remount sets and clears job_var", "[client]") {
+  MountOptions wanted;
+  MountControl control(wanted);
+  for (const std::string list : {"job_var=RUN:TASK", "job_var=none"}) {
+    REQUIRE(parseOptionList(list, false, wanted) == "");
+    REQUIRE(control.change(optionList(wanted)) == "");
+    CHECK(control.options(true) == optionList(wanted));
+  }
+  CHECK(control.options(true).find("job_var") == std::string::npos);
 }
