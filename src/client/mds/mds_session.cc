@@ -69,8 +69,7 @@ kj::Promise<void> MdsSession::stayConnected() {
       link_.reportFailure(exception);
       delay = MdsServers::kRetryDelayMax;
     }
-    if (auto connection = kj::mv(link_.connection); connection.get() != nullptr)
-      connection->breakOff();
+    link_.disconnect();
     lost = true;
     co_await servers_.pause(delay);
   }
@@ -163,20 +162,26 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   renewal_.start({.id = SessionId{link_.id}, .epoch = epoch_, .keyId = keyId_},
                  kj::max(opened.getTermMilliseconds(), 100u) * kj::MILLISECONDS, asked);
   if (fresh) {
+    isUnannounced_ = true;
     ++link_.incarnation;
     calls_.slots().restart();
     leases_.clear();
     if (options_.grants) options_.grants->forget(link_.mdt);
   }
   link_.connection = kj::addRef(connection);
+  // After a failure the search for a leader goes on, and nothing renews this connection.
+  auto failed = kj::defer([this] { link_.disconnect(); });
   if (options_.statistics != nullptr) ++options_.statistics->mdsConnections;
   maps_.start(connection, std::move(map));
-  events_.sessionOpened(SessionId{link_.id}, epoch_, fresh, decodeInodes(opened.getRemoved()));
+  events_.sessionOpened(SessionId{link_.id}, epoch_, isUnannounced_,
+                        decodeInodes(opened.getRemoved()));
+  isUnannounced_ = false;
   renewal_.extend(asked);
   if (onFirst_) {
     onFirst_(std::nullopt);
     onFirst_ = nullptr;
   }
+  failed.cancel();
   link_.wakeWaiters();
 }
 

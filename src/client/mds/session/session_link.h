@@ -18,6 +18,9 @@ class SessionLink final : public kj::TaskSet::ErrorHandler {
   explicit SessionLink(uint16_t mdt) : mdt(mdt) {}
 
   bool isConnected() const { return connection.get() != nullptr; }
+  void disconnect() {
+    if (auto old = kj::mv(connection); old.get() != nullptr) old->breakOff();
+  }
 
   // The state may change again before the waiter runs, so wait in a loop.
   kj::Promise<void> nextChange() {

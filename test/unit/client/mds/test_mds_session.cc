@@ -12,8 +12,15 @@ namespace {
 
 class Deaf final : public MdsEvents {
  public:
-  void sessionOpened(SessionId, uint32_t, bool, std::vector<InodeId>) override {}
-  void mapChanged(ClusterMap) override {}
+  bool failsMaps = false;
+  int maps = 0, freshSessions = 0;
+  void sessionOpened(SessionId, uint32_t, bool fresh, std::vector<InodeId>) override {
+    freshSessions += fresh;
+  }
+  void mapChanged(ClusterMap) override {
+    ++maps;
+    if (failsMaps) kj::throwFatalException(KJ_EXCEPTION(FAILED, "cannot take the map"));
+  }
   void recalled(const std::vector<Recall>&, Forgotten done) override { done({}); }
   void trusted(uint16_t, BootClock::time_point) override {}
   void lapsed(uint16_t) override {}
@@ -81,6 +88,18 @@ TEST_CASE("a call that comes as the session turns out to be over is answered", "
     loop.session.submit(std::make_unique<Question>(answers));
     REQUIRE(loop.runUntil([&] { return answers == 1; }));
   }
+}
+
+TEST_CASE("a connection is not used if the client fails to adopt its session", "[client]") {
+  Loop loop;
+  loop.events.failsMaps = true;
+  REQUIRE(loop.runUntil([&] { return loop.events.maps != 0; }));
+  auto connected = loop.session.connected();
+  CHECK(!connected.poll(loop.io.waitScope));
+  loop.events.failsMaps = false;
+  REQUIRE(loop.runUntil([&] { return loop.open; }));
+  CHECK(connected.poll(loop.io.waitScope));
+  CHECK(loop.events.freshSessions == 1);
 }
 
 // Its renewals would be given up after 30 s, longer than the test has patience.
