@@ -2,9 +2,8 @@
 
 #include "client/base/grant_table.h"
 #include "client/dirops/async_dirops.h"
-#include "client/mds/calls/mds_grants.h"
+#include "client/mds/calls/mds_batches.h"
 #include "client/mds/calls/mds_lock_call.h"
-#include "client/mds/calls/mds_releases.h"
 #include "client/mds/calls/mdt_router.h"
 #include "client/mds/mds_thread.h"
 #include "client/mds/mds_wire.h"
@@ -40,7 +39,7 @@ class KjMdsClient final : public MdsClient {
         lockWaits_(RecordFile::firstNumber(options_.records)) {
     if (options_.grants)
       options_.grants->setSource([this](InodeId file, Answer<auth::Grant> answer) {
-        grants_.fetch(inbox_, file, std::move(answer));
+        batches_.fetchGrant(file, std::move(answer));
       });
   }
 
@@ -203,10 +202,10 @@ class KjMdsClient final : public MdsClient {
         [](auto& response) { return decodeStats(response.getStats()); }, std::move(answer));
   }
   void release(InodeId inode, Answer<Done> answer) override {
-    if (!dirops_) return releases_.add(inode, std::move(answer));
+    if (!dirops_) return batches_.release(inode, std::move(answer));
     if (dirops_->release(inode, answer)) return;
     dirops_->queue().afterInode(inode, [this, inode, answer = std::move(answer)]() mutable {
-      releases_.add(inode, std::move(answer));
+      batches_.release(inode, std::move(answer));
     });
   }
   void settled(InodeId inode, Answer<Done> answer) override {
@@ -258,8 +257,7 @@ class KjMdsClient final : public MdsClient {
   BatchQueue* localChanges() { return dirops_ ? &dirops_->queue() : nullptr; }
 
   const MdsClientOptions options_;
-  MdsReleases releases_{inbox_};
-  MdsGrants grants_;
+  MdsBatches batches_{inbox_};
   MdsInbox inbox_;
   MdsThread thread_;
   std::optional<AsyncDirops> dirops_;
