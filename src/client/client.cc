@@ -77,17 +77,13 @@ void Client::start(UpperCache& upper, std::function<void()> onTick) {
   upper_ = &upper;
   onTick_ = std::move(onTick);
   mds_->start();
-  reporter_ = std::thread([this] { reportNowAndThen(); });
+  reporter_.stepWithin(kReportEvery);
+  isRunning_ = true;
 }
 
 void Client::stop() {
-  if (!reporter_.joinable()) return;
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  changed_.notify_all();
-  reporter_.join();
+  if (!std::exchange(isRunning_, false)) return;
+  reporter_.stop();
   activity_->stop();
   alarms_.stop();
   if (diskCache_) diskCache_->stop();
@@ -415,23 +411,17 @@ void Client::reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reas
   }
 }
 
-void Client::reportNowAndThen() {
-  std::unique_lock lock(mutex_);
-  while (!stopping_) {
-    changed_.wait_for(lock, kReportEvery, [&] { return stopping_; });
-    if (stopping_) return;
-    lock.unlock();
-    for (auto& inode : inodes_.unreported()) files_.reports().reportInPassing(inode);
-    accessTimes_.tell();
-    inodes_.entries().tick();
-    if (onTick_) onTick_();
-    namesAhead_.dropIdle();
-    openAhead_.dropIdle();
-    readAhead_.dropOld();
-    inodes_.dropIdle();
-    if (records_ != nullptr) records_->trim();
-    lock.lock();
-  }
+void Client::tick() {
+  for (auto& inode : inodes_.unreported()) files_.reports().reportInPassing(inode);
+  accessTimes_.tell();
+  inodes_.entries().tick();
+  if (onTick_) onTick_();
+  namesAhead_.dropIdle();
+  openAhead_.dropIdle();
+  readAhead_.dropOld();
+  inodes_.dropIdle();
+  if (records_ != nullptr) records_->trim();
+  reporter_.stepWithin(kReportEvery);
 }
 
 bool Client::flushLocalChanges(std::chrono::steady_clock::time_point deadline) {
@@ -459,16 +449,11 @@ bool Client::finish(std::chrono::milliseconds patience) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   for (auto left = inodes_.unreported(); !left.empty(); left = inodes_.unreported()) {
-    auto finished = std::make_shared<bool>(false);
-    auto gate = std::make_shared<std::pair<std::mutex, std::condition_variable>>();
-    auto written = std::make_shared<std::vector<InodePtr>>(left);
-    reportSome(std::move(written), Reason::kUnmount, [finished, gate] {
-      std::lock_guard lock(gate->first);
-      *finished = true;
-      gate->second.notify_all();
-    });
-    std::unique_lock lock(gate->first);
-    bool inTime = gate->second.wait_until(lock, deadline, [&] { return *finished; });
+    const auto finished = std::make_shared<std::promise<void>>();
+    const auto reported = finished->get_future();
+    reportSome(std::make_shared<std::vector<InodePtr>>(left), Reason::kUnmount,
+               [finished] { finished->set_value(); });
+    const bool inTime = reported.wait_until(deadline) == std::future_status::ready;
     if (!inTime || std::chrono::steady_clock::now() >= deadline) {
       spdlog::error(
           "cannot report the sizes of {} files: no MDS responded; the MDS will recover them from "

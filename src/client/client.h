@@ -3,14 +3,11 @@
 // system operations are in ops/. Nothing here needs FUSE.
 #pragma once
 
-#include <condition_variable>
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
-#include <thread>
 
 #include "client/base/abandoned_changes.h"
 #include "client/base/alarms.h"
@@ -142,7 +139,7 @@ class Client final : private MdsEvents {
   void reportSome(std::shared_ptr<std::vector<InodePtr>> left, Reason reason,
                   std::function<void()> done);
   bool flushLocalChanges(std::chrono::steady_clock::time_point deadline);
-  void reportNowAndThen();
+  void tick();
 
   // Of the MDS thread.
   std::set<uint16_t> hadSession_;                      // MDTs
@@ -177,10 +174,8 @@ class Client final : private MdsEvents {
   ReadAhead readAhead_{files_.reads(), coherence_, statistics_};
   OpenAhead openAhead_{*mds_, inodes_, readAhead_, files_.reads(), statistics_};
 
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool stopping_ = false;
-  std::thread reporter_;
+  bool isRunning_ = false;
+  Alarms reporter_{nullptr, [this] { tick(); }};  // not alarms_, because a tick can take long
 };
 
 }  // namespace trainfs::client

@@ -20,7 +20,7 @@ client_memory_cache_dep = declare_dependency(link_with: client_memory_cache_lib,
 # The cache on a local disk. It and the client library call each other.
 client_disk_cache_lib = static_library('client_disk_cache',
   'disk_cache/cache_commands.cc', 'disk_cache/cache_directory.cc', 'disk_cache/cache_format.cc',
-  'disk_cache/cache_health.cc', 'disk_cache/disk_cache.cc', 'disk_cache/disk_queue.cc', 'disk_cache/entry_store.cc',
+  'disk_cache/cache_health.cc', 'disk_cache/disk_cache.cc', 'disk_cache/entry_store.cc',
   'disk_cache/shards.cc', 'disk_cache/reuse_tracker.cc',
   dependencies: [client_data_dep, striping, rpc])
 
@@ -34,8 +34,8 @@ endforeach
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
   'client.cc', 'base/abandoned_changes.cc', 'base/alarms.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
-  'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc', client_core_sources, client_heat_sources,
-  client_activity_sources,
+  'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc', 'base/thread_pool.cc',
+  client_core_sources, client_heat_sources, client_activity_sources,
   cpp_pch: '../pch/with_rpc.h',
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],

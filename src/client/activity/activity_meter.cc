@@ -1,10 +1,9 @@
 #include "client/activity/activity_meter.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <thread>
 #include <utility>
 
 #include "activity/wire.h"
@@ -80,39 +79,31 @@ void ActivityMeter::count(Caller& caller, const CallEvent& event) {
 // ---- when to report ----
 
 void ActivityMeter::schedule(bool atOnce) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   isScheduled_ = true;
   isUrgent_ |= atOnce;
-  if (!thread_.joinable() && !isStopping_) thread_ = std::thread([this] { run(); });
-  changed_.notify_all();
-}
-
-void ActivityMeter::stop() {
-  std::unique_lock lock(mutex_);
-  isStopping_ = true;
-  changed_.notify_all();
-  lock.unlock();
-  if (thread_.joinable()) thread_.join();
+  setTimer();
 }
 
 // Reports keep their phase, so that a tool that samples at a multiple of the interval sees the same
 // number of them each time.
-void ActivityMeter::run() {
-  pthread_setname_np(pthread_self(), "activity");
-  std::unique_lock lock(mutex_);
-  for (;;) {
-    changed_.wait(lock, [this] { return isStopping_ || (isScheduled_ && !isInFlight_); });
-    if (const auto now = Clock::now(); due_ <= now)
-      due_ += ((now - due_) / interval_ + 1) * interval_;
-    changed_.wait_until(lock, due_, [this] { return isStopping_ || isUrgent_; });
-    if (isStopping_) return;
-    const bool wasUrgent = std::exchange(isUrgent_, false);
-    isScheduled_ = wasUrgent;
-    lock.unlock();
-    report();
-    lock.lock();
-    if (wasUrgent) changed_.wait_for(lock, kUrgentSpacing, [this] { return isStopping_; });
-  }
+void ActivityMeter::setTimer() {
+  if (!isScheduled_ || isInFlight_) return;
+  const auto now = Clock::now();
+  if (due_ <= now) due_ += ((now - due_) / interval_ + 1) * interval_;
+  timer_.stepWithin(isUrgent_ ? Clock::duration() : due_ - now);
+}
+
+void ActivityMeter::step() {
+  MutexLock lock(mutex_);
+  if (!isScheduled_ || isInFlight_) return;
+  const bool wasUrgent = std::exchange(isUrgent_, false);
+  isScheduled_ = wasUrgent;
+  lock.unlock();
+  report();
+  if (wasUrgent) std::this_thread::sleep_for(kUrgentSpacing);
+  lock.lock();
+  setTimer();
 }
 
 void ActivityMeter::flush() {
@@ -122,7 +113,7 @@ void ActivityMeter::flush() {
 void ActivityMeter::report() {
   const std::lock_guard reporting(reportMutex_);
   const auto now = Clock::now();
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   if (isInFlight_) {
     isScheduled_ = true;
     return;
@@ -250,7 +241,7 @@ std::string ActivityMeter::facts(Clock::time_point now) {
     appendHostValue(text, "disk_cache.limit_bytes", figures.limitBytes);
   }
   appendHostValue(text, "working_set_bytes", rereads_.workingSetBytes(now - kWorkingSetAge, now));
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const int64_t ahead = clockAheadMs_;
   lock.unlock();
   appendHostValue(text, ahead < 0 ? "clock_behind_ms" : "clock_ahead_ms", std::abs(ahead));
@@ -278,11 +269,10 @@ void ActivityMeter::send(activity::Report report) {
 void ActivityMeter::replied(const activity::Report& report, const Result<activity::Reply>& reply,
                             std::chrono::system_clock::time_point sentAt) {
   if (reply) limiter_.setShares(report.demands, reply->shares, Clock::now());
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   isInFlight_ = false;
-  changed_.notify_all();
   if (reply.errnoOrZero() == EOPNOTSUPP) silentUntil_ = Clock::now() + kSilenceAfterOldMds;
-  if (!reply) return;
+  if (!reply) return setTimer();
   const std::chrono::milliseconds interval =
       std::clamp(std::chrono::milliseconds(reply->intervalMilliseconds), kReportIntervalMin,
                  kReportIntervalMax);
@@ -292,6 +282,7 @@ void ActivityMeter::replied(const activity::Report& report, const Result<activit
   const int64_t ahead =
       -remoteClockAheadMs(reply->clockMilliseconds, sentAt, std::chrono::system_clock::now());
   if (std::abs(std::exchange(clockAheadMs_, ahead) - ahead) >= 500) isScheduled_ = true;
+  setTimer();
 }
 
 }  // namespace trainfs::client

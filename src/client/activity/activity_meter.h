@@ -5,17 +5,16 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <map>
 #include <mutex>
 #include <string>
-#include <thread>
 
 #include "activity/records.h"
 #include "client/activity/callers.h"
 #include "client/activity/limiter.h"
 #include "client/activity/reread_sampler.h"
+#include "client/base/alarms.h"
 #include "client/base/statistics.h"
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
@@ -29,9 +28,6 @@ class ActivityMeter {
   using Clock = std::chrono::steady_clock;
 
   ActivityMeter(MdsClient& mds, Inodes& inodes, Statistics& statistics, std::string node);
-  ~ActivityMeter() { stop(); }
-  ActivityMeter(const ActivityMeter&) = delete;
-  ActivityMeter& operator=(const ActivityMeter&) = delete;
 
   // Call before the client starts. `facts` returns further `host` lines.
   struct Hooks {
@@ -48,13 +44,14 @@ class ActivityMeter {
 
   // Sends what has been counted, unless a report is in flight. It does not wait for the reply.
   void flush();
-  void stop();
+  void stop() { timer_.stop(); }
 
  private:
   static constexpr size_t kPendingJobsMax = 1024;
 
   void schedule(bool atOnce);
-  void run();
+  void setTimer() REQUIRES(mutex_);
+  void step();
   void report();
   activity::Usage takeMountCounters();
   void collect(activity::Report& report);
@@ -76,13 +73,11 @@ class ActivityMeter {
   RereadSampler rereads_;
 
   std::atomic<bool> isScheduled_ = false;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool isUrgent_ = false, isInFlight_ = false, isStopping_ = false;
-  std::chrono::milliseconds interval_{1000};
-  Clock::time_point due_, silentUntil_;
-  int64_t clockAheadMs_ = 0;  // of the MDS's, at least
-  std::thread thread_;
+  Mutex mutex_;
+  bool isUrgent_ GUARDED_BY(mutex_) = false, isInFlight_ GUARDED_BY(mutex_) = false;
+  std::chrono::milliseconds interval_ GUARDED_BY(mutex_){1000};
+  Clock::time_point due_ GUARDED_BY(mutex_), silentUntil_ GUARDED_BY(mutex_);
+  int64_t clockAheadMs_ GUARDED_BY(mutex_) = 0;  // of the MDS's, at least
 
   // Under reportMutex_, which comes before mutex_.
   std::mutex reportMutex_;
@@ -91,6 +86,8 @@ class ActivityMeter {
   std::map<activity::JobKey, activity::JobUse> pendingJobs_;
   OstUsage::ByOst pendingOsts_;
   Clock::time_point factsAt_;
+
+  Alarms timer_{"activity", [this] { step(); }};  // last: it uses what is above
 };
 
 }  // namespace trainfs::client

@@ -1,12 +1,8 @@
 #include "client/activity/callers.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <condition_variable>
 #include <ctime>
-#include <deque>
-#include <thread>
 #include <utility>
 
 namespace trainfs::client {
@@ -29,27 +25,22 @@ int64_t coarseMilliseconds() {
 
 struct Callers::Lookups {
   LookUp lookUp;
-  std::mutex mutex;
-  std::condition_variable wanted, finished;
-  std::vector<std::string> variables;
-  std::deque<CallerPtr> queue;  // each caller at most once
-  size_t threads = 0, idle = 0;
-  bool isStuck = false;  // a wait has timed out, and no lookup has finished since
-  bool isStopping = false;
+  Mutex mutex;
+  std::condition_variable finished;
+  std::vector<std::string> variables GUARDED_BY(mutex);
+  size_t running GUARDED_BY(mutex) = 0;
+  bool isStuck GUARDED_BY(mutex) = false;  // a wait has timed out, and no lookup has finished since
 };
 
-Callers::Callers(LookUp lookUp) : lookups_(std::make_shared<Lookups>()), id_(++lastTableId) {
+Callers::Callers(LookUp lookUp)
+    : lookups_(std::make_shared<Lookups>()),
+      id_(++lastTableId),
+      pool_("job-lookup", kLookupThreadsMax) {
   lookups_->lookUp = std::move(lookUp);
 }
 
-Callers::~Callers() {
-  const std::lock_guard lock(lookups_->mutex);
-  lookups_->isStopping = true;
-  lookups_->wanted.notify_all();
-}
-
 void Callers::setVariables(std::vector<std::string> variables) {
-  const std::lock_guard lock(lookups_->mutex);
+  const MutexLock lock(lookups_->mutex);
   lookups_->variables = std::move(variables);
 }
 
@@ -82,46 +73,33 @@ CallerPtr Callers::find(int thread, uint32_t uid, bool needsJob) {
 
 void Callers::lookUp(const CallerPtr& caller, bool waits) {
   Lookups& lookups = *lookups_;
-  std::unique_lock lock(lookups.mutex);
+  MutexLock lock(lookups.mutex);
   if (waits) caller->isConfirmed_ = true;
   if (waits && CallEvent::Clock::now() - caller->lookedUpAt_ < kLookupIsCurrentFor) return;
   caller->nextLookupMs_ =
       coarseMilliseconds() +
       std::min(kLookupAgainFirstMs << (2 * std::min(caller->lookups_++, 8U)), kLookupAgainMaxMs);
-  if (!std::exchange(caller->isLookupPending_, true)) {
-    lookups.queue.push_back(caller);
-    if (lookups.idle == 0 && lookups.threads < kLookupThreadsMax) {
-      ++lookups.threads;
-      std::thread(serve, lookups_).detach();
-    }
-    lookups.wanted.notify_one();
-  }
-  if (!waits || (lookups.isStuck && lookups.threads == kLookupThreadsMax && lookups.idle == 0))
-    return;
+  if (!caller->isLookupPending_)
+    caller->isLookupPending_ =
+        pool_.submit([shared = lookups_, caller] { serve(*shared, *caller); });
+  if (!waits || (lookups.isStuck && lookups.running == kLookupThreadsMax)) return;
   if (!lookups.finished.wait_for(lock, kLookupWait, [&] { return !caller->isLookupPending_; }))
     lookups.isStuck = true;
 }
 
-void Callers::serve(const std::shared_ptr<Lookups>& lookups) {
-  pthread_setname_np(pthread_self(), "job-lookup");
-  std::unique_lock lock(lookups->mutex);
-  for (;;) {
-    ++lookups->idle;
-    lookups->wanted.wait(lock, [&] { return lookups->isStopping || !lookups->queue.empty(); });
-    --lookups->idle;
-    if (lookups->isStopping) return;
-    const CallerPtr caller = std::move(lookups->queue.front());
-    lookups->queue.pop_front();
-    const auto variables = lookups->variables;
-    lock.unlock();
-    auto job = lookups->lookUp(caller->thread, caller->uid, variables);
-    const bool isFound = job.has_value();
-    if (isFound) caller->setJob(*std::move(job));
-    lock.lock();
-    if (isFound) caller->lookedUpAt_ = CallEvent::Clock::now();
-    caller->isLookupPending_ = lookups->isStuck = false;
-    lookups->finished.notify_all();
-  }
+void Callers::serve(Lookups& lookups, Caller& caller) {
+  MutexLock lock(lookups.mutex);
+  ++lookups.running;
+  const auto variables = lookups.variables;
+  lock.unlock();
+  auto job = lookups.lookUp(caller.thread, caller.uid, variables);
+  const bool isFound = job.has_value();
+  if (isFound) caller.setJob(*std::move(job));
+  lock.lock();
+  --lookups.running;
+  if (isFound) caller.lookedUpAt_ = CallEvent::Clock::now();
+  caller.isLookupPending_ = lookups.isStuck = false;
+  lookups.finished.notify_all();
 }
 
 void Callers::collect(const std::function<void(activity::JobUse)>& use) {

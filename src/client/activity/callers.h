@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "client/activity/caller.h"
+#include "client/base/thread_pool.h"
 
 namespace trainfs::client {
 
@@ -25,9 +26,6 @@ class Callers {
       int thread, uint32_t uid, const std::vector<std::string>& variables)>;
 
   explicit Callers(LookUp lookUp);
-  ~Callers();
-  Callers(const Callers&) = delete;
-  Callers& operator=(const Callers&) = delete;
 
   void setVariables(std::vector<std::string> variables);
 
@@ -48,12 +46,13 @@ class Callers {
 
   CallerPtr obtain(int thread, uint32_t uid);
   void lookUp(const CallerPtr& caller, bool waits);
-  static void serve(const std::shared_ptr<Lookups>& lookups);
+  static void serve(Lookups& lookups, Caller& caller);
 
   // Its threads share it, because one of them may never return.
   const std::shared_ptr<Lookups> lookups_;
   const uint64_t id_;
   std::array<Shard, kShards> shards_;
+  ThreadPool pool_;  // its queue has each caller at most once
 };
 
 }  // namespace trainfs::client

@@ -1,21 +1,40 @@
 #include "client/base/alarms.h"
 
-#include <utility>
+#include <pthread.h>
+
+#include <algorithm>
 
 namespace trainfs::client {
 
 void Alarms::after(Clock::duration delay, std::function<void()> function) {
-  std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (stopping_) return;
+  const auto time = Clock::now() + delay;
+  wakeBy(time);
+  due_.emplace(time, std::move(function));
+}
+
+void Alarms::stepWithin(Clock::duration delay) {
+  const MutexLock lock(mutex_);
+  if (stopping_) return;
+  const auto time = Clock::now() + delay;
+  wakeBy(time);
+  stepAt_ = std::min(stepAt_, time);
+}
+
+void Alarms::wakeBy(Clock::time_point time) {
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
-  const auto added = due_.emplace(Clock::now() + delay, std::move(function));
-  if (added == due_.begin()) changed_.notify_one();
+  if (time < nextTime()) changed_.notify_one();
+}
+
+Alarms::Clock::time_point Alarms::nextTime() const {
+  return due_.empty() ? stepAt_ : std::min(stepAt_, due_.begin()->first);
 }
 
 void Alarms::stop() {
   decltype(due_) dropped;  // destroyed without the lock
   {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
     dropped.swap(due_);
   }
@@ -24,12 +43,18 @@ void Alarms::stop() {
 }
 
 void Alarms::run() {
-  std::unique_lock lock(mutex_);
+  if (threadName_ != nullptr) pthread_setname_np(pthread_self(), threadName_);
+  MutexLock lock(mutex_);
   while (!stopping_) {
-    if (due_.empty()) {
+    if (const auto next = nextTime(); next == kNever) {
       changed_.wait(lock);
-    } else if (const auto next = due_.begin()->first; next > Clock::now()) {
+    } else if (next > Clock::now()) {
       changed_.wait_until(lock, next);
+    } else if (next == stepAt_) {
+      stepAt_ = kNever;
+      lock.unlock();
+      step_();
+      lock.lock();
     } else {
       auto alarm = due_.extract(due_.begin());
       lock.unlock();

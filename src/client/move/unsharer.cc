@@ -17,61 +17,39 @@ Unsharer::Unsharer(Client& client) : client_(client) {
 }
 
 void Unsharer::stop() {
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  changed_.notify_all();
-  for (auto& thread : threads_) thread.join();
-  threads_.clear();
+  stopping_ = true;
+  pool_.join();
 }
 
 void Unsharer::add(InodeId file, Answer<Done> answer) {
-  std::unique_lock lock(mutex_);
-  if (stopping_) {
-    lock.unlock();
-    return answer(Errno(EIO));
-  }
+  if (stopping_) return answer(Errno(EIO));
+  MutexLock lock(mutex_);
   auto& answers = waiting_[file];
   answers.push_back(std::move(answer));
   if (answers.size() > 1) return;
-  tasks_.push_back({file, Clock::now(), Clock::now()});
-  if (threads_.size() < std::min(waiting_.size(), kThreadsMax))
-    threads_.emplace_back([this] { work(); });
-  changed_.notify_one();
+  lock.unlock();
+  submit({file, Clock::now()});
 }
 
-void Unsharer::work() {
+void Unsharer::submit(const Task& task) {
+  if (!pool_.submit([this, task] { work(task); })) finish(task.file, EIO);
+}
+
+void Unsharer::work(Task task) {
   constexpr std::chrono::milliseconds kDelayMax{1000};
-  std::unique_lock lock(mutex_);
-  while (!stopping_) {
-    const auto next = std::ranges::min_element(tasks_, {}, &Task::due);
-    if (next == tasks_.end()) {
-      changed_.wait(lock);
-      continue;
-    }
-    Task task = *next;
-    if (Clock::now() < task.due) {
-      changed_.wait_until(lock, task.due);
-      continue;
-    }
-    tasks_.erase(next);
-    lock.unlock();
-    int error = attempt(task);
-    if (error == EAGAIN && client_.timesOutAfter(Clock::now() - task.begun)) error = EIO;
-    lock.lock();
-    if (error == EAGAIN) {
-      task.due = Clock::now() + task.delay;
-      task.delay = std::min(2 * task.delay, kDelayMax);
-      tasks_.push_back(task);
-      continue;
-    }
-    auto answers = std::move(waiting_.extract(task.file).mapped());
-    lock.unlock();
-    for (auto& answer : answers)
-      std::exchange(answer, nullptr)(error == 0 ? Status(Done{}) : Errno(error));
-    lock.lock();
-  }
+  int error = stopping_ ? EIO : attempt(task);
+  if (error == EAGAIN && client_.timesOutAfter(Clock::now() - task.begun)) error = EIO;
+  if (error != EAGAIN) return finish(task.file, error);
+  const auto delay = std::exchange(task.delay, std::min(2 * task.delay, kDelayMax));
+  client_.alarms().after(delay, [this, task] { submit(task); });
+}
+
+void Unsharer::finish(InodeId file, int error) {
+  MutexLock lock(mutex_);
+  auto answers = std::move(waiting_.extract(file).mapped());
+  lock.unlock();
+  for (auto& answer : answers)
+    std::exchange(answer, nullptr)(error == 0 ? Status(Done{}) : Errno(error));
 }
 
 int Unsharer::attempt(const Task& task) {

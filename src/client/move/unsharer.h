@@ -4,13 +4,10 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
-#include <deque>
-#include <mutex>
-#include <thread>
 #include <unordered_map>
 #include <vector>
 
+#include "client/base/thread_pool.h"
 #include "client/client.h"
 
 namespace trainfs::client {
@@ -31,22 +28,22 @@ class Unsharer {
 
   struct Task {
     InodeId file;
-    Clock::time_point begun, due;
+    Clock::time_point begun;
     std::chrono::milliseconds delay{10};
   };
 
   void add(InodeId file, Answer<Done> answer);
-  void work();
+  void submit(const Task& task);
+  void work(Task task);
+  void finish(InodeId file, int error);
   int attempt(const Task& task);  // an errno; EAGAIN: again later
 
   Client& client_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
+  Mutex mutex_;
   std::atomic<bool> stopping_ = false;
   // One entry for each file with a change that waits, so the requests in flight limit them.
-  std::unordered_map<InodeId, std::vector<Answer<Done>>> waiting_;
-  std::deque<Task> tasks_;
-  std::vector<std::thread> threads_;
+  std::unordered_map<InodeId, std::vector<Answer<Done>>> waiting_ GUARDED_BY(mutex_);
+  ThreadPool pool_{"unshare", kThreadsMax};
 };
 
 }  // namespace trainfs::client

@@ -12,6 +12,7 @@
 #include <iterator>
 #include <sstream>
 #include <string>
+#include <thread>
 #include <utility>
 
 namespace trainfs::client {
@@ -58,42 +59,28 @@ CallerState callerState(int thread) {
   return state;
 }
 
-InterruptWatch::InterruptWatch(InFlight& inFlight)
-    : inFlight_(inFlight), thread_([this] { run(); }) {}
-
-InterruptWatch::~InterruptWatch() {
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  changed_.notify_all();
-  thread_.join();
+InterruptWatch::InterruptWatch(InFlight& inFlight) : inFlight_(inFlight) {
+  timer_.stepWithin(kLookEvery);
 }
 
 void InterruptWatch::interrupted() {
-  std::lock_guard lock(mutex_);
   interrupted_ = true;
-  changed_.notify_all();
+  timer_.stepWithin({});
 }
 
-void InterruptWatch::run() {
-  std::vector<std::weak_ptr<Request>> watched;
-  std::unique_lock lock(mutex_);
-  while (!stopping_) {
-    changed_.wait_for(lock, kLookEvery, [&] { return stopping_ || interrupted_; });
-    bool now = std::exchange(interrupted_, false);
-    lock.unlock();
-    if (now) watched = inFlight_.all();
-    const auto stalled = std::ranges::count_if(watched, [](auto& weak) {
-      auto request = weak.lock();
-      return request && isStalledFill(*request);
-    });
-    for (auto& weak : watched)
-      if (auto request = weak.lock()) look(*request, now, std::cmp_greater(stalled, kStalledReadsMax));
-    watched = inFlight_.all();
-    lock.lock();
-    changed_.wait_for(lock, kPause, [&] { return stopping_; });
-  }
+void InterruptWatch::step() {
+  const bool told = interrupted_.exchange(false);
+  if (told) watched_ = inFlight_.all();
+  const auto stalled = std::ranges::count_if(watched_, [](auto& weak) {
+    auto request = weak.lock();
+    return request && isStalledFill(*request);
+  });
+  const bool shedsReadAhead = std::cmp_greater(stalled, kStalledReadsMax);
+  for (auto& weak : watched_)
+    if (auto request = weak.lock()) look(*request, told, shedsReadAhead);
+  watched_ = inFlight_.all();
+  std::this_thread::sleep_for(kPause);
+  timer_.stepWithin(kLookEvery);
 }
 
 // Waiting for its answer, a caller sleeps ('S') until a signal hits it, and from then on cannot be

@@ -16,12 +16,11 @@
 // fills the kernel's queue of background requests. And it ends overdue requests of `soft` mounts.
 #pragma once
 
-#include <condition_variable>
+#include <atomic>
 #include <memory>
-#include <mutex>
-#include <thread>
 #include <vector>
 
+#include "client/base/alarms.h"
 #include "fuse_client/handlers/fuse_request.h"
 #include "fuse_client/handlers/in_flight.h"
 
@@ -30,18 +29,16 @@ namespace trainfs::client {
 class InterruptWatch {
  public:
   explicit InterruptWatch(InFlight& inFlight);
-  ~InterruptWatch();
   void interrupted();
 
  private:
-  void run();
+  void step();
   void look(Request& request, bool told, bool shedsReadAhead);
 
   InFlight& inFlight_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool interrupted_ = false, stopping_ = false;
-  std::thread thread_;
+  std::atomic<bool> interrupted_ = false;
+  std::vector<std::weak_ptr<Request>> watched_;  // only the timer's thread uses it
+  Alarms timer_{nullptr, [this] { step(); }};
 };
 
 // Of a thread, as the kernel names it in a request.

@@ -1,7 +1,5 @@
 #include "fuse_client/throttle/throttle.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -11,15 +9,14 @@ namespace trainfs::client {
 
 bool Throttle::hold(Clock::time_point until, int thread,
                     const std::function<std::function<void()>()>& prepare) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (isSuspended_ || isStopping_ || waiting_.size() >= kWaitingMax) return false;
-  if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
-  if (waiting_.emplace(until, Waiting{thread, prepare()}) == waiting_.begin())
-    changed_.notify_all();
+  const auto added = waiting_.emplace(until, Waiting{thread, prepare()});
+  if (added == waiting_.begin()) timer_.stepWithin({});
   return true;
 }
 
-// It needs the lock, and keeps the order of the requests.
+// It keeps the order of the requests.
 void Throttle::hurry(const std::function<bool(const Waiting&)>& which) {
   std::vector<decltype(waiting_)::iterator> chosen;
   for (auto each = waiting_.begin(); each != waiting_.end(); ++each)
@@ -29,65 +26,62 @@ void Throttle::hurry(const std::function<bool(const Waiting&)>& which) {
     node.key() = {};
     waiting_.insert(std::move(node));
   }
-  changed_.notify_all();
+  if (!waiting_.empty()) timer_.stepWithin({});
 }
 
 void Throttle::startAll() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   hurry([](const Waiting&) { return true; });
 }
 
 void Throttle::suspend(bool suspended) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   isSuspended_ = suspended;
-  changed_.notify_all();
+  if (!waiting_.empty()) timer_.stepWithin({});
 }
 
 bool Throttle::isEmpty() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return waiting_.empty() && !isStarting_;
 }
 
 void Throttle::stop() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   isStopping_ = true;
-  changed_.notify_all();
   lock.unlock();
-  if (thread_.joinable()) thread_.join();
+  timer_.stop();
+  step();
 }
 
-void Throttle::look(std::unique_lock<std::mutex>& lock) {
+void Throttle::look() {
   const bool recallIsWaiting = hooks_.isRecallWaiting();
   if (std::exchange(recallWasWaiting_, recallIsWaiting) && recallIsWaiting)
     return hurry([](const Waiting&) { return true; });
   std::set<int> threads;
   for (auto each = waiting_.lower_bound(Clock::now() + kLookEvery); each != waiting_.end(); ++each)
     threads.insert(each->second.thread);
-  lock.unlock();
+  mutex_.unlock();
   std::erase_if(threads, [this](int thread) { return !hooks_.isKilled(thread); });
-  lock.lock();
+  mutex_.lock();
   if (!threads.empty()) hurry([&](const Waiting& each) { return threads.contains(each.thread); });
 }
 
-void Throttle::run() {
-  pthread_setname_np(pthread_self(), "throttle");
-  std::unique_lock lock(mutex_);
-  for (auto nextLook = Clock::now(); !isStopping_ || !waiting_.empty();) {
+void Throttle::step() {
+  MutexLock lock(mutex_);
+  while (!waiting_.empty()) {
     const auto now = Clock::now();
-    if (waiting_.empty()) {
-      changed_.wait(lock);
-    } else if (isSuspended_ || isStopping_ || waiting_.begin()->first <= now) {
+    if (isSuspended_ || isStopping_ || waiting_.begin()->first <= now) {
       auto start = std::move(waiting_.extract(waiting_.begin()).mapped().start);
       isStarting_ = true;
       lock.unlock();
       std::exchange(start, nullptr)();
       lock.lock();
       isStarting_ = false;
-    } else if (now >= nextLook) {
-      nextLook = now + kLookEvery;
-      look(lock);
+    } else if (now >= nextLook_) {
+      nextLook_ = now + kLookEvery;
+      look();
     } else {
-      changed_.wait_until(lock, std::min(nextLook, waiting_.begin()->first));
+      return timer_.stepWithin(std::min(nextLook_, waiting_.begin()->first) - now);
     }
   }
 }

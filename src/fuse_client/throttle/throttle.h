@@ -6,11 +6,10 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <map>
-#include <mutex>
-#include <thread>
+
+#include "client/base/alarms.h"
 
 namespace trainfs::client {
 
@@ -37,24 +36,24 @@ class Throttle {
   // While it is suspended, it starts all requests and holds none.
   void suspend(bool suspended);
   bool isEmpty();
-  void stop();  // starts what is left
+  void stop();  // starts what is left, on the calling thread
 
  private:
   struct Waiting {
     int thread;
     std::function<void()> start;
   };
-  void run();
-  void look(std::unique_lock<std::mutex>& lock);
-  void hurry(const std::function<bool(const Waiting&)>& which);
+  void step();
+  void look() REQUIRES(mutex_);
+  void hurry(const std::function<bool(const Waiting&)>& which) REQUIRES(mutex_);
 
   const Hooks hooks_;
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::multimap<Clock::time_point, Waiting> waiting_;
-  bool isStarting_ = false, isSuspended_ = false, isStopping_ = false;
-  bool recallWasWaiting_ = false;
-  std::thread thread_;
+  Mutex mutex_;
+  std::multimap<Clock::time_point, Waiting> waiting_ GUARDED_BY(mutex_);
+  Clock::time_point nextLook_ GUARDED_BY(mutex_);
+  bool isSuspended_ GUARDED_BY(mutex_) = false, isStopping_ GUARDED_BY(mutex_) = false;
+  bool isStarting_ GUARDED_BY(mutex_) = false, recallWasWaiting_ GUARDED_BY(mutex_) = false;
+  Alarms timer_{"throttle", [this] { step(); }};
 };
 
 }  // namespace trainfs::client
