@@ -150,7 +150,7 @@ std::string Client::chooseRoot(const std::vector<std::string>& path,
 bool Client::admitsAttributes(Inode& inode, const Inodes::Taken& taken,
                               const Coherence::Answering& answering) {
   if (!taken.current || !answering.mayCache()) return false;
-  std::lock_guard lock(inode.mutex);
+  const MutexLock lock(inode.mutex);
   // Measuring the allocated size changes the attributes without an invalidation.
   return inode.kept && inode.changedAt == taken.changedAt && !inode.isUnmeasured();
 }
@@ -262,7 +262,7 @@ void Client::batchDiverged(const std::vector<BatchedChange>& changes, int error)
   for (auto id : affected) {
     {
       const auto inode = inodes_.obtain(id);
-      std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       inode->losses.add();
     }
     inodes_.dropIfUnused(id);
@@ -278,7 +278,7 @@ void Client::loseLocks(uint16_t mdt) {
   size_t lost = 0;
   for (auto id : heldLocks_.lose(mdt)) {
     if (auto inode = inodes_.find(id)) {
-      std::lock_guard lock(inode->mutex);
+      const MutexLock lock(inode->mutex);
       inode->losses.add();
     }
     if (++lost <= kLinesMax)
@@ -326,8 +326,8 @@ void Client::recalled(const std::vector<Recall>& recalls, Forgotten done) {
 void Client::grown(InodeId id, uint64_t sizeBytes, std::function<void(bool)> done) {
   auto inode = inodes_.find(id);
   if (!inode || sizeBytes > kFileBytesMax) return done(false);
-  std::unique_lock lock(inode->mutex);
-  const bool mappable = inode->mappable != 0;
+  MutexLock lock(inode->mutex);
+  const bool mappable = inode->open.isMappable();
   lock.unlock();
   if (!mappable) return done(false);
   upper_->extend(id, sizeBytes, [done = std::move(done)] { done(true); });
@@ -336,9 +336,8 @@ void Client::grown(InodeId id, uint64_t sizeBytes, std::function<void(bool)> don
 OpenFile Client::uses(InodeId id) {
   auto inode = inodes_.find(id);
   if (!inode) return {id};
-  std::lock_guard lock(inode->mutex);
-  if (inode->writers == 0) inode->marked = false;
-  return {id, inode->writers != 0, inode->executors != 0};
+  const MutexLock lock(inode->mutex);
+  return inode->open.reportUse(id);
 }
 
 // The client that asks may be opening the file.

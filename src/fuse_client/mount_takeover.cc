@@ -92,6 +92,7 @@ void inheritOptions(const RecordFile& records, MountOptions& options) {
   if (const std::string& list = texts[Topic::kOptions]; !list.empty()) {
     options.readOnly = options.hasReadOnlyKey;
     options.kernelOptions.clear();
+    options.jobVariables.clear();
     if (auto wrong = parseOptionList(list, true, options); !wrong.empty())
       throw std::runtime_error("the options of the last remount: " + wrong);
   }

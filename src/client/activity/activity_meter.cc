@@ -217,7 +217,7 @@ void ActivityMeter::describeFile(activity::FileUse& file) {
   const uint64_t lastEnd = std::exchange(file.sizeBytes, 0);
   const auto inode = inodes_.find(file.inode);
   if (!inode) return;
-  const std::lock_guard lock(inode->mutex);
+  const MutexLock lock(inode->mutex);
   if (!inode->layout) return;
   file.sizeBytes = std::max(inode->present().sizeBytes, lastEnd);
   const auto index =

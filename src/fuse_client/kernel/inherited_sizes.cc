@@ -32,7 +32,7 @@ bool InheritedSizes::mayBeTooLarge(Inode& file, Clock::time_point receivedAt) {
   if (receivedAt > endedAt_.load()) return false;
   const std::lock_guard lock(mutex_);
   const auto found = files_.find(file.id);
-  const std::lock_guard inodeLock(file.mutex);
+  const MutexLock inodeLock(file.mutex);
   return found != files_.end() &&
          static_cast<uint32_t>(file.attributes.settings) != found->second.settings;
 }

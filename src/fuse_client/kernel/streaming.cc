@@ -12,13 +12,13 @@ void Streaming::choose(KernelHandle& handle) {
   Inode& file = *handle.file.inode;
   const Streamed which = which_;
   const bool retains = which == Streamed::kAuto && hasMemoryCache_;
-  std::unique_lock lock(file.mutex);
-  if (which == Streamed::kNone || file.wantsPages || !file.layout) return;
+  MutexLock lock(file.mutex);
+  if (which == Streamed::kNone || file.hints.wantsPages || !file.layout) return;
   const uint64_t sizeBytes = file.present().sizeBytes;
   const bool large = sizeBytes >= kFileBytesLeast;
   const bool retainable = retains && sizeBytes >= retainedBytesLeast_;
   if (!large && !retainable) return;
-  const bool firstReader = file.handles == 1 && file.streamedBytes < kPassBytesLeast;
+  const bool firstReader = file.open.handles() == 1 && file.hints.streamedBytes < kPassBytesLeast;
   const auto layout = file.layout;
   const InodeId parent = file.parent;
   lock.unlock();
@@ -39,7 +39,7 @@ bool Streaming::isHere(InodeId file, const Layout& layout) const {
 
 // In a row: the kernel cuts a small end off each large read into memory that begins within a page.
 void Streaming::noteRead(KernelHandle& handle, size_t bytes) {
-  handle.file.inode->streamedBytes += bytes;
+  handle.file.inode->hints.streamedBytes += bytes;
   if (bytes >= kReadBytesLeast) {
     handle.smallReads = 0;
   } else if (++handle.smallReads == kSmallReadsMax) {
@@ -49,8 +49,8 @@ void Streaming::noteRead(KernelHandle& handle, size_t bytes) {
 }
 
 InodeId Streaming::wantPages(Inode& inode) {
-  std::lock_guard lock(inode.mutex);
-  inode.wantsPages = true;
+  const MutexLock lock(inode.mutex);
+  inode.hints.wantsPages = true;
   return inode.parent;
 }
 

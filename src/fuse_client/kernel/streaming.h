@@ -31,8 +31,8 @@ class Streaming {
   // other processes.
   void noteMapped(Inode& file) { wantPages(file); }
   static bool wantsPages(Inode& file) {
-    std::lock_guard lock(file.mutex);
-    return file.wantsPages;
+    const MutexLock lock(file.mutex);
+    return file.hints.wantsPages;
   }
 
  private:

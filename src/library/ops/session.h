@@ -77,8 +77,6 @@ class Session {
     void invalidateAll(std::function<void()> done) override { done(); }
     void invalidatePagesLater(InodeId) override {}
     void invalidateAcls(InodeId) override {}
-    void expireNames() override {}
-    bool cachesNames() const override { return false; }
   };
 
   Status connect(std::string& message);

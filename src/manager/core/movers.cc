@@ -23,8 +23,6 @@ class NoUpperCache final : public client::UpperCache {
   void invalidateAll(std::function<void()> done) override { done(); }
   void invalidatePagesLater(InodeId /*inode*/) override {}
   void invalidateAcls(InodeId /*inode*/) override {}
-  void expireNames() override {}
-  bool cachesNames() const override { return false; }
 };
 
 }  // namespace
