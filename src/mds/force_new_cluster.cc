@@ -7,10 +7,10 @@
 #include <optional>
 #include <stdexcept>
 
-#include "mds/chains/adoption.h"
-#include "mds/log/generation.h"
-#include "mds/namespace/namespace.h"
-#include "mds/raft/identity_keeper.h"
+#include "mds/cluster/chains/adoption.h"
+#include "mds/replica/log/generation.h"
+#include "mds/replica/raft/identity_keeper.h"
+#include "mds/state/namespace/namespace.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 

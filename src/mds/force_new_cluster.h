@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "mds/log/journal.h"
+#include "mds/replica/log/journal.h"
 #include "mds/served_mdt.h"
 
 namespace trainfs::mds {

@@ -9,11 +9,11 @@
 
 #include "backup/store_dump.h"
 #include "mds/base/system.h"
-#include "mds/chains/adoption.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
-#include "mds/namespace/namespace.h"
-#include "mds/raft/store_copy.h"
+#include "mds/cluster/chains/adoption.h"
+#include "mds/replica/raft/store_copy.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/namespace/namespace.h"
 #include "trainfs/base/logging.h"
 
 namespace trainfs::mds {

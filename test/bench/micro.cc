@@ -8,11 +8,11 @@
 #include <filesystem>
 #include <system_error>
 
-#include "mds/log/batch.h"
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
-#include "mds/store/buffered_store.h"
-#include "mds/store/lmdb_store.h"
+#include "mds/replica/log/batch.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
+#include "mds/state/store/buffered_store.h"
+#include "mds/state/store/lmdb_store.h"
 #include "striping/layout.h"
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"

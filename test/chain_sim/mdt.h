@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "chain_sim/cluster.h"
-#include "mds/chains/supervisor.h"
+#include "mds/cluster/chains/supervisor.h"
 
 namespace trainfs::chain_sim {
 

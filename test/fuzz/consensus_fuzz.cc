@@ -4,7 +4,7 @@
 #include <cstring>
 #include <utility>
 
-#include "mds/raft/consensus.h"
+#include "mds/replica/raft/consensus.h"
 #include "refusal.h"
 #include "trainfs/base/codec.h"
 

@@ -8,7 +8,7 @@
 #include <fstream>
 
 #include "lib/cpp/temp_dir.h"
-#include "mds/log/checkpoint_file.h"
+#include "mds/replica/log/checkpoint_file.h"
 #include "refusal.h"
 
 using namespace trainfs;
@@ -17,7 +17,7 @@ using fuzz::require;
 
 namespace {
 
-constexpr size_t kPlaceBytes = 4096;  // as in src/mds/log/checkpoint_file.cc
+constexpr size_t kPlaceBytes = 4096;  // as in src/mds/replica/log/checkpoint_file.cc
 
 // Where nothing waits for a disk.
 const test::TempDir& directory() {
@@ -57,7 +57,7 @@ std::vector<std::string> fuzz::seeds() {
 
 namespace {
 
-// Of a place; as in src/mds/log/checkpoint_file.cc.
+// Of a place; as in src/mds/replica/log/checkpoint_file.cc.
 constexpr size_t kSequenceOffset = 8, kLengthOffset = 25, kMetaOffset = 29, kVoteBytes = 16;
 
 // To reach what the sum guards.

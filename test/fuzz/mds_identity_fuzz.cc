@@ -2,7 +2,7 @@
 #include <kj/exception.h>
 #include <xxhash.h>
 
-#include "mds/log/identity_file.h"
+#include "mds/replica/log/identity_file.h"
 #include "target.h"
 #include "trainfs/base/codec.h"
 

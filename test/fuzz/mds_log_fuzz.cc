@@ -10,8 +10,8 @@
 #include <variant>
 
 #include "lib/cpp/operations.h"
-#include "mds/log/log_record.h"
-#include "mds/model/command_record.h"
+#include "mds/replica/log/log_record.h"
+#include "mds/state/model/command_record.h"
 #include "refusal.h"
 
 using namespace trainfs;
@@ -61,7 +61,7 @@ std::vector<std::string> fuzz::seeds() {
 
 namespace {
 
-// Makes the sums of records fit, to reach what they guard; their form is in src/mds/log/log_record.cc.
+// Makes the sums of records fit, to reach what they guard; their form is in src/mds/replica/log/log_record.cc.
 void seal(std::span<char> records) {
   constexpr size_t kHeadBytes = 32, kSumOffset = 24;
   while (records.size() >= kHeadBytes) {

@@ -2,12 +2,12 @@
 // what is damaged, or a value that is written and read back the same.
 #include <kj/exception.h>
 
-#include "mds/model/acl.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
-#include "mds/namespace/cluster_config.h"
-#include "mds/namespace/held_directories.h"
-#include "mds/namespace/moves.h"
+#include "mds/state/model/acl.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/namespace/held_directories.h"
+#include "mds/state/namespace/moves.h"
+#include "mds/state/settings/cluster_config.h"
 #include "refusal.h"
 #include "trainfs/protocol/chain.h"
 

@@ -7,10 +7,10 @@
 #include <cstring>
 
 #include "client/mds/mds_wire.h"
-#include "mds/namespace/namespace.h"
-#include "mds/net/wire.h"
-#include "mds/session/session_table.h"
-#include "mds/session/lock_table.h"
+#include "mds/coordination/locks/lock_table.h"
+#include "mds/coordination/sessions/session_table.h"
+#include "mds/replica/net/wire.h"
+#include "mds/state/namespace/namespace.h"
 #include "refusal.h"
 #include "striping/layout_record.h"
 #include "trainfs/base/space.h"

@@ -6,8 +6,8 @@
 #include <memory>
 #include <utility>
 
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
 
 namespace trainfs::sim {
 namespace {

@@ -10,7 +10,7 @@
 #include "lib/cpp/mem_store.h"
 #include "lib/cpp/seed.h"
 #include "mds/base/condition.h"
-#include "mds/log/replica_storage.h"
+#include "mds/replica/log/replica_storage.h"
 
 namespace trainfs::sim {
 

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "lib/cpp/store_problems.h"
-#include "mds/fsck/name_check.h"
-#include "mds/namespace/inodes.h"
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
+#include "mds/maintenance/fsck/name_check.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
 #include "sim/client.h"
 #include "sim/event_loop.h"
 #include "sim/history.h"

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <utility>
 
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
 #include "sim/stream.h"
 
 namespace trainfs::sim {

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "mds/base/precise_timer.h"
-#include "mds/raft/replica.h"
-#include "mds/rpc/server.h"
+#include "mds/replica/raft/replica.h"
+#include "mds/server/rpc/server.h"
 #include "sim/disk.h"
 #include "sim/world.h"
 

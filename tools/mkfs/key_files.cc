@@ -10,8 +10,8 @@
 
 #include "auth/key_file.h"
 #include "mds/base/system.h"
-#include "mds/keys/first_keys.h"
-#include "mds/keys/offline_keys.h"
+#include "mds/server/keys/first_keys.h"
+#include "mds/server/keys/offline_keys.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs {

@@ -1,5 +1,5 @@
 // Changes of the name space that mean the same to a client and to the MDS (wire: mds.capnp, Operation). Plain
-// values. What the MDS has to add to a change before it can be applied is in src/mds/model/command.h.
+// values. What the MDS has to add to a change before it can be applied is in src/mds/state/model/command.h.
 #pragma once
 
 #include <algorithm>

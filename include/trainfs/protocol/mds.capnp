@@ -19,7 +19,7 @@ const releasesMax :UInt32 = 256;
 const grantsMax :UInt32 = 256;
 
 interface Mds {
-  # The bootstrap interface of every MDS. src/mds/admission/method_rights.cc says who may call each method; where a comment
+  # The bootstrap interface of every MDS. src/mds/server/admission/method_rights.cc says who may call each method; where a comment
   # below names ports, it describes connections without a key. A refusal is EPERM, or an exception if the method has no `error`.
 
   hello @0 (protocolVersion :UInt32, highestLevel :UInt32, expected :Replicas.FileSystemId, policyVersion :UInt64)

@@ -47,7 +47,7 @@ interface Replica {
 struct Letter {
   sent @0 :Moment;
   heard @1 :Moment;          # `sent` of the last letter that the sender has got from the receiver as its leader
-  head @2 :Data;             # src/mds/raft/consensus_message.cc
+  head @2 :Data;             # src/mds/replica/raft/consensus_message.cc
   entries @3 :List(LogEntry);
   known @4 :KnownIdentity;   # in the first message of a connection, and after each change
 }

@@ -5,7 +5,7 @@
 #include <system_error>
 #include <utility>
 
-#include "base/ring_backend.h"
+#include "base/io/ring_backend.h"
 #include "process/disk_monitor.h"
 #include "trainfs/base/io_backend.h"
 

@@ -6,7 +6,7 @@
 #include <functional>
 #include <optional>
 
-#include "base/disk_threads.h"
+#include "base/io/disk_threads.h"
 #include "oss/loop/disk_queue.h"
 #include "oss/store/ost.h"
 

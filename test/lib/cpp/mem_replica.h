@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "mds/log/batch.h"
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
-#include "mds/raft/replica.h"
+#include "mds/replica/log/batch.h"
+#include "mds/replica/raft/replica.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
 
 namespace trainfs::mds {
 

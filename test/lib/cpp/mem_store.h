@@ -7,7 +7,7 @@
 #include <mutex>
 #include <string>
 
-#include "mds/store/store.h"
+#include "mds/state/store/store.h"
 
 namespace trainfs::mds {
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "mds/model/command.h"
+#include "mds/state/model/command.h"
 #include "striping/placement.h"
 
 namespace trainfs::mds {

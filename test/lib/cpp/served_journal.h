@@ -8,7 +8,7 @@
 #include <string>
 
 #include "lib/cpp/mem_replica.h"
-#include "mds/log/journal_writer.h"
+#include "mds/replica/log/journal_writer.h"
 
 namespace trainfs::mds {
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "mds/log/journal_writer.h"
-#include "mds/ops/state_machine.h"
+#include "mds/replica/log/journal_writer.h"
+#include "mds/state/ops/state_machine.h"
 
 namespace trainfs::mds {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "mds/fsck/store_check.h"
+#include "mds/maintenance/fsck/store_check.h"
 
 namespace trainfs::mds {
 

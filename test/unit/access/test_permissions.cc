@@ -17,8 +17,8 @@
 #include "auth/grants.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
-#include "mds/access/caller.h"
-#include "mds/model/acl.h"
+#include "mds/server/access/caller.h"
+#include "mds/state/model/acl.h"
 #include "protocol/permissions.h"
 #include "trainfs/protocol/acl_names.h"
 

@@ -1,6 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "mds/chains/adoption.h"
+#include "mds/cluster/chains/adoption.h"
 
 using namespace trainfs;
 using namespace trainfs::mds::chains;

@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "base/disk_threads.h"
+#include "base/io/disk_threads.h"
 #include "lib/cpp/temp_dir.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/base/ring.h"

@@ -1,12 +1,12 @@
 // The rules for keys that depend on time, on repeated requests, or on thousands of keys.
-#include "mds/keys/key_table.h"
+#include "mds/server/keys/key_table.h"
 
 #include "auth/key_file.h"
 #include "lib/cpp/seed.h"
 #include "mds/base/system.h"
-#include "mds/keys/keyring_sync.h"
-#include "mds/keys/offline_keys.h"
-#include "mds/model/keys.h"
+#include "mds/server/keys/keyring_sync.h"
+#include "mds/server/keys/offline_keys.h"
+#include "mds/state/model/keys.h"
 #include "unit/mds/fixture.h"
 
 namespace trainfs::mds {

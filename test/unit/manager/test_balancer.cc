@@ -10,7 +10,7 @@
 #include "manager/core/source.h"
 #include "manager/space/balancer.h"
 #include "manager/space/candidates.h"
-#include "mds/manager/job_record.h"
+#include "mds/maintenance/manager/job_record.h"
 #include "striping/layout.h"
 #include "striping/stripe_bytes.h"
 

@@ -1,5 +1,5 @@
 // What becomes of ACLs and modes: tables of values, and random changes against a small model.
-#include "mds/model/acl.h"
+#include "mds/state/model/acl.h"
 
 #include <algorithm>
 #include <map>

@@ -2,7 +2,7 @@
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/namespace/inodes.h"
+#include "mds/state/namespace/inodes.h"
 
 namespace trainfs::mds {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "mds/chains/supervisor.h"
+#include "mds/cluster/chains/supervisor.h"
 
 namespace trainfs::mds::chains {
 namespace {

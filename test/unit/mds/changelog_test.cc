@@ -1,7 +1,7 @@
-#include "mds/namespace/changelog.h"
+#include "mds/state/accounting/changelog.h"
 
 #include "fixture.h"
-#include "mds/model/keys.h"
+#include "mds/state/model/keys.h"
 
 namespace trainfs::mds {
 namespace {

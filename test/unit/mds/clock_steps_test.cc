@@ -2,8 +2,8 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "fixture.h"
-#include "mds/namespace/inode_numbers.h"
-#include "mds/namespace/quota.h"
+#include "mds/state/accounting/quota.h"
+#include "mds/state/namespace/inode_numbers.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,7 +1,7 @@
-#include "mds/namespace/cluster_config.h"
+#include "mds/state/settings/cluster_config.h"
 
 #include "fixture.h"
-#include "mds/model/keys.h"
+#include "mds/state/model/keys.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,7 +1,7 @@
 #include "fixture.h"
-#include "mds/model/keys.h"
-#include "mds/namespace/inode_numbers.h"
-#include "mds/namespace/inodes.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/inode_numbers.h"
+#include "mds/state/namespace/inodes.h"
 
 namespace trainfs::mds {
 

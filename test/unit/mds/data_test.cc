@@ -1,8 +1,8 @@
 // Data that is on the MDT: what is written is there, as long as the file is.
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/namespace/inodes.h"
-#include "mds/namespace/quota.h"
+#include "mds/state/accounting/quota.h"
+#include "mds/state/namespace/inodes.h"
 
 namespace trainfs::mds {
 namespace {

@@ -5,8 +5,8 @@
 #include <set>
 
 #include "fixture.h"
-#include "mds/model/keys.h"
-#include "mds/namespace/directory.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/directory.h"
 
 namespace trainfs::mds {
 namespace {

@@ -11,9 +11,9 @@
 #include <string_view>
 
 #include "lib/cpp/mem_store.h"
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
-#include "mds/store/lmdb_store.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
+#include "mds/state/store/lmdb_store.h"
 #include "striping/placement.h"
 
 namespace trainfs::mds {

@@ -1,5 +1,5 @@
 #include "fixture.h"
-#include "mds/namespace/inodes.h"
+#include "mds/state/namespace/inodes.h"
 #include "striping/layout_text.h"
 
 namespace trainfs::mds {

@@ -1,4 +1,4 @@
-#include "mds/session/lease_table.h"
+#include "mds/coordination/leases/lease_table.h"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

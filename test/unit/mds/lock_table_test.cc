@@ -1,5 +1,5 @@
 // The table of locks by hand, and against a model that keeps a word per byte.
-#include "mds/session/lock_table.h"
+#include "mds/coordination/locks/lock_table.h"
 
 #include <array>
 #include <catch2/catch_test_macros.hpp>

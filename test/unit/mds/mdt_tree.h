@@ -9,13 +9,13 @@
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/model/command_record.h"
-#include "mds/namespace/directory.h"
-#include "mds/namespace/inode_acls.h"
-#include "mds/namespace/names.h"
-#include "mds/txn/joint_plan.h"
-#include "mds/txn/parts.h"
-#include "mds/txn/stripes_part.h"
+#include "mds/state/model/command_record.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inode_acls.h"
+#include "mds/state/namespace/names.h"
+#include "mds/state/txn/joint_plan.h"
+#include "mds/state/txn/parts.h"
+#include "mds/state/txn/stripes_part.h"
 
 namespace trainfs::mds {
 

@@ -8,8 +8,8 @@
 #include "fixture.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/namespace/changelog.h"
-#include "mds/namespace/names.h"
+#include "mds/state/accounting/changelog.h"
+#include "mds/state/namespace/names.h"
 #include "reference_model.h"
 
 namespace trainfs::mds {

@@ -1,8 +1,8 @@
 // Moves and layout extensions in the state machine.
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/namespace/inodes.h"
-#include "mds/namespace/moves.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/moves.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 

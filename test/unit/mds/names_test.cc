@@ -1,4 +1,4 @@
-#include "mds/namespace/names.h"
+#include "mds/state/namespace/names.h"
 
 #include <kj/exception.h>
 
@@ -6,7 +6,7 @@
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/model/records.h"
+#include "mds/state/model/records.h"
 
 namespace trainfs::mds {
 namespace {

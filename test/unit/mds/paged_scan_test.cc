@@ -1,4 +1,4 @@
-#include "mds/namespace/paged_scan.h"
+#include "mds/state/namespace/paged_scan.h"
 
 #include <sys/stat.h>
 
@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "lib/cpp/mem_store.h"
-#include "mds/model/keys.h"
+#include "mds/state/model/keys.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -1,11 +1,11 @@
-#include "mds/namespace/quota.h"
+#include "mds/state/accounting/quota.h"
 
 #include <linux/fs.h>
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,8 +1,8 @@
 #include <kj/exception.h>
 
 #include "fixture.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
 #include "striping/layout_record.h"
 #include "trainfs/protocol/acl_names.h"
 

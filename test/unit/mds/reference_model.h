@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "mds/model/command.h"
+#include "mds/state/model/command.h"
 
 namespace trainfs::mds {
 

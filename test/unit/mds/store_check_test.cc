@@ -1,5 +1,5 @@
 // That each kind of damage is found: every other test only sees stores that are sound.
-#include "mds/fsck/store_check.h"
+#include "mds/maintenance/fsck/store_check.h"
 
 #include <functional>
 #include <random>
@@ -7,11 +7,11 @@
 #include "fixture.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
-#include "mds/namespace/inode_numbers.h"
-#include "mds/namespace/inodes.h"
-#include "mds/namespace/quota.h"
+#include "mds/state/accounting/quota.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/namespace/inode_numbers.h"
+#include "mds/state/namespace/inodes.h"
 #include "striping/layout_record.h"
 
 namespace trainfs::mds {

@@ -1,8 +1,8 @@
 // Files that are made without a name (O_TMPFILE), and get one, or go.
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/namespace/changelog.h"
-#include "mds/namespace/names.h"
+#include "mds/state/accounting/changelog.h"
+#include "mds/state/namespace/names.h"
 
 namespace trainfs::mds {
 namespace {

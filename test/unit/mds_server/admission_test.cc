@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "fixture.h"
-#include "mds/admission/connection_limit.h"
-#include "mds/net/message_queue.h"
+#include "mds/replica/net/message_queue.h"
+#include "mds/server/admission/connection_limit.h"
 #include "trainfs/protocol/connect.h"
 
 using namespace trainfs;

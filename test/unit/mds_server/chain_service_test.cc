@@ -4,9 +4,9 @@
 #include <memory>
 
 #include "fixture.h"
-#include "mds/ops/state_machine.h"
-#include "mds/replication/chain_follower.h"
-#include "mds/service/core.h"
+#include "mds/cluster/replication/chain_follower.h"
+#include "mds/server/service/core.h"
+#include "mds/state/ops/state_machine.h"
 #include "protocol/hello.h"
 #include "protocol/map_update.h"
 

@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "mds/namespace/changelog.h"
+#include "mds/state/accounting/changelog.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

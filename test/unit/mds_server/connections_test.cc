@@ -5,7 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "mds/net/peer_stream.h"
+#include "mds/replica/net/peer_stream.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

@@ -2,7 +2,7 @@
 // not flushed, killed at any moment: what was committed is everywhere the same, for ever, and when
 // the trouble is over they go on. TRAINFS_SCHEDULES=100000 is the long form, TRAINFS_SEED replays
 // one.
-#include "mds/raft/consensus.h"
+#include "mds/replica/raft/consensus.h"
 
 #include <catch2/catch_test_macros.hpp>
 #include <deque>
@@ -12,7 +12,7 @@
 
 #include "lib/cpp/long_form.h"
 #include "lib/cpp/seed.h"
-#include "mds/raft/consensus_message.h"
+#include "mds/replica/raft/consensus_message.h"
 
 using namespace trainfs::mds;
 using trainfs::test::Random;

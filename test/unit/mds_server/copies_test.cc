@@ -3,7 +3,7 @@
 #include <deque>
 
 #include "fixture.h"
-#include "mds/service/core.h"
+#include "mds/server/service/core.h"
 #include "trainfs/protocol/changes.h"
 
 using namespace trainfs;

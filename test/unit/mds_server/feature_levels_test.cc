@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "mds/model/command_record.h"
+#include "mds/state/model/command_record.h"
 #include "protocol/hello.h"
 
 using namespace trainfs;

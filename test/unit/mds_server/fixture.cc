@@ -7,8 +7,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 
-#include "mds/net/wire.h"
-#include "mds/ops/state_machine.h"
+#include "mds/replica/net/wire.h"
+#include "mds/state/ops/state_machine.h"
 #include "protocol/lock_wire.h"
 #include "protocol/reclaim_wire.h"
 #include "striping/layout.h"

@@ -16,7 +16,7 @@
 #include "lib/cpp/mem_replica.h"
 #include "lib/cpp/mem_store.h"
 #include "mds.capnp.h"
-#include "mds/rpc/server.h"
+#include "mds/server/rpc/server.h"
 
 namespace trainfs::mds::test {
 

@@ -5,11 +5,11 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "lib/cpp/mem_store.h"
-#include "mds/log/identity_file.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
-#include "mds/ops/state_machine.h"
-#include "mds/raft/identity_keeper.h"
+#include "mds/replica/log/identity_file.h"
+#include "mds/replica/raft/identity_keeper.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/ops/state_machine.h"
 #include "protocol/identity_choice.h"
 #include "trainfs/base/codec.h"
 

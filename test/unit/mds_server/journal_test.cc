@@ -1,5 +1,5 @@
 // What recovery finds in the log, what it refuses, and a store that is full.
-#include "mds/log/journal.h"
+#include "mds/replica/log/journal.h"
 
 #include <kj/async-io.h>
 #include <sys/mount.h>
@@ -15,9 +15,9 @@
 #include "lib/cpp/served_journal.h"
 #include "lib/cpp/store_problems.h"
 #include "lib/cpp/temp_dir.h"
-#include "mds/model/command_record.h"
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
+#include "mds/state/model/command_record.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

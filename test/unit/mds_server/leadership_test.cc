@@ -1,4 +1,4 @@
-#include "mds/service/leadership.h"
+#include "mds/server/service/leadership.h"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,9 +1,9 @@
 // What MDTs do not agree on, after one of them was replaced by an older copy, is put right, and no
 // file is lost.
-#include "mds/multi_mdt/mend_plan.h"
+#include "mds/coordination/multi_mdt/mend_plan.h"
 
 #include "lib/cpp/seed.h"
-#include "mds/namespace/inode_numbers.h"
+#include "mds/state/namespace/inode_numbers.h"
 #include "unit/mds/mdt_tree.h"
 
 namespace trainfs::mds {

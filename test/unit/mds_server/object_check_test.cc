@@ -4,8 +4,8 @@
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/namespace/directory.h"
-#include "mds/namespace/inodes.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inodes.h"
 #include "trainfs/protocol/object_id.h"
 
 using namespace trainfs;

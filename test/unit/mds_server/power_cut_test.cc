@@ -21,10 +21,10 @@
 #include "lib/cpp/served_replicas.h"
 #include "lib/cpp/store_problems.h"
 #include "lib/cpp/temp_dir.h"
-#include "mds/log/batch.h"
-#include "mds/model/keys.h"
-#include "mds/namespace/namespace.h"
-#include "mds/ops/state_machine.h"
+#include "mds/replica/log/batch.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
 #include "striping/placement.h"
 
 using namespace trainfs;

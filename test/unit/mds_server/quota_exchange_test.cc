@@ -1,10 +1,10 @@
 // Two MDTs on one event loop tell each other of limits, and of what is used.
-#include "mds/multi_mdt/quota_exchange.h"
+#include "mds/coordination/multi_mdt/quota_exchange.h"
 
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "mds/model/keys.h"
+#include "mds/state/model/keys.h"
 
 namespace trainfs::mds::test {
 namespace {

@@ -1,5 +1,5 @@
 // A replica without others: how commands become entries, and what is refused.
-#include "mds/raft/replica.h"
+#include "mds/replica/raft/replica.h"
 
 #include <kj/async-io.h>
 #include <kj/debug.h>
@@ -11,9 +11,9 @@
 #include "lib/cpp/mem_replica.h"
 #include "lib/cpp/mem_store.h"
 #include "lib/cpp/temp_dir.h"
-#include "mds/log/journal_writer.h"
-#include "mds/raft/raft_library.h"
-#include "mds/store/lmdb_store.h"
+#include "mds/replica/log/journal_writer.h"
+#include "mds/replica/raft/raft_library.h"
+#include "mds/state/store/lmdb_store.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

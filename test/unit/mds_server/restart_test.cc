@@ -4,8 +4,8 @@
 
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
-#include "mds/ops/state_machine.h"
-#include "mds/rpc/mds_rpc.h"
+#include "mds/server/rpc/mds_rpc.h"
+#include "mds/state/ops/state_machine.h"
 
 using namespace trainfs;
 using namespace trainfs::mds;

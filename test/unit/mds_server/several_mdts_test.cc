@@ -5,7 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "fixture.h"
-#include "mds/namespace/inodes.h"
+#include "mds/state/namespace/inodes.h"
 
 namespace trainfs::mds::test {
 namespace {

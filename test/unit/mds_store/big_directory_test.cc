@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "lib/cpp/long_form.h"
-#include "mds/model/keys.h"
+#include "mds/state/model/keys.h"
 #include "unit/mds/fixture.h"
 
 namespace trainfs::mds {

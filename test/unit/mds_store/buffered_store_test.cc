@@ -1,5 +1,5 @@
 // What waits in memory above a store: nobody can tell, but for how often that one is written.
-#include "mds/store/buffered_store.h"
+#include "mds/state/store/buffered_store.h"
 
 #include <kj/debug.h>
 

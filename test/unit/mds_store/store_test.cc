@@ -4,9 +4,9 @@
 #include <thread>
 
 #include "lib/cpp/eventually.h"
-#include "mds/model/keys.h"
-#include "mds/model/records.h"
-#include "mds/store/buffered_store.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/store/buffered_store.h"
 #include "unit/mds/fixture.h"
 
 namespace trainfs::mds {

@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "activity/wire.h"
-#include "mds/activity/activity_table.h"
+#include "mds/server/activity/activity_table.h"
 
 namespace {
 

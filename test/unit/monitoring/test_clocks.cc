@@ -4,7 +4,7 @@
 
 #include "admin/health/clock_health.h"
 #include "mds/base/leader_clock.h"
-#include "mds/service/clock_vote.h"
+#include "mds/server/service/clock_vote.h"
 
 namespace trainfs {
 namespace {

@@ -5,7 +5,7 @@
 #include "client/activity/limiter.h"
 #include "fuse_client/throttle/throttle.h"
 #include "lib/cpp/seed.h"
-#include "mds/activity/limit_shares.h"
+#include "mds/server/activity/limit_shares.h"
 
 namespace {
 

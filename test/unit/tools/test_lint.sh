@@ -137,12 +137,12 @@ exempt() { # FILE LINE...
   put "$@"
   echo "$1" >>tools/dev/lint/exempt.txt
 }
-exempt src/mds/rpc/server.h ''
+exempt src/mds/server/rpc/server.h ''
 exempt src/mds/base/condition.h ''
-exempt src/oss/loop/task.h '#include "mds/rpc/server.h"'
+exempt src/oss/loop/task.h '#include "mds/server/rpc/server.h"'
 exempt include/trainfs/base/timer.h '#include <kj/async.h>'
-exempt src/mds/ops/op_link.cc '#include "mds/rpc/server.h"' '#include "../rpc/server.h"' \
-  '# include <mds/ops/../rpc/server.h>' '#include "trainfs/base/timer.h"' '#include "mds/base/condition.h"'
+exempt src/mds/state/ops/names/op_link.cc '#include "mds/server/rpc/server.h"' '#include "../../../server/rpc/server.h"' \
+  '# include <mds/state/ops/../../server/rpc/server.h>' '#include "trainfs/base/timer.h"' '#include "mds/base/condition.h"'
 exempt src/client/client.h '#include <fuse3/fuse_lowlevel.h>'
 lint 1
 for line in 1 2 3; do reports "op_link.cc:$line: .*higher layer"; done

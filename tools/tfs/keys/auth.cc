@@ -12,7 +12,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/services/key_client.h"
 #include "auth/key_file.h"
-#include "mds/keys/first_keys.h"
+#include "mds/server/keys/first_keys.h"
 #include "tfs/keys/auth_survey.h"
 #include "tfs/keys/key_commands.h"
 #include "tfs/keys/key_options.h"

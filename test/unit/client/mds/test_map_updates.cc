@@ -16,7 +16,7 @@
 #include "client/mds/mds_session.h"
 #include "client/mds/session/map_receiver.h"
 #include "lib/cpp/seed.h"
-#include "mds/cluster/map_history.h"
+#include "mds/cluster/map/map_history.h"
 
 namespace trainfs::client {
 

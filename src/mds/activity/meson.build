@@ -1,1 +1,0 @@
-mds_activity_sources = files('activity_table.cc', 'limit_shares.cc')

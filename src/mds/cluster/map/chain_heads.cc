@@ -1,0 +1,88 @@
+#include "mds/cluster/map/chain_heads.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+
+namespace trainfs::mds {
+namespace {
+
+bool isActiveOst(const OstTable& osts, uint32_t index) {
+  const Ost* ost = osts.find(index);
+  return ost != nullptr && ost->active;
+}
+
+// After a failover, an OST that has yet to find the new leader is not down.
+bool isDownOst(const OstTable& osts, uint32_t index) {
+  const Ost* ost = osts.find(index);
+  return ost != nullptr && !ost->active && !ost->awaited;
+}
+
+}  // namespace
+
+std::optional<ChainHead> headOf(const OstTable& osts, ChainId chain) {
+  ChainHead head{.chain = chain, .ost = chain.value};
+  if (isReplicated(chain)) {
+    const ChainRow* row = osts.chain(chain);
+    if (row == nullptr || row->head() == nullptr) return std::nullopt;
+    head.epoch = row->epoch;
+    head.ost = row->head()->ost;
+  }
+  if (!isActiveOst(osts, head.ost)) return std::nullopt;
+  head.registration = osts.find(head.ost)->registration;
+  return head;
+}
+
+rpc::OssControl::Client controlOf(OstTable& osts, const ChainHead& head) {
+  auto control = osts.control(head.ost);
+  return kj::mv(KJ_REQUIRE_NONNULL(control, "the OST is not active", head.ost));
+}
+
+bool isChainLost(const OstTable& osts, ChainId chain) {
+  if (!isReplicated(chain)) return osts.isLost(chain.value);
+  const ChainRow* row = osts.chain(chain);
+  return row != nullptr && std::ranges::all_of(row->members, [&](const ChainMember& member) {
+           return osts.isLost(member.ost);
+         });
+}
+
+// While a serving member is up, it takes over as soon as the dead head's lease has expired.
+bool isChainDown(const OstTable& osts, ChainId chain) {
+  if (isChainLost(osts, chain)) return false;
+  if (!isReplicated(chain)) return isDownOst(osts, chain.value);
+  const ChainRow* row = osts.chain(chain);
+  return row != nullptr && std::ranges::all_of(row->members, [&](const ChainMember& member) {
+           return !member.serves() || isDownOst(osts, member.ost);
+         });
+}
+
+bool takesChanges(const OstTable& osts, ChainId chain) {
+  const auto head = headOf(osts, chain);
+  if (!head || !osts.find(head->ost)->isWritable()) return false;
+  if (!isReplicated(chain)) return true;
+  const ChainRow* row = osts.chain(chain);
+  if (!row->isWritable()) return false;
+  return std::ranges::none_of(row->members, [&](const ChainMember& member) {
+    return member.serves() && isDownOst(osts, member.ost);
+  });
+}
+
+kj::Promise<void> headChanged(OstTable& osts, ChainId chain) {
+  if (!isReplicated(chain)) return osts.changed(chain.value);
+  auto changed = osts.chainChanged(chain);
+  const ChainRow* row = osts.chain(chain);
+  if (row == nullptr) return changed;
+  for (const ChainMember& member : row->members)
+    changed = changed.exclusiveJoin(osts.changed(member.ost));
+  return changed;
+}
+
+kj::Promise<void> headReplaced(OstTable& osts, ChainHead head) {
+  while (headOf(osts, head.chain) == head) co_await headChanged(osts, head.chain);
+}
+
+std::string describeChain(ChainId chain) {
+  return isReplicated(chain) ? "chain " + chainName(chain) : "OST " + std::to_string(chain.value);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,77 @@
+// Keeps the cluster map of every connected client current. Updates go out in paced rounds, at most
+// one is in flight per client, and each distinct update is encoded once for all clients. Owned by
+// the MDS event loop.
+#pragma once
+
+#include <capnp/message.h>
+#include <kj/async.h>
+#include <kj/timer.h>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "mds.capnp.h"
+#include "mds/base/condition.h"
+#include "mds/cluster/map/map_history.h"
+#include "trainfs/types.h"
+
+namespace trainfs::mds {
+
+class MapPublisher {
+ public:
+  // Keeps a map alive that a reply refers to instead of containing a copy. Each connection has one,
+  // and keeps it for as long as it can send.
+  using Pin = std::shared_ptr<const void>;
+
+  // `tasks` must be dropped before this object.
+  MapPublisher(const MapHistory& history, kj::Timer& timer, kj::TaskSet& tasks)
+      : history_(history), timer_(timer), tasks_(tasks) {}
+
+  // Puts the map into the reply to `request`, and sends later changes to the request's callback.
+  void subscribe(SessionId session, rpc::SessionRequest::Reader request,
+                 rpc::SessionOpened::Builder reply, Pin& pin);
+  void unsubscribe(SessionId session) { subscribers_.erase(session.value); }
+
+  // The map has a new version.
+  void publish();
+  // Runs as long as the server does.
+  kj::Promise<void> run();
+
+ private:
+  struct Subscriber {
+    SessionId session;
+    rpc::ClientCallback::Client callback;
+    bool takesUpdates = false;
+    uint64_t version = 0;  // that the client has; 0: it needs a whole map
+    bool busy = false;     // an update is in flight
+  };
+  // What a client has: all of a version, or only its OST addresses.
+  enum class Base { kVersion, kAddresses };
+  struct Encoded {
+    explicit Encoded(kj::ArrayPtr<const kj::byte> changes);
+    kj::Array<capnp::word> words;  // padded with zeros, as a segment of a message must be
+    capnp::Data::Reader bytes;     // in `words`
+  };
+
+  kj::Promise<void> sendRound();
+  kj::Promise<void> push(std::shared_ptr<Subscriber> subscriber);
+  kj::Promise<void> send(Subscriber& subscriber);
+  void fillUpdate(Base base, uint64_t version, rpc::MapUpdate::Builder out, Pin* pin = nullptr);
+  rpc::ClusterMap::Reader wholeMap();
+  void dropStaleEncodings();
+
+  const MapHistory& history_;
+  kj::Timer& timer_;
+  kj::TaskSet& tasks_;
+  std::map<uint64_t, std::shared_ptr<Subscriber>> subscribers_;  // by session
+  bool roundWanted_ = false;
+  Condition work_;
+
+  uint64_t encodedVersion_ = 0;  // that the encodings below lead to
+  std::map<std::pair<Base, uint64_t>, std::shared_ptr<const Encoded>> encodedChanges_;
+  kj::Own<capnp::MallocMessageBuilder> encodedMap_;  // for clients that take no updates
+};
+
+}  // namespace trainfs::mds

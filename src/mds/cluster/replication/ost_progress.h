@@ -1,0 +1,46 @@
+// The progress of resyncs and scrubs, as the OSTs have last reported it to this leader of MDT0.
+// Owned by the MDS event loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "mds/cluster/map/cluster_map.h"
+#include "oss.capnp.h"
+
+namespace trainfs::mds {
+
+class OstProgress {
+ public:
+  // See ResyncProgress in oss.capnp.
+  struct Resync {
+    uint32_t chain = 0, epoch = 0;
+    uint64_t objectsDone = 0, objectsTotal = 0, bytesSent = 0;
+    uint32_t seconds = 0;
+    uint64_t objectsStuck = 0;
+  };
+
+  explicit OstProgress(const OstTable& osts) : osts_(osts) {}
+
+  void take(uint32_t ost, rpc::OstStats::Reader stats);
+  // Those of the chains' current epochs, by ascending chain.
+  std::vector<Resync> resyncs() const;
+  void encodeResyncs(rpc::ReplicationStatus::Builder out) const;
+  void encodeScrub(uint32_t ost, rpc::OstReplication::Builder out) const;
+
+ private:
+  struct Scrub {
+    bool running = false;
+    int64_t startedSeconds = 0, finishedSeconds = 0;
+    uint64_t objectsDone = 0, objectsTotal = 0, bytesDone = 0, repaired = 0, corrupt = 0;
+    std::vector<std::string> corruptObjects;
+  };
+
+  const OstTable& osts_;
+  std::map<uint32_t, Resync> resyncs_;  // by chain
+  std::map<uint32_t, Scrub> scrubs_;    // by OST
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,137 @@
+#include "mds/cluster/services/reaper.h"
+
+#include <algorithm>
+
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/shares.h"
+#include "striping/layout.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::mds {
+
+void Reaper::kick() {
+  kicked_ = true;
+  work_.notify();
+}
+
+kj::Promise<void> Reaper::run() {
+  kj::Duration backoff = options_.retryDelay;
+  for (;;) {
+    kicked_ = false;
+    const bool keepsSome = co_await releaseOverdue();
+    Lap lap = co_await goOverAll();
+    if (!lap.left) {
+      backoff = options_.retryDelay;
+      if (!kicked_ && keepsSome)
+        co_await work_.wait().exclusiveJoin(timer_.afterDelay(kReapBackoffMax));
+      else if (!kicked_)
+        co_await work_.wait();
+      co_await timer_.afterDelay(kReapGathering);
+      continue;
+    }
+    // An OST is away: its coming back, or time, may help. New garbage waits with the old: a lap for
+    // each new record would look at all that is left again.
+    co_await osts_.changed().exclusiveJoin(timer_.afterDelay(backoff));
+    backoff = lap.reaped ? options_.retryDelay : std::min(2 * backoff, kReapBackoffMax);
+  }
+}
+
+kj::Promise<bool> Reaper::releaseOverdue() {
+  while (!keysOf(*store_.snapshot(), kReplacedPrefix, 1).empty()) {
+    if (keepsReplaced(*store_.snapshot(), clock_.forExpiry())) co_return true;
+    ReleaseReplacedOp op{keysOf(*store_.snapshot(), kReplacedPrefix, kReleasedAtOnce)};
+    if ((co_await commands_.run(std::move(op))).error != 0) co_return true;
+  }
+  co_return false;
+}
+
+kj::Promise<Reaper::Lap> Reaper::goOverAll() {
+  Lap lap;
+  for (std::optional<Garbage> last;;) {
+    Round round = plan(last, lap);
+    if (round.files.empty()) {
+      co_await kj::evalLast([] {});  // the lap may be long, and others use this loop
+    } else {
+      co_await reap(std::move(round), lap);
+    }
+    if (!last) co_return lap;
+  }
+}
+
+// The records behind `last`, which moves on; none: there are no more.
+Reaper::Round Reaper::plan(std::optional<Garbage>& last, Lap& lap) {
+  Round round;
+  auto files = garbage(*store_.snapshot(), kReapFilesPerRound, last ? &*last : nullptr);
+  last = files.size() < kReapFilesPerRound ? std::nullopt : std::optional(files.back());
+  for (auto& file : files) {
+    auto objects = striping::objectsOf(file.inode, file.layout, false);
+    std::erase_if(objects, [&](auto& placed) { return isChainLost(osts_, placed.chain); });
+    bool reachable = std::all_of(objects.begin(), objects.end(), [&](auto& placed) {
+      return takesChanges(osts_, placed.chain) && !lap.failed.contains(placed.chain.value);
+    });
+    if (!reachable) {
+      lap.left = true;
+      continue;
+    }
+    for (auto& placed : objects) round.byChain[placed.chain.value].push_back(placed.object);
+    round.files.push_back(std::move(file));
+  }
+  return round;
+}
+
+// Removes the record of each file whose objects are all gone.
+kj::Promise<void> Reaper::reap(Round round, Lap& lap) {
+  auto calls = kj::heapArrayBuilder<kj::Promise<void>>(round.byChain.size());
+  for (auto& [chain, objects] : round.byChain)
+    calls.add(destroyOn({chain}, std::move(objects), lap));
+  co_await kj::joinPromises(calls.finish());
+
+  auto hasFailed = [&](ChainId chain) { return lap.failed.contains(chain.value); };
+  lap.left |= 0 != std::erase_if(round.files, [&](const Garbage& file) {
+    return std::ranges::any_of(file.layout.components, [&](const Component& component) {
+      return std::ranges::any_of(component.chains, hasFailed);
+    });
+  });
+  if (round.files.empty()) co_return;
+  auto forgotten = kj::heapArrayBuilder<kj::Promise<Outcome>>(round.files.size());
+  for (auto& file : round.files)
+    forgotten.add(commands_.run(ReapedOp{file.inode, file.layout.generation}));
+  co_await kj::joinPromises(forgotten.finish());
+  spdlog::debug("destroyed the objects of {} files", round.files.size());
+  lap.reaped = true;
+}
+
+kj::Promise<void> Reaper::destroyOn(ChainId chain, std::vector<ObjectId> objects, Lap& lap) {
+  try {
+    if (const auto head = headOf(osts_, chain)) {
+      co_await whileHead(osts_, *head, destroy(controlOf(osts_, *head), timer_, objects, *head));
+      co_return;
+    }
+  } catch (const kj::Exception& e) {
+    // A replicated chain refuses calls for a moment in every new epoch.
+    spdlog::log(isReplicated(chain) ? spdlog::level::debug : spdlog::level::warn,
+                "cannot destroy objects on {} yet: {}", describeChain(chain), words(e));
+  }
+  lap.failed.insert(chain.value);
+}
+
+kj::Promise<void> Reaper::destroy(rpc::OssControl::Client control, kj::Timer& timer,
+                                  const std::vector<ObjectId>& objects, ChainHead head) {
+  const auto timeout = isReplicated(head.chain) ? kChainDestroyTimeout : kDestroyTimeout;
+  for (size_t begin = 0; begin < objects.size(); begin += kReapObjectsPerCall) {
+    size_t count = std::min(kReapObjectsPerCall, objects.size() - begin);
+    auto request = control.destroyRequest();
+    head.address(request);
+    auto list = request.initObjects(count);
+    for (size_t i = 0; i < count; ++i) {
+      auto id = encodeObjectId(objects[begin + i]);
+      list.set(i, kj::arrayPtr(id.data(), id.size()));
+    }
+    co_await timer.timeoutAfter(timeout, request.send().ignoreResult());
+  }
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,79 @@
+// Destroys the objects of files that are gone, then forgets the record that says so.
+// Works through the garbage records of the store, round by round, one round at a time: that bounds
+// its rate and its memory. Owned by the MDS event loop.
+#pragma once
+
+#include <kj/timer.h>
+
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "mds/cluster/map/chain_heads.h"
+#include "mds/cluster/map/cluster_map.h"
+#include "mds/cluster/services/own_commands.h"
+#include "mds/state/store/store.h"
+
+namespace trainfs::mds {
+
+inline constexpr size_t kReapFilesPerRound = 256;
+// Objects in one call to an OST; a round's share of one OST goes in several calls, one after the
+// other.
+inline constexpr size_t kReapObjectsPerCall = 1024;
+// How long the first file waits for others: whoever removes one mostly removes more, and each round
+// costs the OSTs and the log a flush.
+inline constexpr kj::Duration kReapGathering = 100 * kj::MILLISECONDS;
+inline constexpr kj::Duration kDestroyTimeout = 60 * kj::SECONDS;
+// A replicated chain can wait for other OSTs, and the next round waits for it.
+inline constexpr kj::Duration kChainDestroyTimeout = 15 * kj::SECONDS;
+inline constexpr kj::Duration kReapBackoffMax = 30 * kj::SECONDS;
+
+class Reaper {
+ public:
+  Reaper(Store& store, OwnCommands& commands, OstTable& osts, LeaderClock& clock,
+         kj::Timer& timer, const ServerOptions& options)
+      : store_(store),
+        commands_(commands),
+        osts_(osts),
+        clock_(clock),
+        timer_(timer),
+        options_(options) {}
+
+  // A commit may have made garbage.
+  void kick();
+  // What these name is gone afterwards, durably. Without `head`: only from that OST.
+  static kj::Promise<void> destroy(rpc::OssControl::Client control, kj::Timer& timer,
+                                   const std::vector<ObjectId>& objects, ChainHead head = {});
+  // Runs as long as the server does.
+  kj::Promise<void> run();
+
+ private:
+  // Over all records, so that files of an OST that is away hide none behind them.
+  struct Lap {
+    bool reaped = false, left = false;  // some were
+    std::set<uint32_t> failed;          // chains that are not called again in this lap
+  };
+  kj::Promise<Lap> goOverAll();
+  // Makes replaced objects garbage if checkpoints have stopped. True: some are still kept.
+  kj::Promise<bool> releaseOverdue();
+
+  struct Round {
+    std::vector<Garbage> files;                         // whose chains all take changes
+    std::map<uint32_t, std::vector<ObjectId>> byChain;  // their objects
+  };
+  Round plan(std::optional<Garbage>& last, Lap& lap);
+  kj::Promise<void> reap(Round round, Lap& lap);
+  kj::Promise<void> destroyOn(ChainId chain, std::vector<ObjectId> objects, Lap& lap);
+
+  Store& store_;
+  OwnCommands& commands_;
+  OstTable& osts_;
+  LeaderClock& clock_;
+  kj::Timer& timer_;
+  const ServerOptions& options_;
+  bool kicked_ = false;  // since the lap began
+  Condition work_;
+};
+
+}  // namespace trainfs::mds

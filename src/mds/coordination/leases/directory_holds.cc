@@ -1,0 +1,135 @@
+#include "mds/coordination/leases/directory_holds.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "trainfs/protocol/batch.h"
+
+namespace trainfs::mds {
+
+bool DirectoryHolds::isHeldBy(SessionId session, InodeId directory) const {
+  const auto found = holds_.find(directory);
+  return found != holds_.end() && found->second.claim.by == session;
+}
+
+bool DirectoryHolds::isHeldByOther(SessionId session, InodeId directory) const {
+  const auto found = holds_.find(directory);
+  return found != holds_.end() && found->second.claim.by != session;
+}
+
+bool DirectoryHolds::admits(SessionId session, InodeId directory) const {
+  if (const auto found = holds_.find(directory); found != holds_.end()) {
+    const Hold& hold = found->second;
+    return hold.claim.by == session && !hold.recalled && !hold.ending;
+  }
+  const auto now = parts_.clock.now();
+  const auto paused = pausedUntil_.find(directory);
+  if (now < allPausedUntil_ || (paused != pausedUntil_.end() && now < paused->second)) return false;
+  const auto own = bySession_.find(session);
+  return own == bySession_.end() || own->second.size() < kHoldsPerSessionMax;
+}
+
+// An admitted mutation also keeps the delegation from being shed.
+void DirectoryHolds::add(SessionId session, InodeId directory) {
+  auto [entry, isNew] = holds_.try_emplace(directory);
+  if (!isNew) return;
+  Hold& hold = entry->second;
+  hold.number = ++added_;
+  hold.claim.by = session;
+  parts_.table.declare(hold.claim, {.names = {{directory, {}, true}}, .inodes = {{directory}}});
+  parts_.table.admit(hold.claim, true);
+  bySession_[session].insert(directory);
+}
+
+void DirectoryHolds::beginEnd(SessionId session, InodeId directory) {
+  if (isHeldBy(session, directory)) holds_.at(directory).ending = true;
+}
+
+void DirectoryHolds::end(SessionId session, InodeId directory) {
+  if (!isHeldBy(session, directory)) return;
+  auto entry = holds_.extract(directory);
+  Hold& hold = entry.mapped();
+  parts_.table.declare(hold.claim, {});
+  hold.ended.notify();
+  if (hold.recalled) pausedUntil_.insert_or_assign(directory, parts_.clock.now() + kPause);
+  auto& own = bySession_[session];
+  own.erase(directory);
+  if (own.empty()) bySession_.erase(session);
+}
+
+void DirectoryHolds::drop(SessionId session) {
+  const auto own = bySession_.find(session);
+  if (own == bySession_.end()) return;
+  for (const InodeId directory : std::set(own->second)) end(session, directory);
+}
+
+bool DirectoryHolds::recall(InodeId directory) {
+  const auto found = holds_.find(directory);
+  if (found == holds_.end()) return false;
+  if (!std::exchange(found->second.recalled, true))
+    parts_.tasks.add(insist(directory, found->second.number));
+  return true;
+}
+
+InodeId DirectoryHolds::recallConflicts(SessionId by, const Outdated& outdated) {
+  InodeId conflict;
+  if (holds_.empty()) return conflict;
+  auto take = [&](InodeId directory) {
+    if (recall(directory)) conflict = directory;
+  };
+  for (const auto& name : outdated.names)
+    if (isHeldByOther(by, name.directory)) take(name.directory);
+  for (const auto& changed : outdated.inodes) {
+    for (const InodeId directory : changed.directories)
+      if (isHeldByOther(by, directory)) take(directory);
+    // The holder orders its own changes of entries. Anything else may change what files inherit.
+    if (std::ranges::count(outdated.names, changed.inode, &Outdated::Name::directory) == 0)
+      take(changed.inode);
+    // Any reserved layout may come from the default of the root.
+    if (changed.inode == kRootInode && changed.data) {
+      allPausedUntil_ = parts_.clock.now() + kPause;
+      for (const auto& [directory, hold] : holds_) take(directory);
+    }
+  }
+  return conflict;
+}
+
+kj::Promise<void> DirectoryHolds::returned(InodeId directory) {
+  if (!recall(directory)) return kj::READY_NOW;
+  return holds_.at(directory).ended.wait();
+}
+
+kj::Promise<void> DirectoryHolds::insist(InodeId directory, uint64_t number) {
+  auto& clock = parts_.clock;
+  auto since = clock.now();
+  uint64_t askedOn = 0;  // Session::attachment
+  for (;;) {
+    const auto found = holds_.find(directory);
+    if (found == holds_.end() || found->second.number != number) co_return;
+    auto ended = found->second.ended.wait();
+    if (auto session = parts_.sessions.find(found->second.claim.by); session && !session->ending) {
+      // A stalled log is not the client's fault.
+      if (session->batchesInLog != 0) since = clock.now();
+      if (session->lastRenewal + parts_.options.clientTerm <= clock.now() ||
+          since + parts_.options.silenceMax <= clock.now())
+        evict_(session, "it did not return a held directory in time");
+      else if (std::exchange(askedOn, session->attachment) != session->attachment)
+        ask(*session, directory);
+    }
+    co_await ended.exclusiveJoin(clock.afterDelay(parts_.options.tick));
+  }
+}
+
+// If the call fails, the client resumes its session and is asked again.
+void DirectoryHolds::ask(Session& session, InodeId directory) {
+  auto request = KJ_UNWRAP_OR(session.callback, return).recallHoldRequest();
+  request.setDirectory(directory.value);
+  parts_.tasks.add(request.send().ignoreResult().catch_([](kj::Exception&&) {}));
+}
+
+void DirectoryHolds::tick() {
+  const auto now = parts_.clock.now();
+  std::erase_if(pausedUntil_, [&](const auto& pause) { return pause.second <= now; });
+}
+
+}  // namespace trainfs::mds

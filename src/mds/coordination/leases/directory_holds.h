@@ -1,0 +1,84 @@
+// The directories that clients hold for asynchronous creates and unlinks. The store may lag behind
+// such a directory, so whatever else concerns it recalls the hold and waits. A client returns a
+// hold with a batch, and that waits for no other client. Owned by the MDS event loop.
+#pragma once
+
+#include <kj/async.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <unordered_map>
+
+#include "mds/base/condition.h"
+#include "mds/base/options.h"
+#include "mds/coordination/leases/lease_clock.h"
+#include "mds/coordination/leases/lease_table.h"
+#include "mds/coordination/sessions/session_table.h"
+
+namespace trainfs::mds {
+
+class DirectoryHolds {
+ public:
+  // A directory is not held again for this long after a recall.
+  static constexpr kj::Duration kPause = 2 * kj::SECONDS;
+
+  using Evict = std::function<void(std::shared_ptr<Session>, const char* why)>;
+  struct Parts {
+    LeaseTable& table;
+    SessionTable& sessions;
+    LeaseClock& clock;
+    const ServerOptions& options;
+    kj::TaskSet& tasks;  // outlived by all parts
+  };
+  DirectoryHolds(const Parts& parts, Evict evict) : parts_(parts), evict_(std::move(evict)) {}
+
+  bool empty() const { return holds_.empty(); }
+  bool isHeld(InodeId directory) const { return holds_.contains(directory); }
+  bool isHeldBy(SessionId session, InodeId directory) const;
+  bool isHeldByOther(SessionId session, InodeId directory) const;
+
+  // Whether the session may take or extend the hold now.
+  bool admits(SessionId session, InodeId directory) const;
+  // No other session is granted anything of the directory until the hold ends.
+  void add(SessionId session, InodeId directory);
+  // The end of the hold is on its way into the log, and then in the store.
+  void beginEnd(SessionId session, InodeId directory);
+  void end(SessionId session, InodeId directory);
+  void drop(SessionId session);  // it has ended
+
+  // Asks for the hold, and evicts a client that does not return it. False: there is none.
+  bool recall(InodeId directory);
+  // Recalls the holds that a mutation has to wait for, and returns one of them, or none.
+  InodeId recallConflicts(SessionId by, const Outdated& outdated);
+  // Recalls the hold, and resolves when it has ended.
+  kj::Promise<void> returned(InodeId directory);
+
+  // Frees the memory of pauses that are over.
+  void tick();
+
+ private:
+  struct Hold {
+    LeaseTable::Mutation claim;
+    uint64_t number = 0;
+    bool recalled = false;
+    bool ending = false;
+    Condition ended;
+  };
+
+  kj::Promise<void> insist(InodeId directory, uint64_t number);
+  void ask(Session& session, InodeId directory);
+
+  Parts parts_;
+  Evict evict_;
+  std::unordered_map<InodeId, Hold> holds_;
+  std::map<SessionId, std::set<InodeId>> bySession_;
+  std::unordered_map<InodeId, kj::TimePoint> pausedUntil_;
+  kj::TimePoint allPausedUntil_ = kj::origin<kj::TimePoint>();
+  uint64_t added_ = 0;
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,113 @@
+#include "mds/coordination/sizes/size_recovery.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "mds/state/namespace/namespace.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+SizeRecovery::SizeRecovery(Store& store, OwnCommands& commands, Glimpse& glimpse,
+                           Truncations& truncations, kj::Timer& timer, const ServerOptions& options)
+    : store_(store),
+      commands_(commands),
+      glimpse_(glimpse),
+      truncations_(truncations),
+      timer_(timer),
+      retryDelay_(options.retryDelay) {}
+
+kj::Promise<void> SizeRecovery::takeOver(SessionId session) {
+  return takeOver(writtenBy(*store_.snapshot(), session));
+}
+
+kj::Promise<void> SizeRecovery::takeOver(std::vector<InodeId> files) {
+  if (files.empty()) co_return;
+  std::vector<Operation> marks;
+  for (auto inode : files) {
+    if (auto found = attempts_.find(inode); found != attempts_.end()) found->second.noteLostWriter();
+    // The objects' times need not show that the data has changed, and disk caches must see it.
+    marks.push_back(SetAttrOp{.inode = inode});
+    marks.push_back(OpenWriteOp{inode});
+  }
+  co_await commands_.runAll(std::move(marks));
+  kick();  // only now: run() may have looked before the marks were there
+}
+
+void SizeRecovery::noteReport(const ReportOp& report) {
+  if (auto found = attempts_.find(report.inode); found != attempts_.end())
+    found->second.noteReport(report, truncations_.has(report.inode));
+}
+
+void SizeRecovery::kick() {
+  pending_ = true;
+  work_.notify();
+}
+
+kj::Promise<void> SizeRecovery::run() {
+  for (size_t logged = 0;;) {
+    auto files = writtenBy(*store_.snapshot(), kMdsItself);
+    pending_ = !files.empty();
+    if (std::exchange(logged, files.size()) != files.size() && pending_)
+      spdlog::info("recovering the sizes of {} files from the OSTs", files.size());
+    if (files.empty()) {
+      co_await work_.wait();
+      continue;
+    }
+    bool progress = false;
+    for (size_t begin = 0; begin < files.size(); begin += kRecoveriesAtOnce) {
+      size_t count = std::min(kRecoveriesAtOnce, files.size() - begin);
+      auto attempts = kj::heapArrayBuilder<kj::Promise<bool>>(count);
+      for (size_t i = 0; i < count; ++i) attempts.add(recover(files[begin + i]));
+      for (bool done : co_await kj::joinPromises(attempts.finish())) progress |= done;
+    }
+    if (!progress) co_await timer_.afterDelay(retryDelay_);
+  }
+}
+
+// False: an OST is away, or the file is being truncated; try again later.
+kj::Promise<bool> SizeRecovery::recover(InodeId inode) {
+  if (truncations_.has(inode)) co_return false;
+  auto node = loadNode(*store_.snapshot(), inode);
+  if (node) {
+    attempts_.emplace(inode, node->attributes.settings);
+    KJ_DEFER(attempts_.erase(inode));
+    FileTruth truth;
+    try {
+      truth = co_await glimpse_.ask(inode, node->layout(), glimpse_.patience());
+    } catch (const kj::Exception& e) {
+      spdlog::debug("cannot recover the size of inode {:#x} yet: {}", inode.value, words(e));
+      co_return false;
+    }
+    if (truth.error != 0)
+      spdlog::error(
+          "inode {:#x}: cannot stat one of its objects; computing its size from the other objects",
+          inode.value);
+    auto outcome = co_await commands_.runBuilt([&] { return resultOf(*node, truth); });
+    if (outcome.error == 0) co_return true;
+    if (outcome.error == ENOSPC) co_return false;
+  }
+  // Gone meanwhile: so goes the mark.
+  co_await commands_.run(ReleaseOp{inode});
+  co_return true;
+}
+
+// With `stillWriting` the mark stays, and the OSTs are asked again.
+ReportOp SizeRecovery::resultOf(const Node& asked, const FileTruth& truth) const {
+  const InodeId inode = asked.attributes.inode;
+  ReportOp report{.inode = inode, .stillWriting = true, .settings = asked.attributes.settings};
+  const auto layout = asked.layout();
+  const auto present = loadNode(*store_.snapshot(), inode);
+  if (truncations_.has(inode) || (present && present->layout().generation != layout.generation))
+    return report;
+  report.sizeBytes = truth.sizeBytes;
+  report.usedBytes = truth.usedBytes;
+  if (truth.mtime > asked.attributes.setAt) report.mtime = truth.mtime;
+  // Shared objects are all recorded, and a command that replaces them may be in the log.
+  if (!layout.isShared()) report.exists = truth.exists;
+  report.stillWriting = !attempts_.at(inode).isFinal(truth.sizeBytes);
+  return report;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,132 @@
+#include "mds/maintenance/drain/ost_scan.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "mds/cluster/placement/placers.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/namespace/held_directories.h"
+#include "mds/state/namespace/moves.h"
+#include "mds/state/namespace/paged_scan.h"
+#include "mds/state/namespace/shares.h"
+#include "striping/layout.h"
+#include "striping/layout_record.h"
+
+namespace trainfs::mds {
+namespace {
+
+// The key prefixes in the order in which a layout can pass through them: a reservation or a move
+// target becomes an inode's layout, and any of these becomes garbage, or is kept first.
+constexpr std::string_view kScanOrder = "NMIYG";
+
+// The most stripes in one step, which matters for very wide layouts.
+constexpr size_t kScanStripesPerStep = 65'536;
+
+class OstScan {
+ public:
+  OstScan(const OstTable& table, const std::set<uint32_t>& osts) : table_(table), osts_(osts) {}
+
+  ScanStep run(const View& view, std::string from) {
+    for (size_t kind = from.empty() ? 0 : kScanOrder.find(from[0]); kind < kScanOrder.size();
+         ++kind, from.clear()) {
+      const auto prefix = kScanOrder.substr(kind, 1);
+      step_.next = page_.read(view, from.empty() ? prefix : std::string_view(from), prefix,
+                              [&](auto key, auto value) { read(view, key, value); });
+      if (!step_.next.empty()) break;
+    }
+    return std::move(step_);
+  }
+
+ private:
+  void read(const View& view, std::string_view key, std::string_view value) {
+    if (key.starts_with(kReservationsPrefix)) {
+      const Reservation reservation = decodeReservation(value);
+      for (const uint32_t ost : addPending(reservation.layout))
+        if (table_.config().isDraining(ost)) step_.heldDirectories.insert(reservation.directory);
+    } else if (key.starts_with(kMovesPrefix)) {
+      addPending(decodeMove(inodeIn(key), value).target);
+    } else if (key.starts_with(garbagePrefix())) {
+      if (const auto layout = striping::decodeLayout(value)) addGarbage(*layout);
+    } else if (key.starts_with(kReplacedPrefix)) {
+      if (const auto layout = striping::decodeLayout(value)) addPending(*layout);
+    } else if (const auto record = decodeInode(inodeOfKey(key), value); record.isRegular()) {
+      const auto layout = decodeLayoutOf(record);
+      // A further holder counts as pending, since it can become the first during the scan.
+      if (isFurtherHolder(view, record.attributes.inode, layout))
+        addPending(layout);
+      else
+        addFile(layout, record.attributes);
+    }
+  }
+
+  std::set<uint32_t> ostsOf(const Layout& layout) {
+    std::set<uint32_t> named;
+    for (const Component& component : layout.components) {
+      page_.addWork(component.chains.size());
+      for (const ChainId chain : component.chains)
+        if (osts_.contains(chain.value)) named.insert(chain.value);
+    }
+    return named;
+  }
+
+  std::set<uint32_t> addPending(const Layout& layout) {
+    auto named = ostsOf(layout);
+    for (const uint32_t ost : named) ++step_.found.osts[ost].pending;
+    return named;
+  }
+
+  // A failed disk cannot delete objects, so a drain does not wait for that.
+  void addGarbage(const Layout& layout) {
+    for (const uint32_t ost : ostsOf(layout))
+      if (const Ost* known = table_.find(ost); known == nullptr || known->diskFault.empty())
+        ++step_.found.osts[ost].pending;
+  }
+
+  bool hasMemberHere(ChainId chain) const {
+    const ChainRow* row = table_.chain(chain);
+    return row != nullptr && std::ranges::any_of(row->members, [&](const ChainMember& member) {
+             return osts_.contains(member.ost);
+           });
+  }
+
+  // The holes of a sparse file are taken to be spread evenly.
+  void addFile(const Layout& layout, const Attributes& file) {
+    auto& found = step_.found;
+    for (const uint32_t ost : ostsOf(layout)) ++found.osts[ost].files;
+    if (file.sizeBytes == 0) return;
+    const auto used = std::min(file.usedBytes, file.sizeBytes);
+    for (const auto& [object, chain, exists] : striping::objectsOf(file.inode, layout, false)) {
+      if (isReplicated(chain) ? !hasMemberHere(chain) : !osts_.contains(chain.value)) continue;
+      const unsigned __int128 size =
+          striping::objectSize(layout, object.component, object.stripe, file.sizeBytes);
+      const uint64_t bytes = roundUpToAllocation(size * used / file.sizeBytes);
+      if (isReplicated(chain)) {
+        found.chainBytes[chain.value] += bytes;
+      } else {
+        const auto& pool = layout.components[object.component].pool;
+        found.osts[chain.value].bytes += bytes;
+        found.poolBytes[nameOfPool(usablePool(table_.config(), pool))] += bytes;
+      }
+    }
+  }
+
+  const OstTable& table_;
+  const std::set<uint32_t>& osts_;
+  ScanStep step_;
+  ScanPage page_{{.workMax = kScanStripesPerStep, .skipsCorrupt = true}};
+};
+
+}  // namespace
+
+ScanStep scanForOsts(const View& view, const OstTable& table, const std::set<uint32_t>& osts,
+                     const std::string& cursor) {
+  return OstScan(table, osts).run(view, cursor);
+}
+
+bool isScanCursor(const std::string& cursor) {
+  return cursor.empty() ||
+         (cursor.size() <= kNameBytesMax && kScanOrder.find(cursor[0]) != std::string_view::npos);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,282 @@
+#include "mds/maintenance/fsck/object_check.h"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <utility>
+
+#include "mds/cluster/services/reaper.h"
+#include "mds/coordination/sizes/glimpse.h"
+#include "mds/maintenance/fsck/check_limits.h"
+#include "mds/state/namespace/inode_numbers.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/moves.h"
+#include "mds/state/namespace/shares.h"
+#include "striping/layout.h"
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+#include "trainfs/protocol/object_id.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr size_t kCheckedPerPage = 4096;  // objects
+// For a new row to reach this MDT, and for a former member to delete its replicas.
+constexpr kj::Duration kChainGrace = 1 * kj::SECONDS;
+
+// The chain on which a file has the object; nothing if no file has it.
+std::optional<ChainId> chainOfObject(const View& view, const ObjectId& object) {
+  const auto record = fileOfObject(view, object);
+  if (!record) return std::nullopt;
+  const auto layout = decodeLayoutOf(*record);
+  if (object.component >= layout.components.size()) return std::nullopt;
+  const auto& chains = layout.components[object.component].chains;
+  return object.stripe < chains.size() ? std::optional(chains[object.stripe]) : std::nullopt;
+}
+
+// Whether a file has it, there.
+bool belongs(const View& view, const OstTable& osts, const ObjectId& object, uint32_t ost) {
+  const auto chain = chainOfObject(view, object);
+  if (!chain || !isReplicated(*chain)) return chain == ChainId{ost};
+  const ChainRow* row = osts.chain(*chain);
+  return row != nullptr && (row->find(ost) != nullptr || std::ranges::count(row->former, ost) != 0);
+}
+
+// Such an OST still has replicas that its chains have destroyed without it.
+bool isCatchingUp(const OstTable& osts, uint32_t ost) {
+  return std::ranges::any_of(osts.map().chains, [&](const ChainRow& row) {
+    const ChainMember* member = row.find(ost);
+    return member != nullptr && !member->serves() && !member->leaving && row.head() != nullptr;
+  });
+}
+
+bool isToBeDestroyed(const View& view, const ObjectId& object) {
+  return view.get(garbageKey(object.inode, object.generation)) ||
+         view.get(replacedKey(object.inode, object.generation));
+}
+
+// A client may have written it for a file whose create is still on its way.
+// Or a mover has, for a layout that is not installed yet.
+bool isReserved(const View& view, const ObjectId& object) {
+  const auto move = findMove(view, object.inode);
+  if (move && move->target.generation == object.generation) return true;
+  return view.get(reservationKey(object.inode)).has_value();
+}
+
+// No file has it, there, nor will any: numbers of inodes and of their layouts are used once, and a
+// component's chains are chosen once. False: it may be what is left of a file.
+bool isNobodys(const View& view, const ObjectId& object, uint32_t ost) {
+  if (const auto chain = chainOfObject(view, object))
+    return !isReplicated(*chain) && chain->value != ost;
+  auto record = findInode(view, object.inode);
+  if (!record) return isAccountedFor(view, object.inode);
+  if (!record->isRegular()) return false;
+  auto layout = decodeLayoutOf(*record);
+  if (object.generation != layout.generation || layout.source != kNoInode)
+    return object.generation < nextGeneration(view, object.inode, layout.generation);
+  auto& components = layout.components;
+  return object.component < components.size() && components[object.component].instantiated();
+}
+
+// Null if the object is as it should be.
+const char* problemOf(rpc::ObjectStat::Reader stat, bool mustExist) {
+  if (stat.getError() != 0) return "corrupt";
+  if (stat.getLost()) return "lost";
+  return mustExist && !stat.getExists() ? "missing" : nullptr;
+}
+
+std::string describe(const ObjectId& object) {
+  return fmt::format("object {} of inode {}", objectIdHex(object), object.inode.value);
+}
+
+}  // namespace
+
+ObjectCheck::ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& timer,
+                         std::string fsname, PathOf pathOf)
+    : task_(task),
+      store_(store),
+      osts_(osts),
+      timer_(timer),
+      fsname_(std::move(fsname)),
+      pathOf_(std::move(pathOf)),
+      mdt_(mdtIndex(*store.snapshot())),
+      files_(task == Task::kFind ? FileCursor() : FileCursor::atEnd()) {
+  for (auto& [index, ost] : osts_.all()) left_.push_back(index);
+}
+
+kj::Promise<ObjectCheck::Found> ObjectCheck::next() {
+  Found found;
+  auto enough = timer_.now() + kTime;
+  // After a failover, an OST that has yet to find the new leader is not down.
+  const auto isAwaited = [](const auto& entry) { return entry.second.awaited; };
+  while (std::ranges::any_of(osts_.all(), isAwaited) && timer_.now() < enough)
+    co_await osts_.changed().exclusiveJoin(timer_.atTime(enough));
+  found.objects = seen_;
+  while (!found.end && found.problems.size() < kProblemsMax && timer_.now() < enough)
+    co_await goOn(found);
+  co_return found;
+}
+
+kj::Promise<void> ObjectCheck::goOn(Found& found) {
+  if (!files_.isAtEnd()) {
+    std::map<uint32_t, std::vector<Expected>> byOst;
+    std::vector<Replicated> replicated;
+    nextFiles(byOst, replicated);
+    for (auto& [ost, objects] : byOst) co_await requireObjects(ost, objects, found);
+    co_await requireReplicas(std::move(replicated), found);
+  } else if (!left_.empty()) {
+    co_await requireFiles(left_.front(), found);
+    if (place_ == 0) left_.pop_front();
+  }
+  found.objects = seen_;
+  found.end = files_.isAtEnd() && left_.empty();
+}
+
+void ObjectCheck::giveUp(uint32_t ost, const std::string& why, Found& found) {
+  if (givenUp_.insert(ost).second)
+    found.problems.push_back(
+        fmt::format("{} could not be checked: {}", ostName(fsname_, ost), why));
+}
+
+kj::Maybe<rpc::OssControl::Client> ObjectCheck::reach(uint32_t ost, Found& found) {
+  if (givenUp_.contains(ost)) return nullptr;
+  auto control = osts_.control(ost);
+  if (control == nullptr) giveUp(ost, "it is down", found);
+  return control;
+}
+
+void ObjectCheck::nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
+                            std::vector<Replicated>& replicated) {
+  auto view = store_.snapshot();
+  // On these OSTs an object can be lost although the MDT never learned that it exists.
+  std::set<uint32_t> everLost;
+  for (auto& target : osts_.config().lostTargets) everLost.insert(target.index);
+  ScanPage page({.workMax = kCheckedPerPage, .skipsCorrupt = true});
+  files_.advance(*view, page, [&](const InodeRecord& record) {
+    const InodeId inode = record.attributes.inode;
+    auto layout = decodeLayoutOf(record);
+    if (isFurtherHolder(*view, inode, layout)) return;
+    for (auto& [object, chain, exists] : striping::objectsOf(inode, layout, false)) {
+      if (!exists && !everLost.contains(chain.value)) continue;
+      auto fileBytes = record.attributes.sizeBytes;
+      auto size = striping::objectSize(layout, object.component, object.stripe, fileBytes);
+      if (isReplicated(chain))
+        replicated.push_back({object, chain, size != 0});
+      else
+        byOst[chain.value].push_back({object, exists, size != 0});
+      page.addWork(1);
+    }
+  });
+}
+
+kj::Promise<std::string> ObjectCheck::pathOfObject(const ObjectId& object) {
+  const auto file = fileOfObject(*store_.snapshot(), object);
+  return pathOf_(file ? file->attributes.inode : object.inode);
+}
+
+kj::Promise<void> ObjectCheck::report(ObjectId object, uint32_t ost, const char* state,
+                                      Found& found) {
+  if (!belongs(*store_.snapshot(), osts_, object, ost)) co_return;  // it was removed meanwhile
+  auto path = co_await pathOfObject(object);
+  found.problems.push_back(
+      fmt::format("{} ({}) is {} on {}", describe(object), path, state, ostName(fsname_, ost)));
+}
+
+kj::Promise<void> ObjectCheck::requireObjects(uint32_t ost, const std::vector<Expected>& objects,
+                                              Found& found) {
+  if (osts_.isLost(ost)) {
+    seen_ += objects.size();
+    for (auto& expected : objects)
+      if (expected.exists && expected.inFile)
+        co_await report(expected.object, ost, "lost", found);
+    co_return;
+  }
+  auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
+  try {
+    for (size_t begin = 0; begin < objects.size(); begin += kStatObjectsMax) {
+      size_t count = std::min(kStatObjectsMax, objects.size() - begin);
+      auto part = std::span(objects).subspan(begin, count);
+      auto request = control.statRequest();
+      auto list = request.initObjects(part.size());
+      for (size_t i = 0; i < part.size(); ++i) {
+        auto id = encodeObjectId(part[i].object);
+        list.set(i, kj::arrayPtr(id.data(), id.size()));
+      }
+      auto reply = co_await timer_.timeoutAfter(kOstCheckTimeout, request.send());
+      // Once: each access to a list counts in full against the limit on a message's size.
+      const auto results = reply.getResults();
+      KJ_REQUIRE(results.size() == part.size(), "OST reply has the wrong number of objects");
+      seen_ += part.size();
+      for (size_t i = 0; i < part.size(); ++i) {
+        const char* problem = problemOf(results[i], part[i].exists);
+        if (problem != nullptr) co_await report(part[i].object, ost, problem, found);
+      }
+    }
+  } catch (const kj::Exception& e) {
+    giveUp(ost, words(e), found);
+  }
+}
+
+kj::Promise<void> ObjectCheck::requireFiles(uint32_t ost, Found& found) {
+  uint32_t from = std::exchange(place_, 0);
+  if (osts_.isLost(ost)) co_return;
+  auto control = KJ_UNWRAP_OR(reach(ost, found), co_return);
+  try {
+    auto request = control.listRequest();
+    request.setPlace(from);
+    auto list = co_await timer_.timeoutAfter(kOstCheckTimeout, request.send());
+    Objects strays;
+    {
+      auto view = store_.snapshot();
+      for (auto id : list.getObjects()) {
+        KJ_REQUIRE(id.size() == kObjectIdBytes, "OST returned a malformed object list");
+        auto object = decodeObjectId(id.begin());
+        if (object.inode.birthMdt() != mdt_) continue;  // another MDT's check looks at it
+        if (task_ == Task::kRemove) ++seen_;
+        if (!belongs(*view, osts_, object, ost) && !isToBeDestroyed(*view, object) &&
+            !isReserved(*view, object))
+          strays.push_back(object);
+      }
+    }
+    co_await judge(std::move(strays), ost, control, found);
+    place_ = list.getNext();
+  } catch (const kj::Exception& e) {
+    giveUp(ost, words(e), found);
+  }
+}
+
+kj::Promise<void> ObjectCheck::judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
+                                     Found& found) {
+  if (!strays.empty() && !osts_.map().chains.empty()) co_await timer_.afterDelay(kChainGrace);
+  auto there = co_await timer_.timeoutAfter(kOstCheckTimeout, Glimpse::stat(control, strays));
+  Objects nobodys, unknown;
+  for (auto view = store_.snapshot(); auto& one : there) {
+    if (!one.exists && one.error == 0) continue;  // destroyed since it was listed
+    if (isToBeDestroyed(*view, one.object)) continue;  // a recovery checkpoint may need it
+    const auto chain = chainOfObject(*view, one.object);
+    if (!chain || !isReplicated(*chain)) {
+      (isNobodys(*view, one.object, ost) ? nobodys : unknown).push_back(one.object);
+    } else if (osts_.chain(*chain) == nullptr) {
+      if (task_ == Task::kFind)
+        skipChain(*chain, "this MDT has not received it from MDT0000 yet", found);
+    } else if (task_ == Task::kFind && !belongs(*view, osts_, one.object, ost)) {
+      found.problems.push_back(fmt::format("{} is on {}, which is not a member of its {}",
+                                           describe(one.object), ostName(fsname_, ost),
+                                           describeChain(*chain)));
+    }
+  }
+  if (!nobodys.empty() && isCatchingUp(osts_, ost)) {
+    giveUp(ost, "it is catching up with its chains; check again when they are healthy", found);
+    co_return;
+  }
+  if (task_ == Task::kRemove) co_await Reaper::destroy(control, timer_, nobodys);
+  auto tell = [&](const Objects& objects, const char* why) {
+    for (auto& object : objects)
+      found.problems.push_back(
+          fmt::format("{} is on {}, but {}", describe(object), ostName(fsname_, ost), why));
+  };
+  tell(nobodys, "no file refers to it");
+  if (task_ == Task::kFind) tell(unknown, "its file is unknown");
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,93 @@
+// Whether each file has its objects, and each object its file, while both go on changing. Or it
+// removes the objects that are certain to be nobody's. Works while somebody waits for what it
+// finds. Owned by the MDS event loop.
+#pragma once
+
+#include <kj/timer.h>
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "mds/cluster/map/cluster_map.h"
+#include "mds/state/namespace/paged_scan.h"
+#include "mds/state/store/store.h"
+
+namespace trainfs::mds {
+
+class ObjectCheck {
+ public:
+  enum class Task : uint8_t { kFind, kRemove };
+  // The path of a file, empty if it has none; to be found by those who read of it.
+  using PathOf = std::function<kj::Promise<std::string>(InodeId)>;
+  ObjectCheck(Task task, Store& store, OstTable& osts, kj::Timer& timer, std::string fsname,
+              PathOf pathOf);
+
+  struct Found {
+    std::vector<std::string> problems;
+    uint64_t objects = 0;  // looked at, in all
+    bool end = false;
+  };
+  // What it finds in about a second. One call at a time.
+  kj::Promise<Found> next();
+
+ private:
+  using Objects = std::vector<ObjectId>;
+
+  kj::Promise<void> goOn(Found& found);
+  struct Expected {
+    ObjectId object;
+    bool exists = false;   // the MDT knows that it was created
+    bool inFile = false;   // the file's size reaches into it
+  };
+  // A replicated object that the MDT knows to exist.
+  struct Replicated {
+    ObjectId object;
+    ChainId chain;
+    bool inFile = false;
+  };
+  void nextFiles(std::map<uint32_t, std::vector<Expected>>& byOst,
+                 std::vector<Replicated>& replicated);
+  kj::Promise<void> requireObjects(uint32_t ost, const std::vector<Expected>& objects,
+                                   Found& found);
+  kj::Promise<std::string> pathOfObject(const ObjectId& object);
+  kj::Promise<void> report(ObjectId object, uint32_t ost, const char* state, Found& found);
+  kj::Promise<void> requireFiles(uint32_t ost, Found& found);
+  // Those that no file was found to have.
+  kj::Promise<void> judge(Objects strays, uint32_t ost, rpc::OssControl::Client control,
+                          Found& found);
+
+  // In replica_check.cc.
+  struct Flaw {
+    size_t position = 0;  // of the object
+    std::string text;
+    bool ofSize = false;
+  };
+  kj::Promise<void> requireReplicas(std::vector<Replicated> objects, Found& found);
+  kj::Promise<std::vector<Flaw>> compareReplicas(const std::vector<Replicated>& objects,
+                                                 Found& found);
+  kj::Promise<void> confirmFlaws(const std::vector<Replicated>& suspects, Found& found);
+  void skipChain(ChainId chain, const std::string& why, Found& found);
+
+  // Nothing: it is away, which is told once.
+  kj::Maybe<rpc::OssControl::Client> reach(uint32_t ost, Found& found);
+  void giveUp(uint32_t ost, const std::string& why, Found& found);
+
+  const Task task_;
+  Store& store_;
+  OstTable& osts_;
+  kj::Timer& timer_;
+  const std::string fsname_;
+  const PathOf pathOf_;
+  const uint16_t mdt_;
+  FileCursor files_;
+  std::deque<uint32_t> left_;  // OSTs whose objects were not all looked at
+  uint32_t place_ = 0;         // in the first of them
+  std::set<uint32_t> givenUp_;  // OSTs and replicated chains
+  uint64_t seen_ = 0;
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,30 @@
+// One bounded step of a scan that finds the files with data on certain OSTs. Pure, but for reading
+// the store.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "mds/state/store/store.h"
+#include "trainfs/types.h"
+
+namespace trainfs::mds {
+
+struct InodeScanStep {
+  struct File {
+    InodeId inode;
+    uint64_t sizeBytes = 0, usedBytes = 0;
+    std::string layoutRecord;
+  };
+  std::vector<File> files;                  // with a single-copy stripe on one of the OSTs
+  std::map<uint32_t, uint64_t> chainBytes;  // by replicated chain
+  InodeId last;                             // kNoInode: the scan is complete
+};
+
+InodeScanStep scanInodesOnOsts(const View& view, InodeId after, const std::set<uint32_t>& osts,
+                               bool sumChains);
+
+}  // namespace trainfs::mds

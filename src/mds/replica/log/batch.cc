@@ -1,0 +1,66 @@
+#include "mds/replica/log/batch.h"
+
+#include "mds/state/model/command_record.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/ops/state_machine.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+bool isFull(const kj::Exception& exception) {
+  return exception.getType() == kj::Exception::Type::OVERLOADED;
+}
+
+// False: a command failed and is marked; what it did to the transaction is unknown.
+bool applyAll(Txn& txn, const std::vector<const Command*>& commands,
+              std::vector<Applied>& results) {
+  for (size_t i = 0; i < commands.size(); ++i) {
+    if (results[i].failure != nullptr) continue;
+    try {
+      results[i].outcome = apply(*commands[i], txn);
+    } catch (const StoreBroken&) {
+      throw;  // no property of the command: applied again, it might succeed
+    } catch (kj::Exception& exception) {
+      if (isFull(exception)) throw;
+      spdlog::error("cannot apply a command: {}", exception.getDescription().cStr());
+      results[i].failure = kj::mv(exception);
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+// The others of the batch must not notice one that fails: they are applied again without it.
+std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>& commands,
+                                const LogPosition& at) {
+  std::vector<Applied> results(commands.size());
+  for (;;) {
+    auto txn = store.begin();
+    if (!applyAll(*txn, commands, results)) continue;
+    setApplied(*txn, appliedCount(*txn) + commands.size(), commands.back()->now);
+    setPosition(*txn, at);
+    txn->commit();
+    return results;
+  }
+}
+
+void applyEntry(Store& store, const LogEntry& entry, uint64_t index) {
+  LogPosition at{index, entry.term};
+  if (entry.kind == LogEntry::Kind::kCommands) {
+    std::vector<Command> commands;
+    for (auto bytes : commandsIn(entry)) commands.push_back(decodeCommand(bytes));
+    std::vector<const Command*> all;
+    for (auto& command : commands) all.push_back(&command);
+    applyBatch(store, all, at);
+    return;
+  }
+  auto txn = store.begin();
+  if (entry.kind == LogEntry::Kind::kMembers) setMembers(*txn, index, *entry.bytes);
+  setPosition(*txn, at);
+  txn->commit();
+}
+
+}  // namespace trainfs::mds

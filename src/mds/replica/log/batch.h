@@ -1,0 +1,29 @@
+// Commands applied together, in one transaction of the store. Used by the log as commands come and
+// by recovery as it reads them again: what is done must be the same both times.
+#pragma once
+
+#include <kj/exception.h>
+
+#include <cstdint>
+#include <vector>
+
+#include "mds/state/model/command.h"
+#include "mds/state/model/log_entry.h"
+#include "mds/state/store/store.h"
+
+namespace trainfs::mds {
+
+struct Applied {
+  Outcome outcome;
+  kj::Maybe<kj::Exception> failure;  // apply() threw: the command has no effect
+};
+
+// Applies the commands of the entry at that place of the log, and commits. Throws kj::Exception: of
+// type OVERLOADED when the store is full, nothing has changed then; any other, and the disk
+// refused.
+std::vector<Applied> applyBatch(Store& store, const std::vector<const Command*>& commands,
+                                const LogPosition& at);
+// The same for an entry of any kind, as the log has it.
+void applyEntry(Store& store, const LogEntry& entry, uint64_t index);
+
+}  // namespace trainfs::mds

@@ -1,0 +1,172 @@
+#include "mds/replica/log/journal_writer.h"
+
+#include <kj/debug.h>
+
+#include <cstdlib>
+#include <memory>
+#include <utility>
+
+#include "trainfs/base/exception_words.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+// A full disk is asked again after this.
+constexpr auto kRoomPause = std::chrono::seconds(1);
+
+}  // namespace
+
+JournalWriter::JournalWriter(Journal& journal, StorageTimers* timers)
+    : journal_(journal), timers_(timers), answering_(nullptr) {
+  answering_ = answerForever().eagerlyEvaluate([](kj::Exception&& e) {
+    spdlog::critical("cannot deliver the results of log writes, stopping: {}", words(e));
+    std::abort();
+  });
+  writer_ = std::thread([this] { write(); });
+}
+
+JournalWriter::~JournalWriter() noexcept(false) {
+  {
+    std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  wake_.notify_one();
+  writer_.join();
+}
+
+// ---- event loop ----
+
+void JournalWriter::add(Job job) {
+  {
+    std::lock_guard lock(mutex_);
+    queued_.push_back(std::move(job));
+  }
+  wake_.notify_one();
+}
+
+kj::Promise<void> JournalWriter::answerForever() {
+  for (;;) {
+    auto bell = kj::newPromiseAndCrossThreadFulfiller<void>();
+    std::deque<Job> done;
+    {
+      std::lock_guard lock(mutex_);
+      done.swap(done_);
+      if (done.empty()) bell_ = kj::mv(bell.fulfiller);
+    }
+    for (auto& job : done) job.answer();
+    if (done.empty()) co_await bell.promise;
+  }
+}
+
+kj::Promise<void> JournalWriter::perform(std::function<void()> act) {
+  auto pair = kj::newPromiseAndFulfiller<void>();
+  auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(pair.fulfiller));
+  add({std::move(act), [fulfiller] { (*fulfiller)->fulfill(); }});
+  return kj::mv(pair.promise);
+}
+
+kj::Promise<void> JournalWriter::append(uint64_t firstIndex, std::vector<LogEntry> entries) {
+  return perform([this, firstIndex, entries = std::move(entries)] {
+    auto begun = std::chrono::steady_clock::now();
+    journal_.append(firstIndex, entries);
+    if (timers_ != nullptr) timers_->log.add(std::chrono::steady_clock::now() - begun, false);
+  });
+}
+
+kj::Promise<std::vector<Applied>> JournalWriter::apply(uint64_t index, LogEntry entry,
+                                                       std::vector<Command> commands) {
+  struct Work {
+    LogEntry entry;
+    std::vector<Command> commands;
+    std::vector<Applied> results;
+    kj::Own<kj::PromiseFulfiller<std::vector<Applied>>> fulfiller;
+  };
+  auto pair = kj::newPromiseAndFulfiller<std::vector<Applied>>();
+  auto work = std::make_shared<Work>(
+      Work{std::move(entry), std::move(commands), {}, kj::mv(pair.fulfiller)});
+  add({[this, index, work] {
+         work->results = applyWhenThereIsRoom(index, work->entry, work->commands);
+       },
+       [work] { work->fulfiller->fulfill(kj::mv(work->results)); }});
+  return kj::mv(pair.promise);
+}
+
+kj::Promise<void> JournalWriter::lookForRoom() {
+  return perform([this] { look(); });
+}
+
+// ---- writer thread ----
+
+void JournalWriter::write() {
+  for (;;) {
+    Job job;
+    {
+      std::unique_lock lock(mutex_);
+      wake_.wait(lock, [this] { return stopping_ || !queued_.empty(); });
+      if (queued_.empty()) return;
+      job = std::move(queued_.front());
+      queued_.pop_front();
+    }
+    KJ_IF_MAYBE (exception, kj::runCatchingExceptions([&] { job.act(); })) {
+      // What is on disk is unknown: answering either way could be wrong. A restart finds out.
+      spdlog::critical("cannot commit to the metadata store, stopping: {}", words(*exception));
+      std::abort();
+    }
+    std::lock_guard lock(mutex_);
+    done_.push_back(std::move(job));
+    // What belongs together is answered together: the bell waits for the last one.
+    if (!queued_.empty() && done_.size() < 2) continue;
+    KJ_IF_MAYBE (bell, bell_) {
+      (*bell)->fulfill();
+      bell_ = nullptr;
+    }
+  }
+}
+
+void JournalWriter::look() {
+  auto room = journal_.store().makeRoom();
+  if (room != Room::kPlenty) {
+    // What was freed since the last checkpoint can be used only after the next. A full store is
+    // slow.
+    journal_.checkpoint();
+    room = journal_.store().makeRoom();
+  }
+  if (room == room_.exchange(room)) return;
+  if (room == Room::kPlenty)
+    spdlog::warn("the metadata store has free space again");
+  else
+    spdlog::error("the metadata store is full: {}",
+                  room == Room::kReserve ? "only operations that free space are accepted"
+                                         : "its reserve is also exhausted");
+}
+
+// What was committed and does not fit waits until it does: the reserve was taken by others. If the
+// server is stopped meanwhile, its next start applies it.
+std::vector<Applied> JournalWriter::applyWhenThereIsRoom(uint64_t index, const LogEntry& entry,
+                                                         const std::vector<Command>& commands) {
+  std::vector<const Command*> all;
+  for (auto& command : commands) all.push_back(&command);
+  for (;;) {
+    try {
+      auto begun = std::chrono::steady_clock::now();
+      std::vector<Applied> results;
+      if (all.empty())
+        applyEntry(journal_.store(), entry, index);
+      else
+        results = applyBatch(journal_.store(), all, {index, entry.term});
+      look();  // before the next is logged
+      if (timers_ != nullptr) timers_->store.add(std::chrono::steady_clock::now() - begun, false);
+      return results;
+    } catch (kj::Exception& e) {
+      if (e.getType() != kj::Exception::Type::OVERLOADED) throw;
+      spdlog::warn("commands are waiting for free space: {}", words(e));
+    }
+    journal_.checkpoint();  // what was freed since the last one can be used then
+    look();
+    std::unique_lock lock(mutex_);
+    if (wake_.wait_for(lock, kRoomPause, [this] { return stopping_; })) return {};
+  }
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,72 @@
+#include "mds/replica/raft/replica_connection.h"
+
+#include <kj/debug.h>
+
+#include "mds/replica/raft/identity_keeper.h"
+#include "mds/replica/raft/replica_wire.h"
+#include "mds/state/model/records.h"
+#include "protocol/hello.h"
+#include "protocol/identity_choice.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr kj::Duration kPatience = 3 * kj::SECONDS;  // with each step
+
+}  // namespace
+
+kj::Promise<kj::Own<ReplicaConnection>> connectToServer(const Network& network,
+                                                        const std::string& address,
+                                                        FileSystemId expected) {
+  auto& timer = network.timer;
+  auto stream = co_await timer.timeoutAfter(kPatience, network.connect(address));
+  auto connection = kj::heap<ReplicaConnection>(kj::mv(stream));
+  auto hello = makeHelloRequest(connection->mds);
+  encodeFileSystemId(expected, hello.initExpected());
+  hello.setPolicyVersion(UINT64_MAX);  // it comes through the log and from MDT0
+  auto greeting = co_await timer.timeoutAfter(kPatience, hello.send());
+  const auto mismatch = protocolMismatch(greeting);
+  KJ_REQUIRE(mismatch.empty(), "cannot talk to the MDS", mismatch);
+  connection->greeting = {.fsname = greeting.getFsname().cStr(),
+                          .mdtIndex = greeting.getMdtIndex(),
+                          .highestLevel = greeting.getHighestLevel(),
+                          .floor = greeting.getFloor(),
+                          .term = greeting.getTerm(),
+                          .appliedIndex = greeting.getAppliedIndex(),
+                          .identity = decodeFileSystemId(greeting.getIdentity())};
+  for (auto server : greeting.getServers())
+    if (connection->servers.size() < kMdtServersMax) connection->servers.push_back(server.cStr());
+  // Starts the lookups that a failover will need. They go on without the promises.
+  for (const auto& server : connection->servers) auto started = network.lookUp(server);
+  co_return kj::mv(connection);
+}
+
+kj::Promise<kj::Own<ReplicaConnection>> connectToReplica(const Network& network,
+                                                         const ReplicaIdentity& identity,
+                                                         const Member& to) {
+  auto& keeper = *identity.keeper;
+  const auto address = to.address;
+  auto connection = co_await connectToServer(network, address, keeper.own());
+  const auto& greeting = connection->greeting;
+  if (greeting.mdtIndex == identity.mdtIndex) {
+    keeper.noteMember(address, greeting.identity);
+    if (auto wrong = identityMismatch(keeper.own(), greeting.identity); !wrong.empty()) {
+      keeper.logRefusal(
+          address, "refusing the replica at " + address + ": " + wrong + "; " + kStrangerAdvice);
+      KJ_FAIL_REQUIRE("this address now belongs to a different target", wrong);
+    }
+  }
+  KJ_REQUIRE(keeper.superseded().empty(), "this replica is a former member");
+  auto request = connection->mds.replicaRequest();
+  request.setFsname(identity.fsname.c_str());
+  request.setMdtIndex(identity.mdtIndex);
+  encode(identity.self, request.initFrom());
+  request.setTo(to.id);
+  encodeFileSystemId(keeper.own(), request.initIdentity());
+  auto response = co_await network.timer.timeoutAfter(kPatience, request.send());
+  KJ_REQUIRE(response.getError() == 0, "the replica refused the request", response.getMessage());
+  connection->replica = response.getReplica();
+  co_return kj::mv(connection);
+}
+
+}  // namespace trainfs::mds

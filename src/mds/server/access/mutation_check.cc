@@ -1,0 +1,204 @@
+#include "mds/server/access/mutation_check.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "mds/cluster/placement/choices.h"
+#include "mds/coordination/leases/lease_service.h"
+#include "mds/server/access/change_rules.h"
+#include "mds/state/namespace/held_directories.h"
+
+namespace trainfs::mds {
+namespace {
+
+// How far a client's clock may be ahead when it reports an access time.
+constexpr int64_t kAtimeSkewSeconds = 60;
+
+// The name of the operation for the audit log, and its first inode.
+struct AuditSubject {
+  using Subject = std::pair<std::string_view, InodeId>;
+  Subject operator()(const CreateOp& op) const { return {"create", op.parent}; }
+  Subject operator()(const LinkOp& op) const { return {"link", op.inode}; }
+  Subject operator()(const UnlinkOp& op) const { return {"unlink", op.parent}; }
+  Subject operator()(const RmdirOp& op) const { return {"rmdir", op.parent}; }
+  Subject operator()(const RenameOp& op) const { return {"rename", op.parent}; }
+  Subject operator()(const SetAttrOp& op) const { return {"setattr", op.inode}; }
+  Subject operator()(const SetXattrOp& op) const { return {"setxattr", op.inode}; }
+  Subject operator()(const RemoveXattrOp& op) const { return {"removexattr", op.inode}; }
+  Subject operator()(const ReportOp& op) const { return {"report", op.inode}; }
+  Subject operator()(const WriteOp& op) const { return {"write", op.inode}; }
+  Subject operator()(const auto& /*other*/) const { return {"execute", kNoInode}; }
+};
+
+// The log returns the stored outcome whatever the operation is, but the MDS recalls and describes
+// the inodes that the operation names. A create still has to open the file that it has made.
+void replaceByHarmless(ChangeRequest& request) {
+  const auto* create = std::get_if<CreateOp>(&request.op);
+  if (create != nullptr && S_ISREG(create->mode) && request.opening) {
+    const bool writing = create->writing;
+    request.op =
+        CreateOp{.parent = kRootInode, .mode = S_IFREG, .writing = writing, .unnamed = true};
+  } else {
+    request.op = AccessedOp{};
+  }
+  request.keepOpen.clear();
+  request.layoutText.clear();
+  request.meant = kNoInode;
+  request.mdt = kAnyMdt;
+}
+
+}  // namespace
+
+// ---- mutations ----
+
+std::optional<int> MutationCheck::admit(ChangeRequest& request, bool isRepeated) {
+  rights_.mapIdentity(request.identity);
+  const auto verdict = judge(request);
+  if (verdict.isAllowed()) return 0;
+  if (isRepeated) {
+    replaceByHarmless(request);
+    return 0;
+  }
+  if (verdict.isUndecided()) return std::nullopt;
+  const auto [action, inode] = std::visit(AuditSubject{}, request.op);
+  return rights_.refuse(action, inode, verdict);
+}
+
+Verdict MutationCheck::judge(ChangeRequest& request) {
+  auto* accessed = std::get_if<AccessedOp>(&request.op);
+  if (rights_.principal().key().readOnly)
+    return accessed != nullptr ? Verdict{EROFS} : kReadOnlyKey;
+  if (accessed != nullptr) return filterAccessed(*accessed);
+  ChangeRules rules(inquiry_, request);
+  auto verdict = inquiry_.decide([&] { return rules.check(); });
+  if (verdict.isAllowed() && rules.remoteTarget())
+    verdict = pinTarget(request, *rules.remoteTarget());
+  if (verdict.isAllowed()) keepVictimOpen(request, rules.victim());
+  return verdict;
+}
+
+// Inodes that the key cannot read are skipped, like those that no longer exist.
+Verdict MutationCheck::filterAccessed(AccessedOp& op) {
+  const Time now = rights_.state().parts.choices.now();
+  bool isDecided = true;
+  std::erase_if(op.files, [&](const Accessed& file) {
+    InodeFacts facts;
+    const auto verdict = inquiry_.decide([&] {
+      return inquiry_.useData(file.inode, rights_.principal().caller(), auth::kGrantRead, facts);
+    });
+    isDecided = isDecided && !verdict.isUndecided();
+    return verdict.isRefused();
+  });
+  for (auto& file : op.files)
+    if (file.time.seconds > now.seconds + kAtimeSkewSeconds) file.time = now;
+  return {isDecided ? 0 : Verdict::kUndecided};
+}
+
+// No local queue protects a name on another MDT. So the rename has to fail if the name no longer
+// leads where it did for the check. After ESTALE, a client looks the names up again and retries.
+Verdict MutationCheck::pinTarget(ChangeRequest& request, InodeId target) {
+  auto& rename = std::get<RenameOp>(request.op);
+  if (request.meant != kNoInode && request.meant != target) return {ESTALE};
+  request.meant = target;
+  if (target != kNoInode) return {};
+  if (rename.exchange) return {ENOENT};
+  addedNoReplace_ |= !std::exchange(rename.noReplace, true);
+  return {};
+}
+
+int MutationCheck::translate(int error) const {
+  return addedNoReplace_ && error == EEXIST ? ESTALE : error;
+}
+
+// The client may have opened the file under a delegation. Other inodes in the list have no effect.
+void MutationCheck::keepVictimOpen(ChangeRequest& request, InodeId victim) {
+  if (victim == kNoInode || std::ranges::find(request.keepOpen, victim) == request.keepOpen.end())
+    return;
+  inquiry_.decide([&] {
+    InodeFacts facts;
+    if (inquiry_.find(victim, facts).isAllowed())
+      rights_.principal().noteOpen(victim, inquiry_.grantableByMode(facts) & auth::kGrantRead);
+    return Verdict{};
+  });
+}
+
+// ---- batches ----
+
+bool MutationCheck::screen(std::vector<BatchedChange>& changes) {
+  using Kind = BatchedChange::Kind;
+  auto& principal = rights_.principal();
+  for (auto& change : changes) {
+    Identity identity{.uid = change.uid, .gid = change.gid};
+    rights_.mapIdentity(identity);
+    change.uid = identity.uid;
+    change.gid = identity.gid;
+    if (change.changesEntry()) {
+      const auto verdict = inquiry_.decide([&] { return checkBatchedEntry(change); });
+      if (verdict.isAllowed()) {
+        if (change.kind == Kind::kCreate) principal.noteOpen(change.inode, kGrantBoth);
+        continue;
+      }
+      rights_.refuse("executeBatch", change.directory, verdict);
+      change.directory = change.inode = kNoInode;
+    } else if (change.kind == Kind::kReport) {
+      const auto verdict = inquiry_.decide([&] { return checkBatchedReport(change.report); });
+      if (verdict.isUndecided()) return false;
+      if (rights_.refuse("executeBatch", change.report.inode, verdict) != 0) change.report = {};
+    } else if (change.kind != Kind::kRelease && change.kind != Kind::kReturnHold) {
+      change = {};
+    }
+  }
+  for (const auto& change : changes)
+    if (change.kind == Kind::kRelease) principal.noteReleased(change.inode);
+  inquiry_.prefetch();
+  return true;
+}
+
+// The callers have their replies already, and other clients may be waiting for the batch. So a hold
+// counts like an open directory: only the directory's own permissions are checked again.
+Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
+  auto& holds = rights_.state().parts.leases.holds();
+  const SessionId session = rights_.session().id;
+  InodeFacts directory;
+  // A batch that is sent again may have returned the hold.
+  if (!holds.isHeldBy(session, change.directory) ||
+      !inquiry_.find(change.directory, directory).isAllowed())
+    return {ENOLCK};
+  if (inquiry_.reachByName(directory).isRefused()) holds.recall(change.directory);
+
+  // A change has no supplementary groups.
+  const auto& key = rights_.principal().key();
+  const bool isNobody = !key.user && change.uid == auth::kNobody;
+  const Caller caller =
+      isNobody ? Caller(key, {change.uid, change.gid}) : rights_.principal().caller();
+  if (!caller.may(directory, kMayWrite | kMayExecute)) return kNoPermission;
+  if (change.kind == BatchedChange::Kind::kUnlink) {
+    const bool isSticky = (directory.attributes.mode & S_ISVTX) != 0;
+    return isSticky && !caller.owns(directory.attributes) ? kNotTheOwner : Verdict{};
+  }
+
+  // The MDS notes the inode as open before it applies the create.
+  if (inquiry_.isReservedForSession(change.inode)) return {};
+  InodeFacts file;
+  const bool wasCreated = inquiry_.isHere(change.inode) &&
+                          inquiry_.find(change.inode, file).isAllowed() &&
+                          file.parent == change.directory && S_ISREG(file.attributes.mode);
+  return wasCreated && inquiry_.grantableByMode(file) == kGrantBoth ? Verdict{} : Verdict{ENOLCK};
+}
+
+// The reply describes the file even if the report fails. This waits only if the file is no longer
+// open, as when the batch is sent again.
+Verdict MutationCheck::checkBatchedReport(ReportOp& report) {
+  const auto& caller = rights_.principal().caller();
+  InodeFacts file;
+  const auto verdict = inquiry_.useData(report.inode, caller, auth::kGrantWrite, file);
+  if (verdict.isAllowed() && file.attributes.inode == report.inode)
+    enforceKillPrivileges(report, file, caller);
+  return verdict;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,126 @@
+#include "mds/server/rpc/admin/config_rpc.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+
+#include "activity/limit_rules.h"
+#include "backup/status.h"
+#include "mds/cluster/replication/replication_admin.h"
+#include "mds/replica/net/wire.h"
+#include "protocol/config_wire.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+PoolChange decodePoolChange(rpc::PoolChange in) {
+  KJ_REQUIRE(in <= rpc::PoolChange::DESTROY, "unknown pool operation (newer protocol version)");
+  return static_cast<PoolChange>(in);
+}
+
+FeatureLevel levelOfParameter(const std::string& name) {
+  for (const auto& kind : {kAutoRebalance, kRebalanceThreshold, kMoveRate, kHeat, kHeatHour})
+    if (name == kind.name) return kLevelRelocation;
+  return kLevelReplication;
+}
+
+class ConfigRpc final : public rpc::ConfigKeeper::Server {
+ public:
+  ConfigRpc(LeadershipPtr leader, OstTable& osts, ConfigService& config)
+      : leader_(std::move(leader)), osts_(osts), config_(config) {}
+  ~ConfigRpc() { config_.gone(this); }
+
+  kj::Promise<void> changePool(ChangePoolContext context) override {
+    return leader_->guard(runChangePool(context));
+  }
+  kj::Promise<void> setParameter(SetParameterContext context) override {
+    return leader_->guard(runSetParameter(context));
+  }
+  kj::Promise<void> follow(FollowContext context) override {
+    return leader_->guard(runFollow(context));
+  }
+  kj::Promise<void> setPoolCopies(SetPoolCopiesContext context) override {
+    return leader_->guard(runSetPoolCopies(context));
+  }
+
+ private:
+  kj::Promise<void> runChangePool(ChangePoolContext context) {
+    leader_->requireServing();
+    auto params = context.getParams();
+    std::string name(text(params.getPool()));
+    auto change = decodePoolChange(params.getChange());
+    std::vector<uint32_t> osts;
+    for (uint32_t ost : params.getOsts()) osts.push_back(ost);
+    auto isMissing = [&](uint32_t ost) {
+      return osts_.find(ost) == nullptr || osts_.config().isRemoved(ost);
+    };
+    if (auto missing = std::ranges::find_if(osts, isMissing); missing != osts.end())
+      co_return encodeRefusal(Refusal{ENOENT, "there is no " + ostName(leader_->fsname, *missing)},
+                              context.getResults());
+    auto refusal = co_await config_.change(
+        [&](ClusterConfig& config) { return mds::changePool(config, name, change, osts); });
+    if (refusal.error == 0) spdlog::info("pool {} changed", name);
+    encodeRefusal(refusal, context.getResults());
+  }
+
+  kj::Promise<void> runSetParameter(SetParameterContext context) {
+    leader_->requireServing();
+    auto params = context.getParams();
+    std::string name(text(params.getName()));
+    std::optional<uint64_t> value;
+    if (!params.getIsDefault()) value = params.getValue();
+    if (value && isReplicationParameter(name)) {
+      auto tooLow = checkFeatureLevel(osts_, levelOfParameter(name), "parameter " + name);
+      if (tooLow.error != 0) co_return encodeRefusal(tooLow, context.getResults());
+    }
+    auto refusal = co_await config_.change([&](ClusterConfig& config) -> Refusal {
+      const bool isStatus = backup::isStatusParameter(name);
+      if (!isStatus && !activity::isLimitParameter(name))
+        return mds::setParameter(config, name, value);
+      std::string wrong;
+      if (value)
+        wrong = isStatus ? backup::checkStatusParameter(config, name)
+                         : activity::checkLimitParameter(config, name, *value);
+      if (!wrong.empty()) return {EINVAL, std::move(wrong)};
+      storeParameter(config, name, value);
+      return {};
+    });
+    if (refusal.error == 0)
+      spdlog::info("parameter {} set to {}", name, value ? std::to_string(*value) : "the default");
+    encodeRefusal(refusal, context.getResults());
+  }
+
+  kj::Promise<void> runSetPoolCopies(SetPoolCopiesContext context) {
+    leader_->requireServing();
+    std::string name(text(context.getParams().getPool()));
+    const uint8_t copies = context.getParams().getCopies();
+    auto refusal = co_await changePoolCopies(osts_, config_, name, copies);
+    if (refusal.error == 0)
+      spdlog::info("copies of pool {} set to {}", name,
+                   copies != 0 ? std::to_string(copies) : "the default");
+    encodeRefusal(refusal, context.getResults());
+  }
+
+  kj::Promise<void> runFollow(FollowContext context) {
+    leader_->requireServing();
+    auto known = context.getParams().getVersion();
+    config_.followed(this, known);
+    while (osts_.config().version == known) co_await osts_.changed();
+    encodeConfig(osts_.config(), context.getResults().initConfig());
+    context.getResults().getConfig().setTierRules(bytes(osts_.config().tierRules));
+  }
+
+  const LeadershipPtr leader_;
+  OstTable& osts_;
+  ConfigService& config_;
+};
+
+}  // namespace
+
+rpc::ConfigKeeper::Client makeConfigRpc(LeadershipPtr leader, OstTable& osts,
+                                        ConfigService& config) {
+  return kj::heap<ConfigRpc>(std::move(leader), osts, config);
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,143 @@
+#include <kj/debug.h>
+
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "manager.capnp.h"
+#include "mds/cluster/map/cluster_map.h"
+#include "mds/maintenance/manager/inode_scan.h"
+#include "mds/maintenance/manager/manager_service.h"
+#include "mds/replica/net/wire.h"
+#include "mds/server/rpc/admin/policy_rpc.h"
+#include "mds/state/namespace/inodes.h"
+#include "protocol/manager_wire.h"
+
+namespace trainfs::mds {
+namespace {
+
+class ManagerRpc final : public rpc::ManagerService::Server {
+ public:
+  ManagerRpc(LeadershipPtr leader, ManagerService& manager, OstTable& osts)
+      : leader_(std::move(leader)), manager_(manager), osts_(osts) {}
+  ~ManagerRpc() { manager_.disconnected(this); }
+
+  kj::Promise<void> lead(LeadContext context) override {
+    requireMdt0();
+    return leader_->guard(runLead(context));
+  }
+
+  kj::Promise<void> status(StatusContext context) override {
+    requireMdt0();
+    encodeManagerStatus(manager_.status(), context.getResults().initStatus());
+    return leader_->guard(kj::READY_NOW);
+  }
+
+  kj::Promise<void> startRebalance(StartRebalanceContext context) override {
+    requireMdt0();
+    return leader_->guard(runStartRebalance(context));
+  }
+
+  kj::Promise<void> endRebalance(EndRebalanceContext context) override {
+    requireMdt0();
+    return leader_->guard(runEndRebalance(context));
+  }
+
+  kj::Promise<void> scanFiles(ScanFilesContext context) override {
+    leader_->requireServing();
+    const auto params = context.getParams();
+    KJ_REQUIRE(params.getOsts().size() <= kSingleOstChains, "too many OSTs");
+    std::set<uint32_t> osts;
+    for (const uint32_t ost : params.getOsts()) osts.insert(ost);
+    encodeStep(scanInodesOnOsts(*leader_->store.snapshot(), {params.getAfter()}, osts,
+                                params.getSumChains()),
+               context.getResults());
+    return leader_->guard(kj::READY_NOW);
+  }
+
+  kj::Promise<void> awaitGarbage(AwaitGarbageContext context) override {
+    leader_->requireServing();
+    context.getResults().setNeedsCheckpoint(
+        !keysOf(*leader_->store.snapshot(), kReplacedPrefix, 1).empty());
+    return leader_->guard(manager_.awaitGarbage().then(
+        [context](bool done) mutable { context.getResults().setDone(done); }));
+  }
+
+  kj::Promise<void> awaitSpace(AwaitSpaceContext /*context*/) override {
+    leader_->requireServing();
+    return leader_->guard(manager_.awaitSpace());
+  }
+
+ private:
+  void requireMdt0() const {
+    leader_->requireServing();
+    KJ_REQUIRE(leader_->mdtIndex == 0, "this server does not serve MDT0000");
+  }
+
+  kj::Promise<void> runLead(LeadContext context) {
+    const auto params = context.getParams();
+    ManagerService::Claim claim{.connection = this,
+                                .id = params.getId(),
+                                .name = decodeStatusText(params.getName()),
+                                .wasActive = params.getWasActive(),
+                                .configVersion = params.getConfigVersion(),
+                                .wait = params.getWaitMilliseconds() * kj::MILLISECONDS,
+                                .activities = decodeActivities(params.getActivities()),
+                                .progress = decodeRebalanceJob(params.getRebalance())};
+    KJ_REQUIRE(!claim.name.empty(), "the manager has no name");
+    const bool active = co_await manager_.lead(std::move(claim));
+    auto results = context.getResults();
+    results.setActive(active);
+    results.setLeaseMilliseconds(kManagerLease / kj::MILLISECONDS);
+    results.setConfigVersion(osts_.config().version);
+    results.setFeatureLevel(osts_.map().featureLevel);
+  }
+
+  kj::Promise<void> runStartRebalance(StartRebalanceContext context) {
+    const auto params = context.getParams();
+    RebalanceJob wanted{.pool = decodeStatusText(params.getPool()),
+                        .thresholdPercent = params.getThresholdPercent(),
+                        .automatic = params.getAutomatic()};
+    const auto refusal = co_await manager_.startRebalance(std::move(wanted));
+    auto results = context.getResults();
+    encodeRefusal(refusal, results);
+    encodeRebalanceJob(manager_.status().rebalance, results.initJob());
+  }
+
+  kj::Promise<void> runEndRebalance(EndRebalanceContext context) {
+    const auto refusal =
+        co_await manager_.endRebalance(decodeRebalanceJob(context.getParams().getJob()));
+    encodeRefusal(refusal, context.getResults());
+  }
+
+  static void encodeStep(const InodeScanStep& step, ScanFilesResults::Builder out) {
+    auto files = out.initFiles(step.files.size());
+    for (size_t i = 0; i < step.files.size(); ++i) {
+      const auto& file = step.files[i];
+      files[i].setInode(file.inode.value);
+      files[i].setSizeBytes(file.sizeBytes);
+      files[i].setUsedBytes(file.usedBytes);
+      files[i].setLayout(bytes(file.layoutRecord));
+    }
+    auto chains = out.initChains(step.chainBytes.size());
+    size_t next = 0;
+    for (const auto& [chain, bytes] : step.chainBytes) {
+      chains[next].setChain(chain);
+      chains[next++].setBytes(bytes);
+    }
+    out.setLast(step.last.value);
+  }
+
+  const LeadershipPtr leader_;
+  ManagerService& manager_;
+  OstTable& osts_;
+};
+
+}  // namespace
+
+capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
+                                             OstTable& osts) {
+  return rpc::ManagerService::Client(kj::heap<ManagerRpc>(std::move(leader), manager, osts));
+}
+
+}  // namespace trainfs::mds

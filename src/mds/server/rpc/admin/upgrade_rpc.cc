@@ -1,0 +1,51 @@
+#include "mds/server/rpc/admin/upgrade_rpc.h"
+
+#include <algorithm>
+#include <cerrno>
+
+namespace trainfs::mds {
+namespace {
+
+constexpr size_t kBlockersListedMax = 1000;
+
+void encodeLevelStatus(const FeatureLevels& levels, UpgradeBlockers& blockers,
+                       rpc::LevelStatus::Builder out) {
+  out.setFloor(levels.floor);
+  out.setLevel(levels.level);
+  out.setHighestLevel(kFeatureLevelMax);
+  out.setBlockerCount(blockers.size());
+  // If the list is cut, it keeps those that need the operator.
+  std::stable_partition(blockers.begin(), blockers.end(),
+                        [](const UpgradeBlocker& blocker) { return !blocker.transient; });
+  auto listed = out.initBlockers(std::min(blockers.size(), kBlockersListedMax));
+  for (uint32_t i = 0; i < listed.size(); ++i) {
+    listed[i].setKind(blockers[i].kind.c_str());
+    listed[i].setName(blockers[i].name.c_str());
+    listed[i].setReason(blockers[i].reason.c_str());
+    listed[i].setTransient(blockers[i].transient);
+  }
+}
+
+}  // namespace
+
+kj::Promise<void> runUpgradeStep(std::shared_ptr<Core> core, rpc::Mds::UpgradeParams::Reader params,
+                                 rpc::Mds::UpgradeResults::Builder results) {
+  const UpgradeRequest request{.level = params.getLevel(),
+                               .allowDownOsts = params.getAllowDownOsts()};
+  const auto step = params.getStep();
+  UpgradeBlockers blockers;
+  if (step == rpc::UpgradeStep::CHECK) {
+    blockers = co_await core->cluster.levels.check(request);
+  } else if (step == rpc::UpgradeStep::RAISE_FLOOR) {
+    blockers = co_await core->cluster.levels.raiseFloor(request);
+  } else if (step == rpc::UpgradeStep::ACTIVATE && core->leader.mdtIndex == 0) {
+    blockers = co_await core->cluster.levels.activate(request.level);
+  } else {
+    results.setError(EINVAL);
+    co_return;
+  }
+  results.setError(blockers.empty() ? 0 : EBUSY);
+  encodeLevelStatus(core->cluster.levels.stored(), blockers, results.initStatus());
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,137 @@
+#include "mds/server/rpc/peers/replica_rpc.h"
+
+#include <kj/debug.h>
+
+#include <utility>
+
+#include "mds/replica/net/wire.h"
+#include "mds/replica/raft/identity_keeper.h"
+#include "mds/replica/raft/replica_wire.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/namespace.h"
+#include "mds/state/namespace/shares.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr uint32_t kStoreCopiesMax = 2;  // at a time; each keeps a snapshot
+constexpr size_t kCopyBytes = 1 * kMiB;  // of one answer; a pair more at most
+
+class StoreCopyRpc final : public rpc::StoreCopy::Server {
+ public:
+  StoreCopyRpc(std::shared_ptr<Endpoint> endpoint, ReplicaId by)
+      : endpoint_(std::move(endpoint)), by_(by), number_(++endpoint_->copies) {
+    auto& snapshot = endpoint_->copied[number_] = endpoint_->store.snapshot();
+    lastIndex_ = prefixOf(*snapshot).last.index;
+  }
+  ~StoreCopyRpc() { endpoint_->copied.erase(number_); }
+
+  kj::Promise<void> next(NextContext context) override {
+    endpoint_->requireRunning();
+    if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_);
+    std::vector<std::pair<std::string_view, std::string_view>> pairs;  // the snapshot's
+    size_t bytesThere = 0;
+    bool end = true;
+    endpoint_->copied[number_]->scan(from_, "", [&](std::string_view key, std::string_view value) {
+      if (bytesThere >= kCopyBytes) return end = false;
+      bytesThere += key.size() + value.size();
+      pairs.emplace_back(key, value);
+      return true;
+    });
+    auto results = context.getResults();
+    results.setEnd(end);
+    auto out = results.initPairs(pairs.size());
+    for (size_t i = 0; i < pairs.size(); ++i) {
+      out[i].setKey(bytes(pairs[i].first));
+      out[i].setValue(bytes(pairs[i].second));
+    }
+    if (!pairs.empty()) from_ = std::string(pairs.back().first) + '\0';
+    return kj::READY_NOW;
+  }
+
+ private:
+  std::shared_ptr<Endpoint> endpoint_;
+  const ReplicaId by_;
+  const uint64_t number_;
+  uint64_t lastIndex_ = 0;  // the last entry that the snapshot has
+  std::string from_;
+};
+
+class ReplicaRpc final : public rpc::Replica::Server {
+ public:
+  ReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from)
+      : endpoint_(std::move(endpoint)), from_(from) {
+    auto& caller = endpoint_->callers[from.id];
+    caller.replica = from;
+    number_ = ++caller.connection;
+    endpoint_->membership.noteAddress(from);
+  }
+
+  kj::Promise<void> deliver(DeliverContext context) override {
+    endpoint_->requireRunning();
+    if (number_ != endpoint_->callers[from_.id].connection)
+      kj::throwFatalException(
+          KJ_EXCEPTION(DISCONNECTED, "the replica has switched to a newer connection"));
+    auto letter = context.getParams().getLetter();
+    auto& keeper = *endpoint_->identity.keeper;
+    // An older program reports no generation when it connects, but its term has it.
+    if (auto wrong = keeper.admitTerm(letter.getSent().getTerm()); !wrong.empty()) {
+      keeper.logRefusal(from_.address, "refusing the replica at " + from_.address + ": " + wrong);
+      KJ_FAIL_REQUIRE("the Raft message was refused", wrong);
+    }
+    if (letter.hasKnown()) keeper.merge(letter.getKnown());
+    endpoint_->replica.receive(decode(letter, from_));
+    return kj::READY_NOW;
+  }
+
+  kj::Promise<void> copyStore(CopyStoreContext context) override {
+    endpoint_->requireRunning();
+    if (endpoint_->copied.size() >= kStoreCopiesMax)
+      kj::throwFatalException(
+          KJ_EXCEPTION(OVERLOADED, "other replicas are already copying this metadata store"));
+    spdlog::info("the replica at {} is copying this metadata store", from_.address);
+    context.getResults().setCopy(kj::heap<StoreCopyRpc>(endpoint_, from_.id));
+    return kj::READY_NOW;
+  }
+
+ private:
+  std::shared_ptr<Endpoint> endpoint_;
+  const Member from_;
+  uint64_t number_ = 0;
+};
+
+}  // namespace
+
+// Replaced objects are kept from before the snapshot on.
+kj::Promise<void> serveDumpStore(std::shared_ptr<Endpoint> endpoint, DumpStoreCall call) {
+  const auto core = endpoint->leading();
+  if (featureLevels(*core->leader.store.snapshot()).level < kLevelSnapshots)
+    co_return call.getResults().setError(EOPNOTSUPP);
+  const KeepReplacedOp keep{core->mutations.choices.now().seconds +
+                            call.getParams().getKeepSeconds()};
+  const auto outcome = co_await core->mutations.commands.run(keep);
+  if (outcome.error != 0) co_return call.getResults().setError(outcome.error);
+  core->upkeep.reaper.kick();
+  if (endpoint->copied.size() >= kStoreCopiesMax) co_return call.getResults().setError(EBUSY);
+  call.getResults().setCopy(kj::heap<StoreCopyRpc>(std::move(endpoint), ReplicaId{0}));
+}
+
+kj::Promise<void> serveReleaseReplaced(std::shared_ptr<Core> core, ReleaseReplacedCall call) {
+  if (featureLevels(*core->leader.store.snapshot()).level < kLevelSnapshots)
+    co_return call.getResults().setError(EOPNOTSUPP);
+  const auto keys = call.getParams().getKeys();
+  KJ_REQUIRE(keys.size() <= kReleasedAtOnce, "too many keys in one request");
+  ReleaseReplacedOp op;
+  for (const auto key : keys)
+    if (key.size() == replacedKey({}, 0).size()) op.keys.emplace_back(text(key));
+  const auto outcome = co_await core->mutations.commands.run(std::move(op));
+  core->upkeep.reaper.kick();
+  call.getResults().setError(outcome.error);
+}
+
+rpc::Replica::Client makeReplicaRpc(std::shared_ptr<Endpoint> endpoint, const Member& from) {
+  return kj::heap<ReplicaRpc>(std::move(endpoint), from);
+}
+
+}  // namespace trainfs::mds

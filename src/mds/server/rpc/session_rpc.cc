@@ -1,0 +1,598 @@
+#include "mds/server/rpc/session_rpc.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "auth/keyring.h"
+#include "mds/maintenance/relocation/move_wire.h"
+#include "mds/replica/net/wire.h"
+#include "mds/server/restricted/restricted_session.h"
+#include "mds/server/rpc/activity_rpc.h"
+#include "mds/server/service/relocation_services.h"
+#include "mds/state/accounting/project_space.h"
+#include "mds/state/accounting/quota.h"
+#include "striping/layout_record.h"
+#include "trainfs/base/logging.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+// What most answers take; larger ones get more. Not told, Cap'n Proto begins each with 8 KiB of
+// zeros.
+constexpr capnp::MessageSize kAnswerSize{128, 0};
+
+class SessionRpc final : public rpc::Session::Server {
+ public:
+  SessionRpc(const std::shared_ptr<Core>& core, std::shared_ptr<Session> session,
+             uint64_t attachment)
+      : leader_(leaderOf(core)),
+        operations_(core->operations),
+        service_(core->service),
+        clients_(core->clients),
+        relocation_(*core->relocation),
+        osts_(core->osts),
+        mdts_(core->cluster.mdts),
+        choices_(core->mutations.choices),
+        activity_(*core->activity),
+        session_(std::move(session)),
+        attachment_(attachment) {}
+  ~SessionRpc() { service_.detached(*session_, attachment_); }
+
+  // Cap'n Proto forks the promise of every call that may not be cancelled. A finished one may be.
+  DispatchCallResult dispatchCall(
+      uint64_t interface, uint16_t method,
+      capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer> context) override {
+    callIsFinished_ = false;
+    auto result = rpc::Session::Server::dispatchCall(interface, method, context);
+    result.allowCancellation |= callIsFinished_;
+    return result;
+  }
+
+  kj::Promise<void> execute(ExecuteContext context) override { return start(runExecute(context)); }
+  kj::Promise<void> lookup(LookupContext context) override;
+  kj::Promise<void> getattr(GetattrContext context) override;
+  kj::Promise<void> readdir(ReaddirContext context) override { return start(runReaddir(context)); }
+  kj::Promise<void> open(OpenContext context) override { return start(runOpen(context)); }
+  kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
+  kj::Promise<void> releaseMany(ReleaseManyContext context) override;
+  kj::Promise<void> end(EndContext context) override {
+    return start(service_.end(session_, context.getParams().getSettled()));
+  }
+  kj::Promise<void> instantiate(InstantiateContext context) override {
+    return start(runInstantiate(context));
+  }
+  kj::Promise<void> lock(LockContext context) override { return start(runLock(context)); }
+  kj::Promise<void> testLock(TestLockContext context) override {
+    return start(runTestLock(context));
+  }
+  kj::Promise<void> wrote(WroteContext context) override { return start(runWrote(context)); }
+  kj::Promise<void> grew(GrewContext context) override { return start(runGrew(context)); }
+  kj::Promise<void> unlock(UnlockContext context) override;
+  kj::Promise<void> readlink(ReadlinkContext context) override;
+  kj::Promise<void> read(ReadContext context) override;
+  kj::Promise<void> getxattr(GetxattrContext context) override;
+  kj::Promise<void> listxattr(ListxattrContext context) override;
+  kj::Promise<void> statfs(StatfsContext context) override;
+  kj::Promise<void> renew(RenewContext context) override;
+  kj::Promise<void> map(MapContext context) override;
+  kj::Promise<void> names(NamesContext context) override { return start(runNames(context)); }
+  kj::Promise<void> holdDirectory(HoldDirectoryContext context) override {
+    return start(runHold(context));
+  }
+  kj::Promise<void> executeBatch(ExecuteBatchContext context) override {
+    return start(runBatch(context));
+  }
+  kj::Promise<void> beginMove(BeginMoveContext context) override { return relocate(context); }
+  kj::Promise<void> continueMove(ContinueMoveContext context) override { return relocate(context); }
+  kj::Promise<void> commitMove(CommitMoveContext context) override {
+    return relocate(context, session_->access == nullptr);
+  }
+  kj::Promise<void> cloneFile(CloneFileContext context) override { return relocate(context); }
+  kj::Promise<void> endMove(EndMoveContext context) override { return relocate(context); }
+  kj::Promise<void> currentLayout(CurrentLayoutContext context) override {
+    return relocate(context);
+  }
+  kj::Promise<void> extendLayout(ExtendLayoutContext context) override { return relocate(context); }
+  kj::Promise<void> reportHeat(ReportHeatContext context) override {
+    requireLive();
+    context.getResults().setError(relocation_.tiers.reportHeat(context.getParams().getReads()));
+    return finished();
+  }
+  kj::Promise<void> reportActivity(ReportActivityContext context) override {
+    requireLive();
+    takeActivityReport(*leader_, activity_, osts_, *session_, context.getParams().getReport(),
+                       context.getResults(capnp::MessageSize{32, 0}).getReply());
+    return finished();
+  }
+  // Only restricted keys need grants.
+  kj::Promise<void> grant(GrantContext context) override {
+    requireLive();
+    const auto count = context.getParams().getInodes().size();
+    KJ_REQUIRE(count <= rpc::GRANTS_MAX, "too many files in one request", count);
+    context.getResults().initGrants(count);
+    return finished();
+  }
+
+ private:
+  // Counts a request of the session while it is worked on.
+  class InFlight {
+   public:
+    InFlight(SessionRpc& rpc, Call call)
+        : session_(rpc.session_), timed_(rpc.leader_->statistics, call) {
+      rpc.requireLive();
+      if (session_->requestsInFlight >= kSlotsPerSession)
+        kj::throwFatalException(
+            KJ_EXCEPTION(OVERLOADED, "too many pending requests in one session"));
+      ++session_->requestsInFlight;
+    }
+    ~InFlight() { --session_->requestsInFlight; }
+    KJ_DISALLOW_COPY_AND_MOVE(InFlight);
+
+    void answered(int error, const TimeParts& parts = {}) { timed_.answered(error, parts); }
+    std::chrono::nanoseconds took() const { return timed_.took(); }
+
+   private:
+    std::shared_ptr<Session> session_;
+    Timed timed_;
+  };
+
+  kj::Promise<void> start(kj::Promise<void> call) { return leader_->guard(kj::mv(call)); }
+  // An error can mean that the session has ended meanwhile. The client then asks in its next one.
+  kj::Promise<void> relocate(auto context, auto... more) {
+    requireLive();
+    return start(
+        serve(relocation_.moves, session_->id, context, more...).then([this] { requireLive(); }));
+  }
+  // For a call whose reply is complete. Most calls are, and this spares them several promises.
+  kj::Promise<void> finished() {
+    callIsFinished_ = leader_->isConfirmed();
+    return callIsFinished_ ? kj::READY_NOW : start(kj::READY_NOW);
+  }
+  void requireLive() const;
+  void requireLatest() const;
+  // Encoded, or empty if the client has the present one.
+  std::string newerPolicy(uint64_t knownVersion) const;
+
+  void logChange(size_t kind, int error, std::chrono::nanoseconds took) const;
+
+  kj::Promise<void> runExecute(ExecuteContext context);
+  kj::Promise<void> runLookup(LookupContext context, kj::Own<InFlight> inFlight);
+  kj::Promise<void> runGetattr(GetattrContext context, kj::Own<InFlight> inFlight);
+  kj::Promise<void> runReaddir(ReaddirContext context);
+  kj::Promise<void> runOpen(OpenContext context);
+  kj::Promise<void> runRelease(ReleaseContext context);
+  kj::Promise<void> runInstantiate(InstantiateContext context);
+  kj::Promise<void> runLock(LockContext context);
+  kj::Promise<void> runTestLock(TestLockContext context);
+  kj::Promise<void> runWrote(WroteContext context);
+  kj::Promise<void> runGrew(GrewContext context);
+  kj::Promise<void> runNames(NamesContext context);
+  kj::Promise<void> runHold(HoldDirectoryContext context);
+  kj::Promise<void> runBatch(ExecuteBatchContext context);
+
+  // Last of all. For results with the fields error and took.
+  static void finish(auto& timed, int error, auto results) {
+    timed.answered(error);
+    results.setError(error);
+    results.setTook(timed.took().count());
+  }
+  // And node.
+  static void answer(InFlight& inFlight, const Result<Node>& node, auto results) {
+    if (node) encode(*node, results.initNode());
+    finish(inFlight, node.errnoOrZero(), results);
+  }
+  static void answer(InFlight& inFlight, const LookedUp& found, auto results) {
+    results.setKeepName(found.keepName);
+    answer(inFlight, found.node, results);
+  }
+
+  const LeadershipPtr leader_;
+  Operations& operations_;
+  SessionService& service_;
+  ClientState& clients_;
+  RelocationServices& relocation_;
+  OstTable& osts_;
+  MdtTable& mdts_;
+  Choices& choices_;
+  ActivityState& activity_;
+  std::shared_ptr<Session> session_;
+  const uint64_t attachment_;
+  bool callIsFinished_ = false;
+};
+
+void SessionRpc::requireLive() const {
+  leader_->requireServing();
+  if (session_->ending)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "this session has ended", session_->id.value));
+  requireLatest();
+}
+
+// What a lost connection still brings is answered over the new one. Done here, too, it might come
+// late: a release would take away what was opened since. A renewal is refused as well, because the
+// client would stay where nothing else is answered.
+void SessionRpc::requireLatest() const {
+  if (attachment_ != session_->attachment)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+}
+
+std::string SessionRpc::newerPolicy(uint64_t knownVersion) const {
+  if (!leader_->options.keyring) return {};
+  const auto policy = leader_->options.keyring->policy();
+  if (policy->version <= knownVersion) return {};
+  const auto& key = session_->actor.key;
+  if (key && key->role == auth::Role::kAdmin) return auth::encodePolicy(*policy);
+  return auth::encodePolicy(policy->forClients());
+}
+
+// Level debug tells of changes that failed, trace of all.
+void SessionRpc::logChange(size_t kind, int error, std::chrono::nanoseconds took) const {
+  auto level = error != 0 ? spdlog::level::debug : spdlog::level::trace;
+  if (!spdlog::should_log(level)) return;
+  spdlog::log(level, "{} for {}: {} after {} us", changeName(kind), session_->clientName,
+              error != 0 ? std::strerror(error) : "done", took.count() / 1000);
+}
+
+kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
+  InFlight inFlight(*this, Call::kExecute);
+  auto params = context.getParams();
+  KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
+  ChangeRequest request{.slot = params.getSlot(),
+                        .sequence = params.getSequence(),
+                        .identity = decode(params.getIdentity())};
+  auto kind = std::min<size_t>(params.getOp().which(), Statistics::kChangesMax - 1);
+  auto good = decode(params.getOp(), request);
+  context.releaseParams();
+  ChangeReply reply{.error = good.errnoOrZero()};
+  if (good) co_await operations_.execute(session_, std::move(request), reply);
+  auto took = inFlight.took();
+  inFlight.answered(reply.error, reply.time);
+  leader_->statistics.changes[kind].add(took, reply.error != 0, reply.time);
+  logChange(kind, reply.error, took);
+  if (reply.sessionOver)
+    service_.evict(session_, "it reused a request slot with an old sequence number");
+  // What an ended session has done nobody knows any more, so an error may be what that has left.
+  if (reply.error != 0) requireLive();
+  auto results = context.getResults(kAnswerSize);
+  results.setTook(took.count());
+  results.setDisk(reply.time.disk.count());
+  auto out = results.initReply();
+  out.setError(reply.error);
+  out.setExisted(reply.existed);
+  out.setKeepName(reply.keepName);
+  out.setKeepNames(reply.keepNames);
+  out.setRemoved(reply.removed.value);
+  if (reply.node) encode(*reply.node, out.initNode());
+  if (reply.exchanged) encode(*reply.exchanged, out.initExchanged());
+  auto directories = out.initDirectories(reply.directories.size());
+  for (size_t i = 0; i < reply.directories.size(); ++i)
+    encode(reply.directories[i], directories[i]);
+}
+
+kj::Promise<void> SessionRpc::runHold(HoldDirectoryContext context) {
+  requireLive();
+  auto params = context.getParams();
+  const HoldRequest request{
+      {params.getDirectory()}, params.getUid(), params.getGid(), params.getNumbers()};
+  const auto grant = co_await operations_.holdDirectory(session_, request);
+  auto results = context.getResults();
+  results.setError(grant.errnoOrZero());
+  if (!grant) co_return;
+  results.setFirst(grant->first.value);
+  results.initNow().setSeconds(grant->now.seconds);
+  results.getNow().setNanoseconds(grant->now.nanoseconds);
+  auto layouts = results.initLayouts(grant->layouts.size());
+  for (size_t i = 0; i < grant->layouts.size(); ++i)
+    layouts.set(i, bytes(striping::encodeLayout(grant->layouts[i])));
+}
+
+kj::Promise<void> SessionRpc::runBatch(ExecuteBatchContext context) {
+  InFlight inFlight(*this, Call::kExecute);
+  auto params = context.getParams();
+  KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
+  BatchRequest request{params.getSlot(), params.getSequence(), decode(params.getChanges())};
+  context.releaseParams();
+  const auto reply = co_await operations_.executeBatch(session_, std::move(request));
+  if (reply.error == ESTALE)
+    service_.evict(session_, "it reused a request slot with an old sequence number");
+  if (reply.error != 0) requireLive();
+  if (reply.error != 0 && reply.error != E2BIG)
+    spdlog::error("a batch of asynchronous changes from {} failed: {}", session_->clientName,
+                  std::strerror(reply.error));
+  auto results = context.getResults();
+  results.setRetimed(reply.retimed);
+  results.initNow().setSeconds(reply.now.seconds);
+  results.getNow().setNanoseconds(reply.now.nanoseconds);
+  auto reports = results.initReports(reply.reports.size());
+  for (size_t i = 0; i < reply.reports.size(); ++i) {
+    reports[i].setError(reply.reports[i].errnoOrZero());
+    if (reply.reports[i]) encode(*reply.reports[i], reports[i].initNode());
+  }
+  finish(inFlight, reply.error, results);
+}
+
+kj::Promise<void> SessionRpc::lookup(LookupContext context) {
+  auto inFlight = kj::heap<InFlight>(*this, Call::kLookup);
+  auto params = context.getParams();
+  auto found = operations_.lookupAtOnce(*session_, {params.getParent()}, text(params.getName()));
+  if (!found) return start(runLookup(context, kj::mv(inFlight)));
+  answer(*inFlight, *found, context.getResults(kAnswerSize));
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runLookup(LookupContext context, kj::Own<InFlight> inFlight) {
+  auto params = context.getParams();
+  auto found = co_await operations_.lookup(session_, {params.getParent()}, text(params.getName()));
+  answer(*inFlight, found, context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::getattr(GetattrContext context) {
+  auto inFlight = kj::heap<InFlight>(*this, Call::kGetattr);
+  auto params = context.getParams();
+  if (params.getFilling()) return start(runGetattr(context, kj::mv(inFlight)));
+  auto node = operations_.getattrAtOnce(*session_, {params.getInode()});
+  if (!node) return start(runGetattr(context, kj::mv(inFlight)));
+  answer(*inFlight, *node, context.getResults(kAnswerSize));
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runGetattr(GetattrContext context, kj::Own<InFlight> inFlight) {
+  InodeId inode{context.getParams().getInode()};
+  // First, so that what is told of the file's size is not older.
+  if (context.getParams().getFilling())
+    context.getResults(kAnswerSize).setMayFill(co_await operations_.fill(session_, inode));
+  const auto size = context.getParams().getMayEstimate() ? Size::kMayEstimate : Size::kExact;
+  answer(*inFlight, co_await operations_.getattr(session_, inode, size),
+         context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
+  InFlight inFlight(*this, Call::kReaddir);
+  auto params = context.getParams();
+  auto page = co_await operations_.readdir(session_, {params.getInode()}, params.getCookie(),
+                                           std::max(params.getEntriesMax(), 1u),
+                                           params.getNamesOnly()  ? Listed::kNames
+                                           : params.getWithData() ? Listed::kNodesWithData
+                                                                  : Listed::kNodes);
+  auto results = context.getResults();
+  if (!page) co_return finish(inFlight, page.errnoOrZero(), results);
+  results.setEnd(page->end);
+  results.setNext(page->next);
+  results.setKeepNames(page->keepNames);
+  if (params.getNamesOnly())
+    results.setNames(bytes(page->names));
+  else
+    encode(*page, results.initEntries(page->entries.size()));
+  finish(inFlight, 0, results);
+}
+
+kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
+  InFlight inFlight(*this, Call::kOpen);
+  auto params = context.getParams();
+  OpenedFile file{{params.getInode()}, params.getWriting(), params.getExecuting()};
+  auto node = co_await operations_.open(session_, file);
+  auto results = context.getResults(kAnswerSize);
+  results.setShared(clients_.leases.openers().any(file.inode, session_->id));
+  answer(inFlight, node, results);
+}
+
+kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
+  InFlight inFlight(*this, Call::kRelease);
+  auto done = co_await operations_.release(session_, {context.getParams().getInode()});
+  finish(inFlight, done.errnoOrZero(), context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
+  Timed timed(leader_->statistics, Call::kRelease);
+  requireLive();
+  auto inodes = context.getParams().getInodes();
+  KJ_REQUIRE(inodes.size() <= rpc::RELEASES_MAX, "too many releases in one request", inodes.size());
+  std::vector<uint64_t> left;
+  for (uint64_t inode : inodes)
+    if (!operations_.releaseAtOnce(*session_, {inode})) left.push_back(inode);
+  auto results = context.getResults(kAnswerSize);
+  results.setLeft(kj::arrayPtr(std::as_const(left).data(), left.size()));
+  finish(timed, 0, results);
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
+  InFlight inFlight(*this, Call::kInstantiate);
+  auto params = context.getParams();
+  auto node =
+      co_await operations_.instantiate(session_, {params.getInode()}, params.getComponent());
+  answer(inFlight, node, context.getResults(kAnswerSize));
+}
+
+kj::Promise<void> SessionRpc::runWrote(WroteContext context) {
+  requireLive();
+  InodeId inode{context.getParams().getInode()};
+  context.getResults().setGoOn(co_await clients_.leases.wrote(session_->id, inode));
+}
+
+kj::Promise<void> SessionRpc::runGrew(GrewContext context) {
+  requireLive();
+  auto params = context.getParams();
+  const bool goOn = co_await clients_.leases.openers().announceWrite(
+      session_->id, {params.getInode()}, params.getSizeBytes());
+  context.getResults(kAnswerSize).setGoOn(goOn);
+}
+
+// What waits is not among the requests in flight, of which there are few: it may do so for days.
+// The lock service counts it; what waits for other clients to resume is bounded as all that a
+// connection was not answered yet.
+kj::Promise<void> SessionRpc::runLock(LockContext context) {
+  requireLive();
+  auto params = context.getParams();
+  auto wait = params.getWait();
+  bool givesUp = params.getGiveUp();
+  auto lock = decodeLock(params.getLock());
+  context.releaseParams();
+  auto results = context.getResults();
+  results.setError(lock.errnoOrZero());
+  if (!lock) co_return;
+  auto& locks = clients_.locks;
+  if (wait == 0) {
+    co_await locks.settled();
+    InFlight inFlight(*this, Call::kLock);
+    int error = locks.tryLock(*session_, *lock);
+    inFlight.answered(error);
+    results.setError(error);
+  } else if (givesUp) {
+    results.setError(co_await locks.giveUp(session_, *lock, wait));
+  } else {
+    results.setError(co_await locks.lock(session_, *lock, wait));
+  }
+}
+
+kj::Promise<void> SessionRpc::unlock(UnlockContext context) {
+  Timed timed(leader_->statistics, Call::kUnlock);
+  requireLive();
+  auto lock = decodeLock(context.getParams().getLock());
+  timed.answered(lock.errnoOrZero());
+  if (lock) clients_.locks.unlock(*session_, *lock);
+  context.getResults().setError(lock.errnoOrZero());
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
+  requireLive();
+  auto lock = decodeLock(context.getParams().getLock());
+  context.releaseParams();
+  auto results = context.getResults();
+  results.setError(lock.errnoOrZero());
+  if (!lock) co_return;
+  co_await clients_.locks.settled();
+  InFlight inFlight(*this, Call::kTestLock);
+  auto conflict = clients_.locks.conflict(*session_, *lock);
+  results.setFound(conflict.has_value());
+  if (!conflict) co_return;
+  // Elsewhere the number means another process.
+  if (conflict->session != session_->id) conflict->lock.process = 0;
+  encodeLock(conflict->lock, results.initConflict());
+}
+
+kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
+  Timed timed(leader_->statistics, Call::kReadlink);
+  requireLive();
+  auto target = operations_.readlink({context.getParams().getInode()});
+  auto results = context.getResults();
+  if (target) results.setTarget(bytes(*target));
+  finish(timed, target.errnoOrZero(), results);
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::read(ReadContext context) {
+  Timed timed(leader_->statistics, Call::kRead);
+  requireLive();
+  auto data = operations_.read({context.getParams().getInode()});
+  auto results = context.getResults();
+  if (data) results.setData(bytes(*data));
+  finish(timed, data.errnoOrZero(), results);
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
+  Timed timed(leader_->statistics, Call::kGetxattr);
+  requireLive();
+  auto params = context.getParams();
+  auto value = operations_.getxattr({params.getInode()}, text(params.getName()));
+  auto results = context.getResults();
+  if (value) results.setValue(bytes(*value));
+  finish(timed, value.errnoOrZero(), results);
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
+  Timed timed(leader_->statistics, Call::kListxattr);
+  requireLive();
+  auto names = operations_.listxattr({context.getParams().getInode()});
+  auto results = context.getResults();
+  finish(timed, names.errnoOrZero(), results);
+  if (!names) return start(kj::READY_NOW);
+  auto list = results.initNames(names->size());
+  for (size_t i = 0; i < names->size(); ++i) list.set(i, (*names)[i].c_str());
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::runNames(NamesContext context) {
+  requireLive();
+  auto params = context.getParams();
+  auto after = params.getAfter();
+  auto page = co_await operations_.names({params.getInode()}, {params.getRoot()},
+                                         {after.getParent(), after.getPlace()});
+  auto results = context.getResults();
+  results.setError(page.errnoOrZero());
+  if (page) encode(*page, results);
+}
+
+// Data space is the OSTs', as far as they can be reached; inodes are the MDTs', as MDT0 has heard.
+kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
+  Timed timed(leader_->statistics, Call::kStatfs);
+  requireLive();
+  // Most bytes of large files are in the last component.
+  const auto layout = inheritedLayout(*leader_->store.snapshot(), kRootInode, mdts_.rootLayout());
+  const uint32_t copies =
+      layout.components.empty() ? 1 : choices_.copiesFor(layout.components.back());
+  Space osts = osts_.totalSpace();
+  for (auto field : {&Space::totalBytes, &Space::freeBytes, &Space::availableBytes, &Space::files,
+                     &Space::freeFiles})
+    osts.*field /= copies;
+  Space space = osts;
+  auto mdt = mdts_.own().space;
+  space.files = mdt.files;
+  space.freeFiles = mdt.freeFiles;
+  for (auto& [index, other] : mdts_.others()) {
+    if (!other.status.active) continue;
+    space.files += other.status.space.files;
+    space.freeFiles += other.status.space.freeFiles;
+  }
+  limitFilesToObjects(space, osts.files, osts.freeFiles);
+  if (const uint32_t project = context.getParams().getProject();
+      project != 0 && (!session_->access || session_->access->maySeeProject(project))) {
+    const auto quota = quotaOf(*leader_->store.snapshot(), QuotaKind::kProject, project);
+    space = spaceWithinQuota(space, quota);
+  }
+  encodeSpace(space, context.getResults().initStats());
+  return finished();
+}
+
+kj::Promise<void> SessionRpc::renew(RenewContext context) {
+  Timed timed(leader_->statistics, Call::kRenew);
+  leader_->requireServing();
+  requireLatest();
+  context.getResults(kAnswerSize)
+      .setSpreadMilliseconds(service_.reconnectSpread() / kj::MILLISECONDS);
+  if (const auto policy = newerPolicy(context.getParams().getPolicyVersion()); !policy.empty())
+    context.getResults().setPolicy(bytes(policy));
+  if (service_.renewAtOnce(*session_)) {
+    context.getResults().setValid(true);
+    return finished();
+  }
+  return start(service_.renew(session_).then(
+      [context](bool valid) mutable { context.getResults().setValid(valid); }));
+}
+
+kj::Promise<void> SessionRpc::map(MapContext context) {
+  requireLive();
+  encode(osts_.map(), context.getResults().initMap());
+  return finished();
+}
+
+}  // namespace
+
+rpc::Session::Client makeSessionRpc(const std::shared_ptr<Core>& core,
+                                    std::shared_ptr<Session> session, uint64_t attachment) {
+  auto ordinary = kj::heap<SessionRpc>(core, session, attachment);
+  if (session->actor.key && session->actor.key->isRestricted())
+    return kj::heap<RestrictedSession>(core, std::move(session), attachment, kj::mv(ordinary));
+  if (session->attachment == attachment) {
+    session->access = nullptr;
+    session->mayHaveOpen = nullptr;
+  }
+  return kj::mv(ordinary);
+}
+
+}  // namespace trainfs::mds

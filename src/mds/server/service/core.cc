@@ -1,0 +1,149 @@
+#include "mds/server/service/core.h"
+
+#include <utility>
+
+#include "mds/cluster/replication/chain_follower.h"
+#include "mds/server/access/access_service.h"
+#include "mds/server/activity/activity_state.h"
+#include "mds/server/keys/key_service.h"
+#include "mds/server/service/clock_vote.h"
+#include "mds/server/service/relocation_services.h"
+#include "mds/state/namespace/held_directories.h"
+
+namespace trainfs::mds {
+
+ClientState::ClientState(Leadership& leader, OstTable& osts)
+    : locks(sessions),
+      leases(sessions, osts, leader.timer, leader.options, leader.statistics, leader.tasks()) {}
+
+MutationServices::MutationServices(Leadership& leader, OstTable& osts)
+    : choices(*leader.store.snapshot(), osts, leader.options.wallClock),
+      commands(leader.log, choices, leader.timer, leader.options, leader.tasks()) {}
+
+UpkeepServices::UpkeepServices(Leadership& leader, OstTable& osts, MutationServices& mutations)
+    : glimpse(osts, leader.timer, leader.options),
+      truncations(leader.store, leader.log, mutations.choices, osts, leader.timer, leader.options,
+                  leader.tasks()),
+      recovery(leader.store, mutations.commands, glimpse, truncations, leader.timer,
+               leader.options),
+      reaper(leader.store, mutations.commands, osts, mutations.choices.clock(), leader.timer,
+             leader.options),
+      ended(leader.store, mutations.commands, reaper, leader.timer, leader.options),
+      changelog(leader.store, mutations.commands, mutations.choices, leader.timer, leader.options) {
+}
+
+ClusterServices::ClusterServices(Leadership& leader, OstTable& osts, SessionTable& sessions,
+                                 OwnCommands& commands, const Network& network,
+                                 const Servers& servers)
+    : mdts(network, leader.store, commands, leader.options, servers),
+      config(leader.store, commands, osts, mdts, leader.timer),
+      lostOsts({leader.store, osts, config, leader.timer, leader.options}),
+      chains({leader.store, commands, osts, leader.timer, leader.options, leader.statistics}),
+      levels({network, leader.store, commands, osts, sessions, mdts}) {}
+
+CrossMdtServices::CrossMdtServices(Leadership& leader, ClientState& clients,
+                                   MutationServices& mutations, Reaper& reaper, MdtTable& mdts,
+                                   const Network& network)
+    : quotas({leader.store, mutations.commands, mdts, leader.timer}, peerFinder(leader.mdtIndex)),
+      links(network, mdts, leader.fsname, leader.options.silenceMax + leader.options.patience),
+      coordinator({leader.store, leader.log, mutations.choices, mutations.commands,
+                   clients.sessions, clients.leases, mutations.names, promised, mdts, leader.timer,
+                   leader.options, leader.tasks()},
+                  peerFinder(leader.mdtIndex)),
+      participant({leader.store, mutations.choices, mutations.commands, clients.sessions,
+                   clients.leases, mutations.names, promised, reaper, leader.timer},
+                  peerFinder(leader.mdtIndex), [this](TransactionId transaction, uint16_t mdt) {
+                    return coordinator.fate(transaction, mdt);
+                  }) {}
+
+std::function<PeerMdt&(uint16_t)> CrossMdtServices::peerFinder(uint16_t ownIndex) {
+  return [this, ownIndex](uint16_t mdt) -> PeerMdt& {
+    if (mdt == ownIndex) return participant;
+    return links.to(mdt);
+  };
+}
+
+Core::Core(const Parts& parts, ServerOptions options)
+    : leader(parts.store, parts.log, parts.network.timer, parts.statistics, std::move(options)),
+      osts(*leader.store.snapshot(), leader.timer, leader.options),
+      clients(leader, osts),
+      mutations(leader, osts),
+      upkeep(leader, osts, mutations),
+      cluster(leader, osts, clients.sessions, mutations.commands, parts.network, parts.servers),
+      crossMdt(leader, clients, mutations, upkeep.reaper, cluster.mdts, parts.network),
+      service({leader.store, mutations.commands, osts, clients.sessions, mutations.names,
+               clients.locks, clients.leases, upkeep.recovery, upkeep.reaper, upkeep.ended,
+               leader.timer, leader.options, leader.tasks()}),
+      relocation(std::make_unique<RelocationServices>(
+          policyParts(),
+          [this](auto session, const char* why) { service.evict(std::move(session), why); },
+          [this](InodeId file) { return operations.sizeOf(file); })),
+      access(std::make_unique<AccessService>(policyParts(), crossMdt.peerFinder(leader.mdtIndex))),
+      keys(std::make_unique<KeyService>(policyParts(), *access)),
+      activity(std::make_unique<ActivityState>(
+          leader.timer.now(), systemRandom(),
+          [this](uint64_t session) { return clients.sessions.find({session}) != nullptr; })),
+      operations(
+          {leader.store,       leader.log,         mutations.choices,    osts,
+           mutations.commands, clients.sessions,   clients.leases,       mutations.names,
+           upkeep.glimpse,     upkeep.truncations, upkeep.recovery,      upkeep.reaper,
+           cluster.mdts,       crossMdt.promised,  crossMdt.coordinator, crossMdt.participant,
+           leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks}) {
+  connectServices();
+  startTasks();
+  crossMdt.coordinator.begin();
+}
+
+Core::~Core() noexcept(false) {
+  stop();
+}
+
+PolicyParts Core::policyParts() {
+  return {leader.store,   mutations.commands,   mutations.choices, osts,           cluster.config,
+          cluster.chains, cluster.mdts,         clients.sessions,  clients.leases, upkeep.glimpse,
+          upkeep.reaper,  crossMdt.participant, leader.timer,      leader.options, leader.tasks()};
+}
+
+void Core::connectServices() {
+  osts.setMdts(cluster.mdts.addresses());
+  leader.setEvictAfter(osts.config().valueOf(kEvictAfter, 0));
+  osts.onChange([this] {
+    leader.setEvictAfter(osts.config().valueOf(kEvictAfter, 0));
+    service.pushMap();
+  });
+  cluster.mdts.onChange([this] { osts.setMdts(cluster.mdts.addresses()); });
+  cluster.mdts.besides([this](rpc::Mds::Client mdt0) {
+    return cluster.config.follow(mdt0).exclusiveJoin(followChains(osts, mdt0));
+  });
+  clients.leases.onSilence([this](std::shared_ptr<Session> session, const char* why) {
+    service.evict(std::move(session), why);
+  });
+  for (auto [session, directory] : heldDirectories(*leader.store.snapshot()))
+    if (clients.sessions.find(session)) clients.leases.holds().add(session, directory);
+  upkeep.truncations.onSizeToBeAsked([this] { upkeep.recovery.kick(); });
+}
+
+void Core::startTasks() {
+  auto& tasks = leader.tasks();
+  tasks.add(mutations.commands.runInTime());
+  tasks.add(service.run());
+  tasks.add(clients.leases.run());
+  tasks.add(upkeep.recovery.run());
+  tasks.add(upkeep.reaper.run());
+  tasks.add(upkeep.ended.run());
+  tasks.add(upkeep.changelog.run());
+  tasks.add(cluster.levels.run());
+  tasks.add(cluster.chains.run());
+  tasks.add(cluster.mdts.run());
+  tasks.add(crossMdt.participant.run());
+  tasks.add(crossMdt.quotas.run());
+  tasks.add(runClockVotes(mutations.choices.clock(), osts, leader.timer, leader.options));
+}
+
+void Core::stop() {
+  if (leader.isStopped()) return;
+  leader.stop();
+  crossMdt.links.disconnect();
+}
+
+}  // namespace trainfs::mds

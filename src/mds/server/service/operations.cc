@@ -1,0 +1,639 @@
+#include "mds/server/service/operations.h"
+
+#include <dirent.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "mds/coordination/leases/outdated.h"
+#include "mds/maintenance/relocation/write_pauses.h"
+#include "mds/maintenance/tiers/tier_service.h"
+#include "mds/replica/net/session_access.h"
+#include "mds/server/service/certain_error.h"
+#include "mds/state/accounting/quota.h"
+#include "mds/state/model/protection.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/privileges.h"
+#include "mds/state/ops/state_machine.h"
+#include "protocol/permissions.h"
+#include "striping/layout.h"
+#include "striping/layout_text.h"
+#include "striping/pools.h"
+#include "trainfs/base/values.h"
+#include "trainfs/protocol/acl_names.h"
+
+namespace trainfs::mds {
+
+namespace {
+
+constexpr uint64_t kEndThisSession = 1;  // Outcome::value beside ESTALE, see state_machine.h
+
+// Between attempts while another change is in the way; each time up to twice as long.
+constexpr kj::Duration kPlanAnewDelayLeast = 2 * kj::MILLISECONDS,
+                       kPlanAnewDelayMost = 100 * kj::MILLISECONDS;
+
+// Then the truncating client releases the inode and retries, in case the append depends on that.
+constexpr kj::Duration kAppendWaitMax = 500 * kj::MILLISECONDS;
+
+bool makesGarbage(const Operation& op) {
+  return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op) ||
+         std::holds_alternative<SetLayoutOp>(op);
+}
+
+// This makes garbage if the file has an object on a lost OST, or is the last to share one.
+bool emptiesFile(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  return set != nullptr && (set->mask & kSetSize) && set->sizeBytes == 0;
+}
+
+bool isShared(const Operation& op, const View& view) {
+  const auto record = findInode(view, inodeChangedBy(op));
+  return record && record->isRegular() && decodeLayoutOf(*record).isShared();
+}
+
+bool removesName(const Operation& op) {
+  return std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RmdirOp>(op);
+}
+
+// What is made in it may inherit from its attributes.
+bool changesDirectory(const Operation& op, const View& view) {
+  auto record = findInode(view, inodeChangedBy(op));
+  return record && record->isDirectory();
+}
+
+bool cutsObjects(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  return set != nullptr && (set->mask & kCutObjects) != 0;
+}
+
+// By the recorded size.
+bool hasObjectsBeyond(const Node& file, uint64_t sizeBytes) {
+  if (sizeBytes >= file.attributes.sizeBytes) return false;
+  const auto layout = file.layout();
+  const auto reachesBeyond = [&](const striping::PlacedObject& placed) {
+    const auto& object = placed.object;
+    return striping::objectSize(layout, object.component, object.stripe, sizeBytes) <
+           striping::objectSize(layout, object.component, object.stripe, file.attributes.sizeBytes);
+  };
+  return std::ranges::any_of(striping::objectsOf(file.attributes.inode, layout, true),
+                             reachesBeyond);
+}
+
+// The file whose size or objects it changes, so that it comes before a truncation or after it.
+InodeId fileShapedBy(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  auto* xattr = std::get_if<SetXattrOp>(&op);
+  if (set != nullptr && (set->mask & (kSetSize | kGrowSize))) return set->inode;
+  if (xattr != nullptr && xattr->name == kLayoutXattr) return xattr->inode;
+  return kNoInode;
+}
+
+// The names that are there afterwards and were not, or led to another inode. Two: of an exchange.
+std::vector<Outdated::Name> newNames(const Operation& op) {
+  if (auto* create = std::get_if<CreateOp>(&op); create != nullptr && !create->unnamed)
+    return {{create->parent, create->name}};
+  if (auto* link = std::get_if<LinkOp>(&op)) return {{link->parent, link->name}};
+  auto* rename = std::get_if<RenameOp>(&op);
+  if (rename == nullptr) return {};
+  std::vector<Outdated::Name> names{{rename->newParent, rename->newName}};
+  if (rename->exchange) names.push_back({rename->parent, rename->name});
+  return names;
+}
+
+// The entries that it adds, removes or replaces.
+std::vector<Outdated::Name> entriesOf(const Operation& op) {
+  if (auto* unlink = std::get_if<UnlinkOp>(&op)) return {{unlink->parent, unlink->name}};
+  if (auto* rmdir = std::get_if<RmdirOp>(&op)) return {{rmdir->parent, rmdir->name}};
+  if (auto* rename = std::get_if<RenameOp>(&op))
+    return {{rename->parent, rename->name}, {rename->newParent, rename->newName}};
+  return newNames(op);
+}
+
+// A late report must not mark the objects of a newer layout. While a new layout is in the log, the
+// paused writers have reported all their objects already.
+bool namesFormerObjects(const ReportOp& report, const Operations::Parts& parts) {
+  if (report.exists.empty() || report.generation == 0) return false;
+  if (parts.pauses.isCommitting(report.inode)) return true;
+  const auto record = findInode(*parts.store.snapshot(), report.inode);
+  return record && decodeLayoutOf(*record).generation > report.generation;
+}
+
+bool mayChangePaths(const Operation& op) {
+  if (auto* set = std::get_if<SetAttrOp>(&op)) return set->mask & (kSetMode | kSetUid | kSetGid);
+  if (auto* set = std::get_if<SetXattrOp>(&op)) return set->name == kAccessAclXattr;
+  if (auto* remove = std::get_if<RemoveXattrOp>(&op)) return remove->name == kAccessAclXattr;
+  return std::holds_alternative<RenameOp>(op) || std::holds_alternative<RmdirOp>(op);
+}
+
+// An atime only grows, so one from a client whose clock is far ahead would stay.
+void limitAccessTimes(AccessedOp& op, Time now) {
+  constexpr int64_t kAheadSecondsMax = 3600;
+  for (auto& file : op.files)
+    if (file.time.seconds > now.seconds + kAheadSecondsMax) file.time = now;
+}
+
+void requireAttachment(const Session& session, uint64_t attachment) {
+  if (session.attachment != attachment)
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+}
+
+}  // namespace
+
+kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRequest request,
+                                      ChangeReply& reply) {
+  request.attachment = session->attachment;
+  if (parts_.mdts.several()) return insist(std::move(session), std::move(request), reply);
+  return attempt(std::move(session), std::move(request), reply);
+}
+
+kj::Promise<void> Operations::insist(std::shared_ptr<Session> session, ChangeRequest request,
+                                     ChangeReply& reply) {
+  // A cross-MDT transaction locks its directory, so those of one directory queue here. If they all
+  // retried, the directory would never be free for the transactions that other MDTs coordinate.
+  auto queue = parts_.names.hold();
+  if (auto directory = jointDirectory(request); directory != kNoInode) queue.name(directory, {});
+  if (!queue.isFirst()) co_await queue.untilFirst();
+  for (auto delay = kPlanAnewDelayLeast;; delay = std::min(2 * delay, kPlanAnewDelayMost)) {
+    co_await attempt(session, request, reply);
+    if (reply.error != kPlanAnew) co_return;
+    reply = {};
+    co_await parts_.mdts.pause(delay);
+  }
+}
+
+InodeId Operations::jointDirectory(const ChangeRequest& request) const {
+  auto entries = entriesOf(request.op);
+  if (entries.empty()) return kNoInode;
+  auto* create = std::get_if<CreateOp>(&request.op);
+  bool mayBePlaced = create != nullptr && S_ISDIR(create->mode) && create->parent == kRootInode;
+  bool joint = mayBePlaced || parts_.coordinator.concerns(request.op, request.mdt);
+  return joint ? entries.front().directory : kNoInode;
+}
+
+// The slot does not record such an error. If the reply is lost, the request runs when it is resent.
+int Operations::unloggedError(const ChangeRequest& request, const Session& session) {
+  if (!request.layoutText.empty()) return 0;
+  int error = certainError(*parts_.store.snapshot(), request.op, [&](InodeId directory) {
+    return !parts_.promised.has(directory) && !parts_.leases.holds().isHeld(directory);
+  });
+  if (error == 0 || request.meant != kNoInode || isRepeated(request, session)) return 0;
+  parts_.statistics.unloggedFailures.add();
+  return error;
+}
+
+kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRequest request,
+                                      ChangeReply& reply) {
+  auto hold = parts_.names.hold();
+  const auto entries = entriesOf(request.op);
+  for (auto& entry : entries)
+    if (checkName(entry.text)) hold.name(entry.directory, entry.text);
+  const auto access = session->access;
+  // A request that is sent again must find its slot's reply, and not be refused while it is logged.
+  if (access) hold.name({session->id.value}, "/slot" + std::to_string(request.slot));
+  if (!hold.isFirst()) co_await hold.untilFirst();
+  while (parts_.choices.clock().awaitsVote()) co_await parts_.choices.clock().changed();
+  // A forbidden request must recall nothing. It is checked again when it is its turn.
+  const auto check = access ? access->beginCheck() : nullptr;
+  while (check && !isDecided(*check, request, *session, reply)) co_await check->wait();
+  if (reply.error != 0) co_return;
+  if (auto* create = std::get_if<CreateOp>(&request.op); create != nullptr && S_ISREG(create->mode))
+    if (auto path = parts_.tiers.fetchPathOf(create->parent)) co_await *std::move(path);
+  reply.error = entries.empty() ? 0 : unloggedError(request, *session);
+  if (reply.error != 0) co_return;
+  LeaseService::Claim claim(parts_.leases, session->id);
+  for (bool appendEnded = false;;) {
+    const bool isBetweenAppends = std::exchange(appendEnded, false);
+    if (!isItsTurn(request.op, claim)) {
+      if (co_await waitForTurn(request.op, claim)) continue;
+      reply.error = EINPROGRESS;
+    } else if (check && changingOwner_.contains(inodeChangedBy(request.op))) {
+      co_await ownerChanged_.wait();
+      continue;
+    } else if (check && !isDecided(*check, request, *session, reply)) {
+      co_await check->wait();
+      continue;
+    }
+    if (reply.error != 0) co_return;
+    if (auto cleared = clearSetGroupId(request, *session)) {
+      reply.error = co_await *std::move(cleared);
+      if (reply.error != 0) co_return;
+      continue;
+    }
+    auto append = isBetweenAppends ? std::nullopt : awaitAppend(request, *session);
+    if (!append) break;
+    appendEnded = co_await *std::move(append);
+    if (appendEnded) continue;
+    reply.error = EINPROGRESS;
+    co_return;
+  }
+  if (auto* set = std::get_if<SetAttrOp>(&request.op);
+      set != nullptr && (set->mask & kSetSize) &&
+      parts_.leases.openers().mayBeExecuted(set->inode, session->id) &&
+      !isRepeated(request, *session)) {
+    reply.error = co_await parts_.leases.isExecuted(set->inode, session->id) ? ETXTBSY : EINPROGRESS;
+    co_return;
+  }
+  // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
+  requireAttachment(*session, request.attachment);
+  if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
+    reply.error = good.error().code();
+  Submitted submitted;
+  if (reply.error == 0) reply.error = submit(*session, request, claim, submitted);
+  if (reply.error != 0) co_return;
+  auto outcome = co_await submitted.outcome;
+  if (submitted.changesPaths) ++pathChanges_;
+  reply.error = check ? check->translate(outcome.error) : outcome.error;
+  reply.existed = outcome.existed;
+  reply.time = {.queue = submitted.at - request.received,
+                .disk = std::chrono::steady_clock::now() - submitted.at};
+  reply.sessionOver = outcome.error == ESTALE && outcome.value == kEndThisSession;
+  if (reply.error != 0) co_return;
+  tellNames(*session, claim, reply);
+  if (submitted.reap) parts_.reaper.kick();
+  if (submitted.report && outcome.value == kSizeToBeAsked) parts_.recovery.kick();
+  if (submitted.opens) {
+    if (auto good = co_await created(session, outcome, submitted.writing); !good) {
+      // Without a name nobody could ever reach it again.
+      if (outcome.value == kMadeUnnamed) (void)co_await release(session, outcome.inode);
+      reply = {.error = good.error().code()};
+      co_return;
+    }
+  }
+  if (outcome.inode == kNoInode) co_return;
+  if (submitted.grownBytes != 0)
+    co_await parts_.leases.openers().announceSize(session->id, outcome.inode, submitted.grownBytes);
+  // A recall waits for reports: these do not wait for OSTs that are away.
+  if (submitted.report && parts_.truncations.has(outcome.inode)) co_return;
+  const bool others = describe(*session, outcome.inode, submitted, reply);
+  hold.release();
+  const bool paused = submitted.writing && parts_.pauses.has(outcome.inode);
+  if (others) (void)co_await settle(session->id, *reply.node);
+  if (reply.node) reply.node->paused = paused;
+  if (reply.node && (submitted.report || submitted.writing)) tellRoom(*reply.node);
+}
+
+bool Operations::isDecided(ChangeCheck& check, ChangeRequest& request, const Session& session,
+                           ChangeReply& reply) {
+  const auto error = check.admit(request, isRepeated(request, session));
+  reply.error = error.value_or(0);
+  return error.has_value();
+}
+
+std::shared_ptr<void> Operations::noteOwnerChange(const Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  const InodeId inode = inodeChangedBy(op);
+  const bool setsOthers = set != nullptr && (set->mask & (kSetFlags | kSetProject));
+  if (inode == kNoInode || !(setsOthers || mayChangePaths(op))) return nullptr;
+  changingOwner_.insert(inode);
+  return {this, [this, inode](void*) {
+            changingOwner_.erase(changingOwner_.find(inode));
+            ownerChanged_.notify();
+          }};
+}
+
+// As in Linux 6.2, a user outside the file's group clears the bit even without group execute
+// permission. This is a chmod of its own, which must not undo one that is still in the log.
+std::optional<kj::Promise<int>> Operations::clearSetGroupId(const ChangeRequest& request,
+                                                            const Session& session) {
+  auto* set = std::get_if<SetAttrOp>(&request.op);
+  // kGrowSize names no caller. The client clears privileges before it.
+  if (set == nullptr || !(set->mask & (kKillPrivileges | kSetUid | kSetGid)) ||
+      (set->mask & (kSetMode | kGrowSize)))
+    return std::nullopt;
+  const auto file = findInode(*parts_.store.snapshot(), set->inode);
+  if (!file || !isSetGroupIdWithoutExecute(file->attributes.mode) ||
+      maySetGroupId(request.identity, file->attributes.gid) || isRepeated(request, session))
+    return std::nullopt;
+  if (changingOwner_.contains(set->inode)) return ownerChanged_.wait().then([] { return 0; });
+  const SetAttrOp chmod{.inode = set->inode,
+                        .mask = kSetMode,
+                        .mode = file->attributes.mode & ALLPERMS & ~uint32_t{S_ISGID}};
+  if (!maySet(chmod, *file)) return std::nullopt;
+  Command command{.session = session.id,
+                  .identity = request.identity,
+                  .now = parts_.choices.now(),
+                  .op = chmod};
+  return parts_.log.append(std::move(command))
+      .attach(noteOwnerChange(chmod))
+      .then([](const Outcome& outcome) -> int { return outcome.error; });
+}
+
+int Operations::submit(const Session& session, ChangeRequest& request,
+                       const LeaseService::Claim& claim, Submitted& submitted) {
+  cutWhatOthersWrote(session, request.op);
+  if (auto* accessed = std::get_if<AccessedOp>(&request.op))
+    limitAccessTimes(*accessed, parts_.choices.now());
+  if (auto* report = std::get_if<ReportOp>(&request.op)) {
+    if (namesFormerObjects(*report, parts_)) report->exists.clear();
+    parts_.recovery.noteReport(*report);
+  }
+  submitted.grownBytes = growthToAnnounce(session, request.op);
+  auto* create = std::get_if<CreateOp>(&request.op);
+  submitted.reap = makesGarbage(request.op) ||
+                   (emptiesFile(request.op) && (!parts_.osts.config().lostTargets.empty() ||
+                                                isShared(request.op, *parts_.store.snapshot())));
+  submitted.report = std::holds_alternative<ReportOp>(request.op);
+  submitted.opens = create != nullptr && request.opening && S_ISREG(create->mode);
+  submitted.writing = submitted.opens && create->writing;
+  submitted.makesDirectory = create != nullptr && S_ISDIR(create->mode);
+  bool cuts = cutsObjects(request.op);
+  bool ofRoot = submitted.makesDirectory && create->parent == kRootInode;
+  if (ofRoot && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
+  bool joint =
+      parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, session);
+  bool another = !joint && request.meant != kNoInode && claim.going() != request.meant;
+  if (another && !isRepeated(request, session)) return ESTALE;
+  submitted.names = newNames(request.op);
+  if (create != nullptr && !create->unnamed && !joint)
+    parts_.leases.table().noteNew(session.id, create->parent, create->newInode);
+  submitted.changesPaths = mayChangePaths(request.op);
+  auto ownerChange = noteOwnerChange(request.op);
+  submitted.at = std::chrono::steady_clock::now();
+  Command command{.session = session.id,
+                  .slot = request.slot,
+                  .sequence = request.sequence,
+                  .identity = std::move(request.identity),
+                  .now = parts_.choices.now(),
+                  .op = std::move(request.op)};
+  auto change = joint  ? parts_.coordinator.run({std::move(command), request.mdt,
+                                                 std::move(request.keepOpen), request.meant})
+                : cuts ? parts_.truncations.run(std::move(command))
+                       : parts_.log.append(std::move(command));
+  if (submitted.report) change = change.attach(parts_.leases.noteReportInLog(session));
+  if (ownerChange) change = change.attach(std::move(ownerChange));
+  submitted.outcome = kj::mv(change);
+  return 0;
+}
+
+// The reports of many writers would cost writers times readers, so they are not announced.
+uint64_t Operations::growthToAnnounce(const Session& session, const Operation& op) {
+  InodeId file = kNoInode;
+  uint64_t sizeBytes = 0;
+  auto* report = std::get_if<ReportOp>(&op);
+  if (report != nullptr) {
+    file = report->inode;
+    sizeBytes = report->sizeBytes;
+  } else if (auto* write = std::get_if<WriteOp>(&op)) {
+    file = write->inode;
+    sizeBytes = write->offsetBytes + write->data.size();
+  } else if (auto* set = std::get_if<SetAttrOp>(&op); set && (set->mask & (kSetSize | kGrowSize))) {
+    file = set->inode;
+    sizeBytes = set->sizeBytes;
+  }
+  if (sizeBytes == 0 || !parts_.leases.openers().any(file, session.id)) return 0;
+  auto record = findInode(*parts_.store.snapshot(), file);
+  if (!record || sizeBytes <= record->attributes.sizeBytes) return 0;
+  if (report == nullptr) return sizeBytes;
+  const bool counts = !report->overtaken && report->settings == record->attributes.settings;
+  return counts && !hasManyWriters(file) ? sizeBytes : 0;
+}
+
+bool Operations::describe(const Session& session, InodeId inode, const Submitted& submitted,
+                          ChangeReply& reply) {
+  auto& names = submitted.names;
+  auto view = parts_.store.snapshot();
+  if (!parts_.mdts.isHere(inode))
+    reply.node = nodeElsewhere(inode);
+  else if (auto node = loadNode(*view, inode))
+    reply.node = node->stripes.empty() ? *std::move(node) : nodeElsewhere(inode, DT_DIR);
+  const bool others = reply.node && writtenByOthers(*view, session.id, *reply.node);
+  if (reply.node && !others) lend(session, *reply.node);
+  // A repeated request is told what came of it, and the name may be another's by now.
+  auto kept = [&](auto& name) {
+    auto directory = loadDirectory(*view, name.directory, name.text);
+    auto entry = directory ? findEntry(*view, *directory, name.text) : std::nullopt;
+    bool isTold = entry && (entry->record.inode == inode || &name != &names.front());
+    return isTold && parts_.leases.keepName(session, name.directory, name.text);
+  };
+  reply.keepName = !names.empty() && std::ranges::all_of(names, kept);
+  // Whose delegation covers it is another directory now.
+  if (names.size() == 2) {
+    auto other = mds::lookup(*view, names.back().directory, names.back().text);
+    if (other && !writtenByOthers(*view, session.id, *other)) {
+      lend(session, *other, names.back().directory);
+      reply.exchanged = *std::move(other);
+    }
+  }
+  reply.keepNames = submitted.makesDirectory && reply.node && !reply.node->elsewhere &&
+                    isEmpty(*view, inode) && parts_.leases.keepNames(session, inode);
+  return others;
+}
+
+void Operations::tellNames(const Session& session, const LeaseService::Claim& claim,
+                           ChangeReply& reply) {
+  auto directories = claim.directories();
+  if (directories.empty()) return;
+  auto view = parts_.store.snapshot();
+  reply.removed = claim.going();
+  if (reply.removed != kNoInode) {
+    // If it lives on, the client may have pages of it for a moment: by another delegation, now.
+    if (auto left = loadNode(*view, reply.removed))
+      lend(session, *left);
+    else
+      parts_.leases.table().forgetDirectory(reply.removed);
+  }
+  for (auto directory : directories) {
+    auto node = loadNode(*view, directory);
+    if (!node || !node->stripes.empty()) continue;
+    lend(session, *node);
+    reply.directories.push_back(*std::move(node));
+  }
+}
+
+void Operations::tellRoom(Node& node) {
+  node.room = roomFor(*parts_.store.snapshot(), node.attributes, parts_.sessions.size(),
+                      parts_.choices.now());
+}
+
+bool Operations::isItsTurn(const Operation& op, LeaseService::Claim& claim) {
+  if (parts_.truncations.has(fileShapedBy(op))) return false;
+  auto outdated = outdatedBy(*parts_.store.snapshot(), op);
+  return !isPromised(op, outdated) && claim.covers(std::move(outdated));
+}
+
+kj::Promise<bool> Operations::waitForTurn(const Operation& op, LeaseService::Claim& claim) {
+  auto& truncations = parts_.truncations;
+  const auto shaped = fileShapedBy(op);
+  for (auto deadline = truncations.shortDeadline(); truncations.has(shaped);)
+    co_await truncations.changed(deadline);
+  auto outdated = outdatedBy(*parts_.store.snapshot(), op);
+  if (isPromised(op, outdated)) {
+    co_await parts_.promised.changed();
+    co_return true;
+  }
+  claim.covers(std::move(outdated));
+  co_return co_await parts_.leases.recall(claim, fileHeldBy(op));
+}
+
+// An append that has found the old end of the file would write there after the truncation.
+std::optional<kj::Promise<bool>> Operations::awaitAppend(const ChangeRequest& request,
+                                                         const Session& session) {
+  auto* set = std::get_if<SetAttrOp>(&request.op);
+  if (set == nullptr || !(set->mask & kSetSize)) return std::nullopt;
+  auto ended = parts_.locks.afterAppend(set->inode, session.id);
+  if (!ended || isRepeated(request, session)) return std::nullopt;
+  auto timeout = parts_.mdts.pause(kAppendWaitMax).then([] { return false; });
+  return ended->then([] { return true; }).exclusiveJoin(kj::mv(timeout));
+}
+
+bool Operations::isPromised(const Operation& op, const Outdated& outdated) const {
+  if (!parts_.promised.any()) return false;
+  bool ofNames = !newNames(op).empty() || removesName(op);
+  if (!ofNames && !changesDirectory(op, *parts_.store.snapshot())) return false;
+  return std::ranges::any_of(outdated.inodes,
+                             [&](auto& changed) { return parts_.promised.has(changed.inode); });
+}
+
+// What prepare() refuses may have been done before, when there was nothing to refuse, and the
+// answer was lost: then the slot knows it, in every snapshot that has what was done. apply() gives
+// the answer.
+bool Operations::isRepeated(const ChangeRequest& request, const Session& session) {
+  Command command{.session = session.id, .slot = request.slot, .sequence = request.sequence};
+  return mds::isRepeated(command, *parts_.store.snapshot());
+}
+
+// The client has the file open from now on. Its mark is made again if a resumption in between has
+// taken the open for a lost one, or a release of a file that was there already is under way.
+kj::Promise<Status> Operations::created(std::shared_ptr<Session> session, Outcome made,
+                                        bool writing) {
+  if (session->access && !session->access->admitCreated(made.inode, writing))
+    co_return Errno(EACCES);
+  if (!parts_.sessions.opened(*session, {made.inode, writing})) co_return Errno(ENFILE);
+  if (!writing) co_return Done{};
+  bool marked = related(*parts_.store.snapshot(), Relation::kWriter, session->id, made.inode);
+  if (!made.existed && marked) co_return Done{};
+  auto outcome = co_await parts_.commands.run(OpenWriteOp{made.inode}, session->id);
+  if (outcome.error != 0) co_return Errno(outcome.error);
+  co_return Done{};
+}
+
+Status Operations::prepare(ChangeRequest& request, const Session& session,
+                           NamesInFlight::Hold& hold) {
+  if (auto* create = std::get_if<CreateOp>(&request.op))
+    return prepareCreate(*create, request.layoutText, session);
+  if (auto* rmdir = std::get_if<RmdirOp>(&request.op)) {
+    prepareRemoval(rmdir->parent, rmdir->name, request, session, hold, rmdir->holders);
+  } else if (auto* unlink = std::get_if<UnlinkOp>(&request.op)) {
+    prepareRemoval(unlink->parent, unlink->name, request, session, hold, unlink->holders);
+  } else if (auto* rename = std::get_if<RenameOp>(&request.op)) {
+    if (rename->whiteout) rename->newInode = parts_.choices.newInode();
+    prepareRemoval(rename->newParent, rename->newName, request, session, hold, rename->holders);
+  } else if (auto* set = std::get_if<SetAttrOp>(&request.op)) {
+    // An older replica would stop at the command.
+    if ((set->mask & (kAddMarks | kRemoveMarks)) &&
+        featureLevels(*parts_.store.snapshot()).level < kLevelSnapshots)
+      return Errno(EOPNOTSUPP);
+  } else {
+    return prepareLayout(request, session);
+  }
+  return Done{};
+}
+
+Status Operations::prepareCreate(CreateOp& op, const std::string& layoutText,
+                                 const Session& session) {
+  op.newInode = parts_.choices.newInode();
+  bool regular = S_ISREG(op.mode);
+  if (!layoutText.empty()) {
+    auto parsed = striping::parseLayout(layoutText);
+    if (!parsed.error.empty()) return Errno(EINVAL);
+    if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good;
+    op.layout = std::move(parsed.layout);
+  } else if (regular) {
+    op.layout = inheritedLayout(*parts_.store.snapshot(), op.parent, parts_.mdts.rootLayout());
+  }
+  if (!regular) return Done{};
+  parts_.tiers.place(op.layout, op.parent, op.name);
+  auto placed = parts_.choices.place(op.layout, session.node);
+  if (!placed) return placed.error();
+  op.layout = *std::move(placed);
+  return Done{};
+}
+
+// The attribute trainfs.layout is not stored as one.
+Status Operations::prepareLayout(ChangeRequest& request, const Session& session) {
+  auto* set = std::get_if<SetXattrOp>(&request.op);
+  auto* remove = std::get_if<RemoveXattrOp>(&request.op);
+  if (remove != nullptr && remove->name == kLayoutXattr) {
+    request.op = SetLayoutOp{.inode = remove->inode};
+  } else if (set != nullptr && set->name == kLayoutXattr) {
+    auto node = loadNode(*parts_.store.snapshot(), set->inode);
+    if (!node) return node.error();
+    auto layout = newLayout(*node, set->value, session);
+    if (!layout) return layout.error();
+    request.op = SetLayoutOp{.inode = set->inode,
+                             .layout = *std::move(layout),
+                             .create = set->create,
+                             .replace = set->replace};
+  }
+  return Done{};
+}
+
+// The client has chosen what to truncate by the size that it knew. Other clients may have written
+// since then: their data must go beyond a size that is set, and must stay everywhere else.
+void Operations::cutWhatOthersWrote(const Session& session, Operation& op) {
+  auto* set = std::get_if<SetAttrOp>(&op);
+  if (set == nullptr || !(set->mask & (kSetSize | kGrowSize))) return;
+  const bool cuts = cutsObjects(op);
+  if (cuts && set->keepBytes > set->sizeBytes) return;  // apply() refuses it
+  auto view = parts_.store.snapshot();
+  auto node = loadNode(*view, set->inode);
+  if (!node || !S_ISREG(node->attributes.mode)) return;
+  const bool others = writtenByOthers(*view, session.id, *node);
+  const bool hasGrown = cuts ? node->attributes.sizeBytes > set->keepBytes
+                             : hasObjectsBeyond(*node, set->sizeBytes);
+  if (!others && !hasGrown) return;
+  set->keepBytes = set->sizeBytes;
+  if (set->mask & kSetSize)
+    set->mask |= kCutObjects;
+  else
+    set->mask &= ~uint32_t{kCutObjects};
+}
+
+Result<Layout> Operations::newLayout(const Node& node, std::string_view text,
+                                     const Session& session) {
+  if (text.starts_with(tiering::kExpectedSizePrefix)) {
+    const auto sizeBytes = parseSize(text.substr(tiering::kExpectedSizePrefix.size()));
+    if (!sizeBytes) return Errno(EINVAL);
+    const auto layout = parts_.tiers.layoutForSize(node.attributes.inode, *sizeBytes);
+    return layout ? parts_.choices.place(*layout, session.node) : layout;
+  }
+  auto parsed = striping::parseLayout(text);
+  if (!parsed.error.empty() || parsed.layout.components.empty()) return Errno(EINVAL);
+  if (!namesKnownOsts(parsed.layout)) return Errno(EINVAL);
+  if (!striping::checkPools(parsed.layout, parts_.osts.config().pools).empty())
+    return Errno(EINVAL);
+  if (auto good = parts_.choices.admitCopies(parsed.layout); !good) return good.error();
+  if (!S_ISREG(node.attributes.mode)) return parsed.layout;
+  parts_.tiers.place(parsed.layout, node.attributes.inode);
+  return parts_.choices.place(parsed.layout, session.node);
+}
+
+// A directory's default is not placed, and would make every create in it fail.
+bool Operations::namesKnownOsts(const Layout& layout) const {
+  auto isKnown = [&](uint32_t ost) { return parts_.osts.find(ost) && !parts_.osts.isLost(ost); };
+  for (auto& component : layout.components) {
+    if (component.stripeOffset != kAnyOst && !isKnown(component.stripeOffset)) return false;
+    if (!std::ranges::all_of(component.ostList, isKnown)) return false;
+  }
+  return true;
+}
+
+void Operations::prepareRemoval(InodeId parent, const std::string& name,
+                                const ChangeRequest& request, const Session& session,
+                                NamesInFlight::Hold& hold,
+                                std::vector<std::pair<InodeId, SessionId>>& holders) {
+  auto victim = mds::lookup(*parts_.store.snapshot(), parent, name);
+  if (!victim) return;  // apply() says why
+  InodeId inode = victim->attributes.inode;
+  hold.doom(inode);
+  for (auto holder : parts_.sessions.holders(inode)) holders.emplace_back(inode, holder);
+  auto& keepOpen = request.keepOpen;
+  if (std::find(keepOpen.begin(), keepOpen.end(), inode) != keepOpen.end())
+    holders.emplace_back(inode, session.id);
+  // An earlier release would take away what they are about to hold.
+  if (!holders.empty()) parts_.commands.runWhatWaits();
+}
+
+}  // namespace trainfs::mds

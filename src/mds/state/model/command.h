@@ -1,0 +1,395 @@
+// Commands: every change of an MDT, as plain values. What apply() may depend on is all in here:
+// time, new inode numbers, placement and who asks are chosen once, before the command is logged.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "mds/state/model/quota_record.h"
+#include "trainfs/protocol/batch.h"
+#include "trainfs/protocol/changes.h"
+#include "trainfs/protocol/feature_level.h"
+#include "trainfs/types.h"
+
+namespace trainfs::mds {
+
+struct Identity {
+  uint32_t uid = 0, gid = 0;
+  std::vector<uint32_t> groups;
+};
+
+// ---- operations of clients (wire: mds.capnp Operation; the others: protocol/changes.h) ----
+
+struct CreateOp {  // regular file, directory, symlink, FIFO, socket, device: by the type in `mode`
+  InodeId parent;
+  std::string name;
+  uint32_t mode = 0;   // as asked for
+  uint32_t umask = 0;  // takes from `mode`, unless the parent has a default ACL, which does instead
+  uint64_t device = 0;
+  std::string target;     // symlink
+  bool exclusive = true;  // EEXIST if there; else a regular file there is answered with existed
+  bool writing = false;   // regular file: also mark it as being written by the session
+  bool unnamed = false;   // regular file without a name, held by the session (O_TMPFILE)
+  bool linkable = false;  // unnamed: it may be given a name (no O_EXCL)
+  InodeId newInode;       // chosen by the leader, above every number used before
+  Layout layout;  // regular file: chosen by the leader, first component instantiated if there are
+                  // OSTs; directory: its own default layout, empty for what it inherits
+};
+struct UnlinkOp {
+  InodeId parent;
+  std::string name;
+  // Sessions that have an inode open (leader's table and the caller's own word): should the last
+  // link of one go, it stays as their orphan instead of being destroyed.
+  std::vector<std::pair<InodeId, SessionId>> holders;
+};
+struct RmdirOp {
+  InodeId parent;
+  std::string name;
+  // As UnlinkOp's: an open directory stays for getattr.
+  std::vector<std::pair<InodeId, SessionId>> holders;
+};
+struct RenameOp {
+  InodeId parent;
+  std::string name;
+  InodeId newParent;
+  std::string newName;
+  bool noReplace = false, exchange = false;
+  std::vector<std::pair<InodeId, SessionId>> holders;
+  bool whiteout = false;  // RENAME_WHITEOUT: leaves a character device 0:0 behind
+  InodeId newInode;       // for that; chosen by the leader
+};
+
+// From setxattr/removexattr of trainfs.layout, which is not stored as an xattr; `layout` is parsed
+// and, for a file, placed by the leader.
+struct SetLayoutOp {
+  InodeId inode;
+  Layout layout;                         // no components: remove a directory's default layout
+  bool create = false, replace = false;  // XATTR_CREATE, XATTR_REPLACE
+};
+
+// ---- operations of the MDS itself or of session management ----
+
+// Mark: this session writes this file. Of session 0: a writer died and the size is to be asked of
+// the OSTs; the MDS's own ReportOp or ReleaseOp takes the mark away.
+struct OpenWriteOp {
+  InodeId inode;
+};
+struct InstantiateOp {  // give a component its chains; keeps what is there if it has some already
+  InodeId inode;
+  uint8_t component = 0;
+  std::vector<ChainId> chains;
+};
+// A truncation, from the log to the OSTs and back. First it is written down what is to be done: the
+// session's command, in that slot. Then the objects are cut, and it is the command's turn, which
+// erases that; if one cannot be cut, the end takes its place: `error` is what is answered, and the
+// size is to be asked of the OSTs (truncations.h).
+struct BeginTruncationOp {
+  SetAttrOp set;  // with kCutObjects
+  uint16_t slot = 0;
+  uint64_t sequence = 0;
+};
+struct EndTruncationOp {
+  InodeId inode;
+  uint16_t error = 0;  // errno
+};
+// The session has closed its last handle: drop its hold on an orphan and its write mark.
+struct ReleaseOp {
+  InodeId inode;
+};
+struct OpenSessionOp {
+  std::string clientName;
+  bool writesBack = false;
+};
+// Ends a session (by its own will, or evicted: the caller has fenced it, and has marked the files
+// that it was writing first): it and its slots go, its marks and orphan holds as far as
+// kHoldsEndedAtOnce. If there are more, the same command once more takes the next.
+inline constexpr size_t kHoldsEndedAtOnce = 256;
+struct EndSessionOp {
+  SessionId session;
+};
+// Notes that the session's term is over, so that who leads next does not wait for it; or that it is
+// not any more.
+struct LapseOp {
+  SessionId session;
+  bool lapsed = false;
+};
+struct ReapedOp {  // the objects of a garbage record are destroyed: forget it
+  InodeId inode;
+  uint32_t generation = 0;
+};
+struct RegisterOstOp {
+  uint32_t index = 0;
+  std::string uuid, host;
+  std::vector<uint16_t> ports;
+  uint64_t start = 0, acceptedStart = 0;  // see OstRegistration in oss.capnp
+  bool olderCopy = false;
+  std::string node, rack;
+};
+
+// ---- the changelog (changelog.h) ----
+
+struct RegisterChangelogOp {
+  std::string name;  // of the program, to be told apart by; may be empty
+};
+struct DeregisterChangelogOp {
+  uint32_t user = 0;
+};
+struct ClearChangelogOp {
+  uint32_t user = 0;
+  uint64_t upTo = 0;  // this one, too; 0: all that there are
+};
+// Erases what every user has cleared, kTrimmedAtOnce records.
+struct TrimChangelogOp {};
+
+// ---- quotas (quota.h) ----
+
+struct SetQuotaOp {
+  QuotaKind kind = QuotaKind::kUser;
+  uint32_t id = 0;
+  uint64_t bytesSoft = 0, bytesHard = 0, inodesSoft = 0, inodesHard = 0;  // 0: no limit
+};
+struct SetQuotaGraceOp {
+  QuotaKind kind = QuotaKind::kUser;
+  uint64_t bytesSeconds = 0, inodesSeconds = 0;
+};
+struct CountElsewhereOp {  // what other MDTs say is used there
+  QuotaKind kind = QuotaKind::kUser;
+  std::vector<UsedElsewhere> used;
+};
+
+// ---- damage (store_check.h) ----
+
+// Puts right what is wrong about the record with this key, and what depends on it. In a DecideOp:
+// what other MDTs do not agree with (mend_plan.h).
+struct MendOp {
+  std::string key;
+  int64_t bytes = 0, inodes = 0;  // of a quota: how much more is used than it says
+  InodeId newInode;               // for lost+found; chosen by the leader
+};
+
+// ---- changes that several MDTs have a part in (parts.h) ----
+
+// Each such change has a number of its leader's: MDT (16) . counter (48). Where a leader begins to
+// count is random: others may still have what they promised to an earlier one.
+using TransactionId = uint64_t;
+
+struct EntryPart {  // a name comes, goes, or leads elsewhere
+  InodeId directory;
+  std::string name;
+  uint64_t place = 0;     // the cookie that it has, or gets
+  InodeId before, after;  // the inode that it leads to; kNoInode: there is no such name
+  uint8_t type = 0;       // DT_*, of `after`
+};
+struct InodePart {  // an inode loses a name, gets one, or both: directory and place
+  InodeId inode;
+  std::pair<InodeId, uint64_t> lost, gained;  // kNoInode: none
+  // A name has led to it, and it is not there (mend_plan.h).
+  bool isMissed() const { return lost.first == kNoInode && gained.first == kNoInode; }
+};
+struct NewInodePart {
+  InodeId inode;
+  std::string record;                                       // as the store has it
+  std::vector<std::pair<std::string, std::string>> xattrs;  // ACLs that it inherits
+};
+// Other MDTs than before have names of a directory. Each of those concerned gets the same, and sees
+// by the stripes which names it loses, and which it gets.
+struct StripesPart {
+  NewInodePart directory;  // for who has had none of its names yet
+  DirectoryStripes before, after;
+  Time mtime, ctime;            // of the directory where it loses names, which may forget it
+  uint64_t first = 0, end = 0;  // hashes of the names that move; all of these:
+  std::vector<std::pair<std::string, std::string>> entries;  // as the store has them
+};
+struct Parts {
+  std::vector<EntryPart> entries;
+  std::vector<InodePart> inodes;
+  std::vector<NewInodePart> newInodes;
+  std::vector<StripesPart> stripes;
+  // Directories of which this MDT has names, and another the attributes: those change.
+  std::vector<InodeId> copies;
+  // MDT0: nobody else moves a directory to another one meanwhile, so that two such changes cannot
+  // make a circle.
+  bool movesDirectories = false;
+};
+
+struct PrepareOp {  // this MDT promises its part
+  TransactionId transaction = 0;
+  Parts parts;
+};
+struct SettleOp {  // and does it, or not; once
+  TransactionId transaction = 0;
+  bool decided = false;
+  std::vector<std::pair<InodeId, SessionId>> holders;  // see UnlinkOp
+  std::vector<NewInodePart> copies;                    // of `copies` in the parts: as they are now
+};
+// The leader's own part, the outcome for the client, and the word that the others' parts are to be
+// done, in one.
+struct DecideOp {
+  TransactionId transaction = 0;
+  std::string asked;  // the client's command (command_record.h), or a MendOp
+  Parts parts;
+  std::vector<std::pair<InodeId, SessionId>> holders;
+  std::vector<uint16_t> others;  // MDTs that have promised a part
+  InodeId inode, replaced;       // that it is about; whose name went or was replaced
+  bool lastLink = false;         // of `replaced`
+  bool runs = false;             // what was asked is done here as if it concerned nobody else
+};
+struct ForgetDecisionOp {  // all others have done their parts
+  TransactionId transaction = 0;
+};
+
+struct RegisterMdtOp {  // in MDT0 of the others, in those of MDT0
+  uint16_t index = 0;
+  uint64_t id = 0;  // of its metadata; of MDT0: 0
+  std::vector<std::string> servers;
+};
+
+// ---- the cluster's configuration (cluster_config.h) ----
+
+struct ConfigureOp {
+  std::string config;  // a record, as the store has it
+};
+
+// ---- feature levels ----
+
+struct RaiseLevelOp {  // a value below the stored one leaves that one as it is
+  FeatureLevel floor = 0, level = 0;
+};
+
+// ---- the chain table (protocol/chain.h) ----
+
+inline constexpr size_t kChainRowsPerCommandMax = 1024;
+struct StoreChainsOp {            // MDT0 only, from kLevelReplication on
+  std::vector<std::string> rows;  // encoded, by ascending ID; each replaces the stored row
+};
+
+// ---- asynchronous directory operations (held_directories.h), from kLevelAsyncDirops on ----
+
+struct HoldDirectoryOp {
+  InodeId directory;
+  InodeId first;                // chosen by the leader, above every number used before
+  std::vector<Layout> layouts;  // placed; one for each reserved number
+};
+struct BatchOp {
+  std::vector<BatchedChange> changes;
+  std::vector<std::pair<InodeId, SessionId>> holders;  // see UnlinkOp
+};
+
+// ---- relocation (moves.h), from kLevelRelocation on ----
+
+struct BeginMoveOp {  // the command's session is the mover
+  InodeId inode;
+  uint64_t token = 0;
+  Layout target;            // apply() chooses its generation
+  uint32_t generation = 0;  // of the layout for which the target was made
+};
+struct PlaceMoveOp {  // gives a component of the target its chains
+  InodeId inode;
+  uint64_t token = 0;
+  uint8_t component = 0;
+  std::vector<ChainId> chains;
+};
+struct SwapLayoutOp {
+  InodeId inode;
+  uint64_t token = 0;
+  std::vector<std::pair<uint8_t, uint32_t>> exists;  // (component, stripe) of the target
+};
+struct EndMoveOp {
+  InodeId inode;
+  uint64_t token = 0;
+};
+struct SplitComponentOp {  // the component continues on other chains from `atBytes` on
+  InodeId inode;
+  uint32_t generation = 0;
+  uint8_t component = 0;
+  uint64_t atBytes = 0;
+  std::vector<ChainId> chains;
+};
+struct HeatOp {
+  std::string updates;  // see ops/op_heat.cc
+};
+
+// ---- keys, from kLevelKeys on ----
+
+struct BindSessionOp {  // a session without a key gets one; any other stays as it is
+  SessionId session;
+  uint64_t keyId = 0;
+  std::string secret;  // for its grants
+};
+// Replaces the policy and other records below kAuthPrefix. MDT0 applies it only if the stored policy
+// still has `baseVersion` (otherwise EAGAIN), and another MDT only if the new policy is newer.
+struct StoreKeysOp {
+  uint64_t baseVersion = 0;
+  std::string policy;
+  std::vector<std::pair<std::string, std::string>> records;  // store key and value; empty: erase
+};
+
+// ---- clones (shares.h) and recovery checkpoints (replaced.h), from kLevelSnapshots on ----
+
+struct CloneOp {  // the command's session writes the target
+  InodeId source, target;
+  uint64_t settings = 0;  // of the target
+  Identity caller;
+  bool seal = false;
+};
+struct UnshareOp {  // does nothing unless the file is the only holder of its own objects
+  InodeId inode;
+};
+struct SwapSharedOp {  // needs no pause, because shared objects do not change
+  SwapLayoutOp swap;
+  uint32_t sharing = 0;         // of the layout that the mover has copied
+  std::vector<InodeId> clones;  // holders that get the new objects too
+};
+struct KeepReplacedOp {
+  int64_t untilSeconds = 0;
+};
+struct ReleaseReplacedOp {
+  std::vector<std::string> keys;
+};
+
+// In the log an operation is known by its place in this list, and its fields by their order
+// (command_record.cc): new ones go to the end.
+using Operation =
+    std::variant<CreateOp, LinkOp, UnlinkOp, RmdirOp, RenameOp, SetAttrOp, SetXattrOp,
+                 RemoveXattrOp, SetLayoutOp, ReportOp, OpenWriteOp, InstantiateOp, ReleaseOp,
+                 OpenSessionOp, EndSessionOp, ReapedOp, RegisterOstOp, RegisterChangelogOp,
+                 DeregisterChangelogOp, ClearChangelogOp, TrimChangelogOp, BeginTruncationOp,
+                 EndTruncationOp, AccessedOp, SetQuotaOp, SetQuotaGraceOp, MendOp, PrepareOp,
+                 SettleOp, DecideOp, ForgetDecisionOp, RegisterMdtOp, ConfigureOp, CountElsewhereOp,
+                 WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp,
+                 BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
+                 BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
+                 ReleaseReplacedOp>;
+
+inline constexpr uint16_t kNoSlot = 0xffff;
+inline constexpr SessionId kMdsItself{0};  // as the session of a command
+
+struct Command {
+  SessionId session;
+  uint16_t slot = kNoSlot;  // kNoSlot: idempotent by nature, no reply is kept
+  uint64_t sequence = 0;
+  Identity identity;
+  Time now;  // the leader's clock, monotonic over commands
+  Operation op;
+};
+
+// What apply() gives back and a slot keeps: small, and enough to rebuild the reply from the store.
+// kMadeUnnamed, the inode has no name, is a value of no other operation on an inode.
+inline constexpr uint64_t kMadeUnnamed = 2;
+inline constexpr uint64_t kSizeToBeAsked = 1;  // the file has got the mark of kMdsItself
+inline constexpr uint64_t kRetimed = 4;        // a batched change got the time of its command
+struct Outcome {
+  int error = 0;  // errno
+  InodeId inode;  // the inode concerned (created, found, changed); kNoInode: none or gone
+  bool existed = false;
+  // Create: kMadeUnnamed; OpenSession: the new session's id; EndSession: 1, it still holds
+  // something; RegisterOst: the chain's version; Report, EndTruncation: kSizeToBeAsked;
+  // RegisterChangelog: the user; TrimChangelog: 1, there is more; Batch: kSizeToBeAsked | kRetimed
+  uint64_t value = 0;
+  friend bool operator==(const Outcome&, const Outcome&) = default;
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,324 @@
+#include "mds/state/model/keys.h"
+
+#include <kj/debug.h>
+
+#include <concepts>
+#include <utility>
+
+namespace trainfs::mds {
+namespace {
+
+constexpr size_t kEntryHeadBytes = 1 + 8 + 6 + 2;
+constexpr size_t kLinkKeyBytes = 1 + 8 + 8 + 6 + 2;
+
+template <std::unsigned_integral T>
+void appendBigEndian(std::string& key, T value, size_t bytes = sizeof(T)) {
+  for (size_t i = bytes; i-- > 0;) key.push_back(static_cast<char>(value >> (8 * i)));
+}
+
+uint64_t readBigEndian(std::string_view bytes) {
+  uint64_t value = 0;
+  for (char byte : bytes) value = value << 8 | static_cast<uint8_t>(byte);
+  return value;
+}
+
+std::string tagged(std::string_view tag, uint64_t number) {
+  std::string key(tag);  // an inode's fits into the string itself
+  appendBigEndian(key, number);
+  return key;
+}
+
+std::string relationPrefix(Relation relation, char direction, uint64_t number) {
+  const char tag[] = {static_cast<char>(relation), direction};
+  return tagged({tag, sizeof tag}, number);
+}
+
+void requireRelation(std::string_view key) {
+  KJ_REQUIRE(key.size() == 2 + 8 + 8, "corrupt key of an orphan or writer record", key.size());
+}
+
+}  // namespace
+
+std::string inodeKey(InodeId inode) {
+  return tagged("I", inode.value);
+}
+std::string inodesPrefix() {
+  return "I";
+}
+InodeId inodeOfKey(std::string_view inodeKey) {
+  KJ_REQUIRE(inodeKey.size() == 1 + 8, "corrupt inode key", inodeKey.size());
+  return {readBigEndian(inodeKey.substr(1))};
+}
+
+InodeId inodeIn(std::string_view key) {
+  KJ_REQUIRE(key.size() >= 1 + 8, "corrupt key: too short for an inode number", key.size());
+  return {readBigEndian(key.substr(1, 8))};
+}
+
+std::string directoryPrefix(InodeId directory) {
+  return tagged("D", directory.value);
+}
+
+std::string entryHashPrefix(InodeId directory, uint64_t hash) {
+  auto key = directoryPrefix(directory);
+  appendBigEndian(key, hash, 6);
+  return key;
+}
+
+std::string entryPlaceKey(InodeId directory, EntryPlace place) {
+  auto key = entryHashPrefix(directory, place.hash);
+  appendBigEndian(key, place.ordinal);
+  return key;
+}
+
+std::string entryKey(InodeId directory, EntryPlace place, std::string_view name) {
+  return entryPlaceKey(directory, place).append(name);
+}
+
+ParsedEntryKey parseEntryKey(std::string_view key) {
+  KJ_REQUIRE(key.size() > kEntryHeadBytes && key[0] == 'D', "corrupt directory entry key",
+             key.size());
+  return {
+      {readBigEndian(key.substr(9, 6)), static_cast<uint16_t>(readBigEndian(key.substr(15, 2)))},
+      key.substr(kEntryHeadBytes)};
+}
+
+NamePlace placeOfEntry(std::string_view entryKey) {
+  return {{readBigEndian(entryKey.substr(1, 8))}, parseEntryKey(entryKey).place};
+}
+
+std::string linksPrefix(InodeId inode) {
+  return tagged("L", inode.value);
+}
+std::string linkKey(InodeId inode, const NamePlace& at) {
+  auto key = linksPrefix(inode);
+  appendBigEndian(key, at.parent.value);
+  appendBigEndian(key, at.place.hash, 6);
+  appendBigEndian(key, at.place.ordinal);
+  return key;
+}
+NamePlace placeOfLink(std::string_view key) {
+  KJ_REQUIRE(key.size() == kLinkKeyBytes, "corrupt hard link key", key.size());
+  return {
+      {readBigEndian(key.substr(9, 8))},
+      {readBigEndian(key.substr(17, 6)), static_cast<uint16_t>(readBigEndian(key.substr(23, 2)))}};
+}
+
+std::string xattrPrefix(InodeId inode) {
+  return tagged("X", inode.value);
+}
+std::string xattrKey(InodeId inode, std::string_view name) {
+  return xattrPrefix(inode).append(name);
+}
+std::string_view xattrName(std::string_view key) {
+  KJ_REQUIRE(key.size() > 1 + 8, "corrupt extended attribute key", key.size());
+  return key.substr(9);
+}
+
+std::string dataKey(InodeId inode) {
+  return tagged("B", inode.value);
+}
+
+std::string allSessionsPrefix(Relation relation) {
+  return {static_cast<char>(relation), 's'};
+}
+std::string bySessionPrefix(Relation relation, SessionId session) {
+  return relationPrefix(relation, 's', session.value);
+}
+std::string bySessionKey(Relation relation, SessionId session, InodeId inode) {
+  auto key = bySessionPrefix(relation, session);
+  appendBigEndian(key, inode.value);
+  return key;
+}
+std::string byInodePrefix(Relation relation, InodeId inode) {
+  return relationPrefix(relation, 'i', inode.value);
+}
+std::string byInodeKey(Relation relation, InodeId inode, SessionId session) {
+  auto key = byInodePrefix(relation, inode);
+  appendBigEndian(key, session.value);
+  return key;
+}
+uint64_t relatingId(std::string_view key) {
+  requireRelation(key);
+  return readBigEndian(key.substr(2, 8));
+}
+uint64_t relatedId(std::string_view key) {
+  requireRelation(key);
+  return readBigEndian(key.substr(10));
+}
+
+Related parseRelationKey(std::string_view key) {
+  uint64_t first = relatingId(key), second = relatedId(key);
+  if (key[1] != 's') std::swap(first, second);
+  return {static_cast<Relation>(key[0]), {first}, {second}};
+}
+
+std::string sessionsPrefix() {
+  return "Sr";
+}
+std::string sessionKey(SessionId session) {
+  return tagged("Sr", session.value);
+}
+SessionId sessionOfKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 2 + 8, "corrupt session key", key.size());
+  return {readBigEndian(key.substr(2))};
+}
+std::string slotsPrefix(SessionId session) {
+  return tagged("Ss", session.value);
+}
+std::string slotKey(SessionId session, uint16_t slot) {
+  auto key = slotsPrefix(session);
+  appendBigEndian(key, slot);
+  return key;
+}
+
+SessionId sessionOfSlotKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 2 + 8 + 2, "corrupt reply slot key", key.size());
+  return {readBigEndian(key.substr(2, 8))};
+}
+
+std::string garbagePrefix() {
+  return "G";
+}
+std::string holdsPrefix(SessionId session) {
+  return tagged(kHoldsPrefix, session.value);
+}
+std::string holdKey(SessionId session, InodeId directory) {
+  return tagged(holdsPrefix(session), directory.value);
+}
+std::pair<SessionId, InodeId> parseHoldKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 1 + 8 + 8, "corrupt key of a directory hold", key.size());
+  return {{readBigEndian(key.substr(1, 8))}, {readBigEndian(key.substr(1 + 8))}};
+}
+std::string reservationKey(InodeId inode) {
+  return tagged(kReservationsPrefix, inode.value);
+}
+std::string truncationsPrefix() {
+  return "T";
+}
+std::string truncationKey(InodeId inode) {
+  return tagged("T", inode.value);
+}
+
+std::string promisesPrefix() {
+  return "P";
+}
+std::string promiseKey(uint64_t transaction) {
+  return tagged("P", transaction);
+}
+std::string decisionsPrefix() {
+  return "V";
+}
+std::string decisionKey(uint64_t transaction) {
+  return tagged("V", transaction);
+}
+uint64_t transactionOfKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 1 + 8, "corrupt cross-MDT transaction key", key.size());
+  return readBigEndian(key.substr(1));
+}
+
+std::string quotasPrefix(QuotaKind kind) {
+  return {'Q', static_cast<char>(kind)};
+}
+std::string quotaKey(QuotaKind kind, uint32_t id) {
+  auto key = quotasPrefix(kind);
+  appendBigEndian(key, id);
+  return key;
+}
+uint32_t idOfQuotaKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 2 + 4, "corrupt quota key", key.size());
+  return static_cast<uint32_t>(readBigEndian(key.substr(2)));
+}
+std::string quotaGraceKey(QuotaKind kind) {
+  return "CquotaGrace/" + std::to_string(static_cast<int>(kind));
+}
+
+std::string changesPrefix() {
+  return "K";
+}
+std::string changeKey(uint64_t index) {
+  return tagged("K", index);
+}
+uint64_t indexOfChangeKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 1 + 8, "corrupt changelog record key", key.size());
+  return readBigEndian(key.substr(1));
+}
+
+std::string garbageKey(InodeId inode, uint32_t generation) {
+  auto key = tagged("G", inode.value);
+  appendBigEndian(key, generation);
+  return key;
+}
+InodeId inodeOfGarbageKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == 1 + 8 + 4, "corrupt key of an object deletion record", key.size());
+  return {readBigEndian(key.substr(1, 8))};
+}
+
+std::string moveKey(InodeId inode) {
+  return tagged(kMovesPrefix, inode.value);
+}
+std::string sharesPrefix(InodeId source) {
+  return tagged(kSharesPrefix, source.value);
+}
+
+std::string sharesPrefix(InodeId source, uint32_t generation) {
+  auto key = sharesPrefix(source);
+  appendBigEndian(key, generation);
+  return key;
+}
+
+std::string shareKey(InodeId source, uint32_t generation, InodeId holder) {
+  auto key = sharesPrefix(source, generation);
+  appendBigEndian(key, holder.value);
+  return key;
+}
+
+InodeId holderOfShareKey(std::string_view key) {
+  constexpr size_t kKeyBytes = 1 + 8 + 4 + 8;
+  KJ_REQUIRE(key.size() == kKeyBytes, "corrupt key of a shared object's holder", key.size());
+  return inodeIn(key.substr(kKeyBytes - 1 - 8));
+}
+
+std::string replacedKey(InodeId inode, uint32_t generation) {
+  return garbageKey(inode, generation).replace(0, 1, kReplacedPrefix);
+}
+
+std::string usedGenerationKey(InodeId inode) {
+  return tagged(kUsedGenerationsPrefix, inode.value);
+}
+std::string heatKey(InodeId inode) {
+  return tagged(kHeatPrefix, inode.value);
+}
+
+std::string ostKey(uint32_t index) {
+  std::string key(kOstsPrefix);
+  appendBigEndian(key, index);
+  return key;
+}
+
+std::string chainKey(ChainId chain) {
+  std::string key(kChainsPrefix);
+  appendBigEndian(key, chain.value);
+  return key;
+}
+ChainId chainOfKey(std::string_view key) {
+  KJ_REQUIRE(key.size() == kChainsPrefix.size() + 4, "corrupt chain key", key.size());
+  return {static_cast<uint32_t>(readBigEndian(key.substr(kChainsPrefix.size())))};
+}
+
+std::string mdtKey(uint16_t index) {
+  std::string key(kMdtsPrefix);
+  appendBigEndian(key, index);
+  return key;
+}
+
+std::string numbersKey(InodeId first) {
+  std::string key(kNumbersPrefix);
+  appendBigEndian(key, first.value);
+  return key;
+}
+InodeId inodeOfNumbersKey(std::string_view key) {
+  return {readBigEndian(key.substr(kNumbersPrefix.size()))};
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,24 @@
+// What the flags `i` (immutable) and `a` (append only) of chattr(1) forbid: names, links,
+// attributes. Linux has these rules in its VFS, for inodes that it knows to have the flags; of a
+// FUSE file system it knows none. So all of them are here, each named after the function that has
+// it there, and answers EPERM. Writing, and who may set the flags, is the client's business.
+#pragma once
+
+#include "mds/state/model/command.h"
+#include "mds/state/model/records.h"
+#include "trainfs/result.h"
+
+namespace trainfs::mds {
+
+// may_create()
+Status mayAddTo(const InodeRecord& directory);
+// may_delete(), of a name that goes or moves
+Status mayTake(const InodeRecord& victim, const InodeRecord& directory);
+// vfs_link()
+Status mayLink(const InodeRecord& file);
+// may_setattr(), vfs_truncate(), vfs_fallocate()
+Status maySet(const SetAttrOp& op, const InodeRecord& record);
+// xattr_permission()
+Status maySetXattrs(const InodeRecord& record);
+
+}  // namespace trainfs::mds

@@ -1,0 +1,95 @@
+#include "mds/state/namespace/moves.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "mds/state/model/command_record.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/inodes.h"
+#include "striping/layout_record.h"
+#include "trainfs/base/codec.h"
+
+namespace trainfs::mds {
+namespace {
+
+constexpr uint8_t kMoveVersion = 1;
+
+SessionId moverIn(std::string_view bytes) {
+  Reader reader(bytes);
+  reader.get<uint8_t>();
+  return {reader.get<uint64_t>()};
+}
+
+}  // namespace
+
+MoveRecord decodeMove(InodeId inode, std::string_view bytes) {
+  Reader reader(bytes);
+  const auto version = reader.get<uint8_t>();
+  MoveRecord move;
+  move.session.value = reader.get<uint64_t>();
+  move.token = reader.get<uint64_t>();
+  move.generation = reader.get<uint32_t>();
+  move.settings = reader.get<uint64_t>();
+  auto target = striping::decodeLayout(reader.getString(kCommandBytesMax));
+  KJ_REQUIRE(version == kMoveVersion && reader.finished() && target.ok(), "corrupt move record",
+             inode.value);
+  move.target = *std::move(target);
+  return move;
+}
+
+std::optional<MoveRecord> findMove(const View& view, InodeId inode) {
+  const auto bytes = view.get(moveKey(inode));
+  return bytes ? std::optional(decodeMove(inode, *bytes)) : std::nullopt;
+}
+
+std::optional<MoveRecord> findMove(const View& view, InodeId inode, SessionId session,
+                                   uint64_t token) {
+  auto move = findMove(view, inode);
+  if (move && (move->session != session || move->token != token)) move.reset();
+  return move;
+}
+
+void putMove(Txn& txn, InodeId inode, const MoveRecord& move) {
+  Writer writer;
+  writer.put(kMoveVersion).put(move.session.value).put(move.token);
+  writer.put(move.generation).put(move.settings).putString(striping::encodeLayout(move.target));
+  txn.put(moveKey(inode), writer.take());
+}
+
+bool isMoveValid(const MoveRecord& move, const InodeRecord& file) {
+  return file.attributes.settings == move.settings &&
+         decodeLayoutOf(file).generation == move.generation;
+}
+
+void abandonMove(Txn& txn, InodeId inode, const MoveRecord& move) {
+  putGarbage(txn, inode, move.target);
+  txn.erase(moveKey(inode));
+  // A replica that is offline can keep an object long after the reaper has destroyed it.
+  if (txn.get(inodeKey(inode)))
+    txn.put(usedGenerationKey(inode), encodeNumber(move.target.generation));
+}
+
+void abandonMoves(Txn& txn, SessionId session) {
+  std::vector<std::pair<InodeId, MoveRecord>> moves;
+  txn.scan(kMovesPrefix, kMovesPrefix, [&](std::string_view key, std::string_view value) {
+    if (moverIn(value) == session)
+      moves.emplace_back(inodeIn(key), decodeMove(inodeIn(key), value));
+    return true;
+  });
+  for (const auto& [inode, move] : moves) abandonMove(txn, inode, move);
+}
+
+uint32_t nextGeneration(const View& view, InodeId inode, uint32_t current) {
+  const auto key = usedGenerationKey(inode);
+  if (const auto used = view.get(key))
+    current = std::max(current, static_cast<uint32_t>(decodeNumber(key, *used)));
+  if (const auto move = findMove(view, inode)) current = std::max(current, move->target.generation);
+  if (const auto least = view.get(kLeastGenerationKey))
+    current = std::max(current, static_cast<uint32_t>(decodeNumber(kLeastGenerationKey, *least)));
+  return current + 1;
+}
+
+}  // namespace trainfs::mds

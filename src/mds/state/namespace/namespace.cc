@@ -1,0 +1,340 @@
+#include "mds/state/namespace/namespace.h"
+
+#include <dirent.h>
+#include <kj/debug.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "mds/state/model/command_record.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/names.h"
+#include "striping/layout.h"
+#include "striping/layout_record.h"
+#include "striping/layout_text.h"
+#include "striping/placement.h"
+#include "trainfs/base/codec.h"
+
+namespace trainfs::mds {
+namespace {
+
+Node toNode(const View& view, const InodeRecord& record) {
+  return {.attributes = record.attributes,
+          .layoutRecord = record.layout,
+          .parent = coveringDirectory(view, record),
+          .stripes = record.stripes,
+          .hashSeed = record.hashSeed};
+}
+
+bool isAllOnMdt(const Node& node) {
+  uint64_t size = node.attributes.sizeBytes;
+  return S_ISREG(node.attributes.mode) && size != 0 &&
+         striping::bytesOnMdt(node.layout(), {0, size}) == size;
+}
+
+Node requireNode(const View& view, const EntryRecord& entry) {
+  auto record = findInode(view, entry.inode);
+  if (!record && entry.inode.birthMdt() != mdtIndex(view))
+    return nodeElsewhere(entry.inode, entry.type);
+  KJ_REQUIRE(record.has_value(), "a directory entry refers to a missing inode", entry.inode.value);
+  if (!record->stripes.empty()) return nodeElsewhere(entry.inode, entry.type);
+  return toNode(view, *record);
+}
+
+uint64_t number(const View& view, std::string_view key) {
+  auto bytes = view.get(key);
+  KJ_REQUIRE(bytes.has_value(), "a number record is missing from the metadata store",
+             std::string(key));
+  return decodeNumber(key, *bytes);
+}
+
+}  // namespace
+
+Layout Node::layout() const {
+  return decodeLayoutOf(attributes.inode, layoutRecord);
+}
+
+Node nodeElsewhere(InodeId inode, uint8_t type) {
+  Node node{.elsewhere = true};
+  node.attributes.inode = inode;
+  node.attributes.mode = uint32_t{type} << 12;
+  return node;
+}
+
+Result<Node> loadNode(const View& view, InodeId inode) {
+  auto record = loadInode(view, inode);
+  if (!record) return record.error();
+  return toNode(view, *record);
+}
+
+Result<Node> lookup(const View& view, InodeId parent, std::string_view name) {
+  if (name.size() > kNameBytesMax) return Errno(ENAMETOOLONG);
+  auto directory = loadDirectory(view, parent);
+  if (!directory) return directory.error();
+  // The kernel asks for it only after a file handle, to find the way from a directory to the root.
+  if (name == "..") {
+    InodeId above = parent == kRootInode ? parent : directory->parent;
+    if (above == kNoInode) return Errno(ESTALE);
+    auto record = findInode(view, above);
+    if (!record || !record->stripes.empty()) return nodeElsewhere(above, DT_DIR);
+    return toNode(view, *record);
+  }
+  if (!hasNames(view, *directory, nameHash(directory->hashSeed, name)))
+    return Errno(kNameIsElsewhere);
+  auto entry = findEntry(view, *directory, name);
+  if (!entry) return Errno(ENOENT);
+  return requireNode(view, entry->record);
+}
+
+Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t entriesMax,
+                        Listed listed) {
+  auto directory = loadDirectory(view, dir);
+  if (!directory) return directory.error();
+  if (cookie >= kCookieMax) return DirPage{.entries = {}, .names = {}, .end = true};
+  auto first = EntryPlace::fromCookie(cookie + 1);
+  if (!hasNames(view, *directory, first.hash)) return Errno(kNameIsElsewhere);
+  const uint64_t end = striping::endOfStripe(directory->stripes, first.hash);
+  DirPage page{.entries = {}, .names = {}, .end = true};
+  if (end != striping::kNameHashEnd) page.next = EntryPlace{end, 0}.cookie() - 1;
+  size_t left = std::min(entriesMax, kReaddirEntriesMax), bytes = 0;
+  if (listed != Listed::kNames) page.entries.reserve(left);
+  auto from = entryPlaceKey(dir, first);
+  view.scan(from, directoryPrefix(dir), [&](std::string_view key, std::string_view value) {
+    if (left == 0 || bytes >= kReaddirBytesMax) return page.end = false;
+    auto [place, name] = parseEntryKey(key);
+    if (place.hash >= end) return false;
+    --left;
+    auto entry = decodeEntry(value);
+    if (listed == Listed::kNames) {
+      pack({place.cookie(), entry.inode, entry.type, name}, page.names);
+      return true;
+    }
+    auto& added = page.entries.emplace_back(
+        DirEntry{std::string(name), place.cookie(), entry.inode, requireNode(view, entry)});
+    bytes += name.size() + sizeof(Node) + added.node.layoutRecord.size();
+    if (listed == Listed::kNodesWithData && isAllOnMdt(added.node)) {
+      added.data = dataOf(view, entry.inode);
+      bytes += added.data->size();
+    }
+    return true;
+  });
+  return page;
+}
+
+Result<std::string> readlink(const View& view, InodeId inode) {
+  auto record = loadInode(view, inode);
+  if (!record) return record.error();
+  if (!S_ISLNK(record->attributes.mode)) return Errno(EINVAL);
+  return std::move(record->target);
+}
+
+Result<std::string> read(const View& view, InodeId inode) {
+  auto record = loadInode(view, inode);
+  if (!record) return record.error();
+  if (!record->isRegular()) return Errno(EINVAL);
+  return dataOf(view, inode);
+}
+
+Result<std::string> getxattr(const View& view, InodeId inode, std::string_view name) {
+  auto record = loadInode(view, inode);
+  if (!record) return record.error();
+  if (name == kLayoutXattr) {
+    if (record->layout.empty()) return Errno(ENODATA);
+    return striping::formatLayout(decodeLayoutOf(*record));
+  }
+  if (name == striping::kStripesXattr) {
+    if (!record->isDirectory()) return Errno(ENODATA);
+    return striping::formatStripes(record->stripes, inode);
+  }
+  auto value = view.get(xattrKey(inode, name));
+  if (!value) return Errno(ENODATA);
+  return std::string(*value);
+}
+
+Result<std::vector<std::string>> listxattr(const View& view, InodeId inode) {
+  auto record = loadInode(view, inode);
+  if (!record) return record.error();
+  std::vector<std::string> names;
+  for (const auto& key : keysOf(view, xattrPrefix(inode))) names.emplace_back(xattrName(key));
+  return names;
+}
+
+Layout inheritedLayout(const View& view, InodeId dir, std::string_view ofRoot) {
+  for (InodeId from : {dir, kRootInode}) {
+    auto record = findInode(view, from);
+    if (record && record->isDirectory() && !record->layout.empty()) return decodeLayoutOf(*record);
+  }
+  if (ofRoot.empty()) return striping::defaultLayout();
+  auto layout = striping::decodeLayout(ofRoot);
+  KJ_REQUIRE(layout.ok(), "the default layout of the root directory is corrupt");
+  return *std::move(layout);
+}
+
+std::vector<SessionRecord> sessions(const View& view) {
+  std::vector<SessionRecord> all;
+  view.scan(sessionsPrefix(), sessionsPrefix(), [&](std::string_view key, std::string_view value) {
+    all.push_back(decodeSession(sessionOfKey(key), value));
+    return true;
+  });
+  return all;
+}
+
+std::optional<SessionId> endedWithHolds(const View& view) {
+  for (auto relation : {Relation::kOrphan, Relation::kWriter}) {
+    std::optional<SessionId> holder;
+    auto see = [&](std::string_view key, std::string_view) {
+      holder = SessionId{relatingId(key)};
+      return false;
+    };
+    for (SessionId next{1};; next.value = holder->value + 1) {
+      holder.reset();
+      view.scan(bySessionPrefix(relation, next), allSessionsPrefix(relation), see);
+      if (!holder) break;
+      if (!view.get(sessionKey(*holder))) return holder;
+    }
+  }
+  return std::nullopt;
+}
+
+std::vector<InodeId> writtenBy(const View& view, SessionId session) {
+  return inodesOf(view, Relation::kWriter, session);
+}
+
+std::vector<SessionId> writersOf(const View& view, InodeId inode) {
+  return sessionsOf(view, Relation::kWriter, inode);
+}
+
+std::vector<InodeId> orphansOf(const View& view, SessionId session) {
+  return inodesOf(view, Relation::kOrphan, session);
+}
+
+std::vector<Garbage> garbage(const View& view, size_t most, const Garbage* after) {
+  std::vector<Garbage> all;
+  auto from = garbagePrefix();
+  if (after != nullptr) from = garbageKey(after->inode, after->layout.generation) + '\0';
+  view.scan(from, garbagePrefix(), [&](std::string_view key, std::string_view value) {
+    if (all.size() == most) return false;
+    InodeId inode = inodeOfGarbageKey(key);
+    auto layout = striping::decodeLayout(value);
+    KJ_REQUIRE(layout.ok(), "the object deletion record is corrupt or has a newer version",
+               inode.value);
+    all.push_back({inode, *std::move(layout)});
+    return true;
+  });
+  return all;
+}
+
+std::vector<Command> truncations(const View& view) {
+  std::vector<Command> all;
+  view.scan(truncationsPrefix(), truncationsPrefix(),
+            [&](std::string_view, std::string_view value) {
+              all.push_back(decodeCommand(value));
+              return true;
+            });
+  return all;
+}
+
+bool truncating(const View& view, InodeId inode) {
+  return view.get(truncationKey(inode)).has_value();
+}
+
+std::vector<OstRecord> osts(const View& view) {
+  std::vector<OstRecord> all;
+  view.scan(kOstsPrefix, kOstsPrefix, [&](std::string_view, std::string_view value) {
+    all.push_back(decodeOst(value));
+    return true;
+  });
+  return all;
+}
+
+std::vector<MdtRecord> mdts(const View& view) {
+  std::vector<MdtRecord> all;
+  view.scan(kMdtsPrefix, kMdtsPrefix, [&](std::string_view, std::string_view value) {
+    all.push_back(decodeMdt(value));
+    return true;
+  });
+  return all;
+}
+
+uint64_t metadataId(const View& view) {
+  auto bytes = view.get(kMetadataIdKey);
+  return bytes ? decodeNumber(kMetadataIdKey, *bytes) : 0;
+}
+
+std::vector<PrepareOp> promises(const View& view) {
+  std::vector<PrepareOp> all;
+  view.scan(promisesPrefix(), promisesPrefix(), [&](std::string_view, std::string_view value) {
+    all.push_back(std::get<PrepareOp>(decodeCommand(value).op));
+    return true;
+  });
+  return all;
+}
+
+std::vector<Decision> decisions(const View& view) {
+  std::vector<Decision> all;
+  view.scan(decisionsPrefix(), decisionsPrefix(), [&](std::string_view key, std::string_view) {
+    all.push_back(*decision(view, transactionOfKey(key)));
+    return true;
+  });
+  return all;
+}
+
+std::optional<Decision> decision(const View& view, TransactionId transaction) {
+  auto bytes = view.get(decisionKey(transaction));
+  if (!bytes) return std::nullopt;
+  Decision decision{.transaction = transaction, .others = {}};
+  Reader reader(*bytes);
+  for (size_t i = 0; i < bytes->size() / sizeof(uint16_t); ++i)
+    decision.others.push_back(reader.get<uint16_t>());
+  KJ_REQUIRE(reader.finished(), "corrupt outcome record of a cross-MDT transaction", transaction);
+  return decision;
+}
+
+InodeId nextInode(const View& view) {
+  return {number(view, kNextInodeKey)};
+}
+
+Time lastCommandTime(const View& view) {
+  auto bytes = view.get(kClockKey);
+  KJ_REQUIRE(bytes.has_value(), "the clock record is missing from the metadata store");
+  return decodeTime(*bytes);
+}
+
+uint64_t appliedCount(const View& view) {
+  return number(view, kAppliedKey);
+}
+
+LogPrefix prefixOf(const View& view) {
+  auto position = view.get(kPositionKey), members = view.get(kMembersKey);
+  if (!position || decodePosition(*position).index == 0) return {};
+  KJ_REQUIRE(members.has_value() && members->size() > sizeof(uint64_t),
+             "the replica list is missing from the metadata store");
+  return {.last = decodePosition(*position),
+          .members = decodeMembers(members->substr(sizeof(uint64_t))),
+          .membersIndex = decodeNumber(kMembersKey, members->substr(0, sizeof(uint64_t)))};
+}
+
+uint16_t mdtIndex(const View& view) {
+  return static_cast<uint16_t>(number(view, kMdtIndexKey));
+}
+
+std::string fsname(const View& view) {
+  auto name = view.get(kFsnameKey);
+  KJ_REQUIRE(name.has_value(), "the file system name is missing from the metadata store");
+  return std::string(*name);
+}
+
+FeatureLevels featureLevels(const View& view) {
+  auto numberOr0 = [&](std::string_view key) -> uint64_t {
+    auto bytes = view.get(key);
+    return bytes ? decodeNumber(key, *bytes) : 0;
+  };
+  const auto version = std::max<uint64_t>(numberOr0(kFormatVersionKey), kFormatVersion);
+  return {.floor = static_cast<FeatureLevel>(version - kFormatVersion),
+          .level = static_cast<FeatureLevel>(numberOr0(kFeatureLevelKey))};
+}
+
+}  // namespace trainfs::mds

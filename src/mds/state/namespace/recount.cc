@@ -1,0 +1,80 @@
+#include "mds/state/namespace/recount.h"
+
+#include <dirent.h>
+
+#include "mds/state/model/keys.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
+#include "striping/layout.h"
+#include "trainfs/protocol/absent_xattrs.h"
+#include "trainfs/protocol/acl_names.h"
+
+namespace trainfs::mds {
+namespace {
+
+// Directories between one and the root: more are a loop.
+constexpr uint32_t kDepthMax = 1 << 20;
+
+}  // namespace
+
+uint32_t countLinks(const View& view, const InodeRecord& record) {
+  InodeId inode = record.attributes.inode;
+  // Of a part of a directory the MDT that has the inode knows the name.
+  bool named = record.parent != kNoInode || inode.birthMdt() != mdtIndex(view);
+  uint32_t links = named ? 1 : 0;
+  if (record.isDirectory()) {
+    if (named) links = 2;
+    view.scan(directoryPrefix(inode), directoryPrefix(inode),
+              [&](std::string_view, std::string_view value) {
+                links += decodeEntry(value).type == DT_DIR;
+                return true;
+              });
+  } else {
+    view.scan(linksPrefix(inode), linksPrefix(inode),
+              [&](std::string_view, std::string_view) { return ++links > 0; });
+  }
+  return links;
+}
+
+PresentXattrs presentXattrs(const View& view, InodeId inode) {
+  PresentXattrs present;
+  auto prefix = xattrPrefix(inode);
+  view.scan(prefix, prefix, [&](std::string_view key, std::string_view) {
+    auto name = xattrName(key);
+    if (auto which = aclNamed(name))
+      present.acls |= *which;
+    else
+      present.others |= absentBitOf(name);
+    return true;
+  });
+  return present;
+}
+
+bool isGarbageInUse(const View& view, std::string_view key) {
+  auto inode = inodeOfGarbageKey(key);
+  // The keys of garbage, of replaced objects and of holders differ only in their first byte.
+  const std::string objects(key.substr(1));
+  if (!keysOf(view, std::string(kSharesPrefix) + objects, 1).empty()) return true;
+  auto record = findInode(view, inode);
+  if (!record) return false;
+  const auto layout = decodeLayoutOf(*record);
+  return garbageKey(layout.objectInode(inode), layout.generation).substr(1) == objects;
+}
+
+bool mayHaveOnMdt(const InodeRecord& record, size_t bytes) {
+  return record.isRegular() && bytes != 0 &&
+         striping::bytesOnMdt(decodeLayoutOf(record), {0, bytes}) == bytes;
+}
+
+bool isBelowRoot(const View& view, const InodeRecord& directory) {
+  auto above = directory.parent;
+  for (uint32_t depth = 0; above != kRootInode; ++depth) {
+    if (!onSameMdt(above, directory.attributes.inode)) return true;  // as far as is known here
+    auto next = findInode(view, above);
+    if (!next || depth == kDepthMax) return false;
+    above = next->parent;
+  }
+  return true;
+}
+
+}  // namespace trainfs::mds

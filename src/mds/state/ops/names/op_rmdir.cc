@@ -1,0 +1,38 @@
+// rmdir(2). A directory that somebody has open stays, without links, until it is released.
+#include "mds/state/accounting/changelog.h"
+#include "mds/state/model/protection.h"
+#include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/names.h"
+#include "mds/state/ops/op_run.h"
+
+namespace trainfs::mds {
+
+Result<Outcome> run(const RmdirOp& op, const Command& command, Txn& txn) {
+  if (auto good = checkName(op.name); !good) return good.error();
+  auto parent = loadDirectory(txn, op.parent, op.name);
+  if (!parent) return parent.error();
+  auto entry = findEntry(txn, *parent, op.name);
+  if (!entry) return Errno(ENOENT);
+  InodeId inode = entry->record.inode;
+  auto record = loadDirectory(txn, inode);
+  if (!record) return record.error();
+  if (auto allowed = mayTake(*record, *parent); !allowed) return allowed.error();
+  if (!isEmpty(txn, inode)) return Errno(ENOTEMPTY);
+
+  logChange(txn, command,
+            {.type = ChangeType::kRmdir,
+             .lastLink = true,
+             .target = inode,
+             .parent = op.parent,
+             .name = op.name});
+  txn.erase(entry->key);
+  dropName(txn, *record, placeOfEntry(entry->key));
+  parent->attributes.links--;
+  touchDirectory(txn, *parent, command.now);
+  putInode(txn, *parent);
+  bool kept = dropLink(txn, *std::move(record), op.holders, command.now);
+  return Outcome{.inode = kept ? inode : kNoInode};
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,118 @@
+#include "mds/state/store/buffered_store.h"
+
+#include <kj/debug.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace trainfs::mds {
+namespace {
+
+constexpr uint64_t kBytesToOneKey = 16 * kKiB;  // the pages of a tree of four levels
+
+}  // namespace
+
+class BufferedStore::Snapshot final : public View {
+ public:
+  // The store's mutex_ or writing_ held. What is below may have all of the buffer already, and
+  // nothing later.
+  Snapshot(BufferedStore& store, WriteBuffer::Version version)
+      : below_(store.below_.snapshot()), buffer_(store.buffer_), version_(version) {}
+
+  std::optional<std::string_view> get(std::string_view key) const override {
+    return buffer_->get(*below_, version_, key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    buffer_->scan(*below_, version_, from, prefix, visit);
+  }
+
+ private:
+  const std::unique_ptr<View> below_;
+  const std::shared_ptr<const WriteBuffer> buffer_;
+  const WriteBuffer::Version version_;
+};
+
+class BufferedStore::Transaction final : public Txn {
+ public:
+  Transaction(BufferedStore& store, std::unique_lock<std::mutex> writing)
+      : store_(store),
+        writing_(std::move(writing)),
+        version_(store.committed_ + 1),
+        view_(std::in_place, store, version_) {}
+  ~Transaction() override {
+    if (writing_) store_.buffer_->undo(version_);
+  }
+
+  std::optional<std::string_view> get(std::string_view key) const override {
+    return view_->get(key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    view_->scan(from, prefix, visit);
+  }
+  void put(std::string_view key, std::string_view value) override {
+    store_.buffer_->set(key, value, version_);
+  }
+  void erase(std::string_view key) override { store_.buffer_->set(key, std::nullopt, version_); }
+  void commit() override {
+    view_.reset();
+    auto writing = std::move(writing_);
+    std::lock_guard lock(store_.mutex_);
+    store_.committed_ = version_;
+  }
+
+ private:
+  BufferedStore& store_;
+  std::unique_lock<std::mutex> writing_;  // until it is committed
+  const WriteBuffer::Version version_;
+  std::optional<Snapshot> view_;
+};
+
+std::unique_ptr<View> BufferedStore::snapshot() {
+  std::lock_guard lock(mutex_);
+  if (committed_ == 0) return below_.snapshot();
+  return std::make_unique<Snapshot>(*this, committed_);
+}
+
+std::unique_ptr<Txn> BufferedStore::begin() {
+  std::unique_lock writing(writing_);
+  if (isFull() && !writeDown())
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the metadata store is full"));
+  return std::make_unique<Transaction>(*this, std::move(writing));
+}
+
+Room BufferedStore::makeRoom() {
+  std::lock_guard writing(writing_);
+  auto room = below_.makeRoom();
+  if (!isFull()) return room;
+  return writeDown() ? below_.makeRoom() : Room::kNone;
+}
+
+bool BufferedStore::flush() {
+  std::lock_guard writing(writing_);
+  return writeDown();
+}
+
+// Pages are half full at least.
+bool BufferedStore::isFull() const {
+  uint64_t atWorst = buffer_->changes() * kBytesToOneKey + 2 * buffer_->bytes();
+  return atWorst > std::min(roomBytes_, below_.spareBytes());
+}
+
+bool BufferedStore::writeDown() {
+  if (committed_ == 0) return true;
+  try {
+    auto txn = below_.begin();
+    buffer_->writeTo(*txn);
+    txn->commit();
+  } catch (const kj::Exception& exception) {
+    if (exception.getType() != kj::Exception::Type::OVERLOADED) throw;
+    return false;
+  }
+  auto other = std::make_shared<WriteBuffer>();  // the old one goes after the lock
+  std::lock_guard lock(mutex_);
+  buffer_.swap(other);
+  committed_ = 0;
+  return true;
+}
+
+}  // namespace trainfs::mds

@@ -1,0 +1,49 @@
+// A store whose small transactions share one of the store below. LMDB writes every page on the way
+// to a changed key anew with each commit, a dozen for one create, and under a checkpoint's pin none
+// of them where an earlier one was. What is committed here is seen at once; the store below has
+// whole transactions, in order, later. docs/formats/mdt.md.
+#pragma once
+
+#include <memory>
+#include <mutex>
+
+#include "mds/state/store/store.h"
+#include "mds/state/store/write_buffer.h"
+#include "trainfs/types.h"
+
+namespace trainfs::mds {
+
+class BufferedStore final : public Store {
+ public:
+  // `below` outlives this and its snapshots, and has no other writer. What is not flushed at the
+  // end is gone. What waits could at worst take `roomBytes` of it, and no more than it can spare.
+  explicit BufferedStore(Store& below, uint64_t roomBytes = 16 * kMiB)
+      : below_(below), roomBytes_(roomBytes) {}
+
+  std::unique_ptr<View> snapshot() override;
+  // Throws kj::Exception of type OVERLOADED while the buffer is full and the store below is, too.
+  std::unique_ptr<Txn> begin() override;
+  // Nothing waits where room is not plenty, unless it does not fit: then there is none.
+  Room makeRoom() override;
+
+  // The store below has all that was committed. False: it is full. Any thread that has no
+  // transaction; waits for the writer's.
+  bool flush();
+
+ private:
+  class Snapshot;
+  class Transaction;
+
+  // writing_ held.
+  bool isFull() const;
+  bool writeDown();
+
+  Store& below_;
+  const uint64_t roomBytes_;
+  std::mutex writing_;  // held by a transaction, and while the buffer is written down
+  std::mutex mutex_;    // over what follows; who changes it has both
+  std::shared_ptr<WriteBuffer> buffer_ = std::make_shared<WriteBuffer>();
+  WriteBuffer::Version committed_ = 0;  // of this buffer; 0: nothing
+};
+
+}  // namespace trainfs::mds

@@ -1,0 +1,57 @@
+// Changes of keys that are in memory only, each with the version that made it, and what a view
+// looks like with them on top. One thread changes it; any number read the versions that it is done
+// with.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+
+#include "mds/state/store/store.h"
+
+namespace trainfs::mds {
+
+class WriteBuffer {
+ public:
+  using Version = uint64_t;                       // from 1 on
+  using Value = std::optional<std::string_view>;  // nothing: the key is erased
+
+  // ---- the writer's; `version` is the newest, which nobody else reads yet ----
+  void set(std::string_view key, Value value, Version version);
+  void undo(Version version);
+  void writeTo(Txn& txn) const;  // the last word of each key, in their order
+  size_t changes() const { return changes_.size(); }
+  size_t bytes() const { return bytes_; }  // of keys and values; no less than that
+
+  // ---- as View has them, of `below` with the changes up to that version ----
+  Value get(const View& below, Version version, std::string_view key) const;
+  void scan(const View& below, Version version, std::string_view from, std::string_view prefix,
+            const View::Visit& visit) const;
+
+ private:
+  struct NewestFirst {
+    using is_transparent = void;
+    bool operator()(const auto& a, const auto& b) const {
+      int order = std::string_view(a.first).compare(b.first);
+      return order != 0 ? order < 0 : a.second > b.second;
+    }
+  };
+  using Changes =
+      std::map<std::pair<std::string, Version>, std::optional<std::string>, NewestFirst>;
+  struct Change {
+    std::string_view key;
+    Value value;
+  };
+  static constexpr Version kBeforeAll = 0, kAfterAll = UINT64_MAX;
+
+  // What counts at that version for the first key from there on, or behind it.
+  std::optional<Change> firstFrom(std::string_view key, Version version) const;
+  std::optional<Change> firstBehind(std::string_view key, Version version) const;
+  std::optional<Change> first(std::pair<std::string_view, Version> from, Version version) const;
+
+  mutable std::mutex mutex_;  // over the map's order; what others may read of it never changes
+  Changes changes_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace trainfs::mds
