@@ -1,5 +1,5 @@
 project('trainfs', 'cpp',
-  version: '0.1.0',
+  version: '0.3.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
   default_options: [
@@ -8,8 +8,9 @@ project('trainfs', 'cpp',
     'cpp_args=-gline-tables-only', # backtraces with lines; variables in a debugger: -Dcpp_args=-g, a fifth more time
     'warning_level=2',
     'b_ndebug=false',
-    'unity=on', # a whole build takes a fifth less time; -Dunity=off when one file is compiled again and again
-    'unity_size=8',
+    # Each unit costs up to 20 s for headers and templates. Use -Dunity=off to compile one file again and again.
+    'unity=on',
+    'unity_size=64',
     'pkg_config_path=/opt/trainfs-deps/lib/pkgconfig',
   ])
 
@@ -91,6 +92,9 @@ if not cxx.links(coroutine, dependencies: dependencies['capnp-rpc'], name: 'coro
         .format(dependencies['capnp-rpc'].get_variable('libdir')) + how_to_get)
 endif
 
+# For code that parses arguments, asks servers and prints. Optimizing it would triple its compile time.
+unoptimized = ['optimization=0']
+
 includes = include_directories('include', 'src')
 # With thousands of connections, glibc's malloc takes over a quarter of the MDS's CPU time.
 allocator = use_jemalloc ? [dependencies['jemalloc']] : []
@@ -104,9 +108,11 @@ subdir('src')
 subdir('tools')
 subdir('man')
 subdir('systemd')
+# What tools/minicluster runs.
+cluster_programs = [trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, tfs, trainfs_manager]
+alias_target('cluster_programs', cluster_programs)
 # What is installed, without the tests.
-alias_target('programs', trainfs_mds, trainfs_oss, trainfs_client, mkfs_trainfs, mount_trainfs, tfs, manager_programs,
-  libtrainfs, trainfs_gateway)
+alias_target('programs', cluster_programs, libtrainfs, trainfs_gateway)
 if get_option('tests')
   subdir('test')
 endif

@@ -3,6 +3,7 @@ test_options = ['optimization=0', 'unity=off']
 busy_test_options = ['optimization=1', 'unity=off']
 # They share a build with the fuzzers, for which only the libraries need to count where they have been.
 catch2 = declare_dependency(dependencies: dependencies['catch2-with-main'],
+  link_args: cxx.get_supported_link_arguments('-fuse-ld=lld'), # several times faster
   compile_args: get_option('fuzzers') ? ['-fno-sanitize=fuzzer-no-link'] : [])
 subdir('unit')
 subdir('sim')

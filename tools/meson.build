@@ -1,6 +1,7 @@
 mkfs_trainfs = executable('mkfs.trainfs', 'mkfs/mkfs_trainfs.cc', 'mkfs/key_files.cc', 'mkfs/device_format.cc',
   include_directories: includes,
-  dependencies: [build_commit, mds_core_dep, base, rpc, devices], install: true, install_dir: get_option('sbindir'))
+  dependencies: [build_commit, mds_core_dep, base, rpc, devices], override_options: unoptimized,
+  install: true, install_dir: get_option('sbindir'))
 
 # Where the distributions have completions. Debian's zsh looks for those of packages below /usr only.
 bash_completions = get_option('datadir') / 'bash-completion' / 'completions'

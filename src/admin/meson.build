@@ -5,5 +5,5 @@ foreach folder : ['output', 'mounts', 'cluster', 'services', 'health', 'reports'
 endforeach
 
 admin_needs = [striping, tiering, activity, backup, base, rpc, auth_rpc, dependencies['nlohmann_json']]
-admin_lib = static_library('admin', admin_sources, cpp_pch: '../pch/with_json.h', dependencies: admin_needs)
+admin_lib = static_library('admin', admin_sources, dependencies: admin_needs, override_options: unoptimized)
 admin = declare_dependency(link_with: admin_lib, dependencies: admin_needs)

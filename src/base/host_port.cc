@@ -92,4 +92,10 @@ std::string hostPortText(const HostPort& at) {
   return (v6 ? "[" + at.host + "]" : at.host) + ":" + std::to_string(at.port);
 }
 
+bool isListenAddressWithPort(const std::string& text) {
+  HostPort address;
+  return parseListenAddress(text, 0, address) && text.find(':') != std::string::npos &&
+         !text.ends_with(']') && text != address.host;
+}
+
 }  // namespace trainfs

@@ -5,7 +5,6 @@ subdir('oss')
 client_data_lib = static_library('client_data',
   'base/grant_table.cc', 'base/statistics.cc', 'records/record_file.cc',
   client_data_sources,
-  cpp_pch: '../pch/standard.h',
   dependencies: [base, auth, dependency('threads')])
 client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])
 
@@ -36,7 +35,6 @@ client_core_lib = static_library('client_core',
   'client.cc', 'base/abandoned_changes.cc', 'base/alarms.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
   'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc', 'base/thread_pool.cc',
   client_core_sources, client_heat_sources, client_activity_sources,
-  cpp_pch: '../pch/with_rpc.h',
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])
 client_core_dep = declare_dependency(link_with: [client_core_lib, client_disk_cache_lib],
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])

@@ -8,7 +8,6 @@ fuse_support_lib = static_library('fuse_support',
   'move/move_jobs.cc', 'move/move_rights.cc', 'relay/relay.cc',
   'restart/channel.cc', 'restart/mount_records.cc', 'restart/request_class.cc', 'restart/request_journal.cc',
   'restart/restart_reply.cc', 'throttle/throttle.cc', 'sizes/resizes.cc', 'sizes/size_refresh.cc',
-  cpp_pch: '../pch/with_rpc.h',
   cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()),
   dependencies: [client_core_dep, client_options_dep, metrics])
 fuse_support_dep = declare_dependency(link_with: fuse_support_lib, dependencies: [client_core_dep, client_options_dep, metrics])
@@ -28,6 +27,5 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_mount.cc', 'handlers/fuse_move.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc',
   'handlers/fuse_space.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
   'handlers/listing_lease.cc', 'handlers/mount_attributes.cc',
-  cpp_pch: '../pch/with_rpc.h',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

@@ -19,4 +19,3 @@ trainfs_manager = executable('trainfs-manager',
   'space/running_job.cc',
   dependencies: [manager_planning_dep, manager_monitor_dep, client_core_dep, tiering, reserved_port, build_commit],
   install: true, install_dir: get_option('sbindir'))
-manager_programs = [trainfs_manager]

@@ -38,7 +38,6 @@ mds_core_lib = static_library('mds_core',
   'state/store/buffered_store.cc', 'state/store/lmdb_room.cc', 'state/store/lmdb_store.cc',
   'state/store/write_buffer.cc',
   'state/txn/joint_plan.cc', 'state/txn/parts.cc', 'state/txn/stripes_part.cc',
-  cpp_pch: '../pch/standard.h',
   include_directories: includes,
   dependencies: [dependencies['lmdb'], dependencies['raft'], dependencies['libxxhash'], dependencies['capnp-rpc'], striping, tiering, base, lmdb_file, auth])
 mds_core_dep = declare_dependency(link_with: mds_core_lib, include_directories: includes,
@@ -97,7 +96,6 @@ mds_server_lib = static_library('mds_server',
   'server/service/batches.cc', 'server/service/certain_error.cc', 'server/service/clock_vote.cc',
   'server/service/core.cc', 'server/service/leadership.cc', 'server/service/level_service.cc',
   'server/service/open_files.cc', 'server/service/operations.cc', 'server/service/reads.cc',
-  cpp_pch: '../pch/with_rpc.h',
   include_directories: includes, dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])
 mds_server_dep = declare_dependency(link_with: mds_server_lib, include_directories: includes,
   dependencies: [mds_core_dep, auth_rpc, rpc, activity, backup, host_counters])

@@ -13,7 +13,6 @@ oss_core_lib = static_library('oss_core',
   'control/scrubber.cc', 'store/space_gauge.cc',
   'data/access.cc', 'data/authenticator.cc', 'loop/socket_writer_tls.cc', 'loop/stream.cc',
   'disk/threaded_disk_queue.cc',
-  cpp_pch: '../pch/standard.h',
   include_directories: includes,
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_chain_lib = static_library('oss_chain',

@@ -182,10 +182,7 @@ std::unique_ptr<MetricsEndpoint> serveMetrics(const std::string& at,
 }
 
 std::string checkMetricsAddress(const std::string& at) {
-  HostPort place;
-  bool whole = at.empty() || (parseListenAddress(at, 0, place) && at.rfind(':') != at.npos &&
-                              at.back() != ']' && at != place.host);
-  return whole ? "" : "must be HOST:PORT or :PORT";
+  return at.empty() || isListenAddressWithPort(at) ? "" : "must be HOST:PORT or :PORT";
 }
 
 }  // namespace trainfs

@@ -91,7 +91,7 @@ def main():
         sys.exit(f"quickstart: --steps must be at least 10 and --corpus-mb at least {LEAST_MIB}")
 
     step("Installing missing dependencies and building")
-    run(os.path.join(TOOLS, "build"))
+    run("env", "TARGETS=cluster_programs", os.path.join(TOOLS, "build"))
     step("Starting a cluster: 1 MDS, 4 OSTs, mounted at " + args.mount)
     os.makedirs(os.path.dirname(os.path.realpath(args.dir)), exist_ok=True)
     run(os.path.join(TOOLS, "minicluster"), "up", args.dir, "--mount", args.mount)

@@ -1,6 +1,7 @@
 tfs_includes = [includes, include_directories('..')]
 
 tfs_sources = []
+tfs_per_file_sources = [] # These compute for each of millions of files, so they are optimized.
 foreach folder : ['access', 'activity', 'admin', 'backup', 'cache', 'cli', 'client', 'doctor', 'find', 'keys',
     'layout', 'locate', 'lustre', 'move', 'pack', 'quota', 'rebalance', 'snapshot', 'status', 'tier']
   subdir(folder)
@@ -8,8 +9,10 @@ endforeach
 
 # Everything but main(), so that tests can have it.
 tfs_lib = static_library('tfs', tfs_sources,
-  cpp_pch: '../../src/pch/with_json.h', include_directories: tfs_includes,
-  dependencies: [engines, dependencies['yaml-0.1']])
-tfs_dep = declare_dependency(link_with: tfs_lib, include_directories: tfs_includes, dependencies: engines)
+  include_directories: tfs_includes, dependencies: [engines, dependencies['yaml-0.1']], override_options: unoptimized)
+tfs_per_file_lib = static_library('tfs_per_file', tfs_per_file_sources, include_directories: tfs_includes,
+  dependencies: engines, override_options: 'optimization=1')
+tfs_dep = declare_dependency(link_with: [tfs_lib, tfs_per_file_lib], include_directories: tfs_includes,
+  dependencies: engines)
 tfs = executable('tfs', 'main.cc', include_directories: includes, dependencies: [build_commit, tfs_dep],
-  cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), install: true)
+  cpp_args: '-DTRAINFS_VERSION="@0@"'.format(meson.project_version()), override_options: unoptimized, install: true)

@@ -32,6 +32,9 @@ bool isLoopbackHost(const std::string& host);
 // The reverse: an IPv6 address goes in brackets.
 std::string hostPortText(const HostPort& at);
 
+// HOST:PORT or :PORT.
+bool isListenAddressWithPort(const std::string& text);
+
 inline constexpr uint16_t kDefaultMdsPort = 7171;
 inline constexpr uint16_t kDefaultOssDataPort = 7180;  // first of one per worker
 

@@ -57,11 +57,7 @@ std::string logLevel(std::string_view& text) {
 }
 
 std::string listenAddress(std::string_view& text) {
-  HostPort address;
-  const bool hasPort = parseListenAddress(std::string(text), 0, address) &&
-                       text.find(':') != std::string_view::npos && !text.ends_with(']') &&
-                       text != address.host;
-  return hasPort ? "" : "[HOST]:PORT";
+  return isListenAddressWithPort(std::string(text)) ? "" : "[HOST]:PORT";
 }
 
 std::string streamMin(uint64_t bytes) {

@@ -385,7 +385,7 @@ void checkFuse(Examination& exam) {
          {fmt::format("it serves {} requests/s with {:.1f} CPUs, and hardly waits for servers",
                       formatCount(rate), *mount.load.processCpus)},
          "read in larger pieces or from fewer, larger files; or mount with -o uring=auto (Linux "
-         "6.14) or lookupcache=all",
+         "6.14)",
          rate});
   }
   exam.checks.push_back(

@@ -49,9 +49,9 @@ void Failures::add(const std::string& path, int error, const std::string& why) {
   if (count_++ == 0) firstError_ = error;
 }
 
-// O_DIRECT keeps the handle from passthrough and from streaming. O_NONBLOCK is for a FIFO that has
-// just replaced the file. The two together keep the open from counting as heat where O_NOATIME,
-// which only the owner may use, is refused.
+// O_DIRECT keeps the handle from streaming. O_NONBLOCK is for a FIFO that has just replaced the
+// file. The two together keep the open from counting as heat where O_NOATIME, which only the owner
+// may use, is refused.
 Result<Descriptor> FoundFile::open() const {
   const int flags = O_RDONLY | O_DIRECT | O_NONBLOCK | O_CLOEXEC | (isNamed ? 0 : O_NOFOLLOW);
   Descriptor file(::open(reachable.c_str(), flags | O_NOATIME));

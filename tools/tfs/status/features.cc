@@ -76,9 +76,8 @@ std::vector<FeatureLine> machine() {
                         "kernel.io_uring_disabled is 1"});
   else
     features.push_back({"io_uring", "yes", ""});
-  features.push_back(
-      since("passthrough", system, 6, 9, "for read-only mounts with -o passthrough"));
-  features.push_back(since("epochs", system, 6, 16, "for mounts with -o lookupcache=all"));
+  features.push_back(since("passthrough", system, 6, 9, "not used by trainfs"));
+  features.push_back(since("epochs", system, 6, 16, "not used by trainfs"));
   features.push_back(
       since("parallel_direct_writes", system, 6, 2, "concurrent direct writes to one file"));
   features.push_back(since("mmap_of_direct_files", system, 6, 6, ""));
