@@ -1,5 +1,5 @@
 // Result<T>: a value, or the errno that a POSIX caller is to see.
-// What a caller can provoke is a Result; broken peers and bugs are kj exceptions (see docs/architecture.md).
+// What a caller can provoke is a Result; broken peers and bugs are kj exceptions (see docs/design/architecture.md).
 #pragma once
 
 #include <cerrno>

@@ -1,4 +1,4 @@
-"""Access to a trainfs file system without a mount. See docs/python.md.
+"""Access to a trainfs file system without a mount. See docs/users/python.md.
 
 `trainfs.fsspec` has the fsspec file system, and `trainfs.torch` the datasets and the sampler for PyTorch.
 """

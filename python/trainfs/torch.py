@@ -1,4 +1,4 @@
-"""A sampler and a data loader for PyTorch. See docs/datasets.md.
+"""A sampler and a data loader for PyTorch. See docs/users/datasets.md.
 
 loader = DataLoader(ShardDataset("trainfs://mds1/trainfs/coco", transform=decode), batch_size=256, num_workers=4)
 for epoch in range(10):

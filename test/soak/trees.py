@@ -50,7 +50,7 @@ class Tree(Workload):
         self.steps = [kind() for kind in run.plan.enabled(self.family)]
         self.required = run.plan.required
         self.known_failures = [] if run.plan.strict else KnownFailure.kinds()
-        # With a single-user key, the MDS clears set-ID bits earlier than Linux does; see docs/posix.md.
+        # With a single-user key, the MDS clears set-ID bits earlier than Linux does; see docs/users/posix.md.
         self.pick = steps.Picker(self.random, with_set_id="user-mount" not in self.clients)
         self.client = ROOT_CLIENT
         self.views, self.models = {}, {}  # by the name of a client
@@ -109,7 +109,7 @@ class Tree(Workload):
         refusal = f" -> {wanted.error}" if isinstance(wanted, Refused) else ""
         self.note(f"{client} {call[0]}{short(call[1:])}{refusal}{self._subject(client, call)}")
         found = self.views[client].do(call)
-        if found == STALE and call[0] == "rename":  # See "Races between clients" in docs/posix.md.
+        if found == STALE and call[0] == "rename":  # See "Races between clients" in docs/users/posix.md.
             for path in call[1:3]:
                 self.views[client].do(("lstat", path))
             found = self.views[client].do(call)

@@ -1,4 +1,4 @@
-"""Hands the targets of a stopped minicluster over to the systemd units; see docs/growing.md.
+"""Hands the targets of a stopped minicluster over to the systemd units; see docs/operators/growing.md.
 
 The MDS and the OSS report their own addresses when they start. The only stored address that must change is `mgsnode`
 in the target files (docs/formats/target.md). Every check comes before the first write, and an interrupted export can

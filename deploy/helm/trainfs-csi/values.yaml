@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values.
+# docs/operators/kubernetes.md explains these values.
 
 image:
   # Required. Build deploy/Dockerfile and push it to a registry of yours.

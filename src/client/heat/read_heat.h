@@ -1,4 +1,4 @@
-// Counts the reads of files, and reports them to their MDTs in batches (docs/tiers.md). A report
+// Counts the reads of files, and reports them to their MDTs in batches (docs/operators/tiers.md). A report
 // can be lost, and counts are dropped when the table is full. Thread-safe.
 #pragma once
 

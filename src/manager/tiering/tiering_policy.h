@@ -1,4 +1,4 @@
-// Moves files between tiers by their pins and heat (docs/tiers.md).
+// Moves files between tiers by their pins and heat (docs/operators/tiers.md).
 #pragma once
 
 #include <memory>

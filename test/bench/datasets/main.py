@@ -3,7 +3,7 @@
   access    read_many and packed shards against a mount, in alternation
   training  an emulated training job, first on loose files, and then with each remedy added
 
-Run it as root on an idle machine. It needs 7 GB of space, and about six minutes. docs/datasets.md has the method.
+Run it as root on an idle machine. It needs 7 GB of space, and about six minutes. docs/users/datasets.md has the method.
 """
 
 import argparse

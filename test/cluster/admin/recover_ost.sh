@@ -1,4 +1,4 @@
-# The procedures of docs/recover-ost.md, command for command, on a file system with two MDTs.
+# The procedures of docs/operators/recover-ost.md, command for command, on a file system with two MDTs.
 # Duration: 30 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -29,7 +29,7 @@ systemctl() {
 procedure() {
   local commands
   commands=$(awk -v heading="## $1" '/^## / { found = $0 == heading } /^```$/ { inside = 0 } inside { print }
-    found && /^```sh$/ { inside = 1 }' "$ROOT/docs/recover-ost.md" | sed -n "${2:-1,\$}p" |
+    found && /^```sh$/ { inside = 1 }' "$ROOT/docs/operators/recover-ost.md" | sed -n "${2:-1,\$}p" |
     sed "s|/root/|$WORK/|g; s|/mnt/trainfs|$mnt|g; s|/data/|$WORK/|g; s|=mds1|=127.0.0.1|")
   [ -n "$commands" ] || fail "the manual has no procedure '$1'"
   eval "$commands"

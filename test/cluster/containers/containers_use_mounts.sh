@@ -1,4 +1,4 @@
-# What docs/containers.md says about bind mounts, propagation, user namespaces, tfs, the Slurm prolog and a client in a
+# What docs/operators/containers.md says about bind mounts, propagation, user namespaces, tfs, the Slurm prolog and a client in a
 # container. unshare and setpriv stand in for the container runtimes.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
@@ -108,7 +108,7 @@ expect outside cat "$mnt/shared/written"
 grep -q "read_ahead_kb cannot be written" <(tfs features "$host/inner") || fail "the client could write to /sys"
 
 echo "-- the Slurm prolog"
-sed -n '/^#!\/bin\/sh/,/^```/p' "$ROOT/docs/containers.md" | sed "\$d; s|PATH=|PATH=$WORK/bin:|" >"$WORK/prolog"
+sed -n '/^#!\/bin\/sh/,/^```/p' "$ROOT/docs/operators/containers.md" | sed "\$d; s|PATH=|PATH=$WORK/bin:|" >"$WORK/prolog"
 prolog() { sed "s|/mnt/trainfs|$1|" "$WORK/prolog" | env -i /bin/sh; }
 prolog "$host/inner"
 ! prolog "$data" || fail "the prolog accepts a directory without a mount"

@@ -1,4 +1,4 @@
-# The commands of docs/growing.md turn a minicluster into three servers and a client, and the first files then survive
+# The commands of docs/operators/growing.md turn a minicluster into three servers and a client, and the first files then survive
 # the loss of the first machine. Each node has its own network, processes, /etc and systemd, and trainfs in /usr.
 # Full only: it boots four systemds, and waits for the leases of the lost machine
 # shellcheck source=test/cluster/lib.sh
@@ -109,8 +109,8 @@ while read -r prompt command; do
     'tfs find'*) expect '' cat "$WORK/printed" ;;
   esac
   commands=$((commands + 1))
-done < <(grep -E '^[a-z][a-z0-9,]*# ' "$ROOT/docs/growing.md")
-[ $commands -ge 30 ] || fail "docs/growing.md has only $commands commands"
+done < <(grep -E '^[a-z][a-z0-9,]*# ' "$ROOT/docs/operators/growing.md")
+[ $commands -ge 30 ] || fail "docs/operators/growing.md has only $commands commands"
 on node1 'tfs mds status; tfs osts -v' >"$WORK/addresses"
 ! grep -E '\b127\.' "$WORK/addresses" || fail "the cluster still has a loopback address"
 on gpu1 '! TRAINFS_KEY_DIR=/nowhere mount.trainfs node1:/trainfs /srv' || fail "a node without a key could mount"

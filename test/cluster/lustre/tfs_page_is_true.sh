@@ -1,7 +1,7 @@
-# docs/lustre.md has every command of lfs, each tfs command that it names exists, and the others are refused in one line.
+# docs/users/lustre.md has every command of lfs, each tfs command that it names exists, and the others are refused in one line.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-python3 - "$ROOT/docs/lustre.md" "$tfs" <<'PYTHON'
+python3 - "$ROOT/docs/users/lustre.md" "$tfs" <<'PYTHON'
 import re, subprocess, sys
 page, tfs = open(sys.argv[1]).read(), sys.argv[2]
 LFS = """setstripe getstripe setdirstripe getdirstripe mkdir rm_entry rmentry unlink_foreign pool_list find check osts mdts df

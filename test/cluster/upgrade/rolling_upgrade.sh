@@ -1,4 +1,4 @@
-# The procedure of docs/upgrades.md from the first release, under load, with three replicas and two MDTs: every mix of
+# The procedure of docs/operators/upgrades.md from the first release, under load, with three replicas and two MDTs: every mix of
 # old and new programs works, a rollback works, `tfs upgrade` names each old program, and afterwards they are refused.
 # Full only: it builds and runs the first release
 # Release: 896d7b4

@@ -1,4 +1,4 @@
-# The procedure of docs/upgrades.md from release 7139e2c, on the deployed cluster with two MDTs and under load. Every mix
+# The procedure of docs/operators/upgrades.md from release 7139e2c, on the deployed cluster with two MDTs and under load. Every mix
 # of old and new programs works, a mount is handed to the new client, and a rollback works, also after a crash.
 # Full only: it builds and runs that release
 # Release: 7139e2c

@@ -1,4 +1,4 @@
-# Runs the procedures of docs/recover-mdt.md on a minicluster, command for command. Source it after lib.sh.
+# Runs the procedures of docs/operators/recover-mdt.md on a minicluster, command for command. Source it after lib.sh.
 # The page's hosts mds1, mds2, mds3 and oss1 are the nodes mds0, mds1, mds2 and ost0.
 # shellcheck shell=bash disable=SC2154 # lib.sh sets build, cluster and mnt
 PATH=$build/tools:$build/tools/tfs:$build/src/mds:$build/src/oss:$PATH
@@ -64,7 +64,7 @@ follow() {
   block=$(awk -v heading="$1" '
     /^#+ / { title = $0; sub(/^#+ /, "", title); below = title == heading }
     below && /^```/ { if (inside) exit; inside = 1; next }
-    inside' "$ROOT/docs/recover-mdt.md")
+    inside' "$ROOT/docs/operators/recover-mdt.md")
   [ -n "$block" ] || fail "the manual has no commands below '$1'"
   mkdir -p "$WORK/backup"
   local addresses=("$(address mds0)" "$(address mds1)" "$(address mds2)")

@@ -46,7 +46,7 @@ all_servers_up() {
   status=$("$tfs" mds status "$(mount_source)" 2>&1) && grep -q leader <<<"$status" && "$tfs" check all "${1:-$mnt}" >/dev/null 2>&1
 }
 
-# roll old|new NAME...: restarts one node after the other with that release, as docs/upgrades.md describes.
+# roll old|new NAME...: restarts one node after the other with that release, as docs/operators/upgrades.md describes.
 roll() {
   local name
   for name in "${@:2}"; do

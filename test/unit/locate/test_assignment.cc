@@ -127,7 +127,7 @@ TEST_CASE("with three copies, all of many equal shards are local") {
   CHECK(worthOf(shards, racksOf(dataset), nodeOf) == kLocalWeight * shards.size());
 }
 
-// The figures in docs/locality.md.
+// The figures in docs/users/locality.md.
 TEST_CASE("the time to assign 100,000 shards to 1,000 nodes", "[.assignment_time]") {
   constexpr uint64_t kLeast = 1 << 20, kMost = 1 << 28;
   test::Random random(1);

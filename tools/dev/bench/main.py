@@ -7,11 +7,11 @@
   bench --keys                        compare trainfs without keys, with keys and with encryption instead
   bench --show FILE                   print saved results
   bench ... --docs DIR                also write a report, DIR/speed.md, and its chart, DIR/speed.svg
-  bench ... --page docs/performance.md
+  bench ... --page docs/users/performance.md
                                       also replace the generated tables of that page
 
 The systems run in alternation. A run starts a system empty, measures the rows, and removes the system. Each result is
-the median of the runs. The output ends with the floor of each row and whether it is met. docs/performance.md defines
+the median of the runs. The output ends with the floor of each row and whether it is met. docs/users/performance.md defines
 the rows and the output. Run it as root on an idle machine. One run of one system takes a few minutes.
 
 The `basic` rows use fio and plain system calls. The `training` rows use numpy, Pillow, WebDataset, safetensors and

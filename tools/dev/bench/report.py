@@ -1,4 +1,4 @@
-"""Assembles the tables for the terminal, for docs/performance.md, and for a separate report with a chart."""
+"""Assembles the tables for the terminal, for docs/users/performance.md, and for a separate report with a chart."""
 
 import re
 from collections.abc import Callable
@@ -182,7 +182,7 @@ def write(results: Results, directory: str) -> None:
         "Each result is the median of the runs.\n"
         "A ratio above 1 means that trainfs is better. "
         "The best peer is the best other distributed file system in that row.\n"
-        "`docs/performance.md` in the trainfs source defines the rows and the systems.",
+        "`docs/users/performance.md` in the trainfs source defines the rows and the systems.",
         *(generate(results) for generate in OPTIONAL_BLOCKS.values()),
         "## Client that reads over the network",
         "The client reads all data from the servers over loopback TCP (`-o nolocal_reads`).",

@@ -1,5 +1,5 @@
 // What lfs has and tfs lacks, each with one line that says why, or what to use instead.
-// docs/lustre.md has the same list. Pure.
+// docs/users/lustre.md has the same list. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Command trainfs-csi is the Kubernetes CSI driver of trainfs. See docs/kubernetes.md.
+// Command trainfs-csi is the Kubernetes CSI driver of trainfs. See docs/operators/kubernetes.md.
 package main
 
 import (

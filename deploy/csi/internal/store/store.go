@@ -89,7 +89,7 @@ func Open(shared mounts.Shared, tfsProgram, directory string, create bool) (*Sto
 }
 
 // RetryStale repeats idempotent work that fails with ESTALE. A call can do that when another
-// controller has just moved a directory; see "Races between clients" in docs/posix.md.
+// controller has just moved a directory; see "Races between clients" in docs/users/posix.md.
 func RetryStale(work func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := work()

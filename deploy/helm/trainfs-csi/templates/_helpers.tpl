@@ -1,5 +1,5 @@
 {{- define "trainfs.image" -}}
-{{- $repository := required "set image.repository to where you pushed the image; see docs/kubernetes.md" .Values.image.repository -}}
+{{- $repository := required "set image.repository to where you pushed the image; see docs/operators/kubernetes.md" .Values.image.repository -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}

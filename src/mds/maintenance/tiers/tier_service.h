@@ -1,4 +1,4 @@
-// An MDT's part in tiering (docs/tiers.md): it places new files by the rules, collects heat, and
+// An MDT's part in tiering (docs/operators/tiers.md): it places new files by the rules, collects heat, and
 // lists files for trainfs-manager. Owned by the MDS event loop.
 #pragma once
 
