@@ -309,7 +309,7 @@ struct SplitComponentOp {  // the component continues on other chains from `atBy
   std::vector<ChainId> chains;
 };
 struct HeatOp {
-  std::string updates;  // see ops/op_heat.cc
+  std::string updates;  // see state/ops/files/op_heat.cc
 };
 
 // ---- keys, from kLevelKeys on ----
