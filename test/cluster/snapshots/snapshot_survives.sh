@@ -5,7 +5,9 @@
 # Duration: 300 s
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
-cluster_without mds-replicas copies tmpfs # It measures the space of one MDT against one copy of 5 GiB.
+# It measures the space of one MDT against one copy of 5 GiB. A migration by root also restripes the files of the
+# snapshot (see tfs-clone(1)), so they start with the one stripe that they end with.
+cluster_without mds-replicas copies tmpfs layout
 # shellcheck source=test/lib/harness/snapshots.sh
 . "$ROOT/test/lib/harness/snapshots.sh"
 up_options=(--ost-term 5)
