@@ -20,7 +20,7 @@ interface DrainService {
   # MDT0 only. The OSTs get new objects again.
 
   scan @3 (osts :List(UInt32), configVersion :UInt64, cursor :Data)
-      -> (error :UInt16, message :Text, next :Data, uses :List(OstUse), loads :List(DrainLoad));
+      -> (error :UInt16, message :Text, next :Data, uses :List(DrainUse), loads :List(DrainLoad));
   # Any MDT. One step of a search for the records that name these OSTs. It reads at most 1,024 records. `cursor` is empty at
   # first, and then the last `next`; an empty `next` ends the scan. EAGAIN: this MDT's configuration is older than `configVersion`.
 
@@ -30,7 +30,7 @@ interface DrainService {
   # not scanned, or a drain may have been cancelled since.
 }
 
-struct OstUse {
+struct DrainUse {
   # Single-copy stripes on one OST.
   ost @0 :UInt32;
   files @1 :UInt64;
