@@ -10,14 +10,15 @@ namespace {
 constexpr size_t kForcedAtOnce = 256;
 
 // `call` gets the connection and the service.
-AdminError withAdmin(const Mount& mount, const auto& call) {
+AdminError withAdmin(const Mount& mount, const auto& call, Retry retry = Retry::kDuringElection) {
   const auto open = [&](MdsConnection& connection) {
     const auto opened =
         openService(connection, connection.mds().ostAdminRequest(), "change the state of an OST");
     return call(connection, opened.getAdmin());
   };
-  return callLeader(mount, open,
-                    {.tooOld = "the leading MDS is too old for this command; upgrade it"});
+  return callLeader(
+      mount, open,
+      {.retry = retry, .tooOld = "the leading MDS is too old for this command; upgrade it"});
 }
 
 // Several requests in flight together, in the form that callWithPatience() takes.
@@ -74,14 +75,15 @@ AdminError startScrub(const Mount& mount, const std::vector<uint32_t>& osts) {
 
 std::vector<AdminError> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads) {
   std::vector<AdminError> answers;
-  const auto last = withAdmin(mount, [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
+  const auto force = [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
     while (answers.size() < heads.size()) {
       const size_t count = std::min(kForcedAtOnce, heads.size() - answers.size());
       ForceBatch batch{admin, kj::arrayPtr(&heads[answers.size()], count)};
       for (auto& answer : connection.callWithPatience(batch)) answers.push_back(std::move(answer));
     }
     return AdminError{};
-  });
+  };
+  const AdminError last = withAdmin(mount, force, Retry::kAtMostOnce);
   answers.resize(heads.size(), last);
   return answers;
 }
