@@ -38,4 +38,12 @@ class UpperCache {
   }
 };
 
+// For programs that read through the client's own caches alone.
+class NoUpperCache final : public UpperCache {
+  void invalidate(Inodes::Stale, std::function<void()> done) override { done(); }
+  void invalidateAll(std::function<void()> done) override { done(); }
+  void invalidatePagesLater(InodeId) override {}
+  void invalidateAcls(InodeId) override {}
+};
+
 }  // namespace trainfs::client

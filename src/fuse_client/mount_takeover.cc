@@ -82,6 +82,8 @@ void checkInheritable(const RecordFile& records) {
 void recordOptions(MountRecords& records, const MountOptions& options) {
   std::string list = optionList(options) + (options.readOnly ? ",ro" : "");
   for (const auto& option : options.kernelOptions) list += "," + option;
+  // After a rollback, release 0.2.0 must not ask for a feature that this mount did not negotiate.
+  if (options.passthrough) list += ",nopassthrough";
   records.setText(TextRecord::Topic::kOptions, list);
 }
 
@@ -93,8 +95,10 @@ void inheritOptions(const RecordFile& records, MountOptions& options) {
     options.readOnly = options.hasReadOnlyKey;
     options.kernelOptions.clear();
     options.jobVariables.clear();
+    const bool passthrough = options.passthrough;
     if (auto wrong = parseOptionList(list, true, options); !wrong.empty())
       throw std::runtime_error("the options of the last remount: " + wrong);
+    options.passthrough = passthrough;
   }
   for (std::string* path : {&options.logFile, &options.keyFile})
     if (!path->empty()) *path = std::filesystem::path(texts[Topic::kDirectory]) / *path;

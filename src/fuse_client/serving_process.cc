@@ -150,6 +150,7 @@ void ServingProcess::mount(std::shared_ptr<auth::Keyring> keyring, const std::st
     records_ = std::make_unique<MountRecords>();
     records_->setText(Topic::kMountPoint, options_.mountPoint);
     records_->setText(Topic::kDirectory, directory);
+    if (options_.passthrough) recordOptions(*records_, options_);
     std::error_code ignored;
     records_->setText(Topic::kProgram,
                       std::filesystem::read_symlink("/proc/self/exe", ignored).string());

@@ -126,7 +126,8 @@ int main(int argc, char** argv) {
   if (argc == 2 && (std::strcmp(argv[1], "--help") == 0 || std::strcmp(argv[1], "-h") == 0)) {
     std::fputs(kHelp, stdout);
     std::fflush(stdout);
-    return runClient({"--list-options"});
+    runClient({"--list-options"});  // It reports its own failure.
+    return 0;
   }
   if (argc == 2 && std::strcmp(argv[1], "--version") == 0) {
     std::puts(trainfs::versionLine("mount.trainfs " TRAINFS_VERSION).c_str());

@@ -11,10 +11,10 @@ namespace trainfs::client {
 
 namespace {
 
-constexpr disk::DiskQueue::Limits kReaderLimits{16, 4096, std::chrono::seconds(2)};
+constexpr ThreadPool::Limits kReaderLimits{16, 4096, std::chrono::seconds(2)};
 // The kernel throttles buffered writes, and no reader waits for them.
-constexpr disk::DiskQueue::Limits kWriterLimits{4, 8192, std::chrono::seconds(30)};
-constexpr disk::DiskQueue::Limits kUpkeepLimits{1, 4, std::chrono::seconds(60)};
+constexpr ThreadPool::Limits kWriterLimits{4, 8192, std::chrono::seconds(30)};
+constexpr ThreadPool::Limits kUpkeepLimits{1, 4, std::chrono::seconds(60)};
 
 constexpr uint64_t kChargedBytesMax = 32 * kMiB;
 constexpr uint64_t kPooledBytes = kMiB + (2 * disk::kCacheBlockBytes);
@@ -24,8 +24,8 @@ bool isPooledSize(uint64_t bytes) {
   return bytes > kHeapBytesMax && bytes <= kPooledBytes;
 }
 
-disk::DiskQueue::CompletesOn answeringThreads(const disk::CacheOptions& options) {
-  using enum disk::DiskQueue::CompletesOn;
+ThreadPool::CompletesOn answeringThreads(const disk::CacheOptions& options) {
+  using enum ThreadPool::CompletesOn;
   return options.answersOnDiskThreads ? kAnyThread : kNoDiskThread;
 }
 

@@ -163,6 +163,7 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
                  kj::max(opened.getTermMilliseconds(), 100u) * kj::MILLISECONDS, asked);
   if (fresh) {
     isUnannounced_ = true;
+    removed_ = decodeInodes(opened.getRemoved());
     ++link_.incarnation;
     calls_.slots().restart();
     leases_.clear();
@@ -173,9 +174,9 @@ void MdsSession::adopt(Connection& connection, rpc::SessionOpened::Reader opened
   auto failed = kj::defer([this] { link_.disconnect(); });
   if (options_.statistics != nullptr) ++options_.statistics->mdsConnections;
   maps_.start(connection, std::move(map));
-  events_.sessionOpened(SessionId{link_.id}, epoch_, isUnannounced_,
-                        decodeInodes(opened.getRemoved()));
+  events_.sessionOpened(SessionId{link_.id}, epoch_, isUnannounced_, removed_);
   isUnannounced_ = false;
+  removed_ = {};
   renewal_.extend(asked);
   if (onFirst_) {
     onFirst_(std::nullopt);

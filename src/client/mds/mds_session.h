@@ -68,6 +68,7 @@ class MdsSession final {
   std::optional<kj::TimePoint> deniedSince_;  // the servers have refused the key in every round
   uint64_t resumptions_ = 0;                  // asked for
   bool isUnannounced_ = false;                // the session is new, and `events_` does not know
+  std::vector<InodeId> removed_;              // from the first reply of that session
   bool ended_ = false;
   bool endAccepted_ = false;  // the MDS has refused a renewal since end() was sent
   kj::TaskSet tasks_{link_};

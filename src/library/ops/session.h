@@ -71,14 +71,6 @@ class Session {
  private:
   static constexpr size_t kDirectoriesMax = 64 * 1024;
 
-  // The library reads through the client's own caches, and has none above them.
-  class NoUpperCache final : public client::UpperCache {
-    void invalidate(client::Inodes::Stale, std::function<void()> done) override { done(); }
-    void invalidateAll(std::function<void()> done) override { done(); }
-    void invalidatePagesLater(InodeId) override {}
-    void invalidateAcls(InodeId) override {}
-  };
-
   Status connect(std::string& message);
   Detached stopBackground();
 
@@ -87,7 +79,7 @@ class Session {
   const bool hasKey_, isReadOnly_;
   std::string uuid_;
   bool isConnected_ = false;
-  NoUpperCache upper_;
+  client::NoUpperCache upper_;
   Client client_;
   client::Unsharer unsharer_{client_};
   std::once_flag ended_;

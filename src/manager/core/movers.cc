@@ -17,14 +17,6 @@ constexpr Milliseconds kCancelPoll{100};
 // Unused time up to this much is made up for, so that delays do not lower the rate.
 constexpr Milliseconds kRateBurst{100};
 
-class NoUpperCache final : public client::UpperCache {
- public:
-  void invalidate(client::Inodes::Stale /*stale*/, std::function<void()> done) override { done(); }
-  void invalidateAll(std::function<void()> done) override { done(); }
-  void invalidatePagesLater(InodeId /*inode*/) override {}
-  void invalidateAcls(InodeId /*inode*/) override {}
-};
-
 }  // namespace
 
 class Movers::Session {
@@ -45,7 +37,7 @@ class Movers::Session {
   client::Client& client() { return client_; }
 
  private:
-  NoUpperCache cache_;
+  client::NoUpperCache cache_;
   client::Client client_;
 };
 

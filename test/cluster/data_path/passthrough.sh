@@ -11,6 +11,9 @@ cp "$data" "$b/file"
 cmp "$a/file" "$data" || fail "other data than was written"
 [ "$(counter "$a" bytes.read)" -ge $((4 << 20)) ] || fail "the reads did not reach the client"
 
+"$tfs" client restart "$a"
+cmp "$a/file" "$data" || fail "other data after a restart"
+
 said=$(change_options rw "$a" 2>&1) && fail "remounted for writing"
 [[ $said == *"passthrough requires a read-only mount"* ]] || fail "$said"
 umount "$a"

@@ -17,7 +17,7 @@ import (
 const listTimeout = 30 * time.Second
 
 // VolumeOptions asks the client program which options a volume may set. It asks when the list is
-// first needed, and again after a failure, so a plugin starts even if the program does not run.
+// first needed, and again after a failure.
 func VolumeOptions(program string) volume.ClientOptions {
 	var mutex sync.Mutex
 	var names []string

@@ -157,7 +157,9 @@ func (c *Controller) ValidateVolumeCapabilities(ctx context.Context, request *cs
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkCapabilities(request.GetVolumeCapabilities()); err != nil {
+	if err := c.checkCapabilities(request.GetVolumeCapabilities()); status.Code(err) == codes.Unavailable {
+		return nil, err
+	} else if err != nil {
 		return &csi.ValidateVolumeCapabilitiesResponse{Message: status.Convert(err).Message()}, nil
 	}
 	return &csi.ValidateVolumeCapabilitiesResponse{Confirmed: &csi.ValidateVolumeCapabilitiesResponse_Confirmed{

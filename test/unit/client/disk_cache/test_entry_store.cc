@@ -7,7 +7,7 @@
 #include <future>
 #include <numeric>
 
-#include "client/disk_cache/disk_queue.h"
+#include "client/base/thread_pool.h"
 #include "client/disk_cache/entry_store.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
@@ -222,9 +222,9 @@ TEST_CASE_METHOD(StoreFixture, "a disk cache has one owner", "[disk_cache]") {
 }
 
 TEST_CASE("a disk queue does not wait for work that hangs", "[disk_cache]") {
-  using End = DiskQueue::End;
+  using End = ThreadPool::End;
   Alarms alarms;
-  DiskQueue queue(alarms, {1, 1, std::chrono::milliseconds(200)});
+  ThreadPool queue(alarms, {1, 1, std::chrono::milliseconds(200)});
   std::promise<void> release;
   const auto started = std::make_shared<std::promise<void>>();
   std::array<std::promise<End>, 3> ends;
@@ -248,11 +248,12 @@ TEST_CASE("a disk queue does not wait for work that hangs", "[disk_cache]") {
 
 TEST_CASE("a disk queue can keep completions off its threads", "[disk_cache]") {
   Alarms alarms;
-  DiskQueue queue(alarms, {1, 1, std::chrono::seconds(60)}, DiskQueue::CompletesOn::kNoDiskThread);
+  ThreadPool queue(alarms, {1, 1, std::chrono::seconds(60)},
+                   ThreadPool::CompletesOn::kNoDiskThread);
   std::promise<std::thread::id> worker;
   std::promise<std::thread::id> completer;
   queue.submit([&] { worker.set_value(std::this_thread::get_id()); },
-               [&](DiskQueue::End) { completer.set_value(std::this_thread::get_id()); });
+               [&](ThreadPool::End) { completer.set_value(std::this_thread::get_id()); });
   CHECK(completer.get_future().get() != worker.get_future().get());
   queue.stop(std::chrono::seconds(60));
 }
