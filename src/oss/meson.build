@@ -6,7 +6,7 @@ oss_core_lib = static_library('oss_core',
   'store/block_set.cc', 'store/block_sums.cc', 'store/object_index.cc', 'store/object_list.cc', 'store/object_record.cc',
   'store/object_store.cc', 'store/object_store_state.cc', 'store/object_store_sums.cc', 'store/object_store_sync.cc',
   'store/range_lock.cc', 'store/verifier_note.cc',
-  'control/leftovers.cc', # not in one unity group with data/request.cc: each defines an Outcome
+  'control/leftovers.cc',
   'data/channel.cc', 'data/connection_table.cc', 'data/listener.cc',
   'store/affiliation.cc', 'store/object_store_lost.cc', 'store/chain_board.cc', 'store/object_store_replica.cc',
   'store/object_store_scrub.cc', 'control/scrub_pass.cc', 'control/scrub_record.cc', 'control/scrub_steps.cc',

@@ -44,10 +44,6 @@ Attributes decodeAttributes(rpc::Attributes::Reader reader) {
           .project = reader.getProject()};
 }
 
-std::string toString(capnp::Text::Reader text) {
-  return {text.begin(), text.size()};
-}
-
 capnp::Data::Reader toData(const std::string& bytes) {
   return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
 }
@@ -175,6 +171,10 @@ void encodeReport(const ReportOp& op, rpc::Report::Builder builder) {
   builder.setSettings(op.settings);
   builder.setOvertaken(op.overtaken);
   builder.setGeneration(op.generation);
+}
+
+std::string toString(capnp::Text::Reader text) {
+  return {text.begin(), text.size()};
 }
 
 std::string toString(capnp::Data::Reader data) {

@@ -13,6 +13,7 @@
 
 namespace trainfs::client {
 
+std::string toString(capnp::Text::Reader text);
 std::string toString(capnp::Data::Reader data);
 std::shared_ptr<const Layout> sharedLayout(std::string record);  // null: it is corrupt
 Node decodeNode(rpc::Node::Reader reader);

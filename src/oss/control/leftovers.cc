@@ -16,14 +16,14 @@ namespace {
 namespace fs = std::filesystem;
 
 // What the worker says of an object; outlives the search, which may have gone meanwhile.
-struct Outcome {
+struct CleanupResult {
   std::mutex mutex;
   std::condition_variable_any told;
   std::optional<bool> clean;
 };
 
 Task<> cleanOn(DataWorker& worker, uint32_t ost, ObjectId object,
-               std::shared_ptr<Outcome> outcome) {
+               std::shared_ptr<CleanupResult> outcome) {
   auto status = co_await worker.store(ost).cleanLeftover(object);
   std::lock_guard lock(outcome->mutex);
   outcome->clean = status.ok();
@@ -76,7 +76,7 @@ uint64_t Leftovers::forEach(const std::stop_token& stop,
 }
 
 bool Leftovers::clean(const std::stop_token& stop, const ObjectId& object) {
-  auto outcome = std::make_shared<Outcome>();
+  auto outcome = std::make_shared<CleanupResult>();
   uint32_t chain = ost_.target.index;
   workers_[workerOf(object, workers_.size())]->post([=](DataWorker& worker) {
     worker.start(cleanOn(worker, *worker.findOst(chain), object, outcome));
