@@ -1,1 +1,1 @@
-tfs_sources += files('cluster_cache.cc', 'command_line.cc', 'sources.cc')
+tfs_sources += files('cluster_cache.cc', 'sources.cc')

@@ -17,11 +17,11 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/services/activity_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/activity/profile_report.h"
 #include "tfs/activity/profiled_command.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs::tfs {
@@ -198,7 +198,7 @@ int reportProfile(const Mount& mount, const ProfileRequest& request) {
   return profile.exitStatus.value_or(0) != 0 ? *profile.exitStatus : error;
 }
 
-std::vector<CommandOption> profileOptions(ProfileRequest& request) {
+OptionTable profileOptions(ProfileRequest& request) {
   constexpr const char* kEmpty = "the value of an option is empty";
   const auto into = [](std::string& target) {
     return [&target](const char* value) { return (target = value).empty() ? kEmpty : ""; };

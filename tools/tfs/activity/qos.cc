@@ -15,9 +15,9 @@
 #include "admin/output/table.h"
 #include "admin/services/config_client.h"
 #include "admin/services/quota_owner.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
 #include "tfs/activity/activity_commands.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -87,7 +87,7 @@ std::string takeSubject(Scope scope, const std::string& text, QosRequest& reques
   return checkLimitParameter({}, limitParameter(scope, kOperations, request.pattern), 1);
 }
 
-std::vector<CommandOption> qosOptions(QosRequest& request) {
+OptionTable qosOptions(QosRequest& request) {
   const auto subject = [&request](Scope scope) {
     return [&request, scope](const char* value) { return takeSubject(scope, value, request); };
   };
@@ -97,8 +97,7 @@ std::vector<CommandOption> qosOptions(QosRequest& request) {
   return {{"job", 'j', subject(Scope::kJob)},
           {"user", 'u', subject(Scope::kUser)},
           {"client", 'c', subject(Scope::kClient)},
-          {"bytes", 'b', rate(kBytes)},
-          {"bandwidth", 'b', rate(kBytes)},
+          {"bytes bandwidth", 'b', rate(kBytes)},
           {"ops", 'o', rate(kOperations)},
           {"all", 'a', request.all},
           {"json", 0, request.json}};

@@ -12,10 +12,10 @@
 #include "admin/output/plain_text.h"
 #include "admin/reports/top_rows.h"
 #include "admin/services/activity_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/activity/top_screen.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -47,7 +47,7 @@ std::string choose(const char* option, const std::string& text,
   return {};
 }
 
-std::vector<CommandOption> topOptions(TopRequest& request) {
+OptionTable topOptions(TopRequest& request) {
   const auto takeInterval = [&request](const std::string& value) -> std::string {
     auto& seconds = request.intervalSeconds;
     if (parseDuration(value, seconds) && seconds <= kIntervalSecondsMax) return {};
@@ -59,16 +59,14 @@ std::vector<CommandOption> topOptions(TopRequest& request) {
       return number != 0 ? "" : "invalid number '" + printable(value) + "'; expected 1 or more";
     };
   };
-  return {
-      {"by", 'b', [&](const char* by) { return choose("--by", by, kTopByNames, request.by); }},
-      {"sort", 's',
-       [&](const char* by) { return choose("--sort", by, kTopSortNames, request.sort); }},
-      {"interval", 'i', takeInterval},
-      {"count", 'n', into(request.count)},
-      {"once", '1', [&request, into](const char* /*value*/) { return into(request.count)("1"); },
-       no_argument},
-      {"limit", 'l', into(request.limit)},
-      {"json", 0, request.json}};
+  return {{"by", 'b', [&](const char* by) { return choose("--by", by, kTopByNames, request.by); }},
+          {"sort", 's',
+           [&](const char* by) { return choose("--sort", by, kTopSortNames, request.sort); }},
+          {"interval", 'i', takeInterval},
+          {"count", 'n', into(request.count)},
+          {"once", '1', [&] { request.count = 1; }},
+          {"limit", 'l', into(request.limit)},
+          {"json", 0, request.json}};
 }
 
 // Takes a view at the end of each interval.

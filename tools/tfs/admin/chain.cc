@@ -12,8 +12,8 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/ost_admin_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/base/values.h"
 
@@ -153,7 +153,7 @@ int force(const ChainRequest& request, const Mount& mount, const ClusterStatus& 
 
 int runChain(int argc, char** argv) {
   ChainRequest request;
-  const std::vector<CommandOption> table = {
+  const OptionTable table = {
       {"all", 'a', request.all}, {"yes", 'y', request.yes}, {"json", 0, request.json}};
   auto [exitStatus, words] = readCommandLine(kChain, argc, argv, table);
   if (exitStatus) return *exitStatus;

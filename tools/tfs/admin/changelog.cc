@@ -15,8 +15,8 @@
 #include "admin/mounts/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/access/command_line.h"
 #include "tfs/admin/changelog_format.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -127,7 +127,7 @@ int printUsers(const ChangelogMdt& mdt, bool json) {
 
 int runChangelog(int argc, char** argv) {
   Reading reading;
-  const std::vector<CommandOption> table = {
+  const OptionTable table = {
       {"follow", 'f', reading.follow}, {"users", 'u', reading.users}, {"json", 0, reading.json}};
   auto [exitStatus, words] = readCommandLine(kChangelog, argc, argv, table);
   if (exitStatus) return *exitStatus;
@@ -151,7 +151,7 @@ std::string registeredJson(const ChangelogMdt& mdt, uint32_t user, const std::st
 int runRegister(int argc, char** argv) {
   std::string name;
   bool nameOnly = false, json = false;
-  const std::vector<CommandOption> table = {
+  const OptionTable table = {
       {"user", 'u', name}, {"nameonly", 'n', nameOnly}, {"json", 0, json}};
   auto [exitStatus, words] = readCommandLine(kChangelogRegister, argc, argv, table);
   if (exitStatus) return *exitStatus;

@@ -12,8 +12,8 @@
 #include "admin/cluster/key_choice.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

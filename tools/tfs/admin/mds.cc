@@ -12,8 +12,8 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "base/server_list.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {

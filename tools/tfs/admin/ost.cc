@@ -9,9 +9,9 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/ost_admin_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
 #include "tfs/admin/ost_drain.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
 
 namespace trainfs::tfs {
@@ -88,15 +88,11 @@ int drainOrRemove(const std::vector<std::string>& words, DrainOptions options) {
 
 int runOst(int argc, char** argv) {
   DrainOptions options;
-  const auto takeNode = [&](const char* name) {
-    options.nodes.emplace_back(name);
-    return std::string();
-  };
-  const std::vector<CommandOption> table = {{"node", 0, takeNode},
-                                            {"cancel", 0, options.cancel},
-                                            {"no-wait", 0, options.noWait},
-                                            {"status", 0, options.status},
-                                            {"json", 0, options.json}};
+  const OptionTable table = {{"node", 0, options.nodes},
+                             {"cancel", 0, options.cancel},
+                             {"no-wait", 0, options.noWait},
+                             {"status", 0, options.status},
+                             {"json", 0, options.json}};
   auto [exitStatus, words] = readCommandLine(kOst, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (!words.empty() && words[0] == "drain") return drainOrRemove(words, options);

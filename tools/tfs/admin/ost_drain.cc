@@ -19,8 +19,8 @@
 #include "admin/output/sizes.h"
 #include "admin/services/drain_client.h"
 #include "admin/services/manager_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
 
 namespace trainfs::tfs {

@@ -8,8 +8,8 @@
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/services/config_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -148,7 +148,7 @@ AdminError assign(const Mount& mount, const ParameterValue& assignment) {
 int runSetParam(int argc, char** argv) {
   const char* command = kSetParam.name;
   bool persistent = false;  // all changes are
-  auto [exitStatus, words] = readCommandLine(kSetParam, argc, argv, {{nullptr, 'P', persistent}});
+  auto [exitStatus, words] = readCommandLine(kSetParam, argc, argv, {{"", 'P', persistent}});
   if (exitStatus) return *exitStatus;
   std::vector<ParameterValue> assignments;
   for (auto& word : takeNames(words))

@@ -7,8 +7,8 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/services/config_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/base/values.h"
 

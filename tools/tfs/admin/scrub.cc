@@ -17,8 +17,8 @@
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "admin/services/ost_admin_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/cli/ost_names.h"
 #include "trainfs/protocol/object_id.h"
 

@@ -14,8 +14,8 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/upgrade_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/status/level_names.h"
 
 namespace trainfs::tfs {
@@ -177,9 +177,9 @@ int runOn(const Mount& mount, const UpgradeOptions& options) {
 
 int runUpgrade(int argc, char** argv) {
   UpgradeOptions options;
-  const std::vector<CommandOption> table = {{"status", 0, options.status},
-                                            {"allow-down-osts", 0, options.allowDownOsts},
-                                            {"json", 0, options.json}};
+  const OptionTable table = {{"status", 0, options.status},
+                             {"allow-down-osts", 0, options.allowDownOsts},
+                             {"json", 0, options.json}};
   auto [exitStatus, words] = readCommandLine(kUpgrade, argc, argv, table);
   if (exitStatus) return *exitStatus;
   return withOneSource(kUpgrade.name, words,

@@ -164,13 +164,14 @@ int runBackupRestore(const backup::Policy& policy, const BackupRequest& request)
 
 struct BackupVerb {
   int (*run)(const backup::Policy& policy, const BackupRequest& request);
-  const char* options;
+  std::vector<std::string> options;
 };
-const std::map<std::string, BackupVerb> kBackupVerbs = {{"plan", {runBackupPlan, "pj"}},
-                                                        {"run", {runBackupRun, "pcduj"}},
-                                                        {"list", {runBackupList, "pcdj"}},
-                                                        {"verify", {runBackupVerify, "pdq"}},
-                                                        {"restore", {runBackupRestore, "pcdto"}}};
+const std::map<std::string, BackupVerb> kBackupVerbs = {
+    {"plan", {runBackupPlan, {"policy", "json"}}},
+    {"run", {runBackupRun, {"policy", "class", "destination", "due", "json"}}},
+    {"list", {runBackupList, {"policy", "class", "destination", "json"}}},
+    {"verify", {runBackupVerify, {"policy", "destination", "quick"}}},
+    {"restore", {runBackupRestore, {"policy", "class", "destination", "time", "to"}}}};
 
 int runBackup(int argc, char** argv) {
   BackupRequest request;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
 #include <ctime>
 
 #include "admin/output/plain_text.h"
@@ -10,54 +9,37 @@
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
-namespace {
-
-constexpr option kBackupOptions[] = {{"policy", required_argument, nullptr, 'p'},
-                                     {"class", required_argument, nullptr, 'c'},
-                                     {"destination", required_argument, nullptr, 'd'},
-                                     {"from", required_argument, nullptr, 'd'},
-                                     {"time", required_argument, nullptr, 't'},
-                                     {"to", required_argument, nullptr, 'o'},
-                                     {"due", no_argument, nullptr, 'u'},
-                                     {"quick", no_argument, nullptr, 'q'},
-                                     {"json", no_argument, nullptr, 'j'},
-                                     {"help", no_argument, nullptr, 'h'},
-                                     {nullptr, 0, nullptr, 0}};
-
-}  // namespace
 
 std::optional<int> parseBackupRequest(const Command& command, int argc, char** argv,
                                       BackupRequest& request) {
-  OptionReader reader(argc, argv, ":hp:c:d:t:", kBackupOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(command.name, reader.complaint(option));
-    if (option == 'h') return std::fputs(command.help, stdout), 0;
-    request.given += static_cast<char>(option);
-    if (option == 'p') request.policyFile = reader.argument();
-    if (option == 'c') request.classes.push_back(reader.argument());
-    if (option == 'd') request.destinations.push_back(reader.argument());
-    if (option == 'o') request.target = reader.argument();
-    if (option != 't') continue;
-    const auto seconds = parseBackupTime(reader.argument(), std::time(nullptr));
+  const auto takeTime = [&](const std::string& text) -> std::string {
+    const auto seconds = parseBackupTime(text, std::time(nullptr));
     if (!seconds)
-      return usageError(command.name, "invalid time '" + printable(reader.argument()) +
-                                          "'; expected, for example, '2026-03-01 14:00' or 3d");
+      return "invalid time '" + printable(text) +
+             "'; expected, for example, '2026-03-01 14:00' or 3d";
     request.seconds = *seconds;
+    return {};
+  };
+  const OptionTable table = {{"policy", 'p', request.policyFile},
+                             {"class", 'c', request.classes},
+                             {"destination from", 'd', request.destinations},
+                             {"time", 't', takeTime},
+                             {"to", 0, request.target},
+                             {"due", 0, request.onlyDue},
+                             {"quick", 0, request.quick},
+                             {"json", 0, request.json}};
+  if (const auto words = request.parse(argc, argv, table); !words.empty()) {
+    request.verb = words[0];
+    request.words.assign(words.begin() + 1, words.end());
   }
-  request.json = request.given.find('j') != std::string::npos;
-  request.onlyDue = request.given.find('u') != std::string::npos;
-  request.quick = request.given.find('q') != std::string::npos;
-  if (reader.firstPositional() == argc) return std::nullopt;
-  request.verb = argv[reader.firstPositional()];
-  request.words.assign(argv + reader.firstPositional() + 1, argv + argc);
-  return std::nullopt;
+  return request.report(command);
 }
 
-std::string checkOptions(const BackupRequest& request, const std::string& allowed) {
-  const size_t wrong = request.given.find_first_not_of(allowed);
-  if (wrong == std::string::npos) return {};
-  const auto* named = std::ranges::find(kBackupOptions, request.given[wrong], &option::val);
-  return request.verb + " does not take --" + named->name;
+std::string checkOptions(const BackupRequest& request, const std::vector<std::string>& allowed) {
+  for (const std::string& name : request.given)
+    if (std::ranges::find(allowed, name) == allowed.end())
+      return request.verb + " does not take --" + name;
+  return {};
 }
 
 std::optional<int64_t> parseBackupTime(const std::string& text, int64_t now) {

@@ -8,23 +8,22 @@
 
 #include "backup/engine/backup_run.h"
 #include "backup/policy.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 
-struct BackupRequest : BackupScope {
+struct BackupRequest : BackupScope, ParsedOptions {
   std::string verb;
   std::vector<std::string> words;
   std::string policyFile = "/etc/trainfs/backup.toml", target;
   bool json = false, quick = false;
-  std::string given;  // the letters of the options that were used
 };
 
 // Returns the exit status if the command is over.
 std::optional<int> parseBackupRequest(const Command& command, int argc, char** argv,
                                       BackupRequest& request);
-// `allowed` has the letters of the verb's options. Returns what is wrong, or an empty string.
-std::string checkOptions(const BackupRequest& request, const std::string& allowed);
+// `allowed` has the long names of the verb's options. Returns what is wrong, or an empty string.
+std::string checkOptions(const BackupRequest& request, const std::vector<std::string>& allowed);
 
 // Local time: "2026-03-01 14:00[:05]", a day alone for its end, "3d" for so long ago, or
 // "@SECONDS".

@@ -4,12 +4,12 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "tfs/access/sources.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/replicas_client.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "backup/engine/backup_source.h"
+#include "tfs/access/sources.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
 #include "trainfs/process/target.h"
@@ -94,7 +94,7 @@ int reportRecovery(const Mount& mount, const BackupRequest& request) {
     ++counts[kind];
     all.push_back({{"kind", kind},
                    {"fid", formatFid({inode})},
-                   {"path", found.path.empty() ? nlohmann::json() : nlohmann::json(found.path)},
+                   {"path", textOrNull(found.path)},
                    {"stray_objects", isStray ? found.objects : 0},
                    {"stray_bytes", found.bytes}});
     if (!request.json)
@@ -116,7 +116,9 @@ int runRecover(int argc, char** argv) {
   const bool restores = request.verb == "restore";
   if (!restores && request.verb != "report" && request.verb != "discard")
     return usageError(kRecover.name, "expected restore, report or discard");
-  if (const auto wrong = checkOptions(request, restores ? "pdt" : "j"); !wrong.empty())
+  using Names = std::vector<std::string>;
+  const auto allowed = restores ? Names{"policy", "destination", "time"} : Names{"json"};
+  if (const auto wrong = checkOptions(request, allowed); !wrong.empty())
     return usageError(kRecover.name, wrong);
   if (request.words.empty() && request.verb != "report")
     return usageError(kRecover.name,

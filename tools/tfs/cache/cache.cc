@@ -1,7 +1,6 @@
 // tfs cache: shows the disk cache of a mount, and pins, unpins or drops its data.
 #include <spdlog/fmt/fmt.h>
 
-#include <cstdio>
 #include <cstring>
 #include <nlohmann/json.hpp>
 
@@ -133,31 +132,15 @@ int release(CacheJob job, bool drops, bool all, bool json) {
 }
 
 int runCache(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"all", no_argument, nullptr, 'a'},
-                                     {"files", no_argument, nullptr, 'f'},
-                                     {"threads", required_argument, nullptr, 'j'},
-                                     {"quiet", no_argument, nullptr, 'q'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   const char* name = kCache.name;
   CacheJob job{name, CacheOp::kQuery};
   bool json = false, all = false, files = false;
-  OptionReader reader(argc, argv, ":afhj:q", kLongOptions);
-  for (int option = 0; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kCache.help, stdout), 0;
-    json |= option == kLongJson;
-    all |= option == 'a';
-    files |= option == 'f';
-    job.quiet |= option == 'q';
-    if (option != 'j') continue;
-    if (const auto wrong = parseCacheThreads(reader.argument(), job); !wrong.empty())
-      return usageError(name, wrong);
-  }
-  int first = reader.firstPositional();
-  const std::string action = first < argc ? argv[first++] : "status";
-  job.paths.assign(argv + first, argv + argc);
+  OptionTable table = cacheJobOptions(job, json);
+  table.insert(table.end(), {{"all", 'a', all}, {"files", 'f', files}});
+  auto [exitStatus, words] = readCommandLine(kCache, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  const std::string action = words.empty() ? "status" : words[0];
+  if (!words.empty()) job.paths.assign(words.begin() + 1, words.end());
   const bool releases = action == "unpin" || action == "drop";
   if (!releases && action != "status" && action != "pin")
     return usageError(name, "unknown action '" + action + "': expected status, pin, unpin or drop");

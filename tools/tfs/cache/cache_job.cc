@@ -289,12 +289,15 @@ CacheTotals runCacheJob(const CacheJob& job) {
   return totals;
 }
 
-std::string parseCacheThreads(const std::string& text, CacheJob& job) {
-  const ValueRange range{1, kCacheThreadsMax};
-  const auto threads = range.parse(text);
-  if (!threads) return "--threads takes " + range.describe() + ", not '" + text + "'";
-  job.threads = *threads;
-  return {};
+OptionTable cacheJobOptions(CacheJob& job, bool& json) {
+  const auto takeThreads = [&job](const std::string& text) -> std::string {
+    const ValueRange range{1, kCacheThreadsMax};
+    const auto threads = range.parse(text);
+    if (!threads) return "--threads takes " + range.describe() + ", not '" + text + "'";
+    job.threads = *threads;
+    return {};
+  };
+  return {{"threads", 'j', takeThreads}, {"quiet", 'q', job.quiet}, {"json", 0, json}};
 }
 
 void printWarmup(const CacheTotals& totals, const char* verb, bool json) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/cache_control.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 
@@ -32,7 +33,8 @@ struct CacheTotals {
 CacheTotals runCacheJob(const CacheJob& job);
 
 // Sets the threads from the value of --threads. Returns what is wrong, or an empty string.
-std::string parseCacheThreads(const std::string& text, CacheJob& job);
+// The options of both tfs cache and tfs warmup.
+OptionTable cacheJobOptions(CacheJob& job, bool& json);
 // The one-line result of a warm-up.
 void printWarmup(const CacheTotals& totals, const char* verb, bool json);
 

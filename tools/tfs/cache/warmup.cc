@@ -2,7 +2,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <cstring>
 #include <optional>
 
@@ -19,24 +18,11 @@ namespace {
 using client::CacheOp;
 
 int runWarmup(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"threads", required_argument, nullptr, 'j'},
-                                     {"quiet", no_argument, nullptr, 'q'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   CacheJob job{kWarmup.name, CacheOp::kWarm};
   bool json = false;
-  OptionReader reader(argc, argv, ":hj:q", kLongOptions);
-  for (int option = 0; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(job.command, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kWarmup.help, stdout), 0;
-    json |= option == kLongJson;
-    job.quiet |= option == 'q';
-    if (option != 'j') continue;
-    if (const auto wrong = parseCacheThreads(reader.argument(), job); !wrong.empty())
-      return usageError(job.command, wrong);
-  }
-  job.paths.assign(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, paths] = readCommandLine(kWarmup, argc, argv, cacheJobOptions(job, json));
+  if (exitStatus) return *exitStatus;
+  job.paths = std::move(paths);
   if (job.paths.empty()) return usageError(job.command, "a file or directory is required");
   const auto totals = runCacheJob(job);
   if (json || !job.quiet) printWarmup(totals, "cached", json);
@@ -90,33 +76,23 @@ int dropUncachedPaths(CacheJob& job) {
 }
 
 int runLadvise(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"advice", required_argument, nullptr, 'a'},
-                                     {"background", no_argument, nullptr, 'b'},
-                                     {"start", required_argument, nullptr, 's'},
-                                     {"end", required_argument, nullptr, 'e'},
-                                     {"length", required_argument, nullptr, 'l'},
-                                     {"mode", required_argument, nullptr, 'm'},
-                                     {"unset", no_argument, nullptr, 'u'},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   CacheJob job{kLadvise.name, CacheOp::kWarm};
   Advice advice;
-  OptionReader reader(argc, argv, ":a:be:hl:m:s:u", kLongOptions);
-  for (int option = 0; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(job.command, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kLadvise.help, stdout), 0;
-    if (option == 'm' || option == 'u')
-      return usageError(job.command,
-                        "--mode and --unset are not supported: trainfs has no extent locks");
-    if (option == 'a') advice.name = lowerCase(reader.argument());
-    advice.background |= option == 'b';
-    if (option == 'a' || option == 'b') continue;
-    uint64_t bytes = 0;
-    if (!parseBytes(reader.argument(), bytes))
-      return usageError(job.command, "'" + reader.argument() + "' is not a size, such as 4M");
-    (option == 's' ? advice.start : option == 'e' ? advice.end : advice.length) = bytes;
-  }
-  job.paths.assign(argv + reader.firstPositional(), argv + argc);
+  const auto into = [](std::optional<uint64_t>& bytes) {
+    return [&bytes](const std::string& text) {
+      return parseBytes(text, bytes.emplace()) ? "" : "'" + text + "' is not a size, such as 4M";
+    };
+  };
+  const auto noLocks = refusal("--mode and --unset are not supported: trainfs has no extent locks");
+  const OptionTable table = {
+      {"advice", 'a', advice.name},         {"background", 'b', advice.background},
+      {"start", 's', into(advice.start)},   {"end", 'e', into(advice.end)},
+      {"length", 'l', into(advice.length)}, {"mode", 'm', noLocks},
+      {"unset", 'u', noLocks, no_argument}};
+  auto [exitStatus, paths] = readCommandLine(kLadvise, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  advice.name = lowerCase(advice.name);
+  job.paths = std::move(paths);
   if (const auto wrong = applyAdvice(advice, job); !wrong.empty())
     return usageError(job.command, wrong);
   const int code = dropUncachedPaths(job);

@@ -4,7 +4,6 @@
 
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
-#include "tfs/cli/lfs_gaps.h"
 #include "tree/failure.h"
 
 namespace trainfs::tfs {
@@ -39,32 +38,8 @@ int reportingFailures(const char* command, const std::function<int()>& body) {
   }
 }
 
-OptionReader::OptionReader(int argc, char** argv, const char* shortOptions,
-                           const option* longOptions)
-    : argc_(argc), argv_(argv), shortOptions_(shortOptions), longOptions_(longOptions) {
-  opterr = 0;
-  optind = 0;  // glibc: also forgets an earlier command line
-}
-
-int OptionReader::next() {
-  return getopt_long(argc_, argv_, shortOptions_, longOptions_, nullptr);
-}
-
-std::string OptionReader::takeNumberAfter() {
-  if (optind + 1 >= argc_) return {};
-  std::string word = argv_[optind];
-  if (word.empty() || word.find_first_not_of("0123456789") != word.npos) return {};
-  optind++;
-  return word;
-}
-
-std::string OptionReader::complaint(int outcome) const {
-  std::string word = argv_[optind - 1];
-  if (outcome == ':') return "option '" + word + "' needs a value";
-  // Of several letters in one word, name the one that is meant.
-  if (optopt > 0 && optopt < 256 && word.rfind("--", 0) != 0)
-    word = std::string("-") + static_cast<char>(optopt);
-  return unknownOptionError(argv_[0], word);
+int reportError(const Command& command, const AdminError& error) {
+  return error ? failure(command.name, error.message, error.code) : 0;
 }
 
 }  // namespace trainfs::tfs

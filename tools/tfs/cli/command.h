@@ -1,15 +1,11 @@
 // What the sub-commands of tfs share: how they are listed, how they complain, how they exit.
 // Exit codes as lfs: 0, 4 for a wrong command line, else the errno of the first failure.
-//
-// Command lines are read with getopt_long(3), as lfs reads them: only so do `-E` options in order,
-// attached optional arguments (`-I2`, `--ost=0`) and abbreviated long options mean the same to
-// both.
 #pragma once
-
-#include <getopt.h>
 
 #include <functional>
 #include <string>
+
+#include "admin/cluster/admin_error.h"
 
 namespace trainfs::tfs {
 
@@ -38,44 +34,15 @@ void warning(const char* command, const std::string& what);
 std::function<void(const std::string&)> warningsOf(const char* command);
 // Prints a Failure that `body` throws, and returns its code. Other runtime errors give EIO.
 int reportingFailures(const char* command, const std::function<int()>& body);
+// Prints the error, if it is one, and returns its code.
+int reportError(const Command& command, const AdminError& error);
 
-// getopt_long on a new command line. Options start with ':' so that a missing argument is told
-// apart.
-class OptionReader {
- public:
-  OptionReader(int argc, char** argv, const char* shortOptions, const option* longOptions);
-  // The next option, or -1; '?' and ':' are errors that `complaint` words.
-  int next();
-  std::string argument() const { return optarg == nullptr ? "" : optarg; }
-  bool hasArgument() const { return optarg != nullptr; }
-  // Consumes the next word if it is a number and not the last word; for `-N 3`. Else empty.
-  std::string takeNumberAfter();
-  std::string complaint(int outcome) const;
-  std::string word() const { return argv_[optind - 1]; }  // what the option was read from
-  // The first argument that is not an option, once next() has given -1.
-  int firstPositional() const { return optind; }
-
- private:
-  int argc_;
-  char** argv_;
-  const char* shortOptions_;
-  const option* longOptions_;
-};
-
-// Options without a letter.
-enum LongOption : int {
-  kLongJson = 256,
-  kLongHelp,
-  kLongMode,
-  kLongCopy,
-  kLongUnsupported,
-  kLongComponentCount,
-  kLongComponentFlags,
-  kLongComponentStart,
-  kLongHexIndex,
-  kLongNoFollow,
-  kLongRepair,
-  kLongCopies,
-};
+// Calls `use` with every item, also after a failure. Returns the first result that is not 0.
+int firstErrorOf(const auto& items, const auto& use) {
+  int result = 0;
+  for (const auto& item : items)
+    if (const int code = use(item); result == 0) result = code;
+  return result;
+}
 
 }  // namespace trainfs::tfs

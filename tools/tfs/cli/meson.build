@@ -1,1 +1,1 @@
-tfs_sources += files('command.cc', 'input_text.cc', 'lfs_gaps.cc', 'ost_names.cc')
+tfs_sources += files('command.cc', 'command_line.cc', 'input_text.cc', 'lfs_gaps.cc', 'ost_names.cc')

@@ -1,8 +1,7 @@
 // The command line of tfs client.
-#include <cstdio>
 
 #include "admin/output/durations.h"
-#include "tfs/access/command_line.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/client/client_commands.h"
 
 namespace trainfs::tfs {
@@ -19,10 +18,10 @@ int runClient(int argc, char** argv) {
     if (parseDuration(value, seconds) && seconds != 0 && seconds <= kTimeoutSecondsMax) return {};
     return "invalid --timeout '" + value + "': give a duration from 1s to 1h, such as 30s or 5m";
   };
-  const std::vector<CommandOption> table = {{"all", 'a', all},
-                                            {"replaced", 'r', request.onlyReplaced},
-                                            {"timeout", 't', takeTimeout},
-                                            {"json", 0, request.json}};
+  const OptionTable table = {{"all", 'a', all},
+                             {"replaced", 'r', request.onlyReplaced},
+                             {"timeout", 't', takeTimeout},
+                             {"json", 0, request.json}};
   auto [exitStatus, words] = readCommandLine(kClient, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (words.empty()) return usageError(kClient.name, "give an action: restart or status");

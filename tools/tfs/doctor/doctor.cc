@@ -15,8 +15,8 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/table.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/doctor/bundle.h"
 #include "tfs/doctor/examination.h"
 
@@ -159,9 +159,9 @@ int runDoctor(int argc, char** argv) {
     request.bundle = path != nullptr ? path : "";
     return std::string();
   };
-  const std::vector<CommandOption> table = {{"duration", 'd', takeDuration},
-                                            {"bundle", 0, takeBundle, optional_argument},
-                                            {"json", 0, request.json}};
+  const OptionTable table = {{"duration", 'd', takeDuration},
+                             {"bundle", 0, takeBundle, optional_argument},
+                             {"json", 0, request.json}};
   auto [exitStatus, words] = readCommandLine(kDoctor, argc, argv, table);
   if (exitStatus) return *exitStatus;
   // As in `--bundle report.tar.gz`.

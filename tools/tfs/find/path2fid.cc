@@ -9,7 +9,7 @@
 #include "admin/mounts/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/layout/fid.h"
 
 namespace trainfs::tfs {
@@ -73,26 +73,13 @@ int printFid(const std::string& path, const PathRequest& request, bool several,
 }
 
 int runPath2fid(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"parents", no_argument, nullptr, 'p'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   PathRequest request;
-  OptionReader reader(argc, argv, ":hp", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kPath2fid.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kPath2fid.help, stdout), 0;
-    (option == 'p' ? request.parents : request.json) = true;
-  }
-  std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, paths] = readCommandLine(kPath2fid, argc, argv, {{"parents", 'p', request.parents}, {"json", 0, request.json}});
+  if (exitStatus) return *exitStatus;
   if (paths.empty()) return usageError(kPath2fid.name, "PATH must be specified");
   request.mounts = trainfsMounts();
   nlohmann::json all = nlohmann::json::array();
-  int result = 0;
-  for (const std::string& path : paths) {
-    int code = printFid(path, request, paths.size() > 1, all);
-    if (result == 0) result = code;
-  }
+  const int result = firstErrorOf(paths, [&](auto& path) { return printFid(path, request, paths.size() > 1, all); });
   if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
   return result;
 }
@@ -174,30 +161,15 @@ int findMounts(const std::string& where, std::vector<Mount>& chosen) {
 }
 
 int runFid2path(int argc, char** argv) {
-  constexpr option kLongOptions[] = {
-      {"print-fid", no_argument, nullptr, 'f'},  {"name", no_argument, nullptr, 'n'},
-      {"print0", no_argument, nullptr, '0'},     {"json", no_argument, nullptr, kLongJson},
-      {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
-  const char* name = kFid2path.name;
   FidRequest request;
-  OptionReader reader(argc, argv, ":hfn0", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kFid2path.help, stdout), 0;
-    (option == 'f'   ? request.printFid
-     : option == 'n' ? request.nameOnly
-     : option == '0' ? request.nul
-                     : request.json) = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
-  if (words.size() < 2) return usageError(name, "a mount and a FID must be specified");
+  const OptionTable table = {{"print-fid", 'f', request.printFid}, {"name", 'n', request.nameOnly}, {"print0", '0', request.nul}, {"json", 0, request.json}};
+  auto [exitStatus, words] = readCommandLine(kFid2path, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (words.size() < 2) return usageError(kFid2path.name, "a mount and a FID must be specified");
   if (int code = findMounts(words[0], request.mounts); code != 0) return code;
   nlohmann::json all = nlohmann::json::array();
-  int result = 0;
-  for (size_t i = 1; i < words.size(); i++) {
-    int code = printPaths(words[i], request, all);
-    if (result == 0) result = code;
-  }
+  words.erase(words.begin());
+  const int result = firstErrorOf(words, [&](auto& fid) { return printPaths(fid, request, all); });
   if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
   return result;
 }

@@ -22,11 +22,8 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kAuthOptions[] = {{"key-dir", required_argument, nullptr, 300},
-                                   {"force", no_argument, nullptr, 'f'},
-                                   {"json", no_argument, nullptr, kLongJson},
-                                   {"help", no_argument, nullptr, 'h'},
-                                   {nullptr, 0, nullptr, 0}};
+constexpr KeyOption kAuthOptions[] = {
+    {"key-dir"}, {"force", no_argument, 'f'}, {"json", no_argument}};
 
 void printUnknown(const AuthSurvey& survey) {
   printSection("unreachable", survey.unreachable());

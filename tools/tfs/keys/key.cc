@@ -17,15 +17,20 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kKeyOptions[] = {
-    {"role", required_argument, nullptr, 300},   {"path", required_argument, nullptr, 301},
-    {"read-only", no_argument, nullptr, 302},    {"root-squash", no_argument, nullptr, 303},
-    {"uid", required_argument, nullptr, 304},    {"gid", required_argument, nullptr, 305},
-    {"groups", required_argument, nullptr, 306}, {"expires", required_argument, nullptr, 307},
-    {"grace", required_argument, nullptr, 308},  {"authority", no_argument, nullptr, 309},
-    {"finish", no_argument, nullptr, 310},       {"output", required_argument, nullptr, 'o'},
-    {"force", no_argument, nullptr, 'f'},        {"json", no_argument, nullptr, kLongJson},
-    {"help", no_argument, nullptr, 'h'},         {nullptr, 0, nullptr, 0}};
+constexpr KeyOption kKeyOptions[] = {{"role"},
+                                     {"path"},
+                                     {"read-only", no_argument},
+                                     {"root-squash", no_argument},
+                                     {"uid"},
+                                     {"gid"},
+                                     {"groups"},
+                                     {"expires"},
+                                     {"grace"},
+                                     {"authority", no_argument},
+                                     {"finish", no_argument},
+                                     {"output", required_argument, 'o'},
+                                     {"force", no_argument, 'f'},
+                                     {"json", no_argument}};
 
 nlohmann::json keyTimeJson(int64_t seconds) {
   return seconds == 0 ? nlohmann::json() : nlohmann::json(formatKeyTime(seconds));

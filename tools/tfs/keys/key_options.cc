@@ -2,18 +2,12 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 
 #include "admin/services/key_client.h"
 #include "tfs/access/sources.h"
 
 namespace trainfs::tfs {
 namespace {
-
-const char* longNameOf(const option* longOptions, int value) {
-  while (longOptions->name != nullptr && longOptions->val != value) ++longOptions;
-  return longOptions->name;
-}
 
 const KeyVerb& findVerb(std::span<const KeyVerb> verbs, const std::vector<std::string>& words) {
   std::string names;
@@ -60,20 +54,22 @@ Mount KeyArguments::fileSystem(size_t skipped) const {
   return chosen;
 }
 
-int runKeyVerb(const Command& command, const option* longOptions, std::span<const KeyVerb> verbs,
-               int argc, char** argv) {
+int runKeyVerb(const Command& command, std::span<const KeyOption> options,
+               std::span<const KeyVerb> verbs, int argc, char** argv) {
   KeyArguments arguments{.command = command.name};
-  OptionReader reader(argc, argv, longNameOf(longOptions, 'o') != nullptr ? ":hfo:" : ":hf",
-                      longOptions);
-  for (int value = 0; (value = reader.next()) != -1;) {
-    if (value == '?' || value == ':') return usageError(command.name, reader.complaint(value));
-    if (value == 'h') return std::fputs(command.help, stdout), 0;
-    const std::string name = longNameOf(longOptions, value);
-    // The second --path or --uid would silently replace the first.
-    if (!arguments.options.emplace(name, reader.argument()).second && reader.hasArgument())
-      return usageError(command.name, "--" + name + " is given twice");
+  OptionTable table;
+  for (const KeyOption& each : options) {
+    const auto take = [&arguments, each](const char* value) {
+      const bool isFlag = each.argument == no_argument;
+      // The second --path or --uid would silently replace the first.
+      const bool isNew = arguments.options.emplace(each.name, isFlag ? "" : value).second;
+      return isNew || isFlag ? "" : std::string("--") + each.name + " is given twice";
+    };
+    table.emplace_back(each.name, each.letter, take, each.argument);
   }
-  arguments.words.assign(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, words] = readCommandLine(command, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  arguments.words = std::move(words);
   try {
     const KeyVerb& verb = findVerb(verbs, arguments.words);
     arguments.words.erase(arguments.words.begin());

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "admin/mounts/mounts.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 
@@ -36,8 +36,14 @@ struct KeyVerb {
   void (*run)(const KeyArguments&);  // throws AdminError or auth::Error
 };
 
-// `longOptions` ends with an empty entry. Returns the exit status.
-int runKeyVerb(const Command& command, const option* longOptions, std::span<const KeyVerb> verbs,
-               int argc, char** argv);
+struct KeyOption {
+  const char* name;
+  int argument = required_argument;
+  char letter = 0;
+};
+
+// Returns the exit status.
+int runKeyVerb(const Command& command, std::span<const KeyOption> options,
+               std::span<const KeyVerb> verbs, int argc, char** argv);
 
 }  // namespace trainfs::tfs

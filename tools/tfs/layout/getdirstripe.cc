@@ -10,7 +10,7 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "striping/directory_stripes.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/layout/directory_names.h"
 #include "tree/tree_walk.h"
 
@@ -88,36 +88,17 @@ int showDirStripes(const std::string& path, const std::string& from, const DirSt
 }
 
 int runGetdirstripe(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"mdt-index", no_argument, nullptr, 'm'},
-                                     {"mdt", no_argument, nullptr, 'm'},
-                                     {"mdt-count", no_argument, nullptr, 'c'},
-                                     {"mdt-hash", no_argument, nullptr, 'H'},
-                                     {"recursive", no_argument, nullptr, 'r'},
-                                     {"yaml", no_argument, nullptr, 'y'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   DirStripeFields wanted;
   bool json = false;
-  OptionReader reader(argc, argv, ":himcTHry", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':')
-      return usageError(kGetdirstripe.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kGetdirstripe.help, stdout), 0;
-    json |= option == kLongJson;
-    wanted.index |= option == 'i' || option == 'm';
-    wanted.count |= option == 'c' || option == 'T';
-    wanted.hash |= option == 'H';
-    wanted.yaml |= option == 'y';
-    wanted.recursive |= option == 'r';
-  }
-  int first = reader.firstPositional();
-  if (first == argc) return usageError(kGetdirstripe.name, "DIRECTORY must be specified");
+  const OptionTable table = {{"mdt-index mdt", "mi", wanted.index}, {"mdt-count", "cT", wanted.count}, {"mdt-hash", 'H', wanted.hash}, {"recursive", 'r', wanted.recursive}, {"yaml", 'y', wanted.yaml}, {"json", 0, json}};
+  auto [exitStatus, paths] = readCommandLine(kGetdirstripe, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (paths.empty()) return usageError(kGetdirstripe.name, "DIRECTORY must be specified");
   nlohmann::json all = nlohmann::json::array();
   int result = 0;
   auto showOne = [&](const std::string& path, const std::string& from) {
     hideProgress();
-    bool several = wanted.recursive || argc - first > 1;
+    bool several = wanted.recursive || paths.size() > 1;
     int error = showDirStripes(path, from, wanted, several, json ? &all : nullptr);
     if (result == 0) result = error;
     return error == 0;
@@ -130,11 +111,11 @@ int runGetdirstripe(int argc, char** argv) {
         failure(kGetdirstripe.name, "'" + path + "': " + std::strerror(error), error);
         if (result == 0) result = error;
       });
-  for (int i = first; i < argc; ++i) {
+  for (const std::string& path : paths) {
     if (wanted.recursive)
-      walk.run(argv[i]);
+      walk.run(path);
     else
-      showOne(argv[i], argv[i]);
+      showOne(path, path);
   }
   hideProgress();
   if (json) std::printf("%s\n", jsonBlock(all).c_str());

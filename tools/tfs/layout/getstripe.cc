@@ -143,8 +143,7 @@ class Getstripe {
 
 int runGetstripe(int argc, char** argv) {
   auto request = parseGetstripe(argc, argv);
-  if (request.help) return std::fputs(kGetstripe.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kGetstripeName, request.error);
+  if (const auto exitStatus = request.report(kGetstripe)) return *exitStatus;
   return Getstripe(request).run();
 }
 

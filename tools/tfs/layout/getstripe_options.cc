@@ -3,91 +3,10 @@
 #include <cstdlib>
 
 #include "admin/output/sizes.h"
-#include "tfs/cli/command.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr option kGetstripeOptions[] = {
-    {"stripe-count", no_argument, nullptr, 'c'},
-    {"stripe_count", no_argument, nullptr, 'c'},
-    {"stripe-size", no_argument, nullptr, 'S'},
-    {"stripe_size", no_argument, nullptr, 'S'},
-    {"stripe-index", no_argument, nullptr, 'i'},
-    {"stripe_index", no_argument, nullptr, 'i'},
-    {"count", no_argument, nullptr, 'c'},  // these three, -s and -M: older releases of lfs
-    {"size", no_argument, nullptr, 'S'},
-    {"index", no_argument, nullptr, 'i'},
-    {"pool", no_argument, nullptr, 'p'},
-    {"layout", no_argument, nullptr, 'L'},
-    {"generation", no_argument, nullptr, 'g'},
-    {"fid", no_argument, nullptr, 'F'},
-    {"mdt", no_argument, nullptr, 'm'},
-    {"mdt-index", no_argument, nullptr, 'm'},
-    {"mdt_index", no_argument, nullptr, 'm'},
-    {"copies", no_argument, nullptr, 'N'},
-    {"mirror-count", no_argument, nullptr, 'N'},
-    {"component-count", no_argument, nullptr, kLongComponentCount},
-    {"comp-count", no_argument, nullptr, kLongComponentCount},
-    {"component-id", optional_argument, nullptr, 'I'},
-    {"comp-id", optional_argument, nullptr, 'I'},
-    {"component-flags", optional_argument, nullptr, kLongComponentFlags},
-    {"comp-flags", optional_argument, nullptr, kLongComponentFlags},
-    {"component-start", optional_argument, nullptr, kLongComponentStart},
-    {"comp-start", optional_argument, nullptr, kLongComponentStart},
-    {"component-end", optional_argument, nullptr, 'E'},
-    {"comp-end", optional_argument, nullptr, 'E'},
-    {"ost", required_argument, nullptr, 'O'},
-    {"obd", required_argument, nullptr, 'O'},
-    {"recursive", no_argument, nullptr, 'r'},
-    {"directory", no_argument, nullptr, 'd'},
-    {"default", no_argument, nullptr, 'D'},
-    {"raw", no_argument, nullptr, 'R'},
-    {"quiet", no_argument, nullptr, 'q'},
-    {"verbose", no_argument, nullptr, 'v'},
-    {"yaml", no_argument, nullptr, 'y'},
-    {"json", no_argument, nullptr, kLongJson},
-    {"hex-idx", no_argument, nullptr, kLongHexIndex},
-    {"no-follow", no_argument, nullptr, kLongNoFollow},
-    {"help", no_argument, nullptr, kLongHelp},
-    {nullptr, 0, nullptr, 0}};
-constexpr const char* kGetstripeLetters = ":cdDE::FghiI::LmMNO:pqrRsSvy";
-
-// Options that ask for one field each.
-uint32_t fieldOf(int option) {
-  switch (option) {
-    case 'c':
-      return kFieldStripeCount;
-    case 's':
-    case 'S':
-      return kFieldStripeSize;
-    case 'i':
-      return kFieldStripeOffset;
-    case 'p':
-      return kFieldPool;
-    case 'L':
-      return kFieldPattern;
-    case 'g':
-      return kFieldGeneration;
-    case 'F':
-      return kFieldFid;
-    case 'N':
-      return kFieldMirrorCount;
-    case 'I':
-      return kFieldComponentId;
-    case 'E':
-      return kFieldComponentEnd;
-    case kLongComponentCount:
-      return kFieldComponentCount;
-    case kLongComponentFlags:
-      return kFieldComponentFlags;
-    case kLongComponentStart:
-      return kFieldComponentStart;
-    default:
-      return 0;
-  }
-}
 
 std::string takeBound(const std::string& value, std::optional<Bound>& bound) {
   Bound parsed;
@@ -116,22 +35,19 @@ std::string takeOst(const std::string& value, std::optional<uint32_t>& ost) {
   return {};
 }
 
-// Options whose attached argument chooses components; without one they ask for the field.
-std::string takeFilter(int option, const std::string& value, Selection& selection) {
-  if (option == 'E') return takeBound(value, selection.componentEnd);
-  if (option == kLongComponentStart) return takeBound(value, selection.componentStart);
-  if (option == kLongComponentFlags) {
-    // No component is stale.
-    if (value.ends_with(",^stale"))
-      return takeFilter(option, value.substr(0, value.rfind(',')), selection);
-    if (value != "init" && value != "^init")
-      return "bad component flags '" + value + "': expected 'init' or '^init'";
-    selection.initialized = value == "init";
-    return {};
-  }
+std::string takeFlags(const std::string& value, std::optional<bool>& initialized) {
+  // No component is stale.
+  if (value.ends_with(",^stale")) return takeFlags(value.substr(0, value.rfind(',')), initialized);
+  if (value != "init" && value != "^init")
+    return "bad component flags '" + value + "': expected 'init' or '^init'";
+  initialized = value == "init";
+  return {};
+}
+
+std::string takeComponentId(const std::string& value, std::optional<uint32_t>& componentId) {
   const uint64_t id = parseUnsigned(value).value_or(0);
   if (id == 0 || id > kComponentsMax) return "bad component id '" + value + "'";
-  selection.componentId = static_cast<uint32_t>(id);
+  componentId = static_cast<uint32_t>(id);
   return {};
 }
 
@@ -139,52 +55,48 @@ struct Modes {
   bool recursive = false, directory = false, quiet = false;
 };
 
-std::string takeGetstripeOption(int option, const OptionReader& reader, GetstripeRequest& request,
-                                Modes& modes) {
+OptionTable getstripeOptions(GetstripeRequest& request, Modes& modes) {
   Selection& selection = request.selection;
-  bool filters = option == 'E' || option == 'I' || option == kLongComponentFlags ||
-                 option == kLongComponentStart;
-  if (filters && reader.hasArgument()) return takeFilter(option, reader.argument(), selection);
-  if (uint32_t field = fieldOf(option); field != 0) return selection.fields |= field, "";
-  switch (option) {
-    case 'O':
-      return takeOst(reader.argument(), selection.ost);
-    case 'm':
-    case 'M':
-      request.mdtIndex = true;
-      return {};
-    case 'r':
-      modes.recursive = true;
-      return {};
-    case 'd':
-    case 'D':
-      modes.directory = true;
-      return {};
-    case 'R':
-      selection.raw = true;
-      return {};
-    case 'q':
-      modes.quiet = true;
-      return {};
-    case 'v':
-      selection.verbose = true;
-      return {};
-    case 'y':
-      selection.yaml = true;
-      return {};
-    case kLongJson:
-      request.json = true;
-      return {};
-    case kLongHexIndex:
-      selection.hexIndex = true;
-      return {};
-    case kLongNoFollow:
-      request.followSymlinks = false;
-      return {};
-    default:
-      request.help = true;
-      return {};
-  }
+  const auto field = [&selection](uint32_t bit) {
+    return [&selection, bit] { selection.fields |= bit; };
+  };
+  // An attached argument chooses components; without one the option asks for the field.
+  const auto filter = [&selection](uint32_t bit, auto take, auto& choice) {
+    return [&selection, bit, take, &choice](const char* value) {
+      if (value == nullptr) selection.fields |= bit;
+      return value == nullptr ? "" : take(value, choice);
+    };
+  };
+  // --count, --size, --index, -s and -M are from older releases of lfs.
+  return {{"stripe-count stripe_count count", 'c', field(kFieldStripeCount)},
+          {"stripe-size stripe_size size", "Ss", field(kFieldStripeSize)},
+          {"stripe-index stripe_index index", 'i', field(kFieldStripeOffset)},
+          {"pool", 'p', field(kFieldPool)},
+          {"layout", 'L', field(kFieldPattern)},
+          {"generation", 'g', field(kFieldGeneration)},
+          {"fid", 'F', field(kFieldFid)},
+          {"mdt mdt-index mdt_index", "mM", request.mdtIndex},
+          {"copies mirror-count", 'N', field(kFieldMirrorCount)},
+          {"component-count comp-count", 0, field(kFieldComponentCount)},
+          {"component-id comp-id", 'I',
+           filter(kFieldComponentId, takeComponentId, selection.componentId), optional_argument},
+          {"component-flags comp-flags", 0,
+           filter(kFieldComponentFlags, takeFlags, selection.initialized), optional_argument},
+          {"component-start comp-start", 0,
+           filter(kFieldComponentStart, takeBound, selection.componentStart), optional_argument},
+          {"component-end comp-end", 'E',
+           filter(kFieldComponentEnd, takeBound, selection.componentEnd), optional_argument},
+          {"ost obd", 'O', [&](const char* ost) { return takeOst(ost, selection.ost); }},
+          {"recursive", 'r', modes.recursive},
+          {"directory", 'd', modes.directory},
+          {"default", 'D', modes.directory},
+          {"raw", 'R', selection.raw},
+          {"quiet", 'q', modes.quiet},
+          {"verbose", 'v', selection.verbose},
+          {"yaml", 'y', selection.yaml},
+          {"json", 0, request.json},
+          {"hex-idx", 0, selection.hexIndex},
+          {"no-follow", 0, [&] { request.followSymlinks = false; }}};
 }
 
 // As in lfs: a single field is asked of the path itself, everything of what is in a directory.
@@ -207,15 +119,8 @@ void settle(GetstripeRequest& request, const Modes& modes) {
 GetstripeRequest parseGetstripe(int argc, char** argv) {
   GetstripeRequest request;
   Modes modes;
-  OptionReader reader(argc, argv, kGetstripeLetters, kGetstripeOptions);
-  for (int option; (option = reader.next()) != -1 && request.error.empty();) {
-    bool wrong = option == '?' || option == ':';
-    request.error =
-        wrong ? reader.complaint(option) : takeGetstripeOption(option, reader, request, modes);
-    if (request.help) return request;
-  }
-  request.paths.assign(argv + reader.firstPositional(), argv + argc);
-  if (request.error.empty() && request.paths.empty()) request.error = "no filename|pathname";
+  request.paths = request.parse(argc, argv, getstripeOptions(request, modes));
+  if (!request.hasStopped() && request.paths.empty()) request.error = "no filename|pathname";
   settle(request, modes);
   return request;
 }

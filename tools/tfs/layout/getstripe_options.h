@@ -4,13 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "tfs/cli/command_line.h"
 #include "tfs/layout/layout_format.h"
 
 namespace trainfs::tfs {
 
-struct GetstripeRequest {
-  std::string error;  // not empty: the command line is wrong, and how
-  bool help = false;
+struct GetstripeRequest : ParsedOptions {
   Selection selection;
   int depthMax = 1;  // of directories gone into: 0 none, 1 the ones named, -1 all below
   bool followSymlinks = true;

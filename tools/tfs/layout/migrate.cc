@@ -7,7 +7,7 @@
 #include <cstring>
 
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/layout/directory_names.h"
 #include "tfs/move/migrate_data.h"
 #include "tfs/move/migrate_options.h"
@@ -19,7 +19,7 @@ namespace {
 constexpr const char* kOnlyDirectories =
     "-m moves only directory entries; to move or restripe file data, omit -m";
 
-struct NameMigration {
+struct NameMigration : ParsedOptions {
   MdtChoice where;
   bool alone = false, verbose = false;
 };
@@ -54,48 +54,30 @@ int migrate(const std::string& start, const NameMigration& request) {
 }
 
 // For an unrecognized option: true if `lfs migrate` uses it to restripe a file.
-bool isLayoutOption(const OptionReader& reader) {
-  if (optopt != 0) return std::strchr("SEiopLN", optopt) != nullptr;
-  const std::string word = reader.word();
+bool isLayoutOption(const std::string& word) {
   return word.starts_with("--stripe") || word.starts_with("--pool") || word.starts_with("--ost") ||
          word.starts_with("--comp");
 }
 
 int runMigrate(int argc, char** argv) {
   if (!namesMdt(argc, argv) && std::strcmp(argv[0], "mv") != 0) return migrateData(argc, argv);
-  constexpr option kLongOptions[] = {{"mdt-index", required_argument, nullptr, 'm'},
-                                     {"mdt-count", required_argument, nullptr, 'c'},
-                                     {"mdt", required_argument, nullptr, 'm'},
-                                     {"mdt-hash", required_argument, nullptr, 'H'},
-                                     {"verbose", no_argument, nullptr, 'v'},
-                                     {"directory", no_argument, nullptr, 'd'},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   NameMigration request;
-  OptionReader reader(argc, argv, ":hm:c:dH:v", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' && isLayoutOption(reader)) return usageError(kMigrate.name, kOnlyDirectories);
-    if (option == '?' || option == ':') return usageError(kMigrate.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kMigrate.help, stdout), 0;
-    if (option == 'd') {
-      request.alone = true;
-    } else if (option == 'v') {
-      request.verbose = true;
-    } else if (auto wrong = request.where.take(static_cast<char>(option), reader.argument());
-               !wrong.empty()) {
-      return usageError(kMigrate.name, wrong);
-    }
-  }
+  const auto where = [&request](char letter) {
+    return [&request, letter](const char* value) { return request.where.take(letter, value); };
+  };
+  const OptionTable table = {{"mdt-index mdt", 'm', where('m')},
+                             {"mdt-count", 'c', where('c')},
+                             {"mdt-hash", 'H', where('H')},
+                             {"verbose", 'v', request.verbose},
+                             {"directory", 'd', request.alone},
+                             {"", "SEiopLN", refusal(kOnlyDirectories), no_argument}};
+  const auto paths = request.parse(argc, argv, table);
+  if (isLayoutOption(request.unknownLongOption)) request.error = kOnlyDirectories;
+  if (const auto exitStatus = request.report(kMigrate)) return *exitStatus;
   if (request.where.mdts.empty())
     return usageError(kMigrate.name, "to move directories, name an MDT with -m");
-  if (reader.firstPositional() == argc)
-    return usageError(kMigrate.name, "DIRECTORY must be specified");
-  int result = 0;
-  for (int i = reader.firstPositional(); i < argc; ++i) {
-    int error = migrate(argv[i], request);
-    if (result == 0) result = error;
-  }
-  return result;
+  if (paths.empty()) return usageError(kMigrate.name, "DIRECTORY must be specified");
+  return firstErrorOf(paths, [&](const std::string& path) { return migrate(path, request); });
 }
 
 }  // namespace

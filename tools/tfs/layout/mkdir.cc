@@ -8,14 +8,13 @@
 
 #include <cerrno>
 #include <charconv>
-#include <cstdio>
 #include <filesystem>
 #include <optional>
 #include <random>
 
 #include "admin/cluster/cluster.h"
 #include "admin/mounts/mount_attributes.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/layout/directory_names.h"
 #include "trainfs/protocol/ioctls.h"
 
@@ -112,57 +111,41 @@ int make(const std::string& path, MakeRequest request) {
   return several ? spread(path, request) : 0;
 }
 
-std::string takeMakeOption(int option, const std::string& value, MakeRequest& request) {
+OptionTable makeOptions(MakeRequest& request) {
+  const auto takeIndex = [&](const std::string& value) {
+    request.balances = value == "-1";
+    request.where.mdts.clear();
+    return request.balances ? "" : request.where.take('i', value);
+  };
+  const auto takeCount = [&](const std::string& value) {
+    return request.where.take('c', value == "0" ? "1" : value);
+  };
+  const auto takeMode = [&](const std::string& value) {
+    const auto mode = parseMode(value);
+    request.mode = mode.value_or(0);
+    request.modeGiven = true;
+    return mode ? "" : "the mode must be an octal number, not '" + value + "'";
+  };
   // In lfs, -m names the MDT. `tfs mkdir` has the -m of mkdir(1).
-  if (option == 'm') option = request.command == &kMkdir ? 'o' : 'i';
-  switch (option) {
-    case 'i':
-      request.balances = value == "-1";
-      request.where.mdts.clear();
-      return request.balances ? "" : request.where.take('i', value);
-    case 'c':
-    case 'T':
-      return request.where.take('c', value == "0" ? "1" : value);
-    case 'H':
-    case 't':
-      return request.where.take('H', value);
-    case 'd':
-      request.removesDefault = true;
-      return {};
-    default:
-      const auto mode = parseMode(value);
-      request.mode = mode.value_or(0);
-      request.modeGiven = true;
-      return mode ? "" : "the mode must be an octal number, not '" + value + "'";
-  }
+  const bool isMkdir = request.command == &kMkdir;
+  return {{"mdt-index mdt index", isMkdir ? "i" : "im", takeIndex},
+          {"mdt-count count", "cT", takeCount},
+          {"mode", isMkdir ? "om" : "o", takeMode},
+          {"mdt-hash", "Ht", [&](const char* hash) { return request.where.take('H', hash); }},
+          {"delete", 'd', request.removesDefault}};
 }
 
 int makeDirectories(MakeRequest request, int argc, char** argv) {
-  constexpr option kLongOptions[] = {
-      {"mdt-index", required_argument, nullptr, 'i'}, {"mdt", required_argument, nullptr, 'i'},
-      {"index", required_argument, nullptr, 'i'},     {"count", required_argument, nullptr, 'c'},
-      {"mdt-count", required_argument, nullptr, 'c'}, {"mode", required_argument, nullptr, 'o'},
-      {"mdt-hash", required_argument, nullptr, 'H'},  {"delete", no_argument, nullptr, 'd'},
-      {"help", no_argument, nullptr, kLongHelp},      {nullptr, 0, nullptr, 0}};
   const Command& command = *request.command;
-  OptionReader reader(argc, argv, ":hi:c:T:m:o:H:t:d", kLongOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(command.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(command.help, stdout), 0;
-    if (auto wrong = takeMakeOption(option, reader.argument(), request); !wrong.empty())
-      return usageError(command.name, wrong);
-  }
+  auto [exitStatus, paths] = readCommandLine(command, argc, argv, makeOptions(request));
+  if (exitStatus) return *exitStatus;
   const auto& [mdts, count] = request.where;
   if (mdts.size() > 1 && count > 1 && count != std::ssize(mdts))
     return usageError(command.name, "-c does not match the number of MDTs that -i lists");
-  if (reader.firstPositional() == argc)
-    return usageError(command.name, "DIRECTORY must be specified");
-  int result = 0;
-  for (int i = reader.firstPositional(); i < argc; ++i) {
-    int error = request.removesDefault ? removeDefault(argv[i], request) : make(argv[i], request);
-    if (result == 0) result = error;
-  }
-  return result;
+  if (paths.empty()) return usageError(command.name, "DIRECTORY must be specified");
+  return firstErrorOf(paths, [&](const std::string& path) {
+    return request.removesDefault ? removeDefault(path, request) : make(path, request);
+  });
 }
 
 int runMkdir(int argc, char** argv) {

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <cstring>
 #include <filesystem>
 
@@ -119,19 +118,13 @@ int copyLayout(SetstripeRequest& request) {
 
 int runSetstripe(int argc, char** argv) {
   auto request = parseSetstripe(argc, argv);
-  if (request.help) return std::fputs(kSetstripe.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kSetstripeName, request.error);
+  if (const auto exitStatus = request.report(kSetstripe)) return *exitStatus;
   if (!request.copyFrom.empty())
     if (int code = copyLayout(request); code != 0) return code;
   if (!request.yamlFrom.empty())
     if (int code = loadLayoutYaml(kSetstripeName, request.yamlFrom, request.layout); code != 0)
       return code;
-  int result = 0;
-  for (const std::string& path : request.paths) {
-    int code = setOn(path, request);
-    if (result == 0) result = code;
-  }
-  return result;
+  return firstErrorOf(request.paths, [&](auto& path) { return setOn(path, request); });
 }
 
 constexpr const char* kSetstripeHelp =

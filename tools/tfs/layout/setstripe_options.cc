@@ -7,48 +7,10 @@
 
 #include "admin/output/sizes.h"
 #include "striping/layout.h"
-#include "tfs/cli/command.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
-
-// The long names of lfs. Those after `help` are refused, as are those in cli/lfs_gaps.cc.
-constexpr option kSetstripeOptions[] = {
-    {"stripe-count", required_argument, nullptr, 'c'},
-    {"stripe_count", required_argument, nullptr, 'c'},
-    {"stripe-size", required_argument, nullptr, 'S'},
-    {"stripe_size", required_argument, nullptr, 'S'},
-    {"stripe-index", required_argument, nullptr, 'i'},
-    {"stripe_index", required_argument, nullptr, 'i'},
-    {"count", required_argument, nullptr, 'c'},  // these three and -s: older releases of lfs
-    {"size", required_argument, nullptr, 'S'},
-    {"index", required_argument, nullptr, 'i'},
-    {"ost", required_argument, nullptr, 'o'},
-    {"ost-list", required_argument, nullptr, 'o'},
-    {"ost_list", required_argument, nullptr, 'o'},
-    {"pool", required_argument, nullptr, 'p'},
-    {"component-end", required_argument, nullptr, 'E'},
-    {"comp-end", required_argument, nullptr, 'E'},
-    {"layout", required_argument, nullptr, 'L'},
-    {"delete", no_argument, nullptr, 'd'},
-    {"copy", required_argument, nullptr, kLongCopy},
-    {"yaml", required_argument, nullptr, 'y'},
-    {"mode", required_argument, nullptr, kLongMode},
-    {"copies", required_argument, nullptr, kLongCopies},
-    {"mirror-count", optional_argument, nullptr, 'N'},
-    {"help", no_argument, nullptr, kLongHelp},
-    {"overstripe-count", required_argument, nullptr, 'C'},
-    {"extension-size", required_argument, nullptr, 'z'},
-    {"ext-size", required_argument, nullptr, 'z'},
-    {"component-add", no_argument, nullptr, kLongUnsupported},
-    {"comp-add", no_argument, nullptr, kLongUnsupported},
-    {"component-del", no_argument, nullptr, kLongUnsupported},
-    {"comp-del", no_argument, nullptr, kLongUnsupported},
-    {"component-set", no_argument, nullptr, kLongUnsupported},
-    {"comp-set", no_argument, nullptr, kLongUnsupported},
-    {nullptr, 0, nullptr, 0}};
-constexpr const char* kSetstripeLetters = ":c:S:s:i:o:p:E:L:dhN::C:z:y:I:";
 
 // What the options since the last -E say; what they do not say stays open.
 struct ComponentOptions {
@@ -68,10 +30,11 @@ struct ComponentOptions {
 
 class SetstripeParser {
  public:
-  SetstripeRequest parse(int argc, char** argv, const FurtherOptions& further);
+  SetstripeRequest parse(int argc, char** argv, OptionTable table);
 
  private:
-  std::string take(int option, const std::string& value);
+  OptionTable options();
+  std::string takePattern(const std::string& value);
   std::string takeCount(const std::string& value);
   std::string takeSize(const std::string& value);
   std::string takeIndex(const std::string& value);
@@ -228,52 +191,41 @@ std::string SetstripeParser::finishMirror() {
   return "too many mirrors: a file has at most " + std::to_string(kCopiesMax) + " copies";
 }
 
-std::string SetstripeParser::take(int option, const std::string& value) {
-  switch (option) {
-    case 'c':
-      return takeCount(value);
-    case 'S':
-      return takeSize(value);
-    case 'i':
-      return takeIndex(value);
-    case 'o':
-      return takeOsts(value);
-    case 'p':
-      return takePool(value);
-    case 'E':
-      return takeEnd(value);
-    case 'd':
-      request_.remove = true;
-      return {};
-    case 'h':
-    case kLongHelp:
-      request_.help = true;
-      return {};
-    case kLongCopy:
-      request_.copyFrom = value;
-      return value.empty() ? "option '--copy' needs a path" : "";
-    case kLongMode:
-      return takeMode(value);
-    case 'L':
-      current_.onMdt = value == "mdt";
-      if (value == "raid0" || value == "mdt") return {};
-      return "layout '" + value + "' is unknown; expected 'raid0' or 'mdt'";
-    case 'N':
-      return takeMirror(value);
-    case kLongCopies:
-      return takeCopies(value);
-    case 'C':
-      return "overstriping (-C) is not supported: a file has one stripe per OST";
-    case 'z':
-      return "extension components (-z) are not supported";
-    case 'y':
-      request_.yamlFrom = value;
-      return value.empty() ? "option '--yaml' needs a file" : "";
-    case 'I':
-      return "option -I is not supported: components of a file cannot be changed";
-    default:
-      return "not supported";
-  }
+std::string SetstripeParser::takePattern(const std::string& value) {
+  current_.onMdt = value == "mdt";
+  if (value == "raid0" || value == "mdt") return {};
+  return "layout '" + value + "' is unknown; expected 'raid0' or 'mdt'";
+}
+
+// The names of lfs. --count, --size, --index and -s are from its older releases. cli/lfs_gaps.cc
+// has more options that are refused.
+OptionTable SetstripeParser::options() {
+  const auto with = [this](auto method) { return std::bind_front(method, this); };
+  const auto into = [](std::string& path, const char* ifEmpty) {
+    return [&path, ifEmpty](const char* value) { return (path = value).empty() ? ifEmpty : ""; };
+  };
+  const auto refuseChange = [](const std::string& typed) {
+    return "option '" + typed + "' is not supported: a layout is set as a whole";
+  };
+  return {{"stripe-count stripe_count count", 'c', with(&SetstripeParser::takeCount)},
+      {"stripe-size stripe_size size", "Ss", with(&SetstripeParser::takeSize)},
+      {"stripe-index stripe_index index", 'i', with(&SetstripeParser::takeIndex)},
+      {"ost ost-list ost_list", 'o', with(&SetstripeParser::takeOsts)},
+      {"pool", 'p', with(&SetstripeParser::takePool)},
+      {"component-end comp-end", 'E', with(&SetstripeParser::takeEnd)},
+      {"layout", 'L', with(&SetstripeParser::takePattern)},
+      {"delete", 'd', request_.remove},
+      {"copy", 0, into(request_.copyFrom, "option '--copy' needs a path")},
+      {"yaml", 'y', into(request_.yamlFrom, "option '--yaml' needs a file")},
+      {"mode", 0, with(&SetstripeParser::takeMode)},
+      {"copies", 0, with(&SetstripeParser::takeCopies)},
+      {"mirror-count", 'N', with(&SetstripeParser::takeMirror), kOptionalNumber},
+      {"overstripe-count", 'C',
+       refusal("overstriping (-C) is not supported: a file has one stripe per OST")},
+      {"extension-size ext-size", 'z', refusal("extension components (-z) are not supported")},
+      {"", 'I', refusal("option -I is not supported: components of a file cannot be changed")},
+      {"component-add comp-add component-del comp-del component-set comp-set", 0, refuseChange,
+       no_argument}};
 }
 
 // Turns the options since the last -E into a component. As in lfs, the next one inherits stripe
@@ -349,38 +301,23 @@ std::string SetstripeParser::finish() {
   return {};
 }
 
-SetstripeRequest SetstripeParser::parse(int argc, char** argv, const FurtherOptions& further) {
-  const std::string shortOptions = kSetstripeLetters + further.shortOptions;
-  auto longOptions = further.longOptions;
-  longOptions.insert(longOptions.end(), std::begin(kSetstripeOptions), std::end(kSetstripeOptions));
-  OptionReader reader(argc, argv, shortOptions.c_str(), longOptions.data());
-  for (int option; (option = reader.next()) != -1 && request_.error.empty();) {
-    bool wrong = option == '?' || option == ':';
-    if (option == 's') option = 'S';
-    request_.given.insert(option);
-    if (auto taken = further.take ? further.take(option, reader.argument()) : std::nullopt)
-      request_.error = *taken;
-    else if (option == kLongUnsupported)
-      request_.error =
-          "option '" + reader.word() + "' is not supported: a layout is set as a whole";
-    else if (option == 'N' && !reader.hasArgument())
-      request_.error = takeMirror(reader.takeNumberAfter());
-    else
-      request_.error = wrong ? reader.complaint(option) : take(option, reader.argument());
-    if (request_.help) return request_;
-  }
-  if (!request_.error.empty()) return request_;
-  request_.paths.assign(argv + reader.firstPositional(), argv + argc);
-  request_.error = finish();
-  if (request_.error.empty() && request_.paths.empty() && !further.pathsAreOptional)
-    request_.error = "FILE must be specified";
+SetstripeRequest SetstripeParser::parse(int argc, char** argv, OptionTable table) {
+  std::ranges::move(options(), std::back_inserter(table));
+  request_.paths = request_.parse(argc, argv, table);
+  if (!request_.hasStopped()) request_.error = finish();
   return request_;
 }
 
 }  // namespace
 
-SetstripeRequest parseSetstripe(int argc, char** argv, const FurtherOptions& further) {
-  return SetstripeParser().parse(argc, argv, further);
+SetstripeRequest parseLayoutOptions(int argc, char** argv, const OptionTable& ownOptions) {
+  return SetstripeParser().parse(argc, argv, ownOptions);
+}
+
+SetstripeRequest parseSetstripe(int argc, char** argv) {
+  auto request = parseLayoutOptions(argc, argv, {});
+  if (!request.hasStopped() && request.paths.empty()) request.error = "FILE must be specified";
+  return request;
 }
 
 }  // namespace trainfs::tfs

@@ -2,7 +2,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstdio>
@@ -10,7 +9,7 @@
 #include <optional>
 
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/locate/input_files.h"
 #include "tfs/locate/node_reports.h"
 
@@ -152,35 +151,23 @@ std::string checkLocateRequest(const LocateRequest& request) {
 }
 
 int runLocate(int argc, char** argv) {
-  static constexpr std::array<option, 10> kOptions = {
-      {{"score", no_argument, nullptr, 's'},
-       {"nodes", required_argument, nullptr, 'w'},
-       {"top", required_argument, nullptr, 'n'},
-       {"assign", required_argument, nullptr, 'a'},
-       {"files-from", required_argument, nullptr, 'T'},
-       {"null", no_argument, nullptr, '0'},
-       {"verbose", no_argument, nullptr, 'v'},
-       {"json", no_argument, nullptr, kLongJson},
-       {"help", no_argument, nullptr, kLongHelp},
-       {}}};
   LocateRequest request;
-  OptionReader reader(argc, argv, ":0a:hn:sT:vw:", kOptions.data());
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == 'h' || option == kLongHelp) return std::fputs(kLocate.help, stdout), 0;
-    std::string wrong;
-    if (option == '?' || option == ':') wrong = reader.complaint(option);
-    if (option == 'a' || option == 'w')
-      wrong = takeHosts(option == 'a' ? "--assign" : "--nodes", reader.argument(), request);
-    if (option == 'n') wrong = takeTop(reader.argument(), request);
-    if (!wrong.empty()) return usageError(kLocateName, wrong);
-    if (option == 'T') request.lists.push_back(reader.argument());
-    if (option == '0') request.separator = '\0';
-    request.score |= option == 's';
-    request.assign |= option == 'a';
-    request.verbose |= option == 'v';
-    request.json |= option == kLongJson;
-  }
-  request.paths.assign(argv + reader.firstPositional(), argv + argc);
+  const auto takeAssign = [&](const char* nodes) {
+    request.assign = true;
+    return takeHosts("--assign", nodes, request);
+  };
+  const OptionTable table = {
+      {"score", 's', request.score},
+      {"nodes", 'w', [&](const char* nodes) { return takeHosts("--nodes", nodes, request); }},
+      {"top", 'n', [&](const char* count) { return takeTop(count, request); }},
+      {"assign", 'a', takeAssign},
+      {"files-from", 'T', request.lists},
+      {"null", '0', [&] { request.separator = '\0'; }},
+      {"verbose", 'v', request.verbose},
+      {"json", 0, request.json}};
+  auto [exitStatus, paths] = readCommandLine(kLocate, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  request.paths = std::move(paths);
   if (const auto wrong = checkLocateRequest(request); !wrong.empty())
     return usageError(kLocateName, wrong);
   if (request.score) return scoreNodes(request);

@@ -19,6 +19,7 @@
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/lustre/lustre_commands.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"
@@ -121,25 +122,16 @@ int showDataVersion(const std::string& path, bool showsPath, bool json) {
 }
 
 int runDataVersion(int argc, char** argv) {
-  constexpr option kOptions[] = {
-      {"nosync", no_argument, nullptr, 'n'},     {"read-lock", no_argument, nullptr, 'r'},
-      {"write-lock", no_argument, nullptr, 'w'}, {"json", no_argument, nullptr, kLongJson},
-      {"help", no_argument, nullptr, 'h'},       {}};
-  bool json = false;
-  OptionReader reader(argc, argv, ":hnrw", kOptions);
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == '?') return usageError(kDataVersion.name, reader.complaint(option));
-    if (option == 'h') return std::fputs(kDataVersion.help, stdout), 0;
-    json |= option == kLongJson;
-  }
-  const int first = reader.firstPositional();
-  if (first == argc) return usageError(kDataVersion.name, "FILE must be specified");
-  int result = 0;
-  for (int i = first; i < argc; ++i) {
-    const int code = showDataVersion(argv[i], argc - first > 1, json);
-    if (result == 0) result = code;
-  }
-  return result;
+  bool json = false, ignored = false;
+  const OptionTable table = {{"nosync", 'n', ignored},
+                             {"read-lock", 'r', ignored},
+                             {"write-lock", 'w', ignored},
+                             {"json", 0, json}};
+  auto [exitStatus, paths] = readCommandLine(kDataVersion, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (paths.empty()) return usageError(kDataVersion.name, "FILE must be specified");
+  return firstErrorOf(paths,
+                      [&](auto& path) { return showDataVersion(path, paths.size() > 1, json); });
 }
 
 }  // namespace

@@ -13,6 +13,7 @@
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/lustre/lustre_commands.h"
 
 namespace trainfs::tfs {
@@ -69,29 +70,20 @@ int showNameOfPath(const std::string& path, const std::vector<Mount>& mounts,
 }
 
 int runGetname(int argc, char** argv) {
-  constexpr option kOptions[] = {
-      {"instance", no_argument, nullptr, 'i'}, {"fsname", no_argument, nullptr, 'n'},
-      {"uuid", no_argument, nullptr, 'u'},     {"json", no_argument, nullptr, kLongJson},
-      {"help", no_argument, nullptr, 'h'},     {}};
   NameRequest request;
-  OptionReader reader(argc, argv, ":hinu", kOptions);
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == '?') return usageError(kGetname.name, reader.complaint(option));
-    if (option == 'h') return std::fputs(kGetname.help, stdout), 0;
-    request.instance |= option == 'i';
-    request.fsname |= option == 'n';
-    request.uuid |= option == 'u';
-    request.json |= option == kLongJson;
-  }
-  const std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
+  const OptionTable table = {{"instance", 'i', request.instance},
+                             {"fsname", 'n', request.fsname},
+                             {"uuid", 'u', request.uuid},
+                             {"json", 0, request.json}};
+  auto [exitStatus, paths] = readCommandLine(kGetname, argc, argv, table);
+  if (exitStatus) return *exitStatus;
   request.showsPath = paths.size() != 1;
   const auto mounts = trainfsMounts();
   nlohmann::json all = nlohmann::json::array();
-  int result = 0;
-  const auto note = [&result](int code) { result = result == 0 ? code : result; };
-  for (const std::string& path : paths) note(showNameOfPath(path, mounts, request, all));
-  if (paths.empty())
-    for (const Mount& mount : mounts) note(showName(mount.point, mount, request, all));
+  const auto showMount = [&](auto& mount) { return showName(mount.point, mount, request, all); };
+  const auto showPath = [&](auto& path) { return showNameOfPath(path, mounts, request, all); };
+  const int result =
+      paths.empty() ? firstErrorOf(mounts, showMount) : firstErrorOf(paths, showPath);
   if (request.json) std::puts(jsonBlock(all).c_str());
   return result;
 }

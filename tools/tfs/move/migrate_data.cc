@@ -2,7 +2,6 @@
 
 #include <sys/stat.h>
 
-#include <cstdio>
 #include <cstring>
 #include <sstream>
 #include <string>
@@ -49,11 +48,7 @@ int readPathList(MigrateRequest& request) {
 
 int migrateData(int argc, char** argv) {
   auto request = parseMigrate(argc, argv);
-  if (request.help) {
-    std::fputs(kMigrate.help, stdout);
-    return 0;
-  }
-  if (!request.error.empty()) return usageError(kMigrate.name, printable(request.error));
+  if (const auto exitStatus = request.report(kMigrate)) return *exitStatus;
   if (!request.copyFrom.empty()) {
     const auto layout = readTemplate(request.copyFrom);
     if (!layout)

@@ -2,7 +2,6 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
 #include <string>
 #include <string_view>
@@ -10,7 +9,7 @@
 
 #include "admin/output/durations.h"
 #include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/move/migrate_options.h"
 #include "tfs/move/replica_checks.h"
 #include "trainfs/base/values.h"
@@ -19,18 +18,11 @@
 namespace trainfs::tfs {
 namespace {
 
-enum MirrorOption : int { kLongMirrorId = kLongMoveEnd, kLongNoVerify, kLongTimeout };
-
 constexpr const char* kNoMirrorIds =
     "the copies of a file have no IDs, components or pools of their own, so none can be chosen";
 
-int printMirrorHelp() {
-  std::fputs(kMirror.help, stdout);
-  return 0;
-}
-
 int mirrorUsageError(const std::string& what) {
-  return usageError(kMirror.name, printable(what));
+  return usageError(kMirror.name, what);
 }
 
 // The options of extend, split and delete.
@@ -39,26 +31,27 @@ struct CopiesRequest {
   bool adds = false, destroys = false;
   uint64_t count = 0;
 
-  std::string take(int option, OptionReader& reader) {
-    if (auto taken = takeMoveOption(option, reader.argument(), migration)) return *taken;
-    switch (option) {
-      case 'N':
-        return takeCount(reader.hasArgument() ? reader.argument() : reader.takeNumberAfter());
-      case 'd':
-        destroys = true;
-        return adds ? "option -d belongs to 'tfs mirror split'" : "";
-      case kLongNoVerify:  // lfs uses it only with -f
-        return {};
-      case 'f':
-        return "option -f is not supported: a copy cannot become, or come from, another file";
-      case '?':
-      case ':':
-        return reader.complaint(option);
-      default:
-        if (!adds) return std::string(kNoMirrorIds) + "; 'tfs mirror split -d FILE' removes one";
-        return "all copies of a file have the same stripes and the same pool; to change those too, "
-               "use 'tfs migrate --copies N' with these options";
-    }
+  OptionTable options() {
+    const auto takeDestroy = [this](const char* /*value*/) {
+      destroys = true;
+      return adds ? "option -d belongs to 'tfs mirror split'" : "";
+    };
+    const std::string noLayouts =
+        adds ? "all copies of a file have the same stripes and the same pool; to change those too, "
+               "use 'tfs migrate --copies N' with these options"
+             : std::string(kNoMirrorIds) + "; 'tfs mirror split -d FILE' removes one";
+    OptionTable table = {
+        {"mirror-count", 'N', [this](const char* text) { return takeCount(text); },
+         kOptionalNumber},
+        {"destroy", 'd', takeDestroy, no_argument},
+        {"no-verify", 0, [] {}},  // lfs uses it only with -f
+        {"", 'f',
+         refusal("option -f is not supported: a copy cannot become, or come from, another file")},
+        {"mirror-id comp-id component-id pool stripe-count stripe-size stripe-index ost "
+         "component-end",
+         "IpcSioE", refusal(noLayouts)}};
+    std::ranges::move(moveOptions(migration), std::back_inserter(table));
+    return table;
   }
 
   // As in lfs, several -N add up.
@@ -72,33 +65,14 @@ struct CopiesRequest {
   }
 };
 
-std::vector<option> copiesOptions() {
-  auto options = moveLongOptions();
-  options.insert(options.end(), {{"mirror-count", optional_argument, nullptr, 'N'},
-                                 {"destroy", no_argument, nullptr, 'd'},
-                                 {"no-verify", no_argument, nullptr, kLongNoVerify},
-                                 {"help", no_argument, nullptr, 'h'}});
-  for (const char* name : {"mirror-id", "comp-id", "component-id", "pool", "stripe-count",
-                           "stripe-size", "stripe-index", "ost", "component-end"})
-    options.push_back({name, required_argument, nullptr, kLongMirrorId});
-  options.push_back({});
-  return options;
-}
-
 int changeCopies(std::string_view verb, int argc, char** argv) {
   CopiesRequest request{.adds = verb == "extend", .destroys = verb == "delete"};
-  const auto shortOptions = std::string(":hN::df:I:p:c:S:i:o:E:") + kMoveShortOptions;
-  const auto longOptions = copiesOptions();
-  OptionReader reader(argc, argv, shortOptions.c_str(), longOptions.data());
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == 'h') return printMirrorHelp();
-    if (const auto wrong = request.take(option, reader); !wrong.empty())
-      return mirrorUsageError(wrong);
-  }
+  auto [exitStatus, paths] = readCommandLine(kMirror, argc, argv, request.options());
+  if (exitStatus) return *exitStatus;
   if (!request.adds && !request.destroys)
     return mirrorUsageError("a copy cannot become a file of its own; add -d to remove it");
   Migration& migration = request.migration;
-  migration.paths.assign(argv + reader.firstPositional(), argv + argc);
+  migration.paths = std::move(paths);
   if (migration.paths.empty()) return mirrorUsageError("FILE must be specified");
   // After an interruption, a second run would change some files of a tree twice.
   for (const std::string& path : migration.paths)
@@ -112,50 +86,45 @@ int changeCopies(std::string_view verb, int argc, char** argv) {
   return runMigration(migration);
 }
 
-std::string takeCheckOption(int option, bool verifies, const OptionReader& reader,
-                            ReplicaCheck& check) {
-  const std::string value = reader.argument();
-  if (option == '?' || option == ':') return reader.complaint(option);
-  if (option == kLongMirrorId) return kNoMirrorIds;
-  if (verifies == (option == kLongTimeout))
-    return verifies ? "option --timeout belongs to 'tfs mirror resync'"
-                    : "resync only waits for the servers, and takes no option but --timeout";
-  if (option == 'v') check.verbose = true;
-  if (option == kLongJson) check.json = true;
-  if (option == 'W') {
+OptionTable replicaCheckOptions(bool verifies, ReplicaCheck& check) {
+  const auto takeRate = [&](const std::string& value) {
     const auto rate = parseBandwidth(value);
-    if (!rate) return bandwidthError(value);
-    check.bytesPerSecond = *rate;
-  }
-  if (option == kLongTimeout && !parseDuration(value, check.timeoutSeconds.emplace()))
+    check.bytesPerSecond = rate.value_or(0);
+    return rate ? "" : bandwidthError(value);
+  };
+  const auto takeTimeout = [&](const std::string& value) -> std::string {
+    if (parseDuration(value, check.timeoutSeconds.emplace())) return {};
     return "invalid timeout '" + value + "': expected seconds, or a time such as 10m";
-  return {};
+  };
+  if (verifies)
+    return {{"verbose", 'v', check.verbose},
+            {"json", 0, check.json},
+            {"bandwidth-limit", 'W', takeRate},
+            {"timeout", 0, refusal("option --timeout belongs to 'tfs mirror resync'")},
+            {"only", 0, refusal(kNoMirrorIds)}};
+  const auto onlyWaits =
+      refusal("resync only waits for the servers, and takes no option but --timeout");
+  return {{"verbose", 'v', onlyWaits, no_argument},
+          {"json", 0, onlyWaits, no_argument},
+          {"bandwidth-limit", 'W', onlyWaits},
+          {"timeout", 0, takeTimeout},
+          {"only", 0, refusal(kNoMirrorIds)}};
 }
 
 int checkCopiesOfFiles(bool verifies, int argc, char** argv) {
-  constexpr std::array<option, 7> kOptions = {
-      {{"verbose", no_argument, nullptr, 'v'},
-       {"json", no_argument, nullptr, kLongJson},
-       {"bandwidth-limit", required_argument, nullptr, 'W'},
-       {"timeout", required_argument, nullptr, kLongTimeout},
-       {"only", required_argument, nullptr, kLongMirrorId},
-       {"help", no_argument, nullptr, 'h'},
-       {}}};
   ReplicaCheck check;
-  OptionReader reader(argc, argv, ":hvW:", kOptions.data());
-  for (int option = reader.next(); option != -1; option = reader.next()) {
-    if (option == 'h') return printMirrorHelp();
-    if (const auto wrong = takeCheckOption(option, verifies, reader, check); !wrong.empty())
-      return mirrorUsageError(wrong);
-  }
-  check.paths.assign(argv + reader.firstPositional(), argv + argc);
+  auto [exitStatus, paths] =
+      readCommandLine(kMirror, argc, argv, replicaCheckOptions(verifies, check));
+  if (exitStatus) return *exitStatus;
+  check.paths = std::move(paths);
   if (check.paths.empty()) return mirrorUsageError("PATH must be specified");
   return verifies ? verifyReplicas(check) : awaitReplicas(check);
 }
 
 int runMirror(int argc, char** argv) {
   const std::string verb = argc > 1 ? argv[1] : "";
-  if (verb == "--help" || verb == "-h" || verb == "help") return printMirrorHelp();
+  if (verb == "--help" || verb == "-h" || verb == "help")
+    return std::fputs(kMirror.help, stdout), 0;
   if (verb == "extend" || verb == "split" || verb == "delete")
     return changeCopies(verb, argc - 1, argv + 1);
   if (verb == "verify" || verb == "resync")

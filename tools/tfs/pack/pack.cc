@@ -15,57 +15,48 @@
 namespace trainfs::tfs {
 namespace {
 
-enum PackOption : int {
-  kOptionVerify = 512,
-  kOptionSplit,
-  kOptionParts,
-  kOptionIncomplete,
-  kOptionNoShuffle,
-  kOptionSeed,
-};
-
 struct PackArguments {
   pack::PackJob job;
   unsigned threads = kPackThreadsDefault;
   bool verifies = false, quiet = false, json = false;
 };
 
-// Returns what is wrong, or an empty string.
-std::string applyPackOption(int option, const std::string& value, PackArguments& arguments) {
+OptionTable packOptions(PackArguments& arguments) {
   pack::PlanOptions& plan = arguments.job.plan;
-  const std::string word = lowerCase(value);
-  arguments.verifies |= option == kOptionVerify;
-  arguments.quiet |= option == 'q';
-  arguments.json |= option == kLongJson;
-  plan.splitsByType |= option == kOptionSplit;
-  plan.shuffles &= option != kOptionNoShuffle;
-  switch (option) {
-    case 'j':
-      return parsePackThreads(value, arguments.threads);
-    case kOptionParts:
-      return pack::parseParts(value, plan.parts);
-    case 's':
-      if (parseBytes(value, plan.shardBytes) && plan.shardBytes >= 64 * kKiB &&
-          plan.shardBytes <= 1024 * kGiB)
-        return {};
-      return "--shard-size must be from 64K to 1T, such as 256M, not '" + value + "'";
-    case 'c':
-      if (!pack::codecNamed(word))
-        return "--compress must be lz4, zstd or none, not '" + value + "'";
-      plan.codec = *pack::codecNamed(word);
+  const auto takeShardSize = [&](const std::string& value) -> std::string {
+    if (parseBytes(value, plan.shardBytes) && plan.shardBytes >= 64 * kKiB &&
+        plan.shardBytes <= 1024 * kGiB)
       return {};
-    case kOptionSeed:
-      if (!parseUnsigned(value)) return "--seed must be a whole number, not '" + value + "'";
-      plan.seed = *parseUnsigned(value);
-      return {};
-    case kOptionIncomplete:
-      plan.keepsIncomplete = word != "aside";
-      arguments.job.failsIfIncomplete = word == "fail";
-      if (word == "keep" || word == "aside" || word == "fail") return {};
-      return "--incomplete must be keep, aside or fail, not '" + value + "'";
-    default:
-      return {};
-  }
+    return "--shard-size must be from 64K to 1T, such as 256M, not '" + value + "'";
+  };
+  const auto takeCodec = [&](const std::string& value) {
+    const auto codec = pack::codecNamed(lowerCase(value));
+    if (codec) plan.codec = *codec;
+    return codec ? "" : "--compress must be lz4, zstd or none, not '" + value + "'";
+  };
+  const auto takeSeed = [&](const std::string& value) {
+    const auto seed = parseUnsigned(value);
+    if (seed) plan.seed = *seed;
+    return seed ? "" : "--seed must be a whole number, not '" + value + "'";
+  };
+  const auto takeIncomplete = [&](const std::string& value) -> std::string {
+    const std::string word = lowerCase(value);
+    plan.keepsIncomplete = word != "aside";
+    arguments.job.failsIfIncomplete = word == "fail";
+    if (word == "keep" || word == "aside" || word == "fail") return {};
+    return "--incomplete must be keep, aside or fail, not '" + value + "'";
+  };
+  return {{"shard-size", 's', takeShardSize},
+          {"compress", 'c', takeCodec},
+          {"split-by-type", 0, plan.splitsByType},
+          {"parts", 0, [&](const char* types) { return pack::parseParts(types, plan.parts); }},
+          {"incomplete", 0, takeIncomplete},
+          {"no-shuffle", 0, [&] { plan.shuffles = false; }},
+          {"seed", 0, takeSeed},
+          {"verify", 0, arguments.verifies},
+          packThreadsOption(arguments.threads),
+          {"quiet", 'q', arguments.quiet},
+          {"json", 0, arguments.json}};
 }
 
 void printPackTotals(const PackArguments& arguments, const pack::PackTotals& totals,
@@ -95,28 +86,9 @@ void printPackTotals(const PackArguments& arguments, const pack::PackTotals& tot
 }
 
 int runPack(int argc, char** argv) {
-  constexpr option kLongOptions[] = {{"shard-size", required_argument, nullptr, 's'},
-                                     {"compress", required_argument, nullptr, 'c'},
-                                     {"split-by-type", no_argument, nullptr, kOptionSplit},
-                                     {"parts", required_argument, nullptr, kOptionParts},
-                                     {"incomplete", required_argument, nullptr, kOptionIncomplete},
-                                     {"no-shuffle", no_argument, nullptr, kOptionNoShuffle},
-                                     {"seed", required_argument, nullptr, kOptionSeed},
-                                     {"verify", no_argument, nullptr, kOptionVerify},
-                                     {"threads", required_argument, nullptr, 'j'},
-                                     {"quiet", no_argument, nullptr, 'q'},
-                                     {"json", no_argument, nullptr, kLongJson},
-                                     {"help", no_argument, nullptr, kLongHelp},
-                                     {nullptr, 0, nullptr, 0}};
   PackArguments arguments;
-  OptionReader reader(argc, argv, ":c:hj:qs:", kLongOptions);
-  for (int option = 0; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kPack.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kPack.help, stdout), 0;
-    if (const auto wrong = applyPackOption(option, reader.argument(), arguments); !wrong.empty())
-      return usageError(kPack.name, wrong);
-  }
-  const std::vector<std::string> paths(argv + reader.firstPositional(), argv + argc);
+  const auto [exitStatus, paths] = readCommandLine(kPack, argc, argv, packOptions(arguments));
+  if (exitStatus) return *exitStatus;
   if ((paths.size() != 2 && (paths.size() != 1 || !arguments.verifies)) ||
       std::ranges::any_of(paths, &std::string::empty))
     return usageError(kPack.name, arguments.verifies ? "expected [SOURCE] TARGET"
@@ -135,12 +107,14 @@ int runPack(int argc, char** argv) {
 
 }  // namespace
 
-std::string parsePackThreads(const std::string& text, unsigned& threads) {
-  constexpr ValueRange kRange{1, 256};
-  const auto number = kRange.parse(text);
-  if (!number) return "--threads must be " + kRange.describe() + ", not '" + text + "'";
-  threads = *number;
-  return {};
+CommandOption packThreadsOption(unsigned& threads) {
+  const auto take = [&threads](const std::string& text) {
+    constexpr ValueRange kRange{1, 256};
+    const auto number = kRange.parse(text);
+    if (number) threads = *number;
+    return number ? "" : "--threads must be " + kRange.describe() + ", not '" + text + "'";
+  };
+  return {"threads", 'j', take};
 }
 
 const Command kPack = {"pack", "pack a tree of samples into WebDataset shards",

@@ -1,14 +1,13 @@
 // The commands for dataset shards. docs/formats/shards.md.
 #pragma once
 
-#include "tfs/cli/command.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 
 extern const Command kPack, kUnpack;
 
 inline constexpr unsigned kPackThreadsDefault = 8;
-// Returns what is wrong, or an empty string.
-std::string parsePackThreads(const std::string& text, unsigned& threads);
+CommandOption packThreadsOption(unsigned& threads);
 
 }  // namespace trainfs::tfs

@@ -13,27 +13,19 @@ namespace trainfs::tfs {
 namespace {
 
 int runUnpack(int argc, char** argv) {
-  constexpr option kLongOptions[] = {
-      {"overwrite", no_argument, nullptr, 'f'},  {"threads", required_argument, nullptr, 'j'},
-      {"quiet", no_argument, nullptr, 'q'},      {"json", no_argument, nullptr, kLongJson},
-      {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
   pack::UnpackJob job;
   unsigned threads = kPackThreadsDefault;
   bool quiet = false, json = false;
-  OptionReader reader(argc, argv, ":fhj:q", kLongOptions);
-  for (int option = 0; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kUnpack.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kUnpack.help, stdout), 0;
-    job.overwrites |= option == 'f';
-    quiet |= option == 'q';
-    json |= option == kLongJson;
-    const auto wrong = option == 'j' ? parsePackThreads(reader.argument(), threads) : "";
-    if (!wrong.empty()) return usageError(kUnpack.name, wrong);
-  }
-  if (argc - reader.firstPositional() != 2 || *argv[argc - 2] == '\0' || *argv[argc - 1] == '\0')
+  const OptionTable table = {{"overwrite", 'f', job.overwrites},
+                             packThreadsOption(threads),
+                             {"quiet", 'q', quiet},
+                             {"json", 0, json}};
+  auto [exitStatus, paths] = readCommandLine(kUnpack, argc, argv, table);
+  if (exitStatus) return *exitStatus;
+  if (paths.size() != 2 || paths[0].empty() || paths[1].empty())
     return usageError(kUnpack.name, "expected two directories: SHARDS TARGET");
-  job.shards = argv[argc - 2];
-  job.target = argv[argc - 1];
+  job.shards = paths[0];
+  job.target = paths[1];
   pack::Workers workers(warningsOf(kUnpack.name), threads, quiet);
   if (const int code =
           reportingFailures(kUnpack.name, [&] { return unpackDataset(job, workers), 0; }))

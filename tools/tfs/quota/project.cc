@@ -154,8 +154,7 @@ class ProjectWalk {
 
 int runProject(int argc, char** argv) {
   auto request = parseProject(argc, argv);
-  if (request.help) return std::fputs(kProject.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kProject.name, request.error);
+  if (const auto exitStatus = request.report(kProject)) return *exitStatus;
   return ProjectWalk(request).run();
 }
 

@@ -2,20 +2,10 @@
 
 #include <climits>
 
-#include "tfs/cli/command.h"
 #include "admin/services/quota_owner.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr option kProjectOptions[] = {
-    {"print0", no_argument, nullptr, '0'},     {"check", no_argument, nullptr, 'c'},
-    {"clear", no_argument, nullptr, 'C'},      {"directory", no_argument, nullptr, 'd'},
-    {"keep", no_argument, nullptr, 'k'},       {"proj-inherit", required_argument, nullptr, 'p'},
-    {"recursive", no_argument, nullptr, 'r'},  {"set-inherit", no_argument, nullptr, 's'},
-    {"inherit", no_argument, nullptr, 's'},    {"json", no_argument, nullptr, kLongJson},
-    {"help", no_argument, nullptr, kLongHelp}, {nullptr, 0, nullptr, 0}};
-constexpr const char* kProjectLetters = ":0cCdhkp:rs";
 
 struct Given {
   bool check = false, clear = false, directory = false, recursive = false;
@@ -25,41 +15,6 @@ std::string takeProject(const std::string& text, ProjectRequest& request) {
   request.project = parseOwnerId(QuotaKind::kProject, text);
   if (request.project) return {};
   return "unknown project '" + text + "': expected a number or a name from /etc/projid";
-}
-
-std::string takeProjectOption(int option, const OptionReader& reader, ProjectRequest& request,
-                              Given& given) {
-  switch (option) {
-    case '0':
-      request.nul = true;
-      return {};
-    case 'c':
-      given.check = true;
-      return {};
-    case 'C':
-      given.clear = true;
-      return {};
-    case 'd':
-      given.directory = true;
-      return {};
-    case 'k':
-      request.keep = true;
-      return {};
-    case 'p':
-      return takeProject(reader.argument(), request);
-    case 'r':
-      given.recursive = true;
-      return {};
-    case 's':
-      request.inherit = true;
-      return {};
-    case kLongJson:
-      request.json = true;
-      return {};
-    default:
-      request.help = true;
-      return {};
-  }
 }
 
 // What does not go together.
@@ -79,13 +34,18 @@ std::string contradiction(const ProjectRequest& request, const Given& given) {
 ProjectRequest parseProject(int argc, char** argv) {
   ProjectRequest request;
   Given given;
-  OptionReader reader(argc, argv, kProjectLetters, kProjectOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    bool wrong = option == '?' || option == ':';
-    request.error =
-        wrong ? reader.complaint(option) : takeProjectOption(option, reader, request, given);
-    if (request.help || !request.error.empty()) return request;
-  }
+  const OptionTable table = {
+      {"print0", '0', request.nul},
+      {"check", 'c', given.check},
+      {"clear", 'C', given.clear},
+      {"directory", 'd', given.directory},
+      {"keep", 'k', request.keep},
+      {"proj-inherit", 'p', [&](const char* text) { return takeProject(text, request); }},
+      {"recursive", 'r', given.recursive},
+      {"set-inherit inherit", 's', request.inherit},
+      {"json", 0, request.json}};
+  request.paths = request.parse(argc, argv, table);
+  if (request.hasStopped()) return request;
   if (given.check)
     request.action = ProjectRequest::kCheck;
   else if (given.clear)
@@ -94,7 +54,6 @@ ProjectRequest parseProject(int argc, char** argv) {
     request.action = ProjectRequest::kSet;
   if (given.recursive) request.depthMax = UINT_MAX;
   if (given.directory) request.depthMax = 0;
-  request.paths.assign(argv + reader.firstPositional(), argv + argc);
   request.error = contradiction(request, given);
   if (request.error.empty() && request.paths.empty()) request.error = "PATH must be specified";
   return request;

@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "tfs/cli/command_line.h"
+
 namespace trainfs::tfs {
 
-struct ProjectRequest {
+struct ProjectRequest : ParsedOptions {
   enum Action { kList, kSet, kCheck, kClear };
 
-  std::string error;  // not empty: the command line is wrong, and how
-  bool help = false;
   Action action = kList;
   std::optional<uint32_t> project;  // none: kSet sets the flag only, kCheck takes that of the path
   bool inherit = false;             // kSet: of directories, the flag

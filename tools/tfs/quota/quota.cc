@@ -13,8 +13,8 @@
 #include "admin/output/durations.h"
 #include "admin/output/json_text.h"
 #include "admin/services/quota_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/quota/quota_format.h"
 
 namespace trainfs::tfs {
@@ -36,7 +36,7 @@ std::string takeId(const std::string& text, uint32_t& id) {
                                                : "invalid id '" + text + "': expected a number";
 }
 
-std::vector<CommandOption> quotaOptions(QuotaRequest& request) {
+OptionTable quotaOptions(QuotaRequest& request) {
   const auto selects = [&request](QuotaKind kind) {
     return [&request, kind](const char* /*value*/) {
       return std::exchange(request.kind, kind) ? "only one of -u, -g and -p may be given" : "";

@@ -1,6 +1,5 @@
 // tfs setquota: how much users, groups and projects may use.
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 
 #include "admin/cluster/key_choice.h"
@@ -44,8 +43,7 @@ int setLimits(const Mount& mount, const SetquotaRequest& request) {
 
 int runSetquota(int argc, char** argv) {
   auto request = parseSetquota(argc, argv);
-  if (request.help) return std::fputs(kSetquota.help, stdout), 0;
-  if (!request.error.empty()) return usageError(kSetquota.name, request.error);
+  if (const auto exitStatus = request.report(kSetquota)) return *exitStatus;
   return forEachMount(kSetquota.name, {request.path}, [&request](const Mount& mount) {
     return request.times ? setGraces(mount, request) : setLimits(mount, request);
   });

@@ -4,31 +4,9 @@
 
 #include "admin/output/durations.h"
 #include "admin/output/sizes.h"
-#include "tfs/cli/command.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr int kLongDeleteLimits = 1000;
-
-constexpr option kLimitOptions[] = {{"user", required_argument, nullptr, 'u'},
-                                    {"group", required_argument, nullptr, 'g'},
-                                    {"projid", required_argument, nullptr, 'p'},
-                                    {"block-softlimit", required_argument, nullptr, 'b'},
-                                    {"block-hardlimit", required_argument, nullptr, 'B'},
-                                    {"inode-softlimit", required_argument, nullptr, 'i'},
-                                    {"inode-hardlimit", required_argument, nullptr, 'I'},
-                                    {"delete", no_argument, nullptr, kLongDeleteLimits},
-                                    {"help", no_argument, nullptr, 'h'},
-                                    {nullptr, 0, nullptr, 0}};
-constexpr option kGraceOptions[] = {{"times", no_argument, nullptr, 't'},
-                                    {"user", no_argument, nullptr, 'u'},
-                                    {"group", no_argument, nullptr, 'g'},
-                                    {"projid", no_argument, nullptr, 'p'},
-                                    {"block-grace", required_argument, nullptr, 'b'},
-                                    {"inode-grace", required_argument, nullptr, 'i'},
-                                    {"help", no_argument, nullptr, 'h'},
-                                    {nullptr, 0, nullptr, 0}};
 
 // With -t, which may stand anywhere, -u, -g and -p have no value.
 bool asksForTimes(int argc, char** argv) {
@@ -66,10 +44,9 @@ std::string takeGrace(const std::string& text, std::optional<uint64_t>& grace) {
   return {};
 }
 
-std::string takeOwner(QuotaKind kind, const OptionReader& reader, SetquotaRequest& request) {
+std::string takeOwner(QuotaKind kind, const std::string& name, SetquotaRequest& request) {
   request.owner.kind = kind;
   if (request.times) return {};
-  std::string name = reader.argument();
   auto id = parseOwnerId(kind, name);
   if (!id) return std::string("unknown ") + kindName(kind) + " '" + name + "'";
   if (*id == 0) return std::string(kindName(kind)) + " 0 cannot have limits";
@@ -77,32 +54,29 @@ std::string takeOwner(QuotaKind kind, const OptionReader& reader, SetquotaReques
   return {};
 }
 
-std::string takeSetquotaOption(int option, const OptionReader& reader, SetquotaRequest& request) {
-  std::string value = reader.argument();
-  switch (option) {
-    case 'u':
-      return takeOwner(QuotaKind::kUser, reader, request);
-    case 'g':
-      return takeOwner(QuotaKind::kGroup, reader, request);
-    case 'p':
-      return takeOwner(QuotaKind::kProject, reader, request);
-    case 'b':
-      return request.times ? takeGrace(value, request.bytes.graceSeconds)
-                           : takeBytes(value, request.bytes.soft);
-    case 'i':
-      return request.times ? takeGrace(value, request.inodes.graceSeconds)
-                           : takeInodes(value, request.inodes.soft);
-    case 'B':
-      return takeBytes(value, request.bytes.hard);
-    case 'I':
-      return takeInodes(value, request.inodes.hard);
-    case kLongDeleteLimits:
-      request.bytes.soft = request.bytes.hard = request.inodes.soft = request.inodes.hard = 0;
-      return {};
-    default:
-      request.help = option == 'h';
-      return {};
-  }
+OptionTable setquotaOptions(SetquotaRequest& request) {
+  QuotaChange &bytes = request.bytes, &inodes = request.inodes;
+  const auto owner = [&request](const char* name, char letter, QuotaKind kind) {
+    const auto take = [&request, kind](const char* text) { return takeOwner(kind, text, request); };
+    return CommandOption(name, letter, take, request.times ? no_argument : required_argument);
+  };
+  const auto into = [](auto take, std::optional<uint64_t>& limit) {
+    return [take, &limit](const char* text) { return take(text, limit); };
+  };
+  const OptionTable graces = {{"times", 't', request.times},
+                              {"block-grace", 'b', into(takeGrace, bytes.graceSeconds)},
+                              {"inode-grace", 'i', into(takeGrace, inodes.graceSeconds)}};
+  const OptionTable limits = {
+      {"block-softlimit", 'b', into(takeBytes, bytes.soft)},
+      {"block-hardlimit", 'B', into(takeBytes, bytes.hard)},
+      {"inode-softlimit", 'i', into(takeInodes, inodes.soft)},
+      {"inode-hardlimit", 'I', into(takeInodes, inodes.hard)},
+      {"delete", 0, [&] { bytes.soft = bytes.hard = inodes.soft = inodes.hard = 0; }}};
+  OptionTable table = request.times ? graces : limits;
+  table.insert(table.end(), {owner("user", 'u', QuotaKind::kUser),
+                             owner("group", 'g', QuotaKind::kGroup),
+                             owner("projid", 'p', QuotaKind::kProject)});
+  return table;
 }
 
 bool changesNothing(const QuotaChange& change) {
@@ -122,27 +96,23 @@ std::string changeLimits(const QuotaChange& change, const char* what, QuotaOf& q
 SetquotaRequest parseSetquota(int argc, char** argv) {
   SetquotaRequest request;
   request.times = asksForTimes(argc, argv);
-  OptionReader reader(argc, argv, request.times ? ":tugpb:i:h" : ":u:g:p:b:B:i:I:h",
-                      request.times ? kGraceOptions : kLimitOptions);
-  int owners = 0;
-  for (int option; (option = reader.next()) != -1;) {
-    bool wrong = option == '?' || option == ':';
-    request.error = wrong ? reader.complaint(option) : takeSetquotaOption(option, reader, request);
-    if (request.help || !request.error.empty()) return request;
-    owners += option == 'u' || option == 'g' || option == 'p';
-  }
+  const auto paths = request.parse(argc, argv, setquotaOptions(request));
+  if (request.hasStopped()) return request;
+  const auto owners = std::ranges::count_if(request.given, [](const std::string& name) {
+    return name == "user" || name == "group" || name == "projid";
+  });
   if (owners != 1)
     request.error = "exactly one of -u, -g and -p must be specified";
   else if (changesNothing(request.bytes) && changesNothing(request.inodes))
     request.error = request.times ? "a grace period must be specified: -b or -i"
                                   : "a limit must be specified: -b, -B, -i or -I";
-  else if (argc - reader.firstPositional() != 1)
+  else if (paths.size() != 1)
     request.error =
         request.times
             ? "-t takes exactly one PATH and no name or ID: grace periods apply to all IDs"
             : "exactly one PATH on the file system must be specified";
   else
-    request.path = argv[reader.firstPositional()];
+    request.path = paths[0];
   return request;
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "admin/services/quota_client.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 
@@ -14,9 +15,7 @@ struct QuotaChange {
   std::optional<uint64_t> graceSeconds;
 };
 
-struct SetquotaRequest {
-  std::string error;  // not empty: the command line is wrong, and how
-  bool help = false;
+struct SetquotaRequest : ParsedOptions {
   bool times = false;  // -t: graces are set, of all owners of that kind
   QuotaOwner owner;
   QuotaChange bytes, inodes;

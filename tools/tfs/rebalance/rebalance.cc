@@ -14,8 +14,8 @@
 #include "admin/reports/rebalance_format.h"
 #include "admin/services/manager_client.h"
 #include "striping/pools.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -156,7 +156,7 @@ int start(const RebalanceRequest& request, const Mount& mount) {
   return 0;
 }
 
-std::vector<CommandOption> rebalanceOptions(RebalanceRequest& request) {
+OptionTable rebalanceOptions(RebalanceRequest& request) {
   const auto takePool = [&request](const char* name) {
     request.pool = name;
     return request.pool.empty() ? "--pool needs the name of a pool" : "";

@@ -1,29 +1,19 @@
 // tfs clone: copies a file or tree without copying its data.
-#include <cstdio>
 
 #include "snapshot/snapshots.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/snapshot/snapshot_commands.h"
 
 namespace trainfs::tfs {
 namespace {
 
-constexpr option kCloneOptions[] = {{"per-file", no_argument, nullptr, 'p'},
-                                    {"help", no_argument, nullptr, kLongHelp},
-                                    {nullptr, 0, nullptr, 0}};
-
 int runClone(int argc, char** argv) {
   bool perFile = false;
-  OptionReader reader(argc, argv, ":h", kCloneOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kClone.name, reader.complaint(option));
-    if (option != 'p') return std::fputs(kClone.help, stdout), 0;
-    perFile = true;
-  }
-  const int first = reader.firstPositional();
-  if (argc - first != 2 || argv[first + 1][0] == '\0')
+  auto [exitStatus, words] = readCommandLine(kClone, argc, argv, {{"per-file", 0, perFile}});
+  if (exitStatus) return *exitStatus;
+  if (words.size() != 2 || words[1].empty())
     return usageError(kClone.name, "expected a SOURCE and a TARGET");
-  return reportingFailures(kClone.name,
-                           [&] { return clonePath(argv[first], argv[first + 1], perFile), 0; });
+  return reportingFailures(kClone.name, [&] { return clonePath(words[0], words[1], perFile), 0; });
 }
 
 constexpr const char* kCloneHelp = R"(Usage: tfs clone [--per-file] SOURCE TARGET

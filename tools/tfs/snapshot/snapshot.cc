@@ -9,17 +9,12 @@
 #include "admin/output/table.h"
 #include "snapshot/snapshots.h"
 #include "snapshot/tree_compare.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/snapshot/snapshot_commands.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {
 namespace {
-
-constexpr option kSnapshotOptions[] = {{"per-file", no_argument, nullptr, 'p'},
-                                       {"delete", no_argument, nullptr, 'd'},
-                                       {"json", no_argument, nullptr, kLongJson},
-                                       {"help", no_argument, nullptr, kLongHelp},
-                                       {nullptr, 0, nullptr, 0}};
 
 struct SnapshotRequest {
   bool perFile = false, removesOthers = false, json = false;
@@ -99,13 +94,11 @@ const std::map<std::string, SnapshotVerb> kSnapshotVerbs = {
 
 int runSnapshot(int argc, char** argv) {
   SnapshotRequest request;
-  OptionReader reader(argc, argv, ":h", kSnapshotOptions);
-  for (int option; (option = reader.next()) != -1;) {
-    if (option == '?' || option == ':') return usageError(kSnapshot.name, reader.complaint(option));
-    if (option == 'h' || option == kLongHelp) return std::fputs(kSnapshot.help, stdout), 0;
-    (option == 'p' ? request.perFile : option == 'd' ? request.removesOthers : request.json) = true;
-  }
-  std::vector<std::string> words(argv + reader.firstPositional(), argv + argc);
+  const OptionTable table = {{"per-file", 0, request.perFile},
+                             {"delete", 0, request.removesOthers},
+                             {"json", 0, request.json}};
+  auto [exitStatus, words] = readCommandLine(kSnapshot, argc, argv, table);
+  if (exitStatus) return *exitStatus;
   std::string name = words.empty() ? "" : words[0];
   if (name == "ls") name = "list";
   if (name == "rm" || name == "remove") name = "delete";

@@ -9,8 +9,8 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "striping/pools.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/status/df_format.h"
 #include "trainfs/base/values.h"
 
@@ -47,13 +47,12 @@ std::string takeFields(const std::string& list, std::vector<DfField>& fields) {
   return {};
 }
 
-std::vector<CommandOption> dfOptions(DfRequest& request) {
+OptionTable dfOptions(DfRequest& request) {
   DfOptions& options = request.options;
   const auto human = [&options](bool si) {
-    return [&options, si](const char* /*value*/) {
+    return [&options, si] {
       options.human = true;
       options.si = si;
-      return std::string();
     };
   };
   const auto takeMdt = [&](const char* index) {
@@ -62,8 +61,8 @@ std::vector<CommandOption> dfOptions(DfRequest& request) {
   const auto takeOst = [&](const char* index) {
     return takeIndex(index, "OST", request.onlyOsts, options.ost);
   };
-  return {{"human-readable", 'h', human(false), no_argument},
-          {"si", 'H', human(true), no_argument},
+  return {{"human-readable", 'h', human(false)},
+          {"si", 'H', human(true)},
           {"inodes", 'i', options.inodes},
           {"mdt", 'm', takeMdt, optional_argument},
           {"ost", 'o', takeOst, optional_argument},

@@ -10,7 +10,7 @@
 #include "admin/mounts/mounts.h"
 #include "admin/output/json_text.h"
 #include "base/small_file.h"
-#include "tfs/access/command_line.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/status/level_names.h"
 #include "trainfs/base/io_backend.h"
 

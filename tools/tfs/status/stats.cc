@@ -9,8 +9,8 @@
 #include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/services/server_stats.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/status/stats_format.h"
 #include "tfs/status/stats_text.h"
 #include "trainfs/base/values.h"
@@ -34,11 +34,7 @@ bool parseSeconds(const std::string& text, double& seconds) {
   return seconds >= 0.1 && seconds <= kIntervalMax;
 }
 
-std::vector<CommandOption> statsOptions(StatsRequest& request) {
-  const auto takeServer = [&](const char* pattern) {
-    request.servers.emplace_back(pattern);
-    return std::string();
-  };
+OptionTable statsOptions(StatsRequest& request) {
   const auto takeInterval = [&](const std::string& value) -> std::string {
     if (parseSeconds(value, request.interval)) return {};
     return "invalid interval '" + value + "': expected 0.1 to 86400 seconds";
@@ -47,7 +43,7 @@ std::vector<CommandOption> statsOptions(StatsRequest& request) {
     request.count = parseUnsigned(value).value_or(0);
     return request.count != 0 ? "" : "invalid count '" + value + "'";
   };
-  return {{"server", 's', takeServer},
+  return {{"server", 's', request.servers},
           {"interval", 'i', takeInterval},
           {"count", 'n', takeCount},
           {"json", 0, request.json}};

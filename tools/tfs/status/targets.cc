@@ -6,8 +6,8 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 namespace {

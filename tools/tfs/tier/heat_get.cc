@@ -11,7 +11,7 @@
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
-#include "tfs/access/command_line.h"
+#include "tfs/cli/command_line.h"
 #include "tiering/rules.h"
 
 namespace trainfs::tfs {

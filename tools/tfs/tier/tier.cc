@@ -9,8 +9,8 @@
 #include "admin/output/plain_text.h"
 #include "admin/services/tier_client.h"
 #include "base/small_file.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/tier/tier_commands.h"
 #include "trainfs/base/values.h"
 
@@ -161,7 +161,7 @@ int runTier(int argc, char** argv) {
     options.limit = text == "all" ? UINT64_MAX : parseUnsigned(text);
     return options.limit ? "" : "--limit must be a number or 'all'";
   };
-  const std::vector<CommandOption> table = {
+  const OptionTable table = {
       {"check", 0, options.check}, {"limit", 0, takeLimit}, {"json", 0, options.json}};
   auto [exitStatus, words] = readCommandLine(kTier, argc, argv, table);
   if (exitStatus) return *exitStatus;

@@ -11,8 +11,8 @@
 #include "admin/output/sizes.h"
 #include "admin/services/manager_client.h"
 #include "admin/services/tier_client.h"
-#include "tfs/access/command_line.h"
 #include "tfs/access/sources.h"
+#include "tfs/cli/command_line.h"
 #include "tfs/tier/tier_commands.h"
 
 namespace trainfs::tfs {
