@@ -3,6 +3,7 @@
 #include <spdlog/fmt/chrono.h>
 #include <spdlog/fmt/fmt.h>
 
+#include <cstdio>
 #include <nlohmann/json.hpp>
 
 #include "admin/output/plain_text.h"
@@ -35,6 +36,14 @@ std::string jsonLine(const nlohmann::json& json) {
 
 std::string jsonBlock(const nlohmann::json& json) {
   return dump(json, 2);
+}
+
+void printJson(const nlohmann::json& json) {
+  std::puts(jsonBlock(json).c_str());
+}
+
+void printJsonLine(const nlohmann::json& json) {
+  std::puts(jsonLine(json).c_str());
 }
 
 }  // namespace trainfs::tfs

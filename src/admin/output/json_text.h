@@ -19,4 +19,8 @@ std::string jsonLine(const nlohmann::json& json);
 // The same over several lines, for people.
 std::string jsonBlock(const nlohmann::json& json);
 
+// jsonBlock() and jsonLine() on standard output, with the end of the line.
+void printJson(const nlohmann::json& json);
+void printJsonLine(const nlohmann::json& json);
+
 }  // namespace trainfs::tfs

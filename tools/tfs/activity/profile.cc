@@ -69,8 +69,7 @@ class ReportFile {
  private:
   int complain() const {
     const int error = errno;
-    return failure(kProfile.name, "cannot write " + printable(path_) + ": " + std::strerror(error),
-                   error);
+    return failure(kProfile.name, "cannot write " + path_ + ": " + std::strerror(error), error);
   }
 
   std::string path_;
@@ -124,8 +123,7 @@ int profileCommand(const Mount& mount, const ProfileRequest& request, Profile& p
   ProfiledCommand command;
   if (const int error =
           command.start(request.command, number, request.json && request.output.empty()))
-    return failure(kProfile.name,
-                   "cannot run " + printable(request.command[0]) + ": " + std::strerror(error),
+    return failure(kProfile.name, "cannot run " + request.command[0] + ": " + std::strerror(error),
                    error == ENOENT ? kExitNotFound : kExitCannotRun);
   std::optional<ProfiledCommand::Ended> ended;
   while (!(ended = command.waitUntil(sampler.due()))) sampler.take();
@@ -170,7 +168,7 @@ int profileJob(const Mount& mount, const ProfileRequest& request, Profile& profi
     return failure(
         kProfile.name,
         fmt::format("{} job '{}' has done I/O in the last 10 minutes; `tfs top` lists the jobs",
-                    last.complete ? "no" : "for this user, no", printable(request.job)),
+                    last.complete ? "no" : "for this user, no", request.job),
         ENOENT);
   // From its first report to its last, and the interval that the first one covers.
   uint64_t ageMs = 0, idleMs = UINT64_MAX;

@@ -126,7 +126,7 @@ void printRules(const std::vector<LimitRule>& rules, bool json) {
                      operations == 0 ? "-" : std::to_string(operations)});
   }
   if (json)
-    std::puts(jsonBlock(all).c_str());
+    printJson(all);
   else if (rules.empty())
     std::puts("There are no limits. `tfs qos set` adds one.");
   else
@@ -189,8 +189,7 @@ int runQos(int argc, char** argv) {
   if (verb == "show" || verb == "ls") verb = "list";
   if (verb == "remove" || verb == "rm" || verb == "delete") verb = "clear";
   if (verb != "set" && verb != "list" && verb != "clear")
-    return usageError(kQos.name,
-                      "unknown verb '" + printable(verb) + "'; expected set, list or clear");
+    return usageError(kQos.name, "unknown verb '" + verb + "'; expected set, list or clear");
   if (const auto wrong = checkQosRequest(verb, request); !wrong.empty())
     return usageError(kQos.name, wrong);
   return withOneSource(kQos.name, words,

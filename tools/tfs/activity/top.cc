@@ -135,7 +135,7 @@ int printTables(const Mount& mount, Watch& watch) {
       }
     }
     if (request.json) {
-      std::puts(jsonLine(topJson(mount, watch.table())).c_str());
+      printJsonLine(topJson(mount, watch.table()));
     } else {
       if (shown != 0) std::puts("");
       for (const auto& line : topLines(mount, watch.table())) std::puts(line.c_str());

@@ -55,7 +55,7 @@ int listChains(const ChainRequest& request, const ClusterStatus& status) {
     for (const auto* row : rows) chains.push_back(chainJson(status, *row));
     const nlohmann::json all = {
         {"fsname", status.fsname}, {"total", status.chains.size()}, {"chains", chains}};
-    std::puts(jsonBlock(all).c_str());
+    printJson(all);
   } else if (status.chains.empty()) {
     std::puts("There are no chains: no file data is replicated.");
   } else if (rows.empty()) {
@@ -73,8 +73,7 @@ int planOne(const ChainRequest& request, const ClusterStatus& status,
             std::vector<ForcedHead>& heads) {
   const auto chain = parseChainName(request.words[0]);
   if (!chain)
-    return usageError(kChain.name,
-                      "'" + printable(request.words[0]) + "' is not a chain such as 3-17");
+    return usageError(kChain.name, "'" + request.words[0] + "' is not a chain such as 3-17");
   uint32_t ost = 0;
   if (auto wrong = parseOneOst(request.words[1], status.fsname, ost); !wrong.empty())
     return usageError(kChain.name, wrong);

@@ -113,7 +113,7 @@ int printUsers(const ChangelogMdt& mdt, bool json) {
                        {"name", user.name},
                        {"index", user.cleared},
                        {"idle_seconds", user.idleSeconds}});
-    std::printf("%s\n", jsonBlock({{"current_index", answer.last}, {"users", users}}).c_str());
+    printJson({{"current_index", answer.last}, {"users", users}});
     return 0;
   }
   std::printf("current index: %ju\n%-5s index (idle seconds)\n", uintmax_t{answer.last}, "ID");
@@ -144,10 +144,6 @@ int runChangelog(int argc, char** argv) {
 
 // ---- users ----
 
-std::string registeredJson(const ChangelogMdt& mdt, uint32_t user, const std::string& name) {
-  return jsonLine({{"mdt", mdt.name}, {"id", "cl" + std::to_string(user)}, {"name", name}});
-}
-
 int runRegister(int argc, char** argv) {
   std::string name;
   bool nameOnly = false, json = false;
@@ -162,7 +158,7 @@ int runRegister(int argc, char** argv) {
   auto answer = registerUser(mdt, name);
   if (answer.error) return reportError(kChangelogRegister, answer.error);
   if (json)
-    std::puts(registeredJson(mdt, answer.user, name).c_str());
+    printJsonLine({{"mdt", mdt.name}, {"id", "cl" + std::to_string(answer.user)}, {"name", name}});
   else if (nameOnly)
     std::printf("cl%u\n", answer.user);
   else

@@ -60,7 +60,7 @@ nlohmann::json sessionJson(const MdtSessions& mdt, const SessionStatus& session)
           {"mdt", targetLabel(mdt.source.fsname, "MDT", mdt.index)},
           {"session", std::to_string(session.id)},  // too large for many JSON parsers
           {"client", session.clientName},
-          {"key", session.key.empty() ? nlohmann::json() : nlohmann::json(session.key)},
+          {"key", textOrNull(session.key)},
           {"state", sessionState(session)},
           {"silent_seconds", session.silentSeconds},
           {"open_files", session.openFiles},
@@ -92,7 +92,7 @@ int listClients(const std::vector<std::string>& places, bool json) {
     }
     return error;
   });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

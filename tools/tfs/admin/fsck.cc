@@ -129,12 +129,9 @@ int checkAllMdts(const Mount& mount, bool repair, nlohmann::json* all) {
     if (askReplicas(mount).error.empty()) checkMdt(mount, false, all);
     return failure(kFsck.name, mount.source + ": " + error, errnoOfFailure(error));
   }
-  int code = repair ? repairAll(mdts, all) : 0;
-  for (auto& mdt : mdts) {
-    int one = checkMdt(mdt, mdts.size() > 1, all);
-    if (code == 0) code = one;
-  }
-  return code;
+  const int unrepaired = repair ? repairAll(mdts, all) : 0;
+  const int code = firstErrorOf(mdts, [&](auto& mdt) { return checkMdt(mdt, mdts.size() > 1, all); });
+  return unrepaired != 0 ? unrepaired : code;
 }
 
 int runFsck(int argc, char** argv) {
@@ -146,7 +143,7 @@ int runFsck(int argc, char** argv) {
   int result = forEachSource(kFsck.name, words, [&](const Mount& mount) {
     return checkAllMdts(mount, repair, json ? &all : nullptr);
   });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

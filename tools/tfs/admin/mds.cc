@@ -63,7 +63,7 @@ int showMds(const std::vector<std::string>& words, bool json) {
       return failure(kMds.name, "no replica is the leader; run 'tfs health' for details", ENOTCONN);
     return code;
   });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

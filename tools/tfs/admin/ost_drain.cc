@@ -103,7 +103,7 @@ int Drain::selectOsts() {
   status_ = askCluster(mount_);
   if (!status_.error.empty()) return unreachable(kOst.name, mount_, status_);
   if (auto wrong = parseOsts(options_.osts, status_.fsname, osts_); !wrong.empty())
-    return usageError(kOst.name, printable(wrong));
+    return usageError(kOst.name, wrong);
   for (const uint32_t ost : osts_)
     if (std::ranges::count(status_.osts, ost, &TargetStatus::index) == 0 &&
         !status_.config.isRemoved(ost))
@@ -114,8 +114,7 @@ int Drain::selectOsts() {
     for (const TargetStatus& ost : status_.osts)
       if ((ost.node.empty() ? ost.address : ost.node) == node) osts_.push_back(ost.index);
     if (osts_.size() == before)
-      return failure(kOst.name,
-                     "node '" + printable(node) + "' has no OSTs; 'tfs osts -v' lists the nodes",
+      return failure(kOst.name, "node '" + node + "' has no OSTs; 'tfs osts -v' lists the nodes",
                      ENOENT);
   }
   if (osts_.empty()) osts_ = status_.config.draining;
@@ -152,7 +151,7 @@ void Drain::printStatus(const DrainCensus& census) const {
                    {"chains", left.chains},
                    {"pending", left.use.pending}});
   }
-  if (options_.json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (options_.json) printJson(all);
 }
 
 int Drain::showStatus() {
@@ -195,7 +194,7 @@ int Drain::cancel() {
 void Drain::warnOnce(const std::string& text) {
   if (warned_.size() >= kWarningsMax || !warned_.insert(text).second) return;
   hideProgress();
-  warning(kOst.name, printable(text));
+  warning(kOst.name, text);
 }
 
 void Drain::warnOfObstacles(const Remainder& left, const ManagerReply& manager) {

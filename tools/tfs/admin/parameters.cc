@@ -99,7 +99,7 @@ int runGetParam(int argc, char** argv) {
     }
     return 0;
   });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

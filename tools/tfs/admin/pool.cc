@@ -80,7 +80,7 @@ int listPools(const std::vector<std::string>& places, const std::string& wanted,
     }
     return 0;
   });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   if (result == 0 && !known) return failure(kPool.name, "no such pool '" + wanted + "'", ENOENT);
   return result;
 }

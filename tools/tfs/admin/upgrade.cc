@@ -117,7 +117,7 @@ void printUpgradeJson(const Mdts& mdts) {
                                  {"mdts", targets},
                                  {"blockers", blockers},
                                  {"unlisted_blockers", unlistedOf(mdts)}};
-  std::printf("%s\n", jsonBlock(status).c_str());
+  printJson(status);
 }
 
 std::string blockerLines(const Mdts& mdts) {

@@ -39,7 +39,7 @@ void countClasses(const backup::Policy& policy, const Folder& folder, const std:
 void printBackupResult(const BackupRequest& request, const nlohmann::json& all,
                        const std::vector<TableRow>& rows, const std::string& alignment) {
   if (request.json)
-    std::puts(jsonBlock(all).c_str());
+    printJson(all);
   else
     for (const auto& line : layOutTable(rows, alignment)) std::puts(line.c_str());
 }
@@ -83,7 +83,7 @@ int forEachRepository(const backup::Policy& policy, const BackupRequest& request
     try {
       use(Repository(destination, false));
     } catch (const Failure& error) {
-      failure(kBackup.name, destination.name + ": " + printable(error.what()), error.code);
+      failure(kBackup.name, destination.name + ": " + error.what(), error.code);
       if (code == 0) code = error.code;
     }
   }
@@ -141,7 +141,7 @@ int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
     warning(kBackup.name, job.className + " to " + job.destination + ": " + error.what());
   };
   const int code = runBackups(policy, request, {warningsOf(kBackup.name), stored, failed});
-  if (request.json) std::puts(jsonBlock(all).c_str());
+  if (request.json) printJson(all);
   return code;
 }
 

@@ -64,7 +64,7 @@ int collectDifferences(const Mount& mdt, bool discards, ObjectDifferences& diffe
       in >> key.first >> key.second >> bytes;
       std::getline(in.ignore(), path, '\0');
       if (key.first == "skipped") {
-        code = failure(kRecover.name, "could not examine " + printable(path), EHOSTDOWN);
+        code = failure(kRecover.name, "could not examine " + path, EHOSTDOWN);
         continue;
       }
       ObjectDifference& known = differences[key];

@@ -87,7 +87,7 @@ int showMounts(const std::vector<std::string>& paths, bool json) {
     else
       printCacheStatus(point, *status);
   }
-  if (json) fmt::print("{}\n", jsonBlock(all));
+  if (json) printJson(all);
   return result;
 }
 
@@ -110,7 +110,7 @@ int showFiles(CacheJob job, bool json) {
                  percentOf(totals.bytes, totals.sizeBytes), formatBytes(totals.pinnedBytes),
                  totals.files, totals.files == 1 ? "file" : "files");
   }
-  if (json) fmt::print("{}\n", jsonBlock(all));
+  if (json) printJson(all);
   return result;
 }
 
@@ -125,7 +125,7 @@ int release(CacheJob job, bool drops, bool all, bool json) {
                                  {"failures", totals.failures},
                                  {"bytes", totals.bytes}};
   if (json)
-    fmt::print("{}\n", jsonBlock(result));
+    printJson(result);
   else if (!job.quiet && (totals.code == 0 || totals.bytes != 0))
     fmt::print("{} {}\n", drops ? "dropped" : "unpinned", formatBytes(totals.bytes));
   return totals.code;

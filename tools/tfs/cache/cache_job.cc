@@ -306,7 +306,7 @@ void printWarmup(const CacheTotals& totals, const char* verb, bool json) {
         {"complete", totals.code == 0},         {"files", totals.files},
         {"failures", totals.failures},          {"cached_bytes", totals.bytes},
         {"fetched_bytes", totals.fetchedBytes}, {"seconds", totals.seconds}};
-    fmt::print("{}\n", jsonBlock(all));
+    printJson(all);
   } else if (totals.code == 0 || totals.bytes != 0) {
     fmt::print("{} {} of {} {} in {:.1f} s; fetched {}\n", verb, formatBytes(totals.bytes),
                totals.files, totals.files == 1 ? "file" : "files", totals.seconds,

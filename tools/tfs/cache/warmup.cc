@@ -5,7 +5,6 @@
 #include <cstring>
 #include <optional>
 
-#include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "tfs/cache/cache_commands.h"
 #include "tfs/cache/cache_job.h"
@@ -62,7 +61,7 @@ int dropUncachedPaths(CacheJob& job) {
     if (!status) {
       const int error = status.error().code();
       if (code == 0) code = error;
-      warning(job.command, printable(path) + ": " +
+      warning(job.command, path + ": " +
                                (error == ENOTTY ? "not on a mounted trainfs file system"
                                                 : std::strerror(error)));
       return true;

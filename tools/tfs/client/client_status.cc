@@ -79,7 +79,7 @@ int showClientStatus(const ClientRequest& request) {
       printClientStatus(status);
   }
   if (request.json)
-    std::puts(jsonBlock(results).c_str());
+    printJson(results);
   else if (results.empty())
     std::puts("no trainfs file system is mounted");
   return exitStatus;

@@ -106,7 +106,7 @@ int restartClients(const ClientRequest& request) {
       printRestarted(result);
   }
   if (request.json)
-    std::puts(jsonBlock(results).c_str());
+    printJson(results);
   else if (results.empty())
     std::puts("no trainfs file system is mounted");
   return status;

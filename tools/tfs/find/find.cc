@@ -82,7 +82,7 @@ class Find {
       std::fwrite(path.data(), 1, path.size(), stdout);
       std::fputc(query_.nul ? '\0' : '\n', stdout);
     } else if (auto* known = attributes(visit)) {
-      std::printf("%s\n", jsonLine(foundJson(visit.path, *known)).c_str());
+      printJsonLine(foundJson(visit.path, *known));
     }
   }
 

@@ -80,7 +80,7 @@ int runPath2fid(int argc, char** argv) {
   request.mounts = trainfsMounts();
   nlohmann::json all = nlohmann::json::array();
   const int result = firstErrorOf(paths, [&](auto& path) { return printFid(path, request, paths.size() > 1, all); });
-  if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (request.json) printJson(all);
   return result;
 }
 
@@ -170,7 +170,7 @@ int runFid2path(int argc, char** argv) {
   nlohmann::json all = nlohmann::json::array();
   words.erase(words.begin());
   const int result = firstErrorOf(words, [&](auto& fid) { return printPaths(fid, request, all); });
-  if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (request.json) printJson(all);
   return result;
 }
 

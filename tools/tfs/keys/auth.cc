@@ -123,7 +123,7 @@ void printAuthJson(const Mount& mount, const auth::Policy& policy, const AuthSur
   for (const uint64_t id : policy.authorities) json["authorities"].push_back(formatKeyId(id));
   for (const auto& server : survey.servers) json["servers"].push_back(serverJson(server));
   for (const auto& peer : survey.peers) json["peers"].push_back(peerJson(peer, newest));
-  std::printf("%s\n", jsonBlock(json).c_str());
+  printJson(json);
 }
 
 void printAuthStatus(const Mount& mount, const auth::Policy& policy, const AuthSurvey& survey,

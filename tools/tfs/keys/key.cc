@@ -92,7 +92,7 @@ void listKeys(const KeyArguments& arguments) {
          {"previous_valid_until",
           keyTimeJson(listed.inGrace && listed.revoked == 0 ? listed.previousUntil : 0)}});
   }
-  std::printf("%s\n", jsonBlock(all).c_str());
+  printJson(all);
 }
 
 void showKey(const KeyArguments& arguments) {
@@ -100,7 +100,7 @@ void showKey(const KeyArguments& arguments) {
   if (arguments.words.size() != 1) throw AdminError(kExitUsage, "specify one key file");
   const auth::KeyInfo key = auth::loadKeyFile(arguments.words[0])->key;
   if (arguments.has("json")) {
-    std::printf("%s\n", jsonBlock(keyJson(key)).c_str());
+    printJson(keyJson(key));
     return;
   }
   const auto line = [](const char* label, const std::string& value) {

@@ -118,7 +118,7 @@ int runGetdirstripe(int argc, char** argv) {
       showOne(path, path);
   }
   hideProgress();
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

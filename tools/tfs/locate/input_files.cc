@@ -47,7 +47,7 @@ void tidyLine(std::string& path, bool isFirst) {
 }  // namespace
 
 void InputFiles::fail(const std::string& what, int error) {
-  failure(kLocateName, printable(what), error);
+  failure(kLocateName, what, error);
   if (result_ == 0) result_ = error;
 }
 
@@ -126,7 +126,7 @@ void InputFiles::walk(const std::string& directory) {
 
 void InputFiles::take(Input& input) {
   if (input.error == ENOENT && !input.isNamed)
-    return warning(kLocateName, printable(input.path) + ": skipped a broken link or removed file");
+    return warning(kLocateName, input.path + ": skipped a broken link or removed file");
   if (input.error != 0) return fail(input.path + ": " + layoutError(input.error), input.error);
   if (!S_ISREG(input.status.st_mode)) {
     if (!input.isNamed) return;

@@ -101,8 +101,7 @@ int assignFiles(const LocateRequest& request) {
           fmt::format("--assign takes at most {} files; assign them in parts", kShardsMax), E2BIG);
     if (refusal == 0 && printsLines && file.path.find('\n') != std::string::npos)
       refusal = failure(kLocateName,
-                        printable(file.path) + ": the path has a line break; use --null or --json",
-                        EINVAL);
+                        file.path + ": the path has a line break; use --null or --json", EINVAL);
     if (refusal != 0) return;
     Shard shard = nodes.sharesOf(file);
     shard.keepLargestShares(std::hash<std::string>{}(file.path));

@@ -115,7 +115,7 @@ int showDataVersion(const std::string& path, bool showsPath, bool json) {
   // As a string, because many readers of JSON round numbers to 53 bits.
   const std::string text = std::to_string(*version);
   if (json)
-    std::puts(jsonLine({{"path", path}, {"data_version", text}}).c_str());
+    printJsonLine({{"path", path}, {"data_version", text}});
   else
     std::puts((showsPath ? text + " " + listedName(path) : text).c_str());
   return 0;

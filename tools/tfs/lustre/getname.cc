@@ -84,7 +84,7 @@ int runGetname(int argc, char** argv) {
   const auto showPath = [&](auto& path) { return showNameOfPath(path, mounts, request, all); };
   const int result =
       paths.empty() ? firstErrorOf(mounts, showMount) : firstErrorOf(paths, showPath);
-  if (request.json) std::puts(jsonBlock(all).c_str());
+  if (request.json) printJson(all);
   return result;
 }
 

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "admin/mounts/mount_attributes.h"
-#include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/input_text.h"
 #include "tfs/layout/layout_yaml.h"
@@ -53,8 +52,8 @@ int migrateData(int argc, char** argv) {
     const auto layout = readTemplate(request.copyFrom);
     if (!layout)
       return failure(kMigrate.name,
-                     printable("cannot read the layout of '" + request.copyFrom +
-                               "': " + layoutError(layout.error().code())),
+                     "cannot read the layout of '" + request.copyFrom +
+                         "': " + layoutError(layout.error().code()),
                      layout.error().code());
     request.migration.change.layout = *layout;
   }

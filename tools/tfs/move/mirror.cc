@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "admin/output/durations.h"
-#include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/move/migrate_options.h"
 #include "tfs/move/replica_checks.h"
@@ -77,8 +76,7 @@ int changeCopies(std::string_view verb, int argc, char** argv) {
   // After an interruption, a second run would change some files of a tree twice.
   for (const std::string& path : migration.paths)
     if (struct stat status{}; stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode))
-      return failure(kMirror.name,
-                     printable("'" + path + "' is a directory; use 'tfs migrate --copies N'"),
+      return failure(kMirror.name, "'" + path + "' is a directory; use 'tfs migrate --copies N'",
                      EISDIR);
   const int count = std::max(1, static_cast<int>(request.count));
   migration.change.addedCopies = request.adds ? count : -count;

@@ -59,10 +59,9 @@ class Verifier {
       set.walk([&](const FoundFile& file) { verify(set, file); }, &failures_);
     hideProgress();
     if (check_.json)
-      std::puts(jsonLine({{"files_verified", verified_},
-                          {"failures", failures_.count()},
-                          {"bytes_read", readBytes_}})
-                    .c_str());
+      printJsonLine({{"files_verified", verified_},
+                     {"failures", failures_.count()},
+                     {"bytes_read", readBytes_}});
     return failures_.firstError();
   }
 

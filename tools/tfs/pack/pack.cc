@@ -5,7 +5,6 @@
 #include <nlohmann/json.hpp>
 
 #include "admin/output/json_text.h"
-#include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "pack/files.h"
 #include "pack/pack_job.h"
@@ -74,7 +73,7 @@ void printPackTotals(const PackArguments& arguments, const pack::PackTotals& tot
                      {"extra_files", totals.extras},
                      {"skipped_files", totals.skipped}});
     }
-    std::puts(jsonLine(result).c_str());
+    printJsonLine(result);
   } else if (!arguments.quiet) {
     fmt::print("{} {} samples ({} files, {}) in {} shards ({})",
                arguments.verifies ? "checked" : "packed", totals.samples, totals.files,

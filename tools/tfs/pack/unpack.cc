@@ -1,7 +1,6 @@
 // tfs unpack: restores the files of a packed dataset.
 #include <spdlog/fmt/fmt.h>
 
-#include <cstdio>
 #include <nlohmann/json.hpp>
 
 #include "admin/output/json_text.h"
@@ -31,11 +30,10 @@ int runUnpack(int argc, char** argv) {
           reportingFailures(kUnpack.name, [&] { return unpackDataset(job, workers), 0; }))
     return code;
   if (json) {
-    std::puts(jsonLine({{"files", job.files.load()},
-                        {"bytes", job.bytes.load()},
-                        {"present_files", job.present.load()},
-                        {"failures", workers.failures()}})
-                  .c_str());
+    printJsonLine({{"files", job.files.load()},
+                   {"bytes", job.bytes.load()},
+                   {"present_files", job.present.load()},
+                   {"failures", workers.failures()}});
   } else if (!quiet) {
     fmt::print("unpacked {} files ({}), of which {} were there already; {} failures\n",
                job.files.load(), formatBytes(job.bytes), job.present.load(), workers.failures());

@@ -128,7 +128,7 @@ class ProjectWalk {
     }
     nlohmann::json json = {
         {"path", visit.path}, {"project", file.fsx_projid}, {"inherit", inherits(file)}};
-    std::printf("%s\n", jsonLine(json).c_str());
+    printJsonLine(json);
   }
 
   void check(const Visit& visit, const fsxattr& file) {

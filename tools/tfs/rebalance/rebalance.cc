@@ -55,8 +55,7 @@ int dryRun(const RebalanceRequest& request, const Mount& mount) {
   if (!status.error.empty()) return unreachable(kRebalance.name, mount, status);
   const auto pool = request.poolOf(mount);
   if (!pool.empty() && striping::findPool(status.config.pools, pool) == nullptr)
-    return failure(kRebalance.name,
-                   "there is no pool '" + printable(pool) + "'; see `tfs pool list`", ENOENT);
+    return failure(kRebalance.name, "there is no pool '" + pool + "'; see `tfs pool list`", ENOENT);
   std::vector<striping::OstFill> active;
   for (const auto& ost : status.osts)
     if (ost.active) active.push_back(striping::OstFill::of(ost.index, ost));
@@ -95,7 +94,7 @@ int printOutcome(const RebalanceRequest& request, const Mount& mount, const Mana
   if (job.state == RebalanceJob::State::kIncomplete)
     return failure(kRebalance.name,
                    "about " + formatBytes(job.bytesLeft) + " would still have to move: " +
-                       printable(job.message) + "; see `tfs rebalance --dry-run`",
+                       job.message + "; see `tfs rebalance --dry-run`",
                    kExitIncomplete);
   if (!request.json)
     printRebalance("Every OST in service is within " + std::to_string(job.thresholdPercent) +

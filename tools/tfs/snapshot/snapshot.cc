@@ -26,11 +26,10 @@ void runSnapshotCreate(const Folder& directory, const SnapshotRequest& request) 
   const auto totals = createSnapshot(directory, name, request.perFile);
   const auto path = joinPath(directory.pathOf(kSnapshotsName), name);
   if (request.json)
-    std::puts(jsonBlock({{"path", path},
-                         {"files", totals.files},
-                         {"bytes", totals.bytes},
-                         {"consistent", totals.isConsistent}})
-                  .c_str());
+    printJson({{"path", path},
+               {"files", totals.files},
+               {"bytes", totals.bytes},
+               {"consistent", totals.isConsistent}});
   else
     std::printf("created %s: %s files, %s%s\n", printable(path).c_str(),
                 std::to_string(totals.files).c_str(), formatBytes(totals.bytes).c_str(),
@@ -47,7 +46,7 @@ void runSnapshotList(const Folder& directory, const SnapshotRequest& request) {
     rows.push_back({snapshot.name, jsonTime(created).substr(0, 19).replace(10, 1, " "), state});
   }
   if (request.json)
-    std::puts(jsonBlock(all).c_str());
+    printJson(all);
   else if (byTime.empty())
     std::puts("There are no snapshots.");
   else
@@ -74,7 +73,7 @@ void runSnapshotDiff(const Folder& directory, const SnapshotRequest& request) {
                        : kind == Difference::kRemoved ? "removed"
                                                       : "modified";
     if (request.json)
-      std::puts(jsonLine({{"change", word}, {"path", path}}).c_str());
+      printJsonLine({{"change", word}, {"path", path}});
     else
       std::printf("%c %s\n", static_cast<char>(kind), listedName(path).c_str());
   });

@@ -168,7 +168,7 @@ int runCheck(int argc, char** argv) {
         bool silent = !status.error.empty() && !kinds.mdts && !kinds.mgts;
         return silent ? unreachable(kCheck.name, mount, status) : code;
       });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

@@ -130,7 +130,7 @@ int runDf(int argc, char** argv) {
       std::fputs(formatDf(status, mount.point, options).c_str(), stdout);
     return 0;
   });
-  if (request.json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (request.json) printJson(all);
   return result;
 }
 

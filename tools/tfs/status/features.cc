@@ -121,7 +121,7 @@ int runFeatures(int argc, char** argv) {
     else
       printFeatures(point, features);
   }
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

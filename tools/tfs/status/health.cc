@@ -106,7 +106,7 @@ int runHealth(int argc, char** argv) {
       printReport(mount, report);
     return 0;
   });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return error != 0 ? error : worst;
 }
 

@@ -62,7 +62,7 @@ class Looks {
     if (request_.json) {
       auto json = statsJson(shown);
       json[kind] = name;
-      std::printf("%s\n", jsonLine(json).c_str());
+      printJsonLine(json);
     } else {
       std::fputs(statsTable(name, shown).c_str(), stdout);
     }

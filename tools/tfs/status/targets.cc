@@ -47,7 +47,7 @@ int listTargets(const Command& command, const char* kind, int argc, char** argv)
           all.push_back(targetJson(status, kind, target));
         return 0;
       });
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   return result;
 }
 

@@ -28,7 +28,7 @@ int readHeat(const std::string& path, Fields& fields) {
     const char* why = std::strerror(error);
     if (error == ENODATA) why = "only regular files have heat, and only with a current MDS";
     if (error == EOPNOTSUPP) why = "not on a trainfs mount, or its client is too old to track heat";
-    return failure(kHeatGet.name, printable(path) + ": " + why, error);
+    return failure(kHeatGet.name, path + ": " + why, error);
   }
   std::istringstream lines(std::string(value.data(), length));
   for (std::string key, text; std::getline(lines, key, '=') && std::getline(lines, text);)
@@ -72,7 +72,7 @@ int runHeatGet(int argc, char** argv) {
         std::printf("%s: %s\n", key.c_str(), text.c_str());
     }
   }
-  if (json) std::printf("%s\n", jsonBlock(all).c_str());
+  if (json) printJson(all);
   if (untracked)
     warning(kHeatGet.name,
             "reads are not being counted; at feature level 5 (see `tfs upgrade`), root can run "

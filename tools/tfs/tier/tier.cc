@@ -6,7 +6,6 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/output/json_text.h"
-#include "admin/output/plain_text.h"
 #include "admin/services/tier_client.h"
 #include "base/small_file.h"
 #include "tfs/access/sources.h"
@@ -52,8 +51,7 @@ int loadInto(const Mount* mount, const std::string& path, const std::string& con
   const auto parsed =
       tiering::parseRuleFile(path, content, mount != nullptr ? &status.config.pools : nullptr);
   const std::string unchanged = check ? "" : "; the rules were not changed";
-  if (!parsed.error.empty())
-    return failure(kTierCommand, printable(parsed.error) + unchanged, EINVAL);
+  if (!parsed.error.empty()) return failure(kTierCommand, parsed.error + unchanged, EINVAL);
   if (mount != nullptr) {
     warnOfMountPoints(parsed.file.rules, *mount);
     warnOfSmallPools(parsed.file.tiers, status);
@@ -71,7 +69,7 @@ int load(const TierWords& words, bool check) {
   if (words.empty()) return usageError(kTierCommand, "a rule file must be specified");
   std::string content;
   if (auto error = readSmallFile(words[0], tiering::kRuleFileBytesMax, content); !error.empty())
-    return failure(kTierCommand, printable(error), EINVAL);
+    return failure(kTierCommand, error, EINVAL);
   const TierWords places(words.begin() + 1, words.end());
   if (check && places.empty() && trainfsMounts().empty())
     return loadInto(nullptr, words[0], content, true);
@@ -114,7 +112,7 @@ int showTierRules(const Mount& mount, bool json) {
   if (!rules) return failure(kTierCommand, "the stored rules need a newer tfs", EPROTO);
   const tiering::RuleFile file{status.config.tiers, *rules};
   if (json)
-    std::printf("%s\n", jsonBlock(rulesJson(file)).c_str());
+    printJson(rulesJson(file));
   else if (file.tiers.empty())
     std::printf("# %s\n", kNoTiers);
   else
@@ -129,8 +127,7 @@ int pin(TierWords words) {
     std::rotate(words.begin(), words.end() - 1, words.end());
   const auto tier = tiering::parseTier(words.front());
   if (!tier)
-    return usageError(kTierCommand,
-                      "invalid tier '" + printable(words.front()) + "': use hot, warm or cold");
+    return usageError(kTierCommand, "invalid tier '" + words.front() + "': use hot, warm or cold");
   return pinTrees({words.begin() + 1, words.end()}, tier);
 }
 

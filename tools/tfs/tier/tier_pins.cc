@@ -10,7 +10,6 @@
 #include <cstring>
 #include <filesystem>
 
-#include "admin/output/plain_text.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command.h"
 #include "tfs/tier/tier_commands.h"
@@ -35,7 +34,7 @@ class TreePinner {
 
  private:
   void complain(const std::string& path, int error) {
-    const int code = failure(kTierCommand, printable(path) + ": " + std::strerror(error), error);
+    const int code = failure(kTierCommand, path + ": " + std::strerror(error), error);
     if (result_ == 0) result_ = code;
   }
 
@@ -110,9 +109,8 @@ int pinTrees(const std::vector<std::string>& paths, std::optional<Tier> tier) {
       checkedMount = mount.point;
       return TreePinner(tier).run(path);
     };
-    const int code =
-        error ? failure(kTierCommand, printable(given) + ": " + error.message(), error.value())
-              : forEachMount(kTierCommand, {path}, pinOne);
+    const int code = error ? failure(kTierCommand, given + ": " + error.message(), error.value())
+                           : forEachMount(kTierCommand, {path}, pinOne);
     if (result == 0) result = code;
   }
   return result;

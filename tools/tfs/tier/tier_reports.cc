@@ -137,7 +137,7 @@ int showTierStatus(const Mount& mount, bool asJson) {
     if (const int code = reportError(kTier, surveyTiers(mount, overview))) return code;
   const auto manager = status.config.tiers.empty() ? ManagerReply{} : askManager(mount);
   if (asJson) {
-    std::printf("%s\n", jsonBlock(tierStatusJson(status, overview, manager.status)).c_str());
+    printJson(tierStatusJson(status, overview, manager.status));
     return 0;
   }
   if (status.config.tiers.empty()) return std::printf("%s\n", kNoTiers), 0;
