@@ -147,8 +147,7 @@ int runChangelog(int argc, char** argv) {
 int runRegister(int argc, char** argv) {
   std::string name;
   bool nameOnly = false, json = false;
-  const OptionTable table = {
-      {"user", 'u', name}, {"nameonly", 'n', nameOnly}, {"json", 0, json}};
+  const OptionTable table = {{"user", 'u', name}, {"nameonly", 'n', nameOnly}, {"json", 0, json}};
   auto [exitStatus, words] = readCommandLine(kChangelogRegister, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (words.size() != 1)

@@ -130,7 +130,8 @@ int checkAllMdts(const Mount& mount, bool repair, nlohmann::json* all) {
     return failure(kFsck.name, mount.source + ": " + error, errnoOfFailure(error));
   }
   const int unrepaired = repair ? repairAll(mdts, all) : 0;
-  const int code = firstErrorOf(mdts, [&](auto& mdt) { return checkMdt(mdt, mdts.size() > 1, all); });
+  const int code =
+      firstErrorOf(mdts, [&](auto& mdt) { return checkMdt(mdt, mdts.size() > 1, all); });
   return unrepaired != 0 ? unrepaired : code;
 }
 

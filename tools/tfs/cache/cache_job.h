@@ -32,7 +32,6 @@ struct CacheTotals {
 
 CacheTotals runCacheJob(const CacheJob& job);
 
-// Sets the threads from the value of --threads. Returns what is wrong, or an empty string.
 // The options of both tfs cache and tfs warmup.
 OptionTable cacheJobOptions(CacheJob& job, bool& json);
 // The one-line result of a warm-up.

@@ -74,12 +74,14 @@ int printFid(const std::string& path, const PathRequest& request, bool several,
 
 int runPath2fid(int argc, char** argv) {
   PathRequest request;
-  auto [exitStatus, paths] = readCommandLine(kPath2fid, argc, argv, {{"parents", 'p', request.parents}, {"json", 0, request.json}});
+  auto [exitStatus, paths] = readCommandLine(
+      kPath2fid, argc, argv, {{"parents", 'p', request.parents}, {"json", 0, request.json}});
   if (exitStatus) return *exitStatus;
   if (paths.empty()) return usageError(kPath2fid.name, "PATH must be specified");
   request.mounts = trainfsMounts();
   nlohmann::json all = nlohmann::json::array();
-  const int result = firstErrorOf(paths, [&](auto& path) { return printFid(path, request, paths.size() > 1, all); });
+  const int result = firstErrorOf(
+      paths, [&](auto& path) { return printFid(path, request, paths.size() > 1, all); });
   if (request.json) printJson(all);
   return result;
 }
@@ -162,7 +164,10 @@ int findMounts(const std::string& where, std::vector<Mount>& chosen) {
 
 int runFid2path(int argc, char** argv) {
   FidRequest request;
-  const OptionTable table = {{"print-fid", 'f', request.printFid}, {"name", 'n', request.nameOnly}, {"print0", '0', request.nul}, {"json", 0, request.json}};
+  const OptionTable table = {{"print-fid", 'f', request.printFid},
+                             {"name", 'n', request.nameOnly},
+                             {"print0", '0', request.nul},
+                             {"json", 0, request.json}};
   auto [exitStatus, words] = readCommandLine(kFid2path, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (words.size() < 2) return usageError(kFid2path.name, "a mount and a FID must be specified");

@@ -22,8 +22,7 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr KeyOption kAuthOptions[] = {
-    {"key-dir"}, {"force", no_argument, 'f'}, {"json", no_argument}};
+const KeyOptions kAuthOptions = {.flags = {"force", "json"}, .withValue = {"key-dir"}};
 
 void printUnknown(const AuthSurvey& survey) {
   printSection("unreachable", survey.unreachable());

@@ -17,20 +17,9 @@
 namespace trainfs::tfs {
 namespace {
 
-constexpr KeyOption kKeyOptions[] = {{"role"},
-                                     {"path"},
-                                     {"read-only", no_argument},
-                                     {"root-squash", no_argument},
-                                     {"uid"},
-                                     {"gid"},
-                                     {"groups"},
-                                     {"expires"},
-                                     {"grace"},
-                                     {"authority", no_argument},
-                                     {"finish", no_argument},
-                                     {"output", required_argument, 'o'},
-                                     {"force", no_argument, 'f'},
-                                     {"json", no_argument}};
+const KeyOptions kKeyOptions = {
+    .flags = {"read-only", "root-squash", "authority", "finish", "force", "json"},
+    .withValue = {"role", "path", "uid", "gid", "groups", "expires", "grace", "output"}};
 
 nlohmann::json keyTimeJson(int64_t seconds) {
   return seconds == 0 ? nlohmann::json() : nlohmann::json(formatKeyTime(seconds));

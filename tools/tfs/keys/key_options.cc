@@ -54,18 +54,19 @@ Mount KeyArguments::fileSystem(size_t skipped) const {
   return chosen;
 }
 
-int runKeyVerb(const Command& command, std::span<const KeyOption> options,
-               std::span<const KeyVerb> verbs, int argc, char** argv) {
+int runKeyVerb(const Command& command, const KeyOptions& options, std::span<const KeyVerb> verbs,
+               int argc, char** argv) {
   KeyArguments arguments{.command = command.name};
   OptionTable table;
-  for (const KeyOption& each : options) {
-    const auto take = [&arguments, each](const char* value) {
-      const bool isFlag = each.argument == no_argument;
+  for (const std::string& name : options.flags)
+    table.emplace_back(name.c_str(), name == "force" ? 'f' : 0,
+                       [&arguments, name] { arguments.options.emplace(name, ""); });
+  for (const std::string& name : options.withValue) {
+    const auto take = [&arguments, name](const char* value) {
       // The second --path or --uid would silently replace the first.
-      const bool isNew = arguments.options.emplace(each.name, isFlag ? "" : value).second;
-      return isNew || isFlag ? "" : std::string("--") + each.name + " is given twice";
+      return arguments.options.emplace(name, value).second ? "" : "--" + name + " is given twice";
     };
-    table.emplace_back(each.name, each.letter, take, each.argument);
+    table.emplace_back(name.c_str(), name == "output" ? 'o' : 0, take);
   }
   auto [exitStatus, words] = readCommandLine(command, argc, argv, table);
   if (exitStatus) return *exitStatus;

@@ -36,14 +36,13 @@ struct KeyVerb {
   void (*run)(const KeyArguments&);  // throws AdminError or auth::Error
 };
 
-struct KeyOption {
-  const char* name;
-  int argument = required_argument;
-  char letter = 0;
+// The long names of the options of a command. --force is also -f, and --output is also -o.
+struct KeyOptions {
+  std::vector<std::string> flags, withValue;
 };
 
 // Returns the exit status.
-int runKeyVerb(const Command& command, std::span<const KeyOption> options,
-               std::span<const KeyVerb> verbs, int argc, char** argv);
+int runKeyVerb(const Command& command, const KeyOptions& options, std::span<const KeyVerb> verbs,
+               int argc, char** argv);
 
 }  // namespace trainfs::tfs

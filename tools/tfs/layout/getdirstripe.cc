@@ -90,7 +90,12 @@ int showDirStripes(const std::string& path, const std::string& from, const DirSt
 int runGetdirstripe(int argc, char** argv) {
   DirStripeFields wanted;
   bool json = false;
-  const OptionTable table = {{"mdt-index mdt", "mi", wanted.index}, {"mdt-count", "cT", wanted.count}, {"mdt-hash", 'H', wanted.hash}, {"recursive", 'r', wanted.recursive}, {"yaml", 'y', wanted.yaml}, {"json", 0, json}};
+  const OptionTable table = {{"mdt-index mdt", "mi", wanted.index},
+                             {"mdt-count", "cT", wanted.count},
+                             {"mdt-hash", 'H', wanted.hash},
+                             {"recursive", 'r', wanted.recursive},
+                             {"yaml", 'y', wanted.yaml},
+                             {"json", 0, json}};
   auto [exitStatus, paths] = readCommandLine(kGetdirstripe, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (paths.empty()) return usageError(kGetdirstripe.name, "DIRECTORY must be specified");

@@ -65,12 +65,10 @@ int runMigrate(int argc, char** argv) {
   const auto where = [&request](char letter) {
     return [&request, letter](const char* value) { return request.where.take(letter, value); };
   };
-  const OptionTable table = {{"mdt-index mdt", 'm', where('m')},
-                             {"mdt-count", 'c', where('c')},
-                             {"mdt-hash", 'H', where('H')},
-                             {"verbose", 'v', request.verbose},
-                             {"directory", 'd', request.alone},
-                             {"", "SEiopLN", refusal(kOnlyDirectories), no_argument}};
+  const OptionTable table = {
+      {"mdt-index mdt", 'm', where('m')}, {"mdt-count", 'c', where('c')},
+      {"mdt-hash", 'H', where('H')},      {"verbose", 'v', request.verbose},
+      {"directory", 'd', request.alone},  {"", "SEiopLN", refusal(kOnlyDirectories), no_argument}};
   const auto paths = request.parse(argc, argv, table);
   if (isLayoutOption(request.unknownLongOption)) request.error = kOnlyDirectories;
   if (const auto exitStatus = request.report(kMigrate)) return *exitStatus;

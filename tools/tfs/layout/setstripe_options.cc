@@ -208,24 +208,24 @@ OptionTable SetstripeParser::options() {
     return "option '" + typed + "' is not supported: a layout is set as a whole";
   };
   return {{"stripe-count stripe_count count", 'c', with(&SetstripeParser::takeCount)},
-      {"stripe-size stripe_size size", "Ss", with(&SetstripeParser::takeSize)},
-      {"stripe-index stripe_index index", 'i', with(&SetstripeParser::takeIndex)},
-      {"ost ost-list ost_list", 'o', with(&SetstripeParser::takeOsts)},
-      {"pool", 'p', with(&SetstripeParser::takePool)},
-      {"component-end comp-end", 'E', with(&SetstripeParser::takeEnd)},
-      {"layout", 'L', with(&SetstripeParser::takePattern)},
-      {"delete", 'd', request_.remove},
-      {"copy", 0, into(request_.copyFrom, "option '--copy' needs a path")},
-      {"yaml", 'y', into(request_.yamlFrom, "option '--yaml' needs a file")},
-      {"mode", 0, with(&SetstripeParser::takeMode)},
-      {"copies", 0, with(&SetstripeParser::takeCopies)},
-      {"mirror-count", 'N', with(&SetstripeParser::takeMirror), kOptionalNumber},
-      {"overstripe-count", 'C',
-       refusal("overstriping (-C) is not supported: a file has one stripe per OST")},
-      {"extension-size ext-size", 'z', refusal("extension components (-z) are not supported")},
-      {"", 'I', refusal("option -I is not supported: components of a file cannot be changed")},
-      {"component-add comp-add component-del comp-del component-set comp-set", 0, refuseChange,
-       no_argument}};
+          {"stripe-size stripe_size size", "Ss", with(&SetstripeParser::takeSize)},
+          {"stripe-index stripe_index index", 'i', with(&SetstripeParser::takeIndex)},
+          {"ost ost-list ost_list", 'o', with(&SetstripeParser::takeOsts)},
+          {"pool", 'p', with(&SetstripeParser::takePool)},
+          {"component-end comp-end", 'E', with(&SetstripeParser::takeEnd)},
+          {"layout", 'L', with(&SetstripeParser::takePattern)},
+          {"delete", 'd', request_.remove},
+          {"copy", 0, into(request_.copyFrom, "option '--copy' needs a path")},
+          {"yaml", 'y', into(request_.yamlFrom, "option '--yaml' needs a file")},
+          {"mode", 0, with(&SetstripeParser::takeMode)},
+          {"copies", 0, with(&SetstripeParser::takeCopies)},
+          {"mirror-count", 'N', with(&SetstripeParser::takeMirror), kOptionalNumber},
+          {"overstripe-count", 'C',
+           refusal("overstriping (-C) is not supported: a file has one stripe per OST")},
+          {"extension-size ext-size", 'z', refusal("extension components (-z) are not supported")},
+          {"", 'I', refusal("option -I is not supported: components of a file cannot be changed")},
+          {"component-add comp-add component-del comp-del component-set comp-set", 0, refuseChange,
+           no_argument}};
 }
 
 // Turns the options since the last -E into a component. As in lfs, the next one inherits stripe

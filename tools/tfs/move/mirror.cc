@@ -20,10 +20,6 @@ namespace {
 constexpr const char* kNoMirrorIds =
     "the copies of a file have no IDs, components or pools of their own, so none can be chosen";
 
-int mirrorUsageError(const std::string& what) {
-  return usageError(kMirror.name, what);
-}
-
 // The options of extend, split and delete.
 struct CopiesRequest {
   Migration migration;
@@ -69,10 +65,10 @@ int changeCopies(std::string_view verb, int argc, char** argv) {
   auto [exitStatus, paths] = readCommandLine(kMirror, argc, argv, request.options());
   if (exitStatus) return *exitStatus;
   if (!request.adds && !request.destroys)
-    return mirrorUsageError("a copy cannot become a file of its own; add -d to remove it");
+    return usageError(kMirror.name, "a copy cannot become a file of its own; add -d to remove it");
   Migration& migration = request.migration;
   migration.paths = std::move(paths);
-  if (migration.paths.empty()) return mirrorUsageError("FILE must be specified");
+  if (migration.paths.empty()) return usageError(kMirror.name, "FILE must be specified");
   // After an interruption, a second run would change some files of a tree twice.
   for (const std::string& path : migration.paths)
     if (struct stat status{}; stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode))
@@ -115,7 +111,7 @@ int checkCopiesOfFiles(bool verifies, int argc, char** argv) {
       readCommandLine(kMirror, argc, argv, replicaCheckOptions(verifies, check));
   if (exitStatus) return *exitStatus;
   check.paths = std::move(paths);
-  if (check.paths.empty()) return mirrorUsageError("PATH must be specified");
+  if (check.paths.empty()) return usageError(kMirror.name, "PATH must be specified");
   return verifies ? verifyReplicas(check) : awaitReplicas(check);
 }
 
@@ -134,8 +130,8 @@ int runMirror(int argc, char** argv) {
                        " is not supported: every write goes to all copies; 'tfs mirror verify' "
                        "compares them",
                    kExitUsage);
-  return mirrorUsageError((verb.empty() ? "" : "unknown command '" + verb + "'; ") +
-                          "expected create, extend, split, delete, verify or resync");
+  return usageError(kMirror.name, (verb.empty() ? "" : "unknown command '" + verb + "'; ") +
+                                      "expected create, extend, split, delete, verify or resync");
 }
 
 constexpr const char* kMirrorHelp = R"(Usage: tfs mirror extend [-N COUNT] [OPTION]... FILE...

@@ -73,9 +73,9 @@ OptionTable setquotaOptions(SetquotaRequest& request) {
       {"inode-hardlimit", 'I', into(takeInodes, inodes.hard)},
       {"delete", 0, [&] { bytes.soft = bytes.hard = inodes.soft = inodes.hard = 0; }}};
   OptionTable table = request.times ? graces : limits;
-  table.insert(table.end(), {owner("user", 'u', QuotaKind::kUser),
-                             owner("group", 'g', QuotaKind::kGroup),
-                             owner("projid", 'p', QuotaKind::kProject)});
+  table.insert(table.end(),
+               {owner("user", 'u', QuotaKind::kUser), owner("group", 'g', QuotaKind::kGroup),
+                owner("projid", 'p', QuotaKind::kProject)});
   return table;
 }
 
