@@ -6,11 +6,11 @@
 #include <ctime>
 #include <fstream>
 
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/cluster.h"
-#include "admin/cluster/mds_connection.h"
+#include "admin/health/clock_health.h"
 #include "backup/engine/backup_source.h"
 #include "backup/store_dump.h"
-#include "admin/health/clock_health.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -24,16 +24,14 @@ std::string_view viewOf(capnp::Data::Reader data) {
 }
 
 void askForCheckpoint(const Mount& mdt, const std::function<int(MdsConnection&)>& question) {
-  int error = 0;
-  const auto failed = askServers(
-      mdt, [&](MdsConnection& mds, const MdsAddress& /*at*/) { error = question(mds); },
-      AskAs::kRoot);
-  if (error == EOPNOTSUPP)
-    throw Failure(error, "checkpoints need feature level 7; run `tfs upgrade`");
-  if (error != 0 || !failed.empty())
-    throw Failure(
-        error != 0 ? error : errnoOfFailure(failed),
-        fmt::format("cannot copy MDT {}: {}", mdt.mdt, error != 0 ? std::strerror(error) : failed));
+  const AdminError error = callLeader(mdt, [&](MdsConnection& mds) {
+    const int code = question(mds);
+    return AdminError(code, std::strerror(code));
+  });
+  if (error.code == EOPNOTSUPP)
+    throw Failure(error.code, "checkpoints need feature level 7; run `tfs upgrade`");
+  const std::string& why = error.reasons.empty() ? error.message : error.reasons;
+  if (error) throw Failure(error.code, fmt::format("cannot copy MDT {}: {}", mdt.mdt, why));
 }
 
 class Checkpoint final : public BackupSource {
