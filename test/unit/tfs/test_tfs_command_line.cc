@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/command_line.h"
+#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 namespace {

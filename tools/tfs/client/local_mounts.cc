@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <fstream>
 #include <nlohmann/json.hpp>
 #include <sstream>
 
@@ -109,19 +108,10 @@ std::vector<LocalMount> chooseMounts(const std::vector<LocalMount>& all,
 
 }  // namespace
 
-std::vector<LocalMount> groupMountinfo(const std::string& text) {
+std::vector<LocalMount> groupMounts(const std::vector<MountLine>& lines) {
   std::vector<std::pair<dev_t, Mount>> points;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    // Line by line, because parseMountinfo() drops a mount that another one hides.
-    const auto parsed = parseMountinfo(line);
-    std::istringstream words(line);
-    std::string id, parent;
-    unsigned high = 0, low = 0;
-    char colon = 0;
-    if (!parsed.empty() && words >> id >> parent >> high >> colon >> low)
-      points.emplace_back(makedev(high, low), parsed.front());
-  }
+  for (const MountLine& line : lines)  // One by one, to keep a mount that another one hides.
+    for (const Mount& mount : trainfsMounts({line})) points.emplace_back(line.device, mount);
   std::vector<LocalMount> mounts;
   for (const bool whole : {true, false})
     for (const auto& [device, point] : points) {
@@ -165,16 +155,14 @@ json outcomeOf(const char* outcome, const std::string& reason) {
 
 json visitClients(const std::vector<std::string>& paths, seconds timeout,
                   const ClientVisit& visit) {
-  std::ostringstream mountinfo;
-  const std::ifstream file("/proc/self/mountinfo");
+  const auto lines = readMountLines();
   json results = json::array();
-  if (!file) {
+  if (lines.empty()) {
     results.push_back(outcomeOf("failed", "cannot list the mounts; is /proc mounted?"));
-    results.back().update({{"mounted_on", "/proc/self/mountinfo"}, {"source", nullptr}});
+    results.back().update({{"mounted_on", kMountinfoPath}, {"source", nullptr}});
     return results;
   }
-  mountinfo << file.rdbuf();
-  auto mounts = groupMountinfo(mountinfo.str());
+  auto mounts = groupMounts(lines);
   if (!paths.empty()) mounts = chooseMounts(mounts, paths, timeout, results);
   std::vector<IsolatedJob> jobs;
   for (const LocalMount& mount : mounts)

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "admin/mounts/mount_attributes.h"
+#include "base/mountinfo.h"
 #include "tfs/client/isolated_jobs.h"
 
 namespace trainfs::tfs {
@@ -24,7 +25,7 @@ struct LocalMount {
 };
 
 // One per client. Mount points that show the client's whole tree come before those of its parts.
-std::vector<LocalMount> groupMountinfo(const std::string& text);
+std::vector<LocalMount> groupMounts(const std::vector<MountLine>& lines);
 
 // A client that has replied.
 struct ReachedClient {
