@@ -90,6 +90,7 @@ def main():
     if args.steps < 10 or args.corpus_mb < LEAST_MIB:
         sys.exit(f"quickstart: --steps must be at least 10 and --corpus-mb at least {LEAST_MIB}")
 
+    print("The first run takes about 10 minutes on two cores, most of it for the build.")
     step("Installing missing dependencies and building")
     run("env", "TARGETS=cluster_programs", os.path.join(TOOLS, "build"))
     step("Starting a cluster: 1 MDS, 4 OSTs, mounted at " + args.mount)

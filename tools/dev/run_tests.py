@@ -359,6 +359,8 @@ def main():
         sys.exit("test: must run as root, because the tests mount file systems")
     if args.long:
         os.environ.update(LONG_FORMS)
+    if not (args.only or args.kernel or args.long):
+        print("On two cores, this takes " + ("several hours." if args.full else "about 15 minutes, or 25 with the first build."))
     seed = os.environ.setdefault("TRAINFS_SEED", str(random.randrange(2, 1 << 30)) if args.full else FAST_RUN_SEED)
     print(f"replay this run with TRAINFS_SEED={seed}", flush=True)
     os.environ["TRAINFS_FORM"] = "full" if args.full else "short"
