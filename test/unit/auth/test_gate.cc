@@ -15,15 +15,14 @@
 #include "lib/cpp/eventually.h"
 #include "lib/cpp/seed.h"
 
-using namespace trainfs;
+namespace trainfs::gate_test {
+
 using namespace trainfs::auth;
 using namespace trainfs::test;
 using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 using Step = Handshake::Step;
 using Stream = kj::Own<kj::AsyncIoStream>;
-
-namespace {
 
 const std::string kBusy{"\x15\x03\x03\x00\x02\x02\x50", 7};
 
@@ -86,8 +85,6 @@ Stream wrap(kj::AsyncIoContext& io, const Descriptor& socket) {
   return io.lowLevelProvider->wrapSocketFd(dup(*socket),
                                            kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP);
 }
-
-}  // namespace
 
 TEST_CASE("the gate admits a key, and a plain connection only while the policy allows it") {
   Server server({.refusalForPlain = "no key", .timeout = 60s});
@@ -285,3 +282,5 @@ TEST_CASE("a thread runs few handshakes at once, and a hung server delays none f
     if (round == 1) CHECK(eventually([&] { return io.waitScope.poll(), dials == 49; }, 20s));
   }
 }
+
+}  // namespace trainfs::gate_test

@@ -12,14 +12,13 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
 
-using namespace trainfs;
+namespace trainfs::handshake_test {
+
 using namespace trainfs::auth;
 using namespace trainfs::test;
 using Catch::Matchers::ContainsSubstring;
 using Step = Handshake::Step;
 using Bytes = std::vector<std::byte>;
-
-namespace {
 
 bool meet(const Issuer& client, const Issuer& server) {
   Meeting meeting(client.keyring(clientKey()), server.keyring(serverKey()));
@@ -74,8 +73,6 @@ void relay(int from, int to) {
   const ssize_t count = recv(from, bytes.data(), bytes.size(), MSG_DONTWAIT);
   if (count > 0) REQUIRE(send(to, bytes.data(), count, 0) == count);
 }
-
-}  // namespace
 
 TEST_CASE("both ends learn the other's key, even the largest, and leave no byte behind") {
   const Issuer old, issuer = old.successor();
@@ -361,3 +358,5 @@ TEST_CASE("the key for the kernel is that of the example in RFC 8448, section 3"
   CHECK(equals(key.iv, "dd83549aadf1e984"));
   CHECK(equals(key.rec_seq, "0000000000000001"));
 }
+
+}  // namespace trainfs::handshake_test

@@ -11,14 +11,13 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
 
-using namespace trainfs;
+namespace trainfs::keys_test {
+
 using namespace trainfs::auth;
 using namespace trainfs::test;
 using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 using Use = Keyring::Use;
-
-namespace {
 
 KeyInfo restrictedKey() {
   KeyInfo key = clientKey();
@@ -42,8 +41,6 @@ struct KeyDirectory : TempDir {
     saveKeyFile(*this / name, text, IfExists::kReplace);
   }
 };
-
-}  // namespace
 
 TEST_CASE("KeyInfo and Policy survive their encodings, and no prefix or extension decodes") {
   const auto key = encodeKeyInfo(restrictedKey());
@@ -246,3 +243,5 @@ TEST_CASE("a keyring allows plain connections only when it is safe") {
   CHECK(mdt0.policyVersion() == 10);
   CHECK_FALSE(mdt0.allowsPlain());
 }
+
+}  // namespace trainfs::keys_test

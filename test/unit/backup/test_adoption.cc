@@ -2,11 +2,10 @@
 
 #include "mds/cluster/chains/adoption.h"
 
-using namespace trainfs;
+namespace trainfs::adoption_test {
+
 using namespace trainfs::mds::chains;
 using namespace std::chrono_literals;
-
-namespace {
 
 ChainRow rowOn(std::vector<uint32_t> osts, uint32_t epoch, uint32_t number = 0) {
   ChainRow row{.id = replicatedChain(3, number), .epoch = epoch, .verifier = 5};
@@ -31,8 +30,6 @@ struct Recovered {
     return due.empty() ? std::vector<uint32_t>() : due[0].path();
   }
 };
-
-}  // namespace
 
 TEST_CASE_METHOD(Recovered, "a stale member alone does not revive a chain") {
   report(0, {rowOn({0, 1, 2}, 1)});
@@ -77,3 +74,5 @@ TEST_CASE("an MDT that was not recovered adopts nothing") {
   for (const uint32_t ost : {0, 1, 2}) adoption.report(ost, {rowOn({0, 1, 2}, 1)}, table, 0s);
   CHECK(adoption.takeDue(table, 100s).empty());
 }
+
+}  // namespace trainfs::adoption_test

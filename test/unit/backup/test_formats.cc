@@ -4,10 +4,10 @@
 #include "backup/manifest.h"
 #include "backup/store_dump.h"
 
+namespace trainfs::formats_test {
+
 using namespace trainfs::backup;
 using namespace std::string_literals;
-
-namespace {
 
 size_t recordsIn(const std::string& dump) {
   std::istringstream in(dump);
@@ -23,8 +23,6 @@ std::vector<ManifestEntry> entriesIn(const std::string& manifest) {
   readManifest(in, [&](ManifestEntry entry) { entries.push_back(std::move(entry)); });
   return entries;
 }
-
-}  // namespace
 
 TEST_CASE("a dump of version 1 is read, unless it is truncated or has a wrong bit") {
   const auto dump =
@@ -57,3 +55,5 @@ TEST_CASE("a manifest of version 1 is read and written") {
   for (const auto& path : {"../x"s, "/x"s, "a//b"s, ""s})
     CHECK_THROWS(entriesIn("trainfs manifest 1\0f 1 1 1 1 1 1\0"s + path + "\0\0"s));
 }
+
+}  // namespace trainfs::formats_test

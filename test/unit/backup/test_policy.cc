@@ -3,9 +3,9 @@
 #include "backup/policy.h"
 #include "backup/status.h"
 
-using namespace trainfs::backup;
+namespace trainfs::policy_test {
 
-namespace {
+using namespace trainfs::backup;
 
 const std::string kLeastPolicy =
     "source = '/mnt/'\n[destination.nas]\npath = '/nas'\n[destination.cloud]\nurl = 's3://b/p'\n";
@@ -14,8 +14,6 @@ std::string classOf(const Policy& policy, const std::string& path) {
   const auto* found = policy.classOf(path);
   return found == nullptr ? "excluded" : found->name;
 }
-
-}  // namespace
 
 TEST_CASE("the default classes need only a source and destinations") {
   const auto [policy, error] = parsePolicy(kLeastPolicy);
@@ -92,3 +90,5 @@ TEST_CASE("the status of a backup is stored in parameters") {
   CHECK((jobs[0].destination == "nas" && jobs[0].good == 1 && jobs[0].overdue == 3));
   CHECK_FALSE(checkStatusParameter(config, "backup.critical.good").empty());
 }
+
+}  // namespace trainfs::policy_test

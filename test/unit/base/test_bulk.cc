@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <cstring>
 #include <functional>
@@ -7,9 +8,7 @@
 #include "trainfs/protocol/bulk.h"
 #include "trainfs/protocol/object_id.h"
 
-namespace trainfs {
-
-namespace {
+namespace trainfs::bulk_test {
 
 // A frame under construction: what a sender has before it seals the head.
 struct Frame {
@@ -99,8 +98,6 @@ bool refused(const Damage& damage) {
   CAPTURE(damage.what, judgement);
   return judgement.find(damage.words) != std::string::npos;
 }
-
-}  // namespace
 
 TEST_CASE("pieces are cut at block borders of the object", "[bulk]") {
   CHECK(blockPieces(0, 0) == 0);
@@ -362,4 +359,4 @@ TEST_CASE("objects are spread over workers evenly, and always the same way", "[b
   for (int each : load) CHECK((each > 850 && each < 1150));
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::bulk_test

@@ -2,7 +2,7 @@
 
 #include "trainfs/base/codec.h"
 
-namespace trainfs {
+namespace trainfs::codec_test {
 
 TEST_CASE("records are read back as they were written, little-endian", "[codec]") {
   auto bytes =
@@ -42,4 +42,4 @@ TEST_CASE("a string longer than allowed, or than the record, is refused", "[code
   REQUIRE_FALSE(reader.ok());
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::codec_test

@@ -9,9 +9,7 @@
 #include "trainfs/base/config.h"
 #include "trainfs/base/logging.h"
 
-namespace trainfs {
-
-namespace {
+namespace trainfs::config_test {
 
 // A program with one option of each kind, and its defaults.
 struct Program {
@@ -60,8 +58,6 @@ bool contains(const std::string& text, const std::string& part) {
   CHECK(text.find(part) != std::string::npos);
   return text.find(part) != std::string::npos;
 }
-
-}  // namespace
 
 TEST_CASE("without flags and file the defaults stand", "[config]") {
   Program program;
@@ -342,4 +338,4 @@ TEST_CASE("only the six levels start logging", "[config]") {
   }
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::config_test

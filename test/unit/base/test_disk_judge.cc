@@ -4,8 +4,7 @@
 
 #include "process/disk_judge.h"
 
-namespace trainfs {
-namespace {
+namespace trainfs::disk_judge_test {
 
 struct JudgedDisk {
   // `moving`: the direction in which the disk completes requests meanwhile.
@@ -54,5 +53,4 @@ TEST_CASE_METHOD(JudgedDisk, "a disk that keeps failing returns ever later", "[d
   }
 }
 
-}  // namespace
-}  // namespace trainfs
+}  // namespace trainfs::disk_judge_test

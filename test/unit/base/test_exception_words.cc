@@ -6,9 +6,9 @@
 
 #include "trainfs/base/exception_words.h"
 
-using trainfs::words;
+namespace trainfs::exception_words_test {
 
-namespace {
+using trainfs::words;
 
 std::string wordsOf(const std::function<void()>& fails) {
   try {
@@ -22,8 +22,6 @@ std::string wordsOf(const std::function<void()>& fails) {
 std::string wordsOf(kj::StringPtr description) {
   return words(kj::Exception(kj::Exception::Type::FAILED, "file", 1, kj::str(description)));
 }
-
-}  // namespace
 
 TEST_CASE("words leave out the program's text and keep what it was about") {
   std::string path = "/srv", host = "nohost", service;
@@ -46,3 +44,5 @@ TEST_CASE("words of peers and of timers") {
   CHECK(wordsOf("one (of two) may be served at a:7; both must not") ==
         "one (of two) may be served at a:7; both must not");
 }
+
+}  // namespace trainfs::exception_words_test

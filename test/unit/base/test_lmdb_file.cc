@@ -12,11 +12,10 @@
 #include "oss/store/object_index.h"
 #include "process/lmdb_file.h"
 
-using namespace trainfs;
+namespace trainfs::lmdb_file_test {
+
 using namespace trainfs::oss;
 namespace fs = std::filesystem;
-
-namespace {
 
 constexpr uint64_t kObjects = 400;
 constexpr unsigned kChildSeconds = 60;
@@ -82,8 +81,6 @@ int openInChild(const std::string& directory, std::string& said) {
   int status = await(child, out, said);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
-
-}  // namespace
 
 TEST_CASE("an index that is whole, or not there yet, is fine") {
   test::TempDir directory;
@@ -229,3 +226,5 @@ TEST_CASE("an index of a newer format is refused by name and left as it is") {
         "object index " + directory / "index" + " has format version 2, but only 1 is supported");
   CHECK(directory.read("index/data.mdb") == newer);
 }
+
+}  // namespace trainfs::lmdb_file_test

@@ -12,9 +12,7 @@
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/name_resolver.h"
 
-using namespace trainfs;
-
-namespace {
+namespace trainfs::name_resolver_test {
 
 // Names that start with "slow" hang until release().
 class FakeNameServer {
@@ -79,8 +77,6 @@ bool becomesTrue(const std::function<bool()>& condition) {
   return true;
 }
 
-}  // namespace
-
 TEST_CASE("a slow name has one lookup in flight and delays no other name") {
   NameFixture names;
   auto first = names.resolve("slow"), second = names.resolve("slow");
@@ -134,3 +130,5 @@ TEST_CASE("loopback hosts are recognized without a lookup") {
   for (const char* host : {"10.0.0.1", "0.0.0.0", "::", "::ffff:10.0.0.1", "localhost1", ""})
     CHECK(!isLoopbackHost(host));
 }
+
+}  // namespace trainfs::name_resolver_test

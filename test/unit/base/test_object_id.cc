@@ -4,9 +4,7 @@
 #include "lib/cpp/seed.h"
 #include "trainfs/protocol/object_id.h"
 
-namespace trainfs {
-
-namespace {
+namespace trainfs::object_id_test {
 
 ObjectId randomObject(test::Random& random) {
   return {.inode = {random.between(0, UINT64_MAX)},
@@ -14,8 +12,6 @@ ObjectId randomObject(test::Random& random) {
           .component = static_cast<uint8_t>(random.between(0, UINT8_MAX)),
           .stripe = static_cast<uint32_t>(random.between(0, (1u << 24) - 1))};
 }
-
-}  // namespace
 
 TEST_CASE("the encoded form of an object is big-endian, inode first", "[object_id]") {
   ObjectId id{.inode = {0x0001020304050607},
@@ -50,4 +46,4 @@ TEST_CASE("what is not exactly 32 lower-case hex digits names no object", "[obje
   REQUIRE_FALSE(parseObjectIdHex(upper));
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::object_id_test

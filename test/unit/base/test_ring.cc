@@ -12,9 +12,7 @@
 #include "trainfs/base/ring.h"
 #include "unit/base/ring_fixture.h"
 
-namespace trainfs {
-
-namespace {
+namespace trainfs::ring_test {
 
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
@@ -39,8 +37,6 @@ bool runUntil(Ring& ring, Done done) {
   while (!done() && steady_clock::now() < end) ring.run(milliseconds(100));
   return done();
 }
-
-}  // namespace
 
 TEST_CASE("a completion gets the result of its operation", "[ring]") {
   Ring ring(8, 0, test::eachIoBackend());
@@ -227,4 +223,4 @@ TEST_CASE("a ring of no entries is refused", "[ring]") {
   CHECK_THROWS_AS(Ring(0), std::system_error);
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::ring_test

@@ -24,9 +24,7 @@
 #include "trainfs/base/ring.h"
 #include "unit/base/ring_fixture.h"
 
-namespace trainfs {
-
-namespace {
+namespace trainfs::ring_operations_test {
 
 // A ring, and the results of the operations that a test starts on it.
 class RingProbe {
@@ -101,8 +99,6 @@ size_t threadsOfProcess() {
   return static_cast<size_t>(std::distance(std::filesystem::directory_iterator("/proc/self/task"),
                                            std::filesystem::directory_iterator()));
 }
-
-}  // namespace
 
 TEST_CASE("a receive waits for data, and a shutdown ends it", "[ring]") {
   RingProbe probe;
@@ -268,4 +264,4 @@ TEST_CASE("the epoll back end rejects what it does not implement", "[ring]") {
   }) == -EINVAL);
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::ring_operations_test

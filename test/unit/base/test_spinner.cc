@@ -2,10 +2,9 @@
 
 #include "trainfs/base/spinner.h"
 
-using namespace trainfs;
-using namespace std::chrono_literals;
+namespace trainfs::spinner_test {
 
-namespace {
+using namespace std::chrono_literals;
 
 struct Clock : std::chrono::steady_clock {
   static inline time_point present{1h};
@@ -29,8 +28,6 @@ Spun spin(Spinner<Clock>& spinner, Clock::duration gap, Clock::duration look = 2
   }
   return spun;
 }
-
-}  // namespace
 
 TEST_CASE("a thread does not sleep between requests that follow each other closely") {
   Spinner<Clock> spinner(100), off(0);
@@ -62,3 +59,5 @@ TEST_CASE("nobody spins between large transfers") {
   spinner.moved(1 << 20);
   CHECK(!spinner.begins());
 }
+
+}  // namespace trainfs::spinner_test

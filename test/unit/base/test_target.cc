@@ -7,9 +7,7 @@
 #include "trainfs/process/mgs_nodes.h"
 #include "trainfs/process/target.h"
 
-namespace trainfs {
-
-namespace {
+namespace trainfs::target_test {
 
 const char* kUuid = "0f8fad5b-d9cb-469f-a165-70867728950e";
 
@@ -58,8 +56,6 @@ std::string replaced(std::string text, const std::string& from, const std::strin
   REQUIRE(at != std::string::npos);
   return text.replace(at, from.size(), to);
 }
-
-}  // namespace
 
 TEST_CASE("targets have the names that Lustre gives them", "[target]") {
   CHECK(targetName(goodOst()) == "trainfs-OST0003");
@@ -200,4 +196,4 @@ TEST_CASE("a target is locked by one at a time, through a replacement of its fil
   CHECK(lockTarget(dir / "missing", elsewhere).find("No such file") != std::string::npos);
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::target_test

@@ -2,7 +2,8 @@
 
 #include "trainfs/base/timer.h"
 
-using namespace trainfs;
+namespace trainfs::timer_test {
+
 using namespace std::chrono_literals;
 
 TEST_CASE("a timer counts in buckets of powers of two") {
@@ -29,3 +30,5 @@ TEST_CASE("a timer tells the parts that are known, and no others") {
   appendTimer(text, "read", timer);
   CHECK(text == "timer read 2 0 18000 9000 4:2 queue:3000 disk:5000\n");
 }
+
+}  // namespace trainfs::timer_test

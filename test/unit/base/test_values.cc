@@ -3,7 +3,7 @@
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/values.h"
 
-namespace trainfs {
+namespace trainfs::values_test {
 
 TEST_CASE("booleans have four spellings in any letter case", "[values]") {
   for (const char* text : {"on", "YES", "True", "1"}) CHECK(parseBoolean(text) == true);
@@ -45,4 +45,4 @@ TEST_CASE("a listen address without a host means all addresses", "[values]") {
   CHECK_FALSE(parseListenAddress(":", 1, at));
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::values_test

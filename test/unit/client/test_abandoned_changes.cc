@@ -2,7 +2,7 @@
 
 #include "client/base/abandoned_changes.h"
 
-namespace trainfs::client {
+namespace trainfs::client::abandoned_changes_test {
 
 TEST_CASE("abandoned changes: only calls on the same entry or inode wait", "[client]") {
   using enum Subject::Part;
@@ -37,4 +37,4 @@ TEST_CASE("abandoned changes: a truncation holds up no lookup and no lock of ano
   CHECK_FALSE(abandoned.concerns({{kAttributes, kInode}, {kAnyMetadata}, {kData, InodeId{8}}}));
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::abandoned_changes_test

@@ -8,16 +8,13 @@
 
 #include "client/base/grant_table.h"
 
-using namespace trainfs;
-using namespace trainfs::client;
+namespace trainfs::grant_table_test {
 
-namespace {
+using namespace trainfs::client;
 
 constexpr InodeId kGrantedFile{77};
 constexpr auth::Grant kToRead = 0x100 | auth::kGrantRead;
 constexpr auth::Grant kToReadAndWrite = 0x200 | auth::kGrantRead | auth::kGrantWrite;
-
-}  // namespace
 
 TEST_CASE("only a pinned file keeps its grant after a chmod", "[client]") {
   GrantTable table;
@@ -81,3 +78,5 @@ TEST_CASE("fetches of one grant share a request and its result", "[client]") {
   CHECK(errors == std::vector{EACCES, EACCES, EIO, 0, 0});
   CHECK(table.find(kGrantedFile) == kToRead);
 }
+
+}  // namespace trainfs::grant_table_test

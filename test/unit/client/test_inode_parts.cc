@@ -5,8 +5,7 @@
 #include "client/cache/open_state.h"
 #include "client/cache/write_state.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::inode_parts_test {
 
 constexpr InodeId kPartsInode{7};
 
@@ -94,5 +93,4 @@ TEST_CASE("a failed write needs one fence, and its stray bytes outlive the inode
   CHECK(later.hasStrayBytes());
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::inode_parts_test

@@ -7,10 +7,9 @@
 
 #include "client/cache/inodes.h"
 
-using namespace trainfs;
-using namespace trainfs::client;
+namespace trainfs::inodes_test {
 
-namespace {
+using namespace trainfs::client;
 
 constexpr InodeId kFile{7};
 
@@ -42,8 +41,6 @@ void noteToldWriting(Inode& inode) {
   const MutexLock lock(inode.mutex);
   inode.open.raiseTo(OpenState::Told::kWriting);
 }
-
-}  // namespace
 
 TEST_CASE("an answer that a change has overtaken is not taken over", "[client]") {
   Inodes inodes;
@@ -411,3 +408,5 @@ TEST_CASE("a name that was fetched ahead does not take a component's chains away
   CHECK(inodes.take(*inode, early, asked).attributes.sizeBytes == 5);
   CHECK(inode->layout->components[0].instantiated());
 }
+
+}  // namespace trainfs::inodes_test

@@ -8,9 +8,9 @@
 
 #include "client/base/ordered_access.h"
 
-using namespace trainfs::client;
+namespace trainfs::ordered_access_test {
 
-namespace {
+using namespace trainfs::client;
 
 // Operations that note when they start and hold their pass until told to end.
 struct Steps {
@@ -35,8 +35,6 @@ struct Steps {
     passes[name] = std::move(pass);
   }
 };
-
-}  // namespace
 
 TEST_CASE("shared operations run together, an exclusive one alone, in the order of asking",
           "[client]") {
@@ -136,3 +134,5 @@ TEST_CASE("who is withdrawn leaves the line and what it holds, and stands in nob
   barrier.reset();
   CHECK(started == "Xb");
 }
+
+}  // namespace trainfs::ordered_access_test

@@ -5,6 +5,8 @@
 #include "client/base/gathering.h"
 #include "client/base/outstanding.h"
 
+namespace trainfs::outstanding_test {
+
 using trainfs::client::Outstanding;
 
 TEST_CASE("what comes after abandoned changes waits until the last of them is settled",
@@ -56,3 +58,5 @@ TEST_CASE("work is gathered only while more of it keeps coming") {
   CHECK(add());
   CHECK(done == 103);
 }
+
+}  // namespace trainfs::outstanding_test

@@ -3,9 +3,7 @@
 
 #include "client/cache/pending_writes.h"
 
-namespace trainfs::client {
-
-namespace {
+namespace trainfs::client::pending_writes_test {
 
 struct WritesFixture {
   using enum PendingWrites::Source;
@@ -29,8 +27,6 @@ struct WritesFixture {
     return parts;
   }
 };
-
-}  // namespace
 
 TEST_CASE_METHOD(WritesFixture,
                  "pending writes: write-back and writes of one range keep their order",
@@ -81,4 +77,4 @@ TEST_CASE_METHOD(WritesFixture,
   CHECK(started == std::vector{1, 2, 3});
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::pending_writes_test

@@ -6,6 +6,8 @@
 
 #include "client/base/places.h"
 
+namespace trainfs::places_test {
+
 using namespace trainfs::client;
 using namespace std::chrono_literals;
 
@@ -46,3 +48,5 @@ TEST_CASE("places: many threads never hold more than there are", "[client]") {
   for (auto& thread : threads) thread.join();
   CHECK(wrong == 0);
 }
+
+}  // namespace trainfs::places_test

@@ -2,6 +2,8 @@
 
 #include "client/base/statistics.h"
 
+namespace trainfs::statistics_test {
+
 using namespace trainfs::client;
 using namespace std::chrono_literals;
 
@@ -19,3 +21,5 @@ TEST_CASE("the text of the statistics names every kind of request") {
     CHECK(text.find("timer request." + std::string(name) + " ") != text.npos);
   }
 }
+
+}  // namespace trainfs::statistics_test

@@ -8,6 +8,8 @@
 
 #include "fuse_client/block_pool.h"
 
+namespace trainfs::block_pool_test {
+
 using namespace trainfs::client;
 
 TEST_CASE("blocks that another thread has left are used again, each by one, and not all are kept") {
@@ -29,3 +31,5 @@ TEST_CASE("blocks that another thread has left are used again, each by one, and 
   }
   CHECK(!keepBlock(nullptr));
 }
+
+}  // namespace trainfs::block_pool_test

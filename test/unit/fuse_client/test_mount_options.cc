@@ -8,16 +8,14 @@
 #include "fuse_client/mount/mount_options.h"
 #include "fuse_client/mount/remount.h"
 
-using namespace trainfs::client;
+namespace trainfs::mount_options_test {
 
-namespace {
+using namespace trainfs::client;
 
 std::optional<MountUsage> parse(std::vector<const char*> arguments, MountOptions& options) {
   arguments.insert(arguments.begin(), "trainfs-client");
   return parseMountOptions(static_cast<int>(arguments.size()), arguments.data(), options);
 }
-
-}  // namespace
 
 TEST_CASE("a source names hosts, ports and the file system", "[client]") {
   MountOptions options;
@@ -317,3 +315,5 @@ TEST_CASE("a remount sets and clears job_var", "[client]") {
   }
   CHECK(control.options(true).find("job_var") == std::string::npos);
 }
+
+}  // namespace trainfs::mount_options_test

@@ -7,8 +7,7 @@
 
 #include "client/options/option_table.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::option_table_test {
 
 // The tags of the paragraphs of mount.trainfs(8). The build copies the page next to this program.
 std::string entriesOfPage() {
@@ -58,5 +57,4 @@ TEST_CASE("the library has its own subset of the options, and its own ranges", "
   CHECK(setOption(OptionsOf::kMount, "readahead_kb", "1G", options).value_or("?").empty());
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::option_table_test

@@ -7,9 +7,7 @@
 #include "client/cache/pending_writes.h"
 #include "fuse_client/kernel/page_invalidator.h"
 
-namespace trainfs::client {
-
-namespace {
+namespace trainfs::client::page_invalidator_test {
 
 using namespace std::chrono_literals;
 
@@ -23,8 +21,6 @@ struct PagesFixture {
   const FileRange third{2 * page, page};
   const Ranges aroundThird{{0, 2 * page}, {3 * page, kAllPages.lengthBytes - (3 * page)}};
 };
-
-}  // namespace
 
 TEST_CASE_METHOD(PagesFixture, "pages: an invalidation skips a slow read, which is then repeated",
                  "[fuse]") {
@@ -119,4 +115,4 @@ TEST_CASE("pages: a thread that can block in the kernel runs no completion", "[f
   CHECK(completer.get_future().get() != notifier.get_future().get());
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::page_invalidator_test

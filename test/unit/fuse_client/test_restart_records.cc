@@ -16,8 +16,7 @@
 #include "lib/cpp/seed.h"
 #include "protocol/restart_control.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::restart_records_test {
 
 Descriptor memoryFileWith(const std::string& bytes) {
   Descriptor file(memfd_create("test", MFD_CLOEXEC));
@@ -330,5 +329,4 @@ TEST_CASE_METHOD(JournalFixture, "no mutation runs twice, and no request is left
   CHECK(replies() == expected);
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::restart_records_test

@@ -1,11 +1,10 @@
 #include "fuse_client/kernel/second_tries.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::second_tries_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 constexpr int kCaller = 17;
 
@@ -18,8 +17,6 @@ struct Fixture : FileFixture {
     return kept;
   }
 };
-
-}  // namespace
 
 TEST_CASE("what a caller finds after ESTALE is open until his next", "[client]") {
   Fixture f;
@@ -56,3 +53,5 @@ TEST_CASE("a second try is over after so many files", "[client]") {
   }
   CHECK(!f.tries.has(kCaller));
 }
+
+}  // namespace trainfs::second_tries_test

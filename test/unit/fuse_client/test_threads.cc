@@ -12,8 +12,7 @@
 #include "client/base/alarms.h"
 #include "client/base/thread_pool.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::threads_test {
 
 std::string nameOfThisThread() {
   std::array<char, 16> name{};
@@ -104,5 +103,4 @@ TEST_CASE("a pool can be destroyed while its work hangs", "[client]") {
   release.set_value();
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::threads_test

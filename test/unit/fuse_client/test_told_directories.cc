@@ -3,8 +3,7 @@
 
 #include "fuse_client/kernel/told_directories.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::told_directories_test {
 
 constexpr InodeId kDir{10}, kOther{11};
 
@@ -53,5 +52,4 @@ TEST_CASE("a mount point is still known as a directory after many others were lo
   CHECK_FALSE(told.isDirectory({kDir, "moved"}));
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::told_directories_test

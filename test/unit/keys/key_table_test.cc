@@ -9,8 +9,7 @@
 #include "mds/state/model/keys.h"
 #include "unit/mds/fixture.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::key_table_test {
 
 struct KeyStore : Fixture<MemStore> {
   KeyStore() {
@@ -57,8 +56,6 @@ struct KeyStore : Fixture<MemStore> {
     return store.snapshot()->get(keyRecordKey(key.id)).has_value();
   }
 };
-
-}  // namespace
 
 TEST_CASE("a repeated request for a key changes nothing") {
   KeyStore keys;
@@ -168,4 +165,4 @@ TEST_CASE("a changed record of a key or an authority is refused or read exactly"
   }
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::key_table_test

@@ -6,7 +6,7 @@
 #include "lib/cpp/seed.h"
 #include "tfs/keys/key_values.h"
 
-namespace trainfs::tfs {
+namespace trainfs::tfs::key_values_test {
 
 TEST_CASE("an expiry is a duration, a date or a time") {
   constexpr int64_t kNow = 1'800'000'000, kNoon = 1'896'091'200;  // 2030-01-31T12:00:00Z
@@ -59,4 +59,4 @@ TEST_CASE("the user of a key gets no group that was not asked for") {
   CHECK_THROWS_AS(parseKeyUser("7", {}, "1,,2"), AdminError);
 }
 
-}  // namespace trainfs::tfs
+}  // namespace trainfs::tfs::key_values_test

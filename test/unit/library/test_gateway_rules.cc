@@ -3,6 +3,8 @@
 #include "gateway/request.h"
 #include "gateway/users.h"
 
+namespace trainfs::gateway_rules_test {
+
 using namespace trainfs::gateway;
 
 TEST_CASE("a plus is a space only in the query", "[gateway]") {
@@ -30,3 +32,5 @@ TEST_CASE("networks contain their addresses in both notations", "[gateway]") {
   for (const char* invalid : {"", "host", "10.1/16", "10.1.0.0/", "10.1.0.0/33", "::/129"})
     CHECK_FALSE(Network::parse(invalid));
 }
+
+}  // namespace trainfs::gateway_rules_test

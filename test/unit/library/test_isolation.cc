@@ -17,10 +17,9 @@
 #include "library/base/task.h"
 #include "trainfs.h"
 
-using namespace trainfs;
-using namespace trainfs::library;
+namespace trainfs::isolation_test {
 
-namespace {
+using namespace trainfs::library;
 
 // Runs a function in a child process, and collects what it prints.
 class HostProcess {
@@ -77,8 +76,6 @@ bool survives(const std::function<void()>& bug, bool onLibraryThread) {
          socket(AF_INET, SOCK_STREAM, 0) < 0;
 }
 
-}  // namespace
-
 TEST_CASE("an internal error neither ends the host nor prints", "[library]") {
   const std::vector<std::function<void()>> bugs{
       [] { (void)*Result<int>(Errno(EIO)); }, [] { assert(getpid() == 0); },
@@ -110,3 +107,5 @@ TEST_CASE("a child closes the sockets of the library, and no other descriptor", 
   CHECK(close(kept) == 0);
   CHECK(close(reused) == 0);
 }
+
+}  // namespace trainfs::isolation_test

@@ -2,6 +2,8 @@
 
 #include "library/base/options.h"
 
+namespace trainfs::options_test {
+
 using namespace trainfs::library;
 
 TEST_CASE("options of the library take ordinary spellings", "[library]") {
@@ -29,3 +31,5 @@ TEST_CASE("an invalid option of the library is named", "[library]") {
   Options options;
   CHECK_FALSE(parseOptions("a:/fs/../other", "", options).empty());
 }
+
+}  // namespace trainfs::options_test

@@ -7,10 +7,10 @@
 #include "pack/files.h"
 #include "pack/plan.h"
 
+namespace trainfs::shard_plan_test {
+
 using namespace trainfs::tfs::pack;
 using trainfs::tfs::Failure;
-
-namespace {
 
 std::vector<SourceFile> randomSource(trainfs::test::Random& random) {
   const std::vector<std::string> pieces{"a", "b", "a.b/", "a/", "__x__/", "1"};
@@ -30,8 +30,6 @@ std::vector<SourceFile> randomSource(trainfs::test::Random& random) {
 uint64_t plainSize(const SourceFile& file) {
   return file.sizeBytes;
 }
-
-}  // namespace
 
 TEST_CASE("a plan has every file once, and every sample in one piece", "[pack]") {
   SEEDED(random);
@@ -79,3 +77,5 @@ TEST_CASE("a tar header holds a size of 8 GiB in base 256", "[pack]") {
   for (const size_t length : {100, 101, 511, 512})
     CHECK(tarHeader({.key = std::string(length, 'n')}).size() == tarHeaderBytes(length));
 }
+
+}  // namespace trainfs::shard_plan_test

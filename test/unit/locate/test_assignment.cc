@@ -7,8 +7,7 @@
 #include "lib/cpp/seed.h"
 #include "tfs/locate/assignment.h"
 
-namespace trainfs::tfs {
-namespace {
+namespace trainfs::tfs::assignment_test {
 
 struct Dataset {
   size_t shards = 0;
@@ -85,8 +84,6 @@ Dataset smallDataset(test::Random& random) {
           .bytesMost = random.chance(50) ? 2U : 100'000U};
 }
 
-}  // namespace
-
 TEST_CASE("an assignment is even, and as good as the best one that brute force finds") {
   SEEDED(random);
   for (int round = 0; round < 1000; ++round) {
@@ -156,4 +153,4 @@ TEST_CASE("the time to assign 100,000 shards to 1,000 nodes", "[.assignment_time
   }
 }
 
-}  // namespace trainfs::tfs
+}  // namespace trainfs::tfs::assignment_test

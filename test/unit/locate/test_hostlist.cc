@@ -8,8 +8,7 @@
 #include "lib/cpp/temp_dir.h"
 #include "tfs/locate/hostlist.h"
 
-namespace trainfs::tfs {
-namespace {
+namespace trainfs::tfs::hostlist_test {
 
 std::string spelledOut(const Hostlist& list) {
   std::string text;
@@ -27,8 +26,6 @@ bool isRefused(std::string_view text, const char* reason) {
   UNSCOPED_INFO(list.error);
   return list.hosts.empty() && list.error.find(reason) != std::string::npos;
 }
-
-}  // namespace
 
 TEST_CASE("a hostlist expands as in Slurm") {
   CHECK(expanded("gpu[01-03,7],login") == "gpu01 gpu02 gpu03 gpu7 login");
@@ -112,4 +109,4 @@ TEST_CASE("random text gives either an error, or distinct names that parse to th
   CHECK(accepted > 1000);
 }
 
-}  // namespace trainfs::tfs
+}  // namespace trainfs::tfs::hostlist_test

@@ -2,8 +2,7 @@
 
 #include "tfs/locate/node_reports.h"
 
-namespace trainfs::tfs {
-namespace {
+namespace trainfs::tfs::node_reports_test {
 
 constexpr ChainId kThreeCopies = replicatedChain(3, 0);
 
@@ -40,8 +39,6 @@ NodeSet nodesOf(const std::vector<Host>& hosts) {
   nodes.learn(fiveNodes());
   return nodes;
 }
-
-}  // namespace
 
 TEST_CASE("a file has one range for each component, with its serving copies") {
   Layout layout{.components = {{.endBytes = kMiB, .pattern = Pattern::kMdt},
@@ -91,4 +88,4 @@ TEST_CASE("an assignment prefers the node, then the rack, in any order of the in
   CHECK(assignmentJson(assignmentReports(shards, nodes)) == assignmentJson(reports));
 }
 
-}  // namespace trainfs::tfs
+}  // namespace trainfs::tfs::node_reports_test

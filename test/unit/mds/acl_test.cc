@@ -11,8 +11,7 @@
 #include "lib/cpp/store_problems.h"
 #include "trainfs/protocol/acl_names.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::acl_test {
 
 constexpr uint16_t kUserObj = 0x01, kUser = 0x02, kGroupObj = 0x04, kGroup = 0x08, kMask = 0x10,
                    kOther = 0x20;
@@ -123,8 +122,6 @@ void requireSame(Fixture<StoreType>& fs, const ModelInode& model) {
   same(kAccess, model.access);
   same(kDefault, model.inherited);
 }
-
-}  // namespace
 
 TEST_CASE("an ACL is valid if its entries are complete and in order", "[mds]") {
   CHECK(decodeAcl(valueOf(acl(7, 5, 0))).ok());
@@ -321,4 +318,4 @@ TEMPLATE_TEST_CASE("random changes of ACLs and modes are as the model's", "[mds]
   CHECK(problemsOf(*fs.view()).empty());
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::acl_test

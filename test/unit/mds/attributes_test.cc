@@ -4,8 +4,7 @@
 #include "lib/cpp/store_problems.h"
 #include "mds/state/namespace/inodes.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::attributes_test {
 
 Layout twoComponents() {
   Layout layout = placedLayout();
@@ -17,8 +16,6 @@ Layout twoComponents() {
   layout.components.push_back(second);
   return layout;
 }
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("setattr changes what the mask names and nothing else", "[mds]", MemStore,
                    LmdbStore) {
@@ -353,4 +350,4 @@ TEMPLATE_TEST_CASE("a directory that an MDT whose clock was ahead has changed ch
   CHECK(fs.attributes(dir).ctime == ahead);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::attributes_test

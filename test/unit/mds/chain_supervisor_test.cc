@@ -8,8 +8,7 @@
 
 #include "mds/cluster/chains/supervisor.h"
 
-namespace trainfs::mds::chains {
-namespace {
+namespace trainfs::mds::chains::chain_supervisor_test {
 
 using namespace std::chrono_literals;
 using ReportKind = ChainReport::Kind;
@@ -379,5 +378,4 @@ TEST_CASE("a move whose target dies is reversed when the old member is back", "[
   CHECK(!cluster.row().members[2].leaving);
 }
 
-}  // namespace
-}  // namespace trainfs::mds::chains
+}  // namespace trainfs::mds::chains::chain_supervisor_test

@@ -3,8 +3,7 @@
 #include "fixture.h"
 #include "mds/state/model/keys.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::changelog_test {
 
 template <typename StoreType>
 struct Logged : Fixture<StoreType> {
@@ -28,8 +27,6 @@ struct Logged : Fixture<StoreType> {
   }
   uint64_t seen = 0;
 };
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("every kind of change has its record", "[mds][changelog]", MemStore, LmdbStore) {
   Logged<TestType> fs;
@@ -198,4 +195,4 @@ TEST_CASE("a damaged changelog record is refused by name", "[mds][changelog]") {
   CHECK_THROWS_AS(decodeChange(3, bytes), kj::Exception);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::changelog_test

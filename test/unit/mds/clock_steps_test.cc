@@ -5,8 +5,7 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/inode_numbers.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::clock_steps_test {
 
 constexpr int64_t kRightSeconds = 1'800'000'000, kYearSeconds = 365 * 86400;
 
@@ -16,8 +15,6 @@ struct AheadFixture : Fixture<MemStore> {
     REQUIRE(error(RaiseLevelOp{.floor = level, .level = level}) == 0);
   }
 };
-
-}  // namespace
 
 TEST_CASE("times go back only at the feature level that allows it", "[clock]") {
   const FeatureLevel level = GENERATE(kLevelSnapshots, kLevelClockSteps);
@@ -69,4 +66,4 @@ TEST_CASE("a wrong clock neither uses up inode numbers nor lets a recovery reuse
   CHECK_FALSE(isAccountedFor(*txn, lost));
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::clock_steps_test

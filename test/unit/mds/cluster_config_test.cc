@@ -3,8 +3,7 @@
 #include "fixture.h"
 #include "mds/state/model/keys.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::cluster_config_test {
 
 using Osts = std::vector<uint32_t>;
 
@@ -103,7 +102,6 @@ TEST_CASE("a damaged configuration is refused", "[mds]") {
   CHECK_THROWS_AS(decodeClusterConfig(good), kj::Exception);
 }
 
-}  // namespace
 TEST_CASE("pool changes keep the tiers intact", "[mds]") {
   ClusterConfig config{.pools = {{"hdd", {1}}, {"nvme", {}}, {"plain", {}}},
                        .tiers = {{"hdd", Tier::kCold}, {"nvme", Tier::kHot}}};
@@ -113,4 +111,4 @@ TEST_CASE("pool changes keep the tiers intact", "[mds]") {
   CHECK(changePool(config, "plain", PoolChange::kAdd, {0, 1}).error == 0);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::cluster_config_test

@@ -3,7 +3,7 @@
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/inodes.h"
 
-namespace trainfs::mds {
+namespace trainfs::mds::create_test {
 
 TEMPLATE_TEST_CASE("create makes every type of inode", "[mds]", MemStore, LmdbStore) {
   Fixture<TestType> fs;
@@ -166,4 +166,4 @@ TEST_CASE("a store knows which inode numbers were passed over when it began anew
   CHECK(known(2 * kSecond));
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::create_test

@@ -4,8 +4,7 @@
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/inodes.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::data_test {
 
 template <typename StoreType>
 struct OnMdt : Fixture<StoreType> {
@@ -26,8 +25,6 @@ struct OnMdt : Fixture<StoreType> {
     return this->error(SetAttrOp{.inode = file, .mask = kSetSize, .sizeBytes = size}, writer);
   }
 };
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("what is written on the MDT can be read, zeros in between", "[mds]", MemStore,
                    LmdbStore) {
@@ -119,4 +116,4 @@ TEMPLATE_TEST_CASE("a page of a directory brings data of files that are all on t
   CHECK(!readdir(*view, kRootInode, 0, 10)->entries[0].data);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::data_test

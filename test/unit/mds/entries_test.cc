@@ -8,8 +8,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/directory.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::entries_test {
 
 std::vector<DirEntry> listAll(const View& view, InodeId dir, uint32_t pageEntries) {
   std::vector<DirEntry> all;
@@ -32,8 +31,6 @@ std::multiset<std::string> namesOf(const std::vector<DirEntry>& entries) {
   for (auto& entry : entries) names.insert(entry.name);
   return names;
 }
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("lookup finds, and says why not", "[mds]", MemStore, LmdbStore) {
   Fixture<TestType> fs;
@@ -233,4 +230,4 @@ TEMPLATE_TEST_CASE("rmdir takes the directory and its parent's link", "[mds]", M
   CHECK(fs.error(fs.creation(dir, "x", S_IFREG | 0644)) == ESTALE);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::entries_test

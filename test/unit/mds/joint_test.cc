@@ -2,12 +2,9 @@
 #include "lib/cpp/seed.h"
 #include "mdt_tree.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::joint_test {
 
 constexpr uint16_t kMdts = 3;
-
-}  // namespace
 
 TEST_CASE("names change over several MDTs as they do on one", "[mds]") {
   SEEDED(random);
@@ -79,4 +76,4 @@ TEST_CASE("the number of a directory that is promised is not used again by the n
   CHECK(nextInode(*tree.store(1).snapshot()) > next);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::joint_test

@@ -2,8 +2,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "striping/layout_text.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::layout_test {
 
 Layout striped(uint32_t stripes) {
   Layout layout = striping::defaultLayout();
@@ -18,8 +17,6 @@ Layout placed(uint32_t stripes, uint32_t firstChain) {
   striping::setChains(layout.components[0], chains);
   return layout;
 }
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("a directory's default layout is inherited", "[mds]", MemStore, LmdbStore) {
   Fixture<TestType> fs;
@@ -107,4 +104,4 @@ TEMPLATE_TEST_CASE("instantiate gives a component its chains once", "[mds]", Mem
   CHECK(loadNode(*fs.view(), file)->layout() == placed(2, 3));
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::layout_test

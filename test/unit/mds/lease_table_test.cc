@@ -12,10 +12,9 @@
 
 #include "lib/cpp/seed.h"
 
-using namespace trainfs;
-using namespace trainfs::mds;
+namespace trainfs::lease_table_test {
 
-namespace {
+using namespace trainfs::mds;
 
 constexpr SessionId kA{1}, kB{2}, kC{3};
 constexpr InodeId kParent{9}, kDir{10}, kOther{11}, kFile{20}, kNewer{30};
@@ -97,8 +96,6 @@ struct LeasedCrowd {
   LeaseTable table;
   std::vector<uint64_t> order;
 };
-
-}  // namespace
 
 TEST_CASE("what a session was granted is recalled from it, and from nobody else") {
   LeaseTable table;
@@ -308,8 +305,6 @@ TEST_CASE("the work for one mutation of each session does not grow with their nu
   }
 }
 
-namespace {
-
 // Sessions that really cache what they are granted, and answer recalls late and in any order.
 class LeaseModel {
  public:
@@ -417,8 +412,6 @@ class LeaseModel {
   uint64_t admitted_ = 0;
 };
 
-}  // namespace
-
 TEST_CASE("no session caches what another one changes") {
   SEEDED(random);
   for (size_t trackedMax : {size_t{16}, DelegationIndex::kTrackedMax}) {
@@ -439,3 +432,5 @@ TEST_CASE("the index tracks a limited number of items and holders") {
   auto cachers = index.takeName(kA, kDir, "2");
   CHECK(std::ranges::count(cachers.presumed, kB) == 1);
 }
+
+}  // namespace trainfs::lease_table_test

@@ -8,10 +8,9 @@
 
 #include "lib/cpp/seed.h"
 
-using namespace trainfs;
-using namespace trainfs::mds;
+namespace trainfs::lock_table_test {
 
-namespace {
+using namespace trainfs::mds;
 
 constexpr auto kShared = LockMode::kShared;
 constexpr auto kExclusive = LockMode::kExclusive;
@@ -31,8 +30,6 @@ std::vector<std::pair<LockTicket, int>> ended(LockTable& table) {
   return result;
 }
 using Ended = std::vector<std::pair<LockTicket, int>>;
-
-}  // namespace
 
 TEST_CASE("ranges of an owner are split, replaced and merged") {
   LockRanges ranges;
@@ -227,8 +224,6 @@ TEST_CASE("the search for circles ends, however many hold and wait") {
 
 // ---- against a model ----
 
-namespace {
-
 constexpr size_t kBytes = 12, kSessions = 3, kOwners = 2, kFiles = 2;
 
 // What each owner has of each byte: 0, shared (1), exclusive (2).
@@ -330,7 +325,8 @@ class Pair {
       for (auto kind : {LockKind::kRecord, LockKind::kWhole})
         for (auto file : {kFile, kOther})
           for (uint64_t byte = 0; byte < kBytes; ++byte) {
-            auto probe = ::request(session, 99, kExclusive, {byte, byte}, file, kind);
+            auto probe =
+                lock_table_test::request(session, 99, kExclusive, {byte, byte}, file, kind);
             REQUIRE(table_.conflict(probe).has_value() == !model_.isFree(probe));
           }
     for (uint64_t session = 1; session <= kSessions; ++session) {
@@ -451,8 +447,6 @@ class Pair {
   std::vector<LockTicket> granted_;
 };
 
-}  // namespace
-
 TEST_CASE("any sequence of locks does what a word per byte says") {
   auto seed = test::testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
@@ -465,3 +459,5 @@ TEST_CASE("any sequence of locks does what a word per byte says") {
     }
   }
 }
+
+}  // namespace trainfs::lock_table_test

@@ -12,8 +12,7 @@
 #include "mds/state/namespace/names.h"
 #include "reference_model.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::model_test {
 
 // Few names, directories and sessions, so that operations meet each other.
 class CommandSource {
@@ -277,8 +276,6 @@ class Follower {
   std::map<std::pair<InodeId, std::string>, InodeId> names_;
 };
 
-}  // namespace
-
 TEST_CASE("who follows the changelog knows every name", "[mds][random][changelog]") {
   uint64_t seed = test::testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
@@ -366,4 +363,4 @@ TEMPLATE_TEST_CASE("a failed command changes nothing", "[mds][random]", MemStore
   }
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::model_test

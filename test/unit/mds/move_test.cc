@@ -6,8 +6,7 @@
 #include "striping/layout.h"
 #include "striping/layout_record.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::move_test {
 
 constexpr uint64_t kToken = 77;
 
@@ -30,8 +29,6 @@ struct Moving : Fixture<MemStore> {
     return view()->get(garbageKey(moved, generation)).has_value();
   }
 };
-
-}  // namespace
 
 TEST_CASE("a swap installs the target, keeps the attributes and frees the old objects", "[mds]") {
   Moving fs;
@@ -113,4 +110,4 @@ TEST_CASE("a split keeps the objects before it, and only the last component spli
   CHECK(fs.error(SplitComponentOp{fs.moved, 1, 0, kBlockBytes, {{6}}}) == EINVAL);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::move_test

@@ -8,8 +8,7 @@
 #include "lib/cpp/store_problems.h"
 #include "mds/state/model/records.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::names_test {
 
 using Paths = std::set<std::string>;
 
@@ -37,8 +36,6 @@ int rename(Fs& fs, InodeId parent, std::string name, InodeId newParent, std::str
                            .exchange = exchange,
                            .holders = {}});
 }
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("an inode's names follow links, unlinks and renames", "[mds][names]", MemStore,
                    LmdbStore) {
@@ -130,4 +127,4 @@ TEST_CASE("a store of version 1 is refused by name", "[mds][names]") {
   }
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::names_test

@@ -1,7 +1,7 @@
 #include "fixture.h"
 #include "lib/cpp/store_problems.h"
 
-namespace trainfs::mds {
+namespace trainfs::mds::orphan_test {
 
 TEMPLATE_TEST_CASE("an open file lives unlinked until its last holder lets go", "[mds]", MemStore,
                    LmdbStore) {
@@ -151,4 +151,4 @@ TEMPLATE_TEST_CASE("a release of a linked file only drops the write mark", "[mds
   CHECK(fs.attributes(file).links == 1);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::orphan_test

@@ -8,10 +8,9 @@
 #include "lib/cpp/mem_store.h"
 #include "mds/state/model/keys.h"
 
-using namespace trainfs;
-using namespace trainfs::mds;
+namespace trainfs::paged_scan_test {
 
-namespace {
+using namespace trainfs::mds;
 
 using InodePages = std::vector<std::vector<uint64_t>>;
 
@@ -44,8 +43,6 @@ InodePages scannedPages(Store& store, const ScanPage::Rules& rules) {
   return pages;
 }
 
-}  // namespace
-
 TEST_CASE("a paged scan visits each regular file once, whichever limit ends its pages") {
   MemStore store;
   addScannedInodes(store);
@@ -77,3 +74,5 @@ TEST_CASE("a cursor after the highest inode number does not start again") {
   CHECK(visited == 0);
   CHECK(files.isAtEnd());
 }
+
+}  // namespace trainfs::paged_scan_test

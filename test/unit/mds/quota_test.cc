@@ -7,8 +7,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::quota_test {
 
 constexpr uint32_t kAda = 1000, kTeam = 2000, kProject = 7;
 
@@ -39,8 +38,6 @@ struct QuotaFixture : Fixture<StoreType> {
     return roomFor(*this->view(), this->attributes(file), clients, this->now);
   }
 };
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("what comes, grows, changes hands and goes is counted", "[mds]", MemStore,
                    LmdbStore) {
@@ -220,4 +217,4 @@ TEMPLATE_TEST_CASE("a store from before quotas is counted when it is opened", "[
   CHECK(fs.content() == counted);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::quota_test

@@ -6,8 +6,7 @@
 #include "striping/layout_record.h"
 #include "trainfs/protocol/acl_names.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::records_test {
 
 InodeRecord sampleInode() {
   InodeRecord record;
@@ -34,8 +33,6 @@ void requireDamageIsRefused(const std::string& bytes, Decode decode) {
     REQUIRE_THROWS_AS(decode(bytes.substr(0, size)), kj::Exception);
   REQUIRE_THROWS_AS(decode(bytes + '\0'), kj::Exception);
 }
-
-}  // namespace
 
 TEST_CASE("keys sort as their numbers do", "[mds]") {
   CHECK(inodeKey({255}) < inodeKey({256}));
@@ -122,4 +119,4 @@ TEST_CASE("damaged records are refused", "[mds]") {
   CHECK_THROWS_AS(placeOfLink("L"), kj::Exception);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::records_test

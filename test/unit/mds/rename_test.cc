@@ -1,7 +1,6 @@
 #include "fixture.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::rename_test {
 
 // /a (directory) with /a/file and /a/sub, /b (directory), /file, /other.
 template <typename StoreType>
@@ -34,8 +33,6 @@ struct Tree : Fixture<StoreType> {
                                 .holders = {}});
   }
 };
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("rename moves a file within and between directories", "[mds]", MemStore,
                    LmdbStore) {
@@ -181,4 +178,4 @@ TEMPLATE_TEST_CASE("rename exchanges two entries of any type", "[mds]", MemStore
   CHECK(fs.rename(kRootInode, "file", fs.a, "x").error == 0);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::rename_test

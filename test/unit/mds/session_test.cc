@@ -1,7 +1,6 @@
 #include "fixture.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::session_test {
 
 template <typename StoreType>
 struct Slots : Fixture<StoreType> {
@@ -14,8 +13,6 @@ struct Slots : Fixture<StoreType> {
     return command;
   }
 };
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("a repeated request is executed once and answered alike", "[mds]", MemStore,
                    LmdbStore) {
@@ -140,4 +137,4 @@ TEMPLATE_TEST_CASE("a formatted MDT has a root and knows its name", "[mds]", Mem
   CHECK_THROWS(format(*fs.store.begin(), "again", 0, {}));
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::session_test

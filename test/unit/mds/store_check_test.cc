@@ -14,8 +14,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "striping/layout_record.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::store_check_test {
 
 struct Tree : Fixture<MemStore> {
   InodeId directory = Fixture::directory(kRootInode, "directory");
@@ -121,8 +120,6 @@ const Damage kDamages[] = {
      [](Tree& t) { t.change([&](Txn& txn) { txn.put(inodeKey(t.file), "?"); }); }},
 };
 
-}  // namespace
-
 TEST_CASE("each kind of damage to a store is found and named") {
   for (auto& damage : kDamages) {
     Tree tree;
@@ -206,4 +203,4 @@ TEST_CASE("a check goes on where it paused") {
   CHECK(rounds == check.seen());
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::store_check_test

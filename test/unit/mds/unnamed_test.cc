@@ -4,8 +4,7 @@
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/namespace/names.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::unnamed_test {
 
 template <typename StoreType>
 struct Unnamed : Fixture<StoreType> {
@@ -22,8 +21,6 @@ struct Unnamed : Fixture<StoreType> {
     return outcome.inode;
   }
 };
-
-}  // namespace
 
 TEMPLATE_TEST_CASE("a file without a name goes with its handle", "[mds]", MemStore, LmdbStore) {
   Unnamed<TestType> fs;
@@ -125,4 +122,4 @@ TEMPLATE_TEST_CASE("the changelog learns of a file when it has a name", "[mds][c
   CHECK(changes[1].type == ChangeType::kHardlink);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::unnamed_test

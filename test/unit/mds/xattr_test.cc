@@ -1,6 +1,6 @@
 #include "fixture.h"
 
-namespace trainfs::mds {
+namespace trainfs::mds::xattr_test {
 
 TEMPLATE_TEST_CASE("extended attributes are set, read, listed and removed", "[mds]", MemStore,
                    LmdbStore) {
@@ -64,4 +64,4 @@ TEMPLATE_TEST_CASE("extended attributes have limits", "[mds]", MemStore, LmdbSto
   CHECK(names == 65536 / 250);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::xattr_test

@@ -11,11 +11,10 @@
 #include "mds/server/admission/connection_limit.h"
 #include "trainfs/protocol/connect.h"
 
-using namespace trainfs;
+namespace trainfs::admission_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 constexpr uint16_t kGetattrMethod = 2, kRenewMethod = 10;
 
@@ -88,8 +87,6 @@ std::string helloFailure(Fixture& fixture) {
             [](kj::Exception&& e) { return std::string(e.getDescription().cStr()); })
       .wait(fixture.io.waitScope);
 }
-
-}  // namespace
 
 TEST_CASE("a renewal overtakes waiting requests only where the RPC protocol allows it") {
   BusyScheduler busy;
@@ -225,3 +222,5 @@ TEST_CASE("the connection limit follows from the descriptor limit") {
         CHECK((budget.max + budget.reserved) * mdts < descriptors);
       }
 }
+
+}  // namespace trainfs::admission_test

@@ -16,11 +16,10 @@
 #include "trainfs/protocol/object_id.h"
 #include "trainfs/protocol/reserved_port.h"
 
-using namespace trainfs;
+namespace trainfs::async_dirops_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 using Kind = BatchedChange::Kind;
 using Names = std::vector<std::string>;
@@ -119,8 +118,6 @@ struct Cluster {
   InodeId first;
   uint64_t batches = 0;
 };
-
-}  // namespace
 
 TEST_CASE("a hold needs its feature level") {
   Cluster cluster(kLevelReplication);
@@ -341,3 +338,5 @@ TEST_CASE("a client that resumes while a batched unlink is in the log does not k
   REQUIRE(cluster.b.error == 0);
   CHECK_FALSE(findInode(*fixture.store.snapshot(), file));
 }
+
+}  // namespace trainfs::async_dirops_test

@@ -5,11 +5,10 @@
 
 #include "fixture.h"
 
-using namespace trainfs;
+namespace trainfs::caches_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 using Recalls = std::vector<Recall>;
 const Recall kNameG{Kept::kNames, kRootInode, "g"}, kRootTimes{Kept::kAttributes, kRootInode};
@@ -62,8 +61,6 @@ struct TwoClients {
   Client a{fixture, "a"}, b{fixture, "b"};
   InodeId file;
 };
-
-}  // namespace
 
 TEST_CASE("a client is asked for what another changes, and for nothing else") {
   TwoClients t;
@@ -460,3 +457,5 @@ TEST_CASE("a removed file that others have open is kept by those only") {
   CHECK(t.leaseOf(t.b) == t.file.value);
   CHECK(t.leaseOf(t.a) == 0);
 }
+
+}  // namespace trainfs::caches_test

@@ -10,11 +10,10 @@
 #include "protocol/hello.h"
 #include "protocol/map_update.h"
 
-using namespace trainfs;
+namespace trainfs::chain_service_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 constexpr ChainId kServedChain = replicatedChain(3, 0);
 
@@ -86,8 +85,6 @@ struct ChainCluster {
   std::map<uint32_t, Oss> servers;
 };
 
-}  // namespace
-
 TEST_CASE("OSTs get their rows when these are stored, and again from the next leader") {
   ChainCluster cluster;
   auto& scope = cluster.fixture.io.waitScope;
@@ -138,3 +135,5 @@ TEST_CASE("another MDT asks for chains and follows their changes") {
   cluster.fixture.until([&] { return !other.chain(kServedChain)->allServe(); });
   CHECK(other.map().chains == cluster.table().map().chains);
 }
+
+}  // namespace trainfs::chain_service_test

@@ -4,11 +4,10 @@
 #include "fixture.h"
 #include "mds/state/accounting/changelog.h"
 
-using namespace trainfs;
+namespace trainfs::changelog_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 // A tool: it has a connection and no session.
 struct Tool {
@@ -55,8 +54,6 @@ struct Tool {
 };
 
 using Names = std::vector<std::string>;
-
-}  // namespace
 
 TEST_CASE("only root has the changelog, and sets quotas") {
   Fixture fixture;
@@ -139,3 +136,5 @@ TEST_CASE("what was cleared before the MDS died is erased by its next start") {
   Tool tool(fixture);
   fixture.until([&] { return tool.names().empty(); });
 }
+
+}  // namespace trainfs::changelog_test

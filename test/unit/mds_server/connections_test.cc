@@ -7,11 +7,10 @@
 #include "fixture.h"
 #include "mds/replica/net/peer_stream.h"
 
-using namespace trainfs;
+namespace trainfs::connections_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 kj::Own<kj::AsyncIoStream> connect(Fixture& fixture) {
   return fixture.io.provider->getNetwork()
@@ -39,8 +38,6 @@ std::string words(std::initializer_list<uint32_t> halves) {
   for (uint32_t half : halves) bytes.append(reinterpret_cast<const char*>(&half), sizeof half);
   return bytes;
 }
-
-}  // namespace
 
 TEST_CASE("whoever speaks another protocol is cut off at once") {
   Fixture fixture;
@@ -84,8 +81,6 @@ TEST_CASE("a peer that falls silent is let go, one that goes on speaking is not"
   }
   CHECK_THROWS(b.renew());
 }
-
-namespace {
 
 // Passes on what is written, and reads no further when told so.
 class DeafStream final : public kj::AsyncIoStream {
@@ -139,8 +134,6 @@ class Talkative final : public rpc::Mds::Server {
     return kj::READY_NOW;
   }
 };
-
-}  // namespace
 
 TEST_CASE("answers to a peer that takes none are bounded; it is closed, and others go on") {
   constexpr int kCalls = 60'000;  // of about 100 bytes, with answers of 4,000
@@ -313,3 +306,5 @@ TEST_CASE("slots of connections are free again when those go") {
   Client b(fixture, "b");
   b.open();
 }
+
+}  // namespace trainfs::connections_test

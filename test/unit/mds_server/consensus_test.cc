@@ -14,12 +14,12 @@
 #include "lib/cpp/seed.h"
 #include "mds/replica/raft/consensus_message.h"
 
+namespace trainfs::consensus_test {
+
 using namespace trainfs::mds;
 using trainfs::test::Random;
 using Instant = Consensus::Instant;
 using std::chrono::milliseconds;
-
-namespace {
 
 constexpr uint64_t kSchedulesShort = 300;
 
@@ -344,10 +344,6 @@ class Schedule {
   uint64_t commands_ = 0, settledBefore_ = 0;
 };
 
-}  // namespace
-
-namespace {
-
 // One of three, in term 5, that is handed single messages of the first.
 struct Follower {
   Follower() { consensus.start(Instant(1), {.term = 5}, store, store.last.index + 1, {}); }
@@ -366,8 +362,6 @@ struct Follower {
   LogPrefix store{.last = {2, 1}, .members = {{1, "a"}, {2, "b"}, {3, "c"}}, .membersIndex = 2};
   Consensus consensus{{.self = 2, .address = "b"}};
 };
-
-}  // namespace
 
 TEST_CASE("a pre-vote that comes late begins no term") {
   Follower follower;
@@ -431,3 +425,5 @@ TEST_CASE("replicas agree whatever is lost, late or killed") {
   CHECK(committed > schedules * 10);
   if (schedules >= kSchedulesShort) CHECK(copies > 0);
 }
+
+}  // namespace trainfs::consensus_test

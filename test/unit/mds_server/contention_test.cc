@@ -11,11 +11,10 @@
 
 #include "fixture.h"
 
-using namespace trainfs;
+namespace trainfs::contention_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 using FillOperation = std::function<void(rpc::Operation::Builder)>;
 
@@ -85,8 +84,6 @@ struct ManyClients {
   InodeId old;
   uint64_t sequence = 0;
 };
-
-}  // namespace
 
 TEST_CASE("one mkdir in a directory that all have read costs one recall call each") {
   ManyClients t;
@@ -322,3 +319,5 @@ TEST_CASE("after a restart no client is evicted while others are still resuming"
   CHECK(unlinking.wait(fixture.io.waitScope) == 0);
   CHECK(fixture.server->core().clients.sessions.find({dead.id}) == nullptr);
 }
+
+}  // namespace trainfs::contention_test

@@ -6,11 +6,10 @@
 #include "mds/server/service/core.h"
 #include "trainfs/protocol/changes.h"
 
-using namespace trainfs;
+namespace trainfs::copies_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 constexpr ChainId kFirstChain = replicatedChain(3, 900);
 constexpr ChainId kSecondChain = replicatedChain(3, 901);
@@ -86,8 +85,6 @@ struct ThreeCopies {
 bool mentions(const std::string& text, const char* part) {
   return text.find(part) != std::string::npos;
 }
-
-}  // namespace
 
 TEST_CASE("a move gets only space that is not promised to another") {
   ThreeCopies t;
@@ -238,3 +235,5 @@ TEST_CASE("fsck compares the replicas of a file and never destroys one") {
   CHECK(t.fsck(true).empty());
   for (auto& ost : t.osts) CHECK(ost.notes->destroyed.empty());
 }
+
+}  // namespace trainfs::copies_test

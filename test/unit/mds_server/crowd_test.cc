@@ -13,9 +13,7 @@
 #include "protocol/hello.h"
 #include "protocol/map_update.h"
 
-namespace trainfs::mds::test {
-
-namespace {
+namespace trainfs::mds::test::crowd_test {
 
 struct CrowdClient {
   void take(rpc::MapUpdate::Reader update) {
@@ -163,8 +161,6 @@ struct Crowd {
   std::map<uint32_t, rpc::OstLease::Client> leases;
 };
 
-}  // namespace
-
 TEST_CASE("a burst of registrations costs each client two map updates") {
   Crowd crowd;
   crowd.addClients(300);
@@ -277,4 +273,4 @@ TEST_CASE("an OST keeps its lease through a stall of the MDS") {
   CHECK(!fixture.server->core().osts.find(0)->active);
 }
 
-}  // namespace trainfs::mds::test
+}  // namespace trainfs::mds::test::crowd_test

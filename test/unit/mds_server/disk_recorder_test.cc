@@ -13,9 +13,9 @@
 
 #include "lib/cpp/temp_dir.h"
 
-using namespace trainfs::test;
+namespace trainfs::disk_recorder_test {
 
-namespace {
+using namespace trainfs::test;
 
 constexpr int kReplays = 600;  // the rarest outcome comes once in twenty
 
@@ -56,8 +56,6 @@ void writeAt(int fd, off_t offset, const std::string& bytes) {
 }
 
 using Contents = std::set<std::string>;
-
-}  // namespace
 
 TEST_CASE("after a cut, what was synced is there and what was not is kept, dropped or torn") {
   TempDir dir;
@@ -202,3 +200,5 @@ TEST_CASE("what a killed process left unsynced is in the page cache, and a later
   syncDirectory(killed / "sub");
   CHECK(!outcomesOf(recorder, recorder.operations(), "sub/fresh").missing);
 }
+
+}  // namespace trainfs::disk_recorder_test

@@ -5,11 +5,10 @@
 #include "mds/state/model/command_record.h"
 #include "protocol/hello.h"
 
-using namespace trainfs;
+namespace trainfs::feature_levels_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 auto sendUpgrade(Connection& tool, rpc::UpgradeStep step, FeatureLevel level = 1) {
   auto request = tool.mds.upgradeRequest();
@@ -33,8 +32,6 @@ std::string blockerKinds(Fixture& fixture, rpc::UpgradeStep step, FeatureLevel l
 FeatureLevels storedLevels(Fixture& fixture) {
   return featureLevels(*fixture.store.snapshot());
 }
-
-}  // namespace
 
 TEST_CASE("only commands of higher levels have a version that level 0 cannot read") {
   CHECK(encodeCommand({.op = LapseOp{}})[0] == 9);
@@ -105,3 +102,5 @@ TEST_CASE("of an older client and the floor that arrive together, exactly one su
     CHECK(storedLevels(fixture).floor == (hasFloor ? 1U : 0U));
   }
 }
+
+}  // namespace trainfs::feature_levels_test

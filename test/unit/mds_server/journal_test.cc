@@ -19,11 +19,10 @@
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
 
-using namespace trainfs;
+namespace trainfs::journal_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::test;
-
-namespace {
 
 constexpr uint64_t kSegmentBytes = 64 * kKiB;
 
@@ -110,8 +109,6 @@ void overwriteIn(const std::string& path, uint64_t offset, const std::string& by
   file << bytes;
   REQUIRE(file.good());
 }
-
-}  // namespace
 
 TEST_CASE("a killed MDT has everything after its log was applied again") {
   TempDir dir;
@@ -327,8 +324,6 @@ TEST_CASE("commands survive being written down") {
 
 // ---- a full store ----
 
-namespace {
-
 Outcome run(kj::WaitScope& waitScope, Log& log, Operation op) {
   return log.append({.now = {5, 0}, .op = std::move(op)}).wait(waitScope);
 }
@@ -383,8 +378,6 @@ struct SoonFull {
     return dir.path();
   }
 };
-
-}  // namespace
 
 TEST_CASE_METHOD(SoonFull, "a full map answers ENOSPC to what grows, and recovers") {
   uint64_t last = fill(io.waitScope, log, 2000);
@@ -450,3 +443,5 @@ TEST_CASE_METHOD(SoonFull,
   fill(io.waitScope, log, 2000);
   CHECK(log.append(request).wait(io.waitScope) == outcome);
 }
+
+}  // namespace trainfs::journal_test

@@ -4,8 +4,7 @@
 
 #include "fixture.h"
 
-namespace trainfs::mds::test {
-namespace {
+namespace trainfs::mds::test::leadership_test {
 
 class UnconfirmedLog final : public Log {
  public:
@@ -40,5 +39,4 @@ TEST_CASE("a reply waits until the log confirms the leader, and stop() rejects i
   }
 }
 
-}  // namespace
-}  // namespace trainfs::mds::test
+}  // namespace trainfs::mds::test::leadership_test

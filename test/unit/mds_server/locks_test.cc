@@ -4,11 +4,10 @@
 #include "fixture.h"
 #include "protocol/lock_wire.h"
 
-using namespace trainfs;
+namespace trainfs::locks_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 constexpr int kWaits = -1;
 
@@ -81,8 +80,6 @@ struct Three {
     }
   }
 };
-
-}  // namespace
 
 TEST_CASE("a lock keeps other clients out until it is let go") {
   Three t;
@@ -317,3 +314,5 @@ TEST_CASE("a client waits for many locks beside its other requests, and not for 
   end(t.b);
   CHECK(t.fixture.server->core().clients.locks.table().waiting() == 0);
 }
+
+}  // namespace trainfs::locks_test

@@ -8,11 +8,10 @@
 #include "mds/state/namespace/inodes.h"
 #include "trainfs/protocol/object_id.h"
 
-using namespace trainfs;
+namespace trainfs::object_check_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 struct Checked {
   std::vector<std::string> problems;
@@ -39,8 +38,6 @@ std::vector<std::string> removeObjects(Fixture& fixture) {
   auto answer = connection.mds.mendObjectsRequest().send().wait(fixture.io.waitScope);
   return follow(fixture, answer.getCheck()).problems;
 }
-
-}  // namespace
 
 TEST_CASE("each file has its objects, and each object its file") {
   Fixture fixture;
@@ -171,3 +168,5 @@ TEST_CASE("damaged metadata is put right while clients go on, and they forget wh
   CHECK(unreadable != 0);
   CHECK(mend().size() < 4 * unreadable);  // it does not go on for nothing
 }
+
+}  // namespace trainfs::object_check_test

@@ -2,7 +2,8 @@
 
 #include "fixture.h"
 
-using namespace trainfs;
+namespace trainfs::ost_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
 
@@ -295,3 +296,5 @@ TEST_CASE("files of an OST that is away hide no garbage behind them") {
   });
   CHECK(garbage(*fixture.store.snapshot(), 2 * kFiles).size() == kFiles);
 }
+
+}  // namespace trainfs::ost_test

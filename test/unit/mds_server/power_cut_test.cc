@@ -27,11 +27,10 @@
 #include "mds/state/ops/state_machine.h"
 #include "striping/placement.h"
 
-using namespace trainfs;
+namespace trainfs::power_cut_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::test;
-
-namespace {
 
 constexpr uint64_t kCutsShort = 20, kReplicaCutsShort = 6;
 constexpr uint64_t kSessions = 3;
@@ -301,8 +300,6 @@ class PowerCuts {
   } before_;  // this life
 };
 
-}  // namespace
-
 TEST_CASE("what three replicas answered outlives that all of them lose their power") {
   uint64_t seed = testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
@@ -323,3 +320,5 @@ TEST_CASE("what an MDT answered outlives power cuts that come after it was kille
   PowerCuts<ServedJournal> cuts(seed);
   cuts.cutRepeatedly(cutsWanted(), /*killsLeast=*/1, /*killsMost=*/2);
 }
+
+}  // namespace trainfs::power_cut_test

@@ -6,8 +6,7 @@
 #include "fixture.h"
 #include "mds/state/model/keys.h"
 
-namespace trainfs::mds::test {
-namespace {
+namespace trainfs::mds::test::quota_exchange_test {
 
 constexpr QuotaOwner kAda{QuotaKind::kUser, 1000};
 
@@ -74,8 +73,6 @@ QuotaOf inodesOfAda(Store& store) {
   return quotaOf(*store.snapshot(), kAda.kind, kAda.id).inodes;
 }
 
-}  // namespace
-
 TEST_CASE("a limit is one for all MDTs, and where there is none, MDT0 asks nobody") {
   Fixture fixture;
   Client client(fixture, "a");
@@ -118,4 +115,4 @@ TEST_CASE("all limits arrive, however many there are") {
   CHECK(arrived[{QuotaKind::kProject, kLimits}].bytes.hard == kLimits);
 }
 
-}  // namespace trainfs::mds::test
+}  // namespace trainfs::mds::test::quota_exchange_test

@@ -15,10 +15,9 @@
 #include "mds/replica/raft/raft_library.h"
 #include "mds/state/store/lmdb_store.h"
 
-using namespace trainfs;
-using namespace trainfs::mds;
+namespace trainfs::replica_test {
 
-namespace {
+using namespace trainfs::mds;
 
 Command makeDir(const std::string& name, uint64_t inode) {
   return {.now = {5, 0},
@@ -105,8 +104,6 @@ struct ConsensusHeap {
   int64_t pieces = 0;
   raft_heap heap{};
 };
-
-}  // namespace
 
 TEST_CASE_METHOD(OnlyReplica, "commands that wait together become one entry") {
   storage.close();
@@ -222,3 +219,5 @@ TEST_CASE("what was answered is in the store after the replica has gone") {
   auto store = LmdbStore::open(dir.path(), {.mapBytes = 64 * kMiB});
   CHECK(readdir(*store->snapshot(), kRootInode, 0, 1000)->entries.size() == 100);
 }
+
+}  // namespace trainfs::replica_test

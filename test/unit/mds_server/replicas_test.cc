@@ -16,11 +16,10 @@
 #include "lib/cpp/mem_store.h"
 #include "lib/cpp/seed.h"
 
-using namespace trainfs;
+namespace trainfs::replicas_test {
+
 using namespace trainfs::mds;
 using trainfs::test::Random;
-
-namespace {
 
 constexpr uint64_t kSchedulesShort = 15;
 constexpr kj::Duration kStep = 5 * kj::MILLISECONDS;
@@ -183,8 +182,6 @@ class Replicas {
   Errors errors;
   kj::TaskSet tasks{errors};
 };
-
-}  // namespace
 
 TEST_CASE("what one of three replicas has answered the next leader has") {
   Replicas all(3);
@@ -376,3 +373,5 @@ TEST_CASE("an empty replica asks for a copy of the store") {
   standby.wait(all.io.waitScope);
   CHECK(empty.replica->copyFrom()->id == 1);
 }
+
+}  // namespace trainfs::replicas_test

@@ -6,11 +6,10 @@
 #include "fixture.h"
 #include "lib/cpp/seed.h"
 
-using namespace trainfs;
+namespace trainfs::requests_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 void fillCreate(rpc::Operation::Builder op, const char* name) {
   auto create = op.initCreate();
@@ -19,8 +18,6 @@ void fillCreate(rpc::Operation::Builder op, const char* name) {
   create.setMode(S_IFREG | 0600);
   create.setExclusive(true);
 }
-
-}  // namespace
 
 TEST_CASE("create, look up, open, report, list, and remove over a connection") {
   Fixture fixture;
@@ -461,8 +458,6 @@ TEST_CASE("a change of a file that is gone by now is answered as it was when it 
   CHECK(setLayout() == 0);
 }
 
-namespace {
-
 // Repeats the request while the MDS answers that it is still waiting, as a client does.
 kj::Promise<capnp::Response<rpc::Session::InstantiateResults>> instantiate(Client& client,
                                                                            InodeId file) {
@@ -476,8 +471,6 @@ kj::Promise<capnp::Response<rpc::Session::InstantiateResults>> instantiate(Clien
     }
   }
 }
-
-}  // namespace
 
 TEST_CASE("a file made without OSTs waits for one before its first write, and gets its chains") {
   Fixture fixture;
@@ -601,3 +594,5 @@ TEST_CASE("who makes a file has it, whoever removes it at the same moment") {
   bool there = clients[0]->lookup("file").getError() == 0;
   CHECK(tally.made - tally.removed == int{there});
 }
+
+}  // namespace trainfs::requests_test

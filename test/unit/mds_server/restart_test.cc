@@ -7,7 +7,8 @@
 #include "mds/server/rpc/mds_rpc.h"
 #include "mds/state/ops/state_machine.h"
 
-using namespace trainfs;
+namespace trainfs::restart_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
 
@@ -224,3 +225,5 @@ TEST_CASE("a resumption that set out before the server began to lead is refused"
   a.resume({});
   CHECK(a.error == 0);
 }
+
+}  // namespace trainfs::restart_test

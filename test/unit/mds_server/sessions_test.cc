@@ -3,17 +3,14 @@
 
 #include "fixture.h"
 
-using namespace trainfs;
+namespace trainfs::sessions_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 bool throws(const std::function<void()>& call) {
   return kj::runCatchingExceptions([&] { call(); }) != nullptr;
 }
-
-}  // namespace
 
 TEST_CASE("a session of another file system is refused in words") {
   Fixture fixture;
@@ -201,3 +198,5 @@ TEST_CASE("over a connection that its session has left, a client learns it by it
   CHECK(KJ_ASSERT_NONNULL(failure).getType() == kj::Exception::Type::DISCONNECTED);
   CHECK(client.renew());
 }
+
+}  // namespace trainfs::sessions_test

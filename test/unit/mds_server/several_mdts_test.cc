@@ -7,8 +7,7 @@
 #include "fixture.h"
 #include "mds/state/namespace/inodes.h"
 
-namespace trainfs::mds::test {
-namespace {
+namespace trainfs::mds::test::several_mdts_test {
 
 constexpr InodeId kThere{(uint64_t{1} << 48) + 2};  // an inode of another MDT
 
@@ -112,8 +111,6 @@ int removeName(Fixture& fixture, PeerMdt& other) {
   Command command{.op = UnlinkOp{.parent = kRootInode, .name = "f", .holders = {}}};
   return coordinator.run({.command = std::move(command)}).wait(fixture.io.waitScope).error;
 }
-
-}  // namespace
 
 TEST_CASE("a file that others remove while its removal is planned is looked for again") {
   Fixture fixture;
@@ -233,4 +230,4 @@ TEST_CASE("an MDT that cannot ask MDT0 for another one does not say that there i
   CHECK_THROWS(servers.wait(fixture.io.waitScope));
 }
 
-}  // namespace trainfs::mds::test
+}  // namespace trainfs::mds::test::several_mdts_test

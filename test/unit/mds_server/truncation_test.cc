@@ -6,11 +6,10 @@
 #include "protocol/lock_wire.h"
 #include "trainfs/protocol/changes.h"
 
-using namespace trainfs;
+namespace trainfs::truncation_test {
+
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-namespace {
 
 constexpr uint16_t kSlot = 100;
 
@@ -67,8 +66,6 @@ struct Truncated {
   InodeId file;
   std::string object;
 };
-
-}  // namespace
 
 TEST_CASE("objects are cut first, and whoever asks meanwhile is told the new size") {
   Truncated t;
@@ -333,3 +330,5 @@ TEST_CASE("a truncation waits for the append in flight of another client, and fo
     CHECK(t.recorded().sizeBytes == 500);
   }
 }
+
+}  // namespace trainfs::truncation_test

@@ -6,8 +6,7 @@
 #include "mds/state/model/keys.h"
 #include "unit/mds/fixture.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::big_directory_test {
 
 constexpr size_t kPerTransaction = 5'000;
 
@@ -33,8 +32,6 @@ class CountingTxn final : public Txn {
   std::unique_ptr<Txn> txn_;
   size_t& visited_;
 };
-
-}  // namespace
 
 TEST_CASE("a directory of very many entries is not read as a whole", "[mds]") {
   const size_t entries = test::longForm("TRAINFS_BIG_DIRECTORY", 100'000);
@@ -88,4 +85,4 @@ TEST_CASE("a directory of very many entries is not read as a whole", "[mds]") {
   CHECK(seen == entries - 2);
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::big_directory_test

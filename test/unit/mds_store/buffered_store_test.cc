@@ -8,8 +8,7 @@
 #include "lib/cpp/seed.h"
 #include "unit/mds/fixture.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::buffered_store_test {
 
 constexpr uint64_t kRoomBytes = 512 * kKiB;  // for some thirty changes
 
@@ -64,8 +63,6 @@ void changeBoth(Txn& txn, Txn& model, test::Random& random) {
   for (auto* each : {&txn, &model}) erases ? each->erase(key) : each->put(key, value);
   requireSame(txn, model, random);
 }
-
-}  // namespace
 
 TEST_CASE("a buffered store shows what one without a buffer does, also to old snapshots", "[mds]") {
   SEEDED(random);
@@ -124,4 +121,4 @@ TEST_CASE("what does not fit into the store below is kept, and does not grow", "
   CHECK(below.snapshot()->get("large").has_value());
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::buffered_store_test

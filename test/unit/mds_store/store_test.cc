@@ -9,8 +9,7 @@
 #include "mds/state/store/buffered_store.h"
 #include "unit/mds/fixture.h"
 
-namespace trainfs::mds {
-namespace {
+namespace trainfs::mds::store_test {
 
 using namespace std::chrono_literals;
 
@@ -32,8 +31,6 @@ std::string failureOf(Action&& action) {
     message = exception->getDescription().cStr();
   return message;
 }
-
-}  // namespace
 
 template <>
 struct StoreHome<BufferedStore> {
@@ -260,4 +257,4 @@ TEST_CASE("LMDB snapshots are bounded and reused", "[mds]") {
   CHECK(get(*store->snapshot(), "key") == "value");
 }
 
-}  // namespace trainfs::mds
+}  // namespace trainfs::mds::store_test

@@ -5,9 +5,8 @@
 #include "activity/wire.h"
 #include "mds/server/activity/activity_table.h"
 
-namespace {
+namespace trainfs::activity_table_test {
 
-using namespace trainfs;
 using namespace trainfs::activity;
 using mds::ActivityTable;
 
@@ -90,4 +89,4 @@ TEST_CASE("a job that has expired and returns is not compared with its old row")
       10);
 }
 
-}  // namespace
+}  // namespace trainfs::activity_table_test

@@ -4,9 +4,8 @@
 #include "manager/monitor/alert_channel.h"
 #include "manager/monitor/web_access.h"
 
-namespace {
+namespace trainfs::alerts_test {
 
-using namespace trainfs;
 using namespace trainfs::manager;
 using namespace std::chrono_literals;
 
@@ -95,4 +94,4 @@ TEST_CASE("the web page needs the token, or else a loopback name") {
     CHECK(checkWebAccess("ab", "localhost", header) == WebAccess::kNeedsToken);
 }
 
-}  // namespace
+}  // namespace trainfs::alerts_test

@@ -5,9 +5,8 @@
 #include "client/activity/job_lookup.h"
 #include "client/activity/reread_sampler.h"
 
-namespace {
+namespace trainfs::callers_test {
 
-using namespace trainfs;
 using namespace trainfs::client;
 using namespace std::chrono_literals;
 using namespace std::string_literals;
@@ -95,4 +94,4 @@ TEST_CASE("the sampler finds the second epoch of a large data set, and its size"
   CHECK(sampler.workingSetBytes(now, now + 25h) == 0);
 }
 
-}  // namespace
+}  // namespace trainfs::callers_test

@@ -6,8 +6,7 @@
 #include "mds/base/leader_clock.h"
 #include "mds/server/service/clock_vote.h"
 
-namespace trainfs {
-namespace {
+namespace trainfs::clocks_test {
 
 constexpr int64_t kTrueSeconds = 1'800'000'000, kTrueMs = kTrueSeconds * 1000;
 constexpr int64_t kJumpSeconds = 365 * 86400;
@@ -19,8 +18,6 @@ struct ClockedLeader {
                           .hasVoters = [] { return true; }},
                          {lastCommand, 0}};
 };
-
-}  // namespace
 
 TEST_CASE("a new leader needs no vote after a short pause", "[clock]") {
   ClockedLeader leader{.lastCommand = kTrueSeconds - 600};
@@ -79,4 +76,4 @@ TEST_CASE("health blames the minority of the clocks", "[clock]") {
   CHECK(findings[0].severity == tfs::Severity::kNotice);
 }
 
-}  // namespace trainfs
+}  // namespace trainfs::clocks_test

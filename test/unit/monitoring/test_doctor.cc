@@ -3,9 +3,8 @@
 #include "tfs/doctor/bundle.h"
 #include "tfs/doctor/examination.h"
 
-namespace {
+namespace trainfs::doctor_test {
 
-using namespace trainfs;
 using namespace trainfs::activity;
 using namespace trainfs::tfs;
 
@@ -125,4 +124,4 @@ TEST_CASE("a bundle loses keys and secret settings, and nothing else") {
       "alert-command = (removed from the bundle)\nb = 2\n");
 }
 
-}  // namespace
+}  // namespace trainfs::doctor_test

@@ -7,9 +7,8 @@
 #include "lib/cpp/seed.h"
 #include "mds/server/activity/limit_shares.h"
 
-namespace {
+namespace trainfs::limits_test {
 
-using namespace trainfs;
 using namespace trainfs::activity;
 using namespace std::chrono_literals;
 using client::Limiter;
@@ -121,4 +120,4 @@ TEST_CASE("a request that is held back starts early for a recall or a kill, and 
   throttle.stop();
 }
 
-}  // namespace
+}  // namespace trainfs::limits_test

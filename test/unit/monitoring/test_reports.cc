@@ -3,9 +3,8 @@
 #include "admin/output/html.h"
 #include "tfs/activity/profile_report.h"
 
-namespace {
+namespace trainfs::reports_test {
 
-using namespace trainfs;
 using namespace trainfs::tfs;
 
 activity::View viewWithWrites(uint64_t epoch, uint64_t writtenBytes) {
@@ -40,4 +39,4 @@ TEST_CASE("text and attributes cannot become markup") {
   CHECK(page.find(R"(<p title="&#34;&#39;&#62;&#60;script&#62;&#38;\x1b">)") != std::string::npos);
 }
 
-}  // namespace
+}  // namespace trainfs::reports_test

@@ -6,7 +6,7 @@
 #include "oss/control/addresses.h"
 #include "trainfs/protocol/cluster_map.h"
 
-namespace trainfs::oss {
+namespace trainfs::oss::addresses_test {
 
 using HostList = std::vector<std::string>;
 
@@ -49,4 +49,4 @@ TEST_CASE("an OSS advertises one address of each usable interface", "[addresses]
   CHECK(chooseFurtherHosts(many, "10.0.0.1", false).size() == kOstAddressesMax - 1);
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::addresses_test

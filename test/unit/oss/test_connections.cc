@@ -11,8 +11,7 @@
 #include "lib/cpp/eventually.h"
 #include "several_osts.h"
 
-namespace trainfs::oss {
-namespace {
+namespace trainfs::oss::connections_test {
 
 // Makes the version 4 frames of one channel.
 struct ChannelEnd {
@@ -52,8 +51,6 @@ template <typename Condition>
 bool becomesTrue(Condition condition) {
   return test::eventually(condition, std::chrono::seconds(60));
 }
-
-}  // namespace
 
 TEST_CASE("a lapsed lease or a fence affects only its own channels") {
   SeveralOsts oss;
@@ -214,4 +211,4 @@ TEST_CASE("a worker that is out of descriptors refuses with a notice, and recove
   CHECK(becomesTrue([&] { return BulkClient(oss.port(), 2).hello() == BulkStatus::kOk; }));
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::connections_test

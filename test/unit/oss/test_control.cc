@@ -10,10 +10,9 @@
 #include "oss/control/control_rpc.h"
 #include "worker_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::control_test {
 
-namespace {
+using namespace trainfs::oss;
 
 using Errors = std::vector<int>;
 using Cuts = std::vector<DataWorker::Cut>;
@@ -132,8 +131,6 @@ class ControlFixture {
 
 constexpr uint64_t kNone = ~uint64_t{0};
 
-}  // namespace
-
 TEST_CASE("objects are cut to what is said, those that are longer, durably") {
   ControlFixture f;
   std::map<uint64_t, Bytes> written;
@@ -235,3 +232,5 @@ TEST_CASE("what is destroyed is gone, and may have been so before") {
     REQUIRE_FALSE(f.recordOf(id));
   }
 }
+
+}  // namespace trainfs::control_test

@@ -3,10 +3,9 @@
 
 #include "store_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::damage_at_rest_test {
 
-namespace {
+using namespace trainfs::oss;
 
 constexpr size_t kSizeBytes = 3 * kBlockBytes + 1000;
 
@@ -53,8 +52,6 @@ class ReadCounter final : public OperationObserver {
  private:
   Reactor& reactor_;
 };
-
-}  // namespace
 
 TEST_CASE("damage at rest does not become right by a change of its block") {
   constexpr uint64_t kMiddle = kBlockBytes + 5, kTail = 3 * kBlockBytes + 5;
@@ -271,3 +268,5 @@ TEST_CASE("small changes read a block at most once while their object is not cle
   REQUIRE(fixture.write(id, 0, Bytes(500)) == 0);
   REQUIRE(counter.reads == reads + 1);
 }
+
+}  // namespace trainfs::damage_at_rest_test

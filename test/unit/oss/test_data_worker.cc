@@ -10,7 +10,8 @@
 #include "lib/cpp/eventually.h"
 #include "worker_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::data_worker_test {
+
 using namespace trainfs::oss;
 
 TEST_CASE("many requests of one connection are in flight at once") {
@@ -363,3 +364,5 @@ TEST_CASE("objects are lent for reading, to who may read them over the network")
   CHECK(ask({.session = 3, .epoch = 1, .chainVersion = 1}, objectNumber(1), loan) ==
         BulkStatus::kStaleSession);
 }
+
+}  // namespace trainfs::data_worker_test

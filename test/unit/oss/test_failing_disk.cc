@@ -3,10 +3,9 @@
 
 #include "store_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::failing_disk_test {
 
-namespace {
+using namespace trainfs::oss;
 
 // Makes operations of one kind fail, as a broken or full disk does.
 class BrokenDisk final : public OperationObserver {
@@ -30,8 +29,6 @@ class BrokenDisk final : public OperationObserver {
   const uint8_t opcode_;
   const int error_;
 };
-
-}  // namespace
 
 TEST_CASE("after a flush that failed no sync is answered well until the next start") {
   StoreFixture fixture({.idle = std::chrono::milliseconds(0)});
@@ -155,3 +152,5 @@ TEST_CASE("writes do not wait for what cannot be made clean") {
   REQUIRE(disk.failures == before);  // put off, not tried in a circle
   REQUIRE_FALSE(fixture.wait(fixture.store().cleanAll()));
 }
+
+}  // namespace trainfs::failing_disk_test

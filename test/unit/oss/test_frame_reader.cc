@@ -7,11 +7,10 @@
 #include "oss/data/frame_reader.h"
 #include "trainfs/protocol/object_id.h"
 
-using namespace trainfs;
+namespace trainfs::frame_reader_test {
+
 using namespace trainfs::oss;
 using Step = FrameReader::Step;
-
-namespace {
 
 using Bytes = std::vector<std::byte>;
 
@@ -72,8 +71,6 @@ std::vector<uint64_t> feed(FrameReader& reader, const Bytes& stream, test::Rando
   }
 }
 
-}  // namespace
-
 TEST_CASE("frames come out whole however the stream is cut") {
   SEEDED(random);
   Bytes stream;
@@ -114,3 +111,5 @@ TEST_CASE("a reply is not a request") {
   reader.received(sizeof header);
   REQUIRE(reader.next() == Step::kBroken);
 }
+
+}  // namespace trainfs::frame_reader_test

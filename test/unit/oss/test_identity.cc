@@ -11,8 +11,7 @@
 #include "oss/control/control.h"
 #include "protocol/identity.h"
 
-namespace trainfs::oss {
-namespace {
+namespace trainfs::oss::identity_test {
 
 struct MdsState {
   FileSystemId identity;
@@ -90,8 +89,6 @@ MdsState runOssAgainst(const FileSystemId& identity, const test::TempDir& target
   return state;
 }
 
-}  // namespace
-
 TEST_CASE("an OST refuses another file system and an earlier generation, also after a restart") {
   const test::TempDir target;
   const auto accepts = [&](const FileSystemId& identity) {
@@ -106,4 +103,4 @@ TEST_CASE("an OST refuses another file system and an earlier generation, also af
   CHECK(runOssAgainst({"ours", 1}, target).expected == FileSystemId{"ours", 1});
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::identity_test

@@ -8,10 +8,9 @@
 #include "oss/loop/socket_writer.h"
 #include "store_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::in_place_test {
 
-namespace {
+using namespace trainfs::oss;
 
 struct InPlace : StoreFixture {
   InPlace() {
@@ -49,8 +48,6 @@ struct InPlace : StoreFixture {
   const Bytes data = randomBytes(random, kMiB + 1000), other = randomBytes(random, 100);
   Bytes room = Bytes(2 * kMiB);
 };
-
-}  // namespace
 
 TEST_CASE("whole blocks of a clean object reach the socket without a copy, with their sums") {
   InPlace f;
@@ -135,3 +132,5 @@ TEST_CASE(
   }));
   f.reactor().observe(nullptr);
 }
+
+}  // namespace trainfs::in_place_test

@@ -5,8 +5,7 @@
 #include "keyed_oss.h"
 #include "protocol/identify.h"
 
-namespace trainfs::oss {
-namespace {
+namespace trainfs::oss::key_access_test {
 
 using auth::kGrantRead;
 using auth::kGrantWrite;
@@ -51,8 +50,6 @@ bool objectExists(KeyedOss& oss, ObjectId object) {
 BulkStatus allowedIf(bool allowed) {
   return allowed ? BulkStatus::kOk : BulkStatus::kDenied;
 }
-
-}  // namespace
 
 TEST_CASE("only server keys replicate, and only the other keys use sessions") {
   KeyedOss oss;
@@ -199,4 +196,4 @@ TEST_CASE("a short-circuit read needs the session's key and a grant") {
   CHECK(test::eventually([&] { return isOver(*limited); }, std::chrono::seconds(30)));
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::key_access_test

@@ -8,8 +8,7 @@
 #include "keyed_oss.h"
 #include "oss/peer/peer_frame.h"
 
-namespace trainfs::oss {
-namespace {
+namespace trainfs::oss::key_connections_test {
 
 PeerHeader receivePeerHeader(BulkClient& peer) {
   PeerHeader header;
@@ -66,8 +65,6 @@ std::pair<LinkKind, int> linkFor(const KeyringPtr& own, const KeyringPtr& theirs
   over = true;
   return {accepted.get(), *error};
 }
-
-}  // namespace
 
 TEST_CASE("a connection ends when the policy no longer allows it") {
   KeyedOss oss(auth::Mode::kOptional);
@@ -200,4 +197,4 @@ TEST_CASE("an OSS sends in clear only what has arrived in clear, and only if the
   CHECK(linkFor(own, keys.keyring({.id = 5}), true) == std::pair(LinkKind::kNone, EAGAIN));
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::key_connections_test

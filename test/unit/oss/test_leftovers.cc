@@ -5,10 +5,9 @@
 #include "oss/control/leftovers.h"
 #include "store_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::leftovers_test {
 
-namespace {
+using namespace trainfs::oss;
 
 class NobodyAsks final : public SessionVerifier {
  public:
@@ -65,8 +64,6 @@ void leaveDirty(StoreFixture& fixture) {
   fixture.abandon();
 }
 
-}  // namespace
-
 TEST_CASE("what a killed server left dirty is made clean though nobody touches it") {
   StoreFixture fixture;
   leaveDirty(fixture);
@@ -107,3 +104,5 @@ TEST_CASE("an interrupted search leaves the rest for the next server") {
   REQUIRE(soon([&] { return !server.ost().unclean; }));
   for (uint64_t i = 1; i <= kObjects; ++i) REQUIRE_FALSE(server.isDirty(i * 100));
 }
+
+}  // namespace trainfs::leftovers_test

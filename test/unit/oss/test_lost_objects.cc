@@ -4,7 +4,7 @@
 
 #include "store_fixture.h"
 
-namespace trainfs::oss {
+namespace trainfs::oss::lost_objects_test {
 
 TEST_CASE("a lost object fails until it is reset, also after a restart") {
   StoreFixture fixture;
@@ -47,4 +47,4 @@ TEST_CASE("only an object that was never written here can be marked as lost") {
   CHECK(fixture.read(empty, 0, 100).missing);
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::lost_objects_test

@@ -12,10 +12,9 @@
 #include "lib/cpp/temp_dir.h"
 #include "oss/store/object_index.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::object_index_test {
 
-namespace {
+using namespace trainfs::oss;
 
 constexpr uint64_t kObjects = 12, kChunks = 5;
 
@@ -97,8 +96,6 @@ Contents contentsOf(ObjectIndex& index) {
   return contents;
 }
 
-}  // namespace
-
 TEST_CASE("a batch comes to the same as its changes one by one") {
   SEEDED(random);
   test::TempDir directory;
@@ -163,3 +160,5 @@ TEST_CASE("a full disk is ENOSPC to the index, also when a write is cut short") 
   std::filesystem::remove(other);
   REQUIRE(changeNow(index, large) == 0);
 }
+
+}  // namespace trainfs::object_index_test

@@ -4,7 +4,8 @@
 
 #include "store_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::object_store_test {
+
 using namespace trainfs::oss;
 
 TEST_CASE("what was written is read back with the sums of its pieces") {
@@ -359,3 +360,5 @@ TEST_CASE("the sums of a very large object do not stay in memory") {
   REQUIRE(fixture.read(id, 5 * kFarApart, 1010).sumsRight);
   REQUIRE(fixture.read(id, 299 * kFarApart, 1000).sumsRight);
 }
+
+}  // namespace trainfs::object_store_test

@@ -14,11 +14,10 @@
 #include "lib/cpp/long_form.h"
 #include "store_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::power_cut_test {
+
 using namespace trainfs::oss;
 using test::DiskRecorder;
-
-namespace {
 
 constexpr uint64_t kCutsShort = 20;
 constexpr uint64_t kObjects = 4;
@@ -291,8 +290,6 @@ class Lives {
   std::map<uint64_t, History> histories_;
 };
 
-}  // namespace
-
 TEST_CASE("what was synced survives power cuts, and nothing seems damaged after them") {
   uint64_t seed = test::testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
@@ -312,3 +309,5 @@ TEST_CASE("what was synced survives power cuts that come after the store was kil
     lives.liveAndDie(/*kills=*/1 + cut % 2);
   }
 }
+
+}  // namespace trainfs::power_cut_test

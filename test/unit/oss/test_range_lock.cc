@@ -4,10 +4,10 @@
 
 #include "oss/store/range_lock.h"
 
+namespace trainfs::range_lock_test {
+
 using namespace trainfs::oss;
 using Mode = RangeLocks::Mode;
-
-namespace {
 
 // Takes locks in order and tells who has got one.
 class Takers {
@@ -33,8 +33,6 @@ class Takers {
   RangeLocks locks_{reactor_};
   std::vector<std::optional<RangeLocks::Hold>> holds_;
 };
-
-}  // namespace
 
 TEST_CASE("readers share, changes of other blocks go along, of the same wait") {
   Takers takers;
@@ -84,3 +82,5 @@ TEST_CASE("a sync goes along with readers, not with changes or another sync") {
   takers.release(2);
   REQUIRE(takers.has(3));
 }
+
+}  // namespace trainfs::range_lock_test

@@ -6,10 +6,9 @@
 #include "oss/control/scrubber.h"
 #include "worker_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::scrubber_test {
 
-namespace {
+using namespace trainfs::oss;
 
 // Serves the OST that a StoreFixture has filled.
 class ScrubbedServer {
@@ -54,8 +53,6 @@ void storeForScrub(StoreFixture& fixture, uint64_t number, uint64_t offset, size
   REQUIRE(fixture.write(objectNumber(number), offset, Bytes(bytes, std::byte{7})) == 0);
   REQUIRE(fixture.sync(objectNumber(number)) == 0);
 }
-
-}  // namespace
 
 TEST_CASE("a scrub finds flipped bits and missing files, and skips holes and lost objects") {
   StoreFixture fixture;
@@ -138,3 +135,5 @@ TEST_CASE("the scrub record detects corruption, and sets the schedule") {
   REQUIRE_FALSE(isScrubDue(record, 0, 730, 900000));
   REQUIRE(isScrubDue(record, 100, 730, 2000));  // the clock was days ahead
 }
+
+}  // namespace trainfs::scrubber_test

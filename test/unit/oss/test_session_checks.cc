@@ -9,9 +9,7 @@
 
 #include "oss/control/session_checks.h"
 
-namespace trainfs::oss {
-
-namespace {
+namespace trainfs::oss::session_checks_test {
 
 struct CheckCalls {
   bool takesBatches = true;
@@ -75,8 +73,6 @@ struct ChecksRig {
   kj::Promise<void> running = checks.run();
 };
 
-}  // namespace
-
 TEST_CASE("checks of many sessions on many OSTs share one call") {
   for (bool takesBatches : {true, false}) {
     ChecksRig rig;
@@ -126,4 +122,4 @@ TEST_CASE("a connection with a key gets no cached reply for a session without on
   CHECK(rig.calls.sessions == 2);
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::session_checks_test

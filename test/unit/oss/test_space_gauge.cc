@@ -5,8 +5,7 @@
 #include "oss/store/space_gauge.h"
 #include "protocol/space_reserve.h"
 
-namespace trainfs::oss {
-namespace {
+namespace trainfs::oss::space_gauge_test {
 
 struct GaugedDisk {
   explicit GaugedDisk(uint64_t bytes) : totalBytes(bytes), availableBytes(bytes) {}
@@ -18,8 +17,6 @@ struct GaugedDisk {
     return Space{.totalBytes = totalBytes, .availableBytes = availableBytes};
   }};
 };
-
-}  // namespace
 
 TEST_CASE("far from the reserve, writes do not ask the file system") {
   GaugedDisk disk(1024 * kGiB);
@@ -57,4 +54,4 @@ TEST_CASE("concurrent writers stop right at the reserve, and the MDS hears of it
   CHECK(reportedBytes <= reserveBytes + (reserveBytes / 4));
 }
 
-}  // namespace trainfs::oss
+}  // namespace trainfs::oss::space_gauge_test

@@ -5,10 +5,9 @@
 
 #include "store_fixture.h"
 
-using namespace trainfs;
-using namespace trainfs::oss;
+namespace trainfs::store_at_random_test {
 
-namespace {
+using namespace trainfs::oss;
 
 // What an object should hold.
 struct Model {
@@ -108,8 +107,6 @@ class RandomOperations {
   std::map<uint64_t, Model> models_;
 };
 
-}  // namespace
-
 TEST_CASE("random operations, restarts among them, agree with a model") {
   uint64_t seed = test::testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
@@ -121,8 +118,6 @@ TEST_CASE("random operations, restarts among them, agree with a model") {
   fixture.reopen();
   operations.checkAll();
 }
-
-namespace {
 
 // Writers and readers of one object, each in a stretch of its own that shares blocks with its
 // neighbours', while others sync and the object grows.
@@ -211,8 +206,6 @@ class Crowd {
   std::map<size_t, uint64_t> ends_;
 };
 
-}  // namespace
-
 TEST_CASE("a crowd on one object sees its own writes, with right sums, whatever others do") {
   uint64_t seed = test::testSeed();
   INFO("replay with TRAINFS_SEED=" << seed);
@@ -225,3 +218,5 @@ TEST_CASE("a crowd on one object sees its own writes, with right sums, whatever 
   fixture.reopen();
   crowd.check();
 }
+
+}  // namespace trainfs::store_at_random_test

@@ -8,10 +8,9 @@
 #include "striping/layout_record.h"
 #include "striping/layout_text.h"
 
-using namespace trainfs;
-using namespace trainfs::striping;
+namespace trainfs::copies_test {
 
-namespace {
+using namespace trainfs::striping;
 
 // Each OST is on its own node and heads two chains of three copies.
 struct ChainCluster {
@@ -65,8 +64,6 @@ Component withStripes(uint32_t count) {
   component.stripeCount = count;
   return component;
 }
-
-}  // namespace
 
 TEST_CASE("only a layout with copies or a replicated chain needs record version 2") {
   Layout asked = parseLayout("end=4M copies=2\nstripe_count=2").layout;
@@ -172,3 +169,5 @@ TEST_CASE("named OSTs are the first members of their chains") {
   cluster.osts.push_back({{12, true, kGiB, kGiB}, "new"});
   CHECK(cluster.error(component) == EAGAIN);
 }
+
+}  // namespace trainfs::copies_test

@@ -3,12 +3,9 @@
 #include "lib/cpp/seed.h"
 #include "striping/directory_stripes.h"
 
-namespace trainfs::striping {
-namespace {
+namespace trainfs::striping::directory_stripes_test {
 
 constexpr InodeId kDirectory{(uint64_t{3} << 48) + 7};
-
-}  // namespace
 
 TEST_CASE("a directory without stripes has its names where it is", "[striping]") {
   CHECK(mdtOf({}, kDirectory, 1) == 3);
@@ -86,4 +83,4 @@ TEST_CASE("what is not a list of MDTs or stripes is refused", "[striping]") {
   }
 }
 
-}  // namespace trainfs::striping
+}  // namespace trainfs::striping::directory_stripes_test

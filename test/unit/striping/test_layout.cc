@@ -3,10 +3,9 @@
 #include "striping/layout.h"
 #include "striping/placement.h"
 
-using namespace trainfs;
-using namespace trainfs::striping;
+namespace trainfs::layout_test {
 
-namespace {
+using namespace trainfs::striping;
 
 constexpr InodeId kInode{42};
 
@@ -24,8 +23,6 @@ Component component(uint64_t start, uint64_t end, uint64_t stripeBytes,
 Layout striped(uint64_t stripeBytes, std::vector<ChainId> chains) {
   return {3, {component(0, kExtentEof, stripeBytes, std::move(chains))}};
 }
-
-}  // namespace
 
 TEST_CASE("chunks go to the stripes in turn") {
   Layout layout = striped(kMiB, {{7}, {5}});
@@ -175,3 +172,5 @@ TEST_CASE("checkLayout says what is wrong and in which component") {
   REQUIRE_FALSE(broken([](Component& c) { c.stripeOffset = kSingleOstChains; }).empty());
   REQUIRE_FALSE(broken([](Component& c) { c.stripeCount = 2, c.ostList = {1, 1}; }).empty());
 }
+
+}  // namespace trainfs::layout_test

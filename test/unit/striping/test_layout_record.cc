@@ -3,10 +3,9 @@
 #include "striping/layout_record.h"
 #include "striping/placement.h"
 
-using namespace trainfs;
-using namespace trainfs::striping;
+namespace trainfs::layout_record_test {
 
-namespace {
+using namespace trainfs::striping;
 
 Layout rich() {
   Component first;
@@ -23,8 +22,6 @@ Layout rich() {
   last.stripeOffset = 3;
   return {.generation = 77, .components = {first, last}};
 }
-
-}  // namespace
 
 TEST_CASE("a layout survives its record") {
   for (const Layout& layout : {Layout{}, Layout{.generation = 5}, defaultLayout(), rich()}) {
@@ -74,3 +71,5 @@ TEST_CASE("a record that decodes to a layout that cannot be is refused") {
   layout.components[0].stripeBytes = 0;
   REQUIRE(decodeLayout(encodeLayout(layout)).errnoOrZero() == EPROTO);
 }
+
+}  // namespace trainfs::layout_record_test

@@ -3,7 +3,8 @@
 #include "striping/layout_text.h"
 #include "striping/placement.h"
 
-using namespace trainfs;
+namespace trainfs::layout_text_test {
+
 using namespace trainfs::striping;
 
 TEST_CASE("a layout is one line per component") {
@@ -97,3 +98,5 @@ TEST_CASE("sizes take binary suffixes") {
                           "18446744073709551616", "16777216T"})
     REQUIRE_FALSE(parseSize(bad, bytes));
 }
+
+}  // namespace trainfs::layout_text_test

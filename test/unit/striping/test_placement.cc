@@ -8,11 +8,10 @@
 #include "striping/placement.h"
 #include "striping/space_ledger.h"
 
-using namespace trainfs;
+namespace trainfs::placement_test {
+
 using namespace trainfs::striping;
 using trainfs::test::Random;
-
-namespace {
 
 OstSpace ost(uint32_t index, uint64_t availableBytes = 50 * kGiB) {
   return {index, true, 100 * kGiB, availableBytes};
@@ -42,8 +41,6 @@ std::set<uint32_t> distinct(const std::vector<ChainId>& chains) {
   for (ChainId chain : chains) result.insert(chain.value);
   return result;
 }
-
-}  // namespace
 
 TEST_CASE("consecutive files start at different OSTs") {
   std::vector<OstSpace> osts{ost(0), ost(1), ost(2), ost(3)};
@@ -280,3 +277,5 @@ TEST_CASE("estimates never take more than half of the space, and nothing stays c
   for (const OstSpace& each : osts)
     REQUIRE(ledger.headroom(each, now).expected == ledger.headroom(each, now).reported);
 }
+
+}  // namespace trainfs::placement_test

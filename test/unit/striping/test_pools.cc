@@ -3,10 +3,9 @@
 #include "striping/layout.h"
 #include "striping/pools.h"
 
-using namespace trainfs;
-using namespace trainfs::striping;
+namespace trainfs::pools_test {
 
-namespace {
+using namespace trainfs::striping;
 
 const std::vector<Pool> kPools = {{"empty", {}}, {"flash", {1, 3}}};
 
@@ -27,8 +26,6 @@ std::vector<ChainId> chainsFor(const std::string& pool, std::vector<OstSpace> os
   keepToPool(osts, kPools, pool);
   return place(inPool(pool), osts, 0)->components[0].chains;
 }
-
-}  // namespace
 
 TEST_CASE("a layout keeps to its pool") {
   REQUIRE(chainsFor("flash", someOsts()) == std::vector<ChainId>{{1}, {3}});
@@ -62,3 +59,5 @@ TEST_CASE("what is wrong with a layout's pool is said") {
   layout.components[0].ostList = {1, 2};
   REQUIRE(checkPools(layout, kPools) == "pool 'flash' does not contain OST 2");
 }
+
+}  // namespace trainfs::pools_test

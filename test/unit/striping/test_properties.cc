@@ -12,11 +12,10 @@
 #include "striping/placement.h"
 #include "striping/seek.h"
 
-using namespace trainfs;
+namespace trainfs::properties_test {
+
 using namespace trainfs::striping;
 using trainfs::test::Random;
-
-namespace {
 
 constexpr InodeId kInode{0x0001000000000abc};
 
@@ -125,8 +124,6 @@ void requireCover(const Split& cut, uint64_t begin, uint64_t end) {
   }
   REQUIRE(begin == end);
 }
-
-}  // namespace
 
 TEST_CASE("split agrees with counting chunks, byte for byte") {
   SEEDED(random);
@@ -399,3 +396,5 @@ TEST_CASE("whatever the text, parsing ends in a valid layout or an error") {
     REQUIRE(again.layout == parsed.layout);
   }
 }
+
+}  // namespace trainfs::properties_test

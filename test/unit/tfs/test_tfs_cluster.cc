@@ -13,10 +13,9 @@
 #include "admin/cluster/cluster.h"
 #include "mds.capnp.h"
 
-using namespace trainfs;
-using namespace trainfs::tfs;
+namespace trainfs::cluster_test {
 
-namespace {
+using namespace trainfs::tfs;
 
 class FakeMds final : public rpc::Mds::Server {
  public:
@@ -106,8 +105,6 @@ class DeadPort {
   uint16_t port_ = 0;
 };
 
-}  // namespace
-
 TEST_CASE("the status comes from the first MDS that answers, targets by index") {
   Server server;
   DeadPort dead;
@@ -172,3 +169,5 @@ TEST_CASE("ports are probed all at once, each with its own answer") {
   auto answers = probe({{0, "127.0.0.1", server.port()}, {1, "127.0.0.1", dead.port()}});
   REQUIRE(answers == std::vector<std::string>{"", "Connection refused"});
 }
+
+}  // namespace trainfs::cluster_test

@@ -5,8 +5,7 @@
 
 #include "tfs/cli/command_line.h"
 
-namespace trainfs::tfs {
-namespace {
+namespace trainfs::tfs::command_line_test {
 
 struct SampleOptions {
   bool human = false;
@@ -45,5 +44,4 @@ TEST_CASE("help and wrong options end the command") {
     REQUIRE(SampleOptions().read({wrong}).exitStatus == kExitUsage);
 }
 
-}  // namespace
-}  // namespace trainfs::tfs
+}  // namespace trainfs::tfs::command_line_test

@@ -22,10 +22,9 @@
 #include "tree/failure.h"
 #include "tree/tree_walk.h"
 
-using namespace trainfs;
-using namespace trainfs::tfs;
+namespace trainfs::find_test {
 
-namespace {
+using namespace trainfs::tfs;
 
 constexpr time_t kNow = 1'000'000'000;
 
@@ -82,8 +81,6 @@ File striped(std::vector<ChainId> chains) {
   file.layout.components = {component};
   return file;
 }
-
-}  // namespace
 
 TEST_CASE("find: sizes in bytes and units, more, less and up to") {
   CHECK(holds("-size 1M", ofSize(1 << 20)));
@@ -348,3 +345,5 @@ TEST_CASE("progress is on the terminal's last line, and gone before anything els
   CHECK(last == "\033[K");
   CHECK(after == "");
 }
+
+}  // namespace trainfs::find_test

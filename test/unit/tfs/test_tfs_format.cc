@@ -6,10 +6,9 @@
 #include "tfs/layout/layout_format.h"
 #include "tfs/status/df_format.h"
 
-using namespace trainfs;
-using namespace trainfs::tfs;
+namespace trainfs::format_test {
 
-namespace {
+using namespace trainfs::tfs;
 
 constexpr InodeId kInode{0x0000000000000005};
 
@@ -49,8 +48,6 @@ Selection only(uint32_t field) {
   selection.showPath = false;
   return selection;
 }
-
-}  // namespace
 
 TEST_CASE("a plain file is a block of fields and a table of objects") {
   REQUIRE(formatStriped(plain(), all()) ==
@@ -238,8 +235,6 @@ TEST_CASE("JSON carries the whole layout") {
 
 // ---- df ----
 
-namespace {
-
 TargetStatus target(uint32_t index, uint64_t total, uint64_t free, uint64_t available) {
   return {.index = index,
           .uuid = "uuid",
@@ -261,8 +256,6 @@ ClusterStatus status() {
   result.osts[2].active = false;
   return result;
 }
-
-}  // namespace
 
 TEST_CASE("df prints a row per target and a summary of the OSTs") {
   REQUIRE(formatDf(status(), "/mnt/trainfs", {}) ==
@@ -326,3 +319,5 @@ TEST_CASE("the summary has no more free inodes than the OSTs have objects left")
   scarce.osts.clear();
   REQUIRE(summarise(scarce).totalBytes == kGiB);
 }
+
+}  // namespace trainfs::format_test

@@ -15,10 +15,9 @@
 #include "tfs/layout/layout_format.h"
 #include "tfs/layout/layout_yaml.h"
 
-using namespace trainfs;
-using namespace trainfs::tfs;
+namespace trainfs::lustre_test {
 
-namespace {
+using namespace trainfs::tfs;
 
 Layout layoutOfText(const std::string& text) {
   const auto parsed = striping::parseLayout(text, striping::StateFields::kKeep);
@@ -124,8 +123,6 @@ struct SampleFile {
     return format.error.empty() ? formatFound(format, candidate()).value() : format.error;
   }
 };
-
-}  // namespace
 
 TEST_CASE("YAML: what getstripe prints is read back, without the objects") {
   SEEDED(random);
@@ -297,3 +294,5 @@ TEST_CASE("find: any value is refused or can be applied") {
         REQUIRE(matches(query, file.candidate()) != file.has({"!", name, value}));
   }
 }
+
+}  // namespace trainfs::lustre_test

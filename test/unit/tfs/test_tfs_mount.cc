@@ -5,7 +5,8 @@
 #include "admin/output/plain_text.h"
 #include "tfs/layout/fid.h"
 
-using namespace trainfs;
+namespace trainfs::mount_test {
+
 using namespace trainfs::tfs;
 
 TEST_CASE("a FID is the inode number in two halves") {
@@ -34,3 +35,5 @@ TEST_CASE("features are lines of name, state and detail") {
   CHECK(features[1].detail == "not asked for");
   CHECK(features[2].detail.empty());
 }
+
+}  // namespace trainfs::mount_test

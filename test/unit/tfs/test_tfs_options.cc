@@ -9,10 +9,9 @@
 #include "tfs/layout/getstripe_options.h"
 #include "tfs/layout/setstripe_options.h"
 
-using namespace trainfs;
-using namespace trainfs::tfs;
+namespace trainfs::options_test {
 
-namespace {
+using namespace trainfs::tfs;
 
 // A command line, cut at spaces; '' is an empty word.
 class Words {
@@ -48,8 +47,6 @@ GetstripeRequest getstripe(const std::string& line) {
   Words words("getstripe " + line);
   return parseGetstripe(words.argc(), words.argv());
 }
-
-}  // namespace
 
 TEST_CASE("setstripe options make one component without -E") {
   REQUIRE(layoutOf("-c 4 -S 1M f") ==
@@ -281,3 +278,5 @@ TEST_CASE("copies are given for each component, or as the mirrors of lfs") {
   CHECK(copies("-E 64M --copies 3 -E 1G -E -1 -N1 f") == "331");
   CHECK(copies("-N -E 64M -E -1 -c 4 -N -E 64M -E -1 -c 4 f") == "22");
 }
+
+}  // namespace trainfs::options_test

@@ -9,9 +9,9 @@
 #include "tfs/quota/quota_format.h"
 #include "tfs/quota/setquota_options.h"
 
-using namespace trainfs::tfs;
+namespace trainfs::quota_test {
 
-namespace {
+using namespace trainfs::tfs;
 
 constexpr int64_t kNow = 1'000'000'000;
 constexpr uint64_t kMiB = 1 << 20;
@@ -49,8 +49,6 @@ Quota limitsAfter(const std::string& line) {
   REQUIRE(changeLimits(request, quota) == "");
   return quota;
 }
-
-}  // namespace
 
 TEST_CASE("durations are written and read as 1w2d3h4m5s") {
   REQUIRE(formatDuration(0) == "0s");
@@ -171,3 +169,5 @@ TEST_CASE("names of projects are read as projid(5) has them") {
   auto projects = parseProjects(text);
   REQUIRE(projects == std::map<std::string, uint32_t>{{"vision", 1000}, {"speech", 1001}});
 }
+
+}  // namespace trainfs::quota_test

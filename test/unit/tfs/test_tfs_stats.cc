@@ -4,6 +4,8 @@
 
 #include "tfs/status/stats_format.h"
 
+namespace trainfs::stats_test {
+
 using namespace trainfs::tfs;
 
 TEST_CASE("statistics are parsed, subtracted, and their shares bounded") {
@@ -66,3 +68,5 @@ TEST_CASE("the table has averages, and nothing where nothing is known") {
   CHECK(json["ost"]["read"]["disk_us"] == 60);
   CHECK(json["ost"]["sync"]["average_us"] == 0);
 }
+
+}  // namespace trainfs::stats_test

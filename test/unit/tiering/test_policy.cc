@@ -7,8 +7,7 @@
 #include "lib/cpp/seed.h"
 #include "tiering/policy.h"
 
-namespace trainfs::tiering {
-namespace {
+namespace trainfs::tiering::policy_test {
 
 constexpr int kStepsPerHour = 12;
 constexpr uint64_t kHourMs = 3'600'000;
@@ -180,5 +179,4 @@ TEST_CASE("one pass over a file is one read, and scattered requests are random")
   CHECK(std::abs(counter.take().random - 2) < 0.05);
 }
 
-}  // namespace
-}  // namespace trainfs::tiering
+}  // namespace trainfs::tiering::policy_test

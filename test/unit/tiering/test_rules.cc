@@ -7,8 +7,7 @@
 #include "tiering/rule_file.h"
 #include "tiering/rule_match.h"
 
-namespace trainfs::tiering {
-namespace {
+namespace trainfs::tiering::rules_test {
 
 constexpr const char* kTiersSection = "[tiers]\nhot = 'nvme'\nwarm = 'ssd'\ncold = 'hdd'\n";
 
@@ -131,5 +130,4 @@ TEST_CASE("a move to another pool does not drop copies") {
   CHECK(target.components[0].copies == 3);
 }
 
-}  // namespace
-}  // namespace trainfs::tiering
+}  // namespace trainfs::tiering::rules_test

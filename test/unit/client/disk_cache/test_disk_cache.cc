@@ -7,8 +7,7 @@
 #include "trainfs/protocol/changes.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
-namespace trainfs::client::test {
-namespace {
+namespace trainfs::client::test::disk_cache_test {
 
 struct DiskCacheFixture : FileFixture {
   static constexpr std::chrono::seconds kBound{60};
@@ -211,5 +210,4 @@ TEST_CASE_METHOD(FileFixture, "every write changes the mtime that the MDS record
   script.answerAll();
 }
 
-}  // namespace
-}  // namespace trainfs::client::test
+}  // namespace trainfs::client::test::disk_cache_test

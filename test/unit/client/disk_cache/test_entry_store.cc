@@ -12,8 +12,7 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
 
-namespace trainfs::client::disk {
-namespace {
+namespace trainfs::client::disk::entry_store_test {
 
 using Purpose = EntryStore::Purpose;
 using Bytes = std::vector<std::byte>;
@@ -258,5 +257,4 @@ TEST_CASE("a disk queue can keep completions off its threads", "[disk_cache]") {
   queue.stop(std::chrono::seconds(60));
 }
 
-}  // namespace
-}  // namespace trainfs::client::disk
+}  // namespace trainfs::client::disk::entry_store_test

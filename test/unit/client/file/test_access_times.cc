@@ -6,7 +6,7 @@
 #include "client/file/access_times.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
-namespace trainfs::client::test {
+namespace trainfs::client::test::access_times_test {
 
 struct AccessFixture : FileFixture {
   AccessTimes times{mds};
@@ -85,4 +85,4 @@ TEST_CASE("a time that is set counts, whatever was read before") {
   CHECK(fixture.told() == 0);
 }
 
-}  // namespace trainfs::client::test
+}  // namespace trainfs::client::test::access_times_test

@@ -4,11 +4,10 @@
 #include "client/file/append_turns.h"
 #include "unit/client/fakes/fake_servers.h"
 
-using namespace trainfs;
+namespace trainfs::append_turns_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 constexpr InodeId kAppended{7}, kOther{8};
 
@@ -45,8 +44,6 @@ struct Fixture {
     return taken;
   }
 };
-
-}  // namespace
 
 TEST_CASE("a client that is alone appends without asking, in turn", "[client]") {
   Fixture f(true);
@@ -158,3 +155,5 @@ TEST_CASE("with the session a turn is lost", "[client]") {
   REQUIRE(f.script.answer("lock"));
   CHECK_FALSE(next->turn->lost()->load());
 }
+
+}  // namespace trainfs::append_turns_test

@@ -1,7 +1,8 @@
 // What reads and writes of a file ask the servers for.
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::file_io_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
 
@@ -114,3 +115,5 @@ TEST_CASE("a writer goes on telling if it was asked anew while it heard that it 
   write();
   CHECK(!f.script.answer("wrote"));
 }
+
+}  // namespace trainfs::file_io_test

@@ -1,8 +1,7 @@
 // How the client follows a layout that a move replaces. The fake MDS confirms every layout at once.
 #include "unit/client/fakes/file_io_fixture.h"
 
-namespace trainfs::client::test {
-namespace {
+namespace trainfs::client::test::file_layout_test {
 
 struct MovedFile : FileFixture {
   // The MDS has swapped the layout, and this client has been recalled.
@@ -17,8 +16,6 @@ struct MovedFile : FileFixture {
                          [&result](const auto& written) { result = written; });
   }
 };
-
-}  // namespace
 
 TEST_CASE("a pause is acknowledged after the writes in flight are synced and reported") {
   MovedFile file;
@@ -154,4 +151,4 @@ TEST_CASE("a recall is acknowledged after the report, also if that fails") {
   CHECK(Inodes::isUnreported(*file.inode));
 }
 
-}  // namespace trainfs::client::test
+}  // namespace trainfs::client::test::file_layout_test

@@ -4,11 +4,10 @@
 #include "client/file/file_locks.h"
 #include "unit/client/fakes/fake_servers.h"
 
-using namespace trainfs;
+namespace trainfs::file_locks_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 using Asked = std::vector<std::string>;
 
@@ -43,8 +42,6 @@ struct Fixture {
     script.answer("lock");
   }
 };
-
-}  // namespace
 
 TEST_CASE("what is granted is remembered for a server that loses it", "[client]") {
   Fixture f;
@@ -208,3 +205,5 @@ TEST_CASE("who lost a lock with the session gets no other before he has let go o
   CHECK(closed);
   CHECK(f.mds.unlocked.empty());
 }
+
+}  // namespace trainfs::file_locks_test

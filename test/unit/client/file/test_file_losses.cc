@@ -1,7 +1,8 @@
 // What a server or a session has lost is an error at the next fsync of each handle.
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::file_losses_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
 
@@ -149,3 +150,5 @@ TEST_CASE("what there is no room to remember is suspected, not forgotten", "[cli
   CHECK(forgotten.take({2}).unsynced.size() == 1);
   CHECK(forgotten.take({2}).empty());
 }
+
+}  // namespace trainfs::file_losses_test

@@ -1,11 +1,10 @@
 // Files whose beginning is on their MDT.
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::file_on_mdt_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 struct OnMdt : FileFixture {
   OnMdt() {
@@ -26,8 +25,6 @@ struct OnMdt : FileFixture {
     inodes.takeChange(*inode, mds.node, inodes.now());
   }
 };
-
-}  // namespace
 
 TEST_CASE("what is written on the MDT is known there, and not reported", "[client]") {
   OnMdt f;
@@ -100,3 +97,5 @@ TEST_CASE("a hole on the MDT is zeros, and no longer than the file", "[client]")
   CHECK(f.lastWrite().offsetBytes == 4);
   CHECK(f.lastWrite().data == std::string(6, '\0'));
 }
+
+}  // namespace trainfs::file_on_mdt_test

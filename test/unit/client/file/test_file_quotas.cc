@@ -1,11 +1,10 @@
 // Writers and the room that quotas leave them.
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::file_quotas_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 // Null: it waits for something.
 std::optional<Result<size_t>> tryToWrite(FileFixture& f, uint64_t offset, std::string_view text,
@@ -16,8 +15,6 @@ std::optional<Result<size_t>> tryToWrite(FileFixture& f, uint64_t offset, std::s
   f.script.answer("write");
   return *written;
 }
-
-}  // namespace
 
 TEST_CASE("a writer asks when his room is used up, and no sooner", "[client]") {
   FileFixture f;
@@ -86,3 +83,5 @@ TEST_CASE("all files of the same owners share their room", "[client]") {
   rooms.told(two, ada, 0, UINT64_MAX);
   CHECK(rooms.take(one, ada, 1'000'000));
 }
+
+}  // namespace trainfs::file_quotas_test

@@ -1,7 +1,8 @@
 // Files that are opened, synced, reported and let go of.
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::file_reports_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
 
@@ -248,3 +249,5 @@ TEST_CASE("a file that was closed at an eviction is released in the new session"
   CHECK(f.script.asked() == Names{});
   CHECK(f.inodes.openFiles(0).empty());
 }
+
+}  // namespace trainfs::file_reports_test

@@ -3,7 +3,8 @@
 
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::file_truncation_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
 
@@ -224,3 +225,5 @@ TEST_CASE("a range inside the file is zeroed, and does not hang for want of grow
   REQUIRE(f.script.answer("punch"));
   CHECK(zeroed.ok());
 }
+
+}  // namespace trainfs::file_truncation_test

@@ -1,18 +1,15 @@
 // Writes whose caller is killed.
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::killed_writes_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 TransferPtr transferIn(const std::shared_ptr<BufferPool>& pool,
                        const std::shared_ptr<Places>& places) {
   return std::make_shared<Transfer>(pool->take(), places->take());
 }
-
-}  // namespace
 
 TEST_CASE("a killed caller's write that no OST was asked for leaves at once", "[client]") {
   FileFixture f;
@@ -79,3 +76,5 @@ TEST_CASE("a killed caller's write that waited for the layout is not sent", "[cl
   CHECK(f.script.asked().empty());
   CHECK(written.error() == Errno(EINTR));
 }
+
+}  // namespace trainfs::killed_writes_test

@@ -2,7 +2,8 @@
 #include "client/prefetch/names_ahead.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::names_ahead_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
 
@@ -23,3 +24,5 @@ TEST_CASE("no page of names is fetched for which there is no room", "[client]") 
   CHECK(fetched > 8'000);
   CHECK(fetched <= 10'000);
 }
+
+}  // namespace trainfs::names_ahead_test

@@ -7,11 +7,10 @@
 #include "client/prefetch/read_ahead.h"
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::read_ahead_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 struct Watched {
   ReadPattern pattern;
@@ -64,8 +63,6 @@ struct Ahead : FileFixture {
     return script.asked().size() > before;
   }
 };
-
-}  // namespace
 
 TEST_CASE("records at equal distances are expected, whoever else reads") {
   auto [bytes, stride] = GENERATE(table<int64_t, int64_t>({{4096, 8192},
@@ -238,3 +235,5 @@ TEST_CASE("what is read ahead has its bound, also when nobody wants it any more"
   CHECK(f.script.asked().size() == 1);
   CHECK(f.asks(ReadAhead::Reader::kDirect));
 }
+
+}  // namespace trainfs::read_ahead_test

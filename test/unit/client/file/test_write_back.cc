@@ -4,11 +4,10 @@
 
 #include "unit/client/fakes/file_io_fixture.h"
 
-using namespace trainfs;
+namespace trainfs::write_back_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 // Both objects are there.
 struct Writing : FileFixture {
@@ -36,8 +35,6 @@ struct Writing : FileFixture {
 };
 
 constexpr auto kIgnored = [](auto) {};
-
-}  // namespace
 
 TEST_CASE("small writes become one for each stripe, all at once") {
   Writing f;
@@ -162,3 +159,5 @@ TEST_CASE("random writes that may be held back make the file that they would wit
   REQUIRE(f.flush() == 0);
   CHECK((f.read(0, expected.size()) == expected.substr(0, size)));
 }
+
+}  // namespace trainfs::write_back_test

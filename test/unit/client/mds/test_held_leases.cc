@@ -3,10 +3,9 @@
 
 #include "client/mds/held_leases.h"
 
-using namespace trainfs;
-using namespace trainfs::client;
+namespace trainfs::held_leases_test {
 
-namespace {
+using namespace trainfs::client;
 
 Node lent(uint64_t inode, uint64_t directory) {
   return {.attributes = {.inode = {inode}}, .lease = {directory}};
@@ -20,8 +19,6 @@ Newest reclaimed(const HeldLeases& leases) {
   for (auto [directory, newest] : reclaim->delegations) all[directory.value] = newest.value;
   return all;
 }
-
-}  // namespace
 
 TEST_CASE("whatever an answer lends is reclaimed, and nothing else") {
   HeldLeases leases;
@@ -84,3 +81,5 @@ TEST_CASE("who cannot say what he keeps reclaims nothing until he has forgotten 
   leases.endRecall({{Kept::kEverything, kNoInode}}, leases.beginRecall());
   CHECK(reclaimed(leases).empty());
 }
+
+}  // namespace trainfs::held_leases_test

@@ -10,12 +10,11 @@
 #include "client/mds/mds_client.h"
 #include "unit/client/fakes/fake_mds_server.h"
 
-using namespace trainfs;
+namespace trainfs::mds_client_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
 using namespace std::chrono_literals;
-
-namespace {
 
 class Events final : public MdsEvents {
  public:
@@ -116,8 +115,6 @@ struct Fixture {
                     made.answer());
   }
 };
-
-}  // namespace
 
 TEST_CASE("a client waits for an election over one connection", "[client]") {
   Fixture f;
@@ -462,3 +459,5 @@ TEST_CASE("the end waits for mutations and tells the server", "[client]") {
   f.client->getattr(InodeId{9}, late.answer());
   CHECK(late.error() == ESHUTDOWN);
 }
+
+}  // namespace trainfs::mds_client_test

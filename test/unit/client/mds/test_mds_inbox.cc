@@ -5,10 +5,9 @@
 
 #include "client/mds/mds_call.h"
 
-using namespace trainfs;
-using namespace trainfs::client;
+namespace trainfs::mds_inbox_test {
 
-namespace {
+using namespace trainfs::client;
 
 struct NoCall final : MdsCall {
   kj::Promise<void> send(rpc::Session::Client&, HeldLeases&) override { return kj::READY_NOW; }
@@ -18,8 +17,6 @@ struct NoCall final : MdsCall {
 void fill(MdsInbox& inbox) {
   for (size_t i = 0; i < MdsInbox::kCallsMax; ++i) inbox.put(std::make_unique<NoCall>());
 }
-
-}  // namespace
 
 TEST_CASE("a full inbox keeps others waiting, and not the thread that empties it", "[client]") {
   MdsInbox inbox;
@@ -36,3 +33,5 @@ TEST_CASE("a full inbox keeps others waiting, and not the thread that empties it
   other.join();
   CHECK(inbox.take().calls.size() == 1);
 }
+
+}  // namespace trainfs::mds_inbox_test

@@ -4,11 +4,10 @@
 #include "client/mds/mds_session.h"
 #include "unit/client/fakes/fake_mds_server.h"
 
-using namespace trainfs;
+namespace trainfs::mds_session_test {
+
 using namespace trainfs::client;
 using namespace trainfs::client::test;
-
-namespace {
 
 class Deaf final : public MdsEvents {
  public:
@@ -70,8 +69,6 @@ struct Loop {
   }
   uint32_t turns = 0;
 };
-
-}  // namespace
 
 TEST_CASE("a call that comes as the session turns out to be over is answered", "[client]") {
   for (uint32_t later = 0; later < 40; ++later) {
@@ -154,3 +151,5 @@ TEST_CASE("ending a session succeeds while the MDS still waits for a fence", "[c
   }));
   CHECK(ended);
 }
+
+}  // namespace trainfs::mds_session_test

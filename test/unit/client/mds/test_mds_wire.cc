@@ -8,7 +8,8 @@
 #include "client/mds/mds_wire.h"
 #include "trainfs/process/target.h"
 
-using namespace trainfs;
+namespace trainfs::mds_wire_test {
+
 using namespace trainfs::client;
 
 TEST_CASE("a page of a directory has no more entries than were asked for") {
@@ -54,3 +55,5 @@ TEST_CASE("a cluster map has as many OSTs as there are indices, and each a few p
         CHECK_THROWS_AS(decodeMap(0, map.asReader()), kj::Exception);
     }
 }
+
+}  // namespace trainfs::mds_wire_test

@@ -3,10 +3,9 @@
 
 #include "client/mds/calls/mdt_router.h"
 
-using namespace trainfs;
-using namespace trainfs::client;
+namespace trainfs::mdt_router_test {
 
-namespace {
+using namespace trainfs::client;
 
 constexpr InodeId kDirectoryOnMdt2{(uint64_t{2} << 48) + 9};
 
@@ -15,8 +14,6 @@ std::unique_ptr<MdsCall> takeOnlyCall(MdsInbox& inbox) {
   REQUIRE(calls.size() == 1);
   return std::move(calls.front());
 }
-
-}  // namespace
 
 TEST_CASE("a mutation goes to the MDT of its directory", "[client]") {
   MdsInbox inbox;
@@ -48,3 +45,5 @@ TEST_CASE("a redirected lookup fetches the stripes and retries, at most 20 times
   takeOnlyCall(inbox)->fail(kNameIsElsewhere);
   CHECK(error == kNameIsElsewhere);
 }
+
+}  // namespace trainfs::mdt_router_test

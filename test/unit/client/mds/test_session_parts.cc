@@ -4,10 +4,9 @@
 #include "client/mds/session/call_runner.h"
 #include "client/mds/session/mds_callback.h"
 
-using namespace trainfs;
-using namespace trainfs::client;
+namespace trainfs::session_parts_test {
 
-namespace {
+using namespace trainfs::client;
 
 struct NotedEvents final : MdsEvents {
   void sessionOpened(SessionId, uint32_t, bool, std::vector<InodeId>) override {}
@@ -94,8 +93,6 @@ struct PartsRig {
   SessionRenewal renewal{link, servers, options, events, timer};
   CallRunner calls{link, renewal, leases, options, events, timer};
 };
-
-}  // namespace
 
 TEST_CASE("a resumed session resends a mutation with its slot and sequence", "[client]") {
   PartsRig rig;
@@ -184,3 +181,5 @@ TEST_CASE("a recall gets its reply only after the client has invalidated", "[cli
   reply.wait(rig.io.waitScope);
   CHECK(rig.leases.reclaim());
 }
+
+}  // namespace trainfs::session_parts_test

@@ -9,8 +9,7 @@
 #include "trainfs/protocol/object_id.h"
 #include "unit/client/fakes/data_client_fixture.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::connection_parts_test {
 
 // A request for 8 bytes.
 struct LoneRequest {
@@ -217,5 +216,4 @@ TEST_CASE("a channel takes its queue and its load along when it leaves a mux") {
   CHECK(worker.load() == 1);
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::connection_parts_test

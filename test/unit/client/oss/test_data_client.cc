@@ -8,7 +8,7 @@
 
 #include "unit/client/fakes/data_client_fixture.h"
 
-namespace trainfs::client {
+namespace trainfs::client::data_client_test {
 
 TEST_CASE("what is written is read back", "[data_client]") {
   Random random(1);
@@ -116,8 +116,6 @@ TEST_CASE("what makes no sense is refused, and nothing to do is done", "[data_cl
 
 // ---- Everything at once ----
 
-namespace {
-
 // One object and what must be in it; only one operation at a time, as the file system has it for a
 // range.
 struct Model {
@@ -166,8 +164,6 @@ bool step(DataClient& client, Model& model, Random& random) {
   }
   return true;
 }
-
-}  // namespace
 
 TEST_CASE("random operations come out right whatever the servers do", "[data_client]") {
   SEEDED(random);
@@ -227,4 +223,4 @@ TEST_CASE("random operations come out right whatever the servers do", "[data_cli
   for (auto& model : models) CHECK(model->completions == 1);
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::data_client_test

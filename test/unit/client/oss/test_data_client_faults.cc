@@ -9,7 +9,7 @@
 
 #include "unit/client/fakes/data_client_fixture.h"
 
-namespace trainfs::client {
+namespace trainfs::client::data_client_faults_test {
 
 TEST_CASE("every fault of a server is survived", "[data_client]") {
   for (int i = 1; i < kFaults; ++i) {
@@ -389,4 +389,4 @@ TEST_CASE("a fake server forgets who greeted it while it stopped", "[data_client
   }
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::data_client_faults_test

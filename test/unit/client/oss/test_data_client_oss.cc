@@ -13,11 +13,9 @@
 #include "lib/cpp/temp_dir.h"
 #include "oss/data/data_worker.h"
 
-namespace trainfs::client {
+namespace trainfs::client::data_client_oss_test {
 
 using namespace std::chrono_literals;
-
-namespace {
 
 // Two OSTs in one OSS process, so on the same ports.
 class RealOss {
@@ -110,8 +108,6 @@ std::vector<uint64_t> expectedChecksums(std::span<const std::byte> blocks) {
   std::ranges::replace(values, blockSum(kZeros.data(), kZeros.size()), kNoDataChecksum);
   return values;
 }
-
-}  // namespace
 
 TEST_CASE("checksums depend only on what a block holds", "[data_client]") {
   SEEDED(random);
@@ -313,8 +309,6 @@ TEST_CASE("throughput of one client and one OSS", "[.bench]") {
   for (int depth : {1, 8}) run("rewrite", true, kMiB, depth, 1000);
 }
 
-namespace {
-
 // Objects that are lent, each with a megabyte of nothing before what is written.
 constexpr uint64_t kBegin = kMiB;
 constexpr size_t kBytes = 5 * kBlockBytes / 2;
@@ -353,8 +347,6 @@ struct LentObjects {
   std::vector<std::vector<std::byte>> contents;
   std::unique_ptr<DataClient> client;
 };
-
-}  // namespace
 
 TEST_CASE("what was lent is read as it is now, whatever was done to it since", "[data_client]") {
   SEEDED(random);
@@ -413,4 +405,4 @@ TEST_CASE("a borrowed object is not read after its OSS has restarted", "[data_cl
   CHECK(lent.statistics.bytesReadLocally == before);
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::data_client_oss_test

@@ -13,8 +13,7 @@
 #include "trainfs/protocol/feature_level.h"
 #include "unit/client/fakes/data_client_fixture.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::keys_test {
 
 constexpr auth::Grant kReadGrant = 0x100 | auth::kGrantRead;
 constexpr auth::Grant kFullGrant = 0x200 | auth::kGrantRead | auth::kGrantWrite;
@@ -273,5 +272,4 @@ TEST_CASE("a denied hello is no eviction, and a denied write of a read-only key 
   CHECK(evictions == 0);
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::keys_test

@@ -17,8 +17,7 @@
 #include "unit/client/fakes/data_client_fixture.h"
 #include "unit/oss/several_osts.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::links_test {
 
 constexpr OssLinks::TimePoint kLinksStart{std::chrono::hours(1)};
 using LinkList = std::vector<OssLinks::Link>;
@@ -135,8 +134,6 @@ struct LinkedClient : Client {
   }
 };
 
-}  // namespace
-
 TEST_CASE("requests spread over the links that are up", "[links]") {
   const uint32_t lanes = GENERATE(1, 2, 3, 8), rotation = GENERATE(0, 1, ~0U);
   OssLinks links({"a", "b", "c"}, lanes, rotation);
@@ -250,4 +247,4 @@ TEST_CASE("further addresses last until the OST registers without them", "[links
   CHECK(relay.forwardedBytes() > LinkedClient::kBytes);
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::links_test

@@ -13,8 +13,7 @@
 #include "trainfs/protocol/loan.h"
 #include "unit/client/fakes/data_client_fixture.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::replicated_chains_test {
 
 constexpr ChainId kTriple = replicatedChain(3, 1), kOtherTriple = replicatedChain(3, 2);
 
@@ -318,5 +317,4 @@ TEST_CASE("short-circuit reads of a replica end with a refusal, or when their ti
   }
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::replicated_chains_test

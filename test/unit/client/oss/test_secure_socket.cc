@@ -4,8 +4,7 @@
 #include "client/transport/secure_socket.h"
 #include "unit/client/fakes/data_client_fixture.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::secure_socket_test {
 
 struct SocketRig final : SecureSocket::Listener {
   explicit SocketRig(bool encrypt = false) : keys(nullptr, nullptr, encrypt) {
@@ -81,5 +80,4 @@ TEST_CASE("a socket that must encrypt fails without a key") {
   CHECK(rig.failure == SecureSocket::Failure::kKey);
 }
 
-}  // namespace
-}  // namespace trainfs::client
+}  // namespace trainfs::client::secure_socket_test

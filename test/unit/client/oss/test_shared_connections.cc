@@ -9,8 +9,7 @@
 #include "unit/client/fakes/data_client_fixture.h"
 #include "unit/oss/several_osts.h"
 
-namespace trainfs::client {
-namespace {
+namespace trainfs::client::shared_connections_test {
 
 using oss::SeveralOsts;
 
@@ -66,8 +65,6 @@ struct SharingClient {
 uint64_t writesExecuted(const SeveralOsts& oss, uint32_t ost) {
   return oss.statistics().osts[ost][static_cast<size_t>(BulkOp::kWrite)].timer.count;
 }
-
-}  // namespace
 
 TEST_CASE("an upgrade moves the channels to one connection and repeats no write", "[data_client]") {
   SeveralOsts oss;
@@ -200,4 +197,4 @@ TEST_CASE("every fault of a server is survived on a shared connection", "[data_c
   }
 }
 
-}  // namespace trainfs::client
+}  // namespace trainfs::client::shared_connections_test
