@@ -1,6 +1,9 @@
-# Most take longer to compile than to run; `busy` ones do not. They have names that others have, too.
-test_options = ['optimization=0', 'unity=off']
-busy_test_options = ['optimization=1', 'unity=off']
+# Most tests take longer to compile than to run; `busy` ones do not.
+# The sources of a program form one unity file, in list order. So each test file has a namespace of its own, such as
+# trainfs::escape_test, and a helper source with an anonymous namespace comes last.
+test_options = ['optimization=0']
+busy_test_options = ['optimization=1']
+separate_test_options = test_options + ['unity=off']
 # They share a build with the fuzzers, for which only the libraries need to count where they have been.
 catch2 = declare_dependency(dependencies: dependencies['catch2-with-main'],
   link_args: cxx.get_supported_link_arguments('-fuse-ld=lld'), # several times faster

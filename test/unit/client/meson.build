@@ -1,10 +1,8 @@
 test('data_client',
   executable('test_data_client',
-    'fakes/fake_oss.cc',
     'oss/test_data_client.cc', 'oss/test_data_client_faults.cc', 'oss/test_data_client_oss.cc',
     'oss/test_shared_connections.cc', 'oss/test_replicated_chains.cc', 'oss/test_links.cc', 'oss/test_keys.cc',
-    'oss/test_connection_parts.cc', 'oss/test_secure_socket.cc',
-    cpp_pch: '../../lib/cpp/pch.h',
+    'oss/test_connection_parts.cc', 'oss/test_secure_socket.cc', 'fakes/fake_oss.cc',
     include_directories: include_directories('../..'), dependencies: [client_data_dep, oss_core, catch2],
     override_options: test_options),
   suite: ['unit', 'memory', 'threads', 'epoll'], timeout: 300)
@@ -21,19 +19,19 @@ test('client',
     'test_entry_table.cc', 'test_abandoned_changes.cc', 'test_pending_writes.cc',
     'test_epoch_tracker.cc', 'test_grant_table.cc',
     'disk_cache/test_disk_cache.cc', 'disk_cache/test_entry_store.cc', 'test_size_model.cc',
-    cpp_pch: 'fakes/file_io_fixture.h', include_directories: include_directories('../..'),
+    include_directories: include_directories('../..'),
     dependencies: [client_core_dep, catch2], override_options: test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 120)
 test('memory_cache',
   executable('test_memory_cache', 'test_memory_cache.cc', dependencies: [client_memory_cache_dep, catch2],
-    override_options: test_options),
+    override_options: separate_test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 120)
 test('map_updates',
   executable('test_map_updates', 'mds/test_map_updates.cc', include_directories: include_directories('../..'),
-    dependencies: [client_core_dep, mds_server_dep, catch2], override_options: test_options),
+    dependencies: [client_core_dep, mds_server_dep, catch2], override_options: separate_test_options),
   suite: ['unit', 'memory'], timeout: 120)
 # Starts real servers with tools/minicluster: those of build/, also when this program is sanitized.
 test('client_library',
   executable('test_client_library', 'ops/test_library.cc', include_directories: include_directories('../..'),
-    dependencies: [client_core_dep, dependencies['nlohmann_json'], catch2], override_options: test_options),
+    dependencies: [client_core_dep, dependencies['nlohmann_json'], catch2], override_options: separate_test_options),
   suite: ['unit', 'memory', 'threads'], timeout: 300)

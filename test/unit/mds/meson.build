@@ -9,8 +9,8 @@ mem_store_dep = declare_dependency(link_with: mem_store_lib, include_directories
 test('mds',
   executable('test_mds', 'acl_test.cc', 'attributes_test.cc', 'changelog_test.cc', 'cluster_config_test.cc', 'create_test.cc', 'data_test.cc', 'entries_test.cc',
     'joint_test.cc', 'layout_test.cc', 'lease_table_test.cc', 'lock_table_test.cc', 'model_test.cc', 'names_test.cc', 'orphan_test.cc',
-    'quota_test.cc', 'records_test.cc', 'reference_model.cc', 'rename_test.cc', 'session_test.cc', 'store_check_test.cc',
+    'quota_test.cc', 'records_test.cc', 'rename_test.cc', 'session_test.cc', 'store_check_test.cc',
     'unnamed_test.cc', 'xattr_test.cc', 'chain_supervisor_test.cc', 'move_test.cc', 'clock_steps_test.cc',
-    'paged_scan_test.cc',
-    cpp_pch: '../mds/fixture.h', dependencies: [mem_store_dep, catch2], override_options: busy_test_options),
+    'paged_scan_test.cc', 'reference_model.cc',
+    dependencies: [mem_store_dep, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory'], timeout: 300)

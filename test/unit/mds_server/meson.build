@@ -1,11 +1,11 @@
 # What several MDTs have, without their servers.
 test('mds_mends',
   executable('test_mends', 'mend_test.cc', dependencies: [mds_server_dep, mem_store_dep, catch2],
-    override_options: test_options),
+    override_options: separate_test_options),
   suite: ['unit', 'memory'], timeout: 120)
 # On one event loop.
 test('mds_server',
-  executable('test_mds_server', 'caches_test.cc', 'changelog_test.cc', 'connections_test.cc', 'fixture.cc',
+  executable('test_mds_server', 'caches_test.cc', 'changelog_test.cc', 'connections_test.cc',
     'locks_test.cc', 'object_check_test.cc', 'ost_test.cc', 'quota_exchange_test.cc', 'requests_test.cc', 'restart_test.cc',
     'sessions_test.cc', 'several_mdts_test.cc', 'truncation_test.cc', 'feature_levels_test.cc',
     'admission_test.cc',
@@ -15,19 +15,18 @@ test('mds_server',
     'chain_service_test.cc',
     'async_dirops_test.cc',
     'leadership_test.cc',
-    cpp_pch: '../mds_server/fixture.h',
+    'fixture.cc',
     dependencies: [mds_server_dep, mem_store_dep, reserved_port, catch2],
     override_options: test_options),
   suite: ['unit', 'memory'], timeout: 120)
 # With the thread that writes the log, and the one that makes checkpoints.
 test('mds_log',
-  executable('test_mds_log', 'consensus_test.cc', 'disk_recorder_test.cc', 'fixture.cc', 'journal_test.cc',
-    'power_cut_test.cc', 'replica_test.cc', 'replicas_test.cc',
-    cpp_pch: '../mds_server/fixture.h',
+  executable('test_mds_log', 'consensus_test.cc', 'disk_recorder_test.cc', 'journal_test.cc',
+    'power_cut_test.cc', 'replica_test.cc', 'replicas_test.cc', 'fixture.cc',
     dependencies: [mds_server_dep, mem_store_dep, recorded_disk, reserved_port, catch2],
     override_options: test_options),
   suite: ['unit', 'memory', 'threads', 'xfs'], timeout: 120)
 test('mds_identity',
   executable('test_mds_identity', 'identity_test.cc',
-    dependencies: [mds_server_dep, mem_store_dep, catch2], override_options: test_options),
+    dependencies: [mds_server_dep, mem_store_dep, catch2], override_options: separate_test_options),
   suite: ['unit', 'memory'], timeout: 120)

@@ -4,6 +4,6 @@ test('oss',
     'test_power_cut.cc', 'test_range_lock.cc', 'test_store_at_random.cc', 'test_connections.cc', 'test_session_checks.cc',
     'test_identity.cc', 'test_lost_objects.cc', 'test_scrubber.cc', 'test_addresses.cc', 'test_space_gauge.cc',
     'test_key_access.cc', 'test_key_connections.cc',
-    cpp_pch: '../oss/store_fixture.h', include_directories: include_directories('../..'),
+    include_directories: include_directories('../..'),
     dependencies: [recorded_disk, oss_control, oss_core, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory', 'threads', 'epoll', 'xfs'], timeout: 300)
