@@ -9,6 +9,17 @@
 #include "mds/state/store/buffered_store.h"
 #include "unit/mds/fixture.h"
 
+namespace trainfs::mds {
+
+template <>
+struct StoreHome<BufferedStore> {
+  StoreHome<LmdbStore> below;
+  std::unique_ptr<BufferedStore> store = std::make_unique<BufferedStore>(*below.store, kMiB);
+  StoreHome() { store->makeRoom(); }
+};
+
+}  // namespace trainfs::mds
+
 namespace trainfs::mds::store_test {
 
 using namespace std::chrono_literals;
@@ -31,13 +42,6 @@ std::string failureOf(Action&& action) {
     message = exception->getDescription().cStr();
   return message;
 }
-
-template <>
-struct StoreHome<BufferedStore> {
-  StoreHome<LmdbStore> below;
-  std::unique_ptr<BufferedStore> store = std::make_unique<BufferedStore>(*below.store, kMiB);
-  StoreHome() { store->makeRoom(); }
-};
 
 TEMPLATE_TEST_CASE("a transaction sees its own changes and leaves none when dropped", "[mds]",
                    MemStore, LmdbStore, BufferedStore) {
