@@ -3,7 +3,7 @@
 a=$WORK/a b=$WORK/b data=$WORK/data
 start_cluster 2 "$b"
 mkdir "$a"
-mount_by_hand ro,passthrough "$a"
+mount_by_hand ro,local_reads,passthrough "$a"
 grep -q '^ *passthrough *no' <("$tfs" features "$a") || fail "$("$tfs" features "$a")"
 
 head -c 4M /dev/urandom >"$data"
