@@ -21,10 +21,6 @@ add_project_arguments('-fno-omit-frame-pointer', '-Wno-unused-parameter', '-Wno-
   '-Werror=thread-safety', language: 'cpp')
 # Objects do not contain the path of the checkout, so that several checkouts share one compiler cache.
 add_project_arguments('-ffile-prefix-map=@0@/='.format(meson.project_source_root()), language: 'cpp')
-if cxx.get_id() == 'clang' # so that ccache knows a precompiled header again
-  add_project_arguments('-Xclang', '-fno-pch-timestamp', language: 'cpp')
-  add_project_arguments('-fpch-instantiate-templates', language: 'cpp') # once, instead of in every unit
-endif
 if get_option('fuzzers')
   add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=undefined', language: 'cpp')
 endif

@@ -1,6 +1,6 @@
 # Talks to a cluster as an administrator, and judges its health. For tfs and the manager.
 admin_sources = []
-foreach folder : ['output', 'mounts', 'cluster', 'services', 'health', 'reports']
+foreach folder : ['output', 'cluster', 'services', 'health', 'reports']
   subdir(folder)
 endforeach
 

@@ -10,7 +10,7 @@
 #include <memory>
 #include <random>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "striping/layout_text.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/ioctls.h"

@@ -1,6 +1,6 @@
-// Decides which files change their tier (docs/operators/tiers.md). trainfs-manager and `tfs tier plan` both
-// scan all files twice: the first scan fills a Survey, and the second asks a Planner about each
-// file. Neither stores anything per file. Pure.
+// Decides which files change their tier (docs/operators/tiers.md). trainfs-manager and `tfs tier
+// plan` both scan all files twice: the first scan fills a Survey, and the second asks a Planner
+// about each file. Neither stores anything per file. Pure.
 #pragma once
 
 #include <array>

@@ -1,6 +1,6 @@
 // The steps of the scenarios. Each runs a workload on all clients at once, or prepares or verifies
-// one. run_loadgen.py chooses the steps and measures the servers meanwhile. docs/operators/sizing.md
-// describes the scenarios. Owns the simulated nodes.
+// one. run_loadgen.py chooses the steps and measures the servers meanwhile.
+// docs/operators/sizing.md describes the scenarios. Owns the simulated nodes.
 #pragma once
 
 #include <kj/async.h>

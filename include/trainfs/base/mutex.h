@@ -28,7 +28,7 @@ class __attribute__((capability("mutex"))) Mutex {
 class __attribute__((scoped_lockable)) MutexLock : public std::unique_lock<std::mutex> {
  public:
   explicit MutexLock(Mutex& mutex) __attribute__((acquire_capability(mutex)))
-  : unique_lock(mutex.mutex_) {}
+      : unique_lock(mutex.mutex_) {}
   ~MutexLock() __attribute__((release_capability())) = default;
 
   void lock() __attribute__((acquire_capability())) { unique_lock::lock(); }

@@ -1,6 +1,6 @@
 // Feature levels: which formats and protocols a file system uses. A program supports every level
-// from 0 to kFeatureLevelMax. A level that has been released never changes. docs/operators/upgrades.md lists
-// the levels; docs/design/metadata.md says how to add one.
+// from 0 to kFeatureLevelMax. A level that has been released never changes.
+// docs/operators/upgrades.md lists the levels; docs/design/metadata.md says how to add one.
 #pragma once
 
 #include <cstdint>

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "admin/cluster/admin_error.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "auth/policy.h"
 #include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_config.h"

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <thread>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/plain_text.h"
 #include "auth/keyring.h"
 #include "auth/rpc_stream.h"

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "auth/key_info.h"
 
 namespace trainfs::auth {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "admin/cluster/key_choice.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "mds.capnp.h"
 #include "protocol/identity.h"
 #include "trainfs/base/socket_address.h"

@@ -10,7 +10,7 @@
 
 #include "admin/cluster/cluster.h"
 #include "admin/cluster/key_choice.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "auth/rpc_stream.h"
 
 namespace trainfs::tfs {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "protocol/relay.h"
 
 namespace trainfs::tfs {

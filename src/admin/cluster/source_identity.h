@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "protocol/identity.h"
 
 namespace trainfs::tfs {

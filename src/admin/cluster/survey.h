@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "admin/cluster/cluster.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::tfs {

@@ -133,7 +133,8 @@ std::string formatRebalanceStatus(const std::string& fsname, const ManagerStatus
 std::string formatRebalanceProgress(const RebalanceJob& job) {
   const uint64_t total = job.bytesMoved + job.bytesLeft;
   const double done = total == 0 ? 0 : 1.0 * job.bytesMoved / total;
-  return fmt::format("{}  {} of about {}  {}", progressBar(done), formatBytes(job.bytesMoved), formatBytes(total), printable(job.message));
+  return fmt::format("{}  {} of about {}  {}", progressBar(done), formatBytes(job.bytesMoved),
+                     formatBytes(total), printable(job.message));
 }
 
 std::string formatRebalanceMoves(const RebalanceJob& job) {

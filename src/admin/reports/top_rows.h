@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "activity/records.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 
 namespace trainfs::tfs {
 

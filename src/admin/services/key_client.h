@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "admin/cluster/admin_error.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "auth/policy.h"
 
 namespace trainfs::tfs {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "admin/cluster/admin_error.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "protocol/manager_status.h"
 
 namespace trainfs::tfs {

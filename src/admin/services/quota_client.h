@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "admin/cluster/admin_error.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "admin/services/quota_owner.h"
 
 namespace trainfs::tfs {

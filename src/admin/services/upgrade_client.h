@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "admin/cluster/admin_error.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::tfs {

@@ -7,11 +7,11 @@
 #include <chrono>
 
 #include "admin/cluster/cluster.h"
+#include "admin/health/clock_health.h"
 #include "admin/services/config_client.h"
 #include "backup/engine/backup_source.h"
 #include "backup/status.h"
 #include "snapshot/snapshot_directory.h"
-#include "admin/health/clock_health.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "backup/engine/repository.h"
 #include "backup/policy.h"
 #include "snapshot/entries.h"

@@ -80,22 +80,22 @@ void DiskCache::beginCommand(const CommandPtr& command) {
     return runOnDisk(command, [store = command->store](CacheCall& call) {
       return stepOverShards(*store, call);
     });
-  files_.attributes().getOrEstimate(command->inode, [this, command,
-                                                     op](Result<Inodes::Taken> taken) {
-    if (!taken) return command->answer(taken.error());
-    if (!S_ISREG(taken->attributes.mode)) return command->answer(Errno(EINVAL));
-    if (op == CacheOp::kDrop || op == CacheOp::kUnpin)
-      return runOnDisk(command, [store = command->store, file = taken->attributes,
-                                 privileged = command->privileged](CacheCall& call) {
-        return stepOfRemoval(*store, file, privileged, call);
+  files_.attributes().getOrEstimate(
+      command->inode, [this, command, op](Result<Inodes::Taken> taken) {
+        if (!taken) return command->answer(taken.error());
+        if (!S_ISREG(taken->attributes.mode)) return command->answer(Errno(EINVAL));
+        if (op == CacheOp::kDrop || op == CacheOp::kUnpin)
+          return runOnDisk(command, [store = command->store, file = taken->attributes,
+                                     privileged = command->privileged](CacheCall& call) {
+            return stepOfRemoval(*store, file, privileged, call);
+          });
+        const auto snapshot = snapshotOf(*command->inode);
+        if (!snapshot) return command->answer(Errno(EBUSY));
+        if (op != CacheOp::kQuery) return warm(command, *snapshot);
+        runOnDisk(command, [store = command->store, file = snapshot->file](CacheCall& call) {
+          return stepOfQuery(*store, file, call);
+        });
       });
-    const auto snapshot = snapshotOf(*command->inode);
-    if (!snapshot) return command->answer(Errno(EBUSY));
-    if (op != CacheOp::kQuery) return warm(command, *snapshot);
-    runOnDisk(command, [store = command->store, file = snapshot->file](CacheCall& call) {
-      return stepOfQuery(*store, file, call);
-    });
-  });
 }
 
 void DiskCache::runOnDisk(const CommandPtr& command, std::function<Status(CacheCall&)> work) {

@@ -1,6 +1,6 @@
-// Turns the opens and read requests of one file into "reads" (docs/operators/tiers.md). An open is one read,
-// because the page cache may serve it unseen. It also pays for the first pass over the file, and
-// each further pass is another read. Pure.
+// Turns the opens and read requests of one file into "reads" (docs/operators/tiers.md). An open is
+// one read, because the page cache may serve it unseen. It also pays for the first pass over the
+// file, and each further pass is another read. Pure.
 #pragma once
 
 #include <algorithm>

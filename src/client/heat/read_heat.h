@@ -1,5 +1,5 @@
-// Counts the reads of files, and reports them to their MDTs in batches (docs/operators/tiers.md). A report
-// can be lost, and counts are dropped when the table is full. Thread-safe.
+// Counts the reads of files, and reports them to their MDTs in batches (docs/operators/tiers.md). A
+// report can be lost, and counts are dropped when the table is full. Thread-safe.
 #pragma once
 
 #include <array>

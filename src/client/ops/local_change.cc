@@ -96,7 +96,8 @@ std::optional<Outcome> LocalChange::run() {
   return Outcome{.removed = change_.inode, .directories = {touchedDirectory(*time)}};
 }
 
-// The attributes must be those that the MDS gives a new file (src/mds/state/namespace/new_inode.cc).
+// The attributes must be those that the MDS gives a new file
+// (src/mds/state/namespace/new_inode.cc).
 std::optional<Outcome> LocalChange::create() {
   auto isUsable = [this](const Layout& layout) {
     return !layout.components.empty() &&

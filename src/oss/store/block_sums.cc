@@ -166,12 +166,6 @@ std::optional<uint64_t> BlockSums::nextUnknown(uint64_t block) const {
   return std::nullopt;
 }
 
-size_t BlockSums::changedChunks() const {
-  size_t count = 0;
-  for (auto& [number, chunk] : chunks_) count += chunk.changed;
-  return count;
-}
-
 std::vector<uint64_t> BlockSums::stored(const Chunk& chunk) {
   auto sums = chunk.sums;
   while (!sums.empty() && sums.back() == zeroBlockSum()) sums.pop_back();

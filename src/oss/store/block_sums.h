@@ -85,7 +85,6 @@ class BlockSums {
   const std::map<uint64_t, Chunk>& chunks() const { return chunks_; }
   // The next block at or after `block` that is unknown, in a chunk that is here.
   std::optional<uint64_t> nextUnknown(uint64_t block) const;
-  size_t changedChunks() const;
   // What a chunk's record holds: its sums without the zero blocks at its end.
   static std::vector<uint64_t> stored(const Chunk& chunk);
   void markStored();

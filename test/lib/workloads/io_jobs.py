@@ -83,7 +83,7 @@ def dirtied_bytes():
 
 
 def through_mapping(path, size):
-    """Prints how many bytes of pages became dirty. A page counts twice if the kernel writes it back during its fault."""
+    """Prints how many bytes became dirty. A page counts twice if the kernel writes it back during its fault."""
     before = dirtied_bytes()
     with open(path, "w+b") as file:
         file.truncate(int(size))

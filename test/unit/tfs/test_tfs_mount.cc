@@ -1,7 +1,7 @@
 // FIDs, and the texts by which a mount tells of itself.
 #include <catch2/catch_test_macros.hpp>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/plain_text.h"
 #include "tfs/layout/fid.h"
 

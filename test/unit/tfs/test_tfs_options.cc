@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <sstream>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "admin/output/sizes.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"

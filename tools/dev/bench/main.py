@@ -11,8 +11,8 @@
                                       also replace the generated tables of that page
 
 The systems run in alternation. A run starts a system empty, measures the rows, and removes the system. Each result is
-the median of the runs. The output ends with the floor of each row and whether it is met. docs/users/performance.md defines
-the rows and the output. Run it as root on an idle machine. One run of one system takes a few minutes.
+the median of the runs. The output ends with the floor of each row and whether it is met. docs/users/performance.md
+defines the rows and the output. Run it as root on an idle machine. One run of one system takes a few minutes.
 
 The `basic` rows use fio and plain system calls. The `training` rows use numpy, Pillow, WebDataset, safetensors and
 PyTorch. Their first use installs 1.5 GB of packages from PyPI into /var/cache/trainfs-test-python.

@@ -1,6 +1,6 @@
 """Compiler flags and header dependencies of single C++ files.
 
-The build compiles unity files with precompiled headers, so compile_commands.json lacks most sources and all headers.
+The build compiles unity files, so compile_commands.json lacks most sources and all headers.
 Every file therefore gets the macros, warnings and library include paths of all targets together.
 """
 

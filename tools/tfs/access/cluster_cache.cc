@@ -1,7 +1,7 @@
 #include "tfs/access/cluster_cache.h"
 
 #include "admin/cluster/chains.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "tfs/cli/command.h"
 
 namespace trainfs::tfs {

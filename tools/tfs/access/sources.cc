@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <set>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "base/server_list.h"
 #include "tfs/cli/command.h"
 

@@ -11,8 +11,8 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
-#include "admin/mounts/mount_attributes.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mount_attributes.h"
+#include "admin/cluster/mounts.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/admin/changelog_format.h"

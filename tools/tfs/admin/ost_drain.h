@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 
 namespace trainfs::tfs {
 

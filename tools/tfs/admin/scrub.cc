@@ -10,8 +10,8 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/file_systems.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/cluster/survey.h"
-#include "admin/mounts/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "base/mountinfo.h"
 #include "tfs/client/isolated_jobs.h"
 

@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 
 namespace trainfs::tfs {
 

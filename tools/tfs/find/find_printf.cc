@@ -12,10 +12,10 @@
 
 #include "admin/cluster/chains.h"
 #include "admin/output/plain_text.h"
+#include "admin/services/quota_owner.h"
 #include "tfs/find/find_details.h"
 #include "tfs/find/find_times.h"
 #include "tfs/layout/layout_format.h"
-#include "admin/services/quota_owner.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "auth/policy.h"
 
 namespace trainfs::tfs {

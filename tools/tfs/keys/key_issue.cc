@@ -10,7 +10,7 @@
 #include <ctime>
 
 #include "admin/cluster/key_choice.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/key_client.h"
 #include "auth/key_file.h"

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {

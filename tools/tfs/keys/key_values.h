@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "auth/key_info.h"
 
 namespace trainfs::tfs {

@@ -8,8 +8,8 @@
 #include <cstring>
 
 #include "admin/cluster/cluster.h"
-#include "admin/mounts/mount_attributes.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mount_attributes.h"
+#include "admin/cluster/mounts.h"
 #include "striping/directory_stripes.h"
 
 namespace trainfs::tfs {

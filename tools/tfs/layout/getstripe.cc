@@ -8,10 +8,10 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "tfs/access/cluster_cache.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/cluster_cache.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/getstripe_options.h"
 #include "tree/layout_xattr.h"

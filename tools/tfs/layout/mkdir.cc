@@ -13,7 +13,7 @@
 #include <random>
 
 #include "admin/cluster/cluster.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "tfs/cli/command_line.h"
 #include "tfs/layout/directory_names.h"
 #include "trainfs/protocol/ioctls.h"

@@ -9,7 +9,7 @@
 #include <filesystem>
 
 #include "admin/cluster/chains.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "striping/layout.h"
 #include "striping/pools.h"
 #include "tfs/cli/command.h"

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "tfs/access/cluster_cache.h"
 #include "admin/output/progress.h"
+#include "tfs/access/cluster_cache.h"
 #include "tfs/locate/file_ranges.h"
 
 namespace trainfs::tfs {

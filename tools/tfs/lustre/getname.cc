@@ -10,7 +10,7 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"

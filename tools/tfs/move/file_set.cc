@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "admin/cluster/chains.h"
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tree/layout_xattr.h"

@@ -6,7 +6,7 @@
 #include <sstream>
 #include <string>
 
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/input_text.h"
 #include "tfs/layout/layout_yaml.h"

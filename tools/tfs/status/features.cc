@@ -6,8 +6,8 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "admin/mounts/mount_attributes.h"
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mount_attributes.h"
+#include "admin/cluster/mounts.h"
 #include "admin/output/json_text.h"
 #include "base/small_file.h"
 #include "tfs/cli/command_line.h"

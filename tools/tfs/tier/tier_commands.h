@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "trainfs/protocol/cluster_config.h"
 
 namespace trainfs::tfs {

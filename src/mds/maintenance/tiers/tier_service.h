@@ -1,5 +1,5 @@
-// An MDT's part in tiering (docs/operators/tiers.md): it places new files by the rules, collects heat, and
-// lists files for trainfs-manager. Owned by the MDS event loop.
+// An MDT's part in tiering (docs/operators/tiers.md): it places new files by the rules, collects
+// heat, and lists files for trainfs-manager. Owned by the MDS event loop.
 #pragma once
 
 #include <kj/async.h>

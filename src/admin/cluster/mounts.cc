@@ -1,4 +1,4 @@
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 
 #include <algorithm>
 #include <filesystem>

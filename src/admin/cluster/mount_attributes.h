@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/mounts/mounts.h"
+#include "admin/cluster/mounts.h"
 #include "trainfs/result.h"
 #include "trainfs/types.h"
 

@@ -1,4 +1,4 @@
-#include "admin/mounts/mount_attributes.h"
+#include "admin/cluster/mount_attributes.h"
 
 #include <sys/xattr.h>
 #include <unistd.h>

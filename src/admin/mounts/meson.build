@@ -1,1 +1,0 @@
-admin_sources += files('mount_attributes.cc', 'mounts.cc')
