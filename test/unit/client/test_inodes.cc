@@ -245,7 +245,7 @@ TEST_CASE("what a question says of the size is not lost to the answer of a repor
     CHECK(inodes.take(*inode, glimpsed, askedAt).attributes.sizeBytes == 10);
   }
   const MutexLock lock(inode->mutex);
-  CHECK(sizeOf(*inode) == (inode->attributes.settings == 1 ? 10 : 30));
+  CHECK(inode->present().sizeBytes == (inode->attributes.settings == 1 ? 10 : 30));
 }
 
 TEST_CASE("an overtaken reply still shows another client's truncation", "[client]") {
