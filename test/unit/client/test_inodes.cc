@@ -27,11 +27,6 @@ Node fileNode(uint64_t sizeBytes, int64_t ctime = 1) {
           .lease = kRootInode};
 }
 
-uint64_t sizeOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  return inode.present().sizeBytes;
-}
-
 OpenState::Told toldOf(Inode& inode) {
   const MutexLock lock(inode.mutex);
   return inode.open.told();
@@ -257,7 +252,7 @@ TEST_CASE("an overtaken reply still shows another client's truncation", "[client
   truncated.attributes.settings = 1;
   inodes.take(*inode, truncated, askedAt);
   const MutexLock lock(inode->mutex);
-  CHECK(sizeOf(*inode) == truncated.attributes.sizeBytes);
+  CHECK(inode->present().sizeBytes == truncated.attributes.sizeBytes);
   CHECK(inode->attributes.settings == 1);
 }
 
