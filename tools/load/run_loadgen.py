@@ -12,8 +12,8 @@ The servers start on a loopback address with default settings, and are removed a
   oss-read    up to 1,000 clients read from one real OSS with 8 OSTs, and verify the data
   unmount     all unmount at once
 
-docs/operators/sizing.md explains the results. The exit status is 0 if there was no error and no eviction and --check met
-its targets, 1 otherwise, and 2 for wrong usage.
+docs/operators/sizing.md explains the results. The exit status is 0 if there was no error and no eviction and --check
+met its targets, 1 otherwise, and 2 for wrong usage.
 """
 
 import argparse
