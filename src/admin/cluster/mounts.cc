@@ -55,10 +55,6 @@ std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines) {
   return mounts;
 }
 
-std::vector<Mount> parseMountinfo(const std::string& text) {
-  return trainfsMounts(parseMountLines(text));
-}
-
 Mount mountFrom(const std::string& source) {
   Mount mount{.source = source};
   parseSource(mount);

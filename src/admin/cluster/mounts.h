@@ -33,7 +33,6 @@ struct Mount {
 std::vector<MdsAddress> parseServers(const std::string& text);
 
 // Those of type trainfs or fuse.trainfs; one per mount point, the last mounted there.
-std::vector<Mount> parseMountinfo(const std::string& text);
 std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines = readMountLines());
 // One that is not there: what `source` would mount.
 Mount mountFrom(const std::string& source);

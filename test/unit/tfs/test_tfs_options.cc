@@ -208,14 +208,14 @@ TEST_CASE("an OST is named by index or by Lustre's name") {
 }
 
 TEST_CASE("mounts of trainfs are found in mountinfo, with their servers") {
-  auto mounts = parseMountinfo(
+  auto mounts = trainfsMounts(parseMountLines(
       "22 1 0:20 / / rw,relatime shared:1 - ext4 /dev/sda1 rw\n"
       "40 22 0:50 / /mnt/trainfs rw,nosuid - fuse.trainfs a,b:7000,[::1]:7001:/trainfs rw\n"
       "41 22 0:51 / /mnt/with\\040space rw shared:9 master:2 - trainfs 10.0.0.1:/fs2 rw\n"
       "42 22 0:52 /a\\040b /mnt/odd rw - fuse.trainfs trainfs rw\n"
       "43 22 0:53 / /mnt/trainfs/deep rw - fuse.trainfs c:/fs3 rw\n"
       "44 22 0:54 / /mnt/sshfs rw - fuse.sshfs host:/ rw\n"
-      "nonsense\n");
+      "nonsense\n"));
   REQUIRE(mounts.size() == 4);
   REQUIRE(mounts[0].point == "/mnt/trainfs");
   REQUIRE(mounts[0].fsname == "trainfs");

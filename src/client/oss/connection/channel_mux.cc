@@ -172,7 +172,7 @@ bool ChannelMux::startFrame(ChannelState& channel) {
     addLoad(channel, -1);
   }
   if (queue.empty()) return false;
-  GrantTable* grants = socket_.security().needsGrants ? router_.keys().grants() : nullptr;
+  GrantTable* grants = neededGrants();
   if (grants != nullptr && channel.grants.mustWait(*grants, queue, !channel.sent.empty(),
                                                    options_.window, options_.review))
     return false;
@@ -200,8 +200,12 @@ void ChannelMux::startControl(ChannelState& channel, BulkOp op, uint32_t lane,
 
 // ---- The socket ----
 
+GrantTable* ChannelMux::neededGrants() const {
+  return socket_.security().needsGrants ? router_.keys().grants() : nullptr;
+}
+
 void ChannelMux::startSending() {
-  const GrantTable* grants = socket_.security().needsGrants ? router_.keys().grants() : nullptr;
+  const GrantTable* grants = neededGrants();
   writer_ = std::make_unique<FrameWriter>(options_.shared, grants);
   const MutexLock lock(mutex_);
   open_ = true;

@@ -113,6 +113,7 @@ class ChannelMux {
   void failAll();
 
  private:
+  GrantTable* neededGrants() const;  // null if the OSS asks for none
   void schedule(ChannelState& channel) REQUIRES(mutex_);
   bool startNext() REQUIRES(mutex_);
   bool startFrame(ChannelState& channel) REQUIRES(mutex_);
