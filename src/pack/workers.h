@@ -6,8 +6,8 @@
 #include <functional>
 #include <string>
 
+#include "base/worker_pool.h"
 #include "tree/failure.h"
-#include "tree/worker_pool.h"
 
 namespace trainfs::tfs::pack {
 

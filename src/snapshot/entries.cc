@@ -11,11 +11,11 @@
 #include <random>
 
 #include "admin/cluster/mounts.h"
+#include "base/worker_pool.h"
 #include "striping/layout_text.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/ioctls.h"
 #include "tree/directory_reader.h"
-#include "tree/worker_pool.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "admin/output/progress.h"
+#include "base/worker_pool.h"
 #include "trainfs/protocol/changes.h"
 #include "trainfs/protocol/ioctls.h"
-#include "tree/worker_pool.h"
 
 namespace trainfs::tfs {
 namespace {

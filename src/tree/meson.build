@@ -1,1 +1,1 @@
-engine_sources += files('layout_xattr.cc', 'mount_job.cc', 'tree_walk.cc', 'worker_pool.cc')
+engine_sources += files('layout_xattr.cc', 'mount_job.cc', 'tree_walk.cc')

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "admin/output/progress.h"
-#include "tree/worker_pool.h"
+#include "base/worker_pool.h"
 
 namespace trainfs::tfs {
 

@@ -12,11 +12,11 @@
 #include "backup/engine/backup_run.h"
 #include "backup/engine/backup_source.h"
 #include "backup/manifest.h"
+#include "base/worker_pool.h"
 #include "snapshot/snapshot_directory.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
 #include "tree/mount_job.h"
-#include "tree/worker_pool.h"
 
 namespace trainfs::tfs {
 namespace {

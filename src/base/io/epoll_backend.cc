@@ -3,13 +3,16 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <climits>
 #include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -19,9 +22,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/io/disk_threads.h"
 #include "base/io/ring_backend.h"
 #include "base/io/socket_operation.h"
+#include "base/worker_pool.h"
 #include "trainfs/base/descriptor.h"
 
 namespace trainfs {
@@ -71,6 +74,13 @@ class EpollBackend final : public RingBackend {
   using Instant = Clock::time_point;
   using Waiters = std::unordered_map<int, std::vector<SocketOperation>>;
   static constexpr size_t kEventsPerWait = 256;
+  struct FileOperation {
+    io_uring_sqe entry;
+    std::atomic<bool> isTaken;  // by a thread of a pool or by cancel(), whichever comes first
+    bool isCancelled;
+    int result;
+  };
+  using FileOperations = std::list<FileOperation>;
 
   void complete(uint64_t userData, int result) {
     completed_.push_back({pointerIn<Completion>(userData), result});
@@ -99,8 +109,31 @@ class EpollBackend final : public RingBackend {
       default:
         break;
     }
-    (entry.opcode == IORING_OP_FSYNC ? flushThreads_ : diskThreads_).submit(entry);
+    startOnFile(entry);
     return std::nullopt;
+  }
+
+  void startOnFile(const io_uring_sqe& entry) {
+    if (spareOperations_.empty()) spareOperations_.emplace_back();
+    const auto operation = spareOperations_.begin();
+    fileOperations_.splice(fileOperations_.end(), spareOperations_, operation);
+    operation->entry = entry;
+    operation->isTaken = operation->isCancelled = false;
+    WorkerPool& pool = entry.opcode == IORING_OP_FSYNC ? flushThreads_ : diskThreads_;
+    pool.post(nullptr, [this, operation]() noexcept {
+      if (!operation->isTaken.exchange(true))
+        operation->result = runFileOperation(operation->entry);
+      addDiskResult(operation);
+    });
+  }
+
+  int cancelOnFile(uint64_t userData) {
+    for (FileOperation& operation : fileOperations_) {
+      if (operation.entry.user_data != userData || operation.isCancelled) continue;
+      operation.isCancelled = !operation.isTaken.exchange(true);
+      return operation.isCancelled ? 0 : -EALREADY;
+    }
+    return -ENOENT;
   }
 
   std::optional<int> startTimer(const io_uring_sqe& entry) {
@@ -170,10 +203,8 @@ class EpollBackend final : public RingBackend {
     }
     const auto timer =
         std::ranges::find_if(timers_, [&](const auto& each) { return each.second == userData; });
-    int result = timer != timers_.end() ? 0 : -ENOENT;
-    if (result == 0) timers_.erase(timer);
-    if (result == -ENOENT) result = diskThreads_.cancel(userData);
-    if (result == -ENOENT) result = flushThreads_.cancel(userData);
+    const int result = timer != timers_.end() ? 0 : cancelOnFile(userData);
+    if (timer != timers_.end()) timers_.erase(timer);
     if (result == 0) complete(userData, -ECANCELED);
     return result;
   }
@@ -201,12 +232,12 @@ class EpollBackend final : public RingBackend {
   }
 
   // On a thread of a pool.
-  void addDiskResult(uint64_t userData, int result) {
+  void addDiskResult(FileOperations::iterator operation) {
     bool first = false;
     {
       const std::lock_guard lock(diskMutex_);
       first = diskResults_.empty();
-      diskResults_.push_back({pointerIn<Completion>(userData), result});
+      diskResults_.push_back(operation);
     }
     if (first) eventfd_write(*diskEvent_, 1);
   }
@@ -216,7 +247,10 @@ class EpollBackend final : public RingBackend {
     eventfd_t count = 0;
     eventfd_read(*diskEvent_, &count);
     const std::lock_guard lock(diskMutex_);
-    completed_.insert(completed_.end(), diskResults_.begin(), diskResults_.end());
+    for (const auto operation : diskResults_) {
+      if (!operation->isCancelled) complete(operation->entry.user_data, operation->result);
+      spareOperations_.splice(spareOperations_.begin(), fileOperations_, operation);
+    }
     diskResults_.clear();
   }
 
@@ -225,21 +259,48 @@ class EpollBackend final : public RingBackend {
   const Descriptor diskEvent_{checkEpollCall(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")};
   std::array<epoll_event, kEventsPerWait> events_{};
 
-  // Each operation in flight is in exactly one of these, or in a pool.
+  // Each operation in flight is in exactly one of these.
   std::vector<io_uring_sqe> queued_;
   Waiters waiters_;
   std::multimap<Instant, uint64_t> timers_;
   std::deque<Ring::Outcome> completed_;
-  std::mutex diskMutex_;  // guards diskResults_
-  std::vector<Ring::Outcome> diskResults_;
+  FileOperations fileOperations_;
+
+  FileOperations spareOperations_;  // reused, so that an operation needs no allocation
+  std::mutex diskMutex_;            // guards diskResults_
+  std::vector<FileOperations::iterator> diskResults_;
 
   // Last, because their threads use the members above. Flushes have their own pool: they can take
   // seconds, and must not occupy the threads that reads and writes need.
-  DiskThreads diskThreads_{[this](uint64_t data, int result) { addDiskResult(data, result); }};
-  DiskThreads flushThreads_{[this](uint64_t data, int result) { addDiskResult(data, result); }};
+  WorkerPool diskThreads_{kDiskThreadsMax, kDiskThreadName};
+  WorkerPool flushThreads_{kDiskThreadsMax, kDiskThreadName};
 };
 
 }  // namespace
+
+int runFileOperation(const io_uring_sqe& entry) {
+  const auto offset = static_cast<off_t>(entry.off);
+  switch (entry.opcode) {
+    case IORING_OP_READ:
+      return resultOrErrno(pread(entry.fd, pointerIn<void>(entry.addr), entry.len, offset));
+    case IORING_OP_WRITE:
+      return resultOrErrno(pwrite(entry.fd, pointerIn<void>(entry.addr), entry.len, offset));
+    case IORING_OP_FALLOCATE:  // The entry has the mode in `len` and the length in `addr`.
+      return resultOrErrno(
+          fallocate(entry.fd, static_cast<int>(entry.len), offset, static_cast<off_t>(entry.addr)));
+    case IORING_OP_FSYNC:
+      return resultOrErrno((entry.fsync_flags & IORING_FSYNC_DATASYNC) != 0 ? fdatasync(entry.fd)
+                                                                            : fsync(entry.fd));
+    case IORING_OP_OPENAT:
+      return resultOrErrno(openat(entry.fd, pointerIn<char>(entry.addr),
+                                  static_cast<int>(entry.open_flags), entry.len));
+    case IORING_OP_UNLINKAT:
+      return resultOrErrno(
+          unlinkat(entry.fd, pointerIn<char>(entry.addr), static_cast<int>(entry.unlink_flags)));
+    default:
+      return -EINVAL;
+  }
+}
 
 std::unique_ptr<RingBackend> makeEpollBackend(uint32_t entries) {
   return std::make_unique<EpollBackend>(entries);

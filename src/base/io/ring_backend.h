@@ -64,6 +64,12 @@ inline std::optional<int> readFromPageCache(const io_uring_sqe& entry) {
   return static_cast<int>(bytes);
 }
 
+// Carries out an entry on a file with a blocking system call. Returns what io_uring would report.
+int runFileOperation(const io_uring_sqe& entry);
+// The size of each pool that calls it. Its queue is bounded by the operations in flight.
+inline constexpr size_t kDiskThreadsMax = 32;
+inline constexpr const char* kDiskThreadName = "trainfs-disk";
+
 // Returns null and sets `whyNot` if this process cannot use io_uring.
 std::unique_ptr<RingBackend> makeUringBackend(uint32_t entries, std::string& whyNot);
 

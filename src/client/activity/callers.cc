@@ -35,7 +35,7 @@ struct Callers::Lookups {
 Callers::Callers(LookUp lookUp)
     : lookups_(std::make_shared<Lookups>()),
       id_(++lastTableId),
-      pool_("job-lookup", kLookupThreadsMax) {
+      pool_(kLookupThreadsMax, "job-lookup") {
   lookups_->lookUp = std::move(lookUp);
 }
 

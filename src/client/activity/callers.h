@@ -13,8 +13,8 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/worker_pool.h"
 #include "client/activity/caller.h"
-#include "client/base/thread_pool.h"
 
 namespace trainfs::client {
 
@@ -26,6 +26,7 @@ class Callers {
       int thread, uint32_t uid, const std::vector<std::string>& variables)>;
 
   explicit Callers(LookUp lookUp);
+  ~Callers() { pool_.abandon(); }
 
   void setVariables(std::vector<std::string> variables);
 
@@ -52,7 +53,7 @@ class Callers {
   const std::shared_ptr<Lookups> lookups_;
   const uint64_t id_;
   std::array<Shard, kShards> shards_;
-  ThreadPool pool_;  // its queue has each caller at most once
+  WorkerPool pool_;  // its queue has each caller at most once
 };
 
 }  // namespace trainfs::client

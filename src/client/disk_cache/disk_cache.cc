@@ -11,10 +11,10 @@ namespace trainfs::client {
 
 namespace {
 
-constexpr ThreadPool::Limits kReaderLimits{16, 4096, std::chrono::seconds(2)};
+constexpr TimedQueue::Limits kReaderLimits{16, 4096, std::chrono::seconds(2)};
 // The kernel throttles buffered writes, and no reader waits for them.
-constexpr ThreadPool::Limits kWriterLimits{4, 8192, std::chrono::seconds(30)};
-constexpr ThreadPool::Limits kUpkeepLimits{1, 4, std::chrono::seconds(60)};
+constexpr TimedQueue::Limits kWriterLimits{4, 8192, std::chrono::seconds(30)};
+constexpr TimedQueue::Limits kUpkeepLimits{1, 4, std::chrono::seconds(60)};
 
 constexpr uint64_t kChargedBytesMax = 32 * kMiB;
 constexpr uint64_t kPooledBytes = kMiB + (2 * disk::kCacheBlockBytes);
@@ -24,8 +24,8 @@ bool isPooledSize(uint64_t bytes) {
   return bytes > kHeapBytesMax && bytes <= kPooledBytes;
 }
 
-ThreadPool::CompletesOn answeringThreads(const disk::CacheOptions& options) {
-  using enum ThreadPool::CompletesOn;
+TimedQueue::CompletesOn answeringThreads(const disk::CacheOptions& options) {
+  using enum TimedQueue::CompletesOn;
   return options.answersOnDiskThreads ? kAnyThread : kNoDiskThread;
 }
 

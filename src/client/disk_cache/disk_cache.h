@@ -14,7 +14,7 @@
 #include <span>
 #include <string>
 
-#include "client/base/thread_pool.h"
+#include "client/base/timed_queue.h"
 #include "client/cache/data_tags.h"
 #include "client/disk_cache/entry_store.h"
 #include "client/file/file_io.h"
@@ -61,7 +61,7 @@ class DiskCache {
 
  private:
   using StorePtr = std::shared_ptr<disk::EntryStore>;
-  using End = ThreadPool::End;
+  using End = TimedQueue::End;
   using Charge = std::shared_ptr<void>;  // a part of the memory for data on its way to the disk
 
   struct Snapshot {
@@ -137,7 +137,7 @@ class DiskCache {
   bool warned_ = false, stopped_ = false;
   uint64_t knownIoErrors_ = 0, knownChecksumErrors_ = 0;
 
-  ThreadPool readers_, writers_, upkeep_;
+  TimedQueue readers_, writers_, upkeep_;
 };
 
 }  // namespace trainfs::client

@@ -7,7 +7,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/base/thread_pool.h"
+#include "base/worker_pool.h"
 #include "client/client.h"
 
 namespace trainfs::client {
@@ -43,7 +43,7 @@ class Unsharer {
   std::atomic<bool> stopping_ = false;
   // One entry for each file with a change that waits, so the requests in flight limit them.
   std::unordered_map<InodeId, std::vector<Answer<Done>>> waiting_ GUARDED_BY(mutex_);
-  ThreadPool pool_{"unshare", kThreadsMax};
+  WorkerPool pool_{kThreadsMax, "unshare"};
 };
 
 }  // namespace trainfs::client

@@ -4,9 +4,9 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 
-#include "base/io/disk_threads.h"
+#include "base/io/ring_backend.h"
+#include "base/worker_pool.h"
 #include "oss/loop/disk_queue.h"
 #include "oss/store/ost.h"
 
@@ -21,16 +21,16 @@ class ThreadedDiskQueue final : public DiskQueue {
   Task<bool> isReadable() override;
 
  private:
-  using Pool = std::optional<DiskThreads>;  // started on first use
-
   Task<int> submit(io_uring_sqe entry) override;
-  Pool* poolFor(const io_uring_sqe& entry);
-  Task<int> runIn(Pool& pool, io_uring_sqe entry);
+  WorkerPool* poolFor(const io_uring_sqe& entry);
+  Task<int> runIn(WorkerPool& pool, std::function<int()> function);
 
   Ost& ost_;
   const bool ownsRing_, hasIoUring_;
   // Apart, so that slow flushes do not delay writes, and hung writes do not delay readers.
-  Pool readers_, writers_, flushers_;
+  WorkerPool readers_{kDiskThreadsMax, kDiskThreadName};
+  WorkerPool writers_{kDiskThreadsMax, kDiskThreadName};
+  WorkerPool flushers_{kDiskThreadsMax, kDiskThreadName};
 };
 
 }  // namespace trainfs::oss

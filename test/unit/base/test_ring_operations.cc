@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "base/io/disk_threads.h"
+#include "base/io/ring_backend.h"
 #include "lib/cpp/temp_dir.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/base/ring.h"
@@ -239,10 +239,10 @@ TEST_CASE("blocked file operations use a bounded pool and do not stop the epoll 
   RingProbe probe(IoBackend::kEpoll);
   const size_t threadsBefore = threadsOfProcess();
   std::vector<RingProbe::Operation*> opens;  // Each blocks until the FIFO has a writer.
-  opens.reserve(3 * DiskThreads::kThreadsMax);
-  for (size_t i = 0; i < 3 * DiskThreads::kThreadsMax; ++i)
+  opens.reserve(3 * kDiskThreadsMax);
+  for (size_t i = 0; i < 3 * kDiskThreadsMax; ++i)
     opens.push_back(&probe.start(io_uring_prep_openat, AT_FDCWD, fifo.c_str(), O_RDONLY, 0));
-  CHECK(threadsOfProcess() <= threadsBefore + DiskThreads::kThreadsMax);
+  CHECK(threadsOfProcess() <= threadsBefore + kDiskThreadsMax);
 
   __kernel_timespec moment{.tv_sec = 0, .tv_nsec = 1'000'000};
   CHECK(probe.call(io_uring_prep_timeout, &moment, 0, 0) == -ETIME);

@@ -4,13 +4,15 @@
 #include <array>
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
+#include <cstdlib>
 #include <future>
 #include <latch>
 #include <string>
 #include <vector>
 
+#include "base/worker_pool.h"
 #include "client/base/alarms.h"
-#include "client/base/thread_pool.h"
+#include "client/base/timed_queue.h"
 
 namespace trainfs::client::threads_test {
 
@@ -65,7 +67,7 @@ TEST_CASE("a request for a step during a step is not lost", "[client]") {
 TEST_CASE("a pool keeps to its number of threads, and join runs all its work", "[client]") {
   std::latch started(2), release(1);
   std::atomic<int> begun = 0, named = 0;
-  ThreadPool pool("pooled", 2);
+  WorkerPool pool(2, "pooled");
   for (int i = 0; i < 10; ++i) {
     CHECK(pool.submit([&] {
       if (++begun <= 2) started.count_down();
@@ -82,14 +84,15 @@ TEST_CASE("a pool keeps to its number of threads, and join runs all its work", "
   CHECK(!pool.submit([] {}));
 }
 
-TEST_CASE("a pool can be destroyed while its work hangs", "[client]") {
-  using End = ThreadPool::End;
+TEST_CASE("a timed queue can be destroyed while its work hangs", "[client]") {
+  using End = TimedQueue::End;
   std::promise<void> release;
   std::vector<End> ends;
   {
     const auto started = std::make_shared<std::latch>(1);
     const auto noteEnd = [&](End end) { ends.push_back(end); };
-    ThreadPool pool("hanging", 1);
+    Alarms alarms;
+    TimedQueue pool(alarms, {1, 2, std::chrono::hours(1)});
     pool.submit(
         [started, released = release.get_future().share()] {
           started->count_down();
@@ -101,6 +104,24 @@ TEST_CASE("a pool can be destroyed while its work hangs", "[client]") {
   }
   CHECK(ends == std::vector{End::kLate, End::kRefused});
   release.set_value();
+}
+
+TEST_CASE("an abandoned pool leaves its running task behind, and starts no other", "[client]") {
+  std::promise<void> release;
+  const auto started = std::make_shared<std::latch>(1);
+  {
+    WorkerPool pool(1);
+    CHECK(pool.submit([started, released = release.get_future().share()] {
+      started->count_down();
+      released.wait();
+    }));
+    CHECK(pool.submit([] { std::abort(); }));
+    started->wait();
+    pool.abandon();
+    CHECK(!pool.submit([] { std::abort(); }));
+  }
+  release.set_value();
+  CHECK(!WorkerPool(0).submit([] { std::abort(); }));
 }
 
 }  // namespace trainfs::client::threads_test

@@ -14,10 +14,10 @@
 #include <utility>
 
 #include "admin/output/plain_text.h"
+#include "base/worker_pool.h"
 #include "tfs/cli/command.h"
 #include "tree/layout_xattr.h"
 #include "tree/tree_walk.h"
-#include "tree/worker_pool.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -7,7 +7,7 @@
 #include <future>
 #include <numeric>
 
-#include "client/base/thread_pool.h"
+#include "client/base/timed_queue.h"
 #include "client/disk_cache/entry_store.h"
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
@@ -221,9 +221,9 @@ TEST_CASE_METHOD(StoreFixture, "a disk cache has one owner", "[disk_cache]") {
 }
 
 TEST_CASE("a disk queue does not wait for work that hangs", "[disk_cache]") {
-  using End = ThreadPool::End;
+  using End = TimedQueue::End;
   Alarms alarms;
-  ThreadPool queue(alarms, {1, 1, std::chrono::milliseconds(200)});
+  TimedQueue queue(alarms, {1, 1, std::chrono::milliseconds(200)});
   std::promise<void> release;
   const auto started = std::make_shared<std::promise<void>>();
   std::array<std::promise<End>, 3> ends;
@@ -247,12 +247,12 @@ TEST_CASE("a disk queue does not wait for work that hangs", "[disk_cache]") {
 
 TEST_CASE("a disk queue can keep completions off its threads", "[disk_cache]") {
   Alarms alarms;
-  ThreadPool queue(alarms, {1, 1, std::chrono::seconds(60)},
-                   ThreadPool::CompletesOn::kNoDiskThread);
+  TimedQueue queue(alarms, {1, 1, std::chrono::seconds(60)},
+                   TimedQueue::CompletesOn::kNoDiskThread);
   std::promise<std::thread::id> worker;
   std::promise<std::thread::id> completer;
   queue.submit([&] { worker.set_value(std::this_thread::get_id()); },
-               [&](ThreadPool::End) { completer.set_value(std::this_thread::get_id()); });
+               [&](TimedQueue::End) { completer.set_value(std::this_thread::get_id()); });
   CHECK(completer.get_future().get() != worker.get_future().get());
   queue.stop(std::chrono::seconds(60));
 }

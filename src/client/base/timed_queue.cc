@@ -1,44 +1,32 @@
-#include "client/base/thread_pool.h"
-
-#include <pthread.h>
+#include "client/base/timed_queue.h"
 
 #include <condition_variable>
 #include <deque>
 #include <list>
-#include <optional>
-#include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
 namespace trainfs::client {
 
-class ThreadPool::Shared : public std::enable_shared_from_this<Shared> {
+class TimedQueue::Shared : public std::enable_shared_from_this<Shared> {
  public:
-  Shared(const char* threadName, Alarms* alarms, Limits limits, CompletesOn where)
-      : threadName_(threadName), alarms_(alarms), limits_(limits), where_(where) {}
+  Shared(Alarms& alarms, Limits limits, CompletesOn where)
+      : alarms_(alarms), limits_(limits), where_(where) {}
 
-  bool submit(std::function<void()> work, Completion done) {
+  void submit(WorkerPool& pool, std::function<void()> work, Completion done) {
     MutexLock lock(mutex_);
-    if (stopping_ || queued_.size() >= limits_.queued || !ensureThread()) {
+    if (stopping_ || queued_.size() >= limits_.queued || !ensureServer(pool)) {
       lock.unlock();
-      done(End::kRefused);
-      return false;
+      return done(End::kRefused);
     }
     queued_.push_back({std::move(work), std::move(done), Clock::now() + limits_.timeout});
     watch();
-    lock.unlock();
-    work_.notify_one();
-    return true;
   }
 
-  void stop(std::optional<std::chrono::milliseconds> timeout) {
+  void stop(std::chrono::milliseconds timeout) {
     MutexLock lock(mutex_);
     stopping_ = true;
-    work_.notify_all();
-    if (timeout)
-      ended_.wait_for(lock, *timeout, [this]() REQUIRES(mutex_) { return threads_ == 0; });
-    while (!timeout && threads_ != 0) ended_.wait(lock);
+    ended_.wait_for(lock, timeout, [this]() REQUIRES(mutex_) { return servers_ == 0; });
     expire(Clock::time_point::max());
     completeFinished();
     while (completing_ != 0) ended_.wait(lock);
@@ -52,29 +40,18 @@ class ThreadPool::Shared : public std::enable_shared_from_this<Shared> {
     Clock::time_point deadline;
   };
 
-  bool ensureThread() REQUIRES(mutex_) {
-    if (queued_.size() < idle_ || threads_ == limits_.threads) return true;
-    try {
-      std::thread([self = shared_from_this()] { self->serve(); }).detach();
-    } catch (const std::system_error&) {
-      return threads_ != 0;
-    }
-    ++threads_;
-    return true;
+  // A task of the pool serves jobs until none is left. So a job that expires while all threads hang
+  // leaves nothing behind in the pool.
+  bool ensureServer(WorkerPool& pool) REQUIRES(mutex_) {
+    if (servers_ < limits_.threads && pool.submit([self = shared_from_this()] { self->serve(); }))
+      ++servers_;
+    return servers_ != 0;
   }
 
   void serve() {
-    if (threadName_ != nullptr) pthread_setname_np(pthread_self(), threadName_);
-    MutexLock lock(mutex_);
-    for (;;) {
-      ++idle_;
-      while (!stopping_ && queued_.empty()) work_.wait(lock);
-      --idle_;
-      if (queued_.empty()) break;
-      runNext();
-    }
-    --threads_;
-    ended_.notify_all();
+    const MutexLock lock(mutex_);
+    while (!queued_.empty()) runNext();
+    if (--servers_ == 0 && stopping_) ended_.notify_all();
   }
 
   void runNext() REQUIRES(mutex_) {
@@ -92,7 +69,7 @@ class ThreadPool::Shared : public std::enable_shared_from_this<Shared> {
       return complete([&] { std::exchange(done, nullptr)(End::kDone); });
     finished_.push_back(std::move(done));
     if (finished_.size() > 1 || stopping_) return;
-    alarms_->after({}, [weak = weak_from_this()] {
+    alarms_.after({}, [weak = weak_from_this()] {
       const auto self = weak.lock();
       if (!self) return;
       const MutexLock lock(self->mutex_);
@@ -118,8 +95,8 @@ class ThreadPool::Shared : public std::enable_shared_from_this<Shared> {
 
   // One alarm serves all jobs, and none is set while the queue is idle.
   void watch() REQUIRES(mutex_) {
-    if (alarms_ == nullptr || std::exchange(watched_, true)) return;
-    alarms_->after(limits_.timeout / 8, [weak = weak_from_this()] {
+    if (std::exchange(watched_, true)) return;
+    alarms_.after(limits_.timeout / 8, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->check();
     });
   }
@@ -145,37 +122,29 @@ class ThreadPool::Shared : public std::enable_shared_from_this<Shared> {
     });
   }
 
-  const char* const threadName_;  // null: the threads inherit it
-  Alarms* const alarms_;          // null: there are no timeouts; not used after stop()
+  Alarms& alarms_;  // not used after stop()
   const Limits limits_;
   const CompletesOn where_;
   Mutex mutex_;
-  std::condition_variable work_, ended_;
+  std::condition_variable ended_;
   std::deque<Job> queued_ GUARDED_BY(mutex_);
   std::list<Job> running_ GUARDED_BY(mutex_);
   std::vector<Completion> finished_ GUARDED_BY(mutex_);  // they wait for the alarm thread
-  size_t threads_ GUARDED_BY(mutex_) = 0, idle_ GUARDED_BY(mutex_) = 0;
+  size_t servers_ GUARDED_BY(mutex_) = 0;                // tasks in the pool
   size_t completing_ GUARDED_BY(mutex_) = 0;
   bool stopping_ GUARDED_BY(mutex_) = false, watched_ GUARDED_BY(mutex_) = false;
 };
 
-ThreadPool::ThreadPool(Alarms& alarms, Limits limits, CompletesOn where)
-    : shared_(std::make_shared<Shared>(nullptr, &alarms, limits, where)) {}
+TimedQueue::TimedQueue(Alarms& alarms, Limits limits, CompletesOn where)
+    : shared_(std::make_shared<Shared>(alarms, limits, where)), pool_(limits.threads) {}
 
-ThreadPool::ThreadPool(const char* threadName, size_t threads)
-    : shared_(std::make_shared<Shared>(threadName, nullptr, Limits{threads, SIZE_MAX, {}},
-                                       CompletesOn::kAnyThread)) {}
-
-bool ThreadPool::submit(std::function<void()> work, Completion done) {
-  return shared_->submit(std::move(work), std::move(done));
+void TimedQueue::submit(std::function<void()> work, Completion done) {
+  shared_->submit(pool_, std::move(work), std::move(done));
 }
 
-void ThreadPool::stop(std::chrono::milliseconds timeout) {
+void TimedQueue::stop(std::chrono::milliseconds timeout) {
   shared_->stop(timeout);
-}
-
-void ThreadPool::join() {
-  shared_->stop(std::nullopt);
+  pool_.abandon();
 }
 
 }  // namespace trainfs::client
