@@ -44,4 +44,22 @@ TEST_CASE("help and wrong options end the command") {
     REQUIRE(SampleOptions().read({wrong}).exitStatus == kExitUsage);
 }
 
+TEST_CASE("the error names the unknown letter, not the long option before it") {
+  const auto errorOf = [](std::vector<std::string> words) {
+    std::string name = "sample";
+    std::vector<char*> argv = {name.data()};
+    for (auto& word : words) argv.push_back(word.data());
+    bool verbose = false;
+    ParsedOptions options;
+    options.parse(static_cast<int>(argv.size()), argv.data(), {{"verbose", 'v', verbose}});
+    return options.error;
+  };
+  const std::string expected = errorOf({"-x"});
+  CHECK(expected.find("-x") != std::string::npos);
+  CHECK(errorOf({"--verbose", "-xy"}) == expected);
+  CHECK(errorOf({"--verbose", "-vxy"}) == expected);
+  CHECK(errorOf({"a", "--verbose", "b", "-xy"}) == expected);
+  CHECK(errorOf({"-v", "--verbose=1"}).find("--verbose=1") != std::string::npos);
+}
+
 }  // namespace trainfs::tfs::command_line_test

@@ -55,12 +55,14 @@ const char* takeOptionValue(const CommandOption& row, int argc, char** argv) {
   return isNumber ? argv[optind++] : "";
 }
 
-// For the ':' or '?' that getopt_long has just returned.
-std::string getoptError(int code, char** argv) {
+// For the ':' or '?' that getopt_long has just returned. `before` was optind at its call.
+std::string getoptError(int code, char** argv, int before) {
   std::string word = argv[optind - 1];
   if (code == ':') return "option '" + word + "' needs a value";
-  // Of several letters in one word, name the one that is meant.
-  if (optopt > 0 && optopt < kHelpCode && !word.starts_with("--"))
+  // Of several letters in one word, name the one that is meant. Until the last of them, optind
+  // stays on their word, so `word` is the one before it.
+  const bool isLong = optind != before && word.starts_with("--");
+  if (optopt > 0 && optopt < kHelpCode && !isLong)
     word = std::string("-") + static_cast<char>(optopt);
   return unknownOptionError(argv[0], word);
 }
@@ -94,11 +96,12 @@ std::vector<std::string> ParsedOptions::parse(int argc, char** argv, const Optio
   const GetoptTable known(table, place);
   restartGetopt();
   while (!hasStopped()) {
+    const int before = optind;
     const int code =
         getopt_long(argc, argv, known.letters.c_str(), known.longOptions.data(), nullptr);
     if (code == -1) return {argv + optind, argv + argc};
     if (code == '?' || code == ':') {
-      error = getoptError(code, argv);
+      error = getoptError(code, argv, before);
       if (optopt == 0) unknownLongOption = argv[optind - 1];
     } else if (known.rows.contains(code)) {
       const CommandOption& row = *known.rows.at(code);
