@@ -7,6 +7,7 @@
 
 #include <cerrno>
 
+#include "base/small_file.h"
 #include "mds/base/durable_files.h"
 #include "trainfs/base/codec.h"
 
@@ -113,8 +114,7 @@ void CheckpointFile::create(const std::string& first) {
   both.replace((sequence_ % 2) * kPlaceBytes, first.size(), first);
   writeAt(fd_, 0, both, fresh);
   syncData(fd_, fresh);
-  KJ_SYSCALL(rename(fresh.c_str(), path_.c_str()), fresh);
-  syncDirectory(directory_);
+  if (!renameDurably(fresh, path_)) KJ_FAIL_SYSCALL("rename", errno, fresh);
 }
 
 }  // namespace trainfs::mds
