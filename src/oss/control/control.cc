@@ -549,28 +549,18 @@ bool Control::fillStats(const Registration& own, rpc::OstStats::Builder stats) {
   return true;
 }
 
-void Control::check(uint32_t ost, SessionId session, uint32_t epoch,
-                    std::function<void(Verdict)> done) {
-  enqueue({ost, session, epoch, false,
-           [done = std::move(done)](const SessionCheck& check) { done(check.verdict); }});
-}
-
-void Control::checkWithKey(uint32_t ost, SessionId session, uint32_t epoch,
-                           std::function<void(SessionCheck)> done) {
-  enqueue({ost, session, epoch, true, std::move(done)});
-}
-
-void Control::enqueue(Check check) {
+void Control::check(uint32_t ost, SessionId session, uint32_t epoch, bool withKey,
+                    std::function<void(SessionCheck)> done) {
   {
     std::lock_guard lock(mutex_);
     if (!ended_) {
-      checks_.push_back(std::move(check));
+      checks_.push_back({ost, session, epoch, withKey, std::move(done)});
       if (wake_.get() != nullptr) wake_->fulfill();
       wake_ = nullptr;
       return;
     }
   }
-  check.done({Verdict::kUnknown});
+  done({Verdict::kUnknown});
 }
 
 kj::Promise<void> Control::answerChecks() {
@@ -587,11 +577,8 @@ kj::Promise<void> Control::answerChecks() {
       auto link = links_.find(check.session.mdt());
       if (link == links_.end())
         check.done({Verdict::kUnknown});
-      else if (check.withKey)
-        link->second.checks->addWithKey(check.ost, check.session, check.epoch, check.done);
       else
-        link->second.checks->add(check.ost, check.session, check.epoch,
-                                 [done = check.done](Verdict verdict) { done({verdict}); });
+        link->second.checks->add(check.ost, check.session, check.epoch, check.withKey, check.done);
     }
   }
 }

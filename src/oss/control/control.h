@@ -52,10 +52,8 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   // What is asked and will be asked gets no answer from the MDS any more. After run().
   void endChecks();
 
-  void check(uint32_t ost, SessionId session, uint32_t epoch,
-             std::function<void(Verdict)> done) override;
-  void checkWithKey(uint32_t ost, SessionId session, uint32_t epoch,
-                    std::function<void(SessionCheck)> done) override;
+  void check(uint32_t ost, SessionId session, uint32_t epoch, bool withKey,
+             std::function<void(SessionCheck)> done) override;
 
  private:
   struct Check {
@@ -142,7 +140,6 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   std::chrono::steady_clock::time_point endOfLease(
       const Registration& own, std::chrono::steady_clock::time_point sent);
   bool fillStats(const Registration& own, rpc::OstStats::Builder stats);
-  void enqueue(Check check);
   kj::Promise<void> answerChecks();
   void taskFailed(kj::Exception&& exception) override;
 

@@ -43,23 +43,15 @@ void SessionChecks::dropStaleCache() {
   if (cacheFences_ != fences_.fenceCount() || timer_.now() >= cacheExpiry_) clearCache();
 }
 
-void SessionChecks::add(uint32_t ost, SessionId session, uint32_t epoch, Done done) {
-  auto withoutKey = [done = std::move(done)](const SessionCheck& check) { done(check.verdict); };
-  enqueue({session.value, epoch}, {ost, std::move(withoutKey)}, false);
-}
-
-void SessionChecks::addWithKey(uint32_t ost, SessionId session, uint32_t epoch, DoneWithKey done) {
-  enqueue({session.value, epoch}, {ost, std::move(done)}, true);
-}
-
-void SessionChecks::enqueue(Key key, Waiter waiter, bool needsKey) {
+void SessionChecks::add(uint32_t ost, SessionId session, uint32_t epoch, bool needsKey, Done done) {
+  const Key key{session.value, epoch};
   dropStaleCache();
   // A session without a key can get one at any time.
   const auto cached = cache_.find(key);
-  if (cached != cache_.end() && (!needsKey || cached->second.id != 0) && leaseOf_(waiter.ost))
-    return waiter.done({Verdict::kValid, cached->second});
+  if (cached != cache_.end() && (!needsKey || cached->second.id != 0) && leaseOf_(ost))
+    return done({Verdict::kValid, cached->second});
   // A check never joins a call in flight: that call may be older than the OST's registration.
-  waiting_[key].push_back(std::move(waiter));
+  waiting_[key].push_back({ost, std::move(done)});
   if (wake_.get() != nullptr) wake_->fulfill();
 }
 

@@ -23,7 +23,7 @@ class SessionChecks {
   // Returns the lease of an OST of this process, or nothing while that OST is not registered. All
   // leases must belong to the same connection.
   using LeaseOf = std::function<std::optional<rpc::OstLease::Client>(uint32_t ost)>;
-  using Done = std::function<void(Verdict)>;
+  using Done = std::function<void(SessionCheck)>;
 
   SessionChecks(kj::Timer& timer, const SessionTable& fences, LeaseOf leaseOf)
       : timer_(timer), fences_(fences), leaseOf_(std::move(leaseOf)) {}
@@ -31,10 +31,8 @@ class SessionChecks {
   ~SessionChecks();
   KJ_DISALLOW_COPY_AND_MOVE(SessionChecks);
 
-  void add(uint32_t ost, SessionId session, uint32_t epoch, Done done);
-  // See SessionVerifier::checkWithKey().
-  using DoneWithKey = std::function<void(SessionCheck)>;
-  void addWithKey(uint32_t ost, SessionId session, uint32_t epoch, DoneWithKey done);
+  // See SessionVerifier::check().
+  void add(uint32_t ost, SessionId session, uint32_t epoch, bool needsKey, Done done);
   // An OST has registered. Earlier answers do not hold for it.
   void clearCache();
   // Sends the checks. Never resolves.
@@ -44,11 +42,10 @@ class SessionChecks {
   using Key = std::pair<uint64_t, uint32_t>;  // session, epoch
   struct Waiter {
     uint32_t ost;
-    DoneWithKey done;
+    Done done;
   };
   using Checks = std::map<Key, std::vector<Waiter>>;
 
-  void enqueue(Key key, Waiter waiter, bool needsKey);
   std::optional<rpc::OstLease::Client> takeBatch();
   kj::Promise<std::vector<SessionCheck>> ask(rpc::OstLease::Client lease);
   kj::Promise<std::vector<SessionCheck>> askOneByOne(rpc::OstLease::Client lease);

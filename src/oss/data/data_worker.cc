@@ -177,8 +177,7 @@ Task<BulkStatus> DataWorker::verify(uint32_t number, SessionId session, uint32_t
   if (ost(number).leases[session.mdt()].registration() == 0) co_return BulkStatus::kRetry;
   using Call = ForeignCall<SessionCheck>;
   auto check = co_await Call(reactor_, [&](Call::Done done) {
-    if (access.key()) return verifier_.checkWithKey(number, session, epoch, std::move(done));
-    verifier_.check(number, session, epoch, [done](Verdict verdict) { done({verdict}); });
+    verifier_.check(number, session, epoch, access.key() != nullptr, std::move(done));
   });
   if (check.verdict == Verdict::kUnknown) co_return BulkStatus::kRetry;
   if (check.verdict != Verdict::kValid || sessions_.isFenced(session, epoch))

@@ -59,14 +59,10 @@ struct SessionCheck {
 class SessionVerifier {
  public:
   // Any thread. `ost` counts the OSTs of this process. `done` is called exactly once, on any
-  // thread, in bounded time.
-  virtual void check(uint32_t ost, SessionId session, uint32_t epoch,
-                     std::function<void(Verdict)> done) = 0;
-  // The same for a connection with a key. If the session has no key, the MDS has just said so.
-  virtual void checkWithKey(uint32_t ost, SessionId session, uint32_t epoch,
-                            std::function<void(SessionCheck)> done) {
-    check(ost, session, epoch, [done = std::move(done)](Verdict verdict) { done({verdict}); });
-  }
+  // thread, in bounded time. `withKey`: the connection has a key. If the session then has none,
+  // the MDS has just said so.
+  virtual void check(uint32_t ost, SessionId session, uint32_t epoch, bool withKey,
+                     std::function<void(SessionCheck)> done) = 0;
 
  protected:
   ~SessionVerifier() = default;

@@ -84,7 +84,7 @@ class SeveralOsts final : private SessionVerifier {
   void resumeMds() {
     std::lock_guard lock(mutex_);
     mdsHangs_ = false;
-    for (auto& done : std::exchange(checks_, {})) done(Verdict::kValid);
+    for (auto& done : std::exchange(checks_, {})) done({Verdict::kValid});
   }
 
   void fence(SessionId session, uint32_t epoch) {
@@ -101,12 +101,13 @@ class SeveralOsts final : private SessionVerifier {
     co_await worker.fence(std::move(fenced));
     done->set_value();
   }
-  void check(uint32_t, SessionId session, uint32_t, std::function<void(Verdict)> done) override {
+  void check(uint32_t, SessionId session, uint32_t, bool,
+             std::function<void(SessionCheck)> done) override {
     std::lock_guard lock(mutex_);
     if (mdsHangs_ && session.mdt() == 1)
       checks_.push_back(std::move(done));
     else
-      done(Verdict::kValid);
+      done({Verdict::kValid});
   }
 
   std::array<test::TempDir, kOsts> directories_;
@@ -115,7 +116,7 @@ class SeveralOsts final : private SessionVerifier {
   std::unique_ptr<std::promise<void>> disk_;
   std::mutex mutex_;
   bool mdsHangs_ = false;
-  std::vector<std::function<void(Verdict)>> checks_;
+  std::vector<std::function<void(SessionCheck)>> checks_;
   uint16_t port_ = 0;
   std::unique_ptr<WorkerThread> worker_;
 };

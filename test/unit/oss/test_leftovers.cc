@@ -11,8 +11,8 @@ using namespace trainfs::oss;
 
 class NobodyAsks final : public SessionVerifier {
  public:
-  void check(uint32_t, SessionId, uint32_t, std::function<void(Verdict)> done) override {
-    done(Verdict::kInvalid);
+  void check(uint32_t, SessionId, uint32_t, bool, std::function<void(SessionCheck)> done) override {
+    done({Verdict::kInvalid});
   }
 };
 

@@ -50,7 +50,8 @@ struct ChecksRig {
   static constexpr uint32_t kUnregistered = 99;
 
   void add(uint32_t ost, uint64_t session) {
-    checks.add(ost, {session}, 1, [this](Verdict verdict) { ++verdicts[verdict]; });
+    checks.add(ost, {session}, 1, false,
+               [this](const SessionCheck& check) { ++verdicts[check.verdict]; });
   }
   // Returns whether the MDS was asked.
   bool check(uint64_t session) {
@@ -110,7 +111,7 @@ TEST_CASE("a connection with a key gets no cached reply for a session without on
   ChecksRig rig;
   auto keyOfSession = [&] {
     SessionKey key;
-    rig.checks.addWithKey(0, {2}, 1, [&](const SessionCheck& check) { key = check.key; });
+    rig.checks.add(0, {2}, 1, true, [&](const SessionCheck& check) { key = check.key; });
     rig.scope.poll();
     return key;
   };

@@ -19,23 +19,17 @@ namespace trainfs::oss {
 
 class FakeVerifier final : public SessionVerifier {
  public:
-  void check(uint32_t, SessionId session, uint32_t epoch,
-             std::function<void(Verdict)> done) override {
-    Verdict verdict = Verdict::kValid;
+  void check(uint32_t, SessionId session, uint32_t epoch, bool withKey,
+             std::function<void(SessionCheck)> done) override {
+    SessionCheck check{Verdict::kValid};
     {
       std::lock_guard lock(mutex_);
       ++asked_;
-      if (unknown_) verdict = Verdict::kUnknown;
-      if (evicted_.contains(session.value) || epoch == 0) verdict = Verdict::kInvalid;
+      if (unknown_) check.verdict = Verdict::kUnknown;
+      if (evicted_.contains(session.value) || epoch == 0) check.verdict = Verdict::kInvalid;
+      if (withKey) check.key = keys_[session.value];
     }
-    done(verdict);
-  }
-  void checkWithKey(uint32_t ost, SessionId session, uint32_t epoch,
-                    std::function<void(SessionCheck)> done) override {
-    check(ost, session, epoch, [&](Verdict verdict) {
-      std::lock_guard lock(mutex_);
-      done({verdict, keys_[session.value]});
-    });
+    done(check);
   }
   void bind(uint64_t session, SessionKey key) {
     std::lock_guard lock(mutex_);

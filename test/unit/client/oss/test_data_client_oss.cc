@@ -66,8 +66,8 @@ class RealOss {
 
  private:
   struct YesVerifier final : oss::SessionVerifier {
-    void check(uint32_t, SessionId, uint32_t, std::function<void(oss::Verdict)> done) override {
-      done(oss::Verdict::kValid);
+    void check(uint32_t, SessionId, uint32_t, bool, std::function<void(oss::SessionCheck)> done) override {
+      done({oss::Verdict::kValid});
     }
   };
   const uint32_t workerCount_;
