@@ -10,6 +10,6 @@
 namespace trainfs::oss {
 
 void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts,
-                 std::span<const std::unique_ptr<WorkerThread>> workers);
+                 Workers workers);
 
 }  // namespace trainfs::oss

@@ -50,8 +50,7 @@ void encodeResync(const ChainEpoch& in, rpc::ResyncProgress::Builder out) {
 
 }  // namespace
 
-ChainAgent::ChainAgent(kj::Timer& timer, Ost& ost,
-                       std::span<const std::unique_ptr<WorkerThread>> workers)
+ChainAgent::ChainAgent(kj::Timer& timer, Ost& ost, Workers workers)
     : timer_(timer), ost_(ost), scrubber_(ost, workers) {
   ost_.chainReported.add(this, [this] {
     const std::scoped_lock lock(mutex_);

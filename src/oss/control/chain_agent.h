@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
-#include <span>
 #include <string>
 
 #include "oss.capnp.h"
@@ -20,7 +19,7 @@ namespace trainfs::oss {
 
 class ChainAgent {
  public:
-  ChainAgent(kj::Timer& timer, Ost& ost, std::span<const std::unique_ptr<WorkerThread>> workers);
+  ChainAgent(kj::Timer& timer, Ost& ost, Workers workers);
   ~ChainAgent();
   KJ_DISALLOW_COPY_AND_MOVE(ChainAgent);
 

@@ -46,7 +46,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   ~Control();
 
   // Serves with these workers until `stop` resolves: then true. False: a bug ended it.
-  kj::Promise<bool> run(std::span<const std::unique_ptr<WorkerThread>> workers,
+  kj::Promise<bool> run(Workers workers,
                         kj::Promise<void> stop);
 
   // What is asked and will be asked gets no answer from the MDS any more. After run().
@@ -148,7 +148,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   const Config config_;
   const std::span<const std::unique_ptr<Ost>> osts_;
   SessionTable& sessions_;
-  std::span<const std::unique_ptr<WorkerThread>> workers_;
+  Workers workers_;
   const uint64_t serverId_;         // OstRegistration.server
   std::vector<std::unique_ptr<ChainAgent>> agents_;  // by number
   std::map<uint16_t, Link> links_;  // by MDT

@@ -20,7 +20,6 @@ namespace trainfs::oss {
 
 namespace {
 
-using Workers = std::span<const std::unique_ptr<WorkerThread>>;
 using Figures = ObjectStore::Figures;
 using Cuts = std::vector<DataWorker::Cut>;
 using Statuses = std::vector<Status>;
@@ -57,14 +56,9 @@ class Outcome {
 
 // Runs a task on a worker's thread.
 template <typename T>
-kj::Promise<T> runOn(WorkerThread& worker, std::function<Task<T>(DataWorker&)> start) {
+kj::Promise<T> runOn(WorkerThread& worker, WorkerThread::Start<T> start) {
   return Outcome<T>::of([&](auto outcome) {
-    worker.post([start = std::move(start), outcome](DataWorker& worker) {
-      auto carry = [](DataWorker& worker, auto start, auto outcome) -> Task<> {
-        outcome->settle(co_await start(worker));
-      };
-      worker.start(carry(worker, start, outcome));
-    });
+    worker.run<T>(std::move(start), [outcome](T value) { outcome->settle(std::move(value)); });
   });
 }
 
@@ -93,15 +87,6 @@ Chain chainIn(Params params) {
   return ChainRef{{params.getChain()}, params.getEpoch()};
 }
 
-Task<int> destroyOn(DataWorker& worker, uint32_t ost, std::vector<ObjectId> objects, Chain chain,
-                    Admission admission) {
-  co_return (co_await worker.destroy(ost, std::move(objects), chain, admission)).errnoOrZero();
-}
-
-Task<int> recreateOn(DataWorker& worker, uint32_t ost, Cuts objects) {
-  co_return (co_await worker.recreate(ost, std::move(objects))).errnoOrZero();
-}
-
 // Figures of an object by its place in the MDS's list.
 using Found = std::vector<std::pair<size_t, Result<Figures>>>;
 using Wanted = std::vector<std::pair<size_t, ObjectId>>;
@@ -119,16 +104,8 @@ Task<Found> statOn(DataWorker& worker, uint32_t ost, Wanted wanted, Chain chain)
 
 // Of this server's state, not of the object's.
 bool mayPass(Errno error) {
-  switch (error.code()) {
-    case EMFILE:
-    case ENFILE:
-    case ENOMEM:
-    case EAGAIN:
-    case ESTALE:
-      return true;
-    default:
-      return false;
-  }
+  const int code = error.code();
+  return code == EMFILE || code == ENFILE || code == ENOMEM || code == EAGAIN || code == ESTALE;
 }
 
 class OssControlServer final : public rpc::OssControl::Server {
@@ -149,15 +126,10 @@ class OssControlServer final : public rpc::OssControl::Server {
     std::vector<std::vector<ObjectId>> byWorker(workers_.size());
     for (auto& object : decodeObjects(context.getParams().getObjects()))
       byWorker[workerOf(object, workers_.size())].push_back(object);
-    auto calls = kj::heapArrayBuilder<kj::Promise<int>>(workers_.size());
     auto chain = chainIn(context.getParams());
     auto admission = lease_.admission();
-    for (size_t i = 0; i < workers_.size(); ++i)
-      calls.add(runOn<int>(*workers_[i], [=, ost = ost_, mine = byWorker[i]](DataWorker& worker) {
-        return destroyOn(worker, ost, mine, chain, admission);
-      }));
-    for (int error : co_await kj::joinPromises(calls.finish()))
-      KJ_REQUIRE(error == 0, "some objects could not be destroyed", strerror(error));
+    for (auto& part : co_await runOnAll<Status>(&DataWorker::destroy, byWorker, chain, admission))
+      KJ_REQUIRE(part.ok(), "some objects could not be destroyed", strerror(part.errnoOrZero()));
   }
 
   kj::Promise<void> recreate(RecreateContext context) override {
@@ -166,13 +138,8 @@ class OssControlServer final : public rpc::OssControl::Server {
       auto object = decodeObject(each.getObject());
       byWorker[workerOf(object, workers_.size())].push_back({object, each.getSizeBytes()});
     }
-    auto calls = kj::heapArrayBuilder<kj::Promise<int>>(workers_.size());
-    for (size_t i = 0; i < workers_.size(); ++i)
-      calls.add(runOn<int>(*workers_[i], [ost = ost_, mine = byWorker[i]](DataWorker& worker) {
-        return recreateOn(worker, ost, mine);
-      }));
-    for (int error : co_await kj::joinPromises(calls.finish()))
-      KJ_REQUIRE(error == 0, "some objects could not be recorded", strerror(error));
+    for (auto& part : co_await runOnAll<Status>(&DataWorker::recreate, byWorker))
+      KJ_REQUIRE(part.ok(), "some objects could not be recorded", strerror(part.errnoOrZero()));
   }
 
   kj::Promise<void> stat(StatContext context) override {
@@ -181,13 +148,7 @@ class OssControlServer final : public rpc::OssControl::Server {
     std::vector<Wanted> byWorker(workers_.size());
     for (size_t i = 0; i < objects.size(); ++i)
       byWorker[workerOf(objects[i], workers_.size())].emplace_back(i, objects[i]);
-    auto calls = kj::heapArrayBuilder<kj::Promise<Found>>(workers_.size());
-    auto chain = chainIn(context.getParams());
-    for (size_t i = 0; i < workers_.size(); ++i)
-      calls.add(runOn<Found>(*workers_[i], [=, ost = ost_, mine = byWorker[i]](DataWorker& worker) {
-        return statOn(worker, ost, mine, chain);
-      }));
-    auto parts = co_await kj::joinPromises(calls.finish());
+    auto parts = co_await runOnAll<Found>(&statOn, byWorker, chainIn(context.getParams()));
     auto results = context.getResults().initResults(objects.size());
     for (auto& part : parts) {
       for (auto& [place, figures] : part) {
@@ -239,13 +200,7 @@ class OssControlServer final : public rpc::OssControl::Server {
       byWorker[worker].push_back({object, list[i].getSizeBytes()});
       places[worker].push_back(i);
     }
-    auto calls = kj::heapArrayBuilder<kj::Promise<Statuses>>(workers_.size());
-    for (size_t i = 0; i < workers_.size(); ++i)
-      calls.add(runOn<Statuses>(*workers_[i],
-                                [=, ost = ost_, mine = byWorker[i]](DataWorker& worker) {
-                                  return worker.truncate(ost, mine, admission, chain);
-                                }));
-    auto parts = co_await kj::joinPromises(calls.finish());
+    auto parts = co_await runOnAll<Statuses>(&DataWorker::truncate, byWorker, admission, chain);
     auto errors = context.getResults().initErrors(list.size());
     for (size_t worker = 0; worker < parts.size(); ++worker) {
       for (size_t i = 0; i < parts[worker].size(); ++i) {
@@ -267,7 +222,11 @@ class OssControlServer final : public rpc::OssControl::Server {
     std::string text;
     appendSince(text, workers_.front()->statistics().since);
     appendCounter(text, "connections.refused", connectionStats(workers_).refused);
-    for (auto& worker : workers_) append(text, worker->statistics().osts[ost_]);
+    // The timers of several workers have the same names.
+    for (auto& worker : workers_)
+      for (auto& [op, name] : kBulkOpNames)
+        appendTimer(text, std::string("request.") + name,
+                    worker->statistics().osts[ost_][static_cast<size_t>(op)].timer);
     text += recentHostCounters() + readDiskCounters(directory_);
     context.getResults().setText(text.c_str());
     return kj::READY_NOW;
@@ -295,6 +254,17 @@ class OssControlServer final : public rpc::OssControl::Server {
 
  private:
   void requireWorkingDisk() const { KJ_REQUIRE(!disk_.failed, "the disk of this OST has failed"); }
+
+  // Runs task(worker, ost, part, arguments...) on each worker, with the part that is that worker's.
+  template <typename T>
+  kj::Promise<kj::Array<T>> runOnAll(auto task, const auto& parts, auto... arguments) {
+    auto calls = kj::heapArrayBuilder<kj::Promise<T>>(workers_.size());
+    for (size_t i = 0; i < workers_.size(); ++i)
+      calls.add(runOn<T>(*workers_[i], [=, ost = ost_, part = parts[i]](DataWorker& worker) {
+        return std::invoke(task, worker, ost, part, arguments...);
+      }));
+    return kj::joinPromises(calls.finish());
+  }
 
   kj::Promise<void> fenceAll(FencedEpochs epochs) {
     auto fenced = std::make_shared<const FencedEpochs>(std::move(epochs));

@@ -2,8 +2,6 @@
 // answers when they are carried out.
 #pragma once
 
-#include <span>
-
 #include "oss.capnp.h"
 #include "oss/control/scrubber.h"
 #include "oss/data/data_worker.h"
@@ -14,7 +12,7 @@ namespace trainfs::oss {
 // passed by reference and the workers outlive that loop's turns.
 rpc::OssControl::Client makeOssControl(uint32_t number, const Ost& ost, uint16_t mdt,
                                        SessionTable& sessions,
-                                       std::span<const std::unique_ptr<WorkerThread>> workers,
+                                       Workers workers,
                                        Scrubber& scrubber);
 
 }  // namespace trainfs::oss

@@ -20,8 +20,6 @@ namespace trainfs::oss {
 
 class DiskWatch {
  public:
-  using Workers = std::span<const std::unique_ptr<WorkerThread>>;
-
   // By target directory. They outlast a reopening, so that a disk's relapses still count.
   using Monitors = std::map<std::string, DiskMonitor>;
 

@@ -3,7 +3,6 @@
 #include <condition_variable>
 #include <filesystem>
 #include <mutex>
-#include <optional>
 
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/bulk.h"
@@ -14,21 +13,6 @@ namespace trainfs::oss {
 namespace {
 
 namespace fs = std::filesystem;
-
-// What the worker says of an object; outlives the search, which may have gone meanwhile.
-struct CleanupResult {
-  std::mutex mutex;
-  std::condition_variable_any told;
-  std::optional<bool> clean;
-};
-
-Task<> cleanOn(DataWorker& worker, uint32_t ost, ObjectId object,
-               std::shared_ptr<CleanupResult> outcome) {
-  auto status = co_await worker.store(ost).cleanLeftover(object);
-  std::lock_guard lock(outcome->mutex);
-  outcome->clean = status.ok();
-  outcome->told.notify_one();
-}
 
 void rest(const std::stop_token& stop, std::chrono::steady_clock::duration length) {
   std::mutex mutex;
@@ -76,14 +60,11 @@ uint64_t Leftovers::forEach(const std::stop_token& stop,
 }
 
 bool Leftovers::clean(const std::stop_token& stop, const ObjectId& object) {
-  auto outcome = std::make_shared<CleanupResult>();
-  uint32_t chain = ost_.target.index;
-  workers_[workerOf(object, workers_.size())]->post([=](DataWorker& worker) {
-    worker.start(cleanOn(worker, *worker.findOst(chain), object, outcome));
-  });
-  std::unique_lock lock(outcome->mutex);
-  outcome->told.wait(lock, stop, [&] { return outcome->clean.has_value(); });
-  return outcome->clean.value_or(false);
+  const auto status = workers_[workerOf(object, workers_.size())]->call<Status>(
+      stop, [object, index = ost_.target.index](DataWorker& worker) {
+        return worker.store(*worker.findOst(index)).cleanLeftover(object);
+      });
+  return status && status->ok();
 }
 
 void Leftovers::run(const std::stop_token& stop) {

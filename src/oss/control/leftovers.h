@@ -18,7 +18,6 @@ namespace trainfs::oss {
 
 class Leftovers {
  public:
-  using Workers = std::span<const std::unique_ptr<WorkerThread>>;
   // Sets ost.leftovers, and clears ost.unclean when nothing is left. Both references outlive it.
   Leftovers(Ost& ost, Workers workers);
   // Asks it to end, and waits; an object that is being cleaned is the worker's business then.

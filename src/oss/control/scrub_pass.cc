@@ -14,24 +14,6 @@
 
 namespace trainfs::oss {
 
-namespace {
-
-// Shared with the worker, because the pass may stop before the step ends.
-struct ScrubReply {
-  std::mutex mutex;
-  std::condition_variable_any arrived;
-  std::optional<ScrubStep> step;
-};
-
-Task<> deliverScrubStep(Task<ScrubStep> task, std::shared_ptr<ScrubReply> reply) {
-  const ScrubStep step = co_await std::move(task);
-  const std::lock_guard lock(reply->mutex);
-  reply->step = step;
-  reply->arrived.notify_one();
-}
-
-}  // namespace
-
 ScrubPass::ScrubPass(Ost& ost, Workers workers, ScrubRecord record, Owner owner,
                      std::stop_token stop)
     : ost_(ost),
@@ -185,15 +167,12 @@ ScrubPass::Finding ScrubPass::compareCopies(const ObjectId& object) {
 
 ScrubStep ScrubPass::call(const ObjectId& object, Step step) {
   awaitLease();
-  const auto reply = std::make_shared<ScrubReply>();
-  workers_[workerOf(object, workers_.size())]->post(
-      [reply, step = std::move(step), index = ost_.target.index](DataWorker& worker) {
-        worker.start(deliverScrubStep(step(worker, *worker.findOst(index)), reply));
+  const auto result = workers_[workerOf(object, workers_.size())]->call<ScrubStep>(
+      stop_, [step = std::move(step), index = ost_.target.index](DataWorker& worker) {
+        return step(worker, *worker.findOst(index));
       });
-  std::unique_lock lock(reply->mutex);
-  reply->arrived.wait(lock, stop_, [&] { return reply->step.has_value(); });
   if (stop_.stop_requested()) throw Stopped{};
-  return *reply->step;
+  return *result;
 }
 
 // Waits until this OST serves the chain. Returns false if an earlier wait has timed out, so that a

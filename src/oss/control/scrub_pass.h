@@ -7,7 +7,6 @@
 #include <memory>
 #include <optional>
 #include <set>
-#include <span>
 #include <stop_token>
 #include <string>
 
@@ -18,7 +17,6 @@ namespace trainfs::oss {
 
 class ScrubPass {
  public:
-  using Workers = std::span<const std::unique_ptr<WorkerThread>>;
   struct Owner {
     std::function<uint64_t()> bytesPerSecond;          // 0: no limit
     std::function<void(const ScrubRecord&)> progress;  // called often, also during waits

@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <span>
 #include <thread>
 
 #include "oss/control/scrub_record.h"
@@ -18,7 +17,6 @@ namespace trainfs::oss {
 // All methods are thread-safe.
 class Scrubber {
  public:
-  using Workers = std::span<const std::unique_ptr<WorkerThread>>;
   // The OST and the workers outlive the scrubber. Every worker already has the OST.
   Scrubber(Ost& ost, Workers workers);
   // Stops promptly and stores the position. A worker finishes the piece that it is reading.

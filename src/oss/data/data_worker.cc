@@ -336,7 +336,7 @@ void WorkerThread::stop() {
   thread_.join();
 }
 
-ConnectionStats connectionStats(std::span<const std::unique_ptr<WorkerThread>> workers) {
+ConnectionStats connectionStats(Workers workers) {
   ConnectionStats stats;
   uint64_t refusedAt = 0;
   for (auto& worker : workers) {

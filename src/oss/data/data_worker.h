@@ -6,11 +6,14 @@
 
 #include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <functional>
 #include <list>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <unordered_map>
@@ -60,14 +63,11 @@ class DataWorker {
   BufferPool& buffers() { return buffers_; }
   ConnectionTable& connections() { return connections_; }
   Authenticator& authenticator() { return authenticator_; }
-  SessionTable& sessions() { return sessions_; }
-  SessionVerifier& verifier() { return verifier_; }
   WorkerStatistics& statistics() { return statistics_; }
   ObjectStore& store(uint32_t ost) { return *stores_[ost]; }
   Replicas& replicas(uint32_t ost) { return *replicas_[ost]; }
   PeerServer& peers() { return peerServer_; }
   Ost& ost(uint32_t number) { return *osts_[number]; }
-  uint32_t ostCount() const { return osts_.size(); }
   std::optional<uint32_t> findOst(uint32_t chain) const;
   bool owns(const ObjectId& object) const;
   uint32_t number() const { return config_.number; }
@@ -152,6 +152,31 @@ class WorkerThread {
 
   // Any thread, before stop(): runs the call on the worker's thread.
   void post(std::function<void(DataWorker&)> call);
+  // The same for a task. `done` gets its result on the worker's thread.
+  template <typename T>
+  using Start = std::function<Task<T>(DataWorker&)>;
+  template <typename T>
+  void run(Start<T> start, std::function<void(T)> done) {
+    post([=](DataWorker& worker) { worker.start(carry<T>(worker, start, done)); });
+  }
+  // Blocks until the task has a result or a stop is requested. The task can outlive the call.
+  template <typename T>
+  std::optional<T> call(const std::stop_token& stop, Start<T> start) {
+    struct Shared {
+      std::mutex mutex;
+      std::condition_variable_any arrived;
+      std::optional<T> result;
+    };
+    const auto shared = std::make_shared<Shared>();
+    run<T>(std::move(start), [shared](T result) {
+      const std::lock_guard lock(shared->mutex);
+      shared->result = std::move(result);
+      shared->arrived.notify_one();
+    });
+    std::unique_lock lock(shared->mutex);
+    shared->arrived.wait(lock, stop, [&] { return shared->result.has_value(); });
+    return shared->result;
+  }
   // Any thread, before stop().
   const WorkerStatistics& statistics() const { return worker_->statistics(); }
   // Asks for the worker's orderly end; nothing may be posted any more.
@@ -160,12 +185,19 @@ class WorkerThread {
   void stop();
 
  private:
+  template <typename T>
+  static Task<> carry(DataWorker& worker, Start<T> start, std::function<void(T)> done) {
+    done(co_await start(worker));
+  }
+
   DataWorker* worker_ = nullptr;
   bool stopping_ = false;
   std::thread thread_;
 };
 
+using Workers = std::span<const std::unique_ptr<WorkerThread>>;
+
 // Of all workers together.
-ConnectionStats connectionStats(std::span<const std::unique_ptr<WorkerThread>> workers);
+ConnectionStats connectionStats(Workers workers);
 
 }  // namespace trainfs::oss

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <array>
-#include <string>
 #include <vector>
 
 #include "trainfs/base/counters.h"
@@ -44,8 +43,5 @@ struct WorkerStatistics {
     return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::seconds(1);
   }
 };
-
-// The requests of one OST, for tfs. Timers of several workers have the same names.
-void append(std::string& text, const WorkerStatistics::Operations& operations);
 
 }  // namespace trainfs::oss
