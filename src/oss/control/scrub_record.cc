@@ -92,11 +92,6 @@ ScrubRecord loadScrubRecord(const std::string& path) {
   return {};
 }
 
-Status saveScrubRecord(const std::string& path, const ScrubRecord& record) {
-  if (!replaceFile(path, encodeScrubRecord(record))) return Errno(errno);
-  return Done{};
-}
-
 bool isScrubDue(const ScrubRecord& record, uint64_t intervalSeconds, uint64_t spread,
                 int64_t nowSeconds) {
   constexpr int64_t kDaySeconds = 86400;

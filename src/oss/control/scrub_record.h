@@ -8,7 +8,6 @@
 #include <string_view>
 #include <vector>
 
-#include "trainfs/result.h"
 #include "trainfs/types.h"
 
 namespace trainfs::oss {
@@ -50,8 +49,6 @@ std::optional<ScrubRecord> decodeScrubRecord(std::string_view bytes);
 
 // A missing or corrupt file gives an empty record.
 ScrubRecord loadScrubRecord(const std::string& path);
-// Replaces the file atomically.
-Status saveScrubRecord(const std::string& path, const ScrubRecord& record);
 
 // `spread` differs between targets, and places the first pass within the interval.
 bool isScrubDue(const ScrubRecord& record, uint64_t intervalSeconds, uint64_t spread,

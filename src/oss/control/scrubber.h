@@ -5,12 +5,17 @@
 // docs/formats/ost.md.
 #pragma once
 
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
 #include <cstdint>
-#include <memory>
+#include <string>
 #include <thread>
 
 #include "oss/control/scrub_record.h"
 #include "oss/data/data_worker.h"
+#include "trainfs/base/mutex.h"
+#include "trainfs/protocol/cluster_config.h"
 
 namespace trainfs::oss {
 
@@ -20,9 +25,7 @@ class Scrubber {
   // The OST and the workers outlive the scrubber. Every worker already has the OST.
   Scrubber(Ost& ost, Workers workers);
   // Stops promptly and stores the position. A worker finishes the piece that it is reading.
-  ~Scrubber();
-  Scrubber(const Scrubber&) = delete;
-  Scrubber& operator=(const Scrubber&) = delete;
+  ~Scrubber() = default;
 
   // No pass starts or resumes by itself before the first call. An interval of 0 means that passes
   // start only on request. A rate of 0 means no limit.
@@ -32,10 +35,38 @@ class Scrubber {
   ScrubStatus status() const;
 
  private:
-  class Runner;
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::chrono::minutes kSaveInterval{1};
 
-  std::unique_ptr<Runner> runner_;
-  std::jthread thread_;  // last: it uses the runner
+  static int64_t nowSeconds() {
+    return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  }
+  void run(const std::stop_token& stop);
+  ScrubRecord snapshot() const;
+  void beginPass() REQUIRES(mutex_);
+  bool awaitPass(const std::stop_token& stop);
+  void runPass(const std::stop_token& stop);
+  void progress(const ScrubRecord& now);
+  ScrubStatus finish();
+  void save();
+
+  Ost& ost_;
+  const Workers workers_;
+  const std::string path_;
+  const uint64_t spread_;
+  std::atomic<uint64_t> bytesPerSecond_{kScrubRateDefault * kMiB};
+
+  // Of the scrubber's thread.
+  ScrubRecord saved_;
+  Clock::time_point nextSave_;
+  bool saveFailed_ = false;
+
+  mutable Mutex mutex_;
+  std::condition_variable_any wake_;
+  ScrubRecord record_ GUARDED_BY(mutex_);
+  uint64_t intervalSeconds_ GUARDED_BY(mutex_) = 0;
+  bool enabled_ GUARDED_BY(mutex_) = false;
+  std::jthread thread_;  // last: it uses the rest
 };
 
 }  // namespace trainfs::oss
