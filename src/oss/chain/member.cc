@@ -53,12 +53,6 @@ ObjectId objectOfWords(const uint64_t* words) {
   return decodeObjectId(id.data());
 }
 
-Task<> sleepFor(Reactor& reactor, std::chrono::microseconds time) {
-  __kernel_timespec length{.tv_sec = time.count() / 1'000'000,
-                           .tv_nsec = time.count() % 1'000'000 * 1000};
-  co_await reactor.operate([&](io_uring_sqe* sqe) { io_uring_prep_timeout(sqe, &length, 0, 0); });
-}
-
 Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseconds time) {
   constexpr std::chrono::microseconds kSlice{100'000};
   for (; time.count() > 0 && !epoch.ended; time -= kSlice)

@@ -66,7 +66,6 @@ class Backoff {
   std::chrono::milliseconds next_{1}, waited_{0};
 };
 
-Task<> sleepFor(Reactor& reactor, std::chrono::microseconds time);
 // Returns early when the epoch ends.
 Task<> sleepIn(Reactor& reactor, const ChainEpoch& epoch, std::chrono::microseconds time);
 

@@ -1,6 +1,5 @@
 #include "oss/control/control.h"
 
-#include <netdb.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -27,13 +26,9 @@ using SteadyTime = std::chrono::steady_clock::time_point;
 // The host to advertise if none is configured. A loopback address would send clients on other nodes
 // to themselves. It shows that the MDS is on this node, which a wildcard host tells the clients.
 std::string localHostOf(kj::AsyncIoStream& stream) {
-  sockaddr_storage address{};
-  kj::uint bytes = sizeof address;
-  stream.getsockname(reinterpret_cast<sockaddr*>(&address), &bytes);
-  char host[NI_MAXHOST];
-  if (getnameinfo(reinterpret_cast<sockaddr*>(&address), bytes, host, sizeof host, nullptr, 0,
-                  NI_NUMERICHOST) != 0)
-    return "";  // the MDS takes the address that it sees
+  SocketAddress address{.bytes = sizeof(sockaddr_storage)};
+  stream.getsockname(reinterpret_cast<sockaddr*>(&address.storage), &address.bytes);
+  std::string host = address.host();  // if it is empty, the MDS takes the address that it sees
   if (!isLoopbackHost(host)) return host;
   static std::once_flag warned;
   std::call_once(warned, [] {

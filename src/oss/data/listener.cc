@@ -17,6 +17,7 @@
 
 #include "oss/data/data_worker.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/base/socket_address.h"
 
 namespace trainfs::oss {
 
@@ -55,14 +56,15 @@ void tune(int socket) {
 }
 
 // A descriptor, or -errno.
-int tryToListen(const addrinfo& place) {
-  int fd = socket(place.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+int tryToListen(const SocketAddress& place) {
+  int fd = socket(place.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
   int yes = 1, no = 0;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
   // "::" takes IPv4, too, whatever /proc/sys/net/ipv6/bindv6only says.
-  if (place.ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
-  if (bind(fd, place.ai_addr, place.ai_addrlen) == 0 && listen(fd, kBacklog) == 0) return fd;
+  if (place.storage.ss_family == AF_INET6)
+    setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
+  if (bind(fd, place.get(), place.bytes) == 0 && listen(fd, kBacklog) == 0) return fd;
   int error = errno;
   close(fd);
   return -error;
@@ -71,7 +73,7 @@ int tryToListen(const addrinfo& place) {
 // The kernel releases the sockets in a process's io_uring some time after the process has ended.
 constexpr std::chrono::seconds kPredecessorMax{5};
 
-int listenAt(const addrinfo& place) {
+int listenAt(const SocketAddress& place) {
   const auto latest = std::chrono::steady_clock::now() + kPredecessorMax;
   for (;;) {
     int fd = tryToListen(place);
@@ -92,13 +94,9 @@ Listener listenOn(const std::string& host, uint16_t port) {
   // "::" fails on a kernel without IPv6.
   for (const char* each : {any ? "::" : host.c_str(), any ? "0.0.0.0" : nullptr}) {
     if (each == nullptr || (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL)) break;
-    addrinfo hints{}, *found = nullptr;
-    hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
-    hints.ai_socktype = SOCK_STREAM;
-    int error = getaddrinfo(each, std::to_string(port).c_str(), &hints, &found);
-    if (error != 0) fail(gai_strerror(error));
-    fd = listenAt(*found);
-    freeaddrinfo(found);
+    const auto address = numericAddress(each, port);
+    if (!address) fail("the address is not numeric");
+    fd = listenAt(*address);
   }
   if (fd < 0) fail(std::strerror(-fd));
   sockaddr_storage bound{};
@@ -114,12 +112,9 @@ Acceptor::Acceptor(DataWorker& worker, int socket, uint32_t connectionsMax, uint
 Task<> Acceptor::run() {
   while (!stopping_) {
     if (!spare_) spare_ = Descriptor(fcntl(*socket_, F_DUPFD_CLOEXEC, 0));
-    co_await worker_.reactor().operate(
-        [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, *socket_, POLLIN); });
+    co_await worker_.reactor().poll(*socket_, POLLIN);
     if (stopping_ || acceptSome()) continue;
-    __kernel_timespec pause{.tv_sec = 0, .tv_nsec = std::chrono::nanoseconds(kAcceptPause).count()};
-    co_await worker_.reactor().operate(
-        [&](io_uring_sqe* sqe) { io_uring_prep_timeout(sqe, &pause, 0, 0); });
+    co_await sleepFor(worker_.reactor(), kAcceptPause);
   }
 }
 

@@ -2,7 +2,10 @@
 // thread; ThreadedDiskQueue keeps a hung disk from blocking them. Belongs to the worker's reactor.
 #pragma once
 
+#include <fcntl.h>
+
 #include <functional>
+#include <string>
 
 #include "oss/loop/reactor.h"
 
@@ -20,6 +23,12 @@ class DiskQueue {
     io_uring_sqe entry{};
     prepare(&entry);
     return submit(entry);
+  }
+  // Returns a descriptor with O_CLOEXEC, or -errno. `path` must outlive the task.
+  Task<int> openFile(const std::string& path, int flags, mode_t mode = 0) {
+    return operate([&](io_uring_sqe* sqe) {
+      io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), flags | O_CLOEXEC, mode);
+    });
   }
   // For system calls that a ring does not offer. `function` may run on another thread.
   virtual Task<int> call(std::function<int()> function) { co_return function(); }

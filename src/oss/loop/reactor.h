@@ -77,6 +77,9 @@ class Reactor {
   RingOp operate(Prepare&& prepare) {
     return RingOp(ring_, observer_, std::forward<Prepare>(prepare));
   }
+  RingOp poll(int fd, unsigned events) {
+    return operate([&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, fd, events); });
+  }
   // Null: nobody looks on.
   void observe(OperationObserver* observer) { observer_ = observer; }
 
@@ -106,6 +109,12 @@ class Reactor {
   std::vector<std::function<void()>> posted_;
   Waker waker_;  // last: its callback uses what is above
 };
+
+inline Task<> sleepFor(Reactor& reactor, std::chrono::microseconds time) {
+  __kernel_timespec length{.tv_sec = time.count() / 1'000'000,
+                           .tv_nsec = time.count() % 1'000'000 * 1000};
+  co_await reactor.operate([&](io_uring_sqe* sqe) { io_uring_prep_timeout(sqe, &length, 0, 0); });
+}
 
 // Something that coroutines of one reactor wait for. set() lets all go on that wait now; after it,
 // nobody waits until clear().

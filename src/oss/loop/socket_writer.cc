@@ -7,25 +7,15 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "oss/loop/stream.h"
 #include "trainfs/protocol/bulk.h"
 
 namespace trainfs::oss {
 
-SocketWriter::SocketWriter(Stream& stream)
-    : reactor_(stream.reactor()), socket_(stream.socket()), stream_(&stream) {}
-
-bool SocketWriter::encrypts() const {
-  return stream_ != nullptr && stream_->tls() != nullptr;
-}
-
 // The ring also ends each poll of a socket from which nothing will come any more, at once.
 Task<> SocketWriter::waitForRoom() {
-  int events = co_await reactor_.operate(
-      [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, socket_, POLLOUT); });
+  int events = co_await reactor_.poll(socket_, POLLOUT);
   if (events > 0 && (events & POLLOUT)) co_return;
-  __kernel_timespec pause{.tv_sec = 0, .tv_nsec = std::chrono::nanoseconds(kPause).count()};
-  co_await reactor_.operate([&](io_uring_sqe* sqe) { io_uring_prep_timeout(sqe, &pause, 0, 0); });
+  co_await sleepFor(reactor_, kPause);
 }
 
 void SocketWriter::add(std::span<const std::byte> memory) {
@@ -48,7 +38,7 @@ Task<bool> SocketWriter::sendAdded(int flags) {
 
 Task<bool> SocketWriter::sendAsIs(std::span<iovec> left, int flags) {
   // Kernel TLS refuses that flag with EOPNOTSUPP.
-  if (stream_ == nullptr || !stream_->hasKernelTls()) flags |= MSG_WAITALL;
+  if (!stream_.hasKernelTls()) flags |= MSG_WAITALL;
   waitingSince_ = Instant::clock::now();
   while (!left.empty()) {
     msghdr message{};
@@ -61,7 +51,7 @@ Task<bool> SocketWriter::sendAsIs(std::span<iovec> left, int flags) {
     if (result == -EINTR || result == -EAGAIN) continue;
     if (result <= 0) break;
     waitingSince_ = Instant::clock::now();
-    if (stream_ != nullptr) stream_->noteSent(result);
+    stream_.noteSent(result);
     advance(left, result);
   }
   waitingSince_.reset();
@@ -77,7 +67,7 @@ Task<bool> SocketWriter::send(const CachedRange& cached) {
     ssize_t sent = sendfile(socket_, *cached.file, &at, left);
     if (sent > 0) {
       waitingSince_.reset();
-      if (stream_ != nullptr) stream_->noteSent(sent);
+      stream_.noteSent(sent);
     } else if (sent < 0 && errno == EAGAIN) {
       if (!waitingSince_) waitingSince_ = Instant::clock::now();
       co_await waitForRoom();

@@ -11,20 +11,17 @@
 #include <vector>
 
 #include "oss/loop/cached_range.h"
-#include "oss/loop/reactor.h"
+#include "oss/loop/stream.h"
 
 namespace trainfs::oss {
-
-class Stream;
 
 class SocketWriter {
  public:
   using Instant = std::chrono::steady_clock::time_point;
 
-  // The socket stays the caller's. sendfile(2) has no flags: so it has O_NONBLOCK, and SIGPIPE
-  // is ignored or blocked.
-  SocketWriter(Reactor& reactor, int socket) : reactor_(reactor), socket_(socket) {}
-  explicit SocketWriter(Stream& stream);
+  // sendfile(2) has no flags: so the socket has O_NONBLOCK, and SIGPIPE is ignored or blocked.
+  explicit SocketWriter(Stream& stream)
+      : reactor_(stream.reactor()), socket_(stream.socket()), stream_(stream) {}
 
   // It stays where it is until it is sent.
   void add(std::span<const std::byte> memory);
@@ -46,13 +43,13 @@ class SocketWriter {
   Task<bool> sendBatch(std::span<iovec>& left);
   Task<bool> sendEncrypted(std::span<iovec> left);
   Task<bool> sendEncrypted(const CachedRange& cached);
-  bool encrypts() const;
+  bool encrypts() const { return stream_.tls() != nullptr; }
   Task<bool> sendZeros(uint64_t bytes);
   Task<> waitForRoom();
 
   Reactor& reactor_;
   const int socket_;
-  Stream* const stream_ = nullptr;
+  Stream& stream_;
   std::vector<iovec> pieces_;
   std::optional<Instant> waitingSince_;
 };

@@ -9,7 +9,6 @@
 #include <memory>
 
 #include "oss/loop/socket_writer.h"
-#include "oss/loop/stream.h"
 
 namespace trainfs::oss {
 
@@ -35,14 +34,14 @@ EncryptionBuffers& encryptionBuffers() {
 // Encrypts and sends one batch from the start of `left`. It reads `left` before it first suspends.
 Task<bool> SocketWriter::sendBatch(std::span<iovec>& left) {
   const std::span<std::byte> buffer = encryptionBuffers().ciphertext;
-  const auto progress = stream_->tls()->encrypt(left, buffer);
+  const auto progress = stream_.tls()->encrypt(left, buffer);
   if (progress.failed) co_return false;
   advance(left, progress.consumed);
   if (progress.produced == 0) co_return left.empty();
   const ssize_t sent =
       ::send(socket_, buffer.data(), progress.produced, MSG_DONTWAIT | MSG_NOSIGNAL);
   if (sent < 0 && errno != EAGAIN && errno != EINTR) co_return false;
-  if (sent > 0) stream_->noteSent(sent);
+  if (sent > 0) stream_.noteSent(sent);
   const auto unsent = buffer.first(progress.produced).subspan(std::max<ssize_t>(sent, 0));
   if (unsent.empty()) co_return true;
   std::vector<std::byte> rest(unsent.begin(), unsent.end());

@@ -37,9 +37,7 @@ Task<int> Stream::receiveDecrypted(std::span<std::byte> memory) {
     const int result = co_await reactor_.operate([&](io_uring_sqe* sqe) {
       io_uring_prep_recv(sqe, *socket_, buffer.data(), buffer.size(), 0);
     });
-    if (result == -EAGAIN)
-      co_await reactor_.operate(
-          [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, *socket_, POLLIN); });
+    if (result == -EAGAIN) co_await reactor_.poll(*socket_, POLLIN);
     if (result == -EAGAIN || result == -EINTR) continue;
     if (result <= 0) co_return result;
     ciphertext_ = buffer.first(result);

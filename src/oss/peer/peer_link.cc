@@ -167,9 +167,7 @@ Task<auth::Handshake::Step> PeerLink::authenticate() {
                              .wantsEncryption = target_.encrypt});
   Step step = handshake.step();
   for (; step == Step::kWantRead || step == Step::kWantWrite; step = handshake.step()) {
-    co_await reactor_.operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_poll_add(sqe, stream_->socket(), step == Step::kWantRead ? POLLIN : POLLOUT);
-    });
+    co_await reactor_.poll(stream_->socket(), step == Step::kWantRead ? POLLIN : POLLOUT);
     if (closedAt_) co_return Step::kFailed;
   }
   if (step == Step::kDone) stream_->secure(handshake.take());
@@ -190,8 +188,7 @@ Task<bool> PeerLink::connect() {
   const int yes = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
   if (::connect(fd, address->get(), address->bytes) != 0 && errno != EINPROGRESS) co_return false;
-  const int events = co_await reactor_.operate(
-      [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, fd, POLLOUT); });
+  const int events = co_await reactor_.poll(fd, POLLOUT);
   co_return events > 0 && (events & (POLLERR | POLLHUP)) == 0 && !closedAt_;
 }
 

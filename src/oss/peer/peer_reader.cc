@@ -18,9 +18,7 @@ Task<bool> PeerReader::receive(std::span<std::byte> memory) {
       result = co_await reactor.operate([&](io_uring_sqe* sqe) {
         io_uring_prep_recv(sqe, stream_.socket(), memory.data(), memory.size(), MSG_WAITALL);
       });
-    if (result == -EAGAIN)
-      co_await reactor.operate(
-          [&](io_uring_sqe* sqe) { io_uring_prep_poll_add(sqe, stream_.socket(), POLLIN); });
+    if (result == -EAGAIN) co_await reactor.poll(stream_.socket(), POLLIN);
     if (result == -EINTR || result == -EAGAIN) continue;
     if (result < 0) error_ = std::strerror(-result);
     if (result <= 0) co_return false;

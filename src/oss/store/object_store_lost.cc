@@ -51,9 +51,7 @@ Task<Status> ObjectStore::createEmptyFile(ObjectId id) {
   if (const int error = co_await makeDirectories(directoryOf(id)); error != 0)
     co_return Errno(error);
   const std::string path = pathOf(id);
-  const int fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
-    io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  });
+  const int fd = co_await disk_->openFile(path, O_RDWR | O_CREAT, 0600);
   if (fd < 0) {
     spdlog::error("{}: cannot create object {}: {}", name_, objectIdHex(id), std::strerror(-fd));
     co_return Errno(-fd);

@@ -21,10 +21,7 @@ Task<Status> ObjectStore::verifyOnDisk(ObjectId id, BlockRange blocks, std::span
   const auto hold = co_await object->locks.take(RangeLocks::Mode::kRead, blocks);
   if (object->missing()) co_return Done{};
   const std::string path = pathOf(id);
-  const int opened = co_await disk_->operate([&](io_uring_sqe* sqe) {
-    io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDONLY | O_DIRECT | O_NOATIME | O_CLOEXEC,
-                         0);
-  });
+  const int opened = co_await disk_->openFile(path, O_RDONLY | O_DIRECT | O_NOATIME);
   const Descriptor direct(std::max(opened, -1));
   if (opened == -ENOENT) {
     spdlog::error("{}: object {} is in the index, but its file is missing", name_, objectIdHex(id));

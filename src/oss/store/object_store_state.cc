@@ -148,15 +148,11 @@ Task<Status> ObjectStore::ensureLoaded(Object& object) {
 
 Task<Status> ObjectStore::load(Object& object) {
   std::string path = pathOf(object.id);
-  int fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
-    io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CLOEXEC, 0);
-  });
+  int fd = co_await disk_->openFile(path, O_RDWR);
   if (fd == -EROFS) {
     // This may be the last copy. Nothing may be written until the target is opened again.
     index_.giveUp();
-    fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDONLY | O_CLOEXEC, 0);
-    });
+    fd = co_await disk_->openFile(path, O_RDONLY);
   }
   if (fd == -ENOENT) {
     auto found = reader_.find(object.id);
@@ -239,14 +235,11 @@ void ObjectStore::foundDirty(Object& object, uint64_t sizeBytes) {
 // The caller is alone with the object.
 Task<Status> ObjectStore::create(Object& object) {
   std::string path = pathOf(object.id);
-  auto open = [&](io_uring_sqe* sqe) {
-    io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  };
-  int fd = co_await disk_->operate(open);
+  int fd = co_await disk_->openFile(path, O_RDWR | O_CREAT, 0600);
   if (fd == -ENOENT) {
     if (int error = co_await makeDirectories(directoryOf(object.id)); error != 0)
       co_return Errno(error);
-    fd = co_await disk_->operate(open);
+    fd = co_await disk_->openFile(path, O_RDWR | O_CREAT, 0600);
   }
   if (fd < 0) {
     spdlog::error("{}: cannot create object {}: {}", name_, objectIdHex(object.id), strerror(-fd));
@@ -263,10 +256,7 @@ Task<> ObjectStore::createIfNew(Object& object, Admission admission) {
   if (object.presence == Object::Presence::kUnknown && !index_.givenUp() && admission.holds() &&
       reader_.find(object.id).errnoOrZero() == ENOENT) {
     std::string path = pathOf(object.id);
-    int fd = co_await disk_->operate([&](io_uring_sqe* sqe) {
-      io_uring_prep_openat(sqe, AT_FDCWD, path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
-                           0600);
-    });
+    int fd = co_await disk_->openFile(path, O_RDWR | O_CREAT | O_EXCL, 0600);
     if (fd >= 0) created(object, fd);
   }
   object.loading.release();

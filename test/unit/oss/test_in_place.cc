@@ -27,16 +27,17 @@ struct InPlace : StoreFixture {
   Bytes sent(const CachedRange& cached) {
     int ends[2];
     REQUIRE(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
-    Descriptor near(ends[0]), far(ends[1]);
-    fcntl(*near, F_SETFL, O_NONBLOCK);
+    Stream near(reactor(), Descriptor(ends[0]));
+    Descriptor far(ends[1]);
+    fcntl(near.socket(), F_SETFL, O_NONBLOCK);
     Bytes got(cached.range.lengthBytes + 2 * other.size());
     auto reader = std::async([&] { return recv(*far, got.data(), got.size(), MSG_WAITALL); });
-    SocketWriter writer(reactor(), *near);
+    SocketWriter writer(near);
     writer.add(other);
     CHECK(wait(writer.send(cached)));
     writer.add(other);
     CHECK(wait(writer.flush()));
-    shutdown(*near, SHUT_WR);
+    shutdown(near.socket(), SHUT_WR);
     REQUIRE(reader.get() == std::ssize(got));
     CHECK(std::equal(other.begin(), other.end(), got.begin()));
     CHECK(std::equal(other.rbegin(), other.rend(), got.rbegin()));
@@ -98,8 +99,9 @@ TEST_CASE("a peer that goes in the middle of a range ends the sending") {
   InPlace f;
   int ends[2];
   REQUIRE(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
-  Descriptor near(ends[0]), far(ends[1]);
-  SocketWriter writer(f.reactor(), *near);
+  Stream near(f.reactor(), Descriptor(ends[0]));
+  Descriptor far(ends[1]);
+  SocketWriter writer(near);
   auto slice = f.slice({0, kMiB});
   CHECK_FALSE(f.wait(writer.send(slice.cached), [&] {
     CHECK(writer.waitingSince());
@@ -113,7 +115,8 @@ TEST_CASE(
   InPlace f;
   int ends[2];
   REQUIRE(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
-  Descriptor near(ends[0]), far(ends[1]);
+  Stream near(f.reactor(), Descriptor(ends[0]));
+  Descriptor far(ends[1]);
   shutdown(*far, SHUT_WR);
   struct : OperationObserver {
     void submitted(const io_uring_sqe& operation) override { ++count[operation.opcode]; }
@@ -121,7 +124,7 @@ TEST_CASE(
     std::map<int, int> count;
   } seen;
   f.reactor().observe(&seen);
-  SocketWriter writer(f.reactor(), *near);
+  SocketWriter writer(near);
   auto slice = f.slice({0, kMiB});
   CHECK_FALSE(f.wait(writer.send(slice.cached), [&] {
     auto since = writer.waitingSince();
