@@ -29,10 +29,6 @@ class Gate {
   Gate(std::shared_ptr<Keyring> keyring, Options options);
   // Closes the pending connections. No callback runs afterwards.
   ~Gate();
-  Gate(const Gate&) = delete;
-  Gate& operator=(const Gate&) = delete;
-  Gate(Gate&&) = delete;
-  Gate& operator=(Gate&&) = delete;
 
   // False: this server has no key and needs none, so the caller serves the socket as it is.
   bool isActive() const;

@@ -20,25 +20,19 @@ std::string randomBytes(size_t count) {
   return bytes;
 }
 
-struct GrantSigner::State {
-  std::unique_ptr<EVP_MAC_CTX, decltype(&EVP_MAC_CTX_free)> hmac{nullptr, EVP_MAC_CTX_free};
-};
-
-GrantSigner::GrantSigner(std::string_view sessionSecret) : state_(std::make_unique<State>()) {
+GrantSigner::GrantSigner(std::string_view sessionSecret) : hmac_(nullptr, EVP_MAC_CTX_free) {
   const std::unique_ptr<EVP_MAC, decltype(&EVP_MAC_free)> algorithm(
       EVP_MAC_fetch(nullptr, OSSL_MAC_NAME_HMAC, nullptr), EVP_MAC_free);
-  if (algorithm) state_->hmac.reset(EVP_MAC_CTX_new(algorithm.get()));
+  if (algorithm) hmac_.reset(EVP_MAC_CTX_new(algorithm.get()));
   std::string digest = OSSL_DIGEST_NAME_SHA2_256;
   const std::array parameters = {
       OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest.data(), 0),
       OSSL_PARAM_construct_end()};
-  if (!state_->hmac || sessionSecret.size() != kSessionSecretBytes ||
-      EVP_MAC_init(state_->hmac.get(), reinterpret_cast<const unsigned char*>(sessionSecret.data()),
+  if (!hmac_ || sessionSecret.size() != kSessionSecretBytes ||
+      EVP_MAC_init(hmac_.get(), reinterpret_cast<const unsigned char*>(sessionSecret.data()),
                    sessionSecret.size(), parameters.data()) != 1)
     throw Error("cannot set up HMAC-SHA256 for the grants of a session");
 }
-
-GrantSigner::~GrantSigner() = default;
 
 Grant GrantSigner::sign(InodeId file, uint8_t access) {
   access = accessOf(access);
@@ -48,7 +42,7 @@ Grant GrantSigner::sign(InodeId file, uint8_t access) {
   message.back() = access;
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
   size_t length = 0;
-  EVP_MAC_CTX* hmac = state_->hmac.get();
+  EVP_MAC_CTX* hmac = hmac_.get();
   if (EVP_MAC_init(hmac, nullptr, 0, nullptr) != 1 ||
       EVP_MAC_update(hmac, message.data(), message.size()) != 1 ||
       EVP_MAC_final(hmac, digest.data(), &length, digest.size()) != 1)

@@ -11,6 +11,8 @@
 
 #include "trainfs/types.h"
 
+struct evp_mac_ctx_st;
+
 namespace trainfs::auth {
 
 // The lowest two bits are the access that it allows. 0: no grant.
@@ -28,11 +30,6 @@ std::string randomBytes(size_t count);
 class GrantSigner {
  public:
   explicit GrantSigner(std::string_view sessionSecret);
-  ~GrantSigner();
-  GrantSigner(const GrantSigner&) = delete;
-  GrantSigner& operator=(const GrantSigner&) = delete;
-  GrantSigner(GrantSigner&&) = delete;
-  GrantSigner& operator=(GrantSigner&&) = delete;
 
   // 0 if `access` is 0.
   Grant sign(InodeId file, uint8_t access);
@@ -40,8 +37,7 @@ class GrantSigner {
   uint8_t verify(InodeId file, Grant grant);
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  std::unique_ptr<evp_mac_ctx_st, void (*)(evp_mac_ctx_st*)> hmac_;
 };
 
 }  // namespace trainfs::auth

@@ -45,10 +45,6 @@ class Handshake {
   // a valid key of any role. The socket stays the caller's.
   Handshake(int socket, std::shared_ptr<Keyring> keyring, Options options);
   ~Handshake();
-  Handshake(const Handshake&) = delete;
-  Handshake& operator=(const Handshake&) = delete;
-  Handshake(Handshake&&) = delete;
-  Handshake& operator=(Handshake&&) = delete;
 
   // The caller sets the timeout. From kDone on, the step is final.
   enum class Step : uint8_t {

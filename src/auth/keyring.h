@@ -37,10 +37,6 @@ class Keyring {
   // With a fixed key, or with none.
   explicit Keyring(std::shared_ptr<const Credential> credential);
   ~Keyring();
-  Keyring(const Keyring&) = delete;
-  Keyring& operator=(const Keyring&) = delete;
-  Keyring(Keyring&&) = delete;
-  Keyring& operator=(Keyring&&) = delete;
 
   // Null: it has no key. Looks at the file at most once a second. If a new file is unusable, it
   // logs that once and keeps the old key; so it does if the file disappears.

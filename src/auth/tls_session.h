@@ -19,10 +19,6 @@ class TlsSession {
   struct State;
   explicit TlsSession(std::unique_ptr<State> state);
   ~TlsSession();
-  TlsSession(const TlsSession&) = delete;
-  TlsSession& operator=(const TlsSession&) = delete;
-  TlsSession(TlsSession&&) = delete;
-  TlsSession& operator=(TlsSession&&) = delete;
 
   struct Progress {
     size_t consumed = 0, produced = 0;
