@@ -13,18 +13,16 @@
 namespace trainfs {
 
 std::string readSmallFile(const std::string& path, size_t bytesMax, std::string& content) {
-  int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return path + ": " + std::strerror(errno);
+  const Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file) return path + ": " + std::strerror(errno);
   content.resize(bytesMax + 1);
   size_t filled = 0;
   ssize_t got;
   do {
-    got = read(fd, content.data() + filled, content.size() - filled);
+    got = read(*file, content.data() + filled, content.size() - filled);
     if (got > 0) filled += got;
   } while ((got > 0 && filled < content.size()) || (got < 0 && errno == EINTR));
-  int error = errno;
-  close(fd);
-  if (got < 0) return path + ": " + std::strerror(error);
+  if (got < 0) return path + ": " + std::strerror(errno);
   if (filled > bytesMax) return path + ": larger than " + std::to_string(bytesMax) + " bytes";
   content.resize(filled);
   return "";

@@ -37,10 +37,6 @@ void ready(const std::string& status) {
   send("READY=1\nSTATUS=" + status);
 }
 
-void status(const std::string& status) {
-  send("STATUS=" + status);
-}
-
 void reloading() {
   timespec now{};
   clock_gettime(CLOCK_MONOTONIC, &now);

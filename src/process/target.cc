@@ -233,15 +233,10 @@ std::string saveTarget(const std::string& directory, const Target& target) {
   return replaceFile(path, encodeTarget(target), 0644) ? "" : path + ": " + errnoText();
 }
 
-TargetLock::~TargetLock() {
-  if (fd_ >= 0) close(fd_);
-}
-
 std::string lockTarget(const std::string& directory, TargetLock& lock) {
-  TargetLock taken;
-  taken.fd_ = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (taken.fd_ < 0) return directory + ": " + errnoText();
-  while (flock(taken.fd_, LOCK_EX | LOCK_NB) != 0) {
+  TargetLock taken(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!taken) return directory + ": " + errnoText();
+  while (flock(*taken, LOCK_EX | LOCK_NB) != 0) {
     if (errno == EINTR) continue;
     return directory + ": " + (errno == EWOULDBLOCK ? "in use by another process" : errnoText());
   }

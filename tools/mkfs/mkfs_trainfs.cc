@@ -8,6 +8,7 @@
 #include <kj/exception.h>
 #include <linux/falloc.h>
 #include <linux/magic.h>
+#include <spdlog/fmt/fmt.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -88,9 +89,7 @@ std::string randomUuid() {
   bytes[8] = (bytes[8] & 0x3f) | 0x80;
   std::string text;
   for (size_t i = 0; i < sizeof bytes; ++i) {
-    char hex[4];
-    std::snprintf(hex, sizeof hex, "%02x", bytes[i]);
-    text += hex;
+    text += fmt::format("{:02x}", bytes[i]);
     if (i == 3 || i == 5 || i == 7 || i == 9) text += '-';
   }
   return text;
@@ -257,9 +256,7 @@ std::string fileSystemOf(const std::string& directory) {
                   "; a target must be on a local file system, ext4 or xfs");
   if (auto* name = nameIn(kTried, magic)) return name;
   auto* untried = nameIn(kUntried, magic);
-  char type[32];
-  std::snprintf(type, sizeof type, "type 0x%x", magic);
-  std::string name = untried != nullptr ? untried : type;
+  std::string name = untried != nullptr ? untried : fmt::format("type 0x{:x}", magic);
   std::fprintf(stderr, "mkfs.trainfs: %s: warning: on %s; trainfs is tested only on ext4 and xfs\n",
                directory.c_str(), name.c_str());
   return name;
@@ -327,11 +324,8 @@ void requireUsable(const Request& request, const Found& found) {
 // ---- Changing it ----
 
 void syncDirectory(const std::string& path) {
-  int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) failErrno(path);
-  int result = fsync(fd), error = errno;
-  close(fd);
-  if (result != 0) failErrno(path, error);
+  const Descriptor directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!directory || fsync(*directory) != 0) failErrno(path);
 }
 
 // From here on the directory is ours. The draft also serves to try what an OST asks of the file
@@ -372,9 +366,7 @@ void makePlaces(const Request& request) {
 
 void markAsReplacement(const Request& request) {
   auto path = request.directory + "/" + kReplaceDownFile;
-  int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) failErrno(path);
-  close(fd);
+  if (!Descriptor(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))) failErrno(path);
   syncDirectory(fs::path(path).parent_path());
 }
 

@@ -8,7 +8,6 @@ namespace trainfs::service_manager {
 
 // It serves; `status` is a line for `systemctl status`.
 void ready(const std::string& status);
-void status(const std::string& status);
 // It reads its configuration again; ready() ends that.
 void reloading();
 void stopping();

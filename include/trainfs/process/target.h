@@ -4,9 +4,9 @@
 
 #include <cstdint>
 #include <string>
-#include <utility>
 #include <vector>
 
+#include "trainfs/base/descriptor.h"
 #include "trainfs/types.h"
 
 namespace trainfs {
@@ -60,21 +60,7 @@ std::string checkMgsNode(const std::string& node);
 
 // Whoever works on a target holds its lock, a flock on the directory: a server as long as it runs,
 // mkfs while it formats. The kernel drops it with the process, so a crash leaves nothing behind.
-class TargetLock {
- public:
-  TargetLock() = default;
-  TargetLock(TargetLock&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  TargetLock& operator=(TargetLock&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~TargetLock();
-  int fd() const { return fd_; }  // of the directory; -1: not held
-
- private:
-  friend std::string lockTarget(const std::string& directory, TargetLock& lock);
-  int fd_ = -1;
-};
+using TargetLock = Descriptor;
 
 // Takes the lock without waiting. Says in words what is wrong ("in use by another process"); empty:
 // `lock` holds.

@@ -187,11 +187,11 @@ TEST_CASE("a target is locked by one at a time, through a replacement of its fil
     CHECK(lockTarget(dir.path(), second).find("in use") != std::string::npos);
     REQUIRE(saveTarget(dir.path(), goodMdt()) == "");
     CHECK(lockTarget(dir.path(), second).find("in use") != std::string::npos);
-    CHECK(second.fd() == -1);
+    CHECK(*second == -1);
   }
   TargetLock again;
   CHECK(lockTarget(dir.path(), again) == "");
-  CHECK(again.fd() >= 0);
+  CHECK(*again >= 0);
   TargetLock elsewhere;
   CHECK(lockTarget(dir / "missing", elsewhere).find("No such file") != std::string::npos);
 }
