@@ -52,14 +52,14 @@ int testDiskWrite(const std::string& directory) {
   return testProbeFile(directory + "/probe", O_WRONLY | O_CREAT);
 }
 
+}  // namespace
+
 std::string deviceStatisticsPath(const std::string& directory) {
   struct stat status = {};
   if (stat(directory.c_str(), &status) != 0) return {};
   return "/sys/dev/block/" + std::to_string(major(status.st_dev)) + ":" +
          std::to_string(minor(status.st_dev)) + "/stat";
 }
-
-}  // namespace
 
 int testDiskRead(const std::string& directory) {
   return testProbeFile(directory + "/data.mdb", O_RDONLY);

@@ -15,6 +15,9 @@ namespace trainfs {
 // that the disk is to blame for. It can block without limit.
 int testDiskRead(const std::string& directory);
 
+// The file in /sys with the I/O statistics of the device that holds `directory`. Empty: unknown.
+std::string deviceStatisticsPath(const std::string& directory);
+
 class DiskMonitor {
  public:
   static constexpr std::chrono::milliseconds kPollInterval{500};

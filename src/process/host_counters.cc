@@ -3,8 +3,6 @@
 #include <pthread.h>
 #include <spdlog/fmt/fmt.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 
 #include <chrono>
 #include <condition_variable>
@@ -19,6 +17,7 @@
 #include <vector>
 
 #include "base/small_file.h"
+#include "process/disk_monitor.h"
 #include "process/network_counters.h"
 
 namespace trainfs {
@@ -148,10 +147,7 @@ std::string recentHostCounters() {
 
 // Documentation/block/stat.rst in Linux names the fields.
 std::string readDiskCounters(const std::string& directory) {
-  struct stat status{};
-  if (stat(directory.c_str(), &status) != 0) return {};
-  const auto fields = numbersIn(firstLineOf(
-      fmt::format("/sys/dev/block/{}:{}/stat", major(status.st_dev), minor(status.st_dev))));
+  const auto fields = numbersIn(firstLineOf(deviceStatisticsPath(directory)));
   if (fields.size() < 11) return {};
   std::string text;
   appendHostValue(text, "disk.uptime_us", countMicroseconds(HostClock::now().time_since_epoch()));

@@ -19,6 +19,8 @@ namespace trainfs {
 
 namespace {
 
+using prometheus::MetricType;
+
 // A connection occupies a thread until its request is there, and those that wait are taken in their
 // order. So a scrape waits for the connections before it, and those are bounded: 129 of them hold
 // 16 threads for 8 s if all of them are silent, and Prometheus waits for 10. (The kernel makes
@@ -36,12 +38,6 @@ constexpr std::array<size_t, 10> kBoundsTold = {4, 6, 8, 10, 12, 14, 16, 18, 20,
 
 double seconds(const Timer::Number& nanoseconds) {
   return static_cast<double>(nanoseconds.load(std::memory_order_relaxed)) / 1e9;
-}
-
-prometheus::ClientMetric labelled(const MetricsPage::Labels& labels) {
-  prometheus::ClientMetric metric;
-  for (auto& [name, value] : labels) metric.label.push_back({name, escapeText(value)});
-  return metric;
 }
 
 class Page final : public prometheus::Collectable {
@@ -77,11 +73,12 @@ std::vector<std::string> civetwebOptions(const std::string& at) {
 struct MetricsPage::Families {
   std::map<std::string, prometheus::MetricFamily> byName;
 
-  std::vector<prometheus::ClientMetric>& of(const std::string& name, const std::string& help,
-                                            prometheus::MetricType type) {
+  prometheus::ClientMetric& add(const std::string& name, const std::string& help, MetricType type, const Labels& labels) {
     auto& family = byName[name];
     if (family.metric.empty()) family = {name, help, type, {}};
-    return family.metric;
+    auto& metric = family.metric.emplace_back();
+    for (auto& [label, value] : labels) metric.label.push_back({label, escapeText(value)});
+    return metric;
   }
 };
 
@@ -90,29 +87,22 @@ MetricsPage::~MetricsPage() = default;
 
 void MetricsPage::counter(const std::string& name, const std::string& help, const Labels& labels,
                           uint64_t value) {
-  auto metric = labelled(labels);
-  metric.counter.value = static_cast<double>(value);
-  families_->of(name, help, prometheus::MetricType::Counter).push_back(std::move(metric));
+  families_->add(name, help, MetricType::Counter, labels).counter.value = static_cast<double>(value);
 }
 
 void MetricsPage::counter(const std::string& name, const std::string& help, const Labels& labels,
                           std::chrono::duration<double> seconds) {
-  auto metric = labelled(labels);
-  metric.counter.value = seconds.count();
-  families_->of(name, help, prometheus::MetricType::Counter).push_back(std::move(metric));
+  families_->add(name, help, MetricType::Counter, labels).counter.value = seconds.count();
 }
 
 void MetricsPage::gauge(const std::string& name, const std::string& help, const Labels& labels,
                         double value) {
-  auto metric = labelled(labels);
-  metric.gauge.value = value;
-  families_->of(name, help, prometheus::MetricType::Gauge).push_back(std::move(metric));
+  families_->add(name, help, MetricType::Gauge, labels).gauge.value = value;
 }
 
 void MetricsPage::timer(const std::string& name, const std::string& help, const Labels& labels,
                         const Timer& timer) {
-  auto metric = labelled(labels);
-  auto& histogram = metric.histogram;
+  auto& histogram = families_->add(name + "_seconds", help, MetricType::Histogram, labels).histogram;
   for (size_t i = 0; i < Timer::kBuckets; ++i) {
     histogram.sample_count += timer.buckets[i].load(std::memory_order_relaxed);
     if (std::ranges::find(kBoundsTold, i) != kBoundsTold.end())
@@ -122,20 +112,13 @@ void MetricsPage::timer(const std::string& name, const std::string& help, const 
   histogram.bucket.push_back({.cumulative_count = histogram.sample_count,
                               .upper_bound = std::numeric_limits<double>::infinity()});
   histogram.sample_sum = seconds(timer.nanoseconds);
-  families_->of(name + "_seconds", help, prometheus::MetricType::Histogram)
-      .push_back(std::move(metric));
   counter(name + "_errors_total", "Number of operations that failed.", labels,
           timer.errors.load(std::memory_order_relaxed));
   auto part = [&](const char* which, const Timer::Number& nanoseconds) {
     if (nanoseconds.load(std::memory_order_relaxed) == 0) return;
-    auto metric = labelled(labels);
+    auto& metric = families_->add(name + "_part_seconds_total", "Time spent in the operations, by part, where it is known.", MetricType::Counter, labels);
     metric.label.push_back({"part", which});
     metric.counter.value = seconds(nanoseconds);
-    families_
-        ->of(name + "_part_seconds_total",
-             "Time spent in the operations, by part, where it is known.",
-             prometheus::MetricType::Counter)
-        .push_back(std::move(metric));
   };
   part("queue", timer.queue);
   part("wire", timer.wire);

@@ -9,16 +9,9 @@ namespace trainfs {
 
 namespace {
 
-struct IoBackendState {
-  std::atomic<IoBackend> byDefault{IoBackend::kAuto};
-  std::mutex mutex;  // guards whyEpoll
-  std::string whyEpoll;
-};
-
-IoBackendState& ioBackendState() {
-  static IoBackendState state;
-  return state;
-}
+std::atomic<IoBackend> backendByDefault{IoBackend::kAuto};
+std::mutex epollReasonMutex;
+std::string epollReason;
 
 }  // namespace
 
@@ -29,25 +22,23 @@ std::optional<IoBackend> parseIoBackend(std::string_view name) {
 }
 
 void setDefaultIoBackend(IoBackend backend) {
-  ioBackendState().byDefault = backend;
+  backendByDefault = backend;
 }
 
 IoBackend defaultIoBackend() {
-  return ioBackendState().byDefault;
+  return backendByDefault;
 }
 
 void recordEpollBackend(const std::string& reason) {
-  IoBackendState& state = ioBackendState();
-  const std::lock_guard lock(state.mutex);
-  if (!state.whyEpoll.empty()) return;
-  state.whyEpoll = reason;
+  const std::lock_guard lock(epollReasonMutex);
+  if (!epollReason.empty()) return;
+  epollReason = reason;
   spdlog::info("using epoll and threads instead of io_uring: {}", reason);
 }
 
 std::string whyEpollBackend() {
-  IoBackendState& state = ioBackendState();
-  const std::lock_guard lock(state.mutex);
-  return state.whyEpoll;
+  const std::lock_guard lock(epollReasonMutex);
+  return epollReason;
 }
 
 }  // namespace trainfs
