@@ -127,8 +127,7 @@ void fillKeys(MetricsPage& page, const std::string& number, const WorkerStatisti
 
 }  // namespace
 
-void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts,
-                 Workers workers) {
+void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts, Workers workers) {
   page.gauge("trainfs_oss_io_uring",
              "1 if all data workers use io_uring, 0 if any uses epoll and threads.", {},
              whyEpollBackend().empty() ? 1 : 0);

@@ -9,7 +9,6 @@
 
 namespace trainfs::oss {
 
-void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts,
-                 Workers workers);
+void fillMetrics(MetricsPage& page, std::span<const std::unique_ptr<Ost>> osts, Workers workers);
 
 }  // namespace trainfs::oss

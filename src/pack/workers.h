@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/worker_pool.h"
+#include "trainfs/base/mutex.h"
 #include "tree/failure.h"
 
 namespace trainfs::tfs::pack {

@@ -73,7 +73,8 @@ std::vector<std::string> civetwebOptions(const std::string& at) {
 struct MetricsPage::Families {
   std::map<std::string, prometheus::MetricFamily> byName;
 
-  prometheus::ClientMetric& add(const std::string& name, const std::string& help, MetricType type, const Labels& labels) {
+  prometheus::ClientMetric& add(const std::string& name, const std::string& help, MetricType type,
+                                const Labels& labels) {
     auto& family = byName[name];
     if (family.metric.empty()) family = {name, help, type, {}};
     auto& metric = family.metric.emplace_back();
@@ -87,7 +88,8 @@ MetricsPage::~MetricsPage() = default;
 
 void MetricsPage::counter(const std::string& name, const std::string& help, const Labels& labels,
                           uint64_t value) {
-  families_->add(name, help, MetricType::Counter, labels).counter.value = static_cast<double>(value);
+  families_->add(name, help, MetricType::Counter, labels).counter.value =
+      static_cast<double>(value);
 }
 
 void MetricsPage::counter(const std::string& name, const std::string& help, const Labels& labels,
@@ -102,7 +104,8 @@ void MetricsPage::gauge(const std::string& name, const std::string& help, const 
 
 void MetricsPage::timer(const std::string& name, const std::string& help, const Labels& labels,
                         const Timer& timer) {
-  auto& histogram = families_->add(name + "_seconds", help, MetricType::Histogram, labels).histogram;
+  auto& histogram =
+      families_->add(name + "_seconds", help, MetricType::Histogram, labels).histogram;
   for (size_t i = 0; i < Timer::kBuckets; ++i) {
     histogram.sample_count += timer.buckets[i].load(std::memory_order_relaxed);
     if (std::ranges::find(kBoundsTold, i) != kBoundsTold.end())
@@ -116,7 +119,9 @@ void MetricsPage::timer(const std::string& name, const std::string& help, const 
           timer.errors.load(std::memory_order_relaxed));
   auto part = [&](const char* which, const Timer::Number& nanoseconds) {
     if (nanoseconds.load(std::memory_order_relaxed) == 0) return;
-    auto& metric = families_->add(name + "_part_seconds_total", "Time spent in the operations, by part, where it is known.", MetricType::Counter, labels);
+    auto& metric = families_->add(name + "_part_seconds_total",
+                                  "Time spent in the operations, by part, where it is known.",
+                                  MetricType::Counter, labels);
     metric.label.push_back({"part", which});
     metric.counter.value = seconds(nanoseconds);
   };

@@ -109,8 +109,7 @@ Control::Control(kj::AsyncIoContext& io, Config config, std::span<const std::uni
 
 Control::~Control() = default;
 
-kj::Promise<bool> Control::run(Workers workers,
-                               kj::Promise<void> stop) {
+kj::Promise<bool> Control::run(Workers workers, kj::Promise<void> stop) {
   workers_ = workers;
   for (auto& ost : osts_) agents_.push_back(std::make_unique<ChainAgent>(timer_, *ost, workers));
   auto fatal = kj::newPromiseAndFulfiller<void>();

@@ -46,8 +46,7 @@ class Control final : public SessionVerifier, private kj::TaskSet::ErrorHandler 
   ~Control();
 
   // Serves with these workers until `stop` resolves: then true. False: a bug ended it.
-  kj::Promise<bool> run(Workers workers,
-                        kj::Promise<void> stop);
+  kj::Promise<bool> run(Workers workers, kj::Promise<void> stop);
 
   // What is asked and will be asked gets no answer from the MDS any more. After run().
   void endChecks();

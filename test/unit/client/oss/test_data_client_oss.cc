@@ -66,7 +66,8 @@ class RealOss {
 
  private:
   struct YesVerifier final : oss::SessionVerifier {
-    void check(uint32_t, SessionId, uint32_t, bool, std::function<void(oss::SessionCheck)> done) override {
+    void check(uint32_t, SessionId, uint32_t, bool,
+               std::function<void(oss::SessionCheck)> done) override {
       done({oss::Verdict::kValid});
     }
   };
