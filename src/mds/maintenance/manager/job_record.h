@@ -10,7 +10,7 @@
 
 namespace trainfs::mds {
 
-std::string encodeJobRecord(const RebalanceJob& job);
+std::string encodeJobRecord(RebalanceJob job);
 // Empty bytes are a job with ID 0. Returns nothing if the record is corrupt or has another version.
 std::optional<RebalanceJob> decodeJobRecord(std::string_view bytes);
 

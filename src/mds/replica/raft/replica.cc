@@ -32,11 +32,8 @@ constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
 
 bool grows(const Operation& op) {
-  return std::holds_alternative<CreateOp>(op) || std::holds_alternative<LinkOp>(op) ||
-         std::holds_alternative<SetXattrOp>(op) || std::holds_alternative<SetLayoutOp>(op) ||
-         std::holds_alternative<InstantiateOp>(op) || std::holds_alternative<SetQuotaOp>(op) ||
-         std::holds_alternative<WriteOp>(op) || std::holds_alternative<HoldDirectoryOp>(op) ||
-         std::holds_alternative<CloneOp>(op);
+  return isOneOf<CreateOp, LinkOp, SetXattrOp, SetLayoutOp, InstantiateOp, SetQuotaOp, WriteOp,
+                 HoldDirectoryOp, CloneOp>(op);
 }
 
 kj::Exception deposed() {

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/model/record_codec.h"
 #include "mds/state/model/records.h"
-#include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
 namespace {
@@ -14,49 +14,44 @@ namespace {
 constexpr uint8_t kChangeVersion = 1;
 constexpr uint8_t kUsersVersion = 1;
 
-void put(Writer& writer, Time time) {
-  writer.put(time.seconds).put(time.nanoseconds);
+void changeFields(auto& codec, auto& change) {
+  codec(change.type, change.time, change.lastLink, change.hasOwner, change.uid, change.gid);
+  codec(change.target, change.parent);
+  codec.text(change.name, kNameBytesMax);
+  codec(change.source, change.sourceParent);
+  codec.text(change.sourceName, kNameBytesMax);
+  codec.text(change.xattr, kXattrNameBytesMax);
+}
+
+void changelogUsersFields(auto& codec, auto& users) {
+  codec.list(users, SIZE_MAX, [&](auto& user) {
+    codec(user.id);
+    codec.text(user.name, kChangelogNameBytesMax);
+    codec(user.cleared, user.lastUse);
+  });
 }
 
 // What of a session's command is told by no request of an application.
 bool hasOwner(const Operation& op) {
-  return !std::holds_alternative<ReportOp>(op) && !std::holds_alternative<ReleaseOp>(op);
+  return !isOneOf<ReportOp, ReleaseOp>(op);
 }
 
 }  // namespace
 
 std::string encodeChange(const ChangeRecord& change) {
-  Writer writer;
-  writer.put(kChangeVersion).put(static_cast<uint8_t>(change.type));
-  put(writer, change.time);
-  writer.put(static_cast<uint8_t>(change.lastLink)).put(static_cast<uint8_t>(change.hasOwner));
-  writer.put(change.uid).put(change.gid);
-  writer.put(change.target.value).put(change.parent.value).putString(change.name);
-  writer.put(change.source.value).put(change.sourceParent.value).putString(change.sourceName);
-  writer.putString(change.xattr);
-  return writer.take();
+  RecordEncoder encoder(kChangeVersion);
+  changeFields(encoder, change);
+  return encoder.take();
 }
 
 ChangeRecord decodeChange(uint64_t index, std::string_view bytes) {
   ChangeRecord change{.index = index};
-  Reader reader(bytes);
-  auto version = reader.get<uint8_t>();
+  RecordDecoder decoder(bytes);
+  const auto version = decoder.version();
   KJ_REQUIRE(version <= kChangeVersion,
              "the changelog record has a newer version than this program supports", index, version);
-  change.type = static_cast<ChangeType>(reader.get<uint8_t>());
-  change.time = getTime(reader);
-  change.lastLink = reader.get<uint8_t>() != 0;
-  change.hasOwner = reader.get<uint8_t>() != 0;
-  change.uid = reader.get<uint32_t>();
-  change.gid = reader.get<uint32_t>();
-  change.target = {reader.get<uint64_t>()};
-  change.parent = {reader.get<uint64_t>()};
-  change.name = reader.getString(kNameBytesMax);
-  change.source = {reader.get<uint64_t>()};
-  change.sourceParent = {reader.get<uint64_t>()};
-  change.sourceName = reader.getString(kNameBytesMax);
-  change.xattr = reader.getString(kXattrNameBytesMax);
-  KJ_REQUIRE(version != 0 && reader.finished(), "corrupt changelog record", index, bytes.size());
+  changeFields(decoder, change);
+  KJ_REQUIRE(version != 0 && decoder.finished(), "corrupt changelog record", index, bytes.size());
   return change;
 }
 
@@ -96,32 +91,21 @@ ChangelogUsers changelogUsers(const View& view) {
     all.nextId = decodeNumber(kNextChangelogUserKey, *bytes);
   auto bytes = view.get(kChangelogUsersKey);
   if (!bytes) return all;
-  Reader reader(*bytes);
-  auto version = reader.get<uint8_t>();
+  RecordDecoder decoder(*bytes);
+  const auto version = decoder.version();
   KJ_REQUIRE(version <= kUsersVersion,
              "the list of changelog users has a newer version than this program supports", version);
-  auto count = reader.get<uint32_t>();
-  for (uint32_t i = 0; i < count && reader.ok(); ++i) {
-    ChangelogUser user{.id = reader.get<uint32_t>(), .name = {}, .lastUse = {}};
-    user.name = reader.getString(kChangelogNameBytesMax);
-    user.cleared = reader.get<uint64_t>();
-    user.lastUse = getTime(reader);
-    all.users.push_back(std::move(user));
-  }
-  KJ_REQUIRE(version != 0 && reader.finished(), "corrupt list of changelog users", bytes->size());
+  changelogUsersFields(decoder, all.users);
+  KJ_REQUIRE(version != 0 && decoder.finished(), "corrupt list of changelog users", bytes->size());
   return all;
 }
 
 void putChangelogUsers(Txn& txn, const ChangelogUsers& all) {
   txn.put(kNextChangelogUserKey, encodeNumber(all.nextId));
   if (all.users.empty()) return txn.erase(kChangelogUsersKey);
-  Writer writer;
-  writer.put(kUsersVersion).put(static_cast<uint32_t>(all.users.size()));
-  for (auto& user : all.users) {
-    writer.put(user.id).putString(user.name).put(user.cleared);
-    put(writer, user.lastUse);
-  }
-  txn.put(kChangelogUsersKey, writer.take());
+  RecordEncoder encoder(kUsersVersion);
+  changelogUsersFields(encoder, all.users);
+  txn.put(kChangelogUsersKey, encoder.take());
 }
 
 uint64_t clearedByAll(const View& view, const ChangelogUsers& all) {

@@ -364,6 +364,11 @@ using Operation =
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
                  ReleaseReplacedOp>;
 
+template <typename... Ops>
+bool isOneOf(const Operation& op) {
+  return (std::holds_alternative<Ops>(op) || ...);
+}
+
 inline constexpr uint16_t kNoSlot = 0xffff;
 inline constexpr SessionId kMdsItself{0};  // as the session of a command
 

@@ -2,6 +2,7 @@
 
 #include <kj/debug.h>
 
+#include "mds/state/model/record_codec.h"
 #include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
@@ -9,37 +10,34 @@ namespace {
 
 constexpr uint8_t kQuotaVersion = 2;
 
-uint8_t requireVersion(Reader& reader, uint32_t id) {
-  auto version = reader.get<uint8_t>();
+void requireVersion(uint8_t version, uint32_t id) {
   KJ_REQUIRE(version <= kQuotaVersion,
              "the quota record has a newer version than this program supports", id, version,
              kQuotaVersion);
   KJ_REQUIRE(version != 0, "corrupt quota record: invalid version", id);
-  return version;
+}
+
+void quotaFields(auto& codec, auto& quota) {
+  for (auto* of : {&quota.bytes, &quota.inodes}) {
+    codec(of->used, of->soft, of->hard, of->graceEnds);
+    codec.since(2, of->elsewhere);
+  }
 }
 
 }  // namespace
 
 std::string encodeQuota(const Quota& quota) {
-  Writer writer;
-  writer.put(kQuotaVersion);
-  for (auto* of : {&quota.bytes, &quota.inodes})
-    writer.put(of->used).put(of->soft).put(of->hard).put(of->graceEnds).put(of->elsewhere);
-  return writer.take();
+  RecordEncoder encoder(kQuotaVersion);
+  quotaFields(encoder, quota);
+  return encoder.take();
 }
 
 Quota decodeQuota(uint32_t id, std::string_view bytes) {
-  Reader reader(bytes);
-  auto version = requireVersion(reader, id);
+  RecordDecoder decoder(bytes);
+  requireVersion(decoder.version(), id);
   Quota quota{.id = id};
-  for (auto* of : {&quota.bytes, &quota.inodes}) {
-    of->used = reader.get<uint64_t>();
-    of->soft = reader.get<uint64_t>();
-    of->hard = reader.get<uint64_t>();
-    of->graceEnds = reader.get<int64_t>();
-    if (version >= 2) of->elsewhere = reader.get<uint64_t>();
-  }
-  KJ_REQUIRE(reader.finished(), "corrupt quota record", id, bytes.size());
+  quotaFields(decoder, quota);
+  KJ_REQUIRE(decoder.finished(), "corrupt quota record", id, bytes.size());
   return quota;
 }
 
@@ -48,12 +46,11 @@ std::string encodeQuotaGrace(const QuotaGrace& grace) {
 }
 
 QuotaGrace decodeQuotaGrace(std::string_view bytes) {
-  Reader reader(bytes);
-  requireVersion(reader, 0);
+  RecordDecoder decoder(bytes);
+  requireVersion(decoder.version(), 0);
   QuotaGrace grace;
-  grace.bytesSeconds = reader.get<uint64_t>();
-  grace.inodesSeconds = reader.get<uint64_t>();
-  KJ_REQUIRE(reader.finished(), "corrupt quota grace period record", bytes.size());
+  decoder(grace.bytesSeconds, grace.inodesSeconds);
+  KJ_REQUIRE(decoder.finished(), "corrupt quota grace period record", bytes.size());
   return grace;
 }
 

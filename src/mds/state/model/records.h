@@ -3,6 +3,8 @@
 // store gives back was written by us, so that is never a caller's fault.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -52,8 +54,8 @@ struct InodeRecord {
   // because most operations pass it through.
   std::string layout;
 
-  bool isDirectory() const;
-  bool isRegular() const;
+  bool isDirectory() const { return S_ISDIR(attributes.mode); }
+  bool isRegular() const { return S_ISREG(attributes.mode); }
 };
 std::string encodeInode(const InodeRecord& record);
 InodeRecord decodeInode(InodeId inode, std::string_view bytes);
@@ -106,8 +108,6 @@ struct MdtRecord {
 };
 std::string encodeMdt(const MdtRecord& mdt);
 MdtRecord decodeMdt(std::string_view bytes);
-
-Time getTime(Reader& reader);
 
 // Counters and numbers under 'C'.
 std::string encodeTime(Time time);

@@ -5,9 +5,9 @@
 #include <cerrno>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/model/record_codec.h"
 #include "mds/state/namespace/inode_numbers.h"
 #include "mds/state/namespace/inodes.h"
-#include "striping/layout_record.h"
 #include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
@@ -23,9 +23,9 @@ std::string encodeHold(const std::vector<NumberRange>& ranges) {
 }
 
 std::string encodeReservation(SessionId session, InodeId directory, const Layout& layout) {
-  Writer writer;
-  writer.put(kRecordVersion).put(session.value).put(directory.value);
-  return writer.putString(striping::encodeLayout(layout)).take();
+  RecordEncoder encoder(kRecordVersion);
+  encoder(session, directory, layout);
+  return encoder.take();
 }
 
 std::vector<InodeId> unusedNumbers(const View& view, NumberRange range, size_t most = SIZE_MAX) {
@@ -66,14 +66,12 @@ std::vector<NumberRange> decodeHold(std::string_view bytes) {
 }
 
 Reservation decodeReservation(std::string_view bytes) {
-  Reader reader(bytes);
-  const auto version = reader.get<uint8_t>();
-  const SessionId session{reader.get<uint64_t>()};
-  const InodeId directory{reader.get<uint64_t>()};
-  auto layout = striping::decodeLayout(reader.getString(bytes.size()));
-  KJ_REQUIRE(version == kRecordVersion && reader.finished() && layout.ok(),
+  RecordDecoder decoder(bytes);
+  Reservation reservation;
+  decoder(reservation.session, reservation.directory, reservation.layout);
+  KJ_REQUIRE(decoder.version() == kRecordVersion && decoder.finished(),
              "corrupt inode reservation record");
-  return {session, directory, *std::move(layout)};
+  return reservation;
 }
 
 std::optional<Reservation> findReservation(const View& view, InodeId inode) {

@@ -6,11 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "mds/state/model/command_record.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/model/record_codec.h"
 #include "mds/state/namespace/inodes.h"
-#include "striping/layout_record.h"
-#include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
 namespace {
@@ -18,25 +16,20 @@ namespace {
 constexpr uint8_t kMoveVersion = 1;
 
 SessionId moverIn(std::string_view bytes) {
-  Reader reader(bytes);
-  reader.get<uint8_t>();
-  return {reader.get<uint64_t>()};
+  RecordDecoder decoder(bytes);
+  SessionId session;
+  decoder(session);
+  return session;
 }
 
 }  // namespace
 
 MoveRecord decodeMove(InodeId inode, std::string_view bytes) {
-  Reader reader(bytes);
-  const auto version = reader.get<uint8_t>();
+  RecordDecoder decoder(bytes);
   MoveRecord move;
-  move.session.value = reader.get<uint64_t>();
-  move.token = reader.get<uint64_t>();
-  move.generation = reader.get<uint32_t>();
-  move.settings = reader.get<uint64_t>();
-  auto target = striping::decodeLayout(reader.getString(kCommandBytesMax));
-  KJ_REQUIRE(version == kMoveVersion && reader.finished() && target.ok(), "corrupt move record",
+  decoder(move.session, move.token, move.generation, move.settings, move.target);
+  KJ_REQUIRE(decoder.version() == kMoveVersion && decoder.finished(), "corrupt move record",
              inode.value);
-  move.target = *std::move(target);
   return move;
 }
 
@@ -53,10 +46,9 @@ std::optional<MoveRecord> findMove(const View& view, InodeId inode, SessionId se
 }
 
 void putMove(Txn& txn, InodeId inode, const MoveRecord& move) {
-  Writer writer;
-  writer.put(kMoveVersion).put(move.session.value).put(move.token);
-  writer.put(move.generation).put(move.settings).putString(striping::encodeLayout(move.target));
-  txn.put(moveKey(inode), writer.take());
+  RecordEncoder encoder(kMoveVersion);
+  encoder(move.session, move.token, move.generation, move.settings, move.target);
+  txn.put(moveKey(inode), encoder.take());
 }
 
 bool isMoveValid(const MoveRecord& move, const InodeRecord& file) {

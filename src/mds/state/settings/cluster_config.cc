@@ -6,9 +6,9 @@
 #include <iterator>
 
 #include "mds/state/model/keys.h"
+#include "mds/state/model/record_codec.h"
 #include "mds/state/model/records.h"
 #include "striping/layout.h"
-#include "trainfs/base/codec.h"
 
 namespace trainfs::mds {
 namespace {
@@ -28,6 +28,42 @@ uint8_t recordVersionOf(const ClusterConfig& config) {
   const auto hasCopies = [](const Pool& pool) { return pool.copies != 0; };
   if (!config.maintenance.empty() || std::ranges::any_of(config.pools, hasCopies)) return 3;
   return config.lostTargets.empty() ? 1 : 2;
+}
+
+void configFields(auto& codec, auto& config) {
+  const auto osts = [&](auto& list, size_t most) {
+    codec.list(list, most, [&](auto& ost) { codec(ost); });
+  };
+  codec(config.version);
+  codec.list(config.pools, kPoolsMax, [&](auto& pool) {
+    codec.text(pool.name, kPoolNameBytesMax);
+    osts(pool.osts, kPoolMembersMax);
+  });
+  codec.list(config.parameters, kParametersMax, [&](auto& parameter) {
+    codec.text(parameter.name, kParameterNameBytesMax);
+    codec(parameter.value);
+  });
+  if (codec.version() < 2) return;
+  codec.list(config.lostTargets, kLostTargetsMax, [&](auto& target) {
+    codec(target.index);
+    codec.text(target.uuid, kOstTextBytesMax);
+  });
+  if (codec.version() < 3) return;
+  for (auto& pool : config.pools) {
+    codec(pool.copies);
+    codec.require(pool.copies <= kCopiesMax);
+  }
+  osts(config.maintenance, kSingleOstChains);
+  if (codec.version() < 4) return;
+  osts(config.draining, kSingleOstChains);
+  osts(config.removed, kSingleOstChains);
+  codec.list(config.tiers, kPoolsMax, [&](auto& each) {
+    codec.text(each.pool, kPoolNameBytesMax);
+    codec(each.tier);
+    codec.require(each.tier >= Tier::kHot && each.tier <= Tier::kCold);
+  });
+  codec.text(config.tierRules, kTierRulesBytesMax);
+  codec.text(config.managerJobs, kManagerJobsBytesMax);
 }
 
 // What is in a sorted list under that name, or would come after it.
@@ -80,86 +116,20 @@ Refusal remove(Pool& pool, const std::vector<uint32_t>& osts) {
 }  // namespace
 
 std::string encodeClusterConfig(const ClusterConfig& config) {
-  Writer writer;
-  const uint8_t version = recordVersionOf(config);
-  writer.put(version);
-  writer.put(config.version).put(static_cast<uint32_t>(config.pools.size()));
-  for (auto& pool : config.pools) {
-    writer.putString(pool.name).put(static_cast<uint32_t>(pool.osts.size()));
-    for (uint32_t ost : pool.osts) writer.put(ost);
-  }
-  writer.put(static_cast<uint32_t>(config.parameters.size()));
-  for (auto& parameter : config.parameters) writer.putString(parameter.name).put(parameter.value);
-  if (version < 2) return writer.take();
-  writer.put(static_cast<uint32_t>(config.lostTargets.size()));
-  for (auto& target : config.lostTargets) writer.put(target.index).putString(target.uuid);
-  if (version < 3) return writer.take();
-  for (auto& pool : config.pools) writer.put(pool.copies);
-  writer.put(static_cast<uint32_t>(config.maintenance.size()));
-  for (uint32_t ost : config.maintenance) writer.put(ost);
-  if (version < 4) return writer.take();
-  for (const auto* osts : {&config.draining, &config.removed}) {
-    writer.put(static_cast<uint32_t>(osts->size()));
-    for (uint32_t ost : *osts) writer.put(ost);
-  }
-  writer.put(static_cast<uint32_t>(config.tiers.size()));
-  for (auto& each : config.tiers) writer.putString(each.pool).put(static_cast<uint8_t>(each.tier));
-  writer.putString(config.tierRules).putString(config.managerJobs);
-  return writer.take();
+  RecordEncoder encoder(recordVersionOf(config));
+  configFields(encoder, config);
+  return encoder.take();
 }
 
 ClusterConfig decodeClusterConfig(std::string_view bytes) {
-  Reader reader(bytes);
-  auto version = reader.get<uint8_t>();
+  RecordDecoder decoder(bytes);
+  const auto version = decoder.version();
   KJ_REQUIRE(version <= kConfigVersion,
              "the cluster configuration has a newer version than this program supports", version,
              kConfigVersion);
-  ClusterConfig config{.version = reader.get<uint64_t>(), .pools = {}, .parameters = {}};
-  auto count = [&](size_t most) {
-    auto number = reader.get<uint32_t>();
-    if (number > most) reader.fail();
-    return reader.ok() ? number : 0;
-  };
-  for (auto pools = count(kPoolsMax); pools > 0 && reader.ok(); --pools) {
-    auto& pool = config.pools.emplace_back();
-    pool.name = reader.getString(kPoolNameBytesMax);
-    for (auto osts = count(kPoolMembersMax); osts > 0 && reader.ok(); --osts)
-      pool.osts.push_back(reader.get<uint32_t>());
-  }
-  for (auto parameters = count(kParametersMax); parameters > 0 && reader.ok(); --parameters) {
-    auto& parameter = config.parameters.emplace_back();
-    parameter.name = reader.getString(kParameterNameBytesMax);
-    parameter.value = reader.get<uint64_t>();
-  }
-  if (version >= 2) {
-    for (auto targets = count(kLostTargetsMax); targets > 0 && reader.ok(); --targets) {
-      auto& target = config.lostTargets.emplace_back();
-      target.index = reader.get<uint32_t>();
-      target.uuid = reader.getString(kOstTextBytesMax);
-    }
-  }
-  if (version >= 3) {
-    for (auto& pool : config.pools) {
-      pool.copies = reader.get<uint8_t>();
-      if (pool.copies > kCopiesMax) reader.fail();
-    }
-    for (auto osts = count(kSingleOstChains); osts > 0 && reader.ok(); --osts)
-      config.maintenance.push_back(reader.get<uint32_t>());
-  }
-  if (version >= 4) {
-    for (auto* list : {&config.draining, &config.removed})
-      for (auto osts = count(kSingleOstChains); osts > 0 && reader.ok(); --osts)
-        list->push_back(reader.get<uint32_t>());
-    for (auto tiers = count(kPoolsMax); tiers > 0 && reader.ok(); --tiers) {
-      auto& each = config.tiers.emplace_back();
-      each.pool = reader.getString(kPoolNameBytesMax);
-      each.tier = static_cast<Tier>(reader.get<uint8_t>());
-      if (each.tier < Tier::kHot || each.tier > Tier::kCold) reader.fail();
-    }
-    config.tierRules = reader.getString(kTierRulesBytesMax);
-    config.managerJobs = reader.getString(kManagerJobsBytesMax);
-  }
-  KJ_REQUIRE(version == recordVersionOf(config) && reader.finished(),
+  ClusterConfig config;
+  configFields(decoder, config);
+  KJ_REQUIRE(version == recordVersionOf(config) && decoder.finished(),
              "corrupt cluster configuration", bytes.size());
   return config;
 }
