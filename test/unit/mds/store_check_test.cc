@@ -184,7 +184,7 @@ TEST_CASE("whatever records are lost or mixed up, a mended store is sound and ke
           txn.erase(victim->first);
       });
     }
-    auto inodes = keysOf(*tree.view(), inodesPrefix());
+    auto inodes = keysOf(*tree.view(), kInodesPrefix);
     CHECK(mend(tree) == std::vector<std::string>{});
     for (auto& key : inodes) CHECK(tree.view()->get(key).has_value());
   }

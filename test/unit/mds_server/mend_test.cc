@@ -104,7 +104,7 @@ class Mender {
     auto view = tree_.store(mdt).snapshot();
     auto keys = keysOf(*view, "D");
     for (auto& key : keysOf(*view, "L")) keys.push_back(key);
-    for (auto& key : keysOf(*view, inodesPrefix())) {
+    for (auto& key : keysOf(*view, kInodesPrefix)) {
       auto record = *findInode(*view, inodeOfKey(key));
       bool named = record.parent != kNoInode && inodeOfKey(key) != kRootInode;
       NamePlace at{record.parent, EntryPlace::fromCookie(record.place)};
@@ -193,7 +193,7 @@ TEST_CASE("what MDTs do not agree on is put right, and each inode keeps a name")
 
     std::vector<std::pair<uint16_t, std::string>> inodes;
     for (uint16_t each = 0; each < kMdts; ++each)
-      for (auto& key : keysOf(*tree.store(each).snapshot(), inodesPrefix()))
+      for (auto& key : keysOf(*tree.store(each).snapshot(), kInodesPrefix))
         if (inodeOfKey(key).birthMdt() == each) inodes.emplace_back(each, key);
     int rounds = 0;
     while (mender.mend()) REQUIRE(++rounds < kRoundsMax);

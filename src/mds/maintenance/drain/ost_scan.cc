@@ -46,7 +46,7 @@ class OstScan {
         if (table_.config().isDraining(ost)) step_.heldDirectories.insert(reservation.directory);
     } else if (key.starts_with(kMovesPrefix)) {
       addPending(decodeMove(inodeIn(key), value).target);
-    } else if (key.starts_with(garbagePrefix())) {
+    } else if (key.starts_with(kGarbagePrefix)) {
       if (const auto layout = striping::decodeLayout(value)) addGarbage(*layout);
     } else if (key.starts_with(kReplacedPrefix)) {
       if (const auto layout = striping::decodeLayout(value)) addPending(*layout);

@@ -70,7 +70,7 @@ void logChange(Txn& txn, const Command& command, ChangeRecord change) {
 std::vector<ChangeRecord> readChangelog(const View& view, uint64_t first, size_t most) {
   std::vector<ChangeRecord> changes;
   most = std::min(most, kChangesReadMax);
-  view.scan(changeKey(first), changesPrefix(), [&](std::string_view key, std::string_view bytes) {
+  view.scan(changeKey(first), kChangesPrefix, [&](std::string_view key, std::string_view bytes) {
     if (changes.size() == most) return false;
     changes.push_back(decodeChange(indexOfChangeKey(key), bytes));
     return true;

@@ -224,7 +224,7 @@ uint64_t roomFor(const View& view, const Attributes& file, size_t clients, Time 
 
 void countAll(Txn& txn) {
   std::map<std::pair<QuotaKind, uint32_t>, Quota> all;
-  txn.scan(inodesPrefix(), inodesPrefix(), [&](std::string_view key, std::string_view value) {
+  txn.scan(kInodesPrefix, kInodesPrefix, [&](std::string_view key, std::string_view value) {
     auto attributes = decodeInode(inodeOfKey(key), value).attributes;
     eachCharge(nullptr, &attributes, [&](const Charge& charge) {
       auto& quota = all[{charge.kind, charge.id}];

@@ -11,9 +11,17 @@ namespace {
 constexpr size_t kEntryHeadBytes = 1 + 8 + 6 + 2;
 constexpr size_t kLinkKeyBytes = 1 + 8 + 8 + 6 + 2;
 
+// The 48 bits that a key has of a name's hash.
+struct KeyHash {
+  uint64_t value;
+};
+
 template <std::unsigned_integral T>
-void appendBigEndian(std::string& key, T value, size_t bytes = sizeof(T)) {
+void appendToKey(std::string& key, T value, size_t bytes = sizeof(T)) {
   for (size_t i = bytes; i-- > 0;) key.push_back(static_cast<char>(value >> (8 * i)));
+}
+void appendToKey(std::string& key, KeyHash hash) {
+  appendToKey(key, hash.value, 6);
 }
 
 uint64_t readBigEndian(std::string_view bytes) {
@@ -22,15 +30,16 @@ uint64_t readBigEndian(std::string_view bytes) {
   return value;
 }
 
-std::string tagged(std::string_view tag, uint64_t number) {
+// Each number takes as many bytes as its type has.
+std::string tagged(std::string_view tag, auto... numbers) {
   std::string key(tag);  // an inode's fits into the string itself
-  appendBigEndian(key, number);
+  (appendToKey(key, numbers), ...);
   return key;
 }
 
-std::string relationPrefix(Relation relation, char direction, uint64_t number) {
+std::string relationKey(Relation relation, char direction, auto... numbers) {
   const char tag[] = {static_cast<char>(relation), direction};
-  return tagged({tag, sizeof tag}, number);
+  return tagged({tag, sizeof tag}, numbers...);
 }
 
 void requireRelation(std::string_view key) {
@@ -40,10 +49,7 @@ void requireRelation(std::string_view key) {
 }  // namespace
 
 std::string inodeKey(InodeId inode) {
-  return tagged("I", inode.value);
-}
-std::string inodesPrefix() {
-  return "I";
+  return tagged(kInodesPrefix, inode.value);
 }
 InodeId inodeOfKey(std::string_view inodeKey) {
   KJ_REQUIRE(inodeKey.size() == 1 + 8, "corrupt inode key", inodeKey.size());
@@ -60,15 +66,11 @@ std::string directoryPrefix(InodeId directory) {
 }
 
 std::string entryHashPrefix(InodeId directory, uint64_t hash) {
-  auto key = directoryPrefix(directory);
-  appendBigEndian(key, hash, 6);
-  return key;
+  return tagged("D", directory.value, KeyHash{hash});
 }
 
 std::string entryPlaceKey(InodeId directory, EntryPlace place) {
-  auto key = entryHashPrefix(directory, place.hash);
-  appendBigEndian(key, place.ordinal);
-  return key;
+  return tagged("D", directory.value, KeyHash{place.hash}, place.ordinal);
 }
 
 std::string entryKey(InodeId directory, EntryPlace place, std::string_view name) {
@@ -91,11 +93,7 @@ std::string linksPrefix(InodeId inode) {
   return tagged("L", inode.value);
 }
 std::string linkKey(InodeId inode, const NamePlace& at) {
-  auto key = linksPrefix(inode);
-  appendBigEndian(key, at.parent.value);
-  appendBigEndian(key, at.place.hash, 6);
-  appendBigEndian(key, at.place.ordinal);
-  return key;
+  return tagged("L", inode.value, at.parent.value, KeyHash{at.place.hash}, at.place.ordinal);
 }
 NamePlace placeOfLink(std::string_view key) {
   KJ_REQUIRE(key.size() == kLinkKeyBytes, "corrupt hard link key", key.size());
@@ -123,20 +121,16 @@ std::string allSessionsPrefix(Relation relation) {
   return {static_cast<char>(relation), 's'};
 }
 std::string bySessionPrefix(Relation relation, SessionId session) {
-  return relationPrefix(relation, 's', session.value);
+  return relationKey(relation, 's', session.value);
 }
 std::string bySessionKey(Relation relation, SessionId session, InodeId inode) {
-  auto key = bySessionPrefix(relation, session);
-  appendBigEndian(key, inode.value);
-  return key;
+  return relationKey(relation, 's', session.value, inode.value);
 }
 std::string byInodePrefix(Relation relation, InodeId inode) {
-  return relationPrefix(relation, 'i', inode.value);
+  return relationKey(relation, 'i', inode.value);
 }
 std::string byInodeKey(Relation relation, InodeId inode, SessionId session) {
-  auto key = byInodePrefix(relation, inode);
-  appendBigEndian(key, session.value);
-  return key;
+  return relationKey(relation, 'i', inode.value, session.value);
 }
 uint64_t relatingId(std::string_view key) {
   requireRelation(key);
@@ -153,11 +147,8 @@ Related parseRelationKey(std::string_view key) {
   return {static_cast<Relation>(key[0]), {first}, {second}};
 }
 
-std::string sessionsPrefix() {
-  return "Sr";
-}
 std::string sessionKey(SessionId session) {
-  return tagged("Sr", session.value);
+  return tagged(kSessionsPrefix, session.value);
 }
 SessionId sessionOfKey(std::string_view key) {
   KJ_REQUIRE(key.size() == 2 + 8, "corrupt session key", key.size());
@@ -167,9 +158,7 @@ std::string slotsPrefix(SessionId session) {
   return tagged("Ss", session.value);
 }
 std::string slotKey(SessionId session, uint16_t slot) {
-  auto key = slotsPrefix(session);
-  appendBigEndian(key, slot);
-  return key;
+  return tagged("Ss", session.value, slot);
 }
 
 SessionId sessionOfSlotKey(std::string_view key) {
@@ -177,9 +166,6 @@ SessionId sessionOfSlotKey(std::string_view key) {
   return {readBigEndian(key.substr(2, 8))};
 }
 
-std::string garbagePrefix() {
-  return "G";
-}
 std::string holdsPrefix(SessionId session) {
   return tagged(kHoldsPrefix, session.value);
 }
@@ -193,24 +179,15 @@ std::pair<SessionId, InodeId> parseHoldKey(std::string_view key) {
 std::string reservationKey(InodeId inode) {
   return tagged(kReservationsPrefix, inode.value);
 }
-std::string truncationsPrefix() {
-  return "T";
-}
 std::string truncationKey(InodeId inode) {
-  return tagged("T", inode.value);
+  return tagged(kTruncationsPrefix, inode.value);
 }
 
-std::string promisesPrefix() {
-  return "P";
-}
 std::string promiseKey(uint64_t transaction) {
-  return tagged("P", transaction);
-}
-std::string decisionsPrefix() {
-  return "V";
+  return tagged(kPromisesPrefix, transaction);
 }
 std::string decisionKey(uint64_t transaction) {
-  return tagged("V", transaction);
+  return tagged(kDecisionsPrefix, transaction);
 }
 uint64_t transactionOfKey(std::string_view key) {
   KJ_REQUIRE(key.size() == 1 + 8, "corrupt cross-MDT transaction key", key.size());
@@ -221,9 +198,7 @@ std::string quotasPrefix(QuotaKind kind) {
   return {'Q', static_cast<char>(kind)};
 }
 std::string quotaKey(QuotaKind kind, uint32_t id) {
-  auto key = quotasPrefix(kind);
-  appendBigEndian(key, id);
-  return key;
+  return tagged(quotasPrefix(kind), id);
 }
 uint32_t idOfQuotaKey(std::string_view key) {
   KJ_REQUIRE(key.size() == 2 + 4, "corrupt quota key", key.size());
@@ -233,11 +208,8 @@ std::string quotaGraceKey(QuotaKind kind) {
   return "CquotaGrace/" + std::to_string(static_cast<int>(kind));
 }
 
-std::string changesPrefix() {
-  return "K";
-}
 std::string changeKey(uint64_t index) {
-  return tagged("K", index);
+  return tagged(kChangesPrefix, index);
 }
 uint64_t indexOfChangeKey(std::string_view key) {
   KJ_REQUIRE(key.size() == 1 + 8, "corrupt changelog record key", key.size());
@@ -245,9 +217,7 @@ uint64_t indexOfChangeKey(std::string_view key) {
 }
 
 std::string garbageKey(InodeId inode, uint32_t generation) {
-  auto key = tagged("G", inode.value);
-  appendBigEndian(key, generation);
-  return key;
+  return tagged(kGarbagePrefix, inode.value, generation);
 }
 InodeId inodeOfGarbageKey(std::string_view key) {
   KJ_REQUIRE(key.size() == 1 + 8 + 4, "corrupt key of an object deletion record", key.size());
@@ -262,15 +232,11 @@ std::string sharesPrefix(InodeId source) {
 }
 
 std::string sharesPrefix(InodeId source, uint32_t generation) {
-  auto key = sharesPrefix(source);
-  appendBigEndian(key, generation);
-  return key;
+  return tagged(kSharesPrefix, source.value, generation);
 }
 
 std::string shareKey(InodeId source, uint32_t generation, InodeId holder) {
-  auto key = sharesPrefix(source, generation);
-  appendBigEndian(key, holder.value);
-  return key;
+  return tagged(kSharesPrefix, source.value, generation, holder.value);
 }
 
 InodeId holderOfShareKey(std::string_view key) {
@@ -280,7 +246,7 @@ InodeId holderOfShareKey(std::string_view key) {
 }
 
 std::string replacedKey(InodeId inode, uint32_t generation) {
-  return garbageKey(inode, generation).replace(0, 1, kReplacedPrefix);
+  return tagged(kReplacedPrefix, inode.value, generation);
 }
 
 std::string usedGenerationKey(InodeId inode) {
@@ -291,15 +257,11 @@ std::string heatKey(InodeId inode) {
 }
 
 std::string ostKey(uint32_t index) {
-  std::string key(kOstsPrefix);
-  appendBigEndian(key, index);
-  return key;
+  return tagged(kOstsPrefix, index);
 }
 
 std::string chainKey(ChainId chain) {
-  std::string key(kChainsPrefix);
-  appendBigEndian(key, chain.value);
-  return key;
+  return tagged(kChainsPrefix, chain.value);
 }
 ChainId chainOfKey(std::string_view key) {
   KJ_REQUIRE(key.size() == kChainsPrefix.size() + 4, "corrupt chain key", key.size());
@@ -307,15 +269,11 @@ ChainId chainOfKey(std::string_view key) {
 }
 
 std::string mdtKey(uint16_t index) {
-  std::string key(kMdtsPrefix);
-  appendBigEndian(key, index);
-  return key;
+  return tagged(kMdtsPrefix, index);
 }
 
 std::string numbersKey(InodeId first) {
-  std::string key(kNumbersPrefix);
-  appendBigEndian(key, first.value);
-  return key;
+  return tagged(kNumbersPrefix, first.value);
 }
 InodeId inodeOfNumbersKey(std::string_view key) {
   return {readBigEndian(key.substr(kNumbersPrefix.size()))};

@@ -45,7 +45,7 @@ namespace trainfs::mds {
 using striping::nameHash;
 
 std::string inodeKey(InodeId inode);
-std::string inodesPrefix();
+inline constexpr std::string_view kInodesPrefix = "I";
 InodeId inodeOfKey(std::string_view inodeKey);
 
 // Of any key that begins with a letter and an inode.
@@ -119,14 +119,14 @@ Related parseRelationKey(std::string_view key);  // either form
 
 // ---- sessions, garbage, configuration ----
 
-std::string sessionsPrefix();
+inline constexpr std::string_view kSessionsPrefix = "Sr";
 std::string sessionKey(SessionId session);
 SessionId sessionOfKey(std::string_view key);
 std::string slotsPrefix(SessionId session);
 std::string slotKey(SessionId session, uint16_t slot);
 SessionId sessionOfSlotKey(std::string_view key);
 
-std::string garbagePrefix();
+inline constexpr std::string_view kGarbagePrefix = "G";
 std::string garbageKey(InodeId inode, uint32_t generation);
 InodeId inodeOfGarbageKey(std::string_view key);
 
@@ -150,12 +150,12 @@ std::string shareKey(InodeId source, uint32_t generation, InodeId holder);
 InodeId holderOfShareKey(std::string_view key);
 std::string replacedKey(InodeId inode, uint32_t generation);
 
-std::string truncationsPrefix();
+inline constexpr std::string_view kTruncationsPrefix = "T";
 std::string truncationKey(InodeId inode);
 
-std::string promisesPrefix();
+inline constexpr std::string_view kPromisesPrefix = "P";
 std::string promiseKey(uint64_t transaction);
-std::string decisionsPrefix();
+inline constexpr std::string_view kDecisionsPrefix = "V";
 std::string decisionKey(uint64_t transaction);
 uint64_t transactionOfKey(std::string_view key);  // of either
 
@@ -164,7 +164,7 @@ std::string quotaKey(QuotaKind kind, uint32_t id);
 uint32_t idOfQuotaKey(std::string_view key);
 std::string quotaGraceKey(QuotaKind kind);
 
-std::string changesPrefix();
+inline constexpr std::string_view kChangesPrefix = "K";
 std::string changeKey(uint64_t index);
 uint64_t indexOfChangeKey(std::string_view key);
 

@@ -175,7 +175,7 @@ Layout inheritedLayout(const View& view, InodeId dir, std::string_view ofRoot) {
 
 std::vector<SessionRecord> sessions(const View& view) {
   std::vector<SessionRecord> all;
-  view.scan(sessionsPrefix(), sessionsPrefix(), [&](std::string_view key, std::string_view value) {
+  view.scan(kSessionsPrefix, kSessionsPrefix, [&](std::string_view key, std::string_view value) {
     all.push_back(decodeSession(sessionOfKey(key), value));
     return true;
   });
@@ -213,9 +213,9 @@ std::vector<InodeId> orphansOf(const View& view, SessionId session) {
 
 std::vector<Garbage> garbage(const View& view, size_t most, const Garbage* after) {
   std::vector<Garbage> all;
-  auto from = garbagePrefix();
+  std::string from(kGarbagePrefix);
   if (after != nullptr) from = garbageKey(after->inode, after->layout.generation) + '\0';
-  view.scan(from, garbagePrefix(), [&](std::string_view key, std::string_view value) {
+  view.scan(from, kGarbagePrefix, [&](std::string_view key, std::string_view value) {
     if (all.size() == most) return false;
     InodeId inode = inodeOfGarbageKey(key);
     auto layout = striping::decodeLayout(value);
@@ -229,11 +229,10 @@ std::vector<Garbage> garbage(const View& view, size_t most, const Garbage* after
 
 std::vector<Command> truncations(const View& view) {
   std::vector<Command> all;
-  view.scan(truncationsPrefix(), truncationsPrefix(),
-            [&](std::string_view, std::string_view value) {
-              all.push_back(decodeCommand(value));
-              return true;
-            });
+  view.scan(kTruncationsPrefix, kTruncationsPrefix, [&](std::string_view, std::string_view value) {
+    all.push_back(decodeCommand(value));
+    return true;
+  });
   return all;
 }
 
@@ -266,7 +265,7 @@ uint64_t metadataId(const View& view) {
 
 std::vector<PrepareOp> promises(const View& view) {
   std::vector<PrepareOp> all;
-  view.scan(promisesPrefix(), promisesPrefix(), [&](std::string_view, std::string_view value) {
+  view.scan(kPromisesPrefix, kPromisesPrefix, [&](std::string_view, std::string_view value) {
     all.push_back(std::get<PrepareOp>(decodeCommand(value).op));
     return true;
   });
@@ -275,7 +274,7 @@ std::vector<PrepareOp> promises(const View& view) {
 
 std::vector<Decision> decisions(const View& view) {
   std::vector<Decision> all;
-  view.scan(decisionsPrefix(), decisionsPrefix(), [&](std::string_view key, std::string_view) {
+  view.scan(kDecisionsPrefix, kDecisionsPrefix, [&](std::string_view key, std::string_view) {
     all.push_back(*decision(view, transactionOfKey(key)));
     return true;
   });

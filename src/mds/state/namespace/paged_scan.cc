@@ -39,7 +39,7 @@ void FileCursor::advance(const View& view, ScanPage& page,
     last = inodeOfKey(key);
     if (auto record = decodeInode(last, value); record.isRegular()) visit(record);
   };
-  isAtEnd_ = page.read(view, inodeKey(after_) + '\0', inodesPrefix(), decodeAndVisit).empty();
+  isAtEnd_ = page.read(view, inodeKey(after_) + '\0', kInodesPrefix, decodeAndVisit).empty();
   after_ = last;
 }
 

@@ -57,7 +57,7 @@ Result<Outcome> run(const TrimChangelogOp&, const Command&, Txn& txn) {
   auto cleared = clearedByAll(txn, changelogUsers(txn));
   std::vector<std::string> keys;
   bool more = false;
-  txn.scan(changesPrefix(), changesPrefix(), [&](std::string_view key, std::string_view) {
+  txn.scan(kChangesPrefix, kChangesPrefix, [&](std::string_view key, std::string_view) {
     if (indexOfChangeKey(key) > cleared) return false;
     more = keys.size() == kTrimmedAtOnce;
     if (!more) keys.emplace_back(key);

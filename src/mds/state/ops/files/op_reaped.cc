@@ -19,7 +19,7 @@ Result<Outcome> run(const ReleaseReplacedOp& op, const Command&, Txn& txn) {
   for (const auto& key : op.keys) {
     const auto layout = key.starts_with(kReplacedPrefix) ? txn.get(key) : std::nullopt;
     if (!layout) continue;
-    txn.put(garbagePrefix() + key.substr(1), std::string(*layout));
+    txn.put(std::string(kGarbagePrefix) + key.substr(1), std::string(*layout));
     txn.erase(key);
   }
   return Outcome{};
