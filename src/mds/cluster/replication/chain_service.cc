@@ -28,7 +28,7 @@ chains::Instant instantOf(kj::TimePoint time) {
 // The ID of a corrupt row is never used again: OSTs and layouts still refer to it.
 chains::ChainTable storedChainTable(const View& view) {
   chains::ChainTable table;
-  view.scan(kChainsPrefix, kChainsPrefix, [&](std::string_view key, std::string_view value) {
+  view.forEach(kChainsPrefix, [&](std::string_view key, std::string_view value) {
     const ChainId id = chainOfKey(key);
     auto row = decodeChainRow(value);
     if (row && row->id == id) {
@@ -37,7 +37,6 @@ chains::ChainTable storedChainTable(const View& view) {
       spdlog::error("the record of chain {} is corrupt; its files cannot be read", chainName(id));
       table.reserve(id);
     }
-    return true;
   });
   return table;
 }

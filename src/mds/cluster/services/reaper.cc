@@ -40,7 +40,7 @@ kj::Promise<void> Reaper::run() {
 }
 
 kj::Promise<bool> Reaper::releaseOverdue() {
-  while (!keysOf(*store_.snapshot(), kReplacedPrefix, 1).empty()) {
+  while (store_.snapshot()->hasAny(kReplacedPrefix)) {
     if (keepsReplaced(*store_.snapshot(), clock_.forExpiry())) co_return true;
     ReleaseReplacedOp op{keysOf(*store_.snapshot(), kReplacedPrefix, kReleasedAtOnce)};
     if ((co_await commands_.run(std::move(op))).error != 0) co_return true;

@@ -36,8 +36,7 @@ uint64_t appliedIndex(Journal& journal) {
 // The clock orders generations that this copy has never heard of: it may be an old backup.
 uint64_t nextGeneration(Journal& journal, Time now) {
   const auto view = journal.store().snapshot();
-  const auto stored = view->get(kNextSessionKey);
-  const uint64_t nextSession = stored ? decodeNumber(kNextSessionKey, *stored) : 0;
+  const uint64_t nextSession = findNumber(*view, kNextSessionKey).value_or(0);
   const uint64_t bySessions = static_cast<uint32_t>(nextSession >> 16);
   const uint64_t byClock = std::max<int64_t>(now.seconds - kFirstSecond, 0);
   const uint64_t generation = std::max(
@@ -64,9 +63,8 @@ void applyWholeLog(Journal& journal) {
 // A member may have missed changes since, so no row can be trusted. A corrupt row stays as it is.
 void invalidateChains(Txn& txn, uint64_t generation, SuspendChain suspend) {
   std::vector<ChainRow> rows;
-  txn.scan(kChainsPrefix, kChainsPrefix, [&](std::string_view, std::string_view value) {
+  txn.forEach(kChainsPrefix, [&](std::string_view, std::string_view value) {
     if (auto row = decodeChainRow(value)) rows.push_back(std::move(*row));
-    return true;
   });
   for (auto& row : rows) {
     row.epoch = static_cast<uint32_t>(std::max(row.epoch + kEpochStepMin, generation));

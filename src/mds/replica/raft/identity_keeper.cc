@@ -16,15 +16,6 @@
 namespace trainfs::mds {
 namespace {
 
-bool hasAnyKey(const View& view, std::string_view prefix) {
-  bool found = false;
-  view.scan(prefix, prefix, [&](std::string_view, std::string_view) {
-    found = true;
-    return false;
-  });
-  return found;
-}
-
 void raiseGeneration(IdentityRecord& record, uint16_t mdt, uint64_t generation) {
   if (generation == 0 || mdt >= kMdtsMax) return;
   auto& known = record.generations[mdt];
@@ -66,7 +57,7 @@ FileSystemId IdentityKeeper::own() const {
 FileSystemId IdentityKeeper::report(const View& view) const {
   if (!hasMetadata_) return {};
   auto identity = own();
-  identity.unused = !hasAnyKey(view, mdt_ == 0 ? kOstsPrefix : kMdtsPrefix);
+  identity.unused = !view.hasAny(mdt_ == 0 ? kOstsPrefix : kMdtsPrefix);
   return identity;
 }
 

@@ -7,6 +7,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/record_codec.h"
 #include "mds/state/model/records.h"
+#include "mds/state/namespace/namespace.h"
 
 namespace trainfs::mds {
 namespace {
@@ -79,16 +80,14 @@ std::vector<ChangeRecord> readChangelog(const View& view, uint64_t first, size_t
 }
 
 uint64_t lastChange(const View& view) {
-  auto bytes = view.get(kLastChangeKey);
-  return bytes ? decodeNumber(kLastChangeKey, *bytes) : 0;
+  return findNumber(view, kLastChangeKey).value_or(0);
 }
 
 // Without users the key is not there, so that a change asks for one key only. The next id outlives
 // them, under a key of its own.
 ChangelogUsers changelogUsers(const View& view) {
   ChangelogUsers all;
-  if (auto bytes = view.get(kNextChangelogUserKey))
-    all.nextId = decodeNumber(kNextChangelogUserKey, *bytes);
+  all.nextId = findNumber(view, kNextChangelogUserKey).value_or(all.nextId);
   auto bytes = view.get(kChangelogUsersKey);
   if (!bytes) return all;
   RecordDecoder decoder(*bytes);

@@ -119,10 +119,8 @@ Quota quotaOf(const View& view, QuotaKind kind, uint32_t id) {
 
 uint64_t countInodes(const View& view) {
   uint64_t inodes = 0;
-  auto users = quotasPrefix(QuotaKind::kUser);
-  view.scan(users, users, [&](std::string_view key, std::string_view value) {
+  view.forEach(quotasPrefix(QuotaKind::kUser), [&](std::string_view key, std::string_view value) {
     inodes += decodeQuota(idOfQuotaKey(key), value).inodes.used;
-    return true;
   });
   return inodes;
 }
@@ -224,7 +222,7 @@ uint64_t roomFor(const View& view, const Attributes& file, size_t clients, Time 
 
 void countAll(Txn& txn) {
   std::map<std::pair<QuotaKind, uint32_t>, Quota> all;
-  txn.scan(kInodesPrefix, kInodesPrefix, [&](std::string_view key, std::string_view value) {
+  txn.forEach(kInodesPrefix, [&](std::string_view key, std::string_view value) {
     auto attributes = decodeInode(inodeOfKey(key), value).attributes;
     eachCharge(nullptr, &attributes, [&](const Charge& charge) {
       auto& quota = all[{charge.kind, charge.id}];
@@ -232,7 +230,6 @@ void countAll(Txn& txn) {
       add(quota.bytes, charge.bytes);
       add(quota.inodes, charge.inodes);
     });
-    return true;
   });
   for (auto& [who, quota] : all) put(txn, who.first, quota, {});
 }

@@ -28,12 +28,9 @@ uint16_t mdtOf(const View& view, const NamePlace& at) {
 
 std::optional<Entry> entryAt(const View& view, const NamePlace& at) {
   auto prefix = entryPlaceKey(at.parent, at.place);
-  std::optional<Entry> found;
-  view.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
-    found = Entry{std::string(key), decodeEntry(value)};
-    return false;
+  return view.first(prefix, prefix, [](auto key, auto value) {
+    return Entry{std::string(key), decodeEntry(value)};
   });
-  return found;
 }
 
 bool isNamedAt(const View& view, const NamePlace& at, InodeId inode) {
@@ -42,10 +39,7 @@ bool isNamedAt(const View& view, const NamePlace& at, InodeId inode) {
 }
 
 bool isEmpty(const View& view, InodeId directory) {
-  auto prefix = directoryPrefix(directory);
-  bool empty = true;
-  view.scan(prefix, prefix, [&](std::string_view, std::string_view) { return empty = false; });
-  return empty;
+  return !view.hasAny(directoryPrefix(directory));
 }
 
 Result<std::string> freeEntryKey(const View& view, const InodeRecord& directory,

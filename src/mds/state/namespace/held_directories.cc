@@ -85,9 +85,7 @@ bool holdsDirectory(const View& view, SessionId session, InodeId directory) {
 }
 
 std::vector<std::pair<SessionId, InodeId>> heldDirectories(const View& view) {
-  std::vector<std::pair<SessionId, InodeId>> held;
-  for (const auto& key : keysOf(view, kHoldsPrefix)) held.push_back(parseHoldKey(key));
-  return held;
+  return view.collect(kHoldsPrefix, [](auto key, auto) { return parseHoldKey(key); });
 }
 
 Status putHold(Txn& txn, SessionId session, InodeId directory, InodeId first,

@@ -12,12 +12,9 @@ namespace {
 
 // Of the keys from this number on the first.
 std::optional<std::pair<InodeId, uint64_t>> jumpFrom(const View& view, InodeId from) {
-  std::optional<std::pair<InodeId, uint64_t>> jump;
-  view.scan(numbersKey(from), kNumbersPrefix, [&](std::string_view key, std::string_view value) {
-    jump = {inodeOfNumbersKey(key), decodeNumber(key, value)};
-    return false;
+  return view.first(numbersKey(from), kNumbersPrefix, [](auto key, auto value) {
+    return std::pair(inodeOfNumbersKey(key), decodeNumber(key, value));
   });
-  return jump;
 }
 
 constexpr uint64_t kNumbersPerMdt = uint64_t{1} << 48;

@@ -170,10 +170,8 @@ std::vector<InodeId> inodesOf(const View& view, Relation relation, SessionId ses
 }
 
 std::vector<SessionId> sessionsOf(const View& view, Relation relation, InodeId inode) {
-  std::vector<SessionId> sessions;
-  for (const auto& key : keysOf(view, byInodePrefix(relation, inode)))
-    sessions.push_back({relatedId(key)});
-  return sessions;
+  return view.collect(byInodePrefix(relation, inode),
+                      [](auto key, auto) { return SessionId{relatedId(key)}; });
 }
 
 void releaseHold(Txn& txn, SessionId session, InodeId inode, Time now) {

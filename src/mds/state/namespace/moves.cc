@@ -9,6 +9,7 @@
 #include "mds/state/model/keys.h"
 #include "mds/state/model/record_codec.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 
 namespace trainfs::mds {
 namespace {
@@ -66,21 +67,19 @@ void abandonMove(Txn& txn, InodeId inode, const MoveRecord& move) {
 
 void abandonMoves(Txn& txn, SessionId session) {
   std::vector<std::pair<InodeId, MoveRecord>> moves;
-  txn.scan(kMovesPrefix, kMovesPrefix, [&](std::string_view key, std::string_view value) {
+  txn.forEach(kMovesPrefix, [&](std::string_view key, std::string_view value) {
     if (moverIn(value) == session)
       moves.emplace_back(inodeIn(key), decodeMove(inodeIn(key), value));
-    return true;
   });
   for (const auto& [inode, move] : moves) abandonMove(txn, inode, move);
 }
 
 uint32_t nextGeneration(const View& view, InodeId inode, uint32_t current) {
-  const auto key = usedGenerationKey(inode);
-  if (const auto used = view.get(key))
-    current = std::max(current, static_cast<uint32_t>(decodeNumber(key, *used)));
+  const auto stored = [&](std::string_view key) {
+    return static_cast<uint32_t>(findNumber(view, key).value_or(0));
+  };
+  current = std::max({current, stored(usedGenerationKey(inode)), stored(kLeastGenerationKey)});
   if (const auto move = findMove(view, inode)) current = std::max(current, move->target.generation);
-  if (const auto least = view.get(kLeastGenerationKey))
-    current = std::max(current, static_cast<uint32_t>(decodeNumber(kLeastGenerationKey, *least)));
   return current + 1;
 }
 

@@ -171,12 +171,8 @@ std::vector<InodeId> directoriesOf(const View& view, InodeId inode) {
   if (record->isDirectory() || record->attributes.links < 2) return directories;
   // One look for each directory, however many names it has for the file.
   for (InodeId next;;) {
-    std::optional<InodeId> found;
-    view.scan(linkKey(inode, {next, {.hash = 0}}), linksPrefix(inode),
-              [&](std::string_view key, std::string_view) {
-                found = placeOfLink(key).parent;
-                return false;
-              });
+    const auto found = view.first(linkKey(inode, {next, {.hash = 0}}), linksPrefix(inode),
+                                  [](auto key, auto) { return placeOfLink(key).parent; });
     if (!found) return directories;
     addAbove(*found);
     next.value = found->value + 1;

@@ -45,10 +45,10 @@ Node requireNode(const View& view, const EntryRecord& entry) {
 }
 
 uint64_t number(const View& view, std::string_view key) {
-  auto bytes = view.get(key);
-  KJ_REQUIRE(bytes.has_value(), "a number record is missing from the metadata store",
+  const auto found = findNumber(view, key);
+  KJ_REQUIRE(found.has_value(), "a number record is missing from the metadata store",
              std::string(key));
-  return decodeNumber(key, *bytes);
+  return *found;
 }
 
 }  // namespace
@@ -157,9 +157,8 @@ Result<std::string> getxattr(const View& view, InodeId inode, std::string_view n
 Result<std::vector<std::string>> listxattr(const View& view, InodeId inode) {
   auto record = loadInode(view, inode);
   if (!record) return record.error();
-  std::vector<std::string> names;
-  for (const auto& key : keysOf(view, xattrPrefix(inode))) names.emplace_back(xattrName(key));
-  return names;
+  return view.collect(xattrPrefix(inode),
+                      [](auto key, auto) { return std::string(xattrName(key)); });
 }
 
 Layout inheritedLayout(const View& view, InodeId dir, std::string_view ofRoot) {
@@ -174,26 +173,18 @@ Layout inheritedLayout(const View& view, InodeId dir, std::string_view ofRoot) {
 }
 
 std::vector<SessionRecord> sessions(const View& view) {
-  std::vector<SessionRecord> all;
-  view.scan(kSessionsPrefix, kSessionsPrefix, [&](std::string_view key, std::string_view value) {
-    all.push_back(decodeSession(sessionOfKey(key), value));
-    return true;
-  });
-  return all;
+  return view.collect(kSessionsPrefix,
+                      [](auto key, auto value) { return decodeSession(sessionOfKey(key), value); });
 }
 
 std::optional<SessionId> endedWithHolds(const View& view) {
   for (auto relation : {Relation::kOrphan, Relation::kWriter}) {
-    std::optional<SessionId> holder;
-    auto see = [&](std::string_view key, std::string_view) {
-      holder = SessionId{relatingId(key)};
-      return false;
-    };
-    for (SessionId next{1};; next.value = holder->value + 1) {
-      holder.reset();
-      view.scan(bySessionPrefix(relation, next), allSessionsPrefix(relation), see);
+    for (SessionId next{1};;) {
+      const auto holder = view.first(bySessionPrefix(relation, next), allSessionsPrefix(relation),
+                                     [](auto key, auto) { return SessionId{relatingId(key)}; });
       if (!holder) break;
       if (!view.get(sessionKey(*holder))) return holder;
+      next.value = holder->value + 1;
     }
   }
   return std::nullopt;
@@ -228,12 +219,7 @@ std::vector<Garbage> garbage(const View& view, size_t most, const Garbage* after
 }
 
 std::vector<Command> truncations(const View& view) {
-  std::vector<Command> all;
-  view.scan(kTruncationsPrefix, kTruncationsPrefix, [&](std::string_view, std::string_view value) {
-    all.push_back(decodeCommand(value));
-    return true;
-  });
-  return all;
+  return view.collect(kTruncationsPrefix, [](auto, auto value) { return decodeCommand(value); });
 }
 
 bool truncating(const View& view, InodeId inode) {
@@ -241,44 +227,31 @@ bool truncating(const View& view, InodeId inode) {
 }
 
 std::vector<OstRecord> osts(const View& view) {
-  std::vector<OstRecord> all;
-  view.scan(kOstsPrefix, kOstsPrefix, [&](std::string_view, std::string_view value) {
-    all.push_back(decodeOst(value));
-    return true;
-  });
-  return all;
+  return view.collect(kOstsPrefix, [](auto, auto value) { return decodeOst(value); });
 }
 
 std::vector<MdtRecord> mdts(const View& view) {
-  std::vector<MdtRecord> all;
-  view.scan(kMdtsPrefix, kMdtsPrefix, [&](std::string_view, std::string_view value) {
-    all.push_back(decodeMdt(value));
-    return true;
-  });
-  return all;
+  return view.collect(kMdtsPrefix, [](auto, auto value) { return decodeMdt(value); });
+}
+
+std::optional<uint64_t> findNumber(const View& view, std::string_view key) {
+  const auto bytes = view.get(key);
+  return bytes ? std::optional(decodeNumber(key, *bytes)) : std::nullopt;
 }
 
 uint64_t metadataId(const View& view) {
-  auto bytes = view.get(kMetadataIdKey);
-  return bytes ? decodeNumber(kMetadataIdKey, *bytes) : 0;
+  return findNumber(view, kMetadataIdKey).value_or(0);
 }
 
 std::vector<PrepareOp> promises(const View& view) {
-  std::vector<PrepareOp> all;
-  view.scan(kPromisesPrefix, kPromisesPrefix, [&](std::string_view, std::string_view value) {
-    all.push_back(std::get<PrepareOp>(decodeCommand(value).op));
-    return true;
+  return view.collect(kPromisesPrefix, [](auto, auto value) {
+    return std::get<PrepareOp>(decodeCommand(value).op);
   });
-  return all;
 }
 
 std::vector<Decision> decisions(const View& view) {
-  std::vector<Decision> all;
-  view.scan(kDecisionsPrefix, kDecisionsPrefix, [&](std::string_view key, std::string_view) {
-    all.push_back(*decision(view, transactionOfKey(key)));
-    return true;
-  });
-  return all;
+  return view.collect(kDecisionsPrefix,
+                      [&](auto key, auto) { return *decision(view, transactionOfKey(key)); });
 }
 
 std::optional<Decision> decision(const View& view, TransactionId transaction) {
@@ -327,13 +300,10 @@ std::string fsname(const View& view) {
 }
 
 FeatureLevels featureLevels(const View& view) {
-  auto numberOr0 = [&](std::string_view key) -> uint64_t {
-    auto bytes = view.get(key);
-    return bytes ? decodeNumber(key, *bytes) : 0;
-  };
-  const auto version = std::max<uint64_t>(numberOr0(kFormatVersionKey), kFormatVersion);
+  const auto version =
+      std::max<uint64_t>(findNumber(view, kFormatVersionKey).value_or(0), kFormatVersion);
   return {.floor = static_cast<FeatureLevel>(version - kFormatVersion),
-          .level = static_cast<FeatureLevel>(numberOr0(kFeatureLevelKey))};
+          .level = static_cast<FeatureLevel>(findNumber(view, kFeatureLevelKey).value_or(0))};
 }
 
 }  // namespace trainfs::mds

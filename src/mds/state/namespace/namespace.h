@@ -124,6 +124,8 @@ struct Decision {
 std::vector<Decision> decisions(const View& view);
 std::optional<Decision> decision(const View& view, TransactionId transaction);
 
+// A record that encodeNumber() has made.
+std::optional<uint64_t> findNumber(const View& view, std::string_view key);
 // Where leader-chosen inode numbers go on: greater than every number used so far.
 InodeId nextInode(const View& view);
 uint64_t appliedCount(const View& view);  // commands

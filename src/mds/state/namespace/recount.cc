@@ -24,28 +24,22 @@ uint32_t countLinks(const View& view, const InodeRecord& record) {
   uint32_t links = named ? 1 : 0;
   if (record.isDirectory()) {
     if (named) links = 2;
-    view.scan(directoryPrefix(inode), directoryPrefix(inode),
-              [&](std::string_view, std::string_view value) {
-                links += decodeEntry(value).type == DT_DIR;
-                return true;
-              });
+    view.forEach(directoryPrefix(inode),
+                 [&](auto, auto value) { links += decodeEntry(value).type == DT_DIR; });
   } else {
-    view.scan(linksPrefix(inode), linksPrefix(inode),
-              [&](std::string_view, std::string_view) { return ++links > 0; });
+    view.forEach(linksPrefix(inode), [&](auto, auto) { ++links; });
   }
   return links;
 }
 
 PresentXattrs presentXattrs(const View& view, InodeId inode) {
   PresentXattrs present;
-  auto prefix = xattrPrefix(inode);
-  view.scan(prefix, prefix, [&](std::string_view key, std::string_view) {
+  view.forEach(xattrPrefix(inode), [&](std::string_view key, std::string_view) {
     auto name = xattrName(key);
     if (auto which = aclNamed(name))
       present.acls |= *which;
     else
       present.others |= absentBitOf(name);
-    return true;
   });
   return present;
 }
@@ -54,7 +48,7 @@ bool isGarbageInUse(const View& view, std::string_view key) {
   auto inode = inodeOfGarbageKey(key);
   // The keys of garbage, of replaced objects and of holders differ only in their first byte.
   const std::string objects(key.substr(1));
-  if (!keysOf(view, std::string(kSharesPrefix) + objects, 1).empty()) return true;
+  if (view.hasAny(std::string(kSharesPrefix) + objects)) return true;
   auto record = findInode(view, inode);
   if (!record) return false;
   const auto layout = decodeLayoutOf(*record);

@@ -63,35 +63,38 @@ std::string_view toView(const MDB_val& value) {
   return {static_cast<const char*>(value.mv_data), value.mv_size};
 }
 
-struct Cursor {
-  MDB_cursor* raw = nullptr;
-  ~Cursor() {
-    if (raw != nullptr) mdb_cursor_close(raw);
+// The reading side of an LMDB transaction. The derived class begins and ends `txn_`.
+template <typename Interface>
+class LmdbView : public Interface {
+ public:
+  explicit LmdbView(Environment& environment) : environment_(environment) {}
+
+  std::optional<std::string_view> get(std::string_view key) const final {
+    auto keyVal = toVal(key);
+    MDB_val value;
+    int code = mdb_get(txn_, environment_.dbi, &keyVal, &value);
+    if (code == MDB_NOTFOUND) return std::nullopt;
+    check(code, environment_, "get");
+    return toView(value);
   }
+
+  void scan(std::string_view from, std::string_view prefix, const View::Visit& visit) const final {
+    MDB_cursor* cursor = nullptr;
+    check(mdb_cursor_open(txn_, environment_.dbi, &cursor), environment_, "open a cursor");
+    KJ_DEFER(mdb_cursor_close(cursor));
+    auto key = toVal(from);
+    MDB_val value;
+    // LMDB knows no empty key.
+    int code = mdb_cursor_get(cursor, &key, &value, from.empty() ? MDB_FIRST : MDB_SET_RANGE);
+    while (code == 0 && toView(key).starts_with(prefix) && visit(toView(key), toView(value)))
+      code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT);
+    if (code != MDB_NOTFOUND) check(code, environment_, "scan");
+  }
+
+ protected:
+  Environment& environment_;
+  MDB_txn* txn_ = nullptr;
 };
-
-std::optional<std::string_view> getIn(MDB_txn* txn, const Environment& environment,
-                                      std::string_view key) {
-  auto keyVal = toVal(key);
-  MDB_val value;
-  int code = mdb_get(txn, environment.dbi, &keyVal, &value);
-  if (code == MDB_NOTFOUND) return std::nullopt;
-  check(code, environment, "get");
-  return toView(value);
-}
-
-void scanIn(MDB_txn* txn, const Environment& environment, std::string_view from,
-            std::string_view prefix, const View::Visit& visit) {
-  Cursor cursor;
-  check(mdb_cursor_open(txn, environment.dbi, &cursor.raw), environment, "open a cursor");
-  auto key = toVal(from);
-  MDB_val value;
-  // LMDB knows no empty key.
-  int code = mdb_cursor_get(cursor.raw, &key, &value, from.empty() ? MDB_FIRST : MDB_SET_RANGE);
-  while (code == 0 && toView(key).starts_with(prefix) && visit(toView(key), toView(value)))
-    code = mdb_cursor_get(cursor.raw, &key, &value, MDB_NEXT);
-  if (code != MDB_NOTFOUND) check(code, environment, "scan");
-}
 
 MDB_txn* beginRead(Environment& environment) {
   {
@@ -120,22 +123,12 @@ void endRead(Environment& environment, MDB_txn* txn) {
     mdb_txn_abort(txn);
 }
 
-class Snapshot final : public View {
+class Snapshot final : public LmdbView<View> {
  public:
-  explicit Snapshot(Environment& environment)
-      : environment_(environment), txn_(beginRead(environment)) {}
+  explicit Snapshot(Environment& environment) : LmdbView(environment) {
+    txn_ = beginRead(environment);
+  }
   ~Snapshot() override { endRead(environment_, txn_); }
-
-  std::optional<std::string_view> get(std::string_view key) const override {
-    return getIn(txn_, environment_, key);
-  }
-  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
-    scanIn(txn_, environment_, from, prefix, visit);
-  }
-
- private:
-  Environment& environment_;
-  MDB_txn* txn_;
 };
 
 // LMDB keeps two meta pages, the first two of its file, and the transaction of number n writes page
@@ -166,9 +159,9 @@ uint64_t transaction(std::string_view meta) {
 }
 }  // namespace meta
 
-class LmdbPin final : public Pin {
+class LmdbPin final : public Pin, private LmdbView<View> {
  public:
-  explicit LmdbPin(Environment& environment) : environment_(environment) {
+  explicit LmdbPin(Environment& environment) : LmdbView(environment) {
     std::lock_guard lock(environment_.commitMutex);
     check(mdb_txn_begin(environment_.env, nullptr, MDB_RDONLY, &txn_), environment_, "pin");
     KJ_ON_SCOPE_FAILURE(mdb_txn_abort(txn_));
@@ -187,45 +180,22 @@ class LmdbPin final : public Pin {
     environment_.pinned.erase(mdb_txn_id(txn_));
     mdb_txn_abort(txn_);
   }
-  const View& view() const override { return view_; }
+  const View& view() const override { return *this; }
   const std::string& meta() const override { return meta_; }
 
  private:
-  class PinnedView final : public View {
-   public:
-    explicit PinnedView(const LmdbPin& pin) : pin_(pin) {}
-    std::optional<std::string_view> get(std::string_view key) const override {
-      return getIn(pin_.txn_, pin_.environment_, key);
-    }
-    void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
-      scanIn(pin_.txn_, pin_.environment_, from, prefix, visit);
-    }
-
-   private:
-    const LmdbPin& pin_;
-  };
-
-  Environment& environment_;
-  MDB_txn* txn_ = nullptr;
   std::string meta_;
-  PinnedView view_{*this};
 };
 
-class WriteTxn final : public Txn {
+class WriteTxn final : public LmdbView<Txn> {
  public:
-  explicit WriteTxn(Environment& environment) : environment_(environment) {
+  explicit WriteTxn(Environment& environment) : LmdbView(environment) {
     check(mdb_txn_begin(environment.env, nullptr, 0, &txn_), environment, "begin a transaction");
   }
   ~WriteTxn() override {
     if (txn_ != nullptr) mdb_txn_abort(txn_);
   }
 
-  std::optional<std::string_view> get(std::string_view key) const override {
-    return getIn(txn_, environment_, key);
-  }
-  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
-    scanIn(txn_, environment_, from, prefix, visit);
-  }
   void put(std::string_view key, std::string_view value) override {
     auto keyVal = toVal(key), valueVal = toVal(value);
     check(mdb_put(txn_, environment_.dbi, &keyVal, &valueVal, 0), environment_, "put");
@@ -240,10 +210,6 @@ class WriteTxn final : public Txn {
     auto* txn = std::exchange(txn_, nullptr);  // gone, whatever comes out of it
     check(commitLmdb(txn), environment_, "commit");
   }
-
- private:
-  Environment& environment_;
-  MDB_txn* txn_ = nullptr;
 };
 
 // LMDB must never be open twice: its own locks would not notice within one process, and two servers

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace trainfs::mds {
 
@@ -18,12 +19,37 @@ namespace trainfs::mds {
 class View {
  public:
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
+  template <typename Decode>
+  using Decoded = std::invoke_result_t<Decode, std::string_view, std::string_view>;
 
   virtual ~View() = default;
   virtual std::optional<std::string_view> get(std::string_view key) const = 0;
   // Visits keys >= from in order while they start with `prefix` and `visit` returns true. `from` is
   // not less than `prefix`. `visit` must not change the store: collect, then change.
   virtual void scan(std::string_view from, std::string_view prefix, const Visit& visit) const = 0;
+
+  // Calls `visit(key, value)` for all keys that start with `prefix`.
+  void forEach(std::string_view prefix, auto visit) const {
+    scan(prefix, prefix, [&](auto key, auto value) { return visit(key, value), true; });
+  }
+  // The results of `decode(key, value)` for all keys that start with `prefix`.
+  template <typename Decode>
+  auto collect(std::string_view prefix, Decode decode) const {
+    std::vector<Decoded<Decode>> all;
+    forEach(prefix, [&](auto key, auto value) { all.push_back(decode(key, value)); });
+    return all;
+  }
+  // The same for only the first key that scan() would visit.
+  template <typename Decode>
+  std::optional<Decoded<Decode>> first(std::string_view from, std::string_view prefix,
+                                       Decode decode) const {
+    std::optional<Decoded<Decode>> found;
+    scan(from, prefix, [&](auto key, auto value) { return found = decode(key, value), false; });
+    return found;
+  }
+  bool hasAny(std::string_view prefix) const {
+    return first(prefix, prefix, [](auto, auto) { return true; }).has_value();
+  }
 };
 
 // The write transaction. Dropped without commit() it leaves no trace.

@@ -5,14 +5,14 @@
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/moves.h"
+#include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/op_run.h"
 
 namespace trainfs::mds {
 namespace {
 
 uint64_t counter(const View& view, std::string_view key) {
-  auto bytes = view.get(key);
-  return bytes ? decodeNumber(key, *bytes) : 1;
+  return findNumber(view, key).value_or(1);
 }
 
 }  // namespace

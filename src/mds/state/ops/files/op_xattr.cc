@@ -25,13 +25,11 @@ struct Total {
 // Of all attributes but `name`.
 Total othersTotal(const View& view, InodeId inode, std::string_view name) {
   Total total;
-  auto prefix = xattrPrefix(inode);
-  view.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
+  view.forEach(xattrPrefix(inode), [&](std::string_view key, std::string_view value) {
     auto other = xattrName(key);
-    if (other == name) return true;
+    if (other == name) return;
     total.listBytes += other.size() + 1;
     total.bytes += other.size() + value.size();
-    return true;
   });
   return total;
 }
