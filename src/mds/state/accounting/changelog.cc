@@ -68,6 +68,27 @@ void logChange(Txn& txn, const Command& command, ChangeRecord change) {
   txn.put(kLastChangeKey, encodeNumber(change.index));
 }
 
+void logRename(Txn& txn, const Command& command, const RenameOp& op, InodeId moved, InodeId other,
+               bool lastLink) {
+  logChange(txn, command,
+            {.type = ChangeType::kRename,
+             .lastLink = lastLink,
+             .target = op.exchange ? kNoInode : other,
+             .parent = op.newParent,
+             .name = op.newName,
+             .source = moved,
+             .sourceParent = op.parent,
+             .sourceName = op.name});
+  if (!op.exchange) return;
+  logChange(txn, command,
+            {.type = ChangeType::kRename,
+             .parent = op.parent,
+             .name = op.name,
+             .source = other,
+             .sourceParent = op.newParent,
+             .sourceName = op.newName});
+}
+
 std::vector<ChangeRecord> readChangelog(const View& view, uint64_t first, size_t most) {
   std::vector<ChangeRecord> changes;
   most = std::min(most, kChangesReadMax);

@@ -72,6 +72,16 @@ inline constexpr size_t kChangesReadMax = 4096;
 // `change` without index, time and owner, which are the command's. Nothing happens while nobody is
 // registered.
 void logChange(Txn& txn, const Command& command, ChangeRecord change);
+// The same for the entry that `op` names by `parent` and `name`.
+void logEntryChange(Txn& txn, const Command& command, ChangeType type, const auto& op,
+                    InodeId target, bool lastLink = false) {
+  logChange(
+      txn, command,
+      {.type = type, .lastLink = lastLink, .target = target, .parent = op.parent, .name = op.name});
+}
+// `other`: what the new name has led to, if anything. An exchange is logged as two moves.
+void logRename(Txn& txn, const Command& command, const RenameOp& op, InodeId moved, InodeId other,
+               bool lastLink);
 
 // Records `first`, or the oldest one after it that there is, and on; at most `most`.
 std::vector<ChangeRecord> readChangelog(const View& view, uint64_t first, size_t most);

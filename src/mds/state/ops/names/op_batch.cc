@@ -36,9 +36,7 @@ Status createFile(const CreateOp& op, const Command& command, Txn& txn) {
   record->attributes.uid = command.identity.uid;
 
   linkNewInode(op, command, txn, *parent, *key, *std::move(record));
-  logChange(
-      txn, command,
-      {.type = ChangeType::kCreate, .target = op.newInode, .parent = op.parent, .name = op.name});
+  logEntryChange(txn, command, ChangeType::kCreate, op, op.newInode);
   return Done{};
 }
 

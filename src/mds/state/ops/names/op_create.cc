@@ -108,9 +108,7 @@ Result<Outcome> run(const CreateOp& op, const Command& command, Txn& txn) {
 
   if (record->isDirectory()) parent->attributes.links++;
   linkNewInode(op, command, txn, *parent, *key, *std::move(record));
-  logChange(
-      txn, command,
-      {.type = creationType(op.mode), .target = op.newInode, .parent = op.parent, .name = op.name});
+  logEntryChange(txn, command, creationType(op.mode), op, op.newInode);
   return Outcome{.inode = op.newInode};
 }
 

@@ -16,56 +16,18 @@ namespace trainfs::mds {
 namespace {
 
 // What the changelog says of it; here only, where it was asked for.
-struct Change {
-  const DecideOp& op;
-
-  std::vector<ChangeRecord> operator()(const CreateOp& asked) const {
-    return {{.type = ChangeType::kMkdir,
-             .target = op.inode,
-             .parent = asked.parent,
-             .name = asked.name}};
-  }
-  std::vector<ChangeRecord> operator()(const LinkOp& asked) const {
-    return {{.type = ChangeType::kHardlink,
-             .target = op.inode,
-             .parent = asked.parent,
-             .name = asked.name}};
-  }
-  std::vector<ChangeRecord> operator()(const UnlinkOp& asked) const {
-    return removal(ChangeType::kUnlink, asked.parent, asked.name);
-  }
-  std::vector<ChangeRecord> operator()(const RmdirOp& asked) const {
-    return removal(ChangeType::kRmdir, asked.parent, asked.name);
-  }
-  std::vector<ChangeRecord> operator()(const RenameOp& asked) const {
-    ChangeRecord there{.type = ChangeType::kRename,
-                       .lastLink = op.lastLink,
-                       .target = asked.exchange ? kNoInode : op.replaced,
-                       .parent = asked.newParent,
-                       .name = asked.newName,
-                       .source = op.inode,
-                       .sourceParent = asked.parent,
-                       .sourceName = asked.name};
-    if (!asked.exchange) return {there};
-    ChangeRecord back{.type = ChangeType::kRename,
-                      .parent = asked.parent,
-                      .name = asked.name,
-                      .source = op.replaced,
-                      .sourceParent = asked.newParent,
-                      .sourceName = asked.newName};
-    return {there, back};
-  }
-  std::vector<ChangeRecord> operator()(const auto&) const { return {}; }
-
-  std::vector<ChangeRecord> removal(ChangeType type, InodeId parent,
-                                    const std::string& name) const {
-    return {{.type = type,
-             .lastLink = op.lastLink,
-             .target = op.replaced,
-             .parent = parent,
-             .name = name}};
-  }
-};
+void logDecided(Txn& txn, const Command& asked, const DecideOp& op) {
+  if (const auto* mkdir = std::get_if<CreateOp>(&asked.op))
+    logEntryChange(txn, asked, ChangeType::kMkdir, *mkdir, op.inode);
+  else if (const auto* link = std::get_if<LinkOp>(&asked.op))
+    logEntryChange(txn, asked, ChangeType::kHardlink, *link, op.inode);
+  else if (const auto* unlink = std::get_if<UnlinkOp>(&asked.op))
+    logEntryChange(txn, asked, ChangeType::kUnlink, *unlink, op.replaced, op.lastLink);
+  else if (const auto* rmdir = std::get_if<RmdirOp>(&asked.op))
+    logEntryChange(txn, asked, ChangeType::kRmdir, *rmdir, op.replaced, op.lastLink);
+  else if (const auto* rename = std::get_if<RenameOp>(&asked.op))
+    logRename(txn, asked, *rename, op.inode, op.replaced, op.lastLink);
+}
 
 std::string encodeMdts(const std::vector<uint16_t>& mdts) {
   Writer writer;
@@ -109,7 +71,7 @@ Result<Outcome> run(const DecideOp& op, const Command& command, Txn& txn) {
   }
 
   carryOut(op.parts, op.holders, txn, command.now);
-  for (auto& change : std::visit(Change{op}, asked.op)) logChange(txn, asked, std::move(change));
+  logDecided(txn, asked, op);
   if (!op.others.empty()) txn.put(decisionKey(op.transaction), encodeMdts(op.others));
   Outcome outcome{.inode = op.inode};
   if (ofClient) txn.put(slot, encodeSlot({asked.sequence, outcome}));

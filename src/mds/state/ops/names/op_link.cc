@@ -45,11 +45,7 @@ Result<Outcome> run(const LinkOp& op, const Command& command, Txn& txn) {
   addName(txn, *record, placeOfEntry(*key));
   putInode(txn, *record);
   putInode(txn, *parent);
-  logChange(txn, command,
-            {.type = first ? ChangeType::kCreate : ChangeType::kHardlink,
-             .target = op.inode,
-             .parent = op.parent,
-             .name = op.name});
+  logEntryChange(txn, command, first ? ChangeType::kCreate : ChangeType::kHardlink, op, op.inode);
   return Outcome{.inode = op.inode};
 }
 

@@ -186,35 +186,7 @@ void leaveWhiteout(Txn& txn, const Command& command, const RenameOp& op, Rename&
   txn.put(rename.source.key, encodeEntry(entryFor(*rename.whiteout)));
   addName(txn, *rename.whiteout, placeOfEntry(rename.source.key));
   putNewInode(whiteoutOf(op), command, txn, rename.from, *std::move(rename.whiteout));
-  logChange(
-      txn, command,
-      {.type = ChangeType::kMknod, .target = op.newInode, .parent = op.parent, .name = op.name});
-}
-
-void logRename(Txn& txn, const Command& command, const RenameOp& op, const Rename& rename) {
-  ChangeRecord change{.type = ChangeType::kRename,
-                      .parent = op.newParent,
-                      .name = op.newName,
-                      .source = rename.moved.attributes.inode,
-                      .sourceParent = op.parent,
-                      .sourceName = op.name};
-  if (!op.exchange) {
-    if (rename.replaced) {
-      auto& replaced = *rename.replaced;
-      change.target = replaced.attributes.inode;
-      change.lastLink = replaced.isDirectory() || replaced.attributes.links == 1;
-    }
-    return logChange(txn, command, std::move(change));
-  }
-  // Two moves, neither of which replaces anything.
-  ChangeRecord back{.type = ChangeType::kRename,
-                    .parent = op.parent,
-                    .name = op.name,
-                    .source = rename.replaced->attributes.inode,
-                    .sourceParent = op.newParent,
-                    .sourceName = op.newName};
-  logChange(txn, command, std::move(change));
-  logChange(txn, command, std::move(back));
+  logEntryChange(txn, command, ChangeType::kMknod, op, op.newInode);
 }
 
 }  // namespace
@@ -242,7 +214,10 @@ Result<Outcome> run(const RenameOp& op, const Command& command, Txn& txn) {
     rename.whiteout = *std::move(whiteout);
   }
 
-  logRename(txn, command, op, rename);
+  const auto& other = rename.replaced;
+  const bool lastLink =
+      other && !op.exchange && (other->isDirectory() || other->attributes.links == 1);
+  logRename(txn, command, op, outcome.inode, other ? other->attributes.inode : kNoInode, lastLink);
   if (op.exchange)
     exchange(txn, rename, command.now);
   else
