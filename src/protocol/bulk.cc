@@ -27,32 +27,13 @@ bool carriesOnlyChecksums(const BulkHeader& header) {
          (header.flags & kBulkReply);
 }
 
+// Null for a number that is no operation.
 const char* opName(BulkOp op) {
-  switch (op) {
-    case BulkOp::kHello:
-      return "hello";
-    case BulkOp::kRead:
-      return "read";
-    case BulkOp::kWrite:
-      return "write";
-    case BulkOp::kPunch:
-      return "punch";
-    case BulkOp::kSync:
-      return "sync";
-    case BulkOp::kStat:
-      return "stat";
-    case BulkOp::kSeekData:
-      return "seek data";
-    case BulkOp::kSeekHole:
-      return "seek hole";
-    case BulkOp::kReserve:
-      return "reserve";
-    case BulkOp::kPeerHello:
-      return "peer hello";
-    case BulkOp::kChecksums:
-      return "checksums";
-  }
-  return nullptr;
+  static constexpr const char* kNames[] = {
+      nullptr, "hello",     "read",      "write",   "punch",      nullptr,    "sync",
+      "stat",  "seek data", "seek hole", "reserve", "peer hello", "checksums"};
+  static_assert(std::size(kNames) == static_cast<size_t>(BulkOp::kChecksums) + 1);
+  return op <= BulkOp::kChecksums ? kNames[static_cast<size_t>(op)] : nullptr;
 }
 
 std::string frameName(const BulkHeader& header) {

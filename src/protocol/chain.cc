@@ -1,6 +1,7 @@
 #include "trainfs/protocol/chain.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <utility>
 
@@ -113,17 +114,8 @@ ChainRow publicRow(ChainRow row) {
 }
 
 const char* nameOf(MemberState state) {
-  switch (state) {
-    case MemberState::kServing:
-      return "serving";
-    case MemberState::kSyncing:
-      return "syncing";
-    case MemberState::kLast:
-      return "last";
-    case MemberState::kOffline:
-      break;
-  }
-  return "offline";
+  static constexpr std::array kNames = {"serving", "syncing", "offline", "last"};
+  return kNames.at(static_cast<size_t>(state));
 }
 
 std::string chainName(ChainId chain) {

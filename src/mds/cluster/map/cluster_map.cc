@@ -40,16 +40,16 @@ ClusterMap storedMap(const View& view) {
   return map;
 }
 
-striping::OstSpace spaceForPlacement(const Ost& ost) {
-  return {.index = ost.record.index,
-          .active = ost.isWritable(),
-          .totalBytes = ost.space.totalBytes,
-          .availableBytes = ost.space.availableBytes,
-          .files = ost.space.files,
-          .freeFiles = ost.space.freeFiles};
-}
-
 }  // namespace
+
+striping::OstSpace Ost::placementSpace() const {
+  return {.index = record.index,
+          .active = isWritable(),
+          .totalBytes = space.totalBytes,
+          .availableBytes = space.availableBytes,
+          .files = space.files,
+          .freeFiles = space.freeFiles};
+}
 
 OstTable::OstTable(const View& view, kj::Timer& timer, const ServerOptions& options)
     : timer_(timer), term_(options.ostTerm), history_(storedMap(view)) {
@@ -90,10 +90,10 @@ bool OstTable::renew(uint32_t index, uint64_t registration, Space space) {
   if (found == osts_.end()) return false;
   Ost& ost = found->second;
   if (ost.registration != registration || !ost.active) return false;
-  bool wasUsable = striping::isUsable(spaceForPlacement(ost));
+  bool wasUsable = striping::isUsable(ost.placementSpace());
   setState(ost, true, space);
   if (++spaceReports_ * 16 >= osts_.size() ||
-      striping::isUsable(spaceForPlacement(ost)) != wasUsable) {
+      striping::isUsable(ost.placementSpace()) != wasUsable) {
     spaceReports_ = 0;
     ++spaceVersion_;
   }
@@ -236,7 +236,7 @@ void OstTable::wantChains(const std::string& pool, uint32_t copies) const {
 std::vector<striping::OstSpace> OstTable::space() const {
   std::vector<striping::OstSpace> space;
   space.reserve(osts_.size());
-  for (auto& [index, ost] : osts_) space.push_back(spaceForPlacement(ost));
+  for (auto& [index, ost] : osts_) space.push_back(ost.placementSpace());
   return space;
 }
 

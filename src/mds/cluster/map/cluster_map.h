@@ -43,6 +43,7 @@ struct Ost {
   std::string diskFault;               // as its OSS has last reported it; not stored
 
   bool isWritable() const { return active && diskFault.empty(); }
+  striping::OstSpace placementSpace() const;
 };
 
 class OstTable {

@@ -101,16 +101,6 @@ striping::SpaceLedger::Instant Placers::now() const {
   return striping::SpaceLedger::Instant((time.seconds * 1000) + (time.nanoseconds / 1'000'000));
 }
 
-striping::OstSpace Placers::spaceOf(uint32_t ost) const {
-  const Ost& known = *osts_.find(ost);
-  return {.index = ost,
-          .active = known.isWritable(),
-          .totalBytes = known.space.totalBytes,
-          .availableBytes = known.space.availableBytes,
-          .files = known.space.files,
-          .freeFiles = known.space.freeFiles};
-}
-
 std::vector<uint32_t> Placers::membersOf(ChainId chain) const {
   std::vector<uint32_t> members;
   if (!isReplicated(chain)) {

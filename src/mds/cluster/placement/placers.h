@@ -88,7 +88,7 @@ class Placers {
   };
 
   striping::SpaceLedger::Instant now() const;
-  striping::OstSpace spaceOf(uint32_t ost) const;
+  striping::OstSpace spaceOf(uint32_t ost) const { return osts_.find(ost)->placementSpace(); }
   void dropStaleCaches();
   std::vector<striping::OstSpace> spaceWithin(const Pool* pool, Reach reach);
   const Cached& placerFor(const Pool* pool, uint32_t copies, Reach reach);

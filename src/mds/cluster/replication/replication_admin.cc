@@ -55,13 +55,9 @@ Refusal checkFeatureLevel(const OstTable& osts, FeatureLevel needed, const std::
                                   what, needed, level)};
 }
 
-Refusal checkReplicationLevel(const OstTable& osts, const std::string& what) {
-  return checkFeatureLevel(osts, kLevelReplication, what);
-}
-
 kj::Promise<Refusal> changePoolCopies(const OstTable& osts, ConfigService& config, std::string pool,
                                       uint8_t copies) {
-  if (auto refusal = checkReplicationLevel(osts, "setting the copies of a pool");
+  if (auto refusal = checkFeatureLevel(osts, kLevelReplication, "setting the copies of a pool");
       refusal.error != 0)
     return refusal;
   if (copies > kCopiesMax)
@@ -77,7 +73,8 @@ kj::Promise<Refusal> changePoolCopies(const OstTable& osts, ConfigService& confi
 kj::Promise<Refusal> changeMaintenance(const OstTable& osts, ConfigService& config, uint32_t ost,
                                        bool on) {
   if (osts.find(ost) == nullptr || osts.config().isRemoved(ost)) return noSuchOst(osts, ost);
-  if (auto refusal = checkReplicationLevel(osts, "maintenance mode"); refusal.error != 0)
+  if (auto refusal = checkFeatureLevel(osts, kLevelReplication, "maintenance mode");
+      refusal.error != 0)
     return refusal;
   return config.change([ost, on](ClusterConfig& changed) {
     auto& list = changed.maintenance;

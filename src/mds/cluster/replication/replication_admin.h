@@ -16,7 +16,6 @@ namespace trainfs::mds {
 
 // EOPNOTSUPP below that level. `what` is the subject of the message.
 Refusal checkFeatureLevel(const OstTable& osts, FeatureLevel needed, const std::string& what);
-Refusal checkReplicationLevel(const OstTable& osts, const std::string& what);
 
 kj::Promise<Refusal> changePoolCopies(const OstTable& osts, ConfigService& config, std::string pool,
                                       uint8_t copies);

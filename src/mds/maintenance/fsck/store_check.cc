@@ -167,15 +167,13 @@ void StoreCheck::checkXattrs(const Attributes& attributes) {
 }
 
 void StoreCheck::count(const Attributes& attributes) {
-  auto add = [&](QuotaKind kind, uint32_t id) {
-    if (!isCounted(kind, id)) return;
+  for (auto kind : kQuotaKinds) {
+    const uint32_t id = quotaIdOf(attributes, kind);
+    if (!isCounted(kind, id)) continue;
     auto& usage = used_[{kind, id}];
     usage.bytes += attributes.usedBytes;
     ++usage.inodes;
-  };
-  add(QuotaKind::kUser, attributes.uid);
-  add(QuotaKind::kGroup, attributes.gid);
-  add(QuotaKind::kProject, attributes.project);
+  }
 }
 
 void StoreCheck::visitXattr(std::string_view key, std::string_view value) {

@@ -15,18 +15,6 @@ namespace {
 
 constexpr uint64_t kRoomLeastBytes = kMiB;
 
-uint32_t ownerOf(const Attributes& attributes, QuotaKind kind) {
-  switch (kind) {
-    case QuotaKind::kUser:
-      return attributes.uid;
-    case QuotaKind::kGroup:
-      return attributes.gid;
-    case QuotaKind::kProject:
-      return attributes.project;
-  }
-  return 0;
-}
-
 struct Charge {
   QuotaKind kind;
   uint32_t id;
@@ -41,7 +29,7 @@ void eachCharge(const Attributes* before, const Attributes* after, auto visit) {
   if (before && (before->flags & kUncharged)) before = nullptr;
   if (after && (after->flags & kUncharged)) after = nullptr;
   for (auto kind : kQuotaKinds) {
-    uint32_t from = before ? ownerOf(*before, kind) : 0, to = after ? ownerOf(*after, kind) : 0;
+    uint32_t from = before ? quotaIdOf(*before, kind) : 0, to = after ? quotaIdOf(*after, kind) : 0;
     if (before && after && from == to) {
       if (isCounted(kind, to) && before->usedBytes != after->usedBytes)
         visit(Charge{kind, to, bytesOf(*after) - bytesOf(*before), 0});
@@ -107,6 +95,11 @@ uint64_t left(const QuotaOf& quota, Time now) {
 }
 
 }  // namespace
+
+uint32_t quotaIdOf(const Attributes& attributes, QuotaKind kind) {
+  if (kind == QuotaKind::kUser) return attributes.uid;
+  return kind == QuotaKind::kGroup ? attributes.gid : attributes.project;
+}
 
 bool isCounted(QuotaKind kind, uint32_t id) {
   return kind != QuotaKind::kProject || id != kNoProject;
@@ -214,7 +207,7 @@ void correctUsage(Txn& txn, QuotaKind kind, uint32_t id, int64_t bytes, int64_t 
 uint64_t roomFor(const View& view, const Attributes& file, size_t clients, Time now) {
   uint64_t room = kUnlimitedRoom;
   for (auto kind : kQuotaKinds)
-    if (uint32_t id = ownerOf(file, kind); isCounted(kind, id))
+    if (uint32_t id = quotaIdOf(file, kind); isCounted(kind, id))
       room = std::min(room, left(quotaOf(view, kind, id).bytes, now));
   if (room == kUnlimitedRoom) return room;
   return std::min(room, std::max(room / std::max<size_t>(clients, 1), kRoomLeastBytes));

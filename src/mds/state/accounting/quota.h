@@ -15,6 +15,7 @@
 
 namespace trainfs::mds {
 
+uint32_t quotaIdOf(const Attributes& attributes, QuotaKind kind);
 // Project 0 is none.
 bool isCounted(QuotaKind kind, uint32_t id);
 

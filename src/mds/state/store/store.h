@@ -30,7 +30,10 @@ class View {
 
   // Calls `visit(key, value)` for all keys that start with `prefix`.
   void forEach(std::string_view prefix, auto visit) const {
-    scan(prefix, prefix, [&](auto key, auto value) { return visit(key, value), true; });
+    scan(prefix, prefix, [&](auto key, auto value) {
+      visit(key, value);
+      return true;
+    });
   }
   // The results of `decode(key, value)` for all keys that start with `prefix`.
   template <typename Decode>
@@ -44,7 +47,10 @@ class View {
   std::optional<Decoded<Decode>> first(std::string_view from, std::string_view prefix,
                                        Decode decode) const {
     std::optional<Decoded<Decode>> found;
-    scan(from, prefix, [&](auto key, auto value) { return found = decode(key, value), false; });
+    scan(from, prefix, [&](auto key, auto value) {
+      found = decode(key, value);
+      return false;
+    });
     return found;
   }
   bool hasAny(std::string_view prefix) const {
