@@ -6,7 +6,6 @@
 #include <numeric>
 #include <utility>
 
-#include "mds/server/access/access_state.h"
 #include "mds/server/access/inquiry.h"
 #include "mds/server/access/read_rules.h"
 #include "mds/server/access/session_rights.h"
@@ -55,11 +54,11 @@ Verdict checkOrWeakenClaim(Inquiry& inquiry, OpenedFile& file) {
 
 template <typename Claim>
 void keepAllowed(std::vector<Claim>& claims, const std::vector<Verdict>& verdicts,
-                 const AccessService::State& state, const auth::Actor& actor) {
+                 const AccessService& service, const auth::Actor& actor) {
   std::vector<Claim> allowed;
   for (size_t i = 0; i < claims.size(); ++i) {
     if (verdicts[i].isAllowed()) allowed.push_back(claims[i]);
-    state.refuse(actor, "openSession", claims[i].inode, verdicts[i]);
+    service.refuse(actor, "openSession", claims[i].inode, verdicts[i]);
   }
   claims = std::move(allowed);
 }
@@ -76,7 +75,7 @@ kj::Promise<bool> vetReclaim(Inquiry& inquiry, SessionRights& rights, Reclaim& r
     return verdict.isRefused() && !exists ? Verdict{} : verdict;
   });
   if (!std::ranges::all_of(verdicts, &Verdict::isAllowed)) co_return false;
-  const auto view = rights.state().parts.store.snapshot();
+  const auto view = rights.service().parts.store.snapshot();
   const auto isGone = [&](InodeId inode) { return !view->get(inodeKey(inode)); };
   std::erase_if(reclaim.filled, isGone);
   std::erase_if(reclaim.delegations, [&](const auto& each) { return isGone(each.directory); });
@@ -87,36 +86,31 @@ kj::Promise<bool> vetReclaim(Inquiry& inquiry, SessionRights& rights, Reclaim& r
 
 }  // namespace
 
-int AccessService::State::refuse(const auth::Actor& actor, std::string_view action, InodeId inode,
-                                 const Verdict& verdict) const {
+int AccessService::refuse(const auth::Actor& actor, std::string_view action, InodeId inode,
+                          const Verdict& verdict) const {
   if (verdict.reason == nullptr) return verdict.error;
   if (statistics != nullptr) statistics->accessDenied.add();
   auth::auditRefusal(actor, action, fmt::format("inode {:#x}: {}", inode.value, verdict.reason));
   return verdict.error;
 }
 
-AccessService::AccessService(const PolicyParts& parts, Peers peers)
-    : state_(std::make_unique<State>(parts, std::move(peers))) {}
-
-AccessService::~AccessService() = default;
-
 kj::Promise<SessionClaims> AccessService::vet(auth::PeerKey key, std::shared_ptr<Session> resumed,
                                               SessionClaims claims) {
-  Principal newcomer(key, nullptr, state_->parts.store);
-  const auto rights = resumed ? SessionRights::attach(*state_, *resumed, key) : nullptr;
-  Inquiry inquiry(*state_, rights ? rights->principal() : newcomer);
+  Principal newcomer(key, nullptr, parts.store);
+  const auto rights = resumed ? SessionRights::attach(*this, *resumed, key) : nullptr;
+  Inquiry inquiry(*this, rights ? rights->principal() : newcomer);
 
   auto verdicts = co_await decideClaims(inquiry, claims.opens.size(), [&](size_t i) {
     return checkOrWeakenClaim(inquiry, claims.opens[i]);
   });
   const auth::Actor actor{resumed ? resumed->actor.host : std::string(), key};
-  keepAllowed(claims.opens, verdicts, *state_, actor);
+  keepAllowed(claims.opens, verdicts, *this, actor);
   // Locks and delegations count only at the first resumption with a new leader.
   if (!resumed || resumed->known) co_return SessionClaims{.opens = std::move(claims.opens)};
 
   verdicts = co_await decideClaims(inquiry, claims.locks.size(),
                                    [&](size_t i) { return checkLock(inquiry, claims.locks[i]); });
-  keepAllowed(claims.locks, verdicts, *state_, actor);
+  keepAllowed(claims.locks, verdicts, *this, actor);
   if (claims.reclaim && key->needsGrants()) {
     const bool isValid = co_await vetReclaim(inquiry, *rights, *claims.reclaim);
     if (!isValid) claims.reclaim.reset();
@@ -132,7 +126,7 @@ kj::Promise<Result<InodeId>> AccessService::resolveDirectory(std::string path) {
     end = std::min(path.find('/', begin), path.size());
     auto name = path.substr(begin, end - begin);
     if (name.empty() || name == ".") continue;
-    const auto seen = co_await state_->remote.fetchName(directory, std::move(name));
+    const auto seen = co_await remote.fetchName(directory, std::move(name));
     if (!seen) co_return seen.error() == Errno(ESTALE) ? Errno(ENOENT) : seen.error();
     if (!seen->entry) co_return Errno(ENOENT);
     if (seen->entry->type != DT_DIR) co_return Errno(seen->entry->type == DT_LNK ? ELOOP : ENOTDIR);

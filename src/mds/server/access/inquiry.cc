@@ -48,18 +48,18 @@ InodeFacts localFacts(const View& view, const Attributes& attributes, InodeId pa
   return facts;
 }
 
-Inquiry::Inquiry(AccessService::State& state, Principal& principal)
-    : state_(state),
+Inquiry::Inquiry(AccessService& service, Principal& principal)
+    : service_(service),
       principal_(principal),
-      oldestValid_(state.parts.timer.now() - kAccessCacheLifetime),
-      serialAtStart_(state.remote.lastSerial()),
+      oldestValid_(service.parts.timer.now() - kAccessCacheLifetime),
+      serialAtStart_(service.remote.lastSerial()),
       attachment_(principal.session() == nullptr ? 0 : principal.session()->attachment),
       oldestUsed_(oldestValid_) {}
 
 // ---- deciding and waiting ----
 
 Verdict Inquiry::decide(kj::FunctionParam<Verdict()> rule) {
-  view_ = state_.parts.store.snapshot();
+  view_ = service_.parts.store.snapshot();
   KJ_DEFER(view_ = nullptr);
   acceptsOldFacts_ = true;
   usedOldFacts_ = false;
@@ -79,7 +79,7 @@ kj::Promise<void> Inquiry::wait() {
   if (++rounds_ > kRoundsMax)
     kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the access check keeps being interrupted"));
   steps_ = 0;
-  co_await state_.parts.timer.timeoutAfter(kInquiryTimeout, gather());
+  co_await service_.parts.timer.timeoutAfter(kInquiryTimeout, gather());
   const Session* session = principal_.session();
   if (session != nullptr && (session->ending || session->attachment != attachment_)) {
     kj::throwFatalException(
@@ -91,24 +91,24 @@ kj::Promise<void> Inquiry::wait() {
 kj::Promise<void> Inquiry::gather() {
   const auto inodes = std::exchange(wantedInodes_, {});
   auto fetches = kj::heapArrayBuilder<kj::Promise<void>>(inodes.size());
-  for (const InodeId inode : inodes) fetches.add(state_.remote.fetch(inode));
+  for (const InodeId inode : inodes) fetches.add(service_.remote.fetch(inode));
   const auto name = std::exchange(wantedName_, std::nullopt);
   const InodeId uncertain = std::exchange(awaitedTransaction_, kNoInode);
   const InodeId held = std::exchange(awaitedHold_, kNoInode);
   co_await kj::joinPromises(fetches.finish());
-  if (name) remoteName_ = co_await state_.remote.fetchName(name->first, name->second);
-  if (uncertain != kNoInode) co_await state_.parts.participant.certain(uncertain);
-  if (held != kNoInode) co_await state_.parts.leases.holds().returned(held);
+  if (name) remoteName_ = co_await service_.remote.fetchName(name->first, name->second);
+  if (uncertain != kNoInode) co_await service_.parts.participant.certain(uncertain);
+  if (held != kNoInode) co_await service_.parts.leases.holds().returned(held);
 }
 
 void Inquiry::prefetch() {
-  for (const InodeId inode : std::exchange(wantedInodes_, {})) (void)state_.remote.fetch(inode);
+  for (const InodeId inode : std::exchange(wantedInodes_, {})) (void)service_.remote.fetch(inode);
 }
 
 // ---- facts ----
 
 bool Inquiry::isHere(InodeId inode) const {
-  return state_.parts.mdts.isHere(inode);
+  return service_.parts.mdts.isHere(inode);
 }
 
 Verdict Inquiry::find(InodeId inode, InodeFacts& facts) {
@@ -119,18 +119,18 @@ Verdict Inquiry::find(InodeId inode, InodeFacts& facts) {
 // The local copy of a striped directory does not follow renames, so its own MDT is asked.
 Verdict Inquiry::findHere(InodeId inode, InodeFacts& facts) {
   if (isHere(inode) || view_->get(inodeKey(inode))) return find(inode, facts);
-  if (state_.parts.participant.isUncertain(inode)) sawUncertain_ = inode;
+  if (service_.parts.participant.isUncertain(inode)) sawUncertain_ = inode;
   return kNoSuchInode;
 }
 
 Verdict Inquiry::findLocal(InodeId inode, InodeFacts& facts) {
-  if (state_.parts.participant.isUncertain(inode)) sawUncertain_ = inode;
+  if (service_.parts.participant.isUncertain(inode)) sawUncertain_ = inode;
   if (const auto record = findInode(*view_, inode)) {
     facts = localFacts(*view_, record->attributes, record->parent);
     return {};
   }
   // Another client may have created the file under a hold.
-  auto& holds = state_.parts.leases.holds();
+  auto& holds = service_.parts.leases.holds();
   const Session* session = principal_.session();
   if (holds.empty() || session == nullptr) return kNoSuchInode;
   const auto reserved = findReservation(*view_, inode);
@@ -142,7 +142,7 @@ Verdict Inquiry::findLocal(InodeId inode, InodeFacts& facts) {
 }
 
 Verdict Inquiry::findRemote(InodeId inode, InodeFacts& facts) {
-  const auto* entry = state_.remote.find(inode);
+  const auto* entry = service_.remote.find(inode);
   const bool isOld = entry != nullptr && entry->serial <= serialAtStart_;
   if (entry == nullptr || (isOld && (!acceptsOldFacts_ || entry->askedAt < oldestValid_))) {
     if (wantedInodes_.size() < kFetchesPerRoundMax) wantedInodes_.insert(inode);
@@ -167,7 +167,7 @@ Verdict Inquiry::findRemoteName(InodeId directory, const std::string& name,
 
 bool Inquiry::isReservedForSession(InodeId inode) const {
   const Session* session = principal_.session();
-  if (session == nullptr || state_.parts.leases.holds().empty()) return false;
+  if (session == nullptr || service_.parts.leases.holds().empty()) return false;
   const auto reserved = findReservation(*view_, inode);
   return reserved && reserved->session == session->id;
 }
@@ -176,11 +176,11 @@ bool Inquiry::isReservedForSession(InodeId inode) const {
 
 Verdict Inquiry::enter(InodeId directory) {
   const auto& key = principal_.key();
-  oldestUsed_ = state_.parts.timer.now();
+  oldestUsed_ = service_.parts.timer.now();
   std::vector<InodeId> path;
   bool isSearchable = true;
   for (InodeId at = directory;;) {
-    if (const auto asOf = state_.searchable.find(key.id, at); asOf && *asOf >= oldestValid_) {
+    if (const auto asOf = service_.searchable.find(key.id, at); asOf && *asOf >= oldestValid_) {
       oldestUsed_ = std::min(oldestUsed_, *asOf);
       break;
     }
@@ -195,7 +195,7 @@ Verdict Inquiry::enter(InodeId directory) {
     at = facts.parent;
   }
   if (!isSearchable) return kNotSearchable;
-  for (const InodeId each : path) state_.searchable.add(key.id, each, oldestUsed_);
+  for (const InodeId each : path) service_.searchable.add(key.id, each, oldestUsed_);
   return {};
 }
 

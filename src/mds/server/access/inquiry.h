@@ -15,7 +15,7 @@
 #include <string>
 #include <utility>
 
-#include "mds/server/access/access_state.h"
+#include "mds/server/access/access_service.h"
 #include "mds/server/access/caller.h"
 #include "mds/server/access/principal.h"
 
@@ -23,7 +23,7 @@ namespace trainfs::mds {
 
 class Inquiry {
  public:
-  Inquiry(AccessService::State& state, Principal& principal);
+  Inquiry(AccessService& service, Principal& principal);
 
   // Runs a rule on one snapshot. A refusal never rests on what another MDT said before the inquiry
   // began: the rule then runs again without it.
@@ -80,7 +80,7 @@ class Inquiry {
   Verdict checkDirectory(const InodeFacts& directory, const Caller& caller, uint8_t wanted);
   kj::Promise<void> gather();
 
-  AccessService::State& state_;
+  AccessService& service_;
   Principal& principal_;
   const kj::TimePoint oldestValid_;
   const uint64_t serialAtStart_, attachment_;

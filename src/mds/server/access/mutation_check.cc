@@ -83,7 +83,7 @@ Verdict MutationCheck::judge(ChangeRequest& request) {
 
 // Inodes that the key cannot read are skipped, like those that no longer exist.
 Verdict MutationCheck::filterAccessed(AccessedOp& op) {
-  const Time now = rights_.state().parts.choices.now();
+  const Time now = rights_.service().parts.choices.now();
   bool isDecided = true;
   std::erase_if(op.files, [&](const Accessed& file) {
     InodeFacts facts;
@@ -161,7 +161,7 @@ bool MutationCheck::screen(std::vector<BatchedChange>& changes) {
 // The callers have their replies already, and other clients may be waiting for the batch. So a hold
 // counts like an open directory: only the directory's own permissions are checked again.
 Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
-  auto& holds = rights_.state().parts.leases.holds();
+  auto& holds = rights_.service().parts.leases.holds();
   const SessionId session = rights_.session().id;
   InodeFacts directory;
   // A batch that is sent again may have returned the hold.

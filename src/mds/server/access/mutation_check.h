@@ -13,7 +13,7 @@ namespace trainfs::mds {
 class MutationCheck final : public ChangeCheck {
  public:
   explicit MutationCheck(SessionRights& rights)
-      : rights_(rights), inquiry_(rights.state(), rights.principal()) {}
+      : rights_(rights), inquiry_(rights.service(), rights.principal()) {}
 
   std::optional<int> admit(ChangeRequest& request, bool isRepeated) override;
   int translate(int error) const override;

@@ -33,28 +33,30 @@ Verdict checkOpenClaim(Inquiry& inquiry, const OpenedFile& file) {
   return {};
 }
 
-std::shared_ptr<SessionRights> SessionRights::attach(AccessService::State& state, Session& session,
+std::shared_ptr<SessionRights> SessionRights::attach(AccessService& service, Session& session,
                                                      auth::PeerKey key) {
   auto rights = std::static_pointer_cast<SessionRights>(session.access);
   if (rights) return rights;
-  rights = std::make_shared<SessionRights>(state, session, std::move(key));
+  rights = std::make_shared<SessionRights>(service, session, std::move(key));
   session.access = rights;
   session.mayHaveOpen = [rights](const OpenedFile& file) { return rights->mayHaveOpen(file); };
   return rights;
 }
 
-SessionRights::SessionRights(AccessService::State& state, Session& session, auth::PeerKey key)
-    : state_(state), session_(session), principal_(std::move(key), &session, state.parts.store) {}
+SessionRights::SessionRights(AccessService& service, Session& session, auth::PeerKey key)
+    : service_(service),
+      session_(session),
+      principal_(std::move(key), &session, service.parts.store) {}
 
 int SessionRights::refuse(std::string_view action, InodeId inode, const Verdict& verdict) {
-  return state_.refuse(session_.actor, action, inode, verdict);
+  return service_.refuse(session_.actor, action, inode, verdict);
 }
 
 // ---- open files ----
 
 void SessionRights::adoptOpens() {
   principal_.dropClosed();
-  Inquiry inquiry(state_, principal_);
+  Inquiry inquiry(service_, principal_);
   for (const auto& open : session_.opens) {
     if (!principal_.notedAccess(open.first))
       inquiry.decide([&] { return checkOpenClaim(inquiry, {open.first, open.second}); });
@@ -62,14 +64,14 @@ void SessionRights::adoptOpens() {
 }
 
 bool SessionRights::mayHaveOpen(const OpenedFile& file) {
-  Inquiry inquiry(state_, principal_);
+  Inquiry inquiry(service_, principal_);
   const auto verdict = inquiry.decide([&] { return checkOpenClaim(inquiry, file); });
   inquiry.prefetch();
   return refuse("recall", file.inode, verdict) == 0;
 }
 
 bool SessionRights::admitCreated(InodeId inode, bool writing) {
-  const auto view = state_.parts.store.snapshot();
+  const auto view = service_.parts.store.snapshot();
   const auto record = findInode(*view, inode);
   if (!record) return true;
   const auto file = localFacts(*view, record->attributes, record->parent);
@@ -87,7 +89,7 @@ bool SessionRights::admitCreated(InodeId inode, bool writing) {
 
 bool SessionRights::hasForeignPrivileges(InodeId file) {
   if (principal_.caller().isRoot()) return false;
-  const auto view = state_.parts.store.snapshot();
+  const auto view = service_.parts.store.snapshot();
   const auto record = findInode(*view, file);
   return record && principal_.caller().hasForeignPrivileges(
                        localFacts(*view, record->attributes, record->parent));
@@ -117,13 +119,13 @@ InodeId SessionRights::leaseFor(InodeId directory, InodeId inode) {
   const auto& key = principal_.key();
   if (!key.isLimitedToDirectory() || directory == inode) return directory;
   if (inode == key.root) return inode;
-  Inquiry inquiry(state_, principal_);
+  Inquiry inquiry(service_, principal_);
   const auto verdict = inquiry.decide([&] { return inquiry.enter(directory); });
   if (!verdict.isUndecided()) return verdict.isAllowed() ? directory : kNoInode;
   inquiry.prefetch();
-  const auto holders = state_.parts.leases.table().index().sessionsOf(directory);
+  const auto holders = service_.parts.leases.table().index().sessionsOf(directory);
   const bool hasDelegation = std::ranges::find(holders, session_.id) != holders.end();
-  const bool isOutside = directory == parentOfRoot(*state_.parts.store.snapshot());
+  const bool isOutside = directory == parentOfRoot(*service_.parts.store.snapshot());
   return hasDelegation && !isOutside ? directory : kNoInode;
 }
 
@@ -137,9 +139,9 @@ bool SessionRights::isSiblingOfRoot(const View& view, InodeId inode, InodeId par
 
 std::vector<Recall> SessionRights::censor(std::vector<Recall> recalls) {
   if (!principal_.key().needsGrants()) return recalls;
-  const auto view = state_.parts.store.snapshot();
+  const auto view = service_.parts.store.snapshot();
   const InodeId parent = parentOfRoot(*view);
-  Inquiry inquiry(state_, principal_);
+  Inquiry inquiry(service_, principal_);
   std::vector<Recall> censored;
   for (auto& recall : recalls) {
     const bool isOfParent = parent != kNoInode && recall.inode == parent;

@@ -17,15 +17,15 @@ namespace trainfs::mds {
 class SessionRights final : public SessionAccess {
  public:
   // Returns Session::access, after setting it and Session::mayHaveOpen if need be.
-  static std::shared_ptr<SessionRights> attach(AccessService::State& state, Session& session,
+  static std::shared_ptr<SessionRights> attach(AccessService& service, Session& session,
                                                auth::PeerKey key);
-  SessionRights(AccessService::State& state, Session& session, auth::PeerKey key);
+  SessionRights(AccessService& service, Session& session, auth::PeerKey key);
 
-  AccessService::State& state() { return state_; }
+  AccessService& service() { return service_; }
   Session& session() { return session_; }
   Principal& principal() { return principal_; }
 
-  // See AccessService::State::refuse().
+  // See AccessService::refuse().
   int refuse(std::string_view action, InodeId inode, const Verdict& verdict);
   // After the session was opened or resumed: its open files are those of Session::opens.
   void adoptOpens();
@@ -48,7 +48,7 @@ class SessionRights final : public SessionAccess {
   bool mayHaveOpen(const OpenedFile& file);
   bool isSiblingOfRoot(const View& view, InodeId inode, InodeId parent) const;
 
-  AccessService::State& state_;
+  AccessService& service_;
   Session& session_;
   Principal principal_;
   std::unordered_set<uint32_t> projects_;

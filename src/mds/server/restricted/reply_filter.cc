@@ -58,12 +58,12 @@ uint8_t ReplyFilter::grantEntry(const View& view, rpc::Node::Builder node) {
 }
 
 void ReplyFilter::completeEntry(rpc::Node::Builder node) {
-  grantEntry(*rights_.state().parts.store.snapshot(), node);
+  grantEntry(*rights_.service().parts.store.snapshot(), node);
 }
 
 // Cap'n Proto zeroes the bytes of what is replaced or disowned in a message.
 void ReplyFilter::completeEntries(capnp::List<rpc::Entry>::Builder entries, bool isSearchable) {
-  const auto view = rights_.state().parts.store.snapshot();
+  const auto view = rights_.service().parts.store.snapshot();
   for (auto entry : entries) {
     if (!isSearchable) {
       const auto attributes = entry.asReader().getNode().getAttributes();

@@ -22,9 +22,9 @@ RestrictedSession::RestrictedSession(const std::shared_ptr<Core>& core,
       session_(std::move(session)),
       attachment_(attachment),
       ordinary_(kj::mv(ordinary)),
-      rights_(SessionRights::attach(core->access->state(), *session_, session_->actor.key)) {
-  rights_->state().statistics = &leader_->statistics;
-  rights_->state().searchable.follow(operations_.pathChanges());
+      rights_(SessionRights::attach(*core->access, *session_, session_->actor.key)) {
+  rights_->service().statistics = &leader_->statistics;
+  rights_->service().searchable.follow(operations_.pathChanges());
   rights_->adoptOpens();
 }
 
@@ -56,7 +56,7 @@ kj::Promise<void> RestrictedSession::check(Steps steps) {
 
 // Unless a check has to wait, the call reaches the ordinary server before this returns.
 kj::Promise<void> RestrictedSession::run(Arrival arrival, Steps steps) {
-  Inquiry inquiry(rights_->state(), rights_->principal());
+  Inquiry inquiry(rights_->service(), rights_->principal());
   const auto decide = [&] {
     return steps.rule ? inquiry.decide([&] { return steps.rule(inquiry); }) : Verdict{};
   };
