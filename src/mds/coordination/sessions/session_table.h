@@ -2,6 +2,7 @@
 // exist. No I/O. Owned by the MDS event loop.
 #pragma once
 
+#include <kj/debug.h>
 #include <kj/time.h>
 
 #include <functional>
@@ -73,6 +74,12 @@ struct Session {
   // Those of `opens` that it may be executing, each with a number that is new for every report.
   std::unordered_map<InodeId, uint64_t> programs;
   uint32_t overdueNotices = 0;  // see Openers
+
+  void requireAttachment(uint64_t expected) const {
+    if (attachment == expected) return;
+    kj::throwFatalException(
+        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+  }
 };
 
 class SessionTable {

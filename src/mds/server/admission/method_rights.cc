@@ -30,8 +30,10 @@ enum class Callers : uint8_t {
 
 struct MethodRule {
   std::string_view method;
-  Callers callers;
+  Callers callers = Callers::kNobody;
+  bool onLeader = false;  // see runsOnLeader()
 };
+constexpr bool kOnLeader = true;
 
 // A method of rpc::Mds that is not listed here is refused.
 constexpr std::array kMethodRules = std::to_array<MethodRule>({
@@ -39,21 +41,21 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
     {"openSession", Callers::kAll},
     {"status", Callers::kAll},
     {"quotas", Callers::kAll},
-    {"activity", Callers::kAll},
+    {"activity", Callers::kAll, kOnLeader},
 
-    {"registerOst", Callers::kOsss},
+    {"registerOst", Callers::kOsss, kOnLeader},
     {"reportDiskFault", Callers::kOsss},
     {"replica", Callers::kServers},
-    {"registerMdt", Callers::kServers},
-    {"peer", Callers::kServers},
-    {"chainKeeper", Callers::kServers},
+    {"registerMdt", Callers::kServers, kOnLeader},
+    {"peer", Callers::kServers, kOnLeader},
+    {"chainKeeper", Callers::kServers, kOnLeader},
 
     {"replicas", Callers::kAdminsAndServers},
-    {"config", Callers::kAdminsAndServers},
+    {"config", Callers::kAdminsAndServers, kOnLeader},
 
     {"changelog", Callers::kAdmins},
     {"changelogUsers", Callers::kAdmins},
-    {"statistics", Callers::kAdmins},
+    {"statistics", Callers::kAdmins, kOnLeader},
     {"authStatus", Callers::kAdmins},
     {"ostAdmin", Callers::kAdmins},
     {"managerService", Callers::kAdmins},
@@ -61,13 +63,13 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
     {"tierService", Callers::kAdmins},
     {"keyService", Callers::kAdmins},
 
-    {"registerChangelog", Callers::kAdminCommand},
-    {"deregisterChangelog", Callers::kAdminCommand},
-    {"clearChangelog", Callers::kAdminCommand},
-    {"setQuota", Callers::kAdminCommand},
-    {"setQuotaGrace", Callers::kAdminCommand},
-    {"addReplica", Callers::kAdminCommand},
-    {"removeReplica", Callers::kAdminCommand},
+    {"registerChangelog", Callers::kAdminCommand, kOnLeader},
+    {"deregisterChangelog", Callers::kAdminCommand, kOnLeader},
+    {"clearChangelog", Callers::kAdminCommand, kOnLeader},
+    {"setQuota", Callers::kAdminCommand, kOnLeader},
+    {"setQuotaGrace", Callers::kAdminCommand, kOnLeader},
+    {"addReplica", Callers::kAdminCommand, kOnLeader},
+    {"removeReplica", Callers::kAdminCommand, kOnLeader},
     {"handOver", Callers::kAdminCommand},
     {"checkStore", Callers::kAdminCommand},
     {"checkObjects", Callers::kAdminCommand},
@@ -75,11 +77,11 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
     {"mendStore", Callers::kAdminCommand},
     {"mendObjects", Callers::kAdminCommand},
     {"mendNames", Callers::kAdminCommand},
-    {"dumpStore", Callers::kAdminCommand},
-    {"releaseReplaced", Callers::kAdminCommand},
+    {"dumpStore", Callers::kAdminCommand, kOnLeader},
+    {"releaseReplaced", Callers::kAdminCommand, kOnLeader},
     {"compareObjects", Callers::kAdminCommand},
-    {"upgrade", Callers::kAdminCommand},
-    {"evictSession", Callers::kAdminCommand},
+    {"upgrade", Callers::kAdminCommand, kOnLeader},
+    {"evictSession", Callers::kAdminCommand, kOnLeader},
 });
 
 // Methods of the administrative capabilities that only read or wait. All others are audited.
@@ -94,16 +96,16 @@ std::string_view nameOfMethod(const Method& method) {
 }
 
 // By ordinal.
-const std::vector<Callers>& callersOfMethods() {
-  static const std::vector<Callers> callers = [] {
-    std::vector<Callers> all;
+const std::vector<MethodRule>& rulesOfMethods() {
+  static const std::vector<MethodRule> rules = [] {
+    std::vector<MethodRule> all;
     for (const auto method : capnp::Schema::from<rpc::Mds>().getMethods()) {
       const auto* rule = std::ranges::find(kMethodRules, nameOfMethod(method), &MethodRule::method);
-      all.push_back(rule == kMethodRules.end() ? Callers::kNobody : rule->callers);
+      all.push_back(rule == kMethodRules.end() ? MethodRule{} : *rule);
     }
     return all;
   }();
-  return callers;
+  return rules;
 }
 
 // What the peer lacks. Null: nothing.
@@ -213,16 +215,21 @@ class GuardedCapability final : public capnp::Capability::Server {
 
 std::optional<kj::Promise<void>> refuseUnlessAllowed(const Peer& peer, uint16_t method,
                                                      AnyCall call, Statistics& statistics) {
-  const auto& callers = callersOfMethods();
-  const char* needed = method < callers.size() ? missingRight(peer, callers[method]) : nullptr;
+  const auto& rules = rulesOfMethods();
+  const char* needed = method < rules.size() ? missingRight(peer, rules[method].callers) : nullptr;
   if (needed == nullptr) return std::nullopt;
   return refuseCall(peer, capnp::Schema::from<rpc::Mds>().getMethods()[method], call, needed,
                     statistics);
 }
 
+bool runsOnLeader(uint16_t method) {
+  return method < rulesOfMethods().size() && rulesOfMethods()[method].onLeader;
+}
+
 std::optional<AuditedCall> describeCommand(uint16_t method, AnyCall call) {
-  const auto& callers = callersOfMethods();
-  if (method >= callers.size() || callers[method] != Callers::kAdminCommand) return std::nullopt;
+  const auto& rules = rulesOfMethods();
+  if (method >= rules.size() || rules[method].callers != Callers::kAdminCommand)
+    return std::nullopt;
   const auto schema = capnp::Schema::from<rpc::Mds>().getMethods()[method];
   if (nameOfMethod(schema) == "upgrade" &&
       call.getParams().getAs<rpc::Mds::UpgradeParams>().getStep() == rpc::UpgradeStep::CHECK)

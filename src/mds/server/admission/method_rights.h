@@ -20,6 +20,10 @@ using AnyCall = capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer>;
 std::optional<kj::Promise<void>> refuseUnlessAllowed(const Peer& peer, uint16_t method,
                                                      AnyCall call, Statistics& statistics);
 
+// For a method of rpc::Mds. True: only the leader that the peer expects may run it, and only under
+// Leadership::guard(). The other methods check for themselves what they need.
+bool runsOnLeader(uint16_t method);
+
 struct AuditedCall {
   std::string action, arguments;
 };

@@ -7,7 +7,6 @@
 #include "mds/base/options.h"
 #include "mds/cluster/services/own_commands.h"
 #include "mds/server/access/access_service.h"
-#include "mds/server/keys/key_changes.h"
 #include "mds/server/keys/keyring_sync.h"
 
 namespace trainfs::mds {
@@ -26,11 +25,7 @@ Refusal badKeyDirectory(const std::string& path, int error) {
 
 }  // namespace
 
-KeyService::KeyService(const PolicyParts& parts, AccessService& access)
-    : state_(std::make_unique<State>(parts, access)) {}
-KeyService::~KeyService() = default;
-
-kj::Promise<KeyOutcome> KeyService::State::change(std::function<Refusal(KeyTable&)> edit) {
+kj::Promise<KeyOutcome> KeyService::change(std::function<Refusal(KeyTable&)> edit) {
   if (waiting_ >= kKeyChangesWaitingMax)
     co_return KeyOutcome{{EAGAIN, "too many changes of keys are waiting; try again"}};
   ++waiting_;
@@ -62,8 +57,8 @@ kj::Promise<KeyOutcome> KeyService::State::change(std::function<Refusal(KeyTable
   }
 }
 
-kj::Promise<KeyOutcome> KeyService::State::create(auth::KeyInfo key, InodeId expected,
-                                                  std::string publicKey) {
+kj::Promise<KeyOutcome> KeyService::create(auth::KeyInfo key, InodeId expected,
+                                           std::string publicKey) {
   if (!key.path.starts_with('/') || key.path.size() > auth::kKeyPathBytesMax)
     co_return KeyOutcome{{EINVAL, "the directory of a key must be an absolute path of at most " +
                                       std::to_string(auth::kKeyPathBytesMax) + " bytes"}};

@@ -4,26 +4,43 @@
 
 #include <kj/async.h>
 
-#include <memory>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
 
+#include "mds/base/condition.h"
 #include "mds/maintenance/policy/policy_parts.h"
+#include "mds/server/keys/key_table.h"
 
 namespace trainfs::mds {
 
 class AccessService;
 
+inline constexpr size_t kKeyChangesWaitingMax = 1024;
+
+struct KeyOutcome {
+  Refusal refusal;
+  uint64_t policyVersion = 0;
+  std::string certificates;
+};
+
+// Runs changes of the keys through MDT0's log, one at a time.
 class KeyService {
  public:
-  KeyService(const PolicyParts& parts, AccessService& access);
-  ~KeyService();
-  KJ_DISALLOW_COPY_AND_MOVE(KeyService);
+  KeyService(const PolicyParts& parts, AccessService& access) : parts_(parts), access_(access) {}
 
-  // The rest of the service, for the files of this folder and the RPC layer.
-  struct State;
-  State& state() { return *state_; }
+  // `edit` may be called more than once.
+  kj::Promise<KeyOutcome> change(std::function<Refusal(KeyTable&)> edit);
+  // Looks up `key.path`. If `expected` is not kNoInode, the path must lead there.
+  kj::Promise<KeyOutcome> create(auth::KeyInfo key, InodeId expected, std::string publicKey);
 
  private:
-  std::unique_ptr<State> state_;
+  const PolicyParts parts_;
+  AccessService& access_;
+  bool changing_ = false;
+  size_t waiting_ = 0;
+  Condition finished_;
 };
 
 }  // namespace trainfs::mds

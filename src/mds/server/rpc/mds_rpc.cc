@@ -18,12 +18,8 @@
 #include "mds/server/admission/open_session.h"
 #include "mds/server/admission/peer_rules.h"
 #include "mds/server/rpc/activity_rpc.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
 #include "mds/server/rpc/admin/check_rpc.h"
-#include "mds/server/rpc/admin/config_rpc.h"
-#include "mds/server/rpc/admin/policy_rpc.h"
-#include "mds/server/rpc/admin/status_rpc.h"
-#include "mds/server/rpc/admin/upgrade_rpc.h"
-#include "mds/server/rpc/peers/chain_rpc.h"
 #include "mds/server/rpc/peers/ost_rpc.h"
 #include "mds/server/rpc/peers/peer_rpc.h"
 #include "mds/server/rpc/peers/replica_rpc.h"
@@ -69,7 +65,9 @@ class MdsRpc final : public rpc::Mds::Server {
     if (auto refusal = refuseUnlessAllowed(peer_, method, call, endpoint_->statistics))
       return {kj::mv(*refusal), false, true};
     const auto command = describeCommand(method, call);
+    const auto core = runsOnLeader(method) ? servingCore() : nullptr;
     auto result = rpc::Mds::Server::dispatchCall(interface, method, call);
+    if (core) result.promise = core->leader.guard(kj::mv(result.promise));
     if (!command) return result;
     auth::auditCommand(peer_.actor(), command->action, command->arguments);
     result.promise = result.promise.then(
@@ -114,10 +112,7 @@ class MdsRpc final : public rpc::Mds::Server {
                           "this server became the leader after the connection handshake");
     return core->leader.guard(runOpenSession(context));
   }
-  kj::Promise<void> registerOst(RegisterOstContext context) override {
-    auto core = servingCore();
-    return core->leader.guard(runRegisterOst(context));
-  }
+  kj::Promise<void> registerOst(RegisterOstContext context) override;
   kj::Promise<void> reportDiskFault(ReportDiskFaultContext context) override {
     auto core = servingCore();
     const auto params = context.getParams();
@@ -126,43 +121,30 @@ class MdsRpc final : public rpc::Mds::Server {
       core->osts.setDiskFault(params.getIndex(), text(params.getFault()));
     return kj::READY_NOW;
   }
-  kj::Promise<void> status(StatusContext context) override;
+  kj::Promise<void> status(StatusContext context) override {
+    auto core = endpoint_->leading();
+    encodeClusterStatus(*core, peer_, context.getResults().initStatus());
+    return core->leader.guard(kj::READY_NOW);
+  }
   kj::Promise<void> changelog(ChangelogContext context) override;
   kj::Promise<void> changelogUsers(ChangelogUsersContext context) override;
-  kj::Promise<void> registerChangelog(RegisterChangelogContext context) override {
-    return runAsLeader(context, &MdsRpc::runRegisterChangelog);
-  }
-  kj::Promise<void> deregisterChangelog(DeregisterChangelogContext context) override {
-    return runAsLeader(context, &MdsRpc::runDeregisterChangelog);
-  }
-  kj::Promise<void> clearChangelog(ClearChangelogContext context) override {
-    return runAsLeader(context, &MdsRpc::runClearChangelog);
-  }
+  kj::Promise<void> registerChangelog(RegisterChangelogContext context) override;
+  kj::Promise<void> deregisterChangelog(DeregisterChangelogContext context) override;
+  kj::Promise<void> clearChangelog(ClearChangelogContext context) override;
   kj::Promise<void> quotas(QuotasContext context) override;
-  kj::Promise<void> setQuota(SetQuotaContext context) override {
-    return runAsLeader(context, &MdsRpc::runSetQuota);
-  }
-  kj::Promise<void> setQuotaGrace(SetQuotaGraceContext context) override {
-    return runAsLeader(context, &MdsRpc::runSetQuotaGrace);
-  }
+  kj::Promise<void> setQuota(SetQuotaContext context) override;
+  kj::Promise<void> setQuotaGrace(SetQuotaGraceContext context) override;
   kj::Promise<void> replica(ReplicaContext context) override;
   kj::Promise<void> replicas(ReplicasContext context) override;
-  kj::Promise<void> addReplica(AddReplicaContext context) override {
-    return runAsLeader(context, &MdsRpc::runAddReplica);
+  kj::Promise<void> addReplica(AddReplicaContext context) override;
+  kj::Promise<void> removeReplica(RemoveReplicaContext context) override;
+  kj::Promise<void> registerMdt(RegisterMdtContext context) override;
+  kj::Promise<void> peer(PeerContext context) override;
+  kj::Promise<void> config(ConfigContext context) override;
+  kj::Promise<void> checkStore(CheckStoreContext context) override {
+    endpoint_->requireRunning();
+    return offerCheck(context, makeStoreCheck(endpoint_));
   }
-  kj::Promise<void> removeReplica(RemoveReplicaContext context) override {
-    return runAsLeader(context, &MdsRpc::runRemoveReplica);
-  }
-  kj::Promise<void> registerMdt(RegisterMdtContext context) override {
-    return runAsLeader(context, &MdsRpc::runRegisterMdt);
-  }
-  kj::Promise<void> peer(PeerContext context) override {
-    return runAsLeader(context, &MdsRpc::runPeer);
-  }
-  kj::Promise<void> config(ConfigContext context) override {
-    return runAsLeader(context, &MdsRpc::runConfig);
-  }
-  kj::Promise<void> checkStore(CheckStoreContext context) override;
   kj::Promise<void> checkObjects(CheckObjectsContext context) override {
     return offerCheck(context, makeObjectCheck(endpoint_->leading(), ObjectCheck::Task::kFind));
   }
@@ -175,25 +157,20 @@ class MdsRpc final : public rpc::Mds::Server {
   kj::Promise<void> mendNames(MendNamesContext context) override {
     return offerCheck(context, makeNameCheck(endpoint_->leading(), NameCheck::Task::kMend));
   }
-  kj::Promise<void> mendStore(MendStoreContext context) override;
-  kj::Promise<void> statistics(StatisticsContext context) override {
-    return runAsLeader(context, &MdsRpc::runStatistics);
+  kj::Promise<void> mendStore(MendStoreContext context) override {
+    endpoint_->leading();
+    return offerCheck(context, makeStoreMend(endpoint_));
   }
-  kj::Promise<void> upgrade(UpgradeContext context) override {
-    return runAsLeader(context, &MdsRpc::runUpgrade);
-  }
-  kj::Promise<void> evictSession(EvictSessionContext context) override {
-    return runAsLeader(context, &MdsRpc::runEvictSession);
-  }
+  kj::Promise<void> statistics(StatisticsContext context) override;
+  kj::Promise<void> upgrade(UpgradeContext context) override;
+  kj::Promise<void> evictSession(EvictSessionContext context) override;
   kj::Promise<void> ostAdmin(OstAdminContext context) override {
     auto core = endpoint_->leading();
     context.getResults().setAdmin(
         guarded<rpc::OstAdmin>(makeOstAdmin(leaderOf(core), core->osts, core->cluster)));
     return core->leader.guard(kj::READY_NOW);
   }
-  kj::Promise<void> chainKeeper(ChainKeeperContext context) override {
-    return runAsLeader(context, &MdsRpc::runChainKeeper);
-  }
+  kj::Promise<void> chainKeeper(ChainKeeperContext context) override;
   kj::Promise<void> managerService(ManagerServiceContext context) override {
     serverPeer_.identify("manager", "trainfs-manager or tfs rebalance");
     auto core = servingCore();
@@ -226,19 +203,14 @@ class MdsRpc final : public rpc::Mds::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> activity(ActivityContext context) override {
-    auto core = servingCore();
-    return core->leader.guard(
-        answerActivityQuery(core, peer_, context).attach(kj::heap<Waiting>(waiting_)));
+    return answerActivityQuery(endpoint_->leading(), peer_, context)
+        .attach(kj::heap<Waiting>(waiting_));
   }
   kj::Promise<void> dumpStore(DumpStoreContext context) override {
-    auto core = servingCore();
-    return core->leader.guard(
-        serveDumpStore(endpoint_, context).attach(kj::heap<Waiting>(waiting_)));
+    return serveDumpStore(endpoint_, context).attach(kj::heap<Waiting>(waiting_));
   }
   kj::Promise<void> releaseReplaced(ReleaseReplacedContext context) override {
-    auto core = servingCore();
-    return core->leader.guard(
-        serveReleaseReplaced(core, context).attach(kj::heap<Waiting>(waiting_)));
+    return serveReleaseReplaced(endpoint_->leading(), context).attach(kj::heap<Waiting>(waiting_));
   }
   kj::Promise<void> compareObjects(CompareObjectsContext context) override {
     auto core = servingCore();
@@ -249,9 +221,7 @@ class MdsRpc final : public rpc::Mds::Server {
     return kj::READY_NOW;
   }
   // Not guarded: it is answered when this replica does not lead any more.
-  kj::Promise<void> handOver(HandOverContext context) override {
-    return runHandOver(context);
-  }
+  kj::Promise<void> handOver(HandOverContext context) override;
 
  private:
   IdentityKeeper& keeper() const { return *endpoint_->identity.keeper; }
@@ -282,27 +252,6 @@ class MdsRpc final : public rpc::Mds::Server {
   };
 
   kj::Promise<void> runOpenSession(OpenSessionContext context);
-  kj::Promise<void> runRegisterOst(RegisterOstContext context);
-  kj::Promise<void> runRegisterChangelog(RegisterChangelogContext context);
-  kj::Promise<void> runDeregisterChangelog(DeregisterChangelogContext context);
-  kj::Promise<void> runClearChangelog(ClearChangelogContext context);
-  kj::Promise<void> runSetQuota(SetQuotaContext context);
-  kj::Promise<void> runSetQuotaGrace(SetQuotaGraceContext context);
-  kj::Promise<void> runAddReplica(AddReplicaContext context);
-  kj::Promise<void> runRemoveReplica(RemoveReplicaContext context);
-  kj::Promise<void> runHandOver(HandOverContext context);
-  kj::Promise<void> runRegisterMdt(RegisterMdtContext context);
-  kj::Promise<void> runPeer(PeerContext context);
-  kj::Promise<void> runConfig(ConfigContext context);
-  kj::Promise<void> runChainKeeper(ChainKeeperContext context);
-  kj::Promise<void> runStatistics(StatisticsContext context);
-  kj::Promise<void> runUpgrade(UpgradeContext context);
-  kj::Promise<void> runEvictSession(EvictSessionContext context);
-  template <typename Context>
-  kj::Promise<void> runAsLeader(Context context, kj::Promise<void> (MdsRpc::*run)(Context)) {
-    auto core = servingCore();
-    return core->leader.guard((this->*run)(context));
-  }
   template <typename Interface>
   typename Interface::Client guarded(capnp::Capability::Client inner) {
     return guardCapability(kj::mv(inner), capnp::Schema::from<Interface>(), peer_,
@@ -379,8 +328,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
     opened = co_await openOrResume(core, peer_, request);
   }
   auto out = context.getResults(kHandshakeSize).initOpened();
-  out.setError(opened.error);
-  out.setMessage(opened.message.c_str());
+  encodeRefusal(opened, out);
   if (!opened.session) co_return;
   *served_ = hasSession_ = true;
   auto& session = *opened.session;
@@ -397,7 +345,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   core->service.subscribeToMap(opened, request, out, mapPin_);
 }
 
-kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
+kj::Promise<void> MdsRpc::registerOst(RegisterOstContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   const FeatureLevel peerLevel = peerLevel_;
@@ -421,13 +369,7 @@ kj::Promise<void> MdsRpc::runRegisterOst(RegisterOstContext context) {
   core->cluster.levels.ostRegistered(index, peerLevel);
 }
 
-kj::Promise<void> MdsRpc::status(StatusContext context) {
-  auto core = endpoint_->leading();
-  encodeClusterStatus(*core, peer_, context.getResults().initStatus());
-  return core->leader.guard(kj::READY_NOW);
-}
-
-kj::Promise<void> MdsRpc::runEvictSession(EvictSessionContext context) {
+kj::Promise<void> MdsRpc::evictSession(EvictSessionContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto session = core->clients.sessions.find({context.getParams().getSession()});
@@ -465,7 +407,7 @@ kj::Promise<void> MdsRpc::changelogUsers(ChangelogUsersContext context) {
   return core->leader.guard(kj::READY_NOW);
 }
 
-kj::Promise<void> MdsRpc::runRegisterChangelog(RegisterChangelogContext context) {
+kj::Promise<void> MdsRpc::registerChangelog(RegisterChangelogContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto user = co_await core->upkeep.changelog.add(std::string(text(context.getParams().getName())));
@@ -473,14 +415,14 @@ kj::Promise<void> MdsRpc::runRegisterChangelog(RegisterChangelogContext context)
   if (user) context.getResults().setUser(*user);
 }
 
-kj::Promise<void> MdsRpc::runDeregisterChangelog(DeregisterChangelogContext context) {
+kj::Promise<void> MdsRpc::deregisterChangelog(DeregisterChangelogContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto done = co_await core->upkeep.changelog.remove(context.getParams().getUser());
   context.getResults().setError(done.errnoOrZero());
 }
 
-kj::Promise<void> MdsRpc::runClearChangelog(ClearChangelogContext context) {
+kj::Promise<void> MdsRpc::clearChangelog(ClearChangelogContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto params = context.getParams();
@@ -516,7 +458,7 @@ kj::Promise<void> MdsRpc::quotas(QuotasContext context) {
   return core->leader.guard(kj::READY_NOW);
 }
 
-kj::Promise<void> MdsRpc::runSetQuota(SetQuotaContext context) {
+kj::Promise<void> MdsRpc::setQuota(SetQuotaContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto params = context.getParams();
@@ -531,7 +473,7 @@ kj::Promise<void> MdsRpc::runSetQuota(SetQuotaContext context) {
   context.getResults().setError(outcome.error);
 }
 
-kj::Promise<void> MdsRpc::runSetQuotaGrace(SetQuotaGraceContext context) {
+kj::Promise<void> MdsRpc::setQuotaGrace(SetQuotaGraceContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto params = context.getParams();
@@ -552,8 +494,7 @@ kj::Promise<void> MdsRpc::replica(ReplicaContext context) {
   bool ours = text(params.getFsname()) == endpoint_->fsname &&
               params.getMdtIndex() == endpoint_->mdtIndex && params.getTo() == self.id;
   if (!ours) {
-    results.setError(EINVAL);
-    results.setMessage("this address now belongs to a different target");
+    encodeRefusal(Refusal{EINVAL, "this address now belongs to a different target"}, results);
     return kj::READY_NOW;
   }
   const auto from = decode(params.getFrom());
@@ -562,8 +503,7 @@ kj::Promise<void> MdsRpc::replica(ReplicaContext context) {
                          : keeper().superseded();
   if (!wrong.empty()) {
     keeper().logRefusal(from.address, "refusing the replica at " + from.address + ": " + wrong);
-    results.setError(EINVAL);
-    results.setMessage(wrong);
+    encodeRefusal(Refusal{EINVAL, wrong}, results);
     return kj::READY_NOW;
   }
   serverPeer_.identify("replica", from.address);
@@ -587,19 +527,7 @@ kj::Promise<void> MdsRpc::replicas(ReplicasContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> MdsRpc::checkStore(CheckStoreContext context) {
-  endpoint_->requireRunning();
-  context.getResults().setCheck(makeStoreCheck(endpoint_));
-  return kj::READY_NOW;
-}
-
-kj::Promise<void> MdsRpc::mendStore(MendStoreContext context) {
-  endpoint_->leading();
-  context.getResults().setCheck(makeStoreMend(endpoint_));
-  return kj::READY_NOW;
-}
-
-kj::Promise<void> MdsRpc::runAddReplica(AddReplicaContext context) {
+kj::Promise<void> MdsRpc::addReplica(AddReplicaContext context) {
   Waiting waiting(waiting_);
   auto refusal = [core = endpoint_->leading()](FeatureLevel highest) {
     return core->cluster.levels.refusal(highest);
@@ -612,13 +540,13 @@ kj::Promise<void> MdsRpc::runAddReplica(AddReplicaContext context) {
   encodeRefusal(answer, context.getResults());
 }
 
-kj::Promise<void> MdsRpc::runRemoveReplica(RemoveReplicaContext context) {
+kj::Promise<void> MdsRpc::removeReplica(RemoveReplicaContext context) {
   Waiting waiting(waiting_);
   const auto answer = co_await endpoint_->membership.remove(context.getParams().getReplica());
   encodeRefusal(answer, context.getResults());
 }
 
-kj::Promise<void> MdsRpc::runHandOver(HandOverContext context) {
+kj::Promise<void> MdsRpc::handOver(HandOverContext context) {
   endpoint_->leading();
   Waiting waiting(waiting_);
   const auto answer = co_await endpoint_->membership.handOver(context.getParams().getReplica());
@@ -627,7 +555,7 @@ kj::Promise<void> MdsRpc::runHandOver(HandOverContext context) {
 
 // ---- other MDTs ----
 
-kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
+kj::Promise<void> MdsRpc::registerMdt(RegisterMdtContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   auto params = context.getParams();
@@ -666,8 +594,7 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
   if (good.errnoOrZero() == EEXIST) {
     const auto wrong = fmt::format(
         "MDT{:04x} is already registered with different metadata; choose another --index, or "
-        "format "
-        "a further replica with --replica",
+        "format a further replica with --replica",
         index);
     keeper().logRefusal(peer_.host, fmt::format("refusing an MDT at {}: {}", peer_.host, wrong));
     co_return refuse(EEXIST, wrong);
@@ -684,7 +611,7 @@ kj::Promise<void> MdsRpc::runRegisterMdt(RegisterMdtContext context) {
     results.setLayout(bytes(root->layout));
 }
 
-kj::Promise<void> MdsRpc::runPeer(PeerContext context) {
+kj::Promise<void> MdsRpc::peer(PeerContext context) {
   auto core = endpoint_->leading();
   if (!endpoint_->wrongFsname(text(context.getParams().getFsname())).empty())
     context.getResults().setError(EINVAL);
@@ -694,7 +621,7 @@ kj::Promise<void> MdsRpc::runPeer(PeerContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> MdsRpc::runConfig(ConfigContext context) {
+kj::Promise<void> MdsRpc::config(ConfigContext context) {
   auto core = endpoint_->leading();
   if (core->leader.mdtIndex != 0)
     context.getResults().setError(EINVAL);
@@ -704,7 +631,7 @@ kj::Promise<void> MdsRpc::runConfig(ConfigContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> MdsRpc::runChainKeeper(ChainKeeperContext context) {
+kj::Promise<void> MdsRpc::chainKeeper(ChainKeeperContext context) {
   auto core = endpoint_->leading();
   if (core->leader.mdtIndex != 0)
     context.getResults().setError(EINVAL);
@@ -713,7 +640,7 @@ kj::Promise<void> MdsRpc::runChainKeeper(ChainKeeperContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> MdsRpc::runStatistics(StatisticsContext context) {
+kj::Promise<void> MdsRpc::statistics(StatisticsContext context) {
   Waiting waiting(waiting_);
   auto core = endpoint_->leading();
   std::vector<uint32_t> indexes;
@@ -733,9 +660,11 @@ kj::Promise<void> MdsRpc::runStatistics(StatisticsContext context) {
   }
 }
 
-kj::Promise<void> MdsRpc::runUpgrade(UpgradeContext context) {
+kj::Promise<void> MdsRpc::upgrade(UpgradeContext context) {
   Waiting waiting(waiting_);
-  co_await runUpgradeStep(endpoint_->leading(), context.getParams(), context.getResults());
+  auto core = endpoint_->leading();
+  co_await runUpgradeStep(core->cluster.levels, endpoint_->mdtIndex, context.getParams(),
+                          context.getResults());
 }
 
 }  // namespace

@@ -39,35 +39,33 @@ class SessionRpc final : public rpc::Session::Server {
         attachment_(attachment) {}
   ~SessionRpc() { service_.detached(*session_, attachment_); }
 
-  // Cap'n Proto forks the promise of every call that may not be cancelled. A finished one may be.
+  // Every call runs under Leadership::guard(), unless it returns finished(). Cap'n Proto forks the
+  // promise of every call that may not be cancelled. A finished one may be.
   DispatchCallResult dispatchCall(
       uint64_t interface, uint16_t method,
       capnp::CallContext<capnp::AnyPointer, capnp::AnyPointer> context) override {
     callIsFinished_ = false;
     auto result = rpc::Session::Server::dispatchCall(interface, method, context);
+    if (!callIsFinished_) result.promise = leader_->guard(kj::mv(result.promise));
     result.allowCancellation |= callIsFinished_;
     return result;
   }
 
-  kj::Promise<void> execute(ExecuteContext context) override { return start(runExecute(context)); }
+  kj::Promise<void> execute(ExecuteContext context) override;
   kj::Promise<void> lookup(LookupContext context) override;
   kj::Promise<void> getattr(GetattrContext context) override;
-  kj::Promise<void> readdir(ReaddirContext context) override { return start(runReaddir(context)); }
-  kj::Promise<void> open(OpenContext context) override { return start(runOpen(context)); }
-  kj::Promise<void> release(ReleaseContext context) override { return start(runRelease(context)); }
+  kj::Promise<void> readdir(ReaddirContext context) override;
+  kj::Promise<void> open(OpenContext context) override;
+  kj::Promise<void> release(ReleaseContext context) override;
   kj::Promise<void> releaseMany(ReleaseManyContext context) override;
   kj::Promise<void> end(EndContext context) override {
-    return start(service_.end(session_, context.getParams().getSettled()));
+    return service_.end(session_, context.getParams().getSettled());
   }
-  kj::Promise<void> instantiate(InstantiateContext context) override {
-    return start(runInstantiate(context));
-  }
-  kj::Promise<void> lock(LockContext context) override { return start(runLock(context)); }
-  kj::Promise<void> testLock(TestLockContext context) override {
-    return start(runTestLock(context));
-  }
-  kj::Promise<void> wrote(WroteContext context) override { return start(runWrote(context)); }
-  kj::Promise<void> grew(GrewContext context) override { return start(runGrew(context)); }
+  kj::Promise<void> instantiate(InstantiateContext context) override;
+  kj::Promise<void> lock(LockContext context) override;
+  kj::Promise<void> testLock(TestLockContext context) override;
+  kj::Promise<void> wrote(WroteContext context) override;
+  kj::Promise<void> grew(GrewContext context) override;
   kj::Promise<void> unlock(UnlockContext context) override;
   kj::Promise<void> readlink(ReadlinkContext context) override;
   kj::Promise<void> read(ReadContext context) override;
@@ -76,13 +74,9 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> statfs(StatfsContext context) override;
   kj::Promise<void> renew(RenewContext context) override;
   kj::Promise<void> map(MapContext context) override;
-  kj::Promise<void> names(NamesContext context) override { return start(runNames(context)); }
-  kj::Promise<void> holdDirectory(HoldDirectoryContext context) override {
-    return start(runHold(context));
-  }
-  kj::Promise<void> executeBatch(ExecuteBatchContext context) override {
-    return start(runBatch(context));
-  }
+  kj::Promise<void> names(NamesContext context) override;
+  kj::Promise<void> holdDirectory(HoldDirectoryContext context) override;
+  kj::Promise<void> executeBatch(ExecuteBatchContext context) override;
   kj::Promise<void> beginMove(BeginMoveContext context) override { return relocate(context); }
   kj::Promise<void> continueMove(ContinueMoveContext context) override { return relocate(context); }
   kj::Promise<void> commitMove(CommitMoveContext context) override {
@@ -116,10 +110,10 @@ class SessionRpc final : public rpc::Session::Server {
 
  private:
   // Counts a request of the session while it is worked on.
-  class InFlight {
+  class InFlight : public Timed {
    public:
     InFlight(SessionRpc& rpc, Call call)
-        : session_(rpc.session_), timed_(rpc.leader_->statistics, call) {
+        : Timed(rpc.leader_->statistics, call), session_(rpc.session_) {
       rpc.requireLive();
       if (session_->requestsInFlight >= kSlotsPerSession)
         kj::throwFatalException(
@@ -129,50 +123,31 @@ class SessionRpc final : public rpc::Session::Server {
     ~InFlight() { --session_->requestsInFlight; }
     KJ_DISALLOW_COPY_AND_MOVE(InFlight);
 
-    void answered(int error, const TimeParts& parts = {}) { timed_.answered(error, parts); }
-    std::chrono::nanoseconds took() const { return timed_.took(); }
-
    private:
     std::shared_ptr<Session> session_;
-    Timed timed_;
   };
 
-  kj::Promise<void> start(kj::Promise<void> call) { return leader_->guard(kj::mv(call)); }
   // An error can mean that the session has ended meanwhile. The client then asks in its next one.
   kj::Promise<void> relocate(auto context, auto... more) {
     requireLive();
-    return start(
-        serve(relocation_.moves, session_->id, context, more...).then([this] { requireLive(); }));
+    return serve(relocation_.moves, session_->id, context, more...).then([this] { requireLive(); });
   }
   // For a call whose reply is complete. Most calls are, and this spares them several promises.
   kj::Promise<void> finished() {
     callIsFinished_ = leader_->isConfirmed();
-    return callIsFinished_ ? kj::READY_NOW : start(kj::READY_NOW);
+    return kj::READY_NOW;
   }
   void requireLive() const;
-  void requireLatest() const;
   // Encoded, or empty if the client has the present one.
   std::string newerPolicy(uint64_t knownVersion) const;
 
   void logChange(size_t kind, int error, std::chrono::nanoseconds took) const;
 
-  kj::Promise<void> runExecute(ExecuteContext context);
   kj::Promise<void> runLookup(LookupContext context, kj::Own<InFlight> inFlight);
   kj::Promise<void> runGetattr(GetattrContext context, kj::Own<InFlight> inFlight);
-  kj::Promise<void> runReaddir(ReaddirContext context);
-  kj::Promise<void> runOpen(OpenContext context);
-  kj::Promise<void> runRelease(ReleaseContext context);
-  kj::Promise<void> runInstantiate(InstantiateContext context);
-  kj::Promise<void> runLock(LockContext context);
-  kj::Promise<void> runTestLock(TestLockContext context);
-  kj::Promise<void> runWrote(WroteContext context);
-  kj::Promise<void> runGrew(GrewContext context);
-  kj::Promise<void> runNames(NamesContext context);
-  kj::Promise<void> runHold(HoldDirectoryContext context);
-  kj::Promise<void> runBatch(ExecuteBatchContext context);
 
   // Last of all. For results with the fields error and took.
-  static void finish(auto& timed, int error, auto results) {
+  static void finish(Timed& timed, int error, auto results) {
     timed.answered(error);
     results.setError(error);
     results.setTook(timed.took().count());
@@ -201,21 +176,14 @@ class SessionRpc final : public rpc::Session::Server {
   bool callIsFinished_ = false;
 };
 
+// What a lost connection still brings is answered over the new one. Done here, too, it might come
+// late: a release would take away what was opened since.
 void SessionRpc::requireLive() const {
   leader_->requireServing();
   if (session_->ending)
     kj::throwFatalException(
         KJ_EXCEPTION(DISCONNECTED, "this session has ended", session_->id.value));
-  requireLatest();
-}
-
-// What a lost connection still brings is answered over the new one. Done here, too, it might come
-// late: a release would take away what was opened since. A renewal is refused as well, because the
-// client would stay where nothing else is answered.
-void SessionRpc::requireLatest() const {
-  if (attachment_ != session_->attachment)
-    kj::throwFatalException(
-        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+  session_->requireAttachment(attachment_);
 }
 
 std::string SessionRpc::newerPolicy(uint64_t knownVersion) const {
@@ -235,7 +203,7 @@ void SessionRpc::logChange(size_t kind, int error, std::chrono::nanoseconds took
               error != 0 ? std::strerror(error) : "done", took.count() / 1000);
 }
 
-kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
+kj::Promise<void> SessionRpc::execute(ExecuteContext context) {
   InFlight inFlight(*this, Call::kExecute);
   auto params = context.getParams();
   KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
@@ -271,7 +239,7 @@ kj::Promise<void> SessionRpc::runExecute(ExecuteContext context) {
     encode(reply.directories[i], directories[i]);
 }
 
-kj::Promise<void> SessionRpc::runHold(HoldDirectoryContext context) {
+kj::Promise<void> SessionRpc::holdDirectory(HoldDirectoryContext context) {
   requireLive();
   auto params = context.getParams();
   const HoldRequest request{
@@ -288,7 +256,7 @@ kj::Promise<void> SessionRpc::runHold(HoldDirectoryContext context) {
     layouts.set(i, bytes(striping::encodeLayout(grant->layouts[i])));
 }
 
-kj::Promise<void> SessionRpc::runBatch(ExecuteBatchContext context) {
+kj::Promise<void> SessionRpc::executeBatch(ExecuteBatchContext context) {
   InFlight inFlight(*this, Call::kExecute);
   auto params = context.getParams();
   KJ_REQUIRE(params.getSlot() < kSlotsPerSession, "invalid request slot", params.getSlot());
@@ -317,7 +285,7 @@ kj::Promise<void> SessionRpc::lookup(LookupContext context) {
   auto inFlight = kj::heap<InFlight>(*this, Call::kLookup);
   auto params = context.getParams();
   auto found = operations_.lookupAtOnce(*session_, {params.getParent()}, text(params.getName()));
-  if (!found) return start(runLookup(context, kj::mv(inFlight)));
+  if (!found) return runLookup(context, kj::mv(inFlight));
   answer(*inFlight, *found, context.getResults(kAnswerSize));
   return finished();
 }
@@ -331,9 +299,9 @@ kj::Promise<void> SessionRpc::runLookup(LookupContext context, kj::Own<InFlight>
 kj::Promise<void> SessionRpc::getattr(GetattrContext context) {
   auto inFlight = kj::heap<InFlight>(*this, Call::kGetattr);
   auto params = context.getParams();
-  if (params.getFilling()) return start(runGetattr(context, kj::mv(inFlight)));
+  if (params.getFilling()) return runGetattr(context, kj::mv(inFlight));
   auto node = operations_.getattrAtOnce(*session_, {params.getInode()});
-  if (!node) return start(runGetattr(context, kj::mv(inFlight)));
+  if (!node) return runGetattr(context, kj::mv(inFlight));
   answer(*inFlight, *node, context.getResults(kAnswerSize));
   return finished();
 }
@@ -348,7 +316,7 @@ kj::Promise<void> SessionRpc::runGetattr(GetattrContext context, kj::Own<InFligh
          context.getResults(kAnswerSize));
 }
 
-kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
+kj::Promise<void> SessionRpc::readdir(ReaddirContext context) {
   InFlight inFlight(*this, Call::kReaddir);
   auto params = context.getParams();
   auto page = co_await operations_.readdir(session_, {params.getInode()}, params.getCookie(),
@@ -368,7 +336,7 @@ kj::Promise<void> SessionRpc::runReaddir(ReaddirContext context) {
   finish(inFlight, 0, results);
 }
 
-kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
+kj::Promise<void> SessionRpc::open(OpenContext context) {
   InFlight inFlight(*this, Call::kOpen);
   auto params = context.getParams();
   OpenedFile file{{params.getInode()}, params.getWriting(), params.getExecuting()};
@@ -378,7 +346,7 @@ kj::Promise<void> SessionRpc::runOpen(OpenContext context) {
   answer(inFlight, node, results);
 }
 
-kj::Promise<void> SessionRpc::runRelease(ReleaseContext context) {
+kj::Promise<void> SessionRpc::release(ReleaseContext context) {
   InFlight inFlight(*this, Call::kRelease);
   auto done = co_await operations_.release(session_, {context.getParams().getInode()});
   finish(inFlight, done.errnoOrZero(), context.getResults(kAnswerSize));
@@ -398,7 +366,7 @@ kj::Promise<void> SessionRpc::releaseMany(ReleaseManyContext context) {
   return finished();
 }
 
-kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
+kj::Promise<void> SessionRpc::instantiate(InstantiateContext context) {
   InFlight inFlight(*this, Call::kInstantiate);
   auto params = context.getParams();
   auto node =
@@ -406,13 +374,13 @@ kj::Promise<void> SessionRpc::runInstantiate(InstantiateContext context) {
   answer(inFlight, node, context.getResults(kAnswerSize));
 }
 
-kj::Promise<void> SessionRpc::runWrote(WroteContext context) {
+kj::Promise<void> SessionRpc::wrote(WroteContext context) {
   requireLive();
   InodeId inode{context.getParams().getInode()};
   context.getResults().setGoOn(co_await clients_.leases.wrote(session_->id, inode));
 }
 
-kj::Promise<void> SessionRpc::runGrew(GrewContext context) {
+kj::Promise<void> SessionRpc::grew(GrewContext context) {
   requireLive();
   auto params = context.getParams();
   const bool goOn = co_await clients_.leases.openers().announceWrite(
@@ -423,7 +391,7 @@ kj::Promise<void> SessionRpc::runGrew(GrewContext context) {
 // What waits is not among the requests in flight, of which there are few: it may do so for days.
 // The lock service counts it; what waits for other clients to resume is bounded as all that a
 // connection was not answered yet.
-kj::Promise<void> SessionRpc::runLock(LockContext context) {
+kj::Promise<void> SessionRpc::lock(LockContext context) {
   requireLive();
   auto params = context.getParams();
   auto wait = params.getWait();
@@ -457,7 +425,7 @@ kj::Promise<void> SessionRpc::unlock(UnlockContext context) {
   return finished();
 }
 
-kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
+kj::Promise<void> SessionRpc::testLock(TestLockContext context) {
   requireLive();
   auto lock = decodeLock(context.getParams().getLock());
   context.releaseParams();
@@ -477,7 +445,7 @@ kj::Promise<void> SessionRpc::runTestLock(TestLockContext context) {
 kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
   Timed timed(leader_->statistics, Call::kReadlink);
   requireLive();
-  auto target = operations_.readlink({context.getParams().getInode()});
+  auto target = mds::readlink(*leader_->store.snapshot(), {context.getParams().getInode()});
   auto results = context.getResults();
   if (target) results.setTarget(bytes(*target));
   finish(timed, target.errnoOrZero(), results);
@@ -487,7 +455,7 @@ kj::Promise<void> SessionRpc::readlink(ReadlinkContext context) {
 kj::Promise<void> SessionRpc::read(ReadContext context) {
   Timed timed(leader_->statistics, Call::kRead);
   requireLive();
-  auto data = operations_.read({context.getParams().getInode()});
+  auto data = mds::read(*leader_->store.snapshot(), {context.getParams().getInode()});
   auto results = context.getResults();
   if (data) results.setData(bytes(*data));
   finish(timed, data.errnoOrZero(), results);
@@ -508,16 +476,16 @@ kj::Promise<void> SessionRpc::getxattr(GetxattrContext context) {
 kj::Promise<void> SessionRpc::listxattr(ListxattrContext context) {
   Timed timed(leader_->statistics, Call::kListxattr);
   requireLive();
-  auto names = operations_.listxattr({context.getParams().getInode()});
+  auto names = mds::listxattr(*leader_->store.snapshot(), {context.getParams().getInode()});
   auto results = context.getResults();
   finish(timed, names.errnoOrZero(), results);
-  if (!names) return start(kj::READY_NOW);
+  if (!names) return kj::READY_NOW;
   auto list = results.initNames(names->size());
   for (size_t i = 0; i < names->size(); ++i) list.set(i, (*names)[i].c_str());
   return finished();
 }
 
-kj::Promise<void> SessionRpc::runNames(NamesContext context) {
+kj::Promise<void> SessionRpc::names(NamesContext context) {
   requireLive();
   auto params = context.getParams();
   auto after = params.getAfter();
@@ -562,7 +530,8 @@ kj::Promise<void> SessionRpc::statfs(StatfsContext context) {
 kj::Promise<void> SessionRpc::renew(RenewContext context) {
   Timed timed(leader_->statistics, Call::kRenew);
   leader_->requireServing();
-  requireLatest();
+  // Otherwise the client would stay on a connection where nothing else is answered.
+  session_->requireAttachment(attachment_);
   context.getResults(kAnswerSize)
       .setSpreadMilliseconds(service_.reconnectSpread() / kj::MILLISECONDS);
   if (const auto policy = newerPolicy(context.getParams().getPolicyVersion()); !policy.empty())
@@ -571,8 +540,8 @@ kj::Promise<void> SessionRpc::renew(RenewContext context) {
     context.getResults().setValid(true);
     return finished();
   }
-  return start(service_.renew(session_).then(
-      [context](bool valid) mutable { context.getResults().setValid(valid); }));
+  return service_.renew(session_).then(
+      [context](bool valid) mutable { context.getResults().setValid(valid); });
 }
 
 kj::Promise<void> SessionRpc::map(MapContext context) {

@@ -1,5 +1,3 @@
-#include "mds/server/rpc/admin/config_rpc.h"
-
 #include <kj/debug.h>
 
 #include <algorithm>
@@ -8,6 +6,8 @@
 #include "backup/status.h"
 #include "mds/cluster/replication/replication_admin.h"
 #include "mds/replica/net/wire.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
+#include "mds/server/rpc/leader_rpc.h"
 #include "protocol/config_wire.h"
 #include "trainfs/base/logging.h"
 
@@ -25,28 +25,13 @@ FeatureLevel levelOfParameter(const std::string& name) {
   return kLevelReplication;
 }
 
-class ConfigRpc final : public rpc::ConfigKeeper::Server {
+class ConfigRpc final : public LeaderRpc<rpc::ConfigKeeper> {
  public:
   ConfigRpc(LeadershipPtr leader, OstTable& osts, ConfigService& config)
-      : leader_(std::move(leader)), osts_(osts), config_(config) {}
+      : LeaderRpc(std::move(leader)), osts_(osts), config_(config) {}
   ~ConfigRpc() { config_.gone(this); }
 
   kj::Promise<void> changePool(ChangePoolContext context) override {
-    return leader_->guard(runChangePool(context));
-  }
-  kj::Promise<void> setParameter(SetParameterContext context) override {
-    return leader_->guard(runSetParameter(context));
-  }
-  kj::Promise<void> follow(FollowContext context) override {
-    return leader_->guard(runFollow(context));
-  }
-  kj::Promise<void> setPoolCopies(SetPoolCopiesContext context) override {
-    return leader_->guard(runSetPoolCopies(context));
-  }
-
- private:
-  kj::Promise<void> runChangePool(ChangePoolContext context) {
-    leader_->requireServing();
     auto params = context.getParams();
     std::string name(text(params.getPool()));
     auto change = decodePoolChange(params.getChange());
@@ -64,8 +49,7 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     encodeRefusal(refusal, context.getResults());
   }
 
-  kj::Promise<void> runSetParameter(SetParameterContext context) {
-    leader_->requireServing();
+  kj::Promise<void> setParameter(SetParameterContext context) override {
     auto params = context.getParams();
     std::string name(text(params.getName()));
     std::optional<uint64_t> value;
@@ -91,8 +75,15 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     encodeRefusal(refusal, context.getResults());
   }
 
-  kj::Promise<void> runSetPoolCopies(SetPoolCopiesContext context) {
-    leader_->requireServing();
+  kj::Promise<void> follow(FollowContext context) override {
+    auto known = context.getParams().getVersion();
+    config_.followed(this, known);
+    while (osts_.config().version == known) co_await osts_.changed();
+    encodeConfig(osts_.config(), context.getResults().initConfig());
+    context.getResults().getConfig().setTierRules(bytes(osts_.config().tierRules));
+  }
+
+  kj::Promise<void> setPoolCopies(SetPoolCopiesContext context) override {
     std::string name(text(context.getParams().getPool()));
     const uint8_t copies = context.getParams().getCopies();
     auto refusal = co_await changePoolCopies(osts_, config_, name, copies);
@@ -102,16 +93,7 @@ class ConfigRpc final : public rpc::ConfigKeeper::Server {
     encodeRefusal(refusal, context.getResults());
   }
 
-  kj::Promise<void> runFollow(FollowContext context) {
-    leader_->requireServing();
-    auto known = context.getParams().getVersion();
-    config_.followed(this, known);
-    while (osts_.config().version == known) co_await osts_.changed();
-    encodeConfig(osts_.config(), context.getResults().initConfig());
-    context.getResults().getConfig().setTierRules(bytes(osts_.config().tierRules));
-  }
-
-  const LeadershipPtr leader_;
+ private:
   OstTable& osts_;
   ConfigService& config_;
 };

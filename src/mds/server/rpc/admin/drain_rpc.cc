@@ -6,7 +6,8 @@
 #include "mds/cluster/chains/table.h"
 #include "mds/maintenance/drain/drain_service.h"
 #include "mds/replica/net/wire.h"
-#include "mds/server/rpc/admin/policy_rpc.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
+#include "mds/server/rpc/leader_rpc.h"
 
 namespace trainfs::mds {
 namespace {
@@ -21,13 +22,14 @@ DrainService::Osts decodeOstSet(capnp::List<uint32_t>::Reader in) {
   return osts;
 }
 
-class DrainRpc final : public rpc::DrainService::Server {
+class DrainRpc final : public LeaderRpc<rpc::DrainService> {
  public:
-  DrainRpc(LeadershipPtr leader, DrainService& drain) : leader_(std::move(leader)), drain_(drain) {}
+  DrainRpc(LeadershipPtr leader, DrainService& drain)
+      : LeaderRpc(std::move(leader)), drain_(drain) {}
 
   kj::Promise<void> moveMember(MoveMemberContext context) override {
     const auto in = context.getParams();
-    return reply(context, service().moveMember({in.getChain()}, in.getFrom(), in.getTo()));
+    return reply(context, drain_.moveMember({in.getChain()}, in.getFrom(), in.getTo()));
   }
   kj::Promise<void> drain(DrainContext context) override {
     const auto in = context.getParams();
@@ -35,17 +37,17 @@ class DrainRpc final : public rpc::DrainService::Server {
                "too many loads in one request");
     std::optional<DrainCensus> census;
     if (in.getMeasured()) census.emplace().addLoads(in);
-    return reply(context, service().drain(decodeOstSet(in.getOsts()), std::move(census)));
+    return reply(context, drain_.drain(decodeOstSet(in.getOsts()), std::move(census)));
   }
   kj::Promise<void> cancel(CancelContext context) override {
-    return reply(context, service().cancel(decodeOstSet(context.getParams().getOsts())));
+    return reply(context, drain_.cancel(decodeOstSet(context.getParams().getOsts())));
   }
   kj::Promise<void> scan(ScanContext context) override {
     const auto in = context.getParams();
     const auto cursor = in.getCursor().asChars();
-    auto step = service().scan(decodeOstSet(in.getOsts()), in.getConfigVersion(),
-                               std::string(cursor.begin(), cursor.size()));
-    return leader_->guard(step.then([context](const DrainService::Scanned& scanned) mutable {
+    auto step = drain_.scan(decodeOstSet(in.getOsts()), in.getConfigVersion(),
+                            std::string(cursor.begin(), cursor.size()));
+    return step.then([context](const DrainService::Scanned& scanned) mutable {
       auto out = context.getResults();
       encodeRefusal(scanned.refusal, out);
       out.setNext(bytes(scanned.next));
@@ -59,30 +61,18 @@ class DrainRpc final : public rpc::DrainService::Server {
         entry.setBytes(use.bytes);
         entry.setPending(use.pending);
       }
-    }));
+    });
   }
   kj::Promise<void> remove(RemoveContext context) override {
     const auto in = context.getParams();
     KJ_REQUIRE(in.getScannedMdts().size() <= kMdtsMax, "too many MDTs in one request");
     std::set<uint16_t> mdts;
     for (const uint16_t mdt : in.getScannedMdts()) mdts.insert(mdt);
-    return reply(context, service().remove(decodeOstSet(in.getOsts()), in.getConfigVersion(),
-                                           std::move(mdts)));
+    return reply(context,
+                 drain_.remove(decodeOstSet(in.getOsts()), in.getConfigVersion(), std::move(mdts)));
   }
 
  private:
-  DrainService& service() {
-    leader_->requireServing();
-    return drain_;
-  }
-  template <typename Context>
-  kj::Promise<void> reply(Context context, kj::Promise<Refusal> outcome) {
-    return leader_->guard(outcome.then([context](const Refusal& refusal) mutable {
-      encodeRefusal(refusal, context.getResults());
-    }));
-  }
-
-  const LeadershipPtr leader_;
   DrainService& drain_;
 };
 

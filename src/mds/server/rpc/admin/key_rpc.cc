@@ -7,29 +7,28 @@
 #include "keys.capnp.h"
 #include "mds/cluster/placement/choices.h"
 #include "mds/replica/net/wire.h"
-#include "mds/server/keys/key_changes.h"
-#include "mds/server/rpc/admin/policy_rpc.h"
+#include "mds/server/keys/key_service.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
+#include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/model/keys.h"
 
 namespace trainfs::mds {
 namespace {
 
-class KeyRpc final : public rpc::KeyService::Server {
+class KeyRpc final : public LeaderRpc<rpc::KeyService> {
  public:
   KeyRpc(LeadershipPtr leader, KeyService& keys, Choices& choices)
-      : leader_(std::move(leader)), keys_(keys), choices_(choices) {}
+      : LeaderRpc(std::move(leader)), keys_(keys), choices_(choices) {}
 
   kj::Promise<void> status(StatusContext context) override {
-    leader_->requireServing();
     const auto view = leader_->store.snapshot();
     context.getResults().setPolicy(bytes(view->get(kAuthPolicyKey).value_or("")));
     if (const auto authorities = decodeAuthorities(view->get(kAuthoritiesKey).value_or("")))
       context.getResults().setOwnAuthority(authorities->own);
-    return leader_->guard(kj::READY_NOW);
+    return kj::READY_NOW;
   }
 
   kj::Promise<void> list(ListContext context) override {
-    leader_->requireServing();
     const auto params = context.getParams();
     const int64_t now = choices_.clock().now().seconds;
     const auto page =
@@ -46,11 +45,10 @@ class KeyRpc final : public rpc::KeyService::Server {
       entries[i].setInGrace(now < record.previousUntil);
     }
     context.getResults().setNext(page.next);
-    return leader_->guard(kj::READY_NOW);
+    return kj::READY_NOW;
   }
 
   kj::Promise<void> create(CreateContext context) override {
-    leader_->requireServing();
     const auto in = context.getParams().getKey();
     auth::KeyInfo key{.name = copyOf(in.getName()),
                       .role = static_cast<auth::Role>(in.getRole()),
@@ -64,8 +62,8 @@ class KeyRpc final : public rpc::KeyService::Server {
       for (const uint32_t group : in.getGroups())
         if (key.user->groups.size() <= auth::kKeyGroupsMax) key.user->groups.push_back(group);
     }
-    return reply(context, keys_.state().create(std::move(key), {in.getInode()},
-                                               copyOf(context.getParams().getPublicKey())));
+    return sendOutcome(context, keys_.create(std::move(key), {in.getInode()},
+                                             copyOf(context.getParams().getPublicKey())));
   }
 
   kj::Promise<void> rotate(RotateContext context) override {
@@ -124,20 +122,18 @@ class KeyRpc final : public rpc::KeyService::Server {
   static NamedKey namedKey(rpc::KeyName::Reader in) { return {copyOf(in.getName()), in.getId()}; }
 
   kj::Promise<void> change(auto context, std::function<Refusal(KeyTable&)> edit) {
-    leader_->requireServing();
-    return reply(context, keys_.state().change(std::move(edit)));
+    return sendOutcome(context, keys_.change(std::move(edit)));
   }
 
-  kj::Promise<void> reply(auto context, kj::Promise<KeyOutcome> pending) {
-    return leader_->guard(pending.then([context](const KeyOutcome& outcome) mutable {
+  static kj::Promise<void> sendOutcome(auto context, kj::Promise<KeyOutcome> pending) {
+    return pending.then([context](const KeyOutcome& outcome) mutable {
       auto results = context.getResults();
       encodeRefusal(outcome.refusal, results);
       results.setPolicyVersion(outcome.policyVersion);
       results.setCertificates(outcome.certificates.c_str());
-    }));
+    });
   }
 
-  const LeadershipPtr leader_;
   KeyService& keys_;
   Choices& choices_;
 };

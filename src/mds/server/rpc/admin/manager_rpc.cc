@@ -9,72 +9,22 @@
 #include "mds/maintenance/manager/inode_scan.h"
 #include "mds/maintenance/manager/manager_service.h"
 #include "mds/replica/net/wire.h"
-#include "mds/server/rpc/admin/policy_rpc.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
+#include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/namespace/inodes.h"
 #include "protocol/manager_wire.h"
 
 namespace trainfs::mds {
 namespace {
 
-class ManagerRpc final : public rpc::ManagerService::Server {
+class ManagerRpc final : public LeaderRpc<rpc::ManagerService> {
  public:
   ManagerRpc(LeadershipPtr leader, ManagerService& manager, OstTable& osts)
-      : leader_(std::move(leader)), manager_(manager), osts_(osts) {}
+      : LeaderRpc(std::move(leader)), manager_(manager), osts_(osts) {}
   ~ManagerRpc() { manager_.disconnected(this); }
 
   kj::Promise<void> lead(LeadContext context) override {
     requireMdt0();
-    return leader_->guard(runLead(context));
-  }
-
-  kj::Promise<void> status(StatusContext context) override {
-    requireMdt0();
-    encodeManagerStatus(manager_.status(), context.getResults().initStatus());
-    return leader_->guard(kj::READY_NOW);
-  }
-
-  kj::Promise<void> startRebalance(StartRebalanceContext context) override {
-    requireMdt0();
-    return leader_->guard(runStartRebalance(context));
-  }
-
-  kj::Promise<void> endRebalance(EndRebalanceContext context) override {
-    requireMdt0();
-    return leader_->guard(runEndRebalance(context));
-  }
-
-  kj::Promise<void> scanFiles(ScanFilesContext context) override {
-    leader_->requireServing();
-    const auto params = context.getParams();
-    KJ_REQUIRE(params.getOsts().size() <= kSingleOstChains, "too many OSTs");
-    std::set<uint32_t> osts;
-    for (const uint32_t ost : params.getOsts()) osts.insert(ost);
-    encodeStep(scanInodesOnOsts(*leader_->store.snapshot(), {params.getAfter()}, osts,
-                                params.getSumChains()),
-               context.getResults());
-    return leader_->guard(kj::READY_NOW);
-  }
-
-  kj::Promise<void> awaitGarbage(AwaitGarbageContext context) override {
-    leader_->requireServing();
-    context.getResults().setNeedsCheckpoint(
-        !keysOf(*leader_->store.snapshot(), kReplacedPrefix, 1).empty());
-    return leader_->guard(manager_.awaitGarbage().then(
-        [context](bool done) mutable { context.getResults().setDone(done); }));
-  }
-
-  kj::Promise<void> awaitSpace(AwaitSpaceContext /*context*/) override {
-    leader_->requireServing();
-    return leader_->guard(manager_.awaitSpace());
-  }
-
- private:
-  void requireMdt0() const {
-    leader_->requireServing();
-    KJ_REQUIRE(leader_->mdtIndex == 0, "this server does not serve MDT0000");
-  }
-
-  kj::Promise<void> runLead(LeadContext context) {
     const auto params = context.getParams();
     ManagerService::Claim claim{.connection = this,
                                 .id = params.getId(),
@@ -93,7 +43,14 @@ class ManagerRpc final : public rpc::ManagerService::Server {
     results.setFeatureLevel(osts_.map().featureLevel);
   }
 
-  kj::Promise<void> runStartRebalance(StartRebalanceContext context) {
+  kj::Promise<void> status(StatusContext context) override {
+    requireMdt0();
+    encodeManagerStatus(manager_.status(), context.getResults().initStatus());
+    return kj::READY_NOW;
+  }
+
+  kj::Promise<void> startRebalance(StartRebalanceContext context) override {
+    requireMdt0();
     const auto params = context.getParams();
     RebalanceJob wanted{.pool = decodeStatusText(params.getPool()),
                         .thresholdPercent = params.getThresholdPercent(),
@@ -104,10 +61,36 @@ class ManagerRpc final : public rpc::ManagerService::Server {
     encodeRebalanceJob(manager_.status().rebalance, results.initJob());
   }
 
-  kj::Promise<void> runEndRebalance(EndRebalanceContext context) {
-    const auto refusal =
-        co_await manager_.endRebalance(decodeRebalanceJob(context.getParams().getJob()));
-    encodeRefusal(refusal, context.getResults());
+  kj::Promise<void> endRebalance(EndRebalanceContext context) override {
+    requireMdt0();
+    return reply(context, manager_.endRebalance(decodeRebalanceJob(context.getParams().getJob())));
+  }
+
+  kj::Promise<void> scanFiles(ScanFilesContext context) override {
+    const auto params = context.getParams();
+    KJ_REQUIRE(params.getOsts().size() <= kSingleOstChains, "too many OSTs");
+    std::set<uint32_t> osts;
+    for (const uint32_t ost : params.getOsts()) osts.insert(ost);
+    encodeStep(scanInodesOnOsts(*leader_->store.snapshot(), {params.getAfter()}, osts,
+                                params.getSumChains()),
+               context.getResults());
+    return kj::READY_NOW;
+  }
+
+  kj::Promise<void> awaitGarbage(AwaitGarbageContext context) override {
+    context.getResults().setNeedsCheckpoint(
+        !keysOf(*leader_->store.snapshot(), kReplacedPrefix, 1).empty());
+    return manager_.awaitGarbage().then(
+        [context](bool done) mutable { context.getResults().setDone(done); });
+  }
+
+  kj::Promise<void> awaitSpace(AwaitSpaceContext /*context*/) override {
+    return manager_.awaitSpace();
+  }
+
+ private:
+  void requireMdt0() const {
+    KJ_REQUIRE(leader_->mdtIndex == 0, "this server does not serve MDT0000");
   }
 
   static void encodeStep(const InodeScanStep& step, ScanFilesResults::Builder out) {
@@ -128,7 +111,6 @@ class ManagerRpc final : public rpc::ManagerService::Server {
     out.setLast(step.last.value);
   }
 
-  const LeadershipPtr leader_;
   ManagerService& manager_;
   OstTable& osts_;
 };

@@ -1,9 +1,9 @@
-#include "mds/server/rpc/admin/status_rpc.h"
-
+// The reply to `status`: targets, sessions and refusals, for tools.
 #include <algorithm>
 
 #include "auth/keyring.h"
 #include "mds/replica/net/wire.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
 
 namespace trainfs::mds {
 namespace {
@@ -36,7 +36,7 @@ void encodeSessionList(Core& core, rpc::ClusterStatus::Builder out) {
     list[i].setEpoch(session.epoch);
     list[i].setClientName(session.clientName.c_str());
     list[i].setConnected(session.callback != nullptr);
-    list[i].setDelegations(core.clients.leases.delegations(session.id));
+    list[i].setDelegations(core.clients.leases.table().delegations(session.id));
     list[i].setEnding(session.ending);
     list[i].setSilentSeconds((now - session.lastRenewal) / kj::SECONDS);
     list[i].setOpenFiles(session.opens.size());

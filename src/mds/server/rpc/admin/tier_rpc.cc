@@ -5,37 +5,20 @@
 
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/replica/net/wire.h"
-#include "mds/server/rpc/admin/policy_rpc.h"
+#include "mds/server/rpc/admin/admin_rpc.h"
+#include "mds/server/rpc/leader_rpc.h"
 #include "mds/server/service/operations.h"
 #include "tiering/tier_wire.h"
 
 namespace trainfs::mds {
 namespace {
 
-class TierRpc final : public rpc::TierService::Server {
+class TierRpc final : public LeaderRpc<rpc::TierService> {
  public:
   TierRpc(LeadershipPtr leader, TierService& tiers, OstTable& osts, Operations& operations)
-      : leader_(std::move(leader)), tiers_(tiers), osts_(osts), operations_(operations) {}
+      : LeaderRpc(std::move(leader)), tiers_(tiers), osts_(osts), operations_(operations) {}
 
-  kj::Promise<void> load(LoadContext context) override { return leader_->guard(runLoad(context)); }
-  kj::Promise<void> scan(ScanContext context) override { return leader_->guard(runScan(context)); }
-  kj::Promise<void> paths(PathsContext context) override {
-    return leader_->guard(runPaths(context));
-  }
-
-  kj::Promise<void> state(StateContext context) override {
-    leader_->requireServing();
-    auto out = context.getResults().initState();
-    tiering::encodeState(tiers_.state(), out);
-    out.setRules(bytes(osts_.config().tierRules));
-    out.setHourMs(tiers_.hourMs());
-    out.setDroppedReads(tiers_.droppedReads());
-    return leader_->guard(kj::READY_NOW);
-  }
-
- private:
-  kj::Promise<void> runLoad(LoadContext context) {
-    leader_->requireServing();
+  kj::Promise<void> load(LoadContext context) override {
     const auto params = context.getParams();
     KJ_REQUIRE(params.getTiers().size() <= kPoolsMax, "too many pools");
     std::vector<PoolTier> tiers;
@@ -50,8 +33,7 @@ class TierRpc final : public rpc::TierService::Server {
     encodeRefusal(refusal, context.getResults());
   }
 
-  kj::Promise<void> runScan(ScanContext context) {
-    leader_->requireServing();
+  kj::Promise<void> scan(ScanContext context) override {
     const auto page = co_await tiers_.scan({context.getParams().getAfter()});
     auto files = context.getResults().initFiles(page.files.size());
     for (size_t i = 0; i < page.files.size(); ++i) {
@@ -61,8 +43,7 @@ class TierRpc final : public rpc::TierService::Server {
     context.getResults().setNext(page.next.value);
   }
 
-  kj::Promise<void> runPaths(PathsContext context) {
-    leader_->requireServing();
+  kj::Promise<void> paths(PathsContext context) override {
     const auto inodes = context.getParams().getInodes();
     KJ_REQUIRE(inodes.size() <= kInodesPerTierPage, "too many inodes");
     auto paths = context.getResults().initPaths(inodes.size());
@@ -72,7 +53,16 @@ class TierRpc final : public rpc::TierService::Server {
     }
   }
 
-  const LeadershipPtr leader_;
+  kj::Promise<void> state(StateContext context) override {
+    auto out = context.getResults().initState();
+    tiering::encodeState(tiers_.state(), out);
+    out.setRules(bytes(osts_.config().tierRules));
+    out.setHourMs(tiers_.hourMs());
+    out.setDroppedReads(tiers_.droppedReads());
+    return kj::READY_NOW;
+  }
+
+ private:
   TierService& tiers_;
   OstTable& osts_;
   Operations& operations_;

@@ -1,7 +1,8 @@
-#include "mds/server/rpc/admin/upgrade_rpc.h"
-
+// The `upgrade` call of tfs: one step towards a feature level.
 #include <algorithm>
 #include <cerrno>
+
+#include "mds/server/rpc/admin/admin_rpc.h"
 
 namespace trainfs::mds {
 namespace {
@@ -28,24 +29,25 @@ void encodeLevelStatus(const FeatureLevels& levels, UpgradeBlockers& blockers,
 
 }  // namespace
 
-kj::Promise<void> runUpgradeStep(std::shared_ptr<Core> core, rpc::Mds::UpgradeParams::Reader params,
+kj::Promise<void> runUpgradeStep(LevelService& levels, uint16_t mdt,
+                                 rpc::Mds::UpgradeParams::Reader params,
                                  rpc::Mds::UpgradeResults::Builder results) {
   const UpgradeRequest request{.level = params.getLevel(),
                                .allowDownOsts = params.getAllowDownOsts()};
   const auto step = params.getStep();
   UpgradeBlockers blockers;
   if (step == rpc::UpgradeStep::CHECK) {
-    blockers = co_await core->cluster.levels.check(request);
+    blockers = co_await levels.check(request);
   } else if (step == rpc::UpgradeStep::RAISE_FLOOR) {
-    blockers = co_await core->cluster.levels.raiseFloor(request);
-  } else if (step == rpc::UpgradeStep::ACTIVATE && core->leader.mdtIndex == 0) {
-    blockers = co_await core->cluster.levels.activate(request.level);
+    blockers = co_await levels.raiseFloor(request);
+  } else if (step == rpc::UpgradeStep::ACTIVATE && mdt == 0) {
+    blockers = co_await levels.activate(request.level);
   } else {
     results.setError(EINVAL);
     co_return;
   }
   results.setError(blockers.empty() ? 0 : EBUSY);
-  encodeLevelStatus(core->cluster.levels.stored(), blockers, results.initStatus());
+  encodeLevelStatus(levels.stored(), blockers, results.initStatus());
 }
 
 }  // namespace trainfs::mds

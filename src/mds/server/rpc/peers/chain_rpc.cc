@@ -1,32 +1,22 @@
-#include "mds/server/rpc/peers/chain_rpc.h"
-
+// ChainKeeper (oss.capnp): how the other MDTs get the chain table from MDT0.
 #include <string>
 #include <utility>
 
 #include "mds/replica/net/wire.h"
+#include "mds/server/rpc/leader_rpc.h"
+#include "mds/server/rpc/peers/peer_rpc.h"
 #include "protocol/map_update.h"
 
 namespace trainfs::mds {
 namespace {
 
-class ChainKeeperRpc final : public rpc::ChainKeeper::Server {
+class ChainKeeperRpc final : public LeaderRpc<rpc::ChainKeeper> {
  public:
-  ChainKeeperRpc(LeadershipPtr leader, OstTable& osts) : leader_(std::move(leader)), osts_(osts) {}
+  ChainKeeperRpc(LeadershipPtr leader, OstTable& osts)
+      : LeaderRpc(std::move(leader)), osts_(osts) {}
 
-  kj::Promise<void> follow(FollowContext context) override {
-    leader_->requireServing();
-    return leader_->guard(runFollow(context));
-  }
-  kj::Promise<void> want(WantContext context) override {
-    leader_->requireServing();
-    const auto params = context.getParams();
-    osts_.wantChains(std::string(text(params.getPool())), params.getCopies());
-    return leader_->guard(kj::READY_NOW);
-  }
-
- private:
   // The versions are those of this leader's cluster map.
-  kj::Promise<void> runFollow(FollowContext context) {
+  kj::Promise<void> follow(FollowContext context) override {
     const uint64_t known = context.getParams().getVersion();
     auto rows = osts_.history().chainsSince(known);
     while (known != 0 && rows.empty()) {
@@ -38,7 +28,13 @@ class ChainKeeperRpc final : public rpc::ChainKeeper::Server {
     encodeChains(rows, results.initRows(rows.size()));
   }
 
-  const LeadershipPtr leader_;
+  kj::Promise<void> want(WantContext context) override {
+    const auto params = context.getParams();
+    osts_.wantChains(std::string(text(params.getPool())), params.getCopies());
+    return kj::READY_NOW;
+  }
+
+ private:
   OstTable& osts_;
 };
 

@@ -3,6 +3,7 @@
 #include "mds/cluster/replication/replication_admin.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/admission/peer_rules.h"
+#include "mds/server/rpc/leader_rpc.h"
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/cluster_map.h"
@@ -62,10 +63,10 @@ bool isCurrent(const OstTable& osts, uint32_t index, uint64_t registration) {
 }
 
 // Held by an OSS for one OST; dropped with its connection.
-class OstLeaseRpc final : public rpc::OstLease::Server {
+class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
  public:
   OstLeaseRpc(const std::shared_ptr<Core>& core, uint32_t index, uint64_t registration, Peer peer)
-      : leader_(leaderOf(core)),
+      : LeaderRpc(leaderOf(core)),
         osts_(core->osts),
         cluster_(core->cluster),
         sessions_(core->clients.sessions),
@@ -76,7 +77,6 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
   ~OstLeaseRpc() { osts_.lost(index_, registration_, "its connection was lost"); }
 
   kj::Promise<void> renew(RenewContext context) override {
-    leader_->requireServing();
     if (!osts_.renew(index_, registration_, decodeSpace(context.getParams().getStats())))
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
@@ -92,18 +92,16 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
       encode(mdts, results.initMdts(mdts.size()));
       cluster_.chains.renewed(index_, context.getParams().getStats());
     }
-    return leader_->guard(kj::READY_NOW);
+    return kj::READY_NOW;
   }
   kj::Promise<void> checkSession(CheckSessionContext context) override {
-    leader_->requireServing();
     auto params = context.getParams();
     bool valid = service_.valid({params.getSession()}, params.getEpoch());
     context.getResults().setValid(valid);
     if (valid) encodeKey({params.getSession()}, context.getResults().initKey());
-    return leader_->guard(kj::READY_NOW);
+    return kj::READY_NOW;
   }
   kj::Promise<void> checkSessions(CheckSessionsContext context) override {
-    leader_->requireServing();
     auto sessions = context.getParams().getSessions();
     KJ_REQUIRE(sessions.size() <= rpc::SESSIONS_PER_CALL_MAX, "too many sessions in one request",
                sessions.size());
@@ -116,13 +114,21 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
       for (uint32_t i = 0; i < sessions.size(); ++i)
         if (valid[i]) encodeKey({sessions[i].getSession()}, keys[i]);
     }
-    return leader_->guard(kj::READY_NOW);
+    return kj::READY_NOW;
   }
   kj::Promise<void> watchChains(WatchChainsContext context) override {
     requireChainAccess();
     if (watches_ >= kChainWatchesMax)
-      return KJ_EXCEPTION(OVERLOADED, "too many pending watchChains calls", index_);
-    return leader_->guard(runWatchChains(context));
+      kj::throwFatalException(
+          KJ_EXCEPTION(OVERLOADED, "too many pending watchChains calls", index_));
+    ++watches_;
+    KJ_DEFER(--watches_);
+    auto& updates = cluster_.chains.updates();
+    while (updates.version(index_) == context.getParams().getVersion()) {
+      co_await updates.changed(index_).exclusiveJoin(osts_.changed(index_));
+      requireChainAccess();
+    }
+    updates.encode(index_, context.getResults().initUpdate());
   }
   kj::Promise<void> reportChains(ReportChainsContext context) override {
     requireChainAccess();
@@ -130,11 +136,11 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
     KJ_REQUIRE(reports.size() <= rpc::CHAINS_PER_OST_MAX, "too many reports in one request",
                reports.size());
     cluster_.chains.report(index_, reports);
-    return leader_->guard(kj::READY_NOW);
+    return kj::READY_NOW;
   }
   kj::Promise<void> resignAll(ResignAllContext) override {
     requireChainAccess();
-    return leader_->guard(cluster_.chains.resignAll(index_));
+    return cluster_.chains.resignAll(index_);
   }
 
  private:
@@ -153,18 +159,7 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
       kj::throwFatalException(
           KJ_EXCEPTION(DISCONNECTED, "the OST lease has ended; register again", index_));
   }
-  kj::Promise<void> runWatchChains(WatchChainsContext context) {
-    ++watches_;
-    KJ_DEFER(--watches_);
-    auto& updates = cluster_.chains.updates();
-    while (updates.version(index_) == context.getParams().getVersion()) {
-      co_await updates.changed(index_).exclusiveJoin(osts_.changed(index_));
-      requireChainAccess();
-    }
-    updates.encode(index_, context.getResults().initUpdate());
-  }
 
-  const LeadershipPtr leader_;
   OstTable& osts_;
   ClusterServices& cluster_;
   SessionTable& sessions_;
@@ -175,37 +170,32 @@ class OstLeaseRpc final : public rpc::OstLease::Server {
   uint32_t watches_ = 0;
 };
 
-class OstAdminRpc final : public rpc::OstAdmin::Server {
+class OstAdminRpc final : public LeaderRpc<rpc::OstAdmin> {
  public:
   OstAdminRpc(LeadershipPtr leader, OstTable& osts, ClusterServices& cluster)
-      : leader_(std::move(leader)), osts_(osts), cluster_(cluster) {}
+      : LeaderRpc(std::move(leader)), osts_(osts), cluster_(cluster) {}
 
   kj::Promise<void> declareLost(DeclareLostContext context) override {
-    leader_->requireServing();
     return reply(context, cluster_.lostOsts.declareLost(context.getParams().getIndex()));
   }
   kj::Promise<void> declareFound(DeclareFoundContext context) override {
-    leader_->requireServing();
     // The OSS retries only every 30 s, and `tfs health` would show its last refusal until then.
     if (const auto* ost = osts_.find(context.getParams().getIndex()); ost && ost->lost)
       cluster_.refusedTargets.accepted(ost->record.uuid);
     return reply(context, cluster_.lostOsts.declareFound(context.getParams().getIndex()));
   }
   kj::Promise<void> setMaintenance(SetMaintenanceContext context) override {
-    leader_->requireServing();
     if (leader_->mdtIndex != 0) return reply(context, notMdt0());
     auto params = context.getParams();
     return reply(context,
                  changeMaintenance(osts_, cluster_.config, params.getIndex(), params.getOn()));
   }
   kj::Promise<void> forceChain(ForceChainContext context) override {
-    leader_->requireServing();
     if (leader_->mdtIndex != 0) return reply(context, notMdt0());
     auto params = context.getParams();
     return reply(context, cluster_.chains.force({params.getChain()}, params.getIndex()));
   }
   kj::Promise<void> startScrub(StartScrubContext context) override {
-    leader_->requireServing();
     if (leader_->mdtIndex != 0) return reply(context, notMdt0());
     auto listed = context.getParams().getOsts();
     KJ_REQUIRE(listed.size() <= kSingleOstChains, "too many OSTs in one request", listed.size());
@@ -218,13 +208,7 @@ class OstAdminRpc final : public rpc::OstAdmin::Server {
   static Refusal notMdt0() {
     return {EINVAL, "this server does not serve MDT0000; give the mount source of the file system"};
   }
-  template <typename Context>
-  kj::Promise<void> reply(Context context, kj::Promise<Refusal> outcome) {
-    return leader_->guard(outcome.then(
-        [context](Refusal refusal) mutable { encodeRefusal(refusal, context.getResults()); }));
-  }
 
-  const LeadershipPtr leader_;
   OstTable& osts_;
   ClusterServices& cluster_;
 };
@@ -320,20 +304,18 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
           {ostName(core->leader.fsname, in.getIndex()), host, message, core->leader.timer.now()});
     results.setError(error);
     results.setMessage(message.c_str());
+    return false;
   };
-  if (auto wrong = endpoint->wrongFsname(text(in.getFsname())); !wrong.empty()) {
-    refuse(EINVAL, wrong);
-    co_return false;
-  }
+  if (auto wrong = endpoint->wrongFsname(text(in.getFsname())); !wrong.empty())
+    co_return refuse(EINVAL, wrong);
   if (in.getUuid().size() > kTextBytesMax || in.getHost().size() > kTextBytesMax ||
       in.getNode().size() > kTextBytesMax || in.getRack().size() > kTextBytesMax ||
       in.getPorts().size() > kOstPortsMax || in.getChains().size() > rpc::CHAINS_PER_OST_MAX ||
-      !areValidAddresses(in.getAddresses()) || !params.hasControl()) {
-    refuse(EINVAL,
-           "malformed registration: the control interface is missing or a field has an invalid "
-           "length");
-    co_return false;
-  }
+      !areValidAddresses(in.getAddresses()) || !params.hasControl())
+    co_return refuse(
+        EINVAL,
+        "malformed registration: the control interface is missing or a field has an invalid "
+        "length");
 
   RegisterOstOp op{.index = in.getIndex(),
                    .uuid = std::string(text(in.getUuid())),
@@ -353,22 +335,17 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
   auto admitting = admitTarget(*core, record, params);
   const Refusal admission = co_await admitting;
   if (admission.error == EBUSY) {  // a replacement is in progress
-    results.setError(EBUSY);
-    results.setMessage(admission.message.c_str());
+    encodeRefusal(admission, results);
     co_return false;
   }
-  if (admission.error != 0) {
-    refuse(admission.error, admission.message);
-    co_return false;
-  }
+  if (admission.error != 0) co_return refuse(admission.error, admission.message);
   if (core->osts.servedElsewhere(record)) {
     auto& there = core->osts.find(record.index)->record;
-    refuse(
+    co_return refuse(
         EBUSY,
         fmt::format(
             "{} may still be served at {}:{}; two copies of a target must not run at the same time",
             ostName(core->leader.fsname, record.index), there.host, there.ports[0]));
-    co_return false;
   }
   const ChainService::Arrival arrival(core->cluster.chains, record.index);
   auto preparing = core->cluster.chains.prepare(op);
@@ -378,10 +355,7 @@ kj::Promise<bool> registerOst(std::shared_ptr<Endpoint> endpoint, Peer peer,
   }
   auto outcome = co_await core->mutations.commands.run(std::move(op));
   if (isBarred(*core, record)) outcome.error = ENOTRECOVERABLE;
-  if (outcome.error != 0) {
-    refuse(outcome.error, refusalOf(outcome.error, *core, record));
-    co_return false;
-  }
+  if (outcome.error != 0) co_return refuse(outcome.error, refusalOf(outcome.error, *core, record));
   core->cluster.refusedTargets.accepted(record.uuid);
   core->cluster.lostOsts.registered(record.index);
   record.chainVersion = outcome.value;

@@ -3,57 +3,21 @@
 #include <kj/debug.h>
 
 #include "mds/replica/net/wire.h"
+#include "mds/server/rpc/leader_rpc.h"
 #include "mds/state/model/command_record.h"
 
 namespace trainfs::mds {
 namespace {
 
-class PeerRpc final : public rpc::MdtPeer::Server {
+class PeerRpc final : public LeaderRpc<rpc::MdtPeer> {
  public:
   PeerRpc(LeadershipPtr leader, MdtTable& mdts, Participant& participant)
-      : leader_(std::move(leader)), mdts_(mdts), participant_(participant) {}
+      : LeaderRpc(std::move(leader)), mdts_(mdts), participant_(participant) {}
 
-  kj::Promise<void> seeName(SeeNameContext context) override { return guard(runSeeName(context)); }
-  kj::Promise<void> seeInode(SeeInodeContext context) override {
-    return guard(runSeeInode(context));
-  }
-  kj::Promise<void> seeNames(SeeNamesContext context) override {
-    return guard(runSeeNames(context));
-  }
-  kj::Promise<void> ascend(AscendContext context) override { return guard(runAscend(context)); }
-  kj::Promise<void> path(PathContext context) override { return guard(runPath(context)); }
-  kj::Promise<void> unknownOf(UnknownOfContext context) override {
-    return guard(runUnknownOf(context));
-  }
-  kj::Promise<void> newInode(NewInodeContext context) override {
-    return guard(runNewInode(context));
-  }
-  kj::Promise<void> prepare(PrepareContext context) override { return guard(runPrepare(context)); }
-  kj::Promise<void> settle(SettleContext context) override { return guard(runSettle(context)); }
-  kj::Promise<void> fate(FateContext context) override { return guard(runFate(context)); }
-  kj::Promise<void> limitedQuotas(LimitedQuotasContext context) override {
-    return guard(runLimitedQuotas(context));
-  }
-
-  kj::Promise<void> introduce(IntroduceContext context) override {
-    leader_->requireServing();
+  kj::Promise<void> seeName(SeeNameContext context) override {
     auto params = context.getParams();
-    const auto identity = decodeFileSystemId(params.getIdentity());
-    context.getResults().setRefusal(mdts_.admit(params.getMdt(), identity, "another server"));
-    return kj::READY_NOW;
-  }
-
- private:
-  kj::Promise<void> guard(kj::Promise<void> call) { return leader_->guard(kj::mv(call)); }
-  Participant& participant() {
-    leader_->requireServing();
-    return participant_;
-  }
-
-  kj::Promise<void> runSeeName(SeeNameContext context) {
-    auto params = context.getParams();
-    auto seen = co_await participant().seeName({params.getDirectory()},
-                                               std::string(text(params.getName())));
+    auto seen =
+        co_await participant_.seeName({params.getDirectory()}, std::string(text(params.getName())));
     auto results = context.getResults();
     results.setError(seen.errnoOrZero());
     if (!seen) co_return;
@@ -63,8 +27,8 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     if (seen->entry) results.setEntry(bytes(encodeEntry(*seen->entry)));
   }
 
-  kj::Promise<void> runSeeInode(SeeInodeContext context) {
-    auto seen = co_await participant().seeInode({context.getParams().getInode()});
+  kj::Promise<void> seeInode(SeeInodeContext context) override {
+    auto seen = co_await participant_.seeInode({context.getParams().getInode()});
     auto results = context.getResults();
     results.setError(seen.errnoOrZero());
     if (!seen) co_return;
@@ -77,10 +41,10 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     }
   }
 
-  kj::Promise<void> runSeeNames(SeeNamesContext context) {
+  kj::Promise<void> seeNames(SeeNamesContext context) override {
     auto params = context.getParams();
-    auto names = co_await participant().seeNames({params.getDirectory()}, params.getFirst(),
-                                                 params.getEnd());
+    auto names =
+        co_await participant_.seeNames({params.getDirectory()}, params.getFirst(), params.getEnd());
     auto results = context.getResults();
     results.setError(names.errnoOrZero());
     if (!names) co_return;
@@ -93,9 +57,9 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     }
   }
 
-  kj::Promise<void> runAscend(AscendContext context) {
+  kj::Promise<void> ascend(AscendContext context) override {
     auto params = context.getParams();
-    auto ascent = co_await participant().ascend({params.getDirectory()}, {params.getWanted()});
+    auto ascent = co_await participant_.ascend({params.getDirectory()}, {params.getWanted()});
     auto results = context.getResults();
     results.setError(ascent.errnoOrZero());
     if (!ascent) co_return;
@@ -103,10 +67,10 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     results.setAbove(ascent->above.value);
   }
 
-  kj::Promise<void> runPath(PathContext context) {
+  kj::Promise<void> path(PathContext context) override {
     auto params = context.getParams();
     NamePlace at{{params.getDirectory()}, EntryPlace::fromCookie(params.getPlace())};
-    auto way = co_await participant().path(at, {params.getRoot()});
+    auto way = co_await participant_.path(at, {params.getRoot()});
     auto results = context.getResults();
     results.setError(way.errnoOrZero());
     if (!way) co_return;
@@ -114,46 +78,53 @@ class PeerRpc final : public rpc::MdtPeer::Server {
     results.setPath(way->path.c_str());
   }
 
-  kj::Promise<void> runUnknownOf(UnknownOfContext context) {
-    auto unknown = co_await participant().unknownOf(decode(context.getParams().getNames()));
+  kj::Promise<void> unknownOf(UnknownOfContext context) override {
+    auto unknown = co_await participant_.unknownOf(decode(context.getParams().getNames()));
     encode(unknown, context.getResults().initUnknown(unknown.size()));
   }
 
-  kj::Promise<void> runNewInode(NewInodeContext context) {
-    auto inode = co_await participant().newInode();
+  kj::Promise<void> newInode(NewInodeContext context) override {
+    auto inode = co_await participant_.newInode();
     context.getResults().setInode(inode.value);
   }
 
-  kj::Promise<void> runPrepare(PrepareContext context) {
+  kj::Promise<void> prepare(PrepareContext context) override {
     auto params = context.getParams();
     auto command = decodeCommand(text(params.getParts()));
     auto* promise = std::get_if<PrepareOp>(&command.op);
     KJ_REQUIRE(promise != nullptr && promise->transaction == params.getTransaction(),
                "the command is not the prepare command of this transaction");
     auto transaction = promise->transaction;
-    auto made = co_await participant().prepare(transaction, std::move(promise->parts));
+    auto made = co_await participant_.prepare(transaction, std::move(promise->parts));
     context.getResults().setError(made.errnoOrZero());
   }
 
-  kj::Promise<void> runSettle(SettleContext context) {
+  kj::Promise<void> settle(SettleContext context) override {
     auto params = context.getParams();
-    co_await participant().settle(params.getTransaction(), params.getDecided());
+    co_await participant_.settle(params.getTransaction(), params.getDecided());
   }
 
-  kj::Promise<void> runFate(FateContext context) {
+  kj::Promise<void> fate(FateContext context) override {
     auto params = context.getParams();
-    auto fate = co_await participant().fate(params.getTransaction(), params.getMdt());
+    auto fate = co_await participant_.fate(params.getTransaction(), params.getMdt());
     context.getResults().setFate(static_cast<rpc::Fate>(fate));
   }
 
-  kj::Promise<void> runLimitedQuotas(LimitedQuotasContext context) {
+  kj::Promise<void> limitedQuotas(LimitedQuotasContext context) override {
     auto params = context.getParams();
     auto kind = decode(static_cast<rpc::QuotaKind>(params.getKind()));
-    auto quotas = co_await participant().limitedQuotas({kind, params.getId()});
+    auto quotas = co_await participant_.limitedQuotas({kind, params.getId()});
     encode(quotas, context.getResults().initQuotas(quotas.size()));
   }
 
-  const LeadershipPtr leader_;
+  kj::Promise<void> introduce(IntroduceContext context) override {
+    auto params = context.getParams();
+    const auto identity = decodeFileSystemId(params.getIdentity());
+    context.getResults().setRefusal(mdts_.admit(params.getMdt(), identity, "another server"));
+    return kj::READY_NOW;
+  }
+
+ private:
   MdtTable& mdts_;
   Participant& participant_;
 };

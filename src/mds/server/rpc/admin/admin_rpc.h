@@ -1,0 +1,33 @@
+// What an MDT's leader gives to tools and to trainfs-manager: see cluster_config.capnp,
+// drain.capnp, keys.capnp, manager.capnp and tiers.capnp. Used only by the MDS event loop.
+#pragma once
+
+#include <capnp/capability.h>
+
+#include "cluster_config.capnp.h"
+#include "mds.capnp.h"
+#include "mds/server/admission/peer.h"
+#include "mds/server/service/core.h"
+
+namespace trainfs::mds {
+
+class DrainService;
+class ManagerService;
+
+// The other MDTs use it too, to follow the configuration.
+rpc::ConfigKeeper::Client makeConfigRpc(LeadershipPtr leader, OstTable& osts,
+                                        ConfigService& config);
+capnp::Capability::Client makeDrainService(LeadershipPtr leader, DrainService& drain);
+capnp::Capability::Client makeKeyService(LeadershipPtr leader, KeyService& keys, Choices& choices);
+capnp::Capability::Client makeManagerService(LeadershipPtr leader, ManagerService& manager,
+                                             OstTable& osts);
+capnp::Capability::Client makeTierService(LeadershipPtr leader, TierService& tiers, OstTable& osts,
+                                          Operations& operations);
+
+void encodeClusterStatus(Core& core, const Peer& peer, rpc::ClusterStatus::Builder out);
+// `mdt` is the index of this MDT.
+kj::Promise<void> runUpgradeStep(LevelService& levels, uint16_t mdt,
+                                 rpc::Mds::UpgradeParams::Reader params,
+                                 rpc::Mds::UpgradeResults::Builder results);
+
+}  // namespace trainfs::mds
