@@ -311,18 +311,14 @@ void LeaseService::publish() {
 kj::Promise<bool> LeaseService::haveTell(InodeId file, Writers writers) {
   for (auto& writer : writers) {
     if (telling_[file].contains(writer->id)) continue;
-    KJ_IF_MAYBE (callback, writer->callback) {
-      auto request = callback->tellWritesRequest();
-      request.setInode(file.value);
-      try {
-        co_await timer_.timeoutAfter(kWriterPatience, request.send().ignoreResult());
-      } catch (const kj::Exception&) {
-        co_return false;
-      }
-      telling_[file].insert(writer->id);
-    } else {
+    auto request = KJ_UNWRAP_OR(writer->callback, co_return false).tellWritesRequest();
+    request.setInode(file.value);
+    try {
+      co_await timer_.timeoutAfter(kWriterPatience, request.send().ignoreResult());
+    } catch (const kj::Exception&) {
       co_return false;
     }
+    telling_[file].insert(writer->id);
   }
   co_return true;
 }

@@ -27,7 +27,7 @@ namespace trainfs::mds {
 
 class LeaseService {
  public:
-  using Evict = std::function<void(std::shared_ptr<Session>, const char* why)>;
+  using Evict = DirectoryHolds::Evict;
 
   // `tasks` is outlived by all parts.
   LeaseService(SessionTable& sessions, OstTable& osts, kj::Timer& timer,
@@ -114,13 +114,8 @@ class LeaseService {
   // Hold the result while a size report of the session is in the log. A client reports before it
   // answers a recall, so the time that a stalled log takes does not count against it.
   std::shared_ptr<void> noteReportInLog(const Session& session);
-  // The session existed before this server led. It may cache anything until it reclaims.
-  void awaitReclaim(SessionId session) { table_.awaitReclaim(session); }
-  // At its first resumption. False: its whole cache will be recalled.
-  bool reclaim(SessionId session, const Reclaim& held) { return table_.reclaim(session, held); }
   // It has a new connection, on which unanswered recalls are sent again.
   void attached(const Session& session);
-  size_t delegations(SessionId session) const { return table_.delegations(session); }
   void drop(SessionId session);  // it has ended
   LeaseTable& table() { return table_; }
   DirectoryHolds& holds() { return holds_; }

@@ -2,6 +2,8 @@
 
 #include <kj/debug.h>
 
+#include <optional>
+
 #include "mds/replica/net/wire.h"
 #include "mds/replica/raft/replica_connection.h"
 #include "mds/state/model/command_record.h"
@@ -171,20 +173,15 @@ class MdtLinks::Link final : public PeerMdt {
         KJ_EXCEPTION(OVERLOADED, "cannot reach another MDT", mdt_, reasons.c_str()));
   }
 
-  template <typename Results>
-  kj::Promise<capnp::Response<Results>> ask(std::shared_ptr<Peer> peer,
-                                            capnp::RemotePromise<Results> answer) {
-    return ask(std::move(peer), kj::mv(answer), links_.answerMax_);
-  }
-
   // After any failure the next question makes a new connection.
   template <typename Results>
   kj::Promise<capnp::Response<Results>> ask(std::shared_ptr<Peer> peer,
                                             capnp::RemotePromise<Results> answer,
-                                            kj::Duration answerMax) {
+                                            std::optional<kj::Duration> answerMax = {}) {
     try {
       kj::Promise<capnp::Response<Results>> response = kj::mv(answer);
-      co_return co_await timer().timeoutAfter(answerMax, kj::mv(response));
+      co_return co_await timer().timeoutAfter(answerMax.value_or(links_.answerMax_),
+                                              kj::mv(response));
     } catch (const kj::Exception&) {
       if (peer_ == peer) peer_ = nullptr;
       throw;

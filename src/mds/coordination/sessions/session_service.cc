@@ -61,7 +61,7 @@ SessionService::SessionService(const Parts& parts)
       session->lastRenewal -= parts_.options.clientTerm;
       parts_.tasks.add(lapse(session));
     }
-    parts_.leases.awaitReclaim(record.id);
+    parts_.leases.table().awaitReclaim(record.id);
     spdlog::info("session {} ({}) may resume", record.id.value, record.clientName);
   }
 }
@@ -189,7 +189,8 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
   }
   auto& leases = parts_.leases;
   if (!session->known) lastReclaim_ = leases.clock().now();
-  if (!session->known && !(resumption.reclaim && leases.reclaim(session->id, *resumption.reclaim)))
+  if (!session->known &&
+      !(resumption.reclaim && leases.table().reclaim(session->id, *resumption.reclaim)))
     spdlog::info("{} reclaimed no leases; its whole cache will be recalled", describe(*session));
   auto attachment = attach(*session, kj::mv(callback), std::move(resumption.origin));
   addMade(resumption, *parts_.store.snapshot(), opens);
@@ -197,7 +198,7 @@ kj::Promise<OpenedSession> SessionService::resume(Resumption resumption,
   co_await reconcile(session);
   if (!co_await renew(session)) co_return refuse(ESTALE, "the session has ended: it was evicted");
   spdlog::info("{} resumed with {} open files and {} delegations", describe(*session),
-               session->opens.size(), leases.delegations(session->id));
+               session->opens.size(), leases.table().delegations(session->id));
   co_return OpenedSession{.session = session, .attachment = attachment};
 }
 
@@ -405,9 +406,7 @@ void SessionService::subscribeToMap(const OpenedSession& opened,
                                     rpc::SessionRequest::Reader request,
                                     rpc::SessionOpened::Builder reply, MapPublisher::Pin& pin) {
   auto& session = *opened.session;
-  if (session.attachment != opened.attachment)
-    kj::throwFatalException(
-        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
+  session.requireAttachment(opened.attachment);
   maps_.subscribe(session.id, request, reply, pin);
   if (session.ending) maps_.unsubscribe(session.id);
 }

@@ -64,13 +64,9 @@ kj::Promise<std::optional<FileTruth>> Glimpse::askWriters(
       kj::heapArrayBuilder<kj::Promise<capnp::Response<rpc::ClientCallback::WrittenResults>>>(
           writers.size());
   for (auto& writer : writers) {
-    KJ_IF_MAYBE (callback, writer->callback) {
-      auto request = callback->writtenRequest();
-      request.setInode(inode.value);
-      answers.add(timer_.timeoutAfter(kWriterPatience, request.send()));
-    } else {
-      co_return std::nullopt;
-    }
+    auto request = KJ_UNWRAP_OR(writer->callback, co_return std::nullopt).writtenRequest();
+    request.setInode(inode.value);
+    answers.add(timer_.timeoutAfter(kWriterPatience, request.send()));
   }
   FileTruth truth{.byWriters = true};
   striping::MergedWrites writes;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "mds/cluster/map/ost_figures.h"
+#include "mds/cluster/replication/chain_service.h"
 #include "process/host_counters.h"
 #include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
@@ -51,17 +52,14 @@ void logRejectedClock(LeaderClock::Duration ahead, bool hasVotes) {
 
 std::vector<uint32_t> chooseClockVoters(const std::map<uint32_t, Ost>& osts,
                                         const std::string& ownNode) {
-  const auto nodeOf = [](const Ost& ost) -> const std::string& {
-    return ost.record.node.empty() ? ost.record.host : ost.record.node;
-  };
   const auto isElsewhere = [&](const auto& each) {
-    return !each.second.lost && nodeOf(each.second) != ownNode;
+    return !each.second.lost && nodeOf(each.second.record) != ownNode;
   };
   std::set<std::string> nodes;
   if (std::ranges::any_of(osts, isElsewhere)) nodes.insert(ownNode);
   std::vector<uint32_t> voters;
   for (const auto& [index, ost] : osts) {
-    if (ost.active && nodes.insert(nodeOf(ost)).second) voters.push_back(index);
+    if (ost.active && nodes.insert(nodeOf(ost.record)).second) voters.push_back(index);
     if (voters.size() == kClockVotersMax) break;
   }
   return voters;

@@ -133,12 +133,6 @@ void limitAccessTimes(AccessedOp& op, Time now) {
     if (file.time.seconds > now.seconds + kAheadSecondsMax) file.time = now;
 }
 
-void requireAttachment(const Session& session, uint64_t attachment) {
-  if (session.attachment != attachment)
-    kj::throwFatalException(
-        KJ_EXCEPTION(DISCONNECTED, "the session has switched to a newer connection"));
-}
-
 }  // namespace
 
 kj::Promise<void> Operations::execute(std::shared_ptr<Session> session, ChangeRequest request,
@@ -236,7 +230,7 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
     co_return;
   }
   // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
-  requireAttachment(*session, request.attachment);
+  session->requireAttachment(request.attachment);
   if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
     reply.error = good.error().code();
   Submitted submitted;

@@ -145,10 +145,7 @@ class Operations {
                                                HoldRequest request);
   kj::Promise<BatchReply> executeBatch(std::shared_ptr<Session> session, BatchRequest request);
 
-  Result<std::string> readlink(InodeId inode);
-  Result<std::string> read(InodeId inode);
   Result<std::string> getxattr(InodeId inode, std::string_view name);
-  Result<std::vector<std::string>> listxattr(InodeId inode);
   kj::Promise<Result<NamesPage>> names(InodeId inode, InodeId root, NameCursor after);
 
   // Counts the finished mutations that may have moved a directory or changed who can search it.

@@ -176,21 +176,9 @@ kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> sessio
   co_return page;
 }
 
-Result<std::string> Operations::readlink(InodeId inode) {
-  return mds::readlink(*parts_.store.snapshot(), inode);
-}
-
-Result<std::string> Operations::read(InodeId inode) {
-  return mds::read(*parts_.store.snapshot(), inode);
-}
-
 Result<std::string> Operations::getxattr(InodeId inode, std::string_view name) {
   if (name == tiering::kHeatXattr) return parts_.tiers.describeHeat(inode);
   return mds::getxattr(*parts_.store.snapshot(), inode, name);
-}
-
-Result<std::vector<std::string>> Operations::listxattr(InodeId inode) {
-  return mds::listxattr(*parts_.store.snapshot(), inode);
 }
 
 kj::Promise<Result<NamesPage>> Operations::names(InodeId inode, InodeId root, NameCursor after) {
