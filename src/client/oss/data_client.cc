@@ -162,7 +162,7 @@ class RoutedDataClient final : public DataClient {
    public:
     Plan(RequestRouter& router, BulkOp op)
         : router_(router),
-          operation_(std::make_unique<Operation>()),
+          operation_(std::make_unique<DataOperation>()),
           planner_(
               router.pool(),
               [&router](uint16_t mdt, ChainId chain) { return router.portCount(mdt, chain); },
@@ -172,7 +172,7 @@ class RoutedDataClient final : public DataClient {
       operation_->changeDone = std::move(done);
       operation_->verifiers.resize(pieces);
     }
-    Operation& operation() { return *operation_; }
+    DataOperation& operation() { return *operation_; }
 
     // `memoryBytes` of memory for the extent: anything but its length is a bug of the caller.
     void add(const ObjectExtent& extent, Slice slice, uint64_t memoryBytes) {
@@ -222,7 +222,7 @@ class RoutedDataClient final : public DataClient {
 
    private:
     RequestRouter& router_;
-    std::unique_ptr<Operation> operation_;
+    std::unique_ptr<DataOperation> operation_;
     FramePlanner planner_;
     uint32_t pieces_ = 0;
     uint64_t checksumBytes_ = 0;

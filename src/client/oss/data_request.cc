@@ -24,7 +24,7 @@ bool hasRoomForChecksums(const Request& frame, const Slice& added) {
 
 }  // namespace
 
-void Operation::noteVerifier(uint32_t piece, uint64_t verifier) {
+void DataOperation::noteVerifier(uint32_t piece, uint64_t verifier) {
   if (verifier == 0) return;
   std::atomic_ref place(verifiers[piece]);
   uint64_t before = 0;
@@ -32,7 +32,7 @@ void Operation::noteVerifier(uint32_t piece, uint64_t verifier) {
     place.store(kVerifiersDiffer);
 }
 
-void Operation::complete() {
+void DataOperation::complete() {
   int code = error.load(std::memory_order_acquire);
   if (statDone) {
     statDone(code == 0 ? Result<std::vector<ObjectFigures>>(std::move(figures)) : Errno(code));
@@ -115,7 +115,7 @@ void RequestPool::give(Request* request) {
   }
 }
 
-FramePlanner::FramePlanner(RequestPool& pool, PortCount portCount, Operation* operation, BulkOp op,
+FramePlanner::FramePlanner(RequestPool& pool, PortCount portCount, DataOperation* operation, BulkOp op,
                            uint32_t frameBytes)
     : pool_(pool),
       portCount_(std::move(portCount)),

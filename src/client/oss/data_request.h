@@ -1,4 +1,4 @@
-// What a DataClient has under way: an Operation is one call of a caller, cut into Requests of one
+// What a DataClient has under way: a DataOperation is one call of a caller, cut into Requests of one
 // frame each. A Request is in exactly one place at a time: a channel's list, a worker's parked
 // ones, or the pool. Whoever holds it there owns it; nothing here locks except the pool.
 #pragma once
@@ -20,7 +20,7 @@ class ChainRoute;
 class OstHealth;
 struct ChannelState;
 
-using Instant = std::chrono::steady_clock::time_point;
+using TimePoint = std::chrono::steady_clock::time_point;
 
 // Payload of one frame: big requests are cut so that disk, wire and sums of neighbours overlap.
 inline constexpr uint32_t kFrameBytes = kMiB;
@@ -33,7 +33,7 @@ inline constexpr uint32_t kChecksumFrameBytes = kBulkSumsMax * kBlockBytes;
 inline constexpr uint32_t kExtentsPerOperation = 65536;
 inline constexpr uint32_t kPooledRequests = 1024;
 
-struct Operation {
+struct DataOperation {
   // Exactly one of the five is set.
   DataClient::Completion done;  // of a read
   DataClient::ChangeCompletion changeDone;
@@ -75,7 +75,7 @@ struct Slice {
 // The routing state of a request of a replicated chain; see ReplicaTable.
 struct ReplicaState {
   ChainRoute* route = nullptr;  // null: a single copy, or the chain's row is not known yet
-  Instant routedAt;
+  TimePoint routedAt;
   uint32_t epoch = 0;    // in which it was last sent to Request::ost; 0: not sent there
   bool isProbe = false;  // a change that may be sent although its chain is paused
 
@@ -96,7 +96,7 @@ enum class GrantStep : uint8_t { kUnchecked, kDenied, kFetching, kFetched };
 struct Request {
   Request* next = nullptr;
   Request* previous = nullptr;
-  Operation* operation = nullptr;
+  DataOperation* operation = nullptr;
   ChannelState* channel = nullptr;  // while one has it
   BulkOp op = BulkOp::kRead;
   uint16_t mdt = 0;  // that has the file: it is sent in the session with that one
@@ -112,7 +112,7 @@ struct Request {
   bool sent = false;      // a server may have it: still carry it out, or use its memory
   GrantStep grant = GrantStep::kUnchecked;
   int grantError = 0;  // with kFetched: why the MDS gave none
-  Instant started, sentAt, answeredAt;  // sent for the last time
+  TimePoint started, sentAt, answeredAt;  // sent for the last time
   ServerTimes there;                    // as the answer tells
   std::vector<Slice> slices;
   std::vector<uint64_t> sums;  // of a write
@@ -178,7 +178,7 @@ class FramePlanner {
  public:
   // How many data ports the OST of a chain has, by the map of that MDT; 0 when it is not in there.
   using PortCount = std::function<uint32_t(uint16_t mdt, ChainId)>;
-  FramePlanner(RequestPool& pool, PortCount portCount, Operation* operation, BulkOp op,
+  FramePlanner(RequestPool& pool, PortCount portCount, DataOperation* operation, BulkOp op,
                uint32_t frameBytes = kFrameBytes);  // whole blocks, and no more than that
   ~FramePlanner();
 
@@ -191,7 +191,7 @@ class FramePlanner {
   Request* frameFor(ChainId chain, const Slice& slice);
   RequestPool& pool_;
   PortCount portCount_;
-  Operation* operation_;
+  DataOperation* operation_;
   BulkOp op_;
   uint32_t frameBytes_;
   RequestList frames_;

@@ -56,7 +56,7 @@ void DataWorker::park(Request* request, milliseconds delay) {
   put([&](Inbox& inbox) { inbox.parked.emplace_back(request, delay); });
 }
 
-void DataWorker::complete(Operation* operation) {
+void DataWorker::complete(DataOperation* operation) {
   put([&](Inbox& inbox) { inbox.operations.push_back(operation); });
 }
 
@@ -72,7 +72,7 @@ void DataWorker::reviewAll() {
   put([](Inbox& inbox) { inbox.review = true; });
 }
 
-void DataWorker::wakeAt(OssConnection& connection, Instant when) {
+void DataWorker::wakeAt(OssConnection& connection, TimePoint when) {
   timers_.emplace(when, connection.weak_from_this());
 }
 
@@ -140,7 +140,7 @@ bool DataWorker::handleInbox() {
     std::swap(inbox, inbox_);
   }
   auto now = steady_clock::now();
-  for (Operation* operation : inbox.operations) conclude(operation);
+  for (DataOperation* operation : inbox.operations) conclude(operation);
   for (auto& [request, delay] : inbox.parked) {
     // It may have become unwanted on its way here, after the last withdrawal.
     if (request->canBeLeftOut())
@@ -177,7 +177,7 @@ void DataWorker::attendNow(const ConnectionPtr& connection) {
   if (connection->dormant()) connections_.erase(connection);
 }
 
-void DataWorker::routeParked(bool all, Instant now) {
+void DataWorker::routeParked(bool all, TimePoint now) {
   while (!parked_.empty() && (all || parked_.begin()->first <= now)) {
     Request* request = parked_.begin()->second;
     parked_.erase(parked_.begin());
@@ -200,7 +200,7 @@ void DataWorker::runTimers() {
   routeParked(false, now);
   if (now >= nextKeyCheck_) checkKeys(now);
   if (nextExpiry_ && *nextExpiry_ <= now) {
-    expire(options_.soft ? now - options_.softTimeout : Instant::min());
+    expire(options_.soft ? now - options_.softTimeout : TimePoint::min());
     if (now < sweepsUntil_)
       nextExpiry_ = now + milliseconds(50);
     else if (options_.soft)
@@ -211,7 +211,7 @@ void DataWorker::runTimers() {
   }
 }
 
-void DataWorker::checkKeys(Instant now) {
+void DataWorker::checkKeys(TimePoint now) {
   nextKeyCheck_ = now + kKeyCheckInterval;
   if (sockets_.empty() || !router_.keys().isInUse()) return;
   for (OssConnection* connection : sockets_) connection->checkKey(now);
@@ -236,7 +236,7 @@ void DataWorker::leaveOutUnwanted() {
     if (connection->mux().load() > 0) connection->leaveOutUnwanted();
 }
 
-void DataWorker::expire(Instant startedBefore) {
+void DataWorker::expire(TimePoint startedBefore) {
   const auto late = [this, startedBefore, lost = router_.lostOsts()](const Request& request) {
     if (request.started < startedBefore && !request.isFence()) return true;
     if (!isReplicated(request.chain)) return lost.contains({request.mdt, request.chain.value});
@@ -252,8 +252,8 @@ milliseconds DataWorker::untilNextTimer() const {
     std::lock_guard lock(mutex_);
     if (!inbox_.empty()) return milliseconds(0);  // put in by the timers, on this thread
   }
-  std::optional<Instant> next = nextExpiry_;
-  auto consider = [&next](Instant when) { next = next ? std::min(*next, when) : when; };
+  std::optional<TimePoint> next = nextExpiry_;
+  auto consider = [&next](TimePoint when) { next = next ? std::min(*next, when) : when; };
   if (!timers_.empty()) consider(timers_.begin()->first);
   if (!parked_.empty()) consider(parked_.begin()->first);
   if (options_.keyring && !sockets_.empty()) consider(nextKeyCheck_);
@@ -296,14 +296,14 @@ void DataWorker::count(const Request& request, int error) {
 }
 
 void DataWorker::finish(Request* request, int error) {
-  Operation* operation = request->operation;
+  DataOperation* operation = request->operation;
   router_.pool().give(request);
   int none = 0;
   if (error != 0) operation->error.compare_exchange_strong(none, error, std::memory_order_acq_rel);
   if (operation->requestsLeft.fetch_sub(1, std::memory_order_acq_rel) == 1) conclude(operation);
 }
 
-void DataWorker::conclude(Operation* operation) {
+void DataWorker::conclude(DataOperation* operation) {
   if (operation->changeDone) router_.changeDone();  // before its caller can ask isSettled()
   operation->complete();
   router_.operationDone();
@@ -317,7 +317,7 @@ bool DataWorker::failLeftovers() {
     if (inbox_.empty()) return false;
     std::swap(inbox, inbox_);
   }
-  for (Operation* operation : inbox.operations) conclude(operation);
+  for (DataOperation* operation : inbox.operations) conclude(operation);
   for (auto& [request, delay] : inbox.parked) finish(request, ESHUTDOWN);
   for (const ConnectionPtr& connection : inbox.connections) connection->mux().failAll();
   return true;

@@ -49,7 +49,7 @@ class DataWorker {
   // Routes the request again after the delay.
   void park(Request* request, std::chrono::milliseconds delay);
   // Completes an operation that has no requests.
-  void complete(Operation* operation);
+  void complete(DataOperation* operation);
   // Routes what is parked now: there is a newer map or session.
   void unpark();
   // Reviews the channels of all connections in use: there is a new session.
@@ -63,7 +63,7 @@ class DataWorker {
   // ---- the worker's own thread ----
   Ring& ring() { return *ring_; }
   // Has the connection's timerExpired() called at that time.
-  void wakeAt(OssConnection& connection, Instant when);
+  void wakeAt(OssConnection& connection, TimePoint when);
   std::chrono::milliseconds idleTimeout() const { return options_.idleTimeout; }
   // Asks for one of this worker's sockets. If all are taken, it closes an unused one and returns
   // false: ask again later.
@@ -82,7 +82,7 @@ class DataWorker {
   struct Inbox {
     std::vector<ConnectionPtr> connections;
     std::vector<std::pair<Request*, std::chrono::milliseconds>> parked;
-    std::vector<Operation*> operations;
+    std::vector<DataOperation*> operations;
     bool unpark = false, withdraw = false, review = false;
     bool empty() const {
       return connections.empty() && parked.empty() && operations.empty() && !unpark && !withdraw &&
@@ -92,14 +92,14 @@ class DataWorker {
   template <typename Put>
   void put(Put put);
   void run(std::promise<void>& started);
-  void conclude(Operation* operation);
+  void conclude(DataOperation* operation);
   bool handleInbox();
   void attendNow(const ConnectionPtr& connection);
   void runTimers();
-  void checkKeys(Instant now);
-  void routeParked(bool all, Instant now);
+  void checkKeys(TimePoint now);
+  void routeParked(bool all, TimePoint now);
   void leaveOutUnwanted();
-  void expire(Instant now);
+  void expire(TimePoint now);
   // Those of the parked that are concerned end with that error.
   template <typename Concerned>
   void failParked(Concerned concerned, int error);
@@ -121,11 +121,11 @@ class DataWorker {
   std::list<OssConnection*> sockets_;              // in the order in which to try closing them
   std::unordered_map<OssConnection*, std::list<OssConnection*>::iterator> socketOf_;
   bool reportedLimit_ = false;
-  std::multimap<Instant, std::weak_ptr<OssConnection>> timers_;
-  std::multimap<Instant, Request*> parked_;
-  std::optional<Instant> nextExpiry_;  // on `soft` mounts, and after a map with a lost OST
-  Instant sweepsUntil_;
-  Instant nextKeyCheck_;  // counts only while there are sockets and a keyring
+  std::multimap<TimePoint, std::weak_ptr<OssConnection>> timers_;
+  std::multimap<TimePoint, Request*> parked_;
+  std::optional<TimePoint> nextExpiry_;  // on `soft` mounts, and after a map with a lost OST
+  TimePoint sweepsUntil_;
+  TimePoint nextKeyCheck_;  // counts only while there are sockets and a keyring
 };
 
 }  // namespace trainfs::client

@@ -32,7 +32,7 @@ uint64_t objectHash(const ObjectId& object) {
   return scramble(std::hash<ObjectId>{}(object));
 }
 
-uint64_t hintTime(Instant when) {
+uint64_t hintTime(TimePoint when) {
   return std::chrono::floor<std::chrono::milliseconds>(when.time_since_epoch()).count() &
          kHintTimeMask;
 }
@@ -48,12 +48,12 @@ std::chrono::milliseconds retryDelay(uint32_t refusals) {
   return std::min<std::chrono::milliseconds>(kLeast * (1u << std::min(refusals, 10u)), kMost);
 }
 
-void ChainRoute::pause(uint32_t epoch, Instant now) {
+void ChainRoute::pause(uint32_t epoch, TimePoint now) {
   if (epoch == head().epoch && pausedEpoch_.exchange(epoch) != epoch) probeAt_ = now;
 }
 
-bool ChainRoute::claimProbe(Instant now) {
-  Instant due = probeAt_;
+bool ChainRoute::claimProbe(TimePoint now) {
+  TimePoint due = probeAt_;
   return now >= due && probeAt_.compare_exchange_strong(due, now + kPausedProbeInterval);
 }
 
@@ -173,7 +173,7 @@ ReplicaTable::Members ReplicaTable::readable(uint16_t mdt, const Chain& chain) {
 
 // ---- Choosing a member ----
 
-std::optional<std::chrono::milliseconds> ReplicaTable::choose(Request& request, Instant now) {
+std::optional<std::chrono::milliseconds> ReplicaTable::choose(Request& request, TimePoint now) {
   std::shared_lock lock(mutex_);
   auto found = chains_.find(request.chain.value);
   if (found == chains_.end()) return kRowWait;
@@ -184,7 +184,7 @@ std::optional<std::chrono::milliseconds> ReplicaTable::choose(Request& request, 
 }
 
 std::optional<std::chrono::milliseconds> ReplicaTable::chooseHead(Request& request, Chain& chain,
-                                                                  Instant now) {
+                                                                  TimePoint now) {
   if ((readable(request.mdt, chain) & memberBit(0)) == 0) return kRowWait;
   const uint32_t head = chain.members.front()->index;
   if (request.isChange()) {
@@ -200,7 +200,7 @@ std::optional<std::chrono::milliseconds> ReplicaTable::chooseHead(Request& reque
 }
 
 std::optional<std::chrono::milliseconds> ReplicaTable::chooseReader(Request& request, Chain& chain,
-                                                                    Instant now) {
+                                                                    TimePoint now) {
   ReplicaState& state = request.replica;
   const uint32_t epoch = chain.route.head().epoch;
   if (std::exchange(state.membersEpoch, epoch) != epoch) {
@@ -225,7 +225,7 @@ std::optional<std::chrono::milliseconds> ReplicaTable::chooseReader(Request& req
 }
 
 uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members candidates,
-                           Instant now) const {
+                           TimePoint now) const {
   const Slice& slice = request.slices.front();
   const bool beingWritten = prefersHead(slice.object, now);
   // Placement spreads the heads of a file's stripes evenly. If the stripes have to share OSTs, a
@@ -267,13 +267,13 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
   return chosen;
 }
 
-void ReplicaTable::preferHead(const ObjectId& object, Instant until) {
+void ReplicaTable::preferHead(const ObjectId& object, TimePoint until) {
   const uint64_t hash = objectHash(object);
   headHints_[hash % kHeadHints].store((hash & ~kHintTimeMask) | hintTime(until),
                                       std::memory_order_relaxed);
 }
 
-bool ReplicaTable::prefersHead(const ObjectId& object, Instant now) const {
+bool ReplicaTable::prefersHead(const ObjectId& object, TimePoint now) const {
   const uint64_t hash = objectHash(object);
   const uint64_t hint = headHints_[hash % kHeadHints].load(std::memory_order_relaxed);
   return ((hint ^ hash) & ~kHintTimeMask) == 0 && hintTime(now) < (hint & kHintTimeMask);
@@ -297,7 +297,7 @@ ReplicaTable::Alternative ReplicaTable::alternative(const Request& request) cons
   return others != 0 ? Alternative::kDoubtful : Alternative::kNone;
 }
 
-bool ReplicaTable::leave(Request& request, ReadMove reason, Instant now) {
+bool ReplicaTable::leave(Request& request, ReadMove reason, TimePoint now) {
   ReplicaState& state = request.replica;
   state.tried |= memberBit(state.position);
   if (reason == ReadMove::kError || reason == ReadMove::kChecksum)
@@ -324,7 +324,7 @@ void ReplicaTable::noteLatency(uint32_t ost, std::chrono::nanoseconds latency) {
   if (auto found = osts_.find(ost); found != osts_.end()) found->second.health.noteLatency(latency);
 }
 
-void ReplicaTable::referToHead(Request& request, Instant now) {
+void ReplicaTable::referToHead(Request& request, TimePoint now) {
   ReplicaState& state = request.replica;
   // If the referral comes from the supposed head, the row is stale and any other may be the head.
   state.tried |= state.position == 0 ? memberBit(0) : static_cast<Members>(~memberBit(0));

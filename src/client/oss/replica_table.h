@@ -34,18 +34,18 @@ class ChainRoute {
 
   // While a chain is paused, its changes wait in the client and only a few probe the head. They
   // would otherwise fill the window of a channel that other chains need. A new epoch ends a pause.
-  void pause(uint32_t epoch, Instant now);
+  void pause(uint32_t epoch, TimePoint now);
   bool isPaused() const { return pausedEpoch_.load(std::memory_order_relaxed) == head().epoch; }
   // Returns true if the chain was paused.
   bool resume() { return isPaused() && pausedEpoch_.exchange(0) != 0; }
 
  private:
   friend class ReplicaTable;
-  bool claimProbe(Instant now);
+  bool claimProbe(TimePoint now);
 
   std::atomic<ChainHead> head_{};
   std::atomic<uint32_t> pausedEpoch_{0};
-  std::atomic<Instant> probeAt_{};
+  std::atomic<TimePoint> probeAt_{};
 };
 
 class ReplicaTable {
@@ -57,7 +57,7 @@ class ReplicaTable {
 
   // Sets request.ost and request.replica. If the request cannot be sent now, returns how long it
   // has to wait.
-  std::optional<std::chrono::milliseconds> choose(Request& request, Instant now);
+  std::optional<std::chrono::milliseconds> choose(Request& request, TimePoint now);
 
   // ---- for a read that has a member ----
   enum class Alternative : uint8_t { kNone, kDoubtful, kHealthy };
@@ -65,9 +65,9 @@ class ReplicaTable {
   Alternative alternative(const Request& request) const;
   // The read leaves its member, and other reads avoid that OST for a while. Returns false if every
   // serving member has now failed it with an I/O error or a checksum mismatch.
-  bool leave(Request& request, ReadMove reason, Instant now);
+  bool leave(Request& request, ReadMove reason, TimePoint now);
   // The member has answered kAskHead.
-  void referToHead(Request& request, Instant now);
+  void referToHead(Request& request, TimePoint now);
   // For the late reply to a read that has left.
   void noteLatency(uint32_t ost, std::chrono::nanoseconds latency);
 
@@ -113,12 +113,13 @@ class ReplicaTable {
   void measureDistances();
   static bool isLost(uint16_t mdt, const Chain& chain);
   static Members readable(uint16_t mdt, const Chain& chain);
-  std::optional<std::chrono::milliseconds> chooseHead(Request& request, Chain& chain, Instant now);
+  std::optional<std::chrono::milliseconds> chooseHead(Request& request, Chain& chain,
+                                                      TimePoint now);
   std::optional<std::chrono::milliseconds> chooseReader(Request& request, Chain& chain,
-                                                        Instant now);
-  uint8_t best(const Request& request, const Chain& chain, Members candidates, Instant now) const;
-  void preferHead(const ObjectId& object, Instant until);
-  bool prefersHead(const ObjectId& object, Instant now) const;
+                                                        TimePoint now);
+  uint8_t best(const Request& request, const Chain& chain, Members candidates, TimePoint now) const;
+  void preferHead(const ObjectId& object, TimePoint until);
+  bool prefersHead(const ObjectId& object, TimePoint now) const;
 
   const std::string node_, rack_;
   const uint64_t salt_;  // clients on different nodes choose differently among equal members

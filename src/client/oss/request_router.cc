@@ -99,7 +99,7 @@ std::shared_ptr<OssLinks> RequestRouter::linksOf(const Endpoint& endpoint) {
   return links;
 }
 
-void RequestRouter::probeLinks(const OssAddress& address, Instant now) {
+void RequestRouter::probeLinks(const OssAddress& address, TimePoint now) {
   for (OssLinks::Link link : address.links->takeDueProbes(now)) {
     auto name = fmt::format("probe of the OSS at {}:{}", address.host, address.tcpPort);
     std::make_shared<OssConnection>(anyWorker(link), *this, address, std::move(name), 0, 0)
@@ -160,7 +160,7 @@ void RequestRouter::connectionRefused(const std::string& name, uint32_t limit) {
   if (options_.statistics != nullptr) ++options_.statistics->dataRefused;
   {
     std::lock_guard lock(connectionsMutex_);
-    Instant now = std::chrono::steady_clock::now();
+    TimePoint now = std::chrono::steady_clock::now();
     if (now < nextRefusalReport_) return;
     nextRefusalReport_ = now + kRefusalReportEvery;
   }
@@ -258,7 +258,7 @@ std::set<RequestRouter::EndpointKey> RequestRouter::lostOsts() const {
   return lost_;
 }
 
-void RequestRouter::submit(Operation* operation, RequestList requests) {
+void RequestRouter::submit(DataOperation* operation, RequestList requests) {
   if (operations_.fetch_add(1, std::memory_order_relaxed) >= kOperationsMax) {
     while (Request* request = requests.popFront()) pool_.give(request);
     operations_.fetch_sub(1, std::memory_order_relaxed);
@@ -267,7 +267,7 @@ void RequestRouter::submit(Operation* operation, RequestList requests) {
   if (operation->changeDone) ++changes_;
   // Before the first is sent: the operation may be over, and gone, when the last is on its way.
   operation->requestsLeft.store(requests.size(), std::memory_order_release);
-  Instant now = std::chrono::steady_clock::now();
+  TimePoint now = std::chrono::steady_clock::now();
   uint64_t id = nextRequestId_.fetch_add(requests.size(), std::memory_order_relaxed);
   if (options_.statistics != nullptr) options_.statistics->dataFrames += requests.size();
   while (Request* request = requests.popFront()) {
@@ -281,7 +281,7 @@ void RequestRouter::withdraw() {
   for (auto& worker : workers_) worker->withdraw();
 }
 
-void RequestRouter::completeSoon(Operation* operation, int error) {
+void RequestRouter::completeSoon(DataOperation* operation, int error) {
   operations_.fetch_add(1, std::memory_order_relaxed);
   if (operation->changeDone) ++changes_;
   operation->error.store(error, std::memory_order_release);
@@ -335,7 +335,7 @@ OssChannel* RequestRouter::choose(const Request& request) {
   if (endpoint.ports.size() != request.portCount) return nullptr;
   uint32_t end = first + options_.lanesPerWorker;
   if (endpoint.links) {
-    const Instant now = std::chrono::steady_clock::now();
+    const TimePoint now = std::chrono::steady_clock::now();
     probeLinks(targetOf(endpoint, request.port).address, now);
     if (auto lane = endpoint.links->chooseLane(now)) {
       first = *lane;
@@ -372,7 +372,7 @@ OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) 
 // The OST has another number of ports than when the request was cut, so its objects may belong to
 // several now.
 void RequestRouter::split(Request* request) {
-  Operation* operation = request->operation;
+  DataOperation* operation = request->operation;
   FramePlanner planner(
       pool_, [this](uint16_t mdt, ChainId chain) { return portCount(mdt, chain); }, operation,
       request->op);
@@ -381,7 +381,7 @@ void RequestRouter::split(Request* request) {
   RequestList parts = planner.finish(error);  // cannot fail: at most one for each extent
   operation->requestsLeft.fetch_add(parts.size() - 1, std::memory_order_acq_rel);
   uint64_t id = nextRequestId_.fetch_add(parts.size(), std::memory_order_relaxed);
-  Instant started = request->started;
+  TimePoint started = request->started;
   bool sent = request->sent && !operation->isUnwanted();  // or the new sums may be of other data
   pool_.give(request);
   while (Request* part = parts.popFront()) {
@@ -404,12 +404,12 @@ void RequestRouter::split(Request* request) {
 // It does not count against kOperationsMax, because it must not fail. Its only errors are a lost
 // OST and the end of this client, and no later change can be overtaken in either case.
 void RequestRouter::fence(const std::vector<ObjectRef>& objects, std::function<void()> done) {
-  auto owned = std::make_unique<Operation>();
+  auto owned = std::make_unique<DataOperation>();
   owned->changeDone = [done = std::move(done)](const Result<Verifiers>&) { done(); };
   if (objects.empty()) return completeSoon(owned.release(), 0);
   operations_.fetch_add(1, std::memory_order_relaxed);
   ++changes_;
-  Operation* operation = owned.release();
+  DataOperation* operation = owned.release();
   operation->requestsLeft.store(objects.size() * lanesMax(), std::memory_order_release);
   for (const auto& [object, chain] : objects) {
     for (uint32_t lane = 0; lane < lanesMax(); ++lane) {

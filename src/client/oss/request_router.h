@@ -59,11 +59,11 @@ class RequestRouter {
   // Smaller once an OSS has had several links up, so that one synchronous request uses them all.
   uint32_t frameBytes() const { return frameBytes_.load(std::memory_order_relaxed); }
   // Sends each of an operation's new requests on its way, under numbers of their own.
-  void submit(Operation* operation, RequestList requests);
+  void submit(DataOperation* operation, RequestList requests);
   // See DataClient::fencePredecessor().
   void fence(const std::vector<ObjectRef>& objects, std::function<void()> done);
   // Completes an operation that needs no server, on a worker thread.
-  void completeSoon(Operation* operation, int error);
+  void completeSoon(DataOperation* operation, int error);
 
   // Requests of unwanted operations that were never sent end with EINTR.
   void withdraw();
@@ -88,7 +88,7 @@ class RequestRouter {
   std::shared_ptr<OssConnection> connectionTo(const OssAddress& address, DataWorker& worker,
                                               const ChannelKey& key);
   // Starts the probes that are due for the links of this address, which must have some.
-  void probeLinks(const OssAddress& address, Instant now);
+  void probeLinks(const OssAddress& address, TimePoint now);
   // An OSS has this many links up.
   void noteLinks(size_t count);
   // Has every connection in use look at its channels and its link.
@@ -156,7 +156,7 @@ class RequestRouter {
   std::mutex connectionsMutex_;
   std::map<std::pair<OssAddress, uint32_t>, std::weak_ptr<OssConnection>> shared_;  // and lane
   size_t sweepAt_ = 0;  // size of shared_ at which expired entries are removed
-  Instant nextRefusalReport_;
+  TimePoint nextRefusalReport_;
 
   mutable std::mutex sessionMutex_;
   std::map<uint16_t, Session> sessions_;  // by MDT

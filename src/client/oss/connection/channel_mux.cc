@@ -336,7 +336,7 @@ void ChannelMux::orphanAnswered(ChannelState& channel) {
   --channel.orphans;
   channel.progress.at = std::chrono::steady_clock::now();
   // Without this sample, the timeout would never adapt to an OST that has become slower.
-  if (Instant sentAt = std::exchange(channel.progress.orphanSentAt, {}); sentAt != Instant{})
+  if (TimePoint sentAt = std::exchange(channel.progress.orphanSentAt, {}); sentAt != TimePoint{})
     router_.replicas().noteLatency(channel.key.ost, channel.progress.at - sentAt);
   schedule(channel);
 }
@@ -429,8 +429,9 @@ bool ChannelMux::takeLate(ChannelState& channel, const std::function<bool(const 
   return false;
 }
 
-std::optional<ChannelMux::Taken> ChannelMux::takeMoving(ReplicaWatch& watch, Instant now,
-                                                        Instant lastReply, const Request* reading) {
+std::optional<ChannelMux::Taken> ChannelMux::takeMoving(ReplicaWatch& watch, TimePoint now,
+                                                        TimePoint lastReply,
+                                                        const Request* reading) {
   Taken taken;
   const auto leave = [&](Request& request, bool inFlight, std::optional<ReadMove> reason) {
     mutex_.assertHeld();
@@ -483,7 +484,7 @@ void ChannelMux::failRefused() {
 
 // A read of a replicated chain first gets time to try the other members.
 void ChannelMux::denyQueued(ChannelState& channel) {
-  const Instant triedOthersIfBefore = std::chrono::steady_clock::now() - 4 * kReadTimeoutMost;
+  const TimePoint triedOthersIfBefore = std::chrono::steady_clock::now() - 4 * kReadTimeoutMost;
   RequestList denied;
   MutexLock lock(mutex_);
   takeOut(channel, channel.queue, denied, [=](const Request& request) {

@@ -104,7 +104,7 @@ class ChannelMux {
                 const Request* reading, Taken& taken);
   bool needsWatch() const { return watched_.load(std::memory_order_acquire); }
   // One round of the watch. Returns nothing if no further round is needed.
-  std::optional<Taken> takeMoving(ReplicaWatch& watch, Instant now, Instant lastReply,
+  std::optional<Taken> takeMoving(ReplicaWatch& watch, TimePoint now, TimePoint lastReply,
                                   const Request* reading);
   void fail(RequestList requests, int error);
   // Completes what pump() has found must not be sent.

@@ -35,11 +35,11 @@ class Backoff {
     failed();
   }
   void reset() { *this = {}; }
-  Instant nextAttempt() const { return nextAttempt_; }
+  TimePoint nextAttempt() const { return nextAttempt_; }
 
  private:
   std::chrono::milliseconds delay_ = kLeast;
-  Instant nextAttempt_;
+  TimePoint nextAttempt_;
 };
 
 // After kBusy, a channel reserves a buffer on the OSS for each write, until kWritesToReserve
@@ -97,18 +97,18 @@ struct ChannelState {
   // The rest belongs to the worker's thread.
   struct Retry {
     Backoff backoff;
-    Instant greetBy;
+    TimePoint greetBy;
     std::optional<Session> stale;   // the OSS refused it
     std::optional<Session> denied;  // in all hellos since `deniedSince`
-    Instant deniedSince;
+    TimePoint deniedSince;
     bool complained = false;  // one log line per outage
   } retry = {};
   // For ReplicaWatch.
   struct Progress {
-    Instant at, failedAt;
-    Instant orphanSentAt;  // of the first orphan, if that is a read
+    TimePoint at, failedAt;
+    TimePoint orphanSentAt;  // of the first orphan, if that is a read
     uint64_t oldestRead = 0;
-    Instant oldestSince;
+    TimePoint oldestSince;
     bool overdue = false;  // the last round found a slow read
   } progress = {};
 };

@@ -40,7 +40,7 @@ OssConnection::OssConnection(DataWorker& worker, RequestRouter& router, OssAddre
             .attend = [this] { worker_.attend(*this); },
             .review = [this] { review(); }}),
       rules_(router.replicas(), name_),
-      watch_(router.replicas(), [this](Instant now) { return socket_.receivedAt(now); }) {}
+      watch_(router.replicas(), [this](TimePoint now) { return socket_.receivedAt(now); }) {}
 
 void OssConnection::probe(OssLinks::Link link) {
   link_.makeProbe(link);
@@ -54,13 +54,13 @@ void OssConnection::review() {
 }
 
 // Only the earliest time is kept: the review that it causes asks for the later ones again.
-void OssConnection::wakeAt(Instant when) {
+void OssConnection::wakeAt(TimePoint when) {
   if (wakeAt_ && *wakeAt_ <= when) return;
   wakeAt_ = when;
   worker_.wakeAt(*this, when);
 }
 
-void OssConnection::timerExpired(Instant when) {
+void OssConnection::timerExpired(TimePoint when) {
   if (wakeAt_ != when) return;
   wakeAt_.reset();
   review();
@@ -85,7 +85,7 @@ void OssConnection::attend() {
 // ---- Opening the socket ----
 
 void OssConnection::startConnecting() {
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   if (now < backoff_.nextAttempt()) return wakeAt(backoff_.nextAttempt());
   if (!worker_.claimSocket(*this)) return wakeAt(now + kSocketPoll);
   connectBy_ = now + kGreetingTimeout;
@@ -149,7 +149,7 @@ void OssConnection::checkSocket() {
   // These two also end the receive, which first delivers the server's notice if there is one.
   if (status.error != 0 && status.error != EPIPE && status.error != ECONNRESET)
     return breakOff(std::strerror(status.error));
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   if (replaceSocket(now) || leaveWrongLink(now)) return;
   if (!carriesChannels())
     return now >= connectBy_ ? breakOff("timed out while connecting") : wakeAt(connectBy_);
@@ -166,7 +166,7 @@ bool OssConnection::closeIfUnused() {
   return true;
 }
 
-void OssConnection::checkKey(Instant now) {
+void OssConnection::checkKey(TimePoint now) {
   if (!socket_.isReady() || link_.isProbe()) return;
   if (socket_.security().stream && now - lastUsed_ >= kKeyCheckInterval) mux_.shrinkTlsIfUnused();
   const auto replace = router_.keys().mustReplace(socket_.security());
@@ -176,7 +176,7 @@ void OssConnection::checkKey(Instant now) {
 }
 
 // Stops sending, and closes the socket when the replies are in. Returns true once that has begun.
-bool OssConnection::replaceSocket(Instant now) {
+bool OssConnection::replaceSocket(TimePoint now) {
   const auto replaceAt = socket_.replaceAt();
   if (!replaceAt) return false;
   if (now < *replaceAt) {
@@ -192,7 +192,7 @@ bool OssConnection::replaceSocket(Instant now) {
 
 // Closes the socket if its lane belongs to another link now. The channels stay with the connection,
 // so their hellos on the next socket order what they resend. Returns true if it is closing.
-bool OssConnection::leaveWrongLink(Instant now) {
+bool OssConnection::leaveWrongLink(TimePoint now) {
   if (!address_.links || link_.isProbe()) return false;
   const bool misplaced = link_.isMisplaced();
   const auto [wasDraining, allAnswered] = mux_.setDraining(misplaced);
@@ -237,7 +237,7 @@ void OssConnection::breakOff(const std::string& reason) {
               expected ? "closing" : "reconnecting");
   complained_ = !expected;
   backoff_.failed();
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   for (ChannelState* channel : mux_.channels()) channel->progress.failedAt = now;
   beginClosing();
 }
@@ -292,7 +292,7 @@ void OssConnection::tend(ChannelState& channel) {
   } else if (session != channel.session) {
     abandon(channel, "the client has a new session");
   } else if (phase != kOpen) {
-    const Instant greetBy = channel.retry.greetBy;
+    const TimePoint greetBy = channel.retry.greetBy;
     if (std::chrono::steady_clock::now() < greetBy) return wakeAt(greetBy);
     abandon(channel, "timed out waiting for the handshake");
   } else if (fetchesGrants) {
@@ -305,7 +305,7 @@ void OssConnection::openChannel(ChannelState& channel) {
   if (!session) return;  // setSession causes a review
   ChannelState::Retry& retry = channel.retry;
   if (retry.stale && retry.stale != session) retry.backoff.reset();
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   if (now < retry.backoff.nextAttempt()) return wakeAt(retry.backoff.nextAttempt());
   retry.stale.reset();
   if (socket_.isIdle()) return startConnecting();
@@ -317,7 +317,7 @@ void OssConnection::openChannel(ChannelState& channel) {
 
 void OssConnection::greeted(ChannelState& channel, const BulkHeader& header) {
   using enum BulkStatus;
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   if (header.status != kOk) backoff_.reset();  // the channel has its own
   if (header.status != kDenied) channel.retry.denied.reset();
   if ((header.status == kDenied || header.status == kStaleSession) && socket_.sessionRefused(now))
@@ -346,7 +346,7 @@ void OssConnection::greeted(ChannelState& channel, const BulkHeader& header) {
 
 // The session itself may be valid, so this is not reported as its end.
 void OssConnection::helloDenied(ChannelState& channel) {
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   ChannelState::Retry& retry = channel.retry;
   if (std::exchange(retry.denied, channel.session) != channel.session) retry.deniedSince = now;
   abandon(channel, "the OSS denies this session to the mount's key");
@@ -500,7 +500,7 @@ void OssConnection::measureLink(const Request& request, uint32_t bytes) {
 
 void OssConnection::watchReplicas() {
   if (!mux_.needsWatch() || worker_.stopping()) return;
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   if (!watch_.startRound(now, reading())) return wakeAt(watch_.nextRound());
   auto moving = mux_.takeMoving(watch_, now, lastUsed_, reading());
   if (!moving) return;

@@ -43,7 +43,7 @@ class OssConnection final : public std::enable_shared_from_this<OssConnection>,
   // ---- the worker's thread ----
   // Does whatever is due. Harmless when nothing is.
   void attend();
-  void timerExpired(Instant when);
+  void timerExpired(TimePoint when);
   // Fails the requests that have timed out or whose OST is lost. `late` runs under the mux's mutex.
   void expire(const std::function<bool(const Request&)>& late);
   // Fails the requests that no caller waits for and no server can have.
@@ -51,7 +51,7 @@ class OssConnection final : public std::enable_shared_from_this<OssConnection>,
   // Closes the socket if no request is queued or unanswered.
   bool closeIfUnused();
   // Replaces the socket if a key or the policy has changed.
-  void checkKey(Instant now);
+  void checkKey(TimePoint now);
   // It has no socket and no requests, so the worker need not keep track of it.
   bool dormant() const { return socket_.isIdle() && mux_.load() == 0; }
 
@@ -62,7 +62,7 @@ class OssConnection final : public std::enable_shared_from_this<OssConnection>,
   void writable() override { mux_.unblock(); }
   void operationCancelled() override;
 
-  void wakeAt(Instant when);
+  void wakeAt(TimePoint when);
   bool carriesChannels() const { return socket_.isReady() && !link_.isIdentifying(); }
   const Request* reading() const { return reader_ ? reader_->reading() : nullptr; }
   uint16_t frameVersion() const { return address_.shared ? kBulkVersionShared : kBulkVersion; }
@@ -70,8 +70,8 @@ class OssConnection final : public std::enable_shared_from_this<OssConnection>,
   void startConnecting();
   void identified(const BulkHeader& header);
   void checkSocket();
-  bool replaceSocket(Instant now);
-  bool leaveWrongLink(Instant now);
+  bool replaceSocket(TimePoint now);
+  bool leaveWrongLink(TimePoint now);
   void linkFailed(const std::string& reason);
   void socketFailed(int error);
   void keyProblem(const std::string& problem);
@@ -112,8 +112,8 @@ class OssConnection final : public std::enable_shared_from_this<OssConnection>,
   ReplicaWatch watch_;
 
   Backoff backoff_;
-  Instant connectBy_, lastUsed_;
-  std::optional<Instant> wakeAt_;
+  TimePoint connectBy_, lastUsed_;
+  std::optional<TimePoint> wakeAt_;
   bool probeDue_ = false;
   bool complained_ = false, keyComplained_ = false;  // one log line per outage
 };

@@ -39,7 +39,7 @@ bool stampEpoch(Request& request) {
   return true;
 }
 
-bool ReplicaWatch::startRound(Instant now, const Request* reading) {
+bool ReplicaWatch::startRound(TimePoint now, const Request* reading) {
   if (now < nextRound_) return false;
   // All connections use the same instants, so that one wake-up serves them all.
   nextRound_ = now + kWatchInterval - now.time_since_epoch() % kWatchInterval;
@@ -49,7 +49,7 @@ bool ReplicaWatch::startRound(Instant now, const Request* reading) {
   return true;
 }
 
-bool ReplicaWatch::canRest(Instant lastReply) const {
+bool ReplicaWatch::canRest(TimePoint lastReply) const {
   return now_ >= std::max(lastSeen_, lastReply) + kWatchLinger;
 }
 

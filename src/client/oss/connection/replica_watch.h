@@ -19,12 +19,12 @@ bool stampEpoch(Request& request);
 class ReplicaWatch {
  public:
   // `receivedAt` returns when the connection last received bytes.
-  ReplicaWatch(const ReplicaTable& replicas, std::function<Instant(Instant now)> receivedAt)
+  ReplicaWatch(const ReplicaTable& replicas, std::function<TimePoint(TimePoint now)> receivedAt)
       : replicas_(replicas), fetchReceivedAt_(std::move(receivedAt)) {}
 
   // Returns false if no round is due. `reading`: the request whose payload is arriving, or null.
-  bool startRound(Instant now, const Request* reading);
-  Instant nextRound() const { return nextRound_; }
+  bool startRound(TimePoint now, const Request* reading);
+  TimePoint nextRound() const { return nextRound_; }
   void makeDue() { nextRound_ = {}; }
 
   // Calls `leave` for each request that should move. It may take the request out of the channel.
@@ -32,18 +32,18 @@ class ReplicaWatch {
   using Leave = std::function<void(Request&, bool inFlight, std::optional<ReadMove> reason)>;
   void check(ChannelState& channel, const Leave& leave);
   // After a round: no further one is needed until a new request of a replicated chain arrives.
-  bool canRest(Instant lastReply) const;
+  bool canRest(TimePoint lastReply) const;
 
  private:
   bool isSlow(const Request& request);
 
   const ReplicaTable& replicas_;
-  const std::function<Instant(Instant)> fetchReceivedAt_;
-  Instant nextRound_, lastSeen_;
+  const std::function<TimePoint(TimePoint)> fetchReceivedAt_;
+  TimePoint nextRound_, lastSeen_;
   // Of the present round.
-  Instant now_;
+  TimePoint now_;
   const Request* reading_ = nullptr;
-  std::optional<Instant> receivedAt_;  // fetched on first use
+  std::optional<TimePoint> receivedAt_;  // fetched on first use
 };
 
 }  // namespace trainfs::client

@@ -22,7 +22,7 @@ struct LoneRequest {
     request.slices = {{.object = objectId(0), .lengthBytes = 8, .data = data.data()}};
   }
   // Routes it within a chain of OSTs 0 and 1.
-  void replicate(ReplicaTable& table, Instant now) {
+  void replicate(ReplicaTable& table, TimePoint now) {
     ClusterMap map;
     ChainRow& row = map.chains.emplace_back();
     row.id = request.chain = replicatedChain(2, 1);
@@ -36,13 +36,13 @@ struct LoneRequest {
   }
 
   std::array<std::byte, 8> data{};
-  Operation operation;
+  DataOperation operation;
   ChannelState channel{.key = {}};
   Request request;
 };
 
 TEST_CASE("a connection takes the link of its lane, and drains it for a second at most") {
-  const Instant now = std::chrono::steady_clock::now();
+  const TimePoint now = std::chrono::steady_clock::now();
   const auto links = std::make_shared<OssLinks>(std::vector<std::string>{"a", "b"}, 2, 0);
   LinkChoice choice(links, 1);
   choice.choose(now);
@@ -133,14 +133,14 @@ TEST_CASE("a read returns an error only after every member has failed it") {
 }
 
 TEST_CASE("a slow read leaves in the second round that finds it slow") {
-  const Instant start = std::chrono::steady_clock::now();
+  const TimePoint start = std::chrono::steady_clock::now();
   ReplicaTable table({});
-  ReplicaWatch watch(table, [](Instant) { return Instant{}; });
+  ReplicaWatch watch(table, [](TimePoint) { return TimePoint{}; });
   LoneRequest read(BulkOp::kRead);
   read.replicate(table, start);
   read.channel.phase = ChannelPhase::kOpen;
   read.channel.sent.pushBack(&read.request);
-  const auto reasonAt = [&](Instant now) {
+  const auto reasonAt = [&](TimePoint now) {
     std::optional<ReadMove> found;
     REQUIRE(watch.startRound(now, nullptr));
     watch.check(read.channel, [&](Request&, bool, auto reason) { found = reason; });

@@ -196,7 +196,7 @@ TEST_CASE("the choice of a replica: place, health, latency, then a stable spread
     map.osts.push_back({.index = index, .ports = {1}, .active = true});
   map.chains = {servingRow(2, {0, 1, 2}), servingRow(1, {2})};  // the older row is ignored
   table.setMap(map);
-  Instant now = Instant{} + 1h;
+  TimePoint now = TimePoint{} + 1h;
   Request request;
   auto choose = [&](uint32_t stripe, uint32_t stripes = 1) {
     request.chain = kTriple;
