@@ -2,8 +2,12 @@
 // side fills the table, and the data path reads it. Any thread.
 #pragma once
 
+#include <array>
+#include <atomic>
 #include <functional>
-#include <memory>
+#include <mutex>
+#include <unordered_map>
+#include <vector>
 
 #include "auth/grants.h"
 #include "trainfs/result.h"
@@ -13,13 +17,6 @@ namespace trainfs::client {
 
 class GrantTable {
  public:
-  GrantTable();
-  ~GrantTable();
-  GrantTable(const GrantTable&) = delete;
-  GrantTable& operator=(const GrantTable&) = delete;
-  GrantTable(GrantTable&&) = delete;
-  GrantTable& operator=(GrantTable&&) = delete;
-
   // ---- for the data path ----
   // 0: there is none. Takes no lock while the table has never had a grant.
   auth::Grant find(InodeId file) const;
@@ -40,8 +37,28 @@ class GrantTable {
   void forget(uint16_t mdt);
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  static constexpr size_t kShards = 64;
+  struct Pinned {
+    auth::Grant grant = 0;
+    uint32_t pins = 0;
+  };
+  // The grants of some files. The mutex guards the rest.
+  struct Shard {
+    void keepUnpinned(InodeId file, auth::Grant grant);
+
+    std::mutex mutex;
+    std::unordered_map<InodeId, Pinned> pinned;
+    std::unordered_map<InodeId, auth::Grant> others;
+    size_t hand = 0;
+  };
+  Shard& shardOf(InodeId file) const { return shards_[std::hash<InodeId>{}(file) % kShards]; }
+
+  std::atomic<bool> used_{false};
+  mutable std::array<Shard, kShards> shards_;
+  std::mutex fetchMutex_;
+  Source source_;
+  // Bounded by the requests and opens in flight.
+  std::unordered_map<InodeId, std::vector<Fetched>> fetching_;
 };
 
 }  // namespace trainfs::client

@@ -1,7 +1,11 @@
 #include "client/oss/connection/grant_wait.h"
 
 #include <algorithm>
+#include <unordered_map>
 #include <unordered_set>
+#include <utility>
+
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -23,6 +27,13 @@ bool needsGrantFetch(const Request& request, const GrantTable& table) {
 
 }  // namespace
 
+struct GrantWait::Fetch {
+  Mutex mutex;
+  size_t pending GUARDED_BY(mutex) = 0;
+  std::unordered_map<InodeId, int> errors GUARDED_BY(mutex);  // of the files that got no grant
+  std::function<void()> done GUARDED_BY(mutex);
+};
+
 bool GrantWait::mustWait(GrantTable& table, RequestList& queue, bool anyUnanswered, uint32_t window,
                          const std::function<void()>& fetched) {
   Request* request = queue.first();
@@ -36,22 +47,44 @@ bool GrantWait::mustWait(GrantTable& table, RequestList& queue, bool anyUnanswer
     request->grant = GrantStep::kFetching;
     for (const Slice& slice : request->slices) files.insert(slice.object.inode);
   }
-  fetch_ = std::make_unique<GrantFetch>(table, files, fetched);
+  fetch_ = std::make_shared<Fetch>();
+  {
+    const MutexLock lock(fetch_->mutex);
+    fetch_->pending = files.size();
+    fetch_->done = fetched;
+  }
+  for (const InodeId file : files) {
+    table.fetch(file, [fetch = fetch_, file](Status status) {
+      const MutexLock lock(fetch->mutex);
+      if (!status) fetch->errors[file] = status.error().code();
+      if (--fetch->pending == 0 && fetch->done) fetch->done();
+    });
+  }
   return true;
 }
 
 bool GrantWait::finish(RequestList& queue) {
-  if (!fetch_ || !fetch_->isDone()) return false;
+  const auto fetch = fetch_;
+  if (!fetch) return false;
+  const MutexLock lock(fetch->mutex);
+  if (fetch->pending != 0) return false;
   for (Request* request = queue.first(); request != nullptr; request = request->next) {
     if (request->grant != GrantStep::kFetching) continue;
     request->grant = GrantStep::kFetched;
     request->grantError = 0;
     for (const Slice& slice : request->slices)
-      if (const int error = fetch_->errorOf(slice.object.inode); error != 0)
-        request->grantError = error;
+      if (const auto error = fetch->errors.find(slice.object.inode); error != fetch->errors.end())
+        request->grantError = error->second;
   }
   fetch_.reset();
   return true;
+}
+
+void GrantWait::cancel() {
+  const auto fetch = std::exchange(fetch_, nullptr);
+  if (!fetch) return;
+  const MutexLock lock(fetch->mutex);
+  fetch->done = nullptr;
 }
 
 void GrantWait::requeueDenied(RequestList& queue, Request* request) {
