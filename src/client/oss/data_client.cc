@@ -84,10 +84,6 @@ class RoutedDataClient final : public DataClient {
 
   void withdraw() override { router_.withdraw(); }
 
-  void punch(std::vector<ObjectExtent> extents, ChangeCompletion done) override {
-    punchUnless({}, std::move(extents), std::move(done));
-  }
-
   void punchUnless(Misplaced misplaced, std::vector<ObjectExtent> extents,
                    ChangeCompletion done) override {
     Plan plan(router_, BulkOp::kPunch, extents.size(), std::move(done));
@@ -163,10 +159,7 @@ class RoutedDataClient final : public DataClient {
     Plan(RequestRouter& router, BulkOp op)
         : router_(router),
           operation_(std::make_unique<DataOperation>()),
-          planner_(
-              router.pool(),
-              [&router](uint16_t mdt, ChainId chain) { return router.portCount(mdt, chain); },
-              operation_.get(), op, router.frameBytes()) {}
+          planner_(router, operation_.get(), op, router.frameBytes()) {}
     Plan(RequestRouter& router, BulkOp op, size_t pieces, ChangeCompletion done)
         : Plan(router, op) {
       operation_->changeDone = std::move(done);
@@ -209,15 +202,10 @@ class RoutedDataClient final : public DataClient {
     void fail(int error) { error_ = error; }
 
     void submit() {
-      int error = 0;
-      RequestList requests;
-      if (error_ == 0) requests = planner_.finish(error);
-      if (error_ != 0) error = error_;
-      if (requests.empty()) {
-        router_.completeSoon(operation_.release(), error);
-      } else {
-        router_.submit(operation_.release(), std::move(requests));
-      }
+      if (error_ == 0 && planner_.isTooLarge()) error_ = EFBIG;
+      RequestList requests = error_ == 0 ? planner_.finish() : RequestList();
+      if (requests.empty()) return router_.completeSoon(operation_.release(), error_);
+      router_.submit(operation_.release(), std::move(requests));
     }
 
    private:

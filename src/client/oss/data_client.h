@@ -160,12 +160,9 @@ class DataClient {
   // Some have become unwanted. They complete with EINTR, whatever servers do; but for writes that
   // one may have already.
   virtual void withdraw() = 0;
-  virtual void punch(std::vector<ObjectExtent> extents, ChangeCompletion done) = 0;
-  // The same, but it fails like a write once `misplaced` is set.
+  // It fails like a write once `misplaced` is set.
   virtual void punchUnless(Misplaced misplaced, std::vector<ObjectExtent> extents,
-                           ChangeCompletion done) {
-    punch(std::move(extents), std::move(done));
-  }
+                           ChangeCompletion done) = 0;
   // For each piece, which starts at a block border, the checksum of each block that it touches, or
   // kNoDataChecksum. The head of a replicated chain replies. Needs kLevelRelocation.
   using ChecksumCompletion = std::function<void(Result<std::vector<std::vector<uint64_t>>>)>;
@@ -177,9 +174,7 @@ class DataClient {
   // For a process that has taken over a session. Completes when no change of these objects that an
   // earlier process has sent can still take effect. It waits for OSTs that are down, also on a
   // `soft` mount, and skips lost ones.
-  virtual void fencePredecessor(std::vector<ObjectRef> objects, std::function<void()> done) {
-    done();
-  }
+  virtual void fencePredecessor(std::vector<ObjectRef> objects, std::function<void()> done) = 0;
   // True: a write or punch that has failed may still take effect, until the fence above completes.
   virtual bool timesOutChanges() const { return false; }
   virtual void stat(std::vector<ObjectRef> objects, StatCompletion done) = 0;

@@ -1,7 +1,8 @@
 #include "client/oss/data_request.h"
 
 #include <algorithm>
-#include <cerrno>
+
+#include "client/oss/request_router.h"
 
 namespace trainfs::client {
 
@@ -33,18 +34,15 @@ void DataOperation::noteVerifier(uint32_t piece, uint64_t verifier) {
 }
 
 void DataOperation::complete() {
-  int code = error.load(std::memory_order_acquire);
-  if (statDone) {
-    statDone(code == 0 ? Result<std::vector<ObjectFigures>>(std::move(figures)) : Errno(code));
-  } else if (seekDone) {
-    seekDone(code == 0 ? Result<std::vector<uint64_t>>(std::move(found)) : Errno(code));
-  } else if (checksumsDone) {
-    checksumsDone(code == 0 ? Result<decltype(checksums)>(std::move(checksums)) : Errno(code));
-  } else if (changeDone) {
-    changeDone(code == 0 ? Result<Verifiers>(std::move(verifiers)) : Errno(code));
-  } else {
-    done(code == 0 ? Status(Done{}) : Status(Errno(code)));
-  }
+  const int code = error.load(std::memory_order_acquire);
+  const auto result = [code]<typename T>(T value) {
+    return code == 0 ? Result<T>(std::move(value)) : Errno(code);
+  };
+  if (statDone) return statDone(result(std::move(figures)));
+  if (seekDone) return seekDone(result(std::move(found)));
+  if (checksumsDone) return checksumsDone(result(std::move(checksums)));
+  if (changeDone) return changeDone(result(std::move(verifiers)));
+  done(result(Done{}));
 }
 
 void RequestList::pushBack(Request* request) {
@@ -84,15 +82,11 @@ void RequestList::swap(RequestList& other) {
   std::swap(size_, other.size_);
 }
 
-RequestPool::~RequestPool() {
-  for (Request* request : free_) delete request;
-}
-
 Request* RequestPool::take() {
   {
     std::lock_guard lock(mutex_);
     if (!free_.empty()) {
-      Request* request = free_.back();
+      Request* request = free_.back().release();
       free_.pop_back();
       return request;
     }
@@ -109,22 +103,14 @@ void RequestPool::give(Request* request) {
   request->replica = {};
   std::lock_guard lock(mutex_);
   if (free_.size() < kPooledRequests) {
-    free_.push_back(request);
+    free_.emplace_back(request);
   } else {
     delete request;
   }
 }
 
-FramePlanner::FramePlanner(RequestPool& pool, PortCount portCount, DataOperation* operation, BulkOp op,
-                           uint32_t frameBytes)
-    : pool_(pool),
-      portCount_(std::move(portCount)),
-      operation_(operation),
-      op_(op),
-      frameBytes_(frameBytes) {}
-
 FramePlanner::~FramePlanner() {
-  while (Request* frame = frames_.popFront()) pool_.give(frame);
+  while (Request* frame = frames_.popFront()) router_.pool().give(frame);
 }
 
 void FramePlanner::add(ChainId chain, uint64_t lengthBytes, Slice slice) {
@@ -150,7 +136,7 @@ Request* FramePlanner::frameFor(ChainId chain, const Slice& slice) {
   uint16_t mdt = slice.object.inode.birthMdt();
   bool same = last != nullptr && last->chain == chain && last->mdt == mdt;
   const bool replicated = isReplicated(chain);
-  uint32_t portCount = replicated ? 0 : same ? last->portCount : portCount_(mdt, chain);
+  uint32_t portCount = replicated ? 0 : same ? last->portCount : router_.portCount(mdt, chain);
   uint32_t port = portCount == 0 ? 0 : workerOf(slice.object, portCount);
   int searched = 0;
   for (Request* frame = last; frame != nullptr && searched < kOpenFramesSearched;
@@ -162,7 +148,7 @@ Request* FramePlanner::frameFor(ChainId chain, const Slice& slice) {
                 (!replicated || frame->slices.front().object == slice.object);
     if (fits) return frame;
   }
-  Request* frame = pool_.take();
+  Request* frame = router_.pool().take();
   frame->operation = operation_;
   frame->op = op_;
   frame->mdt = mdt;
@@ -174,12 +160,7 @@ Request* FramePlanner::frameFor(ChainId chain, const Slice& slice) {
   return frame;
 }
 
-RequestList FramePlanner::finish(int& error) {
-  error = 0;
-  if (extents_ > kExtentsPerOperation) {
-    error = EFBIG;
-    return {};
-  }
+RequestList FramePlanner::finish() {
   if (op_ == BulkOp::kWrite) {
     for (Request* frame = frames_.first(); frame != nullptr; frame = frame->next) {
       for (const Slice& slice : frame->slices) {

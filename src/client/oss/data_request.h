@@ -18,6 +18,7 @@ namespace trainfs::client {
 
 class ChainRoute;
 class OstHealth;
+class RequestRouter;
 struct ChannelState;
 
 using TimePoint = std::chrono::steady_clock::time_point;
@@ -162,13 +163,12 @@ class RequestList {
 // thread.
 class RequestPool {
  public:
-  ~RequestPool();
   Request* take();
   void give(Request* request);
 
  private:
   std::mutex mutex_;
-  std::vector<Request*> free_;  // at most kPooledRequests
+  std::vector<std::unique_ptr<Request>> free_;  // at most kPooledRequests
 };
 
 // Cuts what an operation is about into frames: one chain, one data port, at most kBulkExtentsMax
@@ -176,21 +176,19 @@ class RequestPool {
 // A frame of a replicated chain has only one object, so it fits one port of any member.
 class FramePlanner {
  public:
-  // How many data ports the OST of a chain has, by the map of that MDT; 0 when it is not in there.
-  using PortCount = std::function<uint32_t(uint16_t mdt, ChainId)>;
-  FramePlanner(RequestPool& pool, PortCount portCount, DataOperation* operation, BulkOp op,
-               uint32_t frameBytes = kFrameBytes);  // whole blocks, and no more than that
+  // `frameBytes`: whole blocks, and at most kFrameBytes.
+  FramePlanner(RequestRouter& router, DataOperation* operation, BulkOp op, uint32_t frameBytes)
+      : router_(router), operation_(operation), op_(op), frameBytes_(frameBytes) {}
   ~FramePlanner();
 
   void add(ChainId chain, uint64_t lengthBytes, Slice slice);
-  // The frames, with the sums of a write; empty and an errno in `error` when it came to more than
-  // is allowed.
-  RequestList finish(int& error);
+  bool isTooLarge() const { return extents_ > kExtentsPerOperation; }
+  // The frames, with the sums of a write. Unless it isTooLarge().
+  RequestList finish();
 
  private:
   Request* frameFor(ChainId chain, const Slice& slice);
-  RequestPool& pool_;
-  PortCount portCount_;
+  RequestRouter& router_;
   DataOperation* operation_;
   BulkOp op_;
   uint32_t frameBytes_;

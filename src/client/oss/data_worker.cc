@@ -118,7 +118,7 @@ void DataWorker::run(std::promise<void>& started) {
   for (;;) {
     while (handleInbox()) {
     }
-    if (stopping() && drained()) break;
+    if (stopping() && parked_.empty() && connections_.empty()) break;
     runTimers();
     ring_->run(untilNextTimer());
   }
@@ -131,14 +131,15 @@ void DataWorker::run(std::promise<void>& started) {
   ring_.reset();
 }
 
+DataWorker::Inbox DataWorker::takeInbox() {
+  std::lock_guard lock(mutex_);
+  return std::exchange(inbox_, {});
+}
+
 // False when there was nothing.
 bool DataWorker::handleInbox() {
-  Inbox inbox;
-  {
-    std::lock_guard lock(mutex_);
-    if (inbox_.empty()) return false;
-    std::swap(inbox, inbox_);
-  }
+  Inbox inbox = takeInbox();
+  if (inbox.empty()) return false;
   auto now = steady_clock::now();
   for (DataOperation* operation : inbox.operations) conclude(operation);
   for (auto& [request, delay] : inbox.parked) {
@@ -262,10 +263,6 @@ milliseconds DataWorker::untilNextTimer() const {
   return std::max(left, milliseconds(0));
 }
 
-bool DataWorker::drained() const {
-  return parked_.empty() && connections_.empty();
-}
-
 void DataWorker::count(const Request& request, int error) {
   if (ring_) ring_->spinner().moved(request.payloadBytes);
   if (options_.statistics == nullptr || static_cast<size_t>(request.op) >= kBulkOpsEnd) return;
@@ -311,12 +308,8 @@ void DataWorker::conclude(DataOperation* operation) {
 }
 
 bool DataWorker::failLeftovers() {
-  Inbox inbox;
-  {
-    std::lock_guard lock(mutex_);
-    if (inbox_.empty()) return false;
-    std::swap(inbox, inbox_);
-  }
+  Inbox inbox = takeInbox();
+  if (inbox.empty()) return false;
   for (DataOperation* operation : inbox.operations) conclude(operation);
   for (auto& [request, delay] : inbox.parked) finish(request, ESHUTDOWN);
   for (const ConnectionPtr& connection : inbox.connections) connection->mux().failAll();

@@ -93,6 +93,7 @@ class DataWorker {
   void put(Put put);
   void run(std::promise<void>& started);
   void conclude(DataOperation* operation);
+  Inbox takeInbox();
   bool handleInbox();
   void attendNow(const ConnectionPtr& connection);
   void runTimers();
@@ -104,7 +105,6 @@ class DataWorker {
   template <typename Concerned>
   void failParked(Concerned concerned, int error);
   std::chrono::milliseconds untilNextTimer() const;
-  bool drained() const;
 
   RequestRouter& router_;
   const DataClientOptions& options_;

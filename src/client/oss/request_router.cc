@@ -176,7 +176,7 @@ void RequestRouter::setSession(Session session) {
     sessions_[session.id.mdt()] = session;
     reportedStale_.erase(session.id.value);
   }
-  for (auto& worker : workers_) worker->reviewAll();
+  reviewConnections();
 }
 
 // A change that starts concurrently is either counted by the second look or finds the seal.
@@ -373,12 +373,9 @@ OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) 
 // several now.
 void RequestRouter::split(Request* request) {
   DataOperation* operation = request->operation;
-  FramePlanner planner(
-      pool_, [this](uint16_t mdt, ChainId chain) { return portCount(mdt, chain); }, operation,
-      request->op);
+  FramePlanner planner(*this, operation, request->op, kFrameBytes);
   for (const Slice& slice : request->slices) planner.add(request->chain, slice.lengthBytes, slice);
-  int error = 0;
-  RequestList parts = planner.finish(error);  // cannot fail: at most one for each extent
+  RequestList parts = planner.finish();  // never too large: at most one for each extent
   operation->requestsLeft.fetch_add(parts.size() - 1, std::memory_order_acq_rel);
   uint64_t id = nextRequestId_.fetch_add(parts.size(), std::memory_order_relaxed);
   TimePoint started = request->started;

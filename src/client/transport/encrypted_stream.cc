@@ -13,15 +13,10 @@ constexpr size_t kCipherBatchBytes = 16 * auth::TlsSession::kRecordBytesMax;
 // After so many batches of ciphertext, the thread's other connections get their turn.
 constexpr int kCipherBatchesPerTurn = 4;
 
-// Allocated on a thread's first use.
-class CipherBatch {
- public:
-  std::span<std::byte> bytes() { return {bytes_.get(), kCipherBatchBytes}; }
-
- private:
-  std::unique_ptr<std::byte[]> bytes_ =
-      std::make_unique_for_overwrite<std::byte[]>(kCipherBatchBytes);
-};
+// For a thread_local, so that only threads that encrypt have the memory.
+std::unique_ptr<std::byte[]> makeCipherBatch() {
+  return std::make_unique_for_overwrite<std::byte[]>(kCipherBatchBytes);
+}
 
 }  // namespace
 
@@ -46,13 +41,13 @@ ssize_t EncryptedStream::send(std::span<const iovec> plain) {
     unsent_ = std::vector<std::byte>();  // frees the memory
     return static_cast<ssize_t>(unsentPlainBytes_);
   }
-  thread_local CipherBatch batch;
-  const auto progress = tls_->encrypt(plain, batch.bytes());
+  thread_local const auto batch = makeCipherBatch();
+  const auto progress = tls_->encrypt(plain, {batch.get(), kCipherBatchBytes});
   if (progress.failed) {
     errno = EPROTO;
     return -1;
   }
-  const auto rest = transmit(batch.bytes().first(progress.produced));
+  const auto rest = transmit({batch.get(), progress.produced});
   if (rest.empty()) return static_cast<ssize_t>(progress.consumed);
   const int error = errno;
   unsent_.assign(rest.begin(), rest.end());
@@ -64,9 +59,9 @@ ssize_t EncryptedStream::send(std::span<const iovec> plain) {
 
 // Not the buffer of send(): a thread sends requests while it handles replies.
 std::span<const std::byte> EncryptedStream::receiveReady() const {
-  thread_local CipherBatch batch;
-  const ssize_t received = recv(socket_, batch.bytes().data(), kCipherBatchBytes, MSG_DONTWAIT);
-  return batch.bytes().first(received > 0 ? received : 0);
+  thread_local const auto batch = makeCipherBatch();
+  const ssize_t received = recv(socket_, batch.get(), kCipherBatchBytes, MSG_DONTWAIT);
+  return {batch.get(), received > 0 ? static_cast<size_t>(received) : 0};
 }
 
 void EncryptedStream::filled(size_t bytes) {

@@ -201,7 +201,7 @@ class FakeData final : public DataClient {
       }
     });
   }
-  void punch(std::vector<ObjectExtent> extents, ChangeCompletion done) override {
+  void punchUnless(Misplaced, std::vector<ObjectExtent> extents, ChangeCompletion done) override {
     addChange("punch", extents.size(), std::move(done), [] {});
   }
   void sync(std::vector<ObjectRef> refs, ChangeCompletion done) override {

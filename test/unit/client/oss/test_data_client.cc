@@ -96,7 +96,7 @@ TEST_CASE("punch, sync and stat reach every object they name", "[data_client]") 
   CHECK_FALSE((*figures)[200].exists);
   CHECK(client.wait([&](auto done) { client.client->sync(refs, done); }) == 0);
   CHECK(client.wait(
-            [&](auto done) { client.client->punch({extentOf(199, 10, 20 * kGiB)}, done); }) == 0);
+            [&](auto done) { client.client->punchUnless({}, {extentOf(199, 10, 20 * kGiB)}, done); }) == 0);
   auto punched = *oss.object(objectId(199));
   CHECK(std::all_of(punched.begin() + 10, punched.end(),
                     [](std::byte b) { return b == std::byte{0}; }));
@@ -110,7 +110,7 @@ TEST_CASE("what makes no sense is refused, and nothing to do is done", "[data_cl
   CHECK(client.read({{extentOf(1, 0, 11), memory}}) == EINVAL);
   CHECK(client.read({{extentOf(1, kFileBytesMax - 5, 10), memory}}) == EINVAL);
   CHECK(client.wait([&](auto done) {
-    client.client->punch({extentOf(1, 0, kFileBytesMax)}, done);
+    client.client->punchUnless({}, {extentOf(1, 0, kFileBytesMax)}, done);
   }) == EFBIG);
 }
 

@@ -134,7 +134,7 @@ TEST_CASE("checksums depend only on what a block holds", "[data_client]") {
     const bool isZero = random.chance(40);
     for (auto& byte : data) byte = static_cast<std::byte>(isZero ? 0 : random.between(0, 255));
     if (isZero && random.chance(50))
-      REQUIRE(wait([&](auto done) { client->punch({extent}, done); }) == 0);
+      REQUIRE(wait([&](auto done) { client->punchUnless({}, {extent}, done); }) == 0);
     else
       REQUIRE(wait([&](auto done) { client->write({{extent, data}}, done); }) == 0);
     if (step % 25 != 24) continue;
@@ -252,7 +252,7 @@ TEST_CASE("the real OSS gives back what was written, across a restart", "[data_c
   CHECK(wait([&](auto done) { client->read({{extent, hole, true}}, done); }) == EIO);
   CHECK(wait([&](auto done) { client->read({{extent, hole}}, done); }) == 0);
   CHECK((hole == std::vector<std::byte>(hole.size())));
-  CHECK(wait([&](auto done) { client->punch({writes[0].extent}, done); }) == 0);
+  CHECK(wait([&](auto done) { client->punchUnless({}, {writes[0].extent}, done); }) == 0);
   CHECK(wait([&](auto done) { client->read({reads[0]}, done); }) == 0);
   CHECK(std::all_of(reads[0].data.begin(), reads[0].data.end(),
                     [](std::byte byte) { return byte == std::byte{0}; }));
@@ -364,7 +364,7 @@ TEST_CASE("what was lent is read as it is now, whatever was done to it since", "
       lent.fill(random, object, from, bytes);
     } else if (random.chance(5)) {
       auto extent = extentOf(object, kBegin + from, bytes);
-      REQUIRE(wait([&](auto done) { lent.client->punch({extent}, done); }) == 0);
+      REQUIRE(wait([&](auto done) { lent.client->punchUnless({}, {extent}, done); }) == 0);
       std::fill_n(lent.contents[object].begin() + from, bytes, std::byte{0});
     }
     lent.check(object, from, bytes);
