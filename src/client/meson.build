@@ -3,7 +3,7 @@ subdir('transport')
 subdir('oss')
 # The data path: no kj.
 client_data_lib = static_library('client_data',
-  'base/grant_table.cc', 'base/statistics.cc', 'records/record_file.cc',
+  'base/alarms.cc', 'base/grant_table.cc', 'base/statistics.cc', 'records/record_file.cc',
   client_data_sources,
   dependencies: [base, auth, dependency('threads')])
 client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])
@@ -32,7 +32,7 @@ endforeach
 
 # The client library: all that a program needs to use a file system without a mount.
 client_core_lib = static_library('client_core',
-  'client.cc', 'base/abandoned_changes.cc', 'base/alarms.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
+  'client.cc', 'base/abandoned_changes.cc', 'base/buffer_pool.cc', 'base/mount_key.cc',
   'base/ordered_access.cc', 'base/outstanding.cc', 'base/places.cc', 'base/timed_queue.cc',
   client_core_sources, client_heat_sources, client_activity_sources,
   dependencies: [client_data_dep, client_memory_cache_dep, striping, rpc, auth_rpc, activity, host_counters])

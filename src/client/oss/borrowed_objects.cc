@@ -10,18 +10,8 @@ namespace trainfs::client {
 
 BorrowedObjects::BorrowedObjects(SessionOf sessionOf, const ReplicaTable& replicas,
                                  const BulkKeys& keys)
-    : sessionOf_(std::move(sessionOf)),
-      replicas_(replicas),
-      keys_(keys),
-      thread_([this] { run(); }) {}
-
-BorrowedObjects::~BorrowedObjects() {
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  wake_.notify_one();
-  thread_.join();
+    : sessionOf_(std::move(sessionOf)), replicas_(replicas), keys_(keys) {
+  alarms_.stepWithin({});
 }
 
 void BorrowedObjects::setMap(const ClusterMap& map) {
@@ -37,7 +27,7 @@ void BorrowedObjects::setMap(const ClusterMap& map) {
     giveBackOf(told.index);
     lookAround_ = true;
   }
-  if (lookAround_) wake_.notify_one();
+  if (lookAround_) alarms_.stepWithin({});
 }
 
 // mutex_ held.
@@ -110,7 +100,7 @@ void BorrowedObjects::want(const ObjectExtent& extent) {
   entry.chain = extent.chain;
   entry.askAgain = in(kIdleMax);  // by then it is answered, or given up
   wanted_.push_back(extent.object);
-  wake_.notify_one();
+  alarms_.stepWithin({});
 }
 
 void BorrowedObjects::forgetChanged(const ObjectId& id, const BorrowedObject& object) {
@@ -123,36 +113,32 @@ void BorrowedObjects::forgetChanged(const ObjectId& id, const BorrowedObject& ob
 
 // ---- borrowing ----
 
-void BorrowedObjects::run() {
-  auto tidyAt = Clock::now(), lookAt = tidyAt, renewAt = tidyAt;
+void BorrowedObjects::step() {
   std::unique_lock lock(mutex_);
-  while (!stopping_) {
-    wake_.wait_until(lock, validities_.empty() ? tidyAt : std::min(tidyAt, renewAt),
-                     [this] { return stopping_ || lookAround_ || !wanted_.empty(); });
-    if (stopping_) break;
-    bool look = std::exchange(lookAround_, false);
-    std::optional<ObjectId> wanted;
-    if (!look && !wanted_.empty()) {
-      wanted = wanted_.front();
-      wanted_.pop_front();
-    }
-    lock.unlock();
-    auto now = Clock::now();
-    if (now >= renewAt) {
-      renewLoans();
-      renewAt = now + kRenewEvery;
-    }
-    if (look || now >= lookAt) {
-      lookAround();
-      lookAt = now + kLookAround;
-    }
-    if (wanted) borrow(*wanted);
-    if (now >= tidyAt) {
-      tidyUp();
-      tidyAt = now + kTick;
-    }
-    lock.lock();
+  bool look = std::exchange(lookAround_, false);
+  std::optional<ObjectId> wanted;
+  if (!look && !wanted_.empty()) {
+    wanted = wanted_.front();
+    wanted_.pop_front();
   }
+  lock.unlock();
+  auto now = Clock::now();
+  if (now >= renewAt_) {
+    renewLoans();
+    renewAt_ = now + kRenewEvery;
+  }
+  if (look || now >= lookAt_) {
+    lookAround();
+    lookAt_ = now + kLookAround;
+  }
+  if (wanted) borrow(*wanted);
+  if (now >= tidyAt_) {
+    tidyUp();
+    tidyAt_ = now + kTick;
+  }
+  lock.lock();
+  if (lookAround_ || !wanted_.empty()) return alarms_.stepWithin({});
+  alarms_.stepWithin((validities_.empty() ? tidyAt_ : std::min(tidyAt_, renewAt_)) - Clock::now());
 }
 
 void BorrowedObjects::lookAround() {

@@ -5,7 +5,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <map>
@@ -15,9 +14,9 @@
 #include <shared_mutex>
 #include <span>
 #include <string>
-#include <thread>
 #include <unordered_map>
 
+#include "client/base/alarms.h"
 #include "client/oss/borrowed_object.h"
 #include "client/oss/data_client.h"
 #include "client/oss/request_router.h"
@@ -31,7 +30,6 @@ class BorrowedObjects {
  public:
   using SessionOf = std::function<std::optional<Session>(uint16_t mdt)>;
   BorrowedObjects(SessionOf sessionOf, const ReplicaTable& replicas, const BulkKeys& keys);
-  ~BorrowedObjects();
 
   // ---- any thread ----
   void setMap(const ClusterMap& map);
@@ -80,7 +78,7 @@ class BorrowedObjects {
   void forgetChanged(const ObjectId& id, const BorrowedObject& object);
 
   // The thread's.
-  void run();
+  void step();
   void borrow(const ObjectId& id);
   using LoanKey = std::pair<uint32_t, uint32_t>;  // OST, chain
   std::shared_ptr<const BorrowedObject> borrowReplica(
@@ -106,14 +104,14 @@ class BorrowedObjects {
   std::map<uint32_t, Ost> osts_;  // by index
   std::deque<ObjectId> wanted_;
   uint64_t returns_ = 0;  // counts giveBack()
-  bool lookAround_ = false, stopping_ = false;
+  bool lookAround_ = false;
 
-  std::condition_variable_any wake_;
   // The thread's, by OST and worker; what came over them shares them.
   std::map<std::pair<uint32_t, uint32_t>, LoanConnection> lenders_;
   // The thread's. An entry is renewed for as long as a borrowed replica shares it.
   std::map<LoanKey, std::weak_ptr<LoanValidity>> validities_;
-  std::thread thread_;
+  Clock::time_point renewAt_, lookAt_, tidyAt_;  // the thread's
+  Alarms alarms_{nullptr, [this] { step(); }};   // last, so that the thread ends first
 };
 
 }  // namespace trainfs::client
