@@ -23,8 +23,7 @@ void askAboutLayout(MdsClient& mds, InodeId inode, Ask ask, Decode decode, Answe
                         });
 }
 
-constexpr auto kNoResult = [](const auto& /*reply*/) { return Done{}; };
-constexpr auto kNodeResult = [](const auto& reply) { return decodeNode(reply.getNode()); };
+using SessionRpc = rpc::Session::Client;
 
 // Hides the error from Question, which would drop the message that comes with it.
 struct MoveReply {
@@ -48,25 +47,21 @@ template <typename Send>
 void askAboutMove(MdsClient& mds, InodeId inode, Send send, Answer<MoveState> answer) {
   askAboutLayout<MoveState>(
       mds, inode,
-      [send = std::move(send)](rpc::Session::Client& session) {
+      [send = std::move(send)](SessionRpc& session) {
         return send(session).then([](auto&& reply) { return decodeMove(reply); });
       },
       [](MoveReply& reply) { return std::move(reply.state); }, std::move(answer));
-}
-
-void setId(auto& request, MoveId id) {
-  request.setInode(id.inode.value);
-  request.setToken(id.token);
 }
 
 }  // namespace
 
 void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer) {
   const InodeId inode = start.id.inode;
-  auto send = [start = std::move(start)](rpc::Session::Client& session) {
+  auto send = [start = std::move(start)](SessionRpc& session) {
     auto call = session.beginMoveRequest();
     auto request = call.initRequest();
-    setId(request, start.id);
+    request.setInode(start.id.inode.value);
+    request.setToken(start.id.token);
     const auto record = striping::encodeLayout(start.target);
     request.setLayout(kj::arrayPtr(record.data(), record.size()).asBytes());
     request.setNode(start.node.c_str());
@@ -79,22 +74,19 @@ void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer) {
 }
 
 void continueMove(MdsClient& mds, MoveId id, MoveWriters writers, Answer<MoveState> answer) {
-  const auto send = [id, writers](rpc::Session::Client& session) {
-    auto request = session.continueMoveRequest();
-    setId(request, id);
+  const auto send = about(id.inode, &SessionRpc::continueMoveRequest, [=](auto& request) {
+    request.setToken(id.token);
     request.setPause(writers != MoveWriters::kContinue);
     request.setBlock(writers == MoveWriters::kBlock);
-    return request.send();
-  };
+  });
   askAboutMove(mds, id.inode, send, std::move(answer));
 }
 
 void commitMove(MdsClient& mds, MoveId id, const MoveState& state, StripeList exists,
                 bool withClones, Answer<Done> answer) {
-  auto ask = [id, withClones, generation = state.target.generation, pause = state.pause,
-              exists = std::move(exists)](rpc::Session::Client& session) {
-    auto request = session.commitMoveRequest();
-    setId(request, id);
+  auto fill = [id, withClones, generation = state.target.generation, pause = state.pause,
+               exists = std::move(exists)](auto& request) {
+    request.setToken(id.token);
     request.setGeneration(generation);
     request.setPause(pause);
     request.setWithClones(withClones);
@@ -103,41 +95,31 @@ void commitMove(MdsClient& mds, MoveId id, const MoveState& state, StripeList ex
       list[i].setComponent(exists[i].first);
       list[i].setStripe(exists[i].second);
     }
-    return request.send();
   };
+  auto ask = about(id.inode, &SessionRpc::commitMoveRequest, std::move(fill));
   askAboutLayout<Done>(mds, id.inode, std::move(ask), kNoResult, std::move(answer));
 }
 
 void endMove(MdsClient& mds, MoveId id, Answer<Done> answer) {
-  const auto ask = [id](rpc::Session::Client& session) {
-    auto request = session.endMoveRequest();
-    setId(request, id);
-    return request.send();
-  };
+  const auto ask = about(id.inode, &SessionRpc::endMoveRequest,
+                         [=](auto& request) { request.setToken(id.token); });
   askAboutLayout<Done>(mds, id.inode, ask, kNoResult, std::move(answer));
 }
 
 void currentLayout(MdsClient& mds, InodeId inode, Answer<Node> answer, bool unshare) {
-  const auto ask = [inode, unshare](rpc::Session::Client& session) {
-    auto request = session.currentLayoutRequest();
-    request.setInode(inode.value);
-    request.setUnshare(unshare);
-    return request.send();
-  };
+  const auto ask = about(inode, &SessionRpc::currentLayoutRequest,
+                         [=](auto& request) { request.setUnshare(unshare); });
   askAboutLayout<Node>(mds, inode, ask, kNodeResult, std::move(answer));
 }
 
 void cloneFile(MdsClient& mds, FileClone clone, Answer<Node> answer) {
-  auto ask = [clone](rpc::Session::Client& session) {
+  auto ask = [clone](SessionRpc& session) {
     auto request = session.cloneFileRequest();
     request.setSource(clone.source.value);
     request.setTarget(clone.target.value);
     request.setSettings(clone.settings);
     request.setSeal(clone.seal);
-    auto identity = request.initIdentity();
-    identity.setUid(clone.caller.uid);
-    identity.setGid(clone.caller.gid);
-    identity.setGroups(kj::arrayPtr(clone.caller.groups.data(), clone.caller.groups.size()));
+    encodeIdentity(clone.caller, request.initIdentity());
     return request.send();
   };
   mds.afterLocalChanges(clone.source, [&mds, target = clone.target, ask, answer] {
@@ -147,17 +129,14 @@ void cloneFile(MdsClient& mds, FileClone clone, Answer<Node> answer) {
 
 void extendLayout(MdsClient& mds, ObjectId object, uint64_t endBytes, std::vector<ChainId> full,
                   Answer<Done> answer) {
-  auto ask = [object, endBytes, full = std::move(full)](rpc::Session::Client& session) {
-    auto request = session.extendLayoutRequest();
-    request.setInode(object.inode.value);
+  const auto ask = about(object.inode, &SessionRpc::extendLayoutRequest, [=](auto& request) {
     request.setGeneration(object.generation);
     request.setComponent(object.component);
     request.setEndBytes(endBytes);
     auto list = request.initFull(full.size());
     for (size_t i = 0; i < full.size(); ++i) list.set(i, full[i].value);
-    return request.send();
-  };
-  askAboutLayout<Done>(mds, object.inode, std::move(ask), kNoResult, std::move(answer));
+  });
+  askAboutLayout<Done>(mds, object.inode, ask, kNoResult, std::move(answer));
 }
 
 }  // namespace trainfs::client

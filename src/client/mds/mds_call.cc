@@ -38,14 +38,6 @@ void MdsInbox::wake() {
   KJ_SYSCALL(write(wakeFd_, &one, sizeof one));
 }
 
-void MdsInbox::put(std::unique_ptr<MdsCall> call) {
-  put(std::move(call), true);
-}
-
-void MdsInbox::putAtOnce(std::unique_ptr<MdsCall> call) {
-  put(std::move(call), false);
-}
-
 void MdsInbox::put(std::unique_ptr<MdsCall> call, bool mayWait) {
   {
     std::unique_lock lock(mutex_);

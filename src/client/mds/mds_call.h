@@ -82,9 +82,9 @@ class MdsInbox {
   MdsInbox();
   ~MdsInbox();
 
-  // Any thread; waits for room, but on the MDS thread, which alone makes some.
-  void put(std::unique_ptr<MdsCall> call);
-  void putAtOnce(std::unique_ptr<MdsCall> call);  // for a caller that limits its calls itself
+  // Any thread; waits for room, but on the MDS thread, which alone makes some. Without `mayWait` the
+  // caller must limit its calls itself.
+  void put(std::unique_ptr<MdsCall> call, bool mayWait = true);
   void post(std::function<void()> function);  // any thread; never waits
   void close();                               // calls put from now on fail with ESHUTDOWN
 
@@ -97,7 +97,6 @@ class MdsInbox {
   int wakeFd() const { return wakeFd_; }
 
  private:
-  void put(std::unique_ptr<MdsCall> call, bool mayWait);
   void wake();
 
   std::mutex mutex_;

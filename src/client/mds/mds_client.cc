@@ -14,19 +14,13 @@ namespace {
 
 using enum MdsCallKind;
 
-// The inodes whose local changes a mutation has to follow.
-std::vector<InodeId> inodesOf(const Operation& operation) {
-  std::vector<InodeId> inodes;
-  std::visit(
-      [&](auto& op) {
-        if constexpr (requires { op.inode; }) inodes.push_back(op.inode);
-        if constexpr (requires { op.parent; }) inodes.push_back(op.parent);
-        if constexpr (requires { op.newParent; }) inodes.push_back(op.newParent);
-        if constexpr (requires { op.files; })
-          for (auto& file : op.files) inodes.push_back(file.inode);
-      },
-      operation);
-  return inodes;
+// As about(), for a request whose only field is a lock.
+auto aboutLock(const FileLock& lock, auto question) {
+  return [=](rpc::Session::Client& session) {
+    auto request = (session.*question)(nullptr);
+    encodeLock(lock, request.initLock());
+    return request.send();
+  };
 }
 
 // Encodes each request and hands it to the router. Any thread.
@@ -150,7 +144,7 @@ class KjMdsClient final : public MdsClient {
         kInstantiate, inode,
         about(inode, &Rpc::instantiateRequest,
               [=](auto& request) { request.setComponent(component); }),
-        [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer));
+        kNodeResult, std::move(answer));
   }
   void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
                Answer<DirPage> answer) override {
@@ -229,16 +223,15 @@ class KjMdsClient final : public MdsClient {
     inbox_.post([wait = std::move(wait)] { LockCall::giveUp(*wait); });
   }
   void unlock(const FileLock& lock, Answer<Done> answer) override {
-    router_.put(lock.inode.birthMdt(), std::make_unique<UnlockCall>(lock, std::move(answer)));
+    auto call = makeQuestion<Done>(kUnlock, aboutLock(lock, &Rpc::unlockRequest), kNoResult,
+                                   std::move(answer));
+    call->lingers = true;
+    router_.put(lock.inode.birthMdt(), std::move(call));
   }
   void testLock(const FileLock& lock, Answer<std::optional<FileLock>> answer) override {
     router_.ask<std::optional<FileLock>>(
         kTestLock, lock.inode.birthMdt(),
-        [=](Rpc& session) {
-          auto request = session.testLockRequest();
-          encodeLock(lock, request.initLock());
-          return request.send();
-        },
+        aboutLock(lock, &Rpc::testLockRequest),
         [](auto& response) {
           return response.getFound() ? std::optional(requireLock(response.getConflict()))
                                      : std::nullopt;

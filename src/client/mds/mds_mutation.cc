@@ -7,17 +7,6 @@ namespace trainfs::client {
 
 namespace {
 
-// Inodes that an operation changes, as far as the caller knows.
-struct Touched {
-  std::vector<InodeId> operator()(const CreateOp& op) { return {op.parent}; }
-  std::vector<InodeId> operator()(const LinkOp& op) { return {op.inode, op.parent}; }
-  std::vector<InodeId> operator()(const UnlinkOp& op) { return {op.parent}; }
-  std::vector<InodeId> operator()(const RmdirOp& op) { return {op.parent}; }
-  std::vector<InodeId> operator()(const RenameOp& op) { return {op.parent, op.newParent}; }
-  std::vector<InodeId> operator()(const AccessedOp&) { return {}; }  // nothing waits for it
-  std::vector<InodeId> operator()(const auto& op) { return {op.inode}; }
-};
-
 struct PlaceOf {
   Place operator()(const AccessedOp& op) { return {op.files.front().inode}; }  // all of one MDT
   Place operator()(const auto& op) {
@@ -35,6 +24,20 @@ MdsCallKind kindOf(const Operation& op) {
 
 }  // namespace
 
+std::vector<InodeId> inodesOf(const Operation& operation) {
+  std::vector<InodeId> inodes;
+  std::visit(
+      [&](auto& op) {
+        if constexpr (requires { op.inode; }) inodes.push_back(op.inode);
+        if constexpr (requires { op.parent; }) inodes.push_back(op.parent);
+        if constexpr (requires { op.newParent; }) inodes.push_back(op.newParent);
+        if constexpr (requires { op.files; })
+          for (auto& file : op.files) inodes.push_back(file.inode);
+      },
+      operation);
+  return inodes;
+}
+
 Place placeOf(const Operation& op) {
   return std::visit(PlaceOf{}, op);
 }
@@ -46,7 +49,7 @@ Mutation::Mutation(Change change, Answered answer)
   opens = create != nullptr && create->opening != Opening::kNot;
   auto* set = std::get_if<SetAttrOp>(&change_.op);
   truncates = set != nullptr && (set->mask & kCutObjects) != 0;
-  touched = std::visit(Touched{}, change_.op);
+  if (kind != MdsCallKind::kAccessed) touched = inodesOf(change_.op);  // nothing waits for that
 }
 
 kj::Promise<void> Mutation::send(rpc::Session::Client& session, HeldLeases& leases) {

@@ -14,6 +14,8 @@ struct Place {
   std::string_view name = {};  // the operation's
 };
 Place placeOf(const Operation& op);
+// The inodes that an operation changes, as far as the caller knows.
+std::vector<InodeId> inodesOf(const Operation& operation);
 
 struct Change {
   Identity identity;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/mds/mds_call.h"
+#include "client/mds/mds_wire.h"
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::client {
@@ -41,6 +42,10 @@ auto take(Response& response, Decode& decode) -> Result<decltype(decode(response
     return Errno(EIO);
   }
 }
+
+// Decoders for replies that have nothing but an error, and for those that have a node.
+inline constexpr auto kNoResult = [](const auto& /*reply*/) { return Done{}; };
+inline constexpr auto kNodeResult = [](const auto& reply) { return decodeNode(reply.getNode()); };
 
 // A question: changes nothing (or is idempotent by nature), may be asked any number of times.
 template <typename T, typename Ask, typename Decode>

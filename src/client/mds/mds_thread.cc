@@ -121,8 +121,8 @@ void MdsThread::inheritMutations() {
 
 void MdsThread::awaitTruncation(InodeId inode, const std::shared_ptr<void>& held) {
   auto call = makeQuestion<Done>(
-      MdsCallKind::kGetattr, about(inode, &rpc::Session::Client::getattrRequest),
-      [](auto&) { return Done{}; }, Answer<Done>([this, inode, held](Status status) {
+      MdsCallKind::kGetattr, about(inode, &rpc::Session::Client::getattrRequest), kNoResult,
+      Answer<Done>([this, inode, held](Status status) {
         // Only a soft mount's timeout is worth another attempt.
         if (status.errnoOrZero() != EIO || !options_.soft) return;
         alarms_->add(timer_->afterDelay(options_.softTimeout.count() * kj::MILLISECONDS)

@@ -97,9 +97,9 @@ class MdsBatches::ReleaseCall final : public Call<Done> {
 
  private:
   void sendAlone(Request release) {
-    auto call = makeQuestion<Done>(
-        MdsCallKind::kRelease, about(release.inode, &rpc::Session::Client::releaseRequest),
-        [](auto&) { return Done{}; }, std::move(release.answer));
+    auto call = makeQuestion<Done>(MdsCallKind::kRelease,
+                                   about(release.inode, &rpc::Session::Client::releaseRequest),
+                                   kNoResult, std::move(release.answer));
     call->mdt = release.inode.birthMdt();
     inbox_.put(std::move(call));
   }
@@ -124,7 +124,7 @@ std::unique_ptr<MdsCall> MdsBatches::join(Unsent<T>& unsent, InodeId inode, Answ
 void MdsBatches::fetchGrant(InodeId file, Answer<auth::Grant> answer) {
   // A data worker must not wait for room in the inbox. Callers of its requests do that.
   if (auto call = join<GrantCall>(grants_, file, std::move(answer)))
-    inbox_.putAtOnce(std::move(call));
+    inbox_.put(std::move(call), /*mayWait=*/false);
 }
 
 void MdsBatches::release(InodeId inode, Answer<Done> answer) {

@@ -8,12 +8,6 @@ namespace trainfs::client {
 
 namespace {
 constexpr int kDropped = -1;  // beside errnos
-
-Status statusOf(int error) {
-  if (error == 0) return Done{};
-  return Errno(error);
-}
-
 }  // namespace
 
 LockCall::LockCall(const FileLock& lock, std::shared_ptr<LockWait> wait, Answer<Done> answer)
@@ -44,7 +38,7 @@ kj::Promise<void> LockCall::send(rpc::Session::Client& session, HeldLeases&) {
     error = co_await ask(session).exclusiveJoin(kj::mv(dropped.promise));
   }
   if (error == kDropped) error = co_await ask(session);
-  answer(error);
+  fail(error);
 }
 
 kj::Promise<void> LockCall::undo(rpc::Session::Client& session) {
@@ -57,30 +51,13 @@ kj::Promise<void> LockCall::undo(rpc::Session::Client& session) {
   co_await request.send().ignoreResult();
 }
 
-void LockCall::answer(int error) {
-  if (auto answer = std::exchange(answer_, nullptr)) answer(statusOf(error));
+void LockCall::fail(int code) {
+  if (auto answer = std::exchange(answer_, nullptr)) answer(code == 0 ? Status(Done{}) : Errno(code));
 }
 
 void LockCall::giveUp(LockWait& wait) {
   wait.givenUp = true;
   if (wait.drop.get() != nullptr) wait.drop->fulfill(kj::cp(kDropped));
-}
-
-UnlockCall::UnlockCall(const FileLock& lock, Answer<Done> answer)
-    : MdsCall(MdsCallKind::kUnlock), lock_(lock), answer_(std::move(answer)) {
-  lingers = true;
-}
-
-kj::Promise<void> UnlockCall::send(rpc::Session::Client& session, HeldLeases&) {
-  auto request = session.unlockRequest();
-  encodeLock(lock_, request.initLock());
-  auto response = co_await request.send();
-  noteTimes(response, response.getError());
-  fail(response.getError());
-}
-
-void UnlockCall::fail(int code) {
-  if (auto answer = std::exchange(answer_, nullptr)) answer(statusOf(code));
 }
 
 }  // namespace trainfs::client

@@ -155,10 +155,9 @@ void MdtRouter::addParts(Node node, std::vector<uint16_t> mdts, Answer<Node> ans
 
 void MdtRouter::getattrAt(uint16_t mdt, InodeId inode, bool mayEstimate, Answer<Node> answer) {
   const auto fill = [=](auto& request) { request.setMayEstimate(mayEstimate); };
-  ask<Node>(
-      MdsCallKind::kGetattr, {mdt, inode},
-      about(inode, &rpc::Session::Client::getattrRequest, fill),
-      [](auto& response) { return decodeNode(response.getNode()); }, std::move(answer));
+  ask<Node>(MdsCallKind::kGetattr, {mdt, inode},
+            about(inode, &rpc::Session::Client::getattrRequest, fill), kNodeResult,
+            std::move(answer));
 }
 
 // Fetches the attributes of an inode that another MDT has.
