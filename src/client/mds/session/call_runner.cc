@@ -1,5 +1,7 @@
 #include "client/mds/session/call_runner.h"
 
+#include <algorithm>
+
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::client {
@@ -20,8 +22,12 @@ kj::Promise<void> CallRunner::run(std::unique_ptr<MdsCall> call) {
     link_.reportFailure(exception);
     call->fail(EIO);
   }
-  if (call->givenUp) givenUp_.settled(call->touched);
-  if (call->givenUp && !call->touched.empty()) events_.forgetLateMutation();
+  if (call->givenUp) {
+    for (const InodeId inode : call->touched)
+      if (--givenUp_[inode] == 0) givenUp_.erase(inode);
+    for (auto& waiter : std::exchange(awaitingOutcome_, {})) waiter->fulfill();
+    if (!call->touched.empty()) events_.forgetLateMutation();
+  }
   if (!call->mutation) co_return;
   if (call->kind == MdsCallKind::kAccessed && std::exchange(unsettled_, false)) link_.wakeWaiters();
   if (--mutations_ == 0 && afterMutations_.get() != nullptr) afterMutations_->fulfill();
@@ -30,12 +36,16 @@ kj::Promise<void> CallRunner::run(std::unique_ptr<MdsCall> call) {
 // False: the call has timed out without being sent.
 kj::Promise<bool> CallRunner::comesToItsTurn(MdsCall& call) {
   const auto deadline = timer_.now() + softTimeout();
-  while (givenUp_.touchAny(call.touched)) {  // on soft mounts only
+  const auto isInDoubt = [this](InodeId inode) { return givenUp_.contains(inode); };
+  while (std::ranges::any_of(call.touched, isInDoubt)) {  // on soft mounts only
     if (timer_.now() >= deadline) {
       call.fail(EIO);
       co_return false;
     }
-    co_await givenUp_.nextSettled().exclusiveJoin(timer_.atTime(deadline));
+    std::erase_if(awaitingOutcome_, [](auto& waiter) { return !waiter->isWaiting(); });
+    auto outcome = kj::newPromiseAndFulfiller<void>();
+    awaitingOutcome_.push_back(kj::mv(outcome.fulfiller));
+    co_await outcome.promise.exclusiveJoin(timer_.atTime(deadline));
   }
   co_return true;
 }
@@ -141,7 +151,7 @@ bool CallRunner::timeOut(MdsCall& call, bool wasSent, bool& lingering) {
   constexpr size_t kLingeringMax = 4'096;
   if (call.mutation && wasSent) {  // it keeps its slot until its outcome is known
     if (std::exchange(call.givenUp, true)) return true;
-    givenUp_.add(call.touched);
+    for (const InodeId inode : call.touched) ++givenUp_[inode];
     call.fail(EIO);
     return true;
   }

@@ -6,9 +6,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <unordered_map>
+#include <vector>
 
 #include "client/mds/mds_call.h"
-#include "client/mds/session/given_up_changes.h"
 #include "client/mds/session/session_renewal.h"
 
 namespace trainfs::client {
@@ -53,7 +54,10 @@ class CallRunner {
   MdsEvents& events_;
   kj::Timer& timer_;
   MdsSlots slots_;
-  GivenUpChanges givenUp_;
+  // How many mutations touch each inode that a soft mount has failed after it sent them. They may
+  // still happen. So later changes of the inode wait for their outcome, or they could be undone.
+  std::unordered_map<InodeId, uint32_t> givenUp_;
+  std::vector<kj::Own<kj::PromiseFulfiller<void>>> awaitingOutcome_;
   std::map<uint16_t, uint64_t> creates_;
   uint32_t mutations_ = 0;  // submitted, not finished
   uint32_t refused_ = 0;    // calls that wait to be sent again
