@@ -186,14 +186,11 @@ HeldLocks::Map::iterator HeldLocks::find(const Owner& owner, uint64_t name) {
   return held != held_.end() && nameOf(owner).name == name ? held : held_.end();
 }
 
-void HeldLocks::forget(Map::iterator held) {
+void HeldLocks::forgetIfIdle(Map::iterator held) {
+  if (!held->second.ranges.empty() || held->second.asking != 0 || held->second.lost) return;
   auto name = names_.find({held->first.kind, held->first.number});
   if (--name->second.files == 0) names_.erase(name);
   held_.erase(held);
-}
-
-void HeldLocks::forgetIfIdle(Map::iterator held) {
-  if (held->second.ranges.empty() && held->second.asking == 0 && !held->second.lost) forget(held);
 }
 
 }  // namespace trainfs::client

@@ -79,7 +79,6 @@ class HeldLocks {
 
   Name& nameOf(const Owner& owner) { return names_[{owner.kind, owner.number}]; }
   Map::iterator find(const Owner& owner, uint64_t name);
-  void forget(Map::iterator held);
   void forgetIfIdle(Map::iterator held);
 
   RecordFile* const records_;

@@ -51,7 +51,7 @@ HeldWrite& WriteBack::placeFor(Inode& inode, const ObjectExtent& extent) {
     if (before->extent.lengthBytes + extent.lengthBytes <= kHeldBytesMax) return *before;
     before->state = HeldWrite::State::kFull;
   }
-  auto& write = inode.held.emplace_back(extent, buffers_->take(), lostWith(inode.id.birthMdt()));
+  auto& write = inode.held.emplace_back(extent, buffers_->take(), lost_.of(inode.id.birthMdt()));
   write.extent.lengthBytes = 0;
   write.record = shareRecord(inode.records, ChangeRecord{inode.id, ChangeRecord::Stage::kBuffered});
   ++held_;
@@ -108,18 +108,6 @@ void WriteBack::send(const InodePtr& inode, Held write) {
   };
   WritePiece piece{write->extent, {write->data.get(), write->extent.lengthBytes}};
   data_.write({piece}, std::move(done), {}, write->lost);
-}
-
-Misplaced WriteBack::lostWith(uint16_t mdt) {
-  std::lock_guard lock(mutex_);
-  auto& lost = lost_[mdt];
-  if (!lost) lost = std::make_shared<std::atomic<bool>>(false);
-  return lost;
-}
-
-void WriteBack::lose(uint16_t mdt) {
-  std::lock_guard lock(mutex_);
-  if (auto lost = lost_.extract(mdt)) *lost.mapped() = true;
 }
 
 }  // namespace trainfs::client

@@ -7,12 +7,30 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <span>
 
 #include "client/cache/inode.h"
 
 namespace trainfs::client {
+
+// For each MDT, a flag that is set when the present session with it is lost. Thread-safe.
+class SessionFlags {
+ public:
+  Misplaced of(uint16_t mdt) {
+    const MutexLock lock(mutex_);
+    auto& flag = flags_[mdt];
+    if (!flag) flag = std::make_shared<std::atomic<bool>>(false);
+    return flag;
+  }
+  void lose(uint16_t mdt) {
+    const MutexLock lock(mutex_);
+    if (auto former = flags_.extract(mdt)) *former.mapped() = true;
+  }
+
+ private:
+  Mutex mutex_;
+  std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> flags_ GUARDED_BY(mutex_);
+};
 
 class WriteBack {
  public:
@@ -35,26 +53,24 @@ class WriteBack {
   template <typename Next>
   void flush(const InodePtr& inode, Next next) {
     if (isEmpty()) return next();
-    flushFor(inode, {nullptr, [next = std::move(next)](void*) mutable { next(); }});
+    flushFor(inode, makeWaiter(std::move(next)));
   }
 
   // The session with that MDT was evicted, and others may have written its files since: what is
   // held of them is never sent. Before DataClient::setSession.
-  void lose(uint16_t mdt);
+  void lose(uint16_t mdt) { lost_.lose(mdt); }
 
  private:
   using Held = std::list<HeldWrite>::iterator;
 
   HeldWrite& placeFor(Inode& inode, const ObjectExtent& extent);
-  Misplaced lostWith(uint16_t mdt);
   void flushFor(const InodePtr& inode, std::shared_ptr<void> waiter);
   void send(const InodePtr& inode, Held write);
 
   DataClient& data_;
   const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>(kHeldBytesMax);
   std::atomic<size_t> held_{0};  // of all files
-  std::mutex mutex_;
-  std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> lost_;  // by MDT
+  SessionFlags lost_;
 };
 
 }  // namespace trainfs::client

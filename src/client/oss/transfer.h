@@ -49,4 +49,12 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 };
 using TransferPtr = std::shared_ptr<Transfer>;
 
+// A read or write without a Transfer cannot be withdrawn.
+inline bool beginTransfer(const TransferPtr& transfer) {
+  return transfer == nullptr || transfer->begin();
+}
+inline Unwanted unwantedOf(const TransferPtr& transfer) {
+  return transfer == nullptr ? nullptr : transfer->unwanted();
+}
+
 }  // namespace trainfs::client

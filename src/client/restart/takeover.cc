@@ -3,13 +3,12 @@
 #include <spdlog/spdlog.h>
 
 #include <array>
-#include <mutex>
+#include <ranges>
 #include <set>
 #include <utility>
 
 #include "client/base/realtime.h"
 #include "client/move/move_records.h"
-#include "striping/layout.h"
 
 namespace trainfs::client {
 
@@ -57,15 +56,6 @@ void markChanged(Client& client, const InodePtr& inode, std::function<void()> ne
     next();
   };
   client.mds().execute({}, SetAttrOp{.inode = inode->id}, std::move(marked));
-}
-
-std::vector<ObjectRef> possibleObjectsOf(Inode& inode) {
-  const MutexLock lock(inode.mutex);
-  std::vector<ObjectRef> objects;
-  if (!inode.layout) return objects;
-  for (const auto& placed : striping::objectsOf(inode.id, *inode.layout, false))
-    objects.push_back({placed.object, placed.chain});
-  return objects;
 }
 
 }  // namespace
@@ -197,15 +187,13 @@ void Takeover::finish(std::chrono::milliseconds entriesLast) {
   }
   awaitMutations();
   endInheritedMoves(client);
-  for (const auto& [id, writer] : std::exchange(writers_, {})) resume(client, writer);
+  // Nothing else reads or writes a file until it has a layout, and the predecessor's writes can no
+  // longer overtake later ones.
+  for (const WriterPtr& writer : std::views::values(writers_))
+    writer->inode->access->exclusive(
+        [&client, writer](const Pass& pass) { fence(client, writer, pass); });
+  writers_.clear();
   std::exchange(finishLocks_, nullptr)();
-}
-
-// Nothing else reads or writes the file until it has a layout, and the predecessor's writes can no
-// longer overtake later ones.
-void Takeover::resume(Client& client, const WriterPtr& writer) {
-  writer->inode->access->exclusive(
-      [&client, writer](const Pass& pass) { fence(client, writer, pass); });
 }
 
 void Takeover::fence(Client& client, const WriterPtr& writer, const Pass& pass) {
@@ -216,7 +204,10 @@ void Takeover::fence(Client& client, const WriterPtr& writer, const Pass& pass) 
          ++writer->failures <= kAttributesFailuresMax))
       return client.alarms().after(kAttributesRetry, [=, &client] { fence(client, writer, pass); });
     if (!writer->mayBeInFlight) return report(client, writer, pass);
-    client.data().fencePredecessor(possibleObjectsOf(*writer->inode), [&client, writer, pass] {
+    MutexLock lock(writer->inode->mutex);
+    auto objects = objectRefsOf(*writer->inode, /*onlyExisting=*/false);
+    lock.unlock();
+    client.data().fencePredecessor(std::move(objects), [&client, writer, pass] {
       forgetSize(client, writer->inode);
       report(client, writer, pass);
     });

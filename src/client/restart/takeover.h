@@ -42,7 +42,6 @@ class Takeover {
   void inheritMutations();
   void awaitMutations();
   Writer& writerOf(const InodePtr& inode);
-  static void resume(Client& client, const WriterPtr& writer);
   static void fence(Client& client, const WriterPtr& writer, const Pass& pass);
   static void report(Client& client, const WriterPtr& writer, const Pass& pass);
 

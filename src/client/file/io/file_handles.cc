@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "client/dirops/async_dirops.h"
-#include "striping/layout.h"
 
 namespace trainfs::client {
 
@@ -153,8 +152,7 @@ bool FileHandles::staysOpenForLateChanges(const InodePtr& inode) {
   {
     const MutexLock lock(inode->mutex);
     if (inode->open.hasWriters() || !inode->layout || !inode->unsynced.takeUnfenced()) return false;
-    for (const auto& placed : striping::objectsOf(inode->id, *inode->layout, false))
-      objects.push_back({placed.object, placed.chain});
+    objects = objectRefsOf(*inode, /*onlyExisting=*/false);
   }
   io_.inodes.addHandle(inode, true);
   auto record =

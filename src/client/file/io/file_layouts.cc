@@ -24,15 +24,7 @@ void FileLayouts::doubtLayouts(uint16_t mdt) {
     const MutexLock lock(inode->mutex);
     inode->layoutGuard.doubt();
   }
-  const MutexLock lock(evictedMutex_);
-  if (auto former = evicted_.extract(mdt)) *former.mapped() = true;
-}
-
-Misplaced FileLayouts::evicted(uint16_t mdt) {
-  const MutexLock lock(evictedMutex_);
-  auto& flag = evicted_[mdt];
-  if (!flag) flag = std::make_shared<std::atomic<bool>>(false);
-  return flag;
+  evicted_.lose(mdt);
 }
 
 void FileLayouts::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout,

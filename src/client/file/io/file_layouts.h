@@ -1,12 +1,9 @@
 // Follows a layout that changes while the file is in use (docs/design/relocation.md). Thread-safe.
 #pragma once
 
-#include <atomic>
 #include <cerrno>
-#include <map>
 
 #include "client/file/io/file_attributes.h"
-#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -24,7 +21,7 @@ class FileLayouts {
   // before DataClient::setSession.
   void doubtLayouts(uint16_t mdt);
   // Is set when the present session with the MDT is evicted.
-  Misplaced evicted(uint16_t mdt);
+  Misplaced evicted(uint16_t mdt) { return evicted_.of(mdt); }
 
   // Gives the file objects of its own, by copying those that it shares with clones. A clone can
   // share them again at any time.
@@ -51,9 +48,7 @@ class FileLayouts {
   IoContext& io_;
   FileAttributes& attributes_;
   Unsharer unsharer_;
-  Mutex evictedMutex_;
-  // By MDT.
-  std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> evicted_ GUARDED_BY(evictedMutex_);
+  SessionFlags evicted_;
 };
 
 }  // namespace trainfs::client

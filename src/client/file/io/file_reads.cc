@@ -55,11 +55,10 @@ void FileReads::readNow(const ReadPtr& read) {
 }
 
 bool FileReads::readPrefetched(const ReadPtr& read) {
-  const auto found =
-      prefetched_.read(*read->inode, read->offset, read->into,
-                       {.transfer = read->transfer.get(),
-                        .claim = [&read] { return !read->transfer || read->transfer->begin(); },
-                        .retry = [this, read] { readNow(read); }});
+  const auto found = prefetched_.read(*read->inode, read->offset, read->into,
+                                      {.transfer = read->transfer.get(),
+                                       .claim = [&read] { return beginTransfer(read->transfer); },
+                                       .retry = [this, read] { readNow(read); }});
   if (found == PrefetchedFiles::Found::kYes) read->answer(read->into.size());
   return found != PrefetchedFiles::Found::kNo;
 }
@@ -80,7 +79,7 @@ void FileReads::readOnMdt(const InodePtr& inode, FileRange range, Answer<std::st
 }
 
 void FileReads::readParts(const ReadPtr& read, size_t onMdt, std::string_view there) {
-  if (read->transfer && !read->transfer->begin()) return read->answer(Errno(EINTR));
+  if (!beginTransfer(read->transfer)) return read->answer(Errno(EINTR));
   auto end = std::ranges::copy(std::as_bytes(std::span(there)), read->into.begin()).out;
   std::fill_n(end, onMdt - there.size(), std::byte{0});
   auto pieces =
@@ -101,7 +100,7 @@ void FileReads::readParts(const ReadPtr& read, size_t onMdt, std::string_view th
                         });
   };
   ReadBatch::read(io_.data, read->inode->id, std::move(pieces), std::move(done),
-                  read->transfer ? read->transfer->unwanted() : nullptr);
+                  unwantedOf(read->transfer));
 }
 
 std::vector<ReadPiece> FileReads::planRead(const InodePtr& inode, const Layout& layout,

@@ -129,8 +129,7 @@ void FileReports::measure(const InodePtr& inode, std::function<void(Measured)> n
     } else {
       auto onMdt = striping::bytesOnMdt(*inode->layout, {0, inode->present().sizeBytes});
       measured.usedBytes = roundUpToAllocation(onMdt);
-      for (auto& placed : striping::objectsOf(inode->id, *inode->layout, true))
-        refs.push_back({placed.object, placed.chain});
+      refs = objectRefsOf(*inode, /*onlyExisting=*/true);
     }
   }
   if (refs.empty()) return next(measured);
@@ -234,7 +233,14 @@ void FileReports::tellOthers(const InodePtr& inode, Result<size_t> written, uint
   tellPages(inode, [=, this, answer = std::move(answer)](Status told) {
     if (!written) return answer(written);
     if (!told) return answer(told.error());
-    tellGrowth(inode, grownBytes, [written, answer](Status) { answer(written); });
+    if (grownBytes == 0) return answer(written);
+    const Subscription openers(inode, OpenState::Event::kGrowth);
+    if (!openers.isActive()) return answer(written);
+    // An older MDS does not have this call.
+    io_.mds.grew(inode->id, grownBytes, [openers, written, answer](Result<bool> goOn) {
+      if (!goOn || !*goOn) openers.end();
+      answer(written);
+    });
   });
 }
 
@@ -244,17 +250,6 @@ void FileReports::tellPages(const InodePtr& inode, Answer<Done> answer) {
   io_.mds.wrote(inode->id, [readers, answer = std::move(answer)](Result<bool> goOn) {
     if (!goOn) return answer(goOn.error());
     if (!*goOn) readers.end();
-    answer(Done{});
-  });
-}
-
-// An older MDS does not have this call.
-void FileReports::tellGrowth(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer) {
-  if (sizeBytes == 0) return answer(Done{});
-  const Subscription openers(inode, OpenState::Event::kGrowth);
-  if (!openers.isActive()) return answer(Done{});
-  io_.mds.grew(inode->id, sizeBytes, [openers, answer = std::move(answer)](Result<bool> goOn) {
-    if (!goOn || !*goOn) openers.end();
     answer(Done{});
   });
 }

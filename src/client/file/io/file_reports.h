@@ -58,7 +58,6 @@ class FileReports {
   // `always`: also if nothing was written.
   void reportInTurn(const InodePtr& inode, Measured measured, bool always, Answer<Done> answer);
   void reportWithUse(const InodePtr& inode, bool always, Answer<Done> answer);
-  void tellGrowth(const InodePtr& inode, uint64_t sizeBytes, Answer<Done> answer);
 
   IoContext& io_;
   QuotaRooms rooms_;

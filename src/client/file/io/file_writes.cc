@@ -24,10 +24,6 @@ constexpr std::chrono::milliseconds kExtendRetryDelay{250};
 // Quotas apply to the file's owner. Of the writer, the MDS needs to know only whether it is root.
 constexpr uint32_t kNotRoot = 1;
 
-Unwanted unwantedOf(const TransferPtr& transfer) {
-  return transfer == nullptr ? nullptr : transfer->unwanted();
-}
-
 // Every modification must change the mtime, because disk caches rely on that. noteWritten() would
 // ignore the time of a clock that is behind.
 Time modificationTime(const Attributes& recorded) {
@@ -163,7 +159,7 @@ void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<cons
     hold.askedForRoom = true;
     return reports_.reportForRoom(inode, thenAgain());
   }
-  if (!hold.begun && transfer && !transfer->begin()) return answer(Errno(EINTR));
+  if (!hold.begun && !beginTransfer(transfer)) return answer(Errno(EINTR));
   auto& last = plan.extents.back();
   SentWrite sent{.offset = offset,
                  .end = last.fileOffsetBytes + last.lengthBytes,
@@ -191,7 +187,7 @@ void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<cons
 void FileWrites::startOnMdt(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
                             size_t onMdt, const Writer& writer, Hold&& hold,
                             Answer<size_t>&& answer, const TransferPtr& transfer) {
-  if (!hold.begun && transfer && !transfer->begin()) return answer(Errno(EINTR));
+  if (!hold.begun && !beginTransfer(transfer)) return answer(Errno(EINTR));
   hold.begun = true;
   WriteOp op{.inode = inode->id,
              .offsetBytes = offset,

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "striping/layout.h"
+
 namespace trainfs::client {
 
 bool IoContext::needsDownOst(Inode& inode) const {
@@ -12,6 +14,14 @@ bool IoContext::needsDownOst(Inode& inode) const {
   return layout && std::ranges::any_of(layout->components, [&](const Component& component) {
            return std::ranges::any_of(component.chains, isDown);
          });
+}
+
+std::vector<ObjectRef> objectRefsOf(const Inode& inode, bool onlyExisting) {
+  std::vector<ObjectRef> objects;
+  if (!inode.layout) return objects;
+  for (const auto& placed : striping::objectsOf(inode.id, *inode.layout, onlyExisting))
+    objects.push_back({placed.object, placed.chain});
+  return objects;
 }
 
 void exclusively(const InodePtr& inode, OrderedAccess::Operation operation) {
