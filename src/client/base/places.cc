@@ -6,11 +6,6 @@
 
 namespace trainfs::client {
 
-Places::Place Places::makePlace() {
-  // The address is never used: a Place is all about its end.
-  return Place(this, [self = shared_from_this()](void*) { self->giveBack(); });
-}
-
 Places::Place Places::take() {
   std::unique_lock lock(mutex_);
   while (taken_ >= most_) {
@@ -26,7 +21,8 @@ Places::Place Places::take() {
   }
   if (++taken_ == most_) movedAt_ = std::chrono::steady_clock::now();
   lock.unlock();
-  return makePlace();
+  // The address is never used: a Place is all about its end.
+  return Place(this, [self = shared_from_this()](void*) { self->giveBack(); });
 }
 
 void Places::giveBack() {

@@ -24,7 +24,6 @@ class Places : public std::enable_shared_from_this<Places> {
   Place take();  // null: refused
 
  private:
-  Place makePlace();
   void giveBack();
 
   const uint32_t most_;

@@ -58,8 +58,6 @@ class RecordFile {
   ~RecordFile();
   RecordFile(const RecordFile&) = delete;
   RecordFile& operator=(const RecordFile&) = delete;
-  RecordFile(RecordFile&&) = delete;
-  RecordFile& operator=(RecordFile&&) = delete;
 
   // The records of one kind, without their ownership. Before load(), the predecessor may be
   // changing them.
@@ -129,33 +127,20 @@ class Recorded {
   Recorded() = default;
   // Reserves a record, which does not count until its first eight bytes are written.
   explicit Recorded(RecordFile* file)
-      : file_(file),
-        record_(file == nullptr ? nullptr : static_cast<T*>(file->allocate(T::kKind, sizeof(T)))) {}
+      : record_(file == nullptr ? nullptr : static_cast<T*>(file->allocate(T::kKind, sizeof(T))),
+                Release{file}) {}
   Recorded(RecordFile* file, const T& value) : Recorded(file) {
     if (record_ != nullptr) publish(value);
   }
-  Recorded(Recorded&& other) noexcept
-      : file_(other.file_), record_(std::exchange(other.record_, nullptr)) {}
-  Recorded& operator=(Recorded&& other) noexcept {
-    Recorded old(std::move(*this));
-    file_ = other.file_;
-    record_ = std::exchange(other.record_, nullptr);
-    return *this;
-  }
-  Recorded(const Recorded&) = delete;
-  Recorded& operator=(const Recorded&) = delete;
-  ~Recorded() {
-    if (record_ != nullptr) file_->release(T::kKind, record_);
-  }
 
   explicit operator bool() const { return record_ != nullptr; }
-  T* operator->() const { return record_; }
+  T* operator->() const { return record_.get(); }
   T& operator*() const { return *record_; }
 
   // For a reserved record.
   void publish(const T& value) {
     const auto* from = reinterpret_cast<const std::byte*>(&value);
-    auto* to = reinterpret_cast<std::byte*>(record_);
+    auto* to = reinterpret_cast<std::byte*>(record_.get());
     uint64_t first = 0;
     std::memcpy(&first, from, sizeof first);
     std::memcpy(to + sizeof first, from + sizeof first, sizeof(T) - sizeof first);
@@ -164,19 +149,19 @@ class Recorded {
 
  private:
   friend class RecordFile;
+  struct Release {
+    RecordFile* file;
+    void operator()(T* record) const { file->release(T::kKind, record); }
+  };
 
-  RecordFile* file_ = nullptr;
-  T* record_ = nullptr;
+  std::unique_ptr<T, Release> record_;
 };
 
 template <typename T>
 std::vector<Recorded<T>> RecordFile::take() {
-  const auto inherited = takeInherited(T::kKind, sizeof(T));
-  std::vector<Recorded<T>> records(inherited.size());
-  for (size_t i = 0; i < inherited.size(); ++i) {
-    records[i].file_ = this;
-    records[i].record_ = static_cast<T*>(inherited[i]);
-  }
+  std::vector<Recorded<T>> records;
+  for (void* record : takeInherited(T::kKind, sizeof(T)))
+    records.emplace_back().record_ = {static_cast<T*>(record), {this}};
   return records;
 }
 
