@@ -255,16 +255,13 @@ uint64_t objectSize(const Layout& layout, uint8_t component, uint32_t stripe,
 }
 
 bool anyInstantiated(const Layout& layout) {
-  return std::any_of(layout.components.begin(), layout.components.end(),
-                     [](const Component& component) { return component.instantiated(); });
+  return std::ranges::any_of(layout.components, &Component::instantiated);
 }
 
 bool anyExists(const Layout& layout) {
-  return std::any_of(layout.components.begin(), layout.components.end(),
-                     [](const Component& component) {
-                       return std::find(component.exists.begin(), component.exists.end(), true) !=
-                              component.exists.end();
-                     });
+  return std::ranges::any_of(layout.components, [](const Component& component) {
+    return std::ranges::find(component.exists, true) != component.exists.end();
+  });
 }
 
 std::vector<PlacedObject> objectsOf(InodeId inode, const Layout& layout, bool onlyExisting) {

@@ -117,19 +117,16 @@ Result<std::vector<ChainId>> Placer::chooseChains(const Component& component, ui
   return weighted(count, turn);
 }
 
-Result<Layout> Placer::place(Layout layout, uint64_t turn) const {
+Result<Layout> place(Layout layout, const std::vector<OstSpace>& osts, uint64_t turn) {
+  const Placer placer(osts);
   if (layout.components.empty()) layout.components = defaultLayout().components;
   layout.generation = std::max(layout.generation, 1u);
   Component& first = layout.components[0];
-  if (first.instantiated() || first.isOnMdt() || !anyServes_) return layout;
-  auto chains = chooseChains(first, turn);
+  if (first.instantiated() || first.isOnMdt() || !placer.anyServes()) return layout;
+  auto chains = placer.chooseChains(first, turn);
   if (!chains) return chains.error();
   setChains(first, std::move(*chains));
   return layout;
-}
-
-Result<Layout> place(Layout layout, const std::vector<OstSpace>& osts, uint64_t turn) {
-  return Placer(osts).place(std::move(layout), turn);
 }
 
 void setChains(Component& component, std::vector<ChainId> chains) {

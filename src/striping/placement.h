@@ -46,11 +46,6 @@ class Placer {
   // Whether any eligible OST is active.
   bool anyServes() const { return anyServes_; }
 
-  // The layout with its first component instantiated; later ones stay empty. With no eligible OST
-  // active the layout is returned as it is, so that files can be created and get their chains at
-  // the first write; so is one that begins on the MDT.
-  Result<Layout> place(Layout layout, uint64_t turn) const;
-
  private:
   std::vector<ChainId> following(size_t start, size_t count) const;
   std::vector<ChainId> weighted(size_t count, uint64_t turn) const;
@@ -62,7 +57,9 @@ class Placer {
   bool anyServes_ = false;
 };
 
-// Placer::place() for a single layout.
+// The layout with its first component instantiated; later ones stay empty. With no eligible OST
+// active the layout is returned as it is, so that files can be created and get their chains at the
+// first write; so is one that begins on the MDT.
 Result<Layout> place(Layout layout, const std::vector<OstSpace>& osts, uint64_t turn);
 
 // Gives the component its chains; no object exists yet.

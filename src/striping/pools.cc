@@ -33,11 +33,4 @@ std::string checkPools(const Layout& layout, const std::vector<Pool>& pools) {
   return {};
 }
 
-void keepToPool(std::vector<OstSpace>& osts, const std::vector<Pool>& pools,
-                const std::string& name) {
-  const Pool* pool = findPool(pools, name);
-  if (pool == nullptr || pool->osts.empty()) return;
-  for (auto& ost : osts) ost.eligible = std::ranges::binary_search(pool->osts, ost.index);
-}
-
 }  // namespace trainfs::striping

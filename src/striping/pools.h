@@ -16,9 +16,4 @@ const Pool* findPool(const std::vector<Pool>& pools, const std::string& name);
 // pool must be there and have OSTs, and OSTs that are asked for by name must be among them.
 std::string checkPools(const Layout& layout, const std::vector<Pool>& pools);
 
-// Notes which OSTs placement may choose for a layout that names this pool. A pool that is not there
-// any more, or has no OSTs, is none: as in Lustre such files go anywhere.
-void keepToPool(std::vector<OstSpace>& osts, const std::vector<Pool>& pools,
-                const std::string& name);
-
 }  // namespace trainfs::striping

@@ -16,31 +16,24 @@ Layout inPool(const std::string& pool) {
   return layout;
 }
 
+// Only those of the pool "flash" are eligible.
 std::vector<OstSpace> someOsts() {
   std::vector<OstSpace> osts;
-  for (uint32_t i = 0; i < 4; ++i) osts.push_back({i, true, 100 * kGiB, 50 * kGiB});
+  for (uint32_t i = 0; i < 4; ++i) {
+    osts.push_back({i, true, 100 * kGiB, 50 * kGiB});
+    osts.back().eligible = i % 2 == 1;
+  }
   return osts;
 }
 
-std::vector<ChainId> chainsFor(const std::string& pool, std::vector<OstSpace> osts) {
-  keepToPool(osts, kPools, pool);
-  return place(inPool(pool), osts, 0)->components[0].chains;
-}
-
 TEST_CASE("a layout keeps to its pool") {
-  REQUIRE(chainsFor("flash", someOsts()) == std::vector<ChainId>{{1}, {3}});
-  REQUIRE(chainsFor("", someOsts()).size() == 4);
-}
-
-TEST_CASE("a pool that is gone or empty is none") {
-  REQUIRE(chainsFor("gone", someOsts()).size() == 4);
-  REQUIRE(chainsFor("empty", someOsts()).size() == 4);
+  REQUIRE(place(inPool("flash"), someOsts(), 0)->components[0].chains ==
+          std::vector<ChainId>{{1}, {3}});
 }
 
 TEST_CASE("a full pool is no reason to use others, one that is away is waited for") {
   auto osts = someOsts();
   osts[1].availableBytes = osts[3].availableBytes = 0;
-  keepToPool(osts, kPools, "flash");
   REQUIRE(place(inPool("flash"), osts, 0).errnoOrZero() == ENOSPC);
   REQUIRE(Placer(osts).anyServes());
   osts[1].active = osts[3].active = false;
