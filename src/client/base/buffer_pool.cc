@@ -22,12 +22,17 @@ std::byte* BufferPool::unused() {
   return memory;
 }
 
-BufferPool::Buffer BufferPool::take() {
-  void* memory = unused();
-  if (memory == nullptr)
-    memory = mmap(nullptr, bufferBytes_, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+std::byte* BufferPool::map() {
+  void* memory =
+      mmap(nullptr, bufferBytes_, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) throw std::bad_alloc();
-  return Buffer(static_cast<std::byte*>(memory), [pool = shared_from_this()](std::byte* returned) { pool->give(returned); });
+  return static_cast<std::byte*>(memory);
+}
+
+BufferPool::Buffer BufferPool::take() {
+  auto* memory = unused();
+  if (memory == nullptr) memory = map();
+  return Buffer(memory, [pool = shared_from_this()](std::byte* returned) { pool->give(returned); });
 }
 
 BufferPool::Buffer BufferPool::takeShifted() {

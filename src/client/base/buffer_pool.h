@@ -30,6 +30,7 @@ class BufferPool : public std::enable_shared_from_this<BufferPool> {
 
  private:
   std::byte* unused();
+  std::byte* map();
   void give(std::byte* memory);
 
   const size_t bufferBytes_;

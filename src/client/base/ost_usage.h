@@ -24,26 +24,23 @@ class OstUsage {
       return std::max<int64_t>(time.count() + 500, 0) / 1000;
     };
     const uint64_t took = us(parts.queue + parts.wire + parts.server + parts.disk);
-    Shard& shard = ownShard();
-    const std::lock_guard lock(shard.mutex);
-    Usage& usage = shard.osts[ost];
-    ++usage[isWrite ? kWrites : kReads];
-    usage[isWrite ? kWriteBytes : kReadBytes] += bytes;
-    usage[isWrite ? kWriteTime : kReadTime] += took;
-    usage.addLatency(took);
-    ++usage[kOstRequests];
-    usage[kOstBytes] += bytes;
-    usage[kQueueTime] += us(parts.queue);
-    usage[kWireTime] += us(parts.wire);
-    usage[kServerTime] += us(parts.server);
-    usage[kDiskTime] += us(parts.disk);
+    update(ost, [&](Usage& usage) {
+      ++usage[isWrite ? kWrites : kReads];
+      usage[isWrite ? kWriteBytes : kReadBytes] += bytes;
+      usage[isWrite ? kWriteTime : kReadTime] += took;
+      usage.addLatency(took);
+      ++usage[kOstRequests];
+      usage[kOstBytes] += bytes;
+      usage[kQueueTime] += us(parts.queue);
+      usage[kWireTime] += us(parts.wire);
+      usage[kServerTime] += us(parts.server);
+      usage[kDiskTime] += us(parts.disk);
+    });
   }
 
   // A short-circuit read is no request, and has no latency.
   void addLocalRead(uint32_t ost, uint64_t bytes) {
-    Shard& shard = ownShard();
-    const std::lock_guard lock(shard.mutex);
-    shard.osts[ost][activity::kReadBytes] += bytes;
+    update(ost, [bytes](activity::Usage& usage) { usage[activity::kReadBytes] += bytes; });
   }
 
   ByOst take() {
@@ -67,6 +64,13 @@ class OstUsage {
   Shard& ownShard() {
     thread_local const size_t number = threads_++;
     return shards_[number % shards_.size()];
+  }
+
+  template <typename Change>
+  void update(uint32_t ost, const Change& change) {
+    Shard& shard = ownShard();
+    const std::lock_guard lock(shard.mutex);
+    change(shard.osts[ost]);
   }
 
   std::atomic<size_t> threads_ = 0;

@@ -6,6 +6,11 @@
 
 namespace trainfs::client {
 
+Places::Place Places::makePlace() {
+  // The address is never used: a Place is all about its end.
+  return Place(this, [self = shared_from_this()](void*) { self->giveBack(); });
+}
+
 Places::Place Places::take() {
   std::unique_lock lock(mutex_);
   while (taken_ >= most_) {
@@ -21,8 +26,7 @@ Places::Place Places::take() {
   }
   if (++taken_ == most_) movedAt_ = std::chrono::steady_clock::now();
   lock.unlock();
-  // The address is never used: a Place is all about its end.
-  return Place(this, [self = shared_from_this()](void*) { self->giveBack(); });
+  return makePlace();
 }
 
 void Places::giveBack() {

@@ -24,6 +24,7 @@ class Places : public std::enable_shared_from_this<Places> {
   Place take();  // null: refused
 
  private:
+  Place makePlace();
   void giveBack();
 
   const uint32_t most_;

@@ -82,8 +82,8 @@ class MdsInbox {
   MdsInbox();
   ~MdsInbox();
 
-  // Any thread; waits for room, but on the MDS thread, which alone makes some. Without `mayWait` the
-  // caller must limit its calls itself.
+  // Any thread; waits for room, but on the MDS thread, which alone makes some. Without `mayWait`
+  // the caller must limit its calls itself.
   void put(std::unique_ptr<MdsCall> call, bool mayWait = true);
   void post(std::function<void()> function);  // any thread; never waits
   void close();                               // calls put from now on fail with ESHUTDOWN

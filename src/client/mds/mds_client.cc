@@ -140,11 +140,10 @@ class KjMdsClient final : public MdsClient {
         std::move(answer), false, file.writing ? std::vector{file.inode} : std::vector<InodeId>());
   }
   void instantiate(InodeId inode, uint8_t component, Answer<Node> answer) override {
-    router_.ask<Node>(
-        kInstantiate, inode,
-        about(inode, &Rpc::instantiateRequest,
-              [=](auto& request) { request.setComponent(component); }),
-        kNodeResult, std::move(answer));
+    router_.ask<Node>(kInstantiate, inode,
+                      about(inode, &Rpc::instantiateRequest,
+                            [=](auto& request) { request.setComponent(component); }),
+                      kNodeResult, std::move(answer));
   }
   void readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Listed listed,
                Answer<DirPage> answer) override {
@@ -230,8 +229,7 @@ class KjMdsClient final : public MdsClient {
   }
   void testLock(const FileLock& lock, Answer<std::optional<FileLock>> answer) override {
     router_.ask<std::optional<FileLock>>(
-        kTestLock, lock.inode.birthMdt(),
-        aboutLock(lock, &Rpc::testLockRequest),
+        kTestLock, lock.inode.birthMdt(), aboutLock(lock, &Rpc::testLockRequest),
         [](auto& response) {
           return response.getFound() ? std::optional(requireLock(response.getConflict()))
                                      : std::nullopt;

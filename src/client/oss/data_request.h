@@ -1,5 +1,5 @@
-// What a DataClient has under way: a DataOperation is one call of a caller, cut into Requests of one
-// frame each. A Request is in exactly one place at a time: a channel's list, a worker's parked
+// What a DataClient has under way: a DataOperation is one call of a caller, cut into Requests of
+// one frame each. A Request is in exactly one place at a time: a channel's list, a worker's parked
 // ones, or the pool. Whoever holds it there owns it; nothing here locks except the pool.
 #pragma once
 
@@ -114,7 +114,7 @@ struct Request {
   GrantStep grant = GrantStep::kUnchecked;
   int grantError = 0;  // with kFetched: why the MDS gave none
   TimePoint started, sentAt, answeredAt;  // sent for the last time
-  ServerTimes there;                    // as the answer tells
+  ServerTimes there;                      // as the answer tells
   std::vector<Slice> slices;
   std::vector<uint64_t> sums;  // of a write
   ReplicaState replica;
@@ -183,7 +183,7 @@ class FramePlanner {
 
   void add(ChainId chain, uint64_t lengthBytes, Slice slice);
   bool isTooLarge() const { return extents_ > kExtentsPerOperation; }
-  // The frames, with the sums of a write. Unless it isTooLarge().
+  // The frames, with the sums of a write. Requires that isTooLarge() is false.
   RequestList finish();
 
  private:

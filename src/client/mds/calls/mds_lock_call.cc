@@ -38,7 +38,7 @@ kj::Promise<void> LockCall::send(rpc::Session::Client& session, HeldLeases&) {
     error = co_await ask(session).exclusiveJoin(kj::mv(dropped.promise));
   }
   if (error == kDropped) error = co_await ask(session);
-  fail(error);
+  answer(error);
 }
 
 kj::Promise<void> LockCall::undo(rpc::Session::Client& session) {
@@ -51,8 +51,9 @@ kj::Promise<void> LockCall::undo(rpc::Session::Client& session) {
   co_await request.send().ignoreResult();
 }
 
-void LockCall::fail(int code) {
-  if (auto answer = std::exchange(answer_, nullptr)) answer(code == 0 ? Status(Done{}) : Errno(code));
+void LockCall::answer(int error) {
+  if (auto answer = std::exchange(answer_, nullptr))
+    answer(error == 0 ? Status(Done{}) : Errno(error));
 }
 
 void LockCall::giveUp(LockWait& wait) {

@@ -21,15 +21,14 @@ class LockCall final : public MdsCall {
   LockCall(const FileLock& lock, std::shared_ptr<LockWait> wait, Answer<Done> answer);
 
   kj::Promise<void> send(rpc::Session::Client& session, HeldLeases&) override;
-  // With 0 it answers that the lock is granted. If it is sent afterwards, it undoes what it may have
-  // done.
-  void fail(int code) override;
+  void fail(int code) override { answer(code); }  // from then on it undoes what it may have done
 
   static void giveUp(LockWait& wait);
 
  private:
   kj::Promise<int> ask(rpc::Session::Client& session);
   kj::Promise<void> undo(rpc::Session::Client& session);
+  void answer(int error);
 
   const FileLock lock_;
   std::shared_ptr<LockWait> wait_;

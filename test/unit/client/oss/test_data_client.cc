@@ -95,8 +95,9 @@ TEST_CASE("punch, sync and stat reach every object they name", "[data_client]") 
   }
   CHECK_FALSE((*figures)[200].exists);
   CHECK(client.wait([&](auto done) { client.client->sync(refs, done); }) == 0);
-  CHECK(client.wait(
-            [&](auto done) { client.client->punchUnless({}, {extentOf(199, 10, 20 * kGiB)}, done); }) == 0);
+  CHECK(client.wait([&](auto done) {
+    client.client->punchUnless({}, {extentOf(199, 10, 20 * kGiB)}, done);
+  }) == 0);
   auto punched = *oss.object(objectId(199));
   CHECK(std::all_of(punched.begin() + 10, punched.end(),
                     [](std::byte b) { return b == std::byte{0}; }));
