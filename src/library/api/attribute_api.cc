@@ -4,6 +4,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include <array>
 #include <climits>
 
 #include "library/api/handles.h"
@@ -16,9 +17,9 @@ using namespace trainfs::library;
 
 namespace {
 
-template <typename Act>
-int changeSubject(Subject subject, const Act& act) {
-  return guarded([&] { return returnCode(runOn<Done>(subject, act)); });
+template <typename Act, typename... Arguments>
+int changeSubject(Subject subject, const Act& act, const Arguments&... arguments) {
+  return guarded([&] { return returnCode(runOn<Done>(subject, act, arguments...)); });
 }
 
 Task<Done> mayAccess(Call& call, const Found& found, int mode) {
@@ -46,49 +47,34 @@ int trainfs_stat(trainfs_volume* volume, trainfs_file* file, const char* path, i
 
 int trainfs_access(trainfs_volume* volume, const char* path, int mode) {
   if ((mode & ~(R_OK | W_OK | X_OK)) != 0) return -EINVAL;
-  return changeSubject({volume, nullptr, path}, [&](Call& call, const Found& found) {
-    return mayAccess(call, found, mode);
-  });
+  return changeSubject({volume, nullptr, path}, mayAccess, mode);
 }
 
 int trainfs_chmod(trainfs_volume* volume, trainfs_file* file, const char* path, uint32_t mode) {
-  return changeSubject({volume, file, path}, [&](Call& call, const Found& found) {
-    return changeMode(call, found, mode);
-  });
+  return changeSubject({volume, file, path}, changeMode, mode);
 }
 
 int trainfs_chown(trainfs_volume* volume, trainfs_file* file, const char* path, int flags,
                   uint32_t uid, uint32_t gid) {
-  return changeSubject({volume, file, path, flags}, [&](Call& call, const Found& found) {
-    return changeOwner(call, found, uid, gid);
-  });
+  return changeSubject({volume, file, path, flags}, changeOwner, uid, gid);
 }
 
 int trainfs_utimens(trainfs_volume* volume, trainfs_file* file, const char* path, int flags,
                     const struct trainfs_time* times) {
-  constexpr trainfs_time kNow{0, UTIME_NOW};
-  return changeSubject({volume, file, path, flags}, [&](Call& call, const Found& found) {
-    return times != nullptr ? changeTimes(call, found, times[0], times[1])
-                            : changeTimes(call, found, kNow, kNow);
-  });
+  constexpr std::array<trainfs_time, 2> kNow{{{0, UTIME_NOW}, {0, UTIME_NOW}}};
+  if (times == nullptr) times = kNow.data();
+  return changeSubject({volume, file, path, flags}, changeTimes, times[0], times[1]);
 }
 
 int trainfs_truncate(trainfs_volume* volume, trainfs_file* file, const char* path, uint64_t size) {
   if (file != nullptr && (file->flags & O_ACCMODE) == O_RDONLY) return -EINVAL;
-  return changeSubject({volume, file, path}, [&](Call& call, const Found& found) {
-    return file != nullptr ? changeSize(call, found, size) : truncateByPath(call, found, size);
-  });
+  return changeSubject({volume, file, path}, file != nullptr ? changeSize : truncateByPath, size);
 }
 
 int trainfs_getxattr(trainfs_volume* volume, trainfs_file* file, const char* path, int flags,
                      const char* name, void* buffer, size_t size) {
   if (name == nullptr) return -EFAULT;
-  return guarded([&] {
-    const auto value = runOn<std::string>(
-        {volume, file, path, flags},
-        [&](Call& call, const Found& found) { return readXattr(call, found, name); });
-    return returnCode(copyOut(value, buffer, size));
-  });
+  return readSubject({volume, file, path, flags}, buffer, size, readXattr, name);
 }
 
 int trainfs_setxattr(trainfs_volume* volume, trainfs_file* file, const char* path, int flags,
@@ -108,18 +94,13 @@ int trainfs_setxattr(trainfs_volume* volume, trainfs_file* file, const char* pat
 
 int trainfs_listxattr(trainfs_volume* volume, trainfs_file* file, const char* path, int flags,
                       char* buffer, size_t size) {
-  return guarded([&] {
-    const auto names = runOn<std::string>({volume, file, path, flags}, listXattrs);
-    return returnCode(copyOut(names, buffer, size));
-  });
+  return readSubject({volume, file, path, flags}, buffer, size, listXattrs);
 }
 
 int trainfs_removexattr(trainfs_volume* volume, trainfs_file* file, const char* path, int flags,
                         const char* name) {
   if (name == nullptr) return -EFAULT;
-  return changeSubject({volume, file, path, flags}, [&](Call& call, const Found& found) {
-    return removeXattr(call, found, name);
-  });
+  return changeSubject({volume, file, path, flags}, removeXattr, name);
 }
 
 int trainfs_get_layout(trainfs_volume* volume, const char* path, char* buffer, size_t size) {

@@ -107,24 +107,32 @@ struct trainfs_file {
 
 namespace trainfs::library {
 
-template <typename T, typename Act>
-Task<T> actOnSubject(Call& call, Subject subject, const Act& act) {
+template <typename T, typename Act, typename... Arguments>
+Task<T> actOnSubject(Call& call, Subject subject, const Act& act, const Arguments&... arguments) {
   const auto found = co_await findSubject(call, subject);
   if (!found) co_return found.error();
-  co_return co_await act(call, *found);
+  co_return co_await act(call, *found, arguments...);
 }
 
-// Runs act(call, found), which returns a Task<T>.
-template <typename T, typename Act>
-Result<T> runOn(Subject subject, const Act& act) {
+// Runs act(call, found, arguments...), which returns a Task<T>.
+template <typename T, typename Act, typename... Arguments>
+Result<T> runOn(Subject subject, const Act& act, const Arguments&... arguments) {
   if (subject.file == nullptr && (subject.volume == nullptr || subject.path == nullptr))
     return Errno(EFAULT);
   if ((subject.flags & ~TRAINFS_NOFOLLOW) != 0) return Errno(EINVAL);
   if (subject.file != nullptr) {
     if (const auto opened = subject.file->opened(); !opened) return opened.error();
   }
-  return runMetadataCall<T>(subject.file != nullptr ? subject.file->actor : subject.volume->actor(),
-                            [&](Call& call) { return actOnSubject<T>(call, subject, act); });
+  return runMetadataCall<T>(
+      subject.file != nullptr ? subject.file->actor : subject.volume->actor(),
+      [&](Call& call) { return actOnSubject<T>(call, subject, act, arguments...); });
+}
+
+// The same for a C function that returns the task's text in a buffer.
+template <typename... Arguments>
+int readSubject(Subject subject, void* buffer, size_t size, const Arguments&... arguments) {
+  return guarded(
+      [&] { return returnCode(copyOut(runOn<std::string>(subject, arguments...), buffer, size)); });
 }
 
 // A task that is complete already.

@@ -39,10 +39,9 @@ int makeNodeAt(trainfs_volume* volume, const char* path, uint32_t mode, uint64_t
   });
 }
 
-Task<InodeId> listableInode(Call& call, std::string path, bool withStat) {
-  const auto found = co_await findListable(call, std::move(path), withStat);
-  if (!found) co_return found.error();
-  co_return found->id();
+Task<std::string> readLink(Call& call, const Found& found) {
+  if (!S_ISLNK(found.attributes.mode)) return ready<std::string>(Errno(EINVAL));
+  return linkTarget(call, found.id());
 }
 
 }  // namespace
@@ -84,15 +83,7 @@ int trainfs_rename(trainfs_volume* volume, const char* from, const char* to, int
 }
 
 int trainfs_readlink(trainfs_volume* volume, const char* path, char* buffer, size_t size) {
-  return guarded([&] {
-    const auto target = runOn<std::string>({volume, nullptr, path, TRAINFS_NOFOLLOW},
-                                           [](Call& call, const Found& found) {
-                                             if (!S_ISLNK(found.attributes.mode))
-                                               return ready<std::string>(Errno(EINVAL));
-                                             return linkTarget(call, found.id());
-                                           });
-    return returnCode(copyOut(target, buffer, size));
-  });
+  return readSubject({volume, nullptr, path, TRAINFS_NOFOLLOW}, buffer, size, readLink);
 }
 
 int trainfs_opendir(trainfs_volume* volume, const char* path, int flags, trainfs_dir** directory) {
@@ -100,7 +91,7 @@ int trainfs_opendir(trainfs_volume* volume, const char* path, int flags, trainfs
   if ((flags & ~TRAINFS_WITH_STAT) != 0) return -EINVAL;
   return guarded([&] {
     const auto inode = runMetadataCall<InodeId>(
-        volume->actor(), [&](Call& call) { return listableInode(call, path, flags != 0); });
+        volume->actor(), [&](Call& call) { return findListable(call, path, flags != 0); });
     if (inode) *directory = new trainfs_dir{volume->actor(), *inode, flags != 0};
     return returnCode(inode);
   });

@@ -40,9 +40,7 @@ void chooseKeyFile(Options& options) {
 }
 
 Task<client::FsStats> fetchFsStats(Call& call, const Found& found) {
-  auto replied = call.reply<client::FsStats>();
-  client::ops::statfs(call.context(), found.id(), replied.callback());
-  co_return co_await replied;
+  co_return co_await call.start<client::FsStats>(client::ops::statfs, found.id());
 }
 
 }  // namespace

@@ -21,9 +21,8 @@ trainfs_time exportedTime(Time time) {
 Task<Done> sendChange(Call& call, const Found& found, SetAttrOp op) {
   if (const auto writable = call.mayChange(); !writable) co_return writable;
   op.inode = found.id();
-  auto replied = call.reply<client::Inodes::Taken>();
-  ops::setAttributes(call.context(), found.inode(), op, replied.callback());
-  const auto taken = co_await replied;
+  const auto taken =
+      co_await call.start<client::Inodes::Taken>(ops::setAttributes, found.inode(), op);
   if (!taken) co_return taken.error();
   co_return Done{};
 }
@@ -124,9 +123,7 @@ Task<Done> changeSize(Call& call, const Found& found, uint64_t sizeBytes) {
 Task<std::string> readXattr(Call& call, const Found& found, std::string name) {
   if (const auto allowed = co_await mayUseXattr(call, found, name, kMayRead); !allowed)
     co_return allowed.error();
-  auto replied = call.reply<std::string>();
-  ops::getXattr(call.context(), found.id(), std::move(name), replied.callback());
-  co_return co_await replied;
+  co_return co_await call.start<std::string>(ops::getXattr, found.id(), std::move(name));
 }
 
 Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
@@ -134,24 +131,18 @@ Task<Done> writeXattr(Call& call, const Found& found, SetXattrOp op) {
     co_return allowed;
   if (isDefaultAclOfFile(found.attributes, op.name)) co_return Errno(EACCES);
   op.inode = found.id();
-  auto replied = call.reply<Done>();
-  ops::setXattr(call.context(), std::move(op), replied.callback());
-  co_return co_await replied;
+  co_return co_await call.start<Done>(ops::setXattr, std::move(op));
 }
 
 Task<Done> removeXattr(Call& call, const Found& found, std::string name) {
   if (const auto allowed = co_await mayUseXattr(call, found, name, kMayWrite); !allowed)
     co_return allowed;
   if (isDefaultAclOfFile(found.attributes, name)) co_return Done{};
-  auto replied = call.reply<Done>();
-  ops::removeXattr(call.context(), {found.id(), std::move(name)}, replied.callback());
-  co_return co_await replied;
+  co_return co_await call.start<Done>(ops::removeXattr, RemoveXattrOp{found.id(), std::move(name)});
 }
 
 Task<std::string> listXattrs(Call& call, const Found& found) {
-  auto replied = call.reply<std::vector<std::string>>();
-  ops::listXattrs(call.context(), found.id(), replied.callback());
-  const auto names = co_await replied;
+  const auto names = co_await call.start<std::vector<std::string>>(ops::listXattrs, found.id());
   if (!names) co_return names.error();
   std::string list;
   for (const auto& name : *names)

@@ -57,9 +57,8 @@ Task<Done> Call::may(const Found& found, uint8_t wanted) {
   const Attributes& inode = found.attributes;
   std::string acl;
   if ((inode.acls & kHasAccessAcl) != 0 && !owns(inode)) {
-    auto replied = reply<std::string>();
-    client::ops::getXattr(context(), found.id(), std::string(kAccessAclXattr), replied.callback());
-    auto value = co_await replied;
+    auto value = co_await start<std::string>(client::ops::getXattr, found.id(),
+                                             std::string(kAccessAclXattr));
     // The mode changes together with the ACL, so the one that is known is out of date too.
     if (value.errnoOrZero() == ENODATA || client::isGone(value.errnoOrZero()))
       co_return Errno(ESTALE);

@@ -41,6 +41,13 @@ class Call {
   Reply<T> reply() const {
     return Reply<T>(loop_);
   }
+  // Starts an operation of client/ops, with a new context before `arguments` and the answer after.
+  template <typename T, typename Operation, typename... Arguments>
+  Reply<T> start(Operation operation, Arguments&&... arguments) const {
+    auto replied = reply<T>();
+    operation(context(), std::forward<Arguments>(arguments)..., replied.callback());
+    return replied;
+  }
 
   // The inode with its present attributes.
   Task<Found> refresh(InodePtr inode);

@@ -38,9 +38,8 @@ bool mayReuse(const Call& call, const Place& place) {
 // ESTALE: another client has just created it.
 Task<FilePtr> createFile(Call& call, const Place& place, int flags, uint32_t mode) {
   if (const auto allowed = co_await mayCreate(call, place); !allowed) co_return allowed.error();
-  auto replied = call.reply<ops::CreatedFile>();
-  ops::create(call.context(), place.parent().id(), place.name, mode, flags, replied.callback());
-  auto created = co_await replied;
+  auto created = co_await call.start<ops::CreatedFile>(ops::create, place.parent().id(), place.name,
+                                                       mode, flags);
   if (!created) co_return created.error();
   co_return std::make_shared<OpenedFile>(call.client(), std::move(created->handle), flags);
 }
@@ -91,9 +90,7 @@ Task<Done> mayOpen(Call& call, const Found& found, int flags) {
 }
 
 Task<FilePtr> openInode(Call& call, InodeId inode, int flags) {
-  auto replied = call.reply<ops::FileHandle>();
-  ops::open(call.context(), inode, flags, replied.callback());
-  auto handle = co_await replied;
+  auto handle = co_await call.start<ops::FileHandle>(ops::open, inode, flags);
   if (!handle) co_return client::isGone(handle.errnoOrZero()) ? Errno(ESTALE) : handle.error();
   co_return std::make_shared<OpenedFile>(call.client(), *std::move(handle), flags);
 }
@@ -185,9 +182,7 @@ Task<Done> allocate(Call& call, const OpenedFile& file, int mode, FileRange rang
   if (range.lengthBytes == 0 || range.lengthBytes > kFileBytesMax) co_return Errno(EINVAL);
   if (!file.handle().writing) co_return Errno(EBADF);
   if (range.offsetBytes > kFileBytesMax - range.lengthBytes) co_return Errno(EFBIG);
-  auto replied = call.reply<Done>();
-  ops::allocate(call.context(), file.inode(), mode, range, replied.callback());
-  co_return co_await replied;
+  co_return co_await call.start<Done>(ops::allocate, file.inode(), mode, range);
 }
 
 Task<Done> syncFile(Call& call, const OpenedFile& file) {

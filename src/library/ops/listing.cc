@@ -85,13 +85,13 @@ Task<size_t> Listing::read(Call& call, uint64_t& cookie, std::span<trainfs_diren
   co_return count;
 }
 
-Task<Found> findListable(Call& call, std::string path, bool withStat) {
-  auto found = co_await find(call, std::move(path));
-  if (!found) co_return found;
+Task<InodeId> findListable(Call& call, std::string path, bool withStat) {
+  const auto found = co_await find(call, std::move(path));
+  if (!found) co_return found.error();
   if (!S_ISDIR(found->attributes.mode)) co_return Errno(ENOTDIR);
   const auto allowed = co_await call.may(*found, withStat ? kMayRead | kMayExecute : kMayRead);
   if (!allowed) co_return allowed.error();
-  co_return found;
+  co_return found->id();
 }
 
 }  // namespace trainfs::library

@@ -28,6 +28,6 @@ class Listing {
 };
 
 // The directory at `path`, if the user may list it.
-Task<Found> findListable(Call& call, std::string path, bool withStat);
+Task<InodeId> findListable(Call& call, std::string path, bool withStat);
 
 }  // namespace trainfs::library

@@ -94,9 +94,7 @@ Task<Done> makeNode(Call& call, std::string path, client::CreateOp op) {
   if ((S_ISCHR(op.mode) || S_ISBLK(op.mode)) && !call.isRoot()) co_return Errno(EPERM);
   op.parent = place->parent().id();
   op.name = place->name;
-  auto replied = call.reply<ops::Entry>();
-  ops::makeNode(call.context(), std::move(op), replied.callback());
-  co_return co_await awaitEntry(call, std::move(replied));
+  co_return co_await awaitEntry(call, call.start<ops::Entry>(ops::makeNode, std::move(op)));
 }
 
 Task<Done> makeLink(Call& call, std::string existing, std::string path) {
@@ -108,9 +106,8 @@ Task<Done> makeLink(Call& call, std::string existing, std::string path) {
   if (allowed) allowed = co_await mayCreate(call, *place);
   if (!allowed) co_return allowed;
   if (isDirectory(*file)) co_return Errno(EPERM);
-  auto replied = call.reply<ops::Entry>();
-  ops::link(call.context(), {file->id(), place->parent().id(), place->name}, replied.callback());
-  co_return co_await awaitEntry(call, std::move(replied));
+  const LinkOp op{file->id(), place->parent().id(), place->name};
+  co_return co_await awaitEntry(call, call.start<ops::Entry>(ops::link, op));
 }
 
 Task<Done> removeFile(Call& call, std::string path) {
@@ -120,9 +117,7 @@ Task<Done> removeFile(Call& call, std::string path) {
   if (!place->target) co_return Errno(ENOENT);
   if (place->endsWithSlash) co_return Errno(isDirectory(place->target) ? EISDIR : ENOTDIR);
   if (const auto allowed = co_await mayRemove(call, *place, false); !allowed) co_return allowed;
-  auto replied = call.reply<Done>();
-  ops::unlink(call.context(), {place->parent().id(), place->name}, replied.callback());
-  co_return co_await replied;
+  co_return co_await call.start<Done>(ops::unlink, UnlinkOp{place->parent().id(), place->name});
 }
 
 Task<Done> removeDirectory(Call& call, std::string path) {
@@ -132,11 +127,9 @@ Task<Done> removeDirectory(Call& call, std::string path) {
   if (!place->isEntry()) co_return Errno(place->name == "." ? EINVAL : ENOTEMPTY);
   if (!place->target) co_return Errno(ENOENT);
   if (const auto allowed = co_await mayRemove(call, *place, true); !allowed) co_return allowed;
-  auto replied = call.reply<Done>();
-  ops::rmdir(call.context(),
-             {.parent = place->parent().id(), .name = place->name, .meant = place->target.id()},
-             replied.callback());
-  co_return co_await replied;
+  const RmdirOp op{
+      .parent = place->parent().id(), .name = place->name, .meant = place->target.id()};
+  co_return co_await call.start<Done>(ops::rmdir, op);
 }
 
 Task<Done> renameEntry(Call& call, std::string from, std::string to, int flags) {
@@ -153,16 +146,13 @@ Task<Done> renameEntry(Call& call, std::string from, std::string to, int flags) 
   // The user's right to replace an entry that appears meanwhile has not been checked.
   const bool isSticky = (target->parent().attributes.mode & S_ISVTX) != 0;
   const bool mustStayAbsent = flags == 0 && !target->target && isSticky;
-  auto replied = call.reply<Done>();
-  ops::rename(call.context(),
-              {.parent = source->parent().id(),
-               .name = source->name,
-               .newParent = target->parent().id(),
-               .newName = target->name,
-               .noReplace = flags == RENAME_NOREPLACE || mustStayAbsent,
-               .exchange = exchanges},
-              replied.callback());
-  const auto renamed = co_await replied;
+  const RenameOp op{.parent = source->parent().id(),
+                    .name = source->name,
+                    .newParent = target->parent().id(),
+                    .newName = target->name,
+                    .noReplace = flags == RENAME_NOREPLACE || mustStayAbsent,
+                    .exchange = exchanges};
+  const auto renamed = co_await call.start<Done>(ops::rename, op);
   co_return mustStayAbsent&& renamed.errnoOrZero() == EEXIST ? Errno(ESTALE) : renamed;
 }
 

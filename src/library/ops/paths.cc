@@ -61,9 +61,8 @@ void stepInPlace(Place& place) {
 
 Task<Found> lookUp(Call& call, InodeId directory, std::string name) {
   if (name.size() > kNameBytesMax) co_return Errno(ENAMETOOLONG);
-  auto replied = call.reply<client::ops::Entry>();
-  client::ops::lookup(call.context(), directory, std::move(name), replied.callback());
-  auto entry = co_await replied;
+  auto entry =
+      co_await call.start<client::ops::Entry>(client::ops::lookup, directory, std::move(name));
   if (!entry) co_return entry.error();
   Found found{Pin(call.client().inodes(), std::move(entry->inode)), entry->taken.attributes};
   if (found && S_ISDIR(found.attributes.mode)) call.session().keepDirectory(found.pin);
@@ -71,9 +70,7 @@ Task<Found> lookUp(Call& call, InodeId directory, std::string name) {
 }
 
 Task<std::string> linkTarget(Call& call, InodeId link) {
-  auto replied = call.reply<std::string>();
-  client::ops::readlink(call.context(), link, replied.callback());
-  auto target = co_await replied;
+  auto target = co_await call.start<std::string>(client::ops::readlink, link);
   if (client::isGone(target.errnoOrZero())) co_return Errno(ESTALE);
   co_return target;
 }
