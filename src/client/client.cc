@@ -92,11 +92,15 @@ void Client::stop() {
   data_.reset();
 }
 
-std::string Client::openDiskCache(disk::CacheOptions options, const std::string& fsname) {
+std::string Client::waitForUuid() {
   const auto answer = std::make_shared<std::promise<std::string>>();
   auto uuid = answer->get_future();
   mds_->uuid([answer](Result<std::string> known) { answer->set_value(known ? *known : ""); });
-  options.fileSystem = disk::fileSystemHash(fsname, uuid.get());
+  return uuid.get();
+}
+
+std::string Client::openDiskCache(disk::CacheOptions options, const std::string& fsname) {
+  options.fileSystem = disk::fileSystemHash(fsname, waitForUuid());
   diskCache_ =
       std::make_unique<DiskCache>(files_, coherence_, dataTags_, alarms_, std::move(options));
   readAhead_.setDiskCache(diskCache_.get());
@@ -342,8 +346,11 @@ OpenFile Client::uses(InodeId id) {
 
 // The client that asks may be opening the file.
 ReportOp Client::written(InodeId id) {
-  if (auto inode = inodes_.find(id)) inodes_.tellGrowth(*inode);
-  return inodes_.unreported(id);
+  auto inode = inodes_.find(id);
+  if (!inode) return {.inode = id};
+  inodes_.tellGrowth(*inode);
+  const MutexLock lock(inode->mutex);
+  return inode->report();
 }
 
 void Client::writeBack(InodeId id, std::function<void()> done) {

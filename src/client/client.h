@@ -67,6 +67,8 @@ class Client final : private MdsEvents {
   // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
+  // Blocks until the MDS replies. Empty if the request fails.
+  std::string waitForUuid();
   // Call after the session has opened and before any read. It fills in `options.fileSystem`. Returns
   // what is wrong, or an empty string.
   std::string openDiskCache(disk::CacheOptions options, const std::string& fsname);

@@ -17,7 +17,7 @@ struct CompactInode {
   static std::unique_ptr<CompactInode> of(const Inode& inode, SharedValues& values)
       REQUIRES(inode.mutex);
   // Moves the state into a new Inode whose stamps are set.
-  void restore(Inode& inode);
+  void restore(Inode& inode) REQUIRES(inode.mutex);
 
   Attributes attributes;
   InodeId parent;

@@ -99,41 +99,46 @@ struct Inode {
   Mutex mutex;         // guards all that follows
   bool known = false;  // attributes and layout are the MDS's last word
   bool kept = false;   // and are true until it recalls them
-  bool inTable = false;  // the entry table names it, so its state outlives its use
-  bool recent = false;   // something was told of it since Inodes looked for unused ones
+  // The entry table names it, so its state outlives its use.
+  bool inTable GUARDED_BY(mutex) = false;
+  // Something was told of it since Inodes looked for unused ones.
+  bool recent GUARDED_BY(mutex) = false;
   // The directory by whose delegation this client, and the kernel, may keep the file's data until
   // it is recalled. None: others may be writing it.
   InodeId lease;
   Attributes attributes;
   std::shared_ptr<const Layout> layout;
-  LayoutGuard layoutGuard;
+  LayoutGuard layoutGuard GUARDED_BY(mutex);
   std::shared_ptr<const std::string> data;  // all of it, if it came with its name: see Node
   Instant changedAt = 0;  // when the MDS last answered a change of it, or it was forgotten
-  Instant recalledAt = 0;
+  Instant recalledAt GUARDED_BY(mutex) = 0;
   InodeId parent;  // where it was seen last; for ".." of directories
-  std::shared_ptr<const std::string> linkTarget;
+  std::shared_ptr<const std::string> linkTarget GUARDED_BY(mutex);
   // Null: not fetched. Any change of the inode may change them.
   struct Acls {
     std::shared_ptr<const std::string> access, inherited;
   };
-  Acls acls;
-  Instant aclsAt = 0;  // `changedAt` when they were fetched
+  Acls acls GUARDED_BY(mutex);
+  Instant aclsAt GUARDED_BY(mutex) = 0;  // `changedAt` when they were fetched
 
-  uint64_t lookups = 0;  // of the kernel
-  Recorded<LookupRecord> lookupRecord;
+  uint64_t lookups GUARDED_BY(mutex) = 0;  // of the kernel
+  Recorded<LookupRecord> lookupRecord GUARDED_BY(mutex);
   OpenState open GUARDED_BY(mutex);
-  LastRead lastRead;
+  LastRead lastRead GUARDED_BY(mutex);
 
   Unreported unreported;
-  Recorded<ChangeRecord> unreportedRecord;
+  Recorded<ChangeRecord> unreportedRecord GUARDED_BY(mutex);
   std::list<HeldWrite> held;  // all of them are unreported: a report waits for what it tells of
-  QuotaRooms::Taken taken;
+  QuotaRooms::Taken taken GUARDED_BY(mutex);
   Allocation allocation GUARDED_BY(mutex);
   SyncState unsynced GUARDED_BY(mutex);
   Losses losses;            // an error at the next fsync or close
-  bool reporting = false;   // the reporter's last report is in line or under way
-  bool truncating = false;  // other clients may see the new size before this one has the reply
-  bool cutUnknown = false;  // a truncation failed that may still be done
+  // The reporter's last report is in line or under way.
+  bool reporting GUARDED_BY(mutex) = false;
+  // Other clients may see the new size before this one has the reply.
+  bool truncating GUARDED_BY(mutex) = false;
+  // A truncation failed that may still be done.
+  bool cutUnknown GUARDED_BY(mutex) = false;
 
   // The attributes and the layout are true until the MDS recalls them.
   bool isCached() const REQUIRES(mutex) { return known && kept; }

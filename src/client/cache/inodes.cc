@@ -117,6 +117,7 @@ InodePtr Inodes::add(Shard& shard, InodeId id) {
   if (shard.inodes.size() >= kInodesMax / kShards) restSome(shard);
   auto& slot = shard.inodes[id];
   slot = std::make_shared<Inode>(id, records_);
+  slot->mutex.assertHeld();           // no other thread can reach it yet
   slot->changedAt = shard.droppedAt;  // an answer older than that could be about its past
   slot->recalledAt = shard.recalledAt;
   if (auto rest = shard.resting.extract(id)) {
@@ -125,7 +126,6 @@ InodePtr Inodes::add(Shard& shard, InodeId id) {
     slot->lease = rest.mapped().lease;
     if (rest.mapped().compact) rest.mapped().compact->restore(*slot);
   }
-  slot->mutex.assertHeld();  // no other thread can reach it yet
   slot->unsynced.restore(forgotten_.take(id), slot->losses);
   return slot;
 }
@@ -391,10 +391,8 @@ void Inodes::recallNames(InodeId directory, const std::string& name, Stale& stal
 // Of a directory that changes its owner the name is to be forgotten, too; but of names in another
 // MDT's directories its own knows nothing.
 InodeId Inodes::parentElsewhere(InodeId id) {
-  auto inode = find(id);
-  if (!inode) return kNoInode;
-  const MutexLock lock(inode->mutex);
-  return inode->parent == kNoInode || onSameMdt(inode->parent, id) ? kNoInode : inode->parent;
+  const InodeId parent = parentOf(id);
+  return parent == kNoInode || onSameMdt(parent, id) ? kNoInode : parent;
 }
 
 std::vector<InodeId> Inodes::everyId() {
@@ -691,13 +689,6 @@ void Inodes::tellWrites(InodeId id) {
 void Inodes::tellGrowth(Inode& inode) {
   const MutexLock lock(inode.mutex);
   inode.open.subscribe(OpenState::Event::kGrowth, tick());
-}
-
-ReportOp Inodes::unreported(InodeId id) {
-  auto inode = find(id);
-  if (!inode) return {.inode = id};
-  const MutexLock lock(inode->mutex);
-  return inode->report();
 }
 
 void Inodes::noteUnreported(const InodePtr& inode) {

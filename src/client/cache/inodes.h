@@ -166,7 +166,6 @@ class Inodes {
   // ---- inodes with unreported changes ----
   void noteUnreported(const InodePtr& inode);
   std::vector<InodePtr> unreported();
-  ReportOp unreported(InodeId id);
   void tellWrites(InodeId id);
   void tellGrowth(Inode& inode);
 
@@ -188,7 +187,7 @@ class Inodes {
     size_t hand = 0;  // the bucket of `inodes` where the next ones to rest are looked for
     // The newest change, and the newest recall, of an inode that is not here any more.
     Instant droppedAt = 0, recalledAt = 0;
-    void noteDropped(const Inode& inode) {
+    void noteDropped(const Inode& inode) REQUIRES(inode.mutex) {
       droppedAt = std::max(droppedAt, inode.changedAt);
       recalledAt = std::max(recalledAt, inode.recalledAt);
     }

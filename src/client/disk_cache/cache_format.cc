@@ -1,11 +1,10 @@
 #include "client/disk_cache/cache_format.h"
 
+#include <spdlog/fmt/fmt.h>
 #include <xxhash.h>
 
 #include <algorithm>
 #include <bit>
-#include <cinttypes>
-#include <cstdio>
 
 #include "trainfs/base/codec.h"
 #include "trainfs/protocol/bulk.h"
@@ -64,16 +63,12 @@ FileVersion makeFileVersion(uint64_t fileSystem, const Attributes& attributes,
 }
 
 std::string shardName(uint32_t shard) {
-  std::array<char, 16> name{};
-  std::snprintf(name.data(), name.size(), "%04x", shard);
-  return name.data();
+  return fmt::format("{:04x}", shard);
 }
 
 EntryPath entryPath(InodeId inode, uint64_t chunk, uint32_t shards) {
   const auto shard = static_cast<uint32_t>(hashOfWords(std::array{inode.value, chunk}) % shards);
-  std::array<char, 48> path{};
-  std::snprintf(path.data(), path.size(), "%04x/%" PRIx64 ".%" PRIx64, shard, inode.value, chunk);
-  return {shard, path.data()};
+  return {shard, fmt::format("{:04x}/{:x}.{:x}", shard, inode.value, chunk)};
 }
 
 EntryFormat::EntryFormat(const FileVersion& file, uint64_t chunk)

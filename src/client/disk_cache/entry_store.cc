@@ -311,16 +311,11 @@ uint64_t EntryStore::dropShard(uint32_t shard) {
 
 // ---- upkeep ----
 
-Status EntryStore::refreshLimit() {
+Result<bool> EntryStore::maintain(std::chrono::milliseconds budget) {
+  using Clock = std::chrono::steady_clock;
   const auto limit = directory_.limitBytes(shards_.total().bytes);
   if (!limit) return limit.error();
   shards_.setLimit(*limit);
-  return Done{};
-}
-
-Result<bool> EntryStore::maintain(std::chrono::milliseconds budget) {
-  using Clock = std::chrono::steady_clock;
-  if (auto refreshed = refreshLimit(); !refreshed) return refreshed.error();
   if (changed_ && Clock::now() >= nextSave_)
     if (auto saved = save(false); !saved) return saved.error();
   const auto deadline = Clock::now() + budget;

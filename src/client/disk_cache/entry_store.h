@@ -75,7 +75,6 @@ class EntryStore {
               Loaded& loaded);
   Status storePart(const Part& part, const std::byte* data);
   Status writeEntry(const Part& part, int entry, bool fresh, const std::byte* data);
-  Status refreshLimit();
 
   const std::shared_ptr<CacheCounters> counters_;
   CacheDirectory directory_;

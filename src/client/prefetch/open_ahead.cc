@@ -4,19 +4,9 @@
 
 #include <algorithm>
 
-#include "client/prefetch/epoch_ahead.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
-
-OpenAhead::OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileReads& reads,
-                     Statistics& statistics)
-    : mds_(mds),
-      inodes_(inodes),
-      data_(data),
-      epoch_(std::make_unique<EpochAhead>(inodes, reads, statistics)) {}
-
-OpenAhead::~OpenAhead() = default;
 
 // What is on the MDT alone comes with its name.
 bool OpenAhead::isSmall(const Inode& inode) {
@@ -52,7 +42,7 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
   }
   if (id == kNoInode || !data_.isOn()) return;
   // Its batches go straight to the OSTs, also for files that the disk cache has.
-  if (!data_.hasDiskCache()) epoch_->read(id, inode.id, sizeBytes);
+  if (!data_.hasDiskCache()) epoch_.read(id, inode.id, sizeBytes);
   std::unique_lock lock(mutex_);
   auto* directory = use(id);
   if (directory == nullptr) return;
@@ -84,7 +74,7 @@ void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) 
 
 // The MDS is not asked for single files: NamesAhead has fetched them after a few lookups.
 void OpenAhead::open(InodeId file) {
-  if (epoch_->has(file)) return;
+  if (epoch_.has(file)) return;
   auto inode = inodes_.findCached(file);
   if (!inode) return;
   MutexLock lock(inode->mutex);
@@ -95,7 +85,7 @@ void OpenAhead::open(InodeId file) {
 }
 
 void OpenAhead::dropIdle() {
-  epoch_->tick();
+  epoch_.tick();
   std::lock_guard lock(mutex_);
   uint64_t before = std::exchange(droppedAt_, reads_);
   directories_.remove_if([=](Directory& each) { return each.usedAt <= before; });

@@ -6,24 +6,22 @@
 #pragma once
 
 #include <list>
-#include <memory>
 #include <mutex>
 #include <optional>
 
 #include "client/cache/inodes.h"
 #include "client/mds/mds_client.h"
+#include "client/prefetch/epoch_ahead.h"
 #include "client/prefetch/file_order.h"
 #include "client/prefetch/read_ahead.h"
 
 namespace trainfs::client {
 
-class EpochAhead;
-
 class OpenAhead {
  public:
   OpenAhead(MdsClient& mds, Inodes& inodes, ReadAhead& data, FileReads& reads,
-            Statistics& statistics);
-  ~OpenAhead();
+            Statistics& statistics)
+      : mds_(mds), inodes_(inodes), data_(data), epoch_(inodes, reads, statistics) {}
 
   void read(Inode& inode, size_t bytes);  // a file counts once all of it is read
   // Forgets directories where nothing was read since the last time. Now and then.
@@ -53,7 +51,7 @@ class OpenAhead {
   MdsClient& mds_;
   Inodes& inodes_;
   ReadAhead& data_;
-  const std::unique_ptr<EpochAhead> epoch_;
+  EpochAhead epoch_;
   std::mutex mutex_;
   std::list<Directory> directories_;  // the last one used comes first
   uint64_t reads_ = 0, droppedAt_ = 0;
