@@ -3,6 +3,7 @@
 #define FUSE_USE_VERSION 318
 #include <fcntl.h>
 #include <fuse_lowlevel.h>
+#include <spdlog/fmt/ranges.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -94,9 +95,7 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, std::fun
     throw std::runtime_error("mount point " + mountPoint_ + " is not a directory");
   mount_.kernelFeatures().libfuseMended = trainfs_libfuse_uring_mended != nullptr;
   if (auto reason = prepareUring(); !reason.empty()) noUring(reason);
-  session_ = makeSession();
-  if (session_ == nullptr)
-    throw std::runtime_error("libfuse rejected the mount options: " + lastComplaint());
+  makeSession();
   if (fuse_session_mount(session_, mountPoint_.c_str()) != 0) {
     fuse_session_destroy(session_);
     throw std::runtime_error("cannot mount on " + mountPoint_ + ": " +
@@ -121,9 +120,7 @@ KernelMount::KernelMount(FuseMount& mount, const MountOptions& options, MountDes
   features.libfuseMended = trainfs_libfuse_uring_mended != nullptr;
   features.whyNoUring =
       options.uring == UringMode::kOff ? prepareUring() : "it was not available for the mount";
-  session_ = makeSession();
-  if (session_ == nullptr)
-    throw std::runtime_error("libfuse rejected the mount options: " + lastComplaint());
+  makeSession();
   const MountRecord& record = mount_.records().mount();
   attach(fcntl(*inherited.device, F_DUPFD_CLOEXEC, 0));  // libfuse closes it
   ownMount_ = OwnMount(mountPoint_, device(), record.device);
@@ -199,7 +196,7 @@ void KernelMount::noUring(const std::string& reason) {
   mount_.kernelFeatures().whyNoUring = reason;
 }
 
-fuse_session* KernelMount::makeSession() {
+void KernelMount::makeSession() {
   std::vector<std::string> list = {"fsname=" + escaped(options_.source), "subtype=trainfs",
                                    "default_permissions"};
   if (options_.allowOther) list.push_back("allow_other");
@@ -212,15 +209,15 @@ fuse_session* KernelMount::makeSession() {
     list.push_back("io_uring");
     list.push_back("io_uring_q_depth=" + std::to_string(mount_.kernelFeatures().uringQueueDepth));
   }
-  std::string joined = "-o";
-  for (auto& option : list) joined += (joined.size() > 2 ? "," : "") + option;
+  const std::string joined = fmt::format("-o{}", fmt::join(list, ","));
   fuse_args args = FUSE_ARGS_INIT(0, nullptr);
   fuse_opt_add_arg(&args, "trainfs-client");
   fuse_opt_add_arg(&args, joined.c_str());
   auto ops = fuseOps();
-  auto* session = fuse_session_new(&args, &ops, sizeof ops, &mount_);
+  session_ = fuse_session_new(&args, &ops, sizeof ops, &mount_);
   fuse_opt_free_args(&args);
-  return session;
+  if (session_ == nullptr)
+    throw std::runtime_error("libfuse rejected the mount options: " + lastComplaint());
 }
 
 void KernelMount::settle() {
@@ -323,33 +320,22 @@ void KernelMount::stop() {
 
 std::string KernelMount::describe() const {
   auto& features = mount_.kernelFeatures();
-  auto join = [](const std::vector<std::string>& names) {
-    std::string text;
-    for (auto& name : names) text += (text.empty() ? "" : " ") + name;
-    return text;
-  };
-  auto text = "FUSE protocol " + std::to_string(features.protocolMajor) + "." +
-              std::to_string(features.protocolMinor) + ", libfuse " + fuse_pkgversion() + "\n";
-  text += "in use: " + join(features.inUse) + "\n";
+  auto text =
+      fmt::format("FUSE protocol {}.{}, libfuse {}\nin use: {}\n", features.protocolMajor,
+                  features.protocolMinor, fuse_pkgversion(), fmt::join(features.inUse, " "));
   if (!features.missing.empty())
-    text += "not supported by the kernel: " + join(features.missing) + "\n";
-  text += "requests: up to " + std::to_string(features.maxWriteBytes / 1024) + " KiB\n";
-  text += "read-ahead: " +
-          (features.whyNoReadahead.empty() ? std::to_string(options_.readaheadKib) + " KiB"
-                                           : "kernel default: " + features.whyNoReadahead) +
-          "\n";
-  text += "directory entries in the kernel: " +
-          (features.whyNoNameLeases.empty() ? "leased" : "none: " + features.whyNoNameLeases) +
-          "\n";
-  text += "io_uring: " +
-          (features.whyNoUring.empty()
-               ? "yes, " + std::to_string(features.uringQueueDepth) + " requests per CPU"
-               : "no: " + features.whyNoUring) +
-          "\n";
-  text += "restartable: " +
-          (features.whyNoRestart.empty() ? "yes" : "no: " + features.whyNoRestart) + "\n";
-  text += std::string("passthrough: no: ") + kWhyNoPassthrough + "\n";
-  return text;
+    text += fmt::format("not supported by the kernel: {}\n", fmt::join(features.missing, " "));
+  text += fmt::format("requests: up to {} KiB\n", features.maxWriteBytes / 1024);
+  auto add = [&](const char* name, const std::string& yes, const char* no, const std::string& why) {
+    text += fmt::format("{}: {}\n", name, why.empty() ? yes : no + why);
+  };
+  add("read-ahead", fmt::format("{} KiB", options_.readaheadKib),
+      "kernel default: ", features.whyNoReadahead);
+  add("directory entries in the kernel", "leased", "none: ", features.whyNoNameLeases);
+  add("io_uring", fmt::format("yes, {} requests per CPU", features.uringQueueDepth),
+      "no: ", features.whyNoUring);
+  add("restartable", "yes", "no: ", features.whyNoRestart);
+  return text + "passthrough: no: " + kWhyNoPassthrough + "\n";
 }
 
 }  // namespace trainfs::client

@@ -52,7 +52,7 @@ class KernelMount {
 
  private:
   std::string prepareUring();
-  fuse_session* makeSession();
+  void makeSession();
   void attach(int device);
   void settleDevice(dev_t device);
   void settleUring();

@@ -5,11 +5,9 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include <array>
 #include <csignal>
 #include <cstdio>
 #include <filesystem>
-#include <future>
 
 #include "client/disk_cache/disk_cache.h"
 #include "fuse_client/handlers/fuse_cache.h"
@@ -59,13 +57,6 @@ std::string waitForSession(MdsClient& mds, const MountOptions& options) {
   }
 }
 
-std::string uuidOf(MdsClient& mds) {
-  const auto answer = std::make_shared<std::promise<std::string>>();
-  auto uuid = answer->get_future();
-  mds.uuid([answer](Result<std::string> known) { answer->set_value(known ? *known : ""); });
-  return uuid.get();
-}
-
 }  // namespace
 
 std::shared_ptr<auth::Keyring> openKeyring(MountOptions& options) {
@@ -99,6 +90,12 @@ ServingProcess::ServingProcess(MountOptions options, SupervisorLink supervisor)
 void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
   setDefaultIoBackend(options_.ioBackend);
   const std::string node = options_.node.empty() ? ownHostName() : options_.node;
+  auto setReadahead = [this](uint32_t kib) { return kernel_->setReadahead(kib); };
+  auto changed = [this](const MountOptions& now) {
+    fuse_->follow(now);
+    recordOptions(*records_, now);
+  };
+  control_.emplace(options_, MountControl::Hooks{setReadahead, changed});
   fuse_ = std::make_unique<FuseMount>(
       MdsClientOptions{.servers = options_.servers,
                        .fsname = options_.fsname,
@@ -123,17 +120,7 @@ void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
                         .node = node,
                         .rack = options_.rack,
                         .encrypt = options_.encrypt},
-      options_, *records_);
-  control_.emplace(options_);
-  control_->onChange([this](const MountOptions& now) {
-    fuse_->follow(now);
-    recordOptions(*records_, now);
-  });
-  control_->onReadahead([this](uint32_t kib) { return kernel_->setReadahead(kib); });
-  fuse_->setControl(&*control_);
-  fuse_->onRestart([this](RequestPtr request, std::chrono::milliseconds timeout) {
-    askForRestart(std::move(request), timeout);
-  });
+      options_, *records_, *control_, std::bind_front(&ServingProcess::askForRestart, this));
 }
 
 // ---- the first process of a mount ----
@@ -184,7 +171,7 @@ void ServingProcess::mountInKernel() {
   if (auto wrong = client.chooseRoot(options_.directory, timeout); !wrong.empty())
     throw std::runtime_error("cannot mount a directory of " + options_.fsname + ": " + wrong);
   records_->mount().root = client.inodes().root();
-  records_->setText(Topic::kUuid, uuidOf(client.mds()));
+  records_->setText(Topic::kUuid, client.waitForUuid());
   fuse_->recordServers();
   if (auto wrong = openDiskCache(); !wrong.empty())
     throw std::runtime_error("option cache_dir: " + wrong);

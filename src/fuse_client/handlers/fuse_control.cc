@@ -53,20 +53,20 @@ void restartClient(fuse_req_t req, fuse_ino_t node, const void* in) {
 
 void controlMount(fuse_req_t req, fuse_ino_t node, unsigned command, const void* in, size_t inBytes,
                   size_t outBytes) {
-  auto* control = mountOf(req).control();
+  auto& control = mountOf(req).control();
   if (command == kRestartClient && inBytes == sizeof(RestartCall) && outBytes == inBytes) {
     restartClient(req, node, in);
-  } else if (node != FUSE_ROOT_ID || control == nullptr || outBytes != sizeof(ControlText)) {
+  } else if (node != FUSE_ROOT_ID || outBytes != sizeof(ControlText)) {
     fuse_reply_err(req, ENOTTY);
   } else if (command == kGetOptions) {
-    replyText(req, control->options(fuse_req_ctx(req)->uid == 0));
+    replyText(req, control.options(fuse_req_ctx(req)->uid == 0));
   } else if (command == kChangeOptions && inBytes == sizeof(ControlText)) {
     if (fuse_req_ctx(req)->uid != 0) {
       fuse_reply_err(req, EPERM);
       return;
     }
     auto* text = static_cast<const ControlText*>(in)->text;
-    replyText(req, control->change(std::string(text, strnlen(text, sizeof(ControlText)))));
+    replyText(req, control.change(std::string(text, strnlen(text, sizeof(ControlText)))));
   } else {
     fuse_reply_err(req, ENOTTY);
   }

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <optional>
 #include <tuple>
 
 #include "client/activity/activity_meter.h"
@@ -16,6 +17,29 @@ namespace {
 
 thread_local Beginning beginning;
 thread_local RequestCharge* currentCharge = nullptr;
+
+// Nothing for a release, which no process waits for.
+constexpr std::optional<CallEvent::Kind> eventKindOf(RequestKind kind) {
+  switch (kind) {
+    case RequestKind::kRelease:
+    case RequestKind::kReleasedir:
+      return std::nullopt;
+    case RequestKind::kRead:
+      return CallEvent::Kind::kRead;
+    case RequestKind::kWrite:
+      return CallEvent::Kind::kWrite;
+    case RequestKind::kFlush:
+    case RequestKind::kFsync:
+      return CallEvent::Kind::kSync;
+    case RequestKind::kGetlk:
+    case RequestKind::kSetlk:
+    case RequestKind::kFlock:
+    case RequestKind::kOther:
+      return CallEvent::Kind::kOther;
+    default:
+      return CallEvent::Kind::kMetadata;
+  }
+}
 
 template <typename First, typename... Rest>
 fuse_ino_t firstNode(First first, Rest... rest) {

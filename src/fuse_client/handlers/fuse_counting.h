@@ -3,9 +3,9 @@
 // job, and holds the request back if a limit says so.
 #pragma once
 
+#include "client/activity/caller.h"
 #include "client/base/statistics.h"
 #include "fuse_client/handlers/fuse_ops.h"
-#include "fuse_client/throttle/request_charge.h"
 
 namespace trainfs::client {
 
@@ -18,6 +18,12 @@ struct Beginning {
   fuse_ino_t node = 0;  // as the kernel numbers it; of names, the directory
 };
 Beginning requestBeginning();
+
+// To whom a request is charged, and for what.
+struct RequestCharge {
+  CallerPtr caller;  // null: it is not counted
+  CallEvent event;
+};
 // Of the same handler. Only the first call gets the caller.
 RequestCharge takeRequestCharge();
 

@@ -19,24 +19,13 @@ namespace {
 
 // A place in the ring of the thread that this runs on, taken by a request that waits. Some are left
 // for everything else: what the others wait for comes through the same ring, and so do reads and
-// writes, which may wait, too (fuse_file.cc).
-class RingPlace {
- public:
-  // Null: too many wait.
-  static std::shared_ptr<RingPlace> take(uint32_t depth) {
-    thread_local auto taken = std::make_shared<std::atomic<uint32_t>>(0);
-    if (*taken >= std::max(1u, depth / 4)) return nullptr;
-    return std::make_shared<RingPlace>(taken);
-  }
-  explicit RingPlace(std::shared_ptr<std::atomic<uint32_t>> taken) : taken_(std::move(taken)) {
-    ++*taken_;
-  }
-  ~RingPlace() { --*taken_; }
-  RingPlace(const RingPlace&) = delete;
-
- private:
-  std::shared_ptr<std::atomic<uint32_t>> taken_;
-};
+// writes, which may wait, too (fuse_data.cc). Null: too many wait.
+std::shared_ptr<void> takeRingPlace(uint32_t depth) {
+  thread_local const auto taken = std::make_shared<std::atomic<uint32_t>>(0);
+  if (*taken >= std::max(1u, depth / 4)) return nullptr;
+  ++*taken;
+  return {taken.get(), [count = taken](void*) { --*count; }};
+}
 
 void complainOnce(uint32_t depth) {
   static std::atomic_flag told;
@@ -67,10 +56,10 @@ void take(fuse_req_t req, const void* handle, const FileLock& lock, bool waits) 
   auto request = Request::begin(req);
   auto& client = request->client();
   if (request->mount().locking() == Locking::kNone) return request->error(ENOSYS);
-  std::shared_ptr<RingPlace> place;
+  std::shared_ptr<void> place;
   if (uint32_t depth = request->mount().kernelFeatures().uringQueueDepth;
       waits && depth != 0 && fuse_req_is_uring(req)) {
-    place = RingPlace::take(depth);
+    place = takeRingPlace(depth);
     if (!place) {
       complainOnce(depth);
       return request->error(ENOLCK);
@@ -96,10 +85,7 @@ void getlk(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, struct flock* 
   auto request = Request::begin(req);
   if (request->mount().locking() == Locking::kNone) return request->error(ENOSYS);
   request->client().locks().test(recordLock(req, node, file, *lock),
-                                 [request](Result<std::optional<FileLock>> found) {
-                                   if (!found) return request->error(found.error().code());
-                                   request->lock(*found);
-                                 });
+                                 request->replyWith(&Request::lock));
 }
 
 void setlk(fuse_req_t req, fuse_ino_t node, fuse_file_info* file, struct flock* lock, int waits) {

@@ -99,10 +99,7 @@ void setattr(fuse_req_t req, fuse_ino_t id, struct stat* attr, int valid, fuse_f
 
 void readlink(fuse_req_t req, fuse_ino_t id) {
   auto request = Request::begin(req);
-  ops::readlink(request, inodeOf(req, id), [request](Result<std::string> target) {
-    if (!target) return request->error(target.error().code());
-    request->link(*target);
-  });
+  ops::readlink(request, inodeOf(req, id), request->replyWith(&Request::link));
 }
 
 // ---- making names ----

@@ -38,7 +38,8 @@ void trimHeap(size_t inodes, size_t& peakInodes) {
 }  // namespace
 
 FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
-                     const MountOptions& options, MountRecords& records)
+                     const MountOptions& options, MountRecords& records, MountControl& control,
+                     Restart restart)
     : records_(records),
       client_(mds, data),
       sizeRefresh_(options.mountPoint, client_.alarms()),
@@ -49,7 +50,9 @@ FuseMount::FuseMount(const MdsClientOptions& mds, const DataClientOptions& data,
               mds.keyring}),
       throttle_({[this] { return !client_.recalls().isEmpty(); },
                  [](int thread) { return callerState(thread).killed; }}),
-      locking_(options.locking) {
+      locking_(options.locking),
+      control_(control),
+      restart_(std::move(restart)) {
   client_.activity().setHooks({[this] { return facts(); }, [this] { throttle_.startAll(); }});
   client_.inodes().entries().setLimit(options.entryCache);
   follow(options);

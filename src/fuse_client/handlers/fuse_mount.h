@@ -39,8 +39,11 @@ inline constexpr uint32_t kTransfersMax = 2048;
 
 class FuseMount {
  public:
+  // Gets the requests of `tfs client restart`, with their timeouts, and must not block.
+  using Restart = std::function<void(std::shared_ptr<Request>, std::chrono::milliseconds)>;
+
   FuseMount(const MdsClientOptions& mds, const DataClientOptions& data, const MountOptions& options,
-            MountRecords& records);
+            MountRecords& records, MountControl& control, Restart restart);
   ~FuseMount();
   FuseMount(const FuseMount&) = delete;
   FuseMount& operator=(const FuseMount&) = delete;
@@ -75,13 +78,7 @@ class FuseMount {
   Throttle& throttle() { return throttle_; }
   Locking locking() const { return locking_; }
   bool isReadOnly() const { return readOnly_; }
-
-  // Call before the kernel sends requests.
-  void setControl(MountControl* control) { control_ = control; }
-  MountControl* control() { return control_; }  // may be null
-  // Gets the requests of `tfs client restart`, with their timeouts, and must not block.
-  using Restart = std::function<void(std::shared_ptr<Request>, std::chrono::milliseconds)>;
-  void onRestart(Restart restart) { restart_ = std::move(restart); }
+  MountControl& control() { return control_; }
   const Restart& restart() const { return restart_; }
 
  private:
@@ -112,8 +109,8 @@ class FuseMount {
   Throttle throttle_;
   const Locking locking_;
   std::atomic<bool> readOnly_{false};
-  MountControl* control_ = nullptr;
-  Restart restart_;
+  MountControl& control_;
+  const Restart restart_;
 };
 
 }  // namespace trainfs::client

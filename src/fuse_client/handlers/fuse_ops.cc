@@ -96,7 +96,6 @@ void init(void* userdata, fuse_conn_info* connection) {
   features.protocolMajor = connection->proto_major;
   features.protocolMinor = connection->proto_minor;
   features.maxWriteBytes = connection->max_write;
-  features.maxReadaheadBytes = connection->max_readahead;
 }
 
 void dropLookups(FuseMount& mount, InodeId inode, uint64_t lookups) {
@@ -119,10 +118,7 @@ void forgetMulti(fuse_req_t req, size_t count, fuse_forget_data* forgets) {
 void statfs(fuse_req_t req, fuse_ino_t node) {
   auto request = Request::begin(req);
   if (fuse_req_is_uring(req)) request->mount().kernelFeatures().cameByUring = true;
-  ops::statfs(request, inodeOf(req, node), [request](Result<FsStats> stats) {
-    if (!stats) return request->error(stats.error().code());
-    request->statfs(*stats);
-  });
+  ops::statfs(request, inodeOf(req, node), request->replyWith(&Request::statfs));
 }
 
 }  // namespace

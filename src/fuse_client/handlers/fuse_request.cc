@@ -267,10 +267,6 @@ bool Request::succeed() {
   return claim() && fuse_reply_err(request_, 0) == 0;
 }
 
-void Request::none() {
-  if (claim()) fuse_reply_none(request_);
-}
-
 namespace {
 
 // How long the kernel may cache a reply, in seconds.

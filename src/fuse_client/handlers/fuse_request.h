@@ -1,9 +1,6 @@
 // One request of the kernel, until it is answered: exactly once, from any thread.
 #pragma once
 
-#define FUSE_USE_VERSION 318
-#include <fuse_lowlevel.h>
-
 #include <atomic>
 #include <chrono>
 #include <functional>
@@ -21,9 +18,9 @@
 #include "client/cache/inodes.h"
 #include "client/ops/call_context.h"
 #include "client/ops/namespace_ops.h"
+#include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/kernel/name_leases.h"
-#include "fuse_client/throttle/request_charge.h"
 #include "trainfs/protocol/file_lock.h"
 
 namespace trainfs::client {
@@ -109,10 +106,17 @@ class Request final : public CallContext,
 
   // Returns an answer that replies with the status.
   Answer<Done> replyWithStatus();
+  // Returns an answer that replies with the error, or else calls reply(*this, value).
+  template <typename Reply>
+  auto replyWith(Reply reply) {
+    return [self = shared_from_this(), reply](const auto& result) {
+      if (!result) return self->error(result.error().code());
+      std::invoke(reply, *self, *result);
+    };
+  }
 
   void error(int code);  // 0: done
   bool succeed();        // false: the caller is gone
-  void none();
   // A directory entry, positive or negative. For a positive one the kernel counts a lookup.
   void entry(const Result<ops::Entry>& found);
   // False: the caller is gone, and the file is not open.

@@ -34,10 +34,8 @@ void lseek(fuse_req_t req, fuse_ino_t node, off_t offset, int whence, fuse_file_
   if (offset < 0) return request->error(ENXIO);
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
   ops::seek(request, inode, static_cast<uint64_t>(offset),
-            whence == SEEK_DATA ? Sought::kData : Sought::kHole, [request](Result<uint64_t> found) {
-              if (!found) return request->error(found.error().code());
-              request->found(*found);
-            });
+            whence == SEEK_DATA ? Sought::kData : Sought::kHole,
+            request->replyWith(&Request::found));
 }
 
 }  // namespace

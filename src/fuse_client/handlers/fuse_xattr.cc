@@ -33,13 +33,12 @@ void getxattr(fuse_req_t req, fuse_ino_t id, const char* name, size_t size) {
 
 void listxattr(fuse_req_t req, fuse_ino_t id, size_t size) {
   auto request = Request::begin(req);
-  auto reply = [request, size](Result<std::vector<std::string>> names) {
-    if (!names) return request->error(names.error().code());
+  auto reply = [size](Request& self, const std::vector<std::string>& names) {
     std::string list;
-    for (auto& name : *names) list.append(name).push_back('\0');
-    request->xattr(list, size);
+    for (auto& name : names) list.append(name).push_back('\0');
+    self.xattr(list, size);
   };
-  ops::listXattrs(request, inodeOf(req, id), std::move(reply));
+  ops::listXattrs(request, inodeOf(req, id), request->replyWith(reply));
 }
 
 void setxattr(fuse_req_t req, fuse_ino_t id, const char* name, const char* value, size_t size,

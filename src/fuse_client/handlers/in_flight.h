@@ -2,6 +2,8 @@
 // be found. Any thread; entering and leaving cost a lock that is hardly ever contended.
 #pragma once
 
+#include <kj/list.h>
+
 #include <array>
 #include <cstdint>
 #include <memory>
@@ -14,13 +16,10 @@ class Request;
 
 class InFlight {
  public:
-  // What a request inherits: its place in a list. Not in one while `next` is null.
+  // What a request inherits: its place in a list.
   struct Link {
-    Link* previous = nullptr;
-    Link* next = nullptr;
+    kj::ListLink<Link> inList;
   };
-
-  InFlight();
 
   // Unless it is answered already. From then on another thread may answer it at any moment.
   void enter(Request& request);
@@ -31,7 +30,7 @@ class InFlight {
   static constexpr size_t kShards = 16;
   struct Shard {
     std::mutex mutex;
-    Link head;  // of a ring
+    kj::List<Link, &Link::inList> requests;
   };
   Shard& shardOf(const Link& request) {
     return shards_[(reinterpret_cast<uintptr_t>(&request) / kSpacing) % kShards];

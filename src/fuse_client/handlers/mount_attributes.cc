@@ -1,10 +1,9 @@
 #include "fuse_client/handlers/mount_attributes.h"
 
+#include <spdlog/fmt/fmt.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include <charconv>
-#include <optional>
 #include <vector>
 
 #include "auth/keyring.h"
@@ -20,10 +19,17 @@ namespace trainfs::client {
 namespace {
 
 // getfattr(1) asks how long a value is, and then for it: meanwhile these may grow by themselves.
-void tell(const RequestPtr& request, std::string text, size_t size) {
+void tell(Request& request, std::string text, size_t size) {
   constexpr size_t kGrowthBytes = 4096;
   if (size == 0) text.resize(text.size() + kGrowthBytes);
-  request->xattr(text, size);
+  request.xattr(text, size);
+}
+
+// An answer that replies with format(value).
+template <typename Format>
+auto tellAs(const RequestPtr& request, size_t size, Format format) {
+  return request->replyWith(
+      [size, format](Request& self, const auto& value) { tell(self, format(value), size); });
 }
 
 // NAME STATE DETAIL, tab between them; STATE: yes, no, or "-" for what is a figure.
@@ -32,15 +38,19 @@ void line(std::string& text, std::string_view name, std::string_view state,
   text.append(name).append("\t").append(state).append("\t").append(detail).append("\n");
 }
 
+// A line whose detail depends on whether the feature is in use.
+void feature(std::string& text, std::string_view name, bool inUse, std::string_view ifUsed,
+             std::string_view whyNot) {
+  line(text, name, inUse ? "yes" : "no", inUse ? ifUsed : whyNot);
+}
+
 void describeEntryCaches(std::string& text, FuseMount& mount) {
   auto& kernel = mount.kernelFeatures();
   line(text, "entry_cache", "yes",
        "the client answers lookups itself; it has " +
            std::to_string(mount.client().inodes().entries().size()) + " entries");
-  if (kernel.whyNoNameLeases.empty())
-    line(text, "entry_leases", "yes", "the kernel caches entries for up to a second");
-  else
-    line(text, "entry_leases", "no", kernel.whyNoNameLeases);
+  feature(text, "entry_leases", kernel.whyNoNameLeases.empty(),
+          "the kernel caches entries for up to a second", kernel.whyNoNameLeases);
   line(text, "epochs", "no", "not used, because they detach mounts on top");
 }
 
@@ -56,10 +66,8 @@ void describeProtocol(std::string& text, const KernelFeatures& kernel) {
       {"tmpfile", 37, "needs Linux 6.1; O_TMPFILE fails with EOPNOTSUPP"},
       {"parallel_direct_writes", 38, "needs Linux 6.2; direct writes to one file are serialized"},
       {"birth_time", 39, "needs Linux 6.6; statx() returns no birth time"}};
-  for (auto& [name, minor, without] : kFeatures) {
-    const bool available = kernel.speaks(7, minor);
-    line(text, name, available ? "yes" : "no", available ? "" : without);
-  }
+  for (auto& [name, minor, without] : kFeatures)
+    feature(text, name, kernel.speaks(7, minor), "", without);
 }
 
 void describeProcess(std::string& text, FuseMount& mount) {
@@ -70,14 +78,10 @@ void describeProcess(std::string& text, FuseMount& mount) {
   line(text, "supervisor_pid", "-", std::to_string(getppid()));
   line(text, "restarts", "-", std::to_string(mount.records().mount().restarts));
   line(text, "crashes", "-", std::to_string(mount.records().mount().crashes));
-  if (kernel.whyNoRestart.empty())
-    line(text, "restartable", "yes", "the mount outlives the client process");
-  else
-    line(text, "restartable", "no", kernel.whyNoRestart);
-  if (kernel.resendsRequests)
-    line(text, "resend", "yes", "writes in flight survive a crash of the client");
-  else
-    line(text, "resend", "no", "needs Linux 6.10; a crash of the client fails writes in flight");
+  feature(text, "restartable", kernel.whyNoRestart.empty(), "the mount outlives the client process",
+          kernel.whyNoRestart);
+  feature(text, "resend", kernel.resendsRequests, "writes in flight survive a crash of the client",
+          "needs Linux 6.10; a crash of the client fails writes in flight");
 }
 
 std::string features(FuseMount& mount) {
@@ -88,21 +92,16 @@ std::string features(FuseMount& mount) {
   uname(&system);
   line(text, "kernel", "-", system.release);
   line(text, "libfuse", "-", fuse_pkgversion());
-  if (kernel.libfuseMended)
-    line(text, "libfuse_mended", "yes", "has the fix for lost replies over io_uring");
-  else
-    line(text, "libfuse_mended", "no",
-         "this libfuse loses replies over io_uring; tools/deps builds a fixed one");
+  feature(text, "libfuse_mended", kernel.libfuseMended,
+          "has the fix for lost replies over io_uring",
+          "this libfuse loses replies over io_uring; tools/deps builds a fixed one");
   line(text, "fuse_protocol", "-",
        std::to_string(kernel.protocolMajor) + "." + std::to_string(kernel.protocolMinor));
-  if (kernel.whyNoUring.empty())
-    line(text, "io_uring", "yes", std::to_string(kernel.uringQueueDepth) + " requests per CPU");
-  else
-    line(text, "io_uring", "no", kernel.whyNoUring);
-  if (auto whyNot = whyEpollBackend(); whyNot.empty())
-    line(text, "data_io_uring", "yes", "the data workers use io_uring");
-  else
-    line(text, "data_io_uring", "no", "the data workers use epoll: " + whyNot);
+  feature(text, "io_uring", kernel.whyNoUring.empty(),
+          std::to_string(kernel.uringQueueDepth) + " requests per CPU", kernel.whyNoUring);
+  const std::string whyNot = whyEpollBackend();
+  feature(text, "data_io_uring", whyNot.empty(), "the data workers use io_uring",
+          "the data workers use epoll: " + whyNot);
   line(text, "passthrough", "no", kWhyNoPassthrough);
   describeEntryCaches(text, mount);
   for (auto& name : kernel.inUse) line(text, name, "yes", "");
@@ -110,10 +109,9 @@ std::string features(FuseMount& mount) {
     line(text, name, "no", "not supported by the kernel or libfuse");
   describeProtocol(text, kernel);
   describeProcess(text, mount);
-  if (client.writesBack())
-    line(text, "writeback", "yes", "small writes are buffered while no other client uses the file");
-  else
-    line(text, "writeback", "no", "write() returns once the OSTs have the data (see -o writeback)");
+  feature(text, "writeback", client.writesBack(),
+          "small writes are buffered while no other client uses the file",
+          "write() returns once the OSTs have the data (see -o writeback)");
   if (client.mds().asyncDirops() != nullptr && client.key().hasPermissionsChecked())
     line(text, "async_dirops", "no", "the MDS checks each change that this key makes");
   else if (client.mds().asyncDirops() != nullptr)
@@ -126,82 +124,40 @@ std::string features(FuseMount& mount) {
                                            "none (-o noflock)"};
   line(text, "locks", mount.locking() == Locking::kNone ? "no" : "yes",
        kLocking[static_cast<int>(mount.locking())]);
-  if (size_t osts = client.data().localOsts(); osts > 0)
-    line(text, "local_reads", "yes",
-         std::to_string(osts) + " OSTs on this machine are read directly, bypassing the OSS");
-  else
-    line(text, "local_reads", "no", "no OST is on this machine, or disabled (-o nolocal_reads)");
+  const size_t osts = client.data().localOsts();
+  feature(text, "local_reads", osts > 0,
+          std::to_string(osts) + " OSTs on this machine are read directly, bypassing the OSS",
+          "no OST is on this machine, or disabled (-o nolocal_reads)");
   line(text, "request_bytes", "-", std::to_string(kernel.maxWriteBytes));
   line(text, "readahead_bytes", "-", std::to_string(kernel.readaheadBytes));
   if (!kernel.whyNoReadahead.empty()) line(text, "readahead", "no", kernel.whyNoReadahead);
-  if (client.coherence().mayCache())
-    line(text, "caching", "yes", "cached data is valid until another client modifies it");
-  else
-    line(text, "caching", "no",
-         "MDS lease not renewed; caching is disabled until the MDS responds");
+  feature(text, "caching", client.coherence().mayCache(),
+          "cached data is valid until another client modifies it",
+          "MDS lease not renewed; caching is disabled until the MDS responds");
   return text;
-}
-
-std::optional<std::vector<uint64_t>> hexNumbers(std::string_view text) {
-  std::vector<uint64_t> numbers;
-  for (const char* at = text.data();;) {
-    uint64_t number = 0;
-    auto [end, error] = std::from_chars(at, text.data() + text.size(), number, 16);
-    if (error != std::errc{}) return std::nullopt;
-    numbers.push_back(number);
-    if (end == text.data() + text.size()) return numbers;
-    if (*end != '.') return std::nullopt;
-    at = end + 1;
-  }
-}
-
-std::string hex(uint64_t number) {
-  char digits[16];
-  auto [end, error] = std::to_chars(digits, digits + sizeof digits, number, 16);
-  return {digits, end};
 }
 
 // "end" or the next cursor, then parent, name and path of each, all with a NUL behind.
 std::string encode(const NamesPage& page) {
-  std::string text = page.end ? "end" : hex(page.next.parent) + "." + hex(page.next.place);
+  std::string text = page.end ? "end" : fmt::format("{:x}.{:x}", page.next.parent, page.next.place);
   text.push_back('\0');
   for (auto& name : page.names)
-    for (auto& field : {hex(name.parent.value), name.name, name.path})
+    for (auto& field : {fmt::format("{:x}", name.parent.value), name.name, name.path})
       text.append(field).push_back('\0');
   return text;
 }
 
 // Names lead past the permissions of directories, as in Lustre.
-bool mayAskNames(const RequestPtr& request) {
-  uint32_t uid = request->identity().uid;
-  return uid == 0 || uid == geteuid();
-}
-
 void names(const RequestPtr& request, std::string_view which, size_t size) {
-  if (!mayAskNames(request)) return request->error(EPERM);
-  auto numbers = hexNumbers(which);
-  if (!numbers || (numbers->size() != 1 && numbers->size() != 3)) return request->error(EINVAL);
-  NameCursor after;
-  if (numbers->size() == 3) after = {(*numbers)[1], (*numbers)[2]};
-  request->client().mds().names(InodeId{(*numbers)[0]}, request->client().inodes().root(), after,
-                                [request, size](Result<NamesPage> page) {
-                                  if (!page) return request->error(page.error().code());
-                                  tell(request, encode(*page), size);
-                                });
-}
-
-void servers(const RequestPtr& request, size_t size) {
-  request->client().mds().servers([request, size](Result<std::vector<HostPort>> servers) {
-    if (!servers) return request->error(servers.error().code());
-    tell(request, serverListText(*servers), size);
-  });
-}
-
-void uuid(const RequestPtr& request, size_t size) {
-  request->client().mds().uuid([request, size](Result<std::string> uuid) {
-    if (!uuid) return request->error(uuid.error().code());
-    tell(request, *uuid, size);
-  });
+  const uint32_t uid = request->identity().uid;
+  if (uid != 0 && uid != geteuid()) return request->error(EPERM);
+  auto numbers = hexArguments(which, "names", {UINT64_MAX, UINT64_MAX, UINT64_MAX});
+  if (numbers.empty()) numbers = hexArguments(which, "names", {UINT64_MAX});
+  if (numbers.empty()) return request->error(EINVAL);
+  const NameCursor after = numbers.size() == 3 ? NameCursor{numbers[1], numbers[2]} : NameCursor{};
+  auto& client = request->client();
+  client.mds().names(InodeId{numbers[0]}, client.inodes().root(), after,
+                     tellAs(request, size, encode));
 }
 
 void keyFile(const RequestPtr& request, size_t size) {
@@ -215,39 +171,37 @@ void keyFile(const RequestPtr& request, size_t size) {
 // directory cannot read that layout.
 void defaultLayout(const RequestPtr& request, size_t size) {
   if (request->client().key().root() != kRootInode) return request->xattr({}, size);
-  request->client().mds().getxattr(kRootInode, striping::kLayoutXattr,
-                                   [request, size](Result<std::string> layout) {
-                                     if (layout.errnoOrZero() == ENODATA)
-                                       return request->xattr({}, size);
-                                     if (!layout) return request->error(layout.error().code());
-                                     request->xattr(*layout, size);
-                                   });
+  auto reply = [request, size](Result<std::string> layout) {
+    if (!layout && layout.error() != Errno(ENODATA)) return request->error(layout.error().code());
+    request->xattr(layout ? *layout : "", size);
+  };
+  request->client().mds().getxattr(kRootInode, striping::kLayoutXattr, reply);
 }
 
 void relay(const RequestPtr& request, std::string_view suffix, size_t size) {
   const auto value = request->mount().relay().attribute(
       suffix, {request->identity().uid, [&request] { return request->identityWithGroups(); }});
   if (!value) return request->error(value.error().code());
-  tell(request, *value, size);
+  tell(*request, *value, size);
 }
 
 }  // namespace
 
 void mountAttribute(const RequestPtr& request, std::string_view name, size_t size) {
-  constexpr std::string_view kNames = "names.", kRelay = "relay";
+  constexpr std::string_view kRelay = "relay";
   name.remove_prefix(kMountAttributes.size());
   if (name == "features")
     return request->mount().kernelFeatures().probes.afterAll(
-        [request, size] { tell(request, features(request->mount()), size); });
+        [request, size] { tell(*request, features(request->mount()), size); });
   auto& client = request->client();
   if (name == "stats")
-    return tell(request, client.statistics().text() + diskCacheStatistics(client), size);
-  if (name == "cache") return tell(request, diskCacheStatus(client), size);
-  if (name == "servers") return servers(request, size);
+    return tell(*request, client.statistics().text() + diskCacheStatistics(client), size);
+  if (name == "cache") return tell(*request, diskCacheStatus(client), size);
+  if (name == "servers") return client.mds().servers(tellAs(request, size, serverListText));
   if (name == "key") return keyFile(request, size);
-  if (name == "uuid") return uuid(request, size);
+  if (name == "uuid") return client.mds().uuid(tellAs(request, size, std::identity()));
   if (name == "layout") return defaultLayout(request, size);
-  if (name.starts_with(kNames)) return names(request, name.substr(kNames.size()), size);
+  if (name.starts_with("names.")) return names(request, name, size);
   if (name.starts_with(kRelay)) return relay(request, name.substr(kRelay.size()), size);
   request->error(ENODATA);
 }

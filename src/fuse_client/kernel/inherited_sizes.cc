@@ -37,8 +37,4 @@ bool InheritedSizes::mayBeTooLarge(Inode& file, Clock::time_point receivedAt) {
          static_cast<uint32_t>(file.attributes.settings) != found->second.settings;
 }
 
-void InheritedSizes::afterTakeover(std::function<void()> next) {
-  takeover_.afterAll(std::move(next));
-}
-
 }  // namespace trainfs::client

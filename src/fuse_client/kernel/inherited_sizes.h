@@ -38,7 +38,7 @@ class InheritedSizes {
   // next request has to come after the takeover then: reply in afterTakeover(), and fail a short
   // read-ahead there, which the kernel repeats.
   bool mayBeTooLarge(Inode& file, Clock::time_point receivedAt);
-  void afterTakeover(std::function<void()> next);
+  void afterTakeover(std::function<void()> next) { takeover_.afterAll(std::move(next)); }
 
  private:
   // After the invalidations: for the recalls that have waited for them to reach the MDS.

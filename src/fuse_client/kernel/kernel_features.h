@@ -28,7 +28,7 @@ struct KernelFeatures {
   bool speaks(uint32_t major, uint32_t minor) const {
     return protocolMajor > major || (protocolMajor == major && protocolMinor >= minor);
   }
-  uint32_t maxWriteBytes = 0, maxReadaheadBytes = 0;
+  uint32_t maxWriteBytes = 0;
   std::atomic<uint32_t> readaheadBytes{0};  // what the mount was given; 0: the kernel's own choice
   std::string whyNoReadahead;               // empty: it was
   std::string whyNoNameLeases;  // empty: it caches entries under NameLeases

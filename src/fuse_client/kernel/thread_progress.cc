@@ -11,6 +11,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"
 
 namespace trainfs::client {
@@ -20,13 +21,11 @@ namespace {
 // The first lines of a file in /proc/THREAD.
 Result<std::string> startOfProcFile(int thread, const char* file) {
   const std::string path = "/proc/" + std::to_string(thread) + "/" + file;
-  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (descriptor < 0) return Errno(errno);
+  const Descriptor descriptor(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!descriptor) return Errno(errno);
   std::array<char, 256> text{};
-  const ssize_t bytes = ::read(descriptor, text.data(), text.size());
-  const int error = errno;
-  ::close(descriptor);
-  if (bytes < 0) return Errno(error);
+  const ssize_t bytes = ::read(*descriptor, text.data(), text.size());
+  if (bytes < 0) return Errno(errno);
   return std::string(text.data(), bytes);
 }
 

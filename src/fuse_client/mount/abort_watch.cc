@@ -24,25 +24,6 @@ sigset_t onlyThatSignal() {
   return signals;
 }
 
-// Of a fusectl of its own: whether there is one in the tree depends on the distribution. -1: errno
-// says why not.
-int openAbort(uint32_t connection) {
-  // glibc 2.34 has no wrappers for these calls.
-  int context = static_cast<int>(syscall(SYS_fsopen, "fusectl", FSOPEN_CLOEXEC));
-  if (context < 0) return -1;
-  int root = syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0
-                 ? static_cast<int>(syscall(SYS_fsmount, context, FSMOUNT_CLOEXEC, 0))
-                 : -1;
-  close(context);
-  if (root < 0) return -1;
-  auto path = std::to_string(connection) + "/abort";
-  int file = openat(root, path.c_str(), O_WRONLY | O_CLOEXEC);
-  int error = errno;
-  close(root);
-  errno = error;
-  return file;
-}
-
 // In a child of a process with threads: nothing but system calls. It keeps no descriptor but one,
 // for whoever waits for the end of a pipe.
 [[noreturn]] void becomeWatch(int file, pid_t client) {
@@ -58,8 +39,16 @@ int openAbort(uint32_t connection) {
 
 }  // namespace
 
+// It mounts a fusectl of its own, because not every distribution has one in the tree.
 Result<Descriptor> openAbortFile(uint32_t connection) {
-  Descriptor file(openAbort(connection));
+  // glibc 2.34 has no wrappers for these calls.
+  const Descriptor context(static_cast<int>(syscall(SYS_fsopen, "fusectl", FSOPEN_CLOEXEC)));
+  if (!context || syscall(SYS_fsconfig, *context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0)
+    return Errno(errno);
+  const Descriptor root(static_cast<int>(syscall(SYS_fsmount, *context, FSMOUNT_CLOEXEC, 0)));
+  if (!root) return Errno(errno);
+  const auto path = std::to_string(connection) + "/abort";
+  Descriptor file(openat(*root, path.c_str(), O_WRONLY | O_CLOEXEC));
   if (!file) return Errno(errno);
   return file;
 }

@@ -4,16 +4,6 @@
 
 namespace trainfs::client {
 
-void MountControl::onReadahead(std::function<std::string(uint32_t)> set) {
-  std::lock_guard lock(mutex_);
-  setReadahead_ = std::move(set);
-}
-
-void MountControl::onChange(std::function<void(const MountOptions&)> changed) {
-  std::lock_guard lock(mutex_);
-  changed_ = std::move(changed);
-}
-
 void MountControl::toggleDebug() {
   std::lock_guard lock(mutex_);
   trainfs::toggleDebug(options_.logLevel);
@@ -34,11 +24,11 @@ std::string MountControl::change(const std::string& list) {
   wanted.jobVariables.clear();  // a list leaves out job_var=none
   if (auto wrong = parseOptionList(list, false, wanted); !wrong.empty()) return wrong;
   if (auto wrong = checkRemount(options_, wanted); !wrong.empty()) return wrong;
-  if (wanted.readaheadKib != options_.readaheadKib && setReadahead_)
-    if (auto wrong = setReadahead_(wanted.readaheadKib); !wrong.empty()) return wrong;
+  if (wanted.readaheadKib != options_.readaheadKib)
+    if (auto wrong = hooks_.setReadahead(wanted.readaheadKib); !wrong.empty()) return wrong;
   setLogLevel(wanted.logLevel);
   options_ = wanted;
-  if (changed_) changed_(options_);
+  hooks_.changed(options_);
   spdlog::info("mount options are now {}", optionList(options_));
   return {};
 }

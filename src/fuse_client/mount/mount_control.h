@@ -23,13 +23,13 @@ inline constexpr unsigned kChangeOptions = _IOWR('t', 0x72, ControlText);
 
 class MountControl {
  public:
-  explicit MountControl(const MountOptions& options) : options_(options) {}
-
-  // How read-ahead is set, once there is a mount: returns what is wrong.
-  void onReadahead(std::function<std::string(uint32_t)> set);
-
-  // Called with what they are after each change.
-  void onChange(std::function<void(const MountOptions&)> changed);
+  // Both run under the lock.
+  struct Hooks {
+    std::function<std::string(uint32_t kib)> setReadahead;  // returns what is wrong
+    std::function<void(const MountOptions&)> changed;
+  };
+  MountControl(const MountOptions& options, Hooks hooks)
+      : hooks_(std::move(hooks)), options_(options) {}
 
   // For SIGUSR2: log level debug, and the next time that of the options again.
   void toggleDebug();
@@ -39,10 +39,9 @@ class MountControl {
   std::string change(const std::string& list);
 
  private:
+  const Hooks hooks_;
   mutable std::mutex mutex_;
   MountOptions options_;
-  std::function<std::string(uint32_t)> setReadahead_;
-  std::function<void(const MountOptions&)> changed_;
 };
 
 }  // namespace trainfs::client

@@ -4,23 +4,22 @@
 
 #include <cstdlib>
 #include <fstream>
-#include <functional>
 
 namespace trainfs::client {
 
 namespace {
 
-std::optional<MountLine> lastThat(const std::function<bool(const MountLine&)>& fits) {
+std::optional<MountLine> lastMountWith(std::string MountLine::* field, const std::string& value) {
   std::optional<MountLine> found;
   for (const MountLine& each : readMountLines())
-    if (fits(each)) found = each;
+    if (each.*field == value) found = each;
   return found;
 }
 
 }  // namespace
 
 std::optional<MountLine> mountAt(const std::string& mountPoint) {
-  return lastThat([&](const MountLine& mount) { return mount.mountPoint == mountPoint; });
+  return lastMountWith(&MountLine::mountPoint, mountPoint);
 }
 
 std::string optionsInFstab(const std::string& mountPoint) {
@@ -37,8 +36,7 @@ std::string optionsInFstab(const std::string& mountPoint) {
 std::optional<MountLine> mountOf(int fd) {
   std::ifstream facts("/proc/self/fdinfo/" + std::to_string(fd));
   for (std::string name, value; facts >> name >> value;)
-    if (name == "mnt_id:")
-      return lastThat([&](const MountLine& mount) { return mount.id == value; });
+    if (name == "mnt_id:") return lastMountWith(&MountLine::id, value);
   return std::nullopt;
 }
 

@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "fuse_client/mount/mount_control.h"
+#include "trainfs/base/descriptor.h"
 
 namespace trainfs::client {
 
@@ -49,16 +50,12 @@ class Root {
     interrupt.sa_handler = [](int) {};
     sigaction(SIGALRM, &interrupt, nullptr);
     alarm(kPatienceSeconds);
-    fd_ = open(mountPoint.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    fd_ = Descriptor(open(mountPoint.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   }
-  ~Root() {
-    alarm(0);
-    if (fd_ >= 0) close(fd_);
-  }
-  Root(const Root&) = delete;
+  ~Root() { alarm(0); }
 
   std::string call(unsigned command, ControlText& text) {
-    if (fd_ >= 0 && ioctl(fd_, command, &text) == 0) return {};
+    if (fd_ && ioctl(*fd_, command, &text) == 0) return {};
     if (errno == EINTR)
       return "the client did not respond within " + std::to_string(kPatienceSeconds) + " seconds";
     if (errno == ENOTTY)
@@ -67,7 +64,7 @@ class Root {
   }
 
  private:
-  int fd_;
+  Descriptor fd_;
 };
 
 std::string changeFlags(const std::string& mountPoint, unsigned long flags) {

@@ -20,28 +20,11 @@ bool isStatusQuery(const ToolQuery& query) {
   return query.method == ToolQuery::Method::kStatus;
 }
 
-// Parses VERB followed by one ".HEX" for each limit. Empty if the text has another form, or a
-// number exceeds its limit.
-std::vector<uint64_t> relayArguments(std::string_view text, std::string_view verb,
-                                     std::initializer_list<uint64_t> limits) {
-  if (!text.starts_with(verb)) return {};
-  const char* at = text.data() + verb.size();
-  const char* const end = text.data() + text.size();
-  std::vector<uint64_t> numbers;
-  for (const uint64_t limit : limits) {
-    if (at == end || *at != '.') return {};
-    const auto parsed = std::from_chars(at + 1, end, numbers.emplace_back(), 16);
-    if (parsed.ec != std::errc{} || numbers.back() > limit) return {};
-    at = parsed.ptr;
-  }
-  return at == end ? numbers : std::vector<uint64_t>();
-}
-
 // Parses ".activity.PROFILE.JOB". The name of the job is in hexadecimal, and may be empty.
 std::optional<ToolQuery> parseActivityQuery(std::string_view text) {
   const size_t dot = text.rfind('.');
   if (dot == std::string_view::npos) return std::nullopt;
-  const auto args = relayArguments(text.substr(0, dot), ".activity", {UINT64_MAX});
+  const auto args = hexArguments(text.substr(0, dot), ".activity", {UINT64_MAX});
   const auto digits = text.substr(dot + 1);
   const auto job = kj::decodeHex(kj::arrayPtr(digits.data(), digits.size()));
   if (args.empty() || job.hadErrors) return std::nullopt;
@@ -73,20 +56,35 @@ Result<std::string> withOnlyTheQueriedId(const std::string& reply, const ToolQue
 
 }  // namespace
 
+std::vector<uint64_t> hexArguments(std::string_view text, std::string_view verb,
+                                   std::initializer_list<uint64_t> limits) {
+  if (!text.starts_with(verb)) return {};
+  const char* at = text.data() + verb.size();
+  const char* const end = text.data() + text.size();
+  std::vector<uint64_t> numbers;
+  for (const uint64_t limit : limits) {
+    if (at == end || *at != '.') return {};
+    const auto parsed = std::from_chars(at + 1, end, numbers.emplace_back(), 16);
+    if (parsed.ec != std::errc{} || numbers.back() > limit) return {};
+    at = parsed.ptr;
+  }
+  return at == end ? numbers : std::vector<uint64_t>();
+}
+
 Result<std::string> Relay::attribute(std::string_view suffix, const Caller& caller) {
   if (suffix.empty())
     return std::string(hooks_.keyring && hooks_.keyring->credential() ? "key" : "plain");
-  if (const auto args = relayArguments(suffix, ".reply", {UINT64_MAX, UINT64_MAX}); !args.empty())
+  if (const auto args = hexArguments(suffix, ".reply", {UINT64_MAX, UINT64_MAX}); !args.empty())
     return page(args[0], args[1], caller.uid);
-  if (const auto args = relayArguments(suffix, ".status", {UINT16_MAX}); !args.empty())
+  if (const auto args = hexArguments(suffix, ".status", {UINT16_MAX}); !args.empty())
     return start({.mdt = static_cast<uint16_t>(args[0])}, caller.uid);
   if (auto query = parseActivityQuery(suffix)) {
     // Only the owner of a profile knows its number.
     if (caller.uid != 0 && query->profile == 0) query->uid = caller.uid;
     return start(*query, caller.uid);
   }
-  const auto args = relayArguments(suffix, ".quotas",
-                                   {UINT16_MAX, QuotaQuery::kProject, UINT32_MAX, kQuotasPerQuery});
+  const auto args = hexArguments(suffix, ".quotas",
+                                 {UINT16_MAX, QuotaQuery::kProject, UINT32_MAX, kQuotasPerQuery});
   if (args.empty()) return Errno(EINVAL);
   const ToolQuery query{.method = ToolQuery::Method::kQuotas,
                         .mdt = static_cast<uint16_t>(args[0]),

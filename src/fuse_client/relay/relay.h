@@ -18,6 +18,11 @@
 
 namespace trainfs::client {
 
+// Parses VERB followed by one ".HEX" for each limit. Empty if the text has another form, or a
+// number exceeds its limit.
+std::vector<uint64_t> hexArguments(std::string_view text, std::string_view verb,
+                                   std::initializer_list<uint64_t> limits);
+
 class Relay {
  public:
   using Clock = std::chrono::steady_clock;

@@ -71,8 +71,6 @@ class Lifeline {
   ~Lifeline();
   Lifeline(const Lifeline&) = delete;
   Lifeline& operator=(const Lifeline&) = delete;
-  Lifeline(Lifeline&&) = delete;
-  Lifeline& operator=(Lifeline&&) = delete;
 
   int descriptor() const { return *file_; }
   // On the client's main thread. The object must then live as long as the process.

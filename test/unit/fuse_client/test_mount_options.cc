@@ -307,7 +307,7 @@ TEST_CASE("the disk cache has an absolute directory and a size, which a remount 
 
 TEST_CASE("a remount sets and clears job_var", "[client]") {
   MountOptions wanted;
-  MountControl control(wanted);
+  MountControl control(wanted, {.changed = [](const MountOptions&) {}});
   for (const std::string list : {"job_var=RUN:TASK", "job_var=none"}) {
     REQUIRE(parseOptionList(list, false, wanted) == "");
     REQUIRE(control.change(optionList(wanted)) == "");
