@@ -117,7 +117,8 @@ Task<Done> removeFile(Call& call, std::string path) {
   if (!place->target) co_return Errno(ENOENT);
   if (place->endsWithSlash) co_return Errno(isDirectory(place->target) ? EISDIR : ENOTDIR);
   if (const auto allowed = co_await mayRemove(call, *place, false); !allowed) co_return allowed;
-  co_return co_await call.start<Done>(ops::unlink, UnlinkOp{place->parent().id(), place->name});
+  co_return co_await call.start<Done>(ops::unlink,
+                                      client::UnlinkOp{place->parent().id(), place->name});
 }
 
 Task<Done> removeDirectory(Call& call, std::string path) {
@@ -127,7 +128,7 @@ Task<Done> removeDirectory(Call& call, std::string path) {
   if (!place->isEntry()) co_return Errno(place->name == "." ? EINVAL : ENOTEMPTY);
   if (!place->target) co_return Errno(ENOENT);
   if (const auto allowed = co_await mayRemove(call, *place, true); !allowed) co_return allowed;
-  const RmdirOp op{
+  const client::RmdirOp op{
       .parent = place->parent().id(), .name = place->name, .meant = place->target.id()};
   co_return co_await call.start<Done>(ops::rmdir, op);
 }
@@ -146,12 +147,12 @@ Task<Done> renameEntry(Call& call, std::string from, std::string to, int flags) 
   // The user's right to replace an entry that appears meanwhile has not been checked.
   const bool isSticky = (target->parent().attributes.mode & S_ISVTX) != 0;
   const bool mustStayAbsent = flags == 0 && !target->target && isSticky;
-  const RenameOp op{.parent = source->parent().id(),
-                    .name = source->name,
-                    .newParent = target->parent().id(),
-                    .newName = target->name,
-                    .noReplace = flags == RENAME_NOREPLACE || mustStayAbsent,
-                    .exchange = exchanges};
+  const client::RenameOp op{.parent = source->parent().id(),
+                            .name = source->name,
+                            .newParent = target->parent().id(),
+                            .newName = target->name,
+                            .noReplace = flags == RENAME_NOREPLACE || mustStayAbsent,
+                            .exchange = exchanges};
   const auto renamed = co_await call.start<Done>(ops::rename, op);
   co_return mustStayAbsent&& renamed.errnoOrZero() == EEXIST ? Errno(ESTALE) : renamed;
 }
