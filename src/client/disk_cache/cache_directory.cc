@@ -1,6 +1,5 @@
 #include "client/disk_cache/cache_directory.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -62,19 +61,16 @@ bool removeTree(int parent, const char* name, SteadyTime::time_point deadline, i
 
 }  // namespace
 
-Listing::Listing(int parent, const char* name) : descriptor_(openat(parent, name, kOpenDirectory)) {
-  if (descriptor_ < 0) return;
-  stream_ = fdopendir(descriptor_);
-  if (stream_ == nullptr) close(std::exchange(descriptor_, -1));
-}
-
-Listing::~Listing() {
-  if (stream_ != nullptr) closedir(static_cast<DIR*>(stream_));
+Listing::Listing(int parent, const char* name) {
+  const int opened = openat(parent, name, kOpenDirectory);
+  if (opened < 0) return;
+  stream_.reset(fdopendir(opened));
+  if (!stream_) close(opened);
 }
 
 const char* Listing::next() {
-  if (stream_ == nullptr) return nullptr;
-  while (const dirent* entry = readdir(static_cast<DIR*>(stream_))) {
+  if (!stream_) return nullptr;
+  while (const dirent* entry = readdir(stream_.get())) {
     const std::string_view name = entry->d_name;
     if (name != "." && name != "..") return entry->d_name;
   }

@@ -2,8 +2,11 @@
 // Every call blocks on the disk. One thread at a time may use it, apart from entries().
 #pragma once
 
+#include <dirent.h>
+
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -37,16 +40,13 @@ struct OpenFailure {
 class Listing {
  public:
   Listing(int parent, const char* name);
-  ~Listing();
-  Listing(const Listing&) = delete;
-  Listing& operator=(const Listing&) = delete;
 
-  int descriptor() const { return descriptor_; }  // negative if it could not be opened
-  const char* next();                             // null at the end
+  // Negative if it could not be opened.
+  int descriptor() const { return stream_ ? dirfd(stream_.get()) : -1; }
+  const char* next();  // null at the end
 
  private:
-  int descriptor_;
-  void* stream_ = nullptr;
+  std::unique_ptr<DIR, int (*)(DIR*)> stream_{nullptr, closedir};
 };
 
 class CacheDirectory {
