@@ -4,15 +4,11 @@
 #include <cerrno>
 #include <cstring>
 #include <functional>
-#include <stdexcept>
 #include <string>
 
-namespace trainfs::tfs {
+#include "admin/cluster/failure.h"
 
-struct Failure : std::runtime_error {
-  Failure(int code, const std::string& message) : std::runtime_error(message), code(code) {}
-  int code;  // an errno, for the exit status
-};
+namespace trainfs::tfs {
 
 [[noreturn]] inline void failOn(const std::string& path, int code = errno) {
   throw Failure(code, path + ": " + std::strerror(code));

@@ -4,19 +4,19 @@
 
 namespace trainfs::tfs {
 
-AdminError noReply(const std::string& reasons) {
+Failure noReply(const std::string& reasons) {
   if (reasons.empty()) return {};
-  AdminError error(errnoOfFailure(reasons), "cannot query the MDS: " + reasons);
+  Failure error(errnoOfFailure(reasons), "cannot query the MDS: " + reasons);
   error.reasons = reasons;
   return error;
 }
 
-AdminError callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& options) {
-  AdminError outcome;
+Failure callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& options) {
+  Failure outcome;
   const auto ask = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
     try {
       outcome = call(connection);
-    } catch (const AdminError& error) {
+    } catch (const Failure& error) {
       outcome = error;
     } catch (const kj::Exception& exception) {
       const bool isUnknown = exception.getType() == kj::Exception::Type::UNIMPLEMENTED;

@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/mds_connection.h"
 
@@ -17,24 +17,24 @@ struct CallOptions {
   const char* tooOld = nullptr;
 };
 
-// Returns or throws the outcome as an AdminError. A kj::Exception means that this server has not
+// Returns or throws the outcome as a Failure. A kj::Exception means that this server has not
 // replied; see Retry for when the call then runs again.
-using LeaderCall = std::function<AdminError(MdsConnection&)>;
-AdminError callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& options = {});
+using LeaderCall = std::function<Failure(MdsConnection&)>;
+Failure callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& options = {});
 
-// Returns the reply to a request that opens a service. Throws AdminError if the MDS refuses it;
+// Returns the reply to a request that opens a service. Throws Failure if the MDS refuses it;
 // `action` completes "only root may".
 template <typename Request>
 auto openService(MdsConnection& connection, Request request, const std::string& action) {
   auto opened = connection.call(request);
   if (opened.getError() != 0)
-    throw AdminError(opened.getError(), onlyAdminMay(connection.mount(), action));
+    throw Failure(opened.getError(), onlyAdminMay(connection.mount(), action));
   return opened;
 }
 
 // For a reply with the fields `error` and `message`.
 template <typename Reply>
-AdminError errorOfReply(const Reply& reply) {
+Failure errorOfReply(const Reply& reply) {
   return {reply.getError(), reply.getMessage().cStr()};
 }
 

@@ -208,8 +208,8 @@ std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all) {
   return reasons;
 }
 
-AdminError evictSession(const Mount& mdt, uint64_t session) {
-  const auto evict = [&](MdsConnection& connection) -> AdminError {
+Failure evictSession(const Mount& mdt, uint64_t session) {
+  const auto evict = [&](MdsConnection& connection) -> Failure {
     auto request = connection.mds().evictSessionRequest();
     request.setSession(session);
     const int code = connection.callWithPatience(request).getError();

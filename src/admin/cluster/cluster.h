@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "auth/policy.h"
 #include "trainfs/protocol/chain.h"
@@ -111,6 +111,6 @@ std::vector<std::string> probe(const std::vector<DataPort>& ports);
 std::map<uint32_t, std::string> probeOsts(const std::vector<DataPort>& all);
 
 // Waits until the session has ended, for as long as the leader responds.
-AdminError evictSession(const Mount& mdt, uint64_t session);
+Failure evictSession(const Mount& mdt, uint64_t session);
 
 }  // namespace trainfs::tfs

@@ -121,8 +121,8 @@ ReplicasAnswer askAfterElection(const Mount& mount) {
 }
 
 // Asks the one that leads, which the others know.
-AdminError changeMembers(const Mount& mount,
-                         const std::function<AdminError(MdsConnection&)>& question) {
+Failure changeMembers(const Mount& mount,
+                         const std::function<Failure(MdsConnection&)>& question) {
   auto there = askAfterElection(mount);
   if (!there.error.empty()) return {errnoOfFailure(there.error), there.error};
   auto* leader = leaderOf(there);
@@ -170,7 +170,7 @@ ReplicasAnswer askReplicas(const Mount& mount) {
   return askAfterElection(mount);
 }
 
-AdminError addReplica(const Mount& mount, const std::string& address) {
+Failure addReplica(const Mount& mount, const std::string& address) {
   return changeMembers(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().addReplicaRequest();
     request.setAddress(address.c_str());
@@ -178,7 +178,7 @@ AdminError addReplica(const Mount& mount, const std::string& address) {
   });
 }
 
-AdminError removeReplica(const Mount& mount, uint64_t id) {
+Failure removeReplica(const Mount& mount, uint64_t id) {
   return changeMembers(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().removeReplicaRequest();
     request.setReplica(id);
@@ -186,7 +186,7 @@ AdminError removeReplica(const Mount& mount, uint64_t id) {
   });
 }
 
-AdminError handOver(const Mount& mount, uint64_t id) {
+Failure handOver(const Mount& mount, uint64_t id) {
   return changeMembers(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().handOverRequest();
     request.setReplica(id);

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 
 namespace trainfs::tfs {
@@ -30,9 +30,9 @@ struct ReplicasAnswer {
 // Waits for an election if a majority of the replicas are up.
 ReplicasAnswer askReplicas(const Mount& mount);
 
-AdminError addReplica(const Mount& mount, const std::string& address);
-AdminError removeReplica(const Mount& mount, uint64_t id);
-AdminError handOver(const Mount& mount, uint64_t id);  // 0: to any
+Failure addReplica(const Mount& mount, const std::string& address);
+Failure removeReplica(const Mount& mount, uint64_t id);
+Failure handOver(const Mount& mount, uint64_t id);  // 0: to any
 
 // Gets what is found as it comes, and how many records or objects were looked at since.
 using Findings = std::function<void(const std::vector<std::string>& problems, uint64_t seen)>;

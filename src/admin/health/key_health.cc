@@ -22,7 +22,7 @@ std::vector<HealthFinding> diagnoseKeys(const Mount& mount, const ClusterStatus&
   std::vector<ListedKey> keys;
   try {
     keys = KeyClient(mount).list();
-  } catch (const AdminError&) {
+  } catch (const Failure&) {
     return {};  // the leader has gone since the survey, and the next check will say so
   }
   std::vector<HealthFinding> findings;

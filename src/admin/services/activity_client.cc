@@ -18,8 +18,8 @@ namespace {
 constexpr const char* kMdsTooOld =
     "the MDS is too old to collect activity; install the new programs";
 
-AdminError takeActivity(const Mount& mount, rpc::Mds::ActivityResults::Reader results,
-                        activity::View& view) {
+Failure takeActivity(const Mount& mount, rpc::Mds::ActivityResults::Reader results,
+                     activity::View& view) {
   if (results.getError() == EPERM)
     return {EPERM, onlyAdminMay(mount, "ask the MDS for activity; other users need a mount")};
   if (results.getError() != 0)
@@ -28,8 +28,8 @@ AdminError takeActivity(const Mount& mount, rpc::Mds::ActivityResults::Reader re
   return {};
 }
 
-AdminError askActivityThroughMount(const Mount& mount, const activity::Query& query,
-                                   activity::View& view) {
+Failure askActivityThroughMount(const Mount& mount, const activity::Query& query,
+                                activity::View& view) {
   try {
     const auto reply = relayActivity(mount, query.profile, query.job);
     if (reply.code == ENOTTY) return {EOPNOTSUPP, kMdsTooOld};

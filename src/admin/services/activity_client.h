@@ -6,14 +6,14 @@
 #include <vector>
 
 #include "activity/records.h"
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 
 namespace trainfs::tfs {
 
 struct ActivityReply {
   // EPERM; EOPNOTSUPP: the MDS is too old; ENOTCONN: it may help to try again.
-  AdminError error = {};
+  Failure error = {};
   activity::View view = {};
 };
 

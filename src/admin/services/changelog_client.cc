@@ -38,9 +38,9 @@ std::string changelogRefusal(const ChangelogMdt& mdt, const std::string& user, i
 }
 
 // `call` returns the errno of the reply. `user` is for messages.
-AdminError callChangelog(const ChangelogMdt& mdt, const std::string& user, Retry retry,
-                         const std::function<int(MdsConnection&)>& call) {
-  const auto check = [&](MdsConnection& connection) -> AdminError {
+Failure callChangelog(const ChangelogMdt& mdt, const std::string& user, Retry retry,
+                      const std::function<int(MdsConnection&)>& call) {
+  const auto check = [&](MdsConnection& connection) -> Failure {
     KJ_REQUIRE(connection.mdtIndex() == mdt.index, "the server serves a different MDT",
                connection.mdtIndex());
     const int code = call(connection);
@@ -94,7 +94,7 @@ ChangelogAnswer registerUser(const ChangelogMdt& mdt, const std::string& name) {
   return answer;
 }
 
-AdminError deregisterUser(const ChangelogMdt& mdt, uint32_t user) {
+Failure deregisterUser(const ChangelogMdt& mdt, uint32_t user) {
   const auto call = [&](MdsConnection& connection) {
     auto request = connection.mds().deregisterChangelogRequest();
     request.setUser(user);
@@ -103,7 +103,7 @@ AdminError deregisterUser(const ChangelogMdt& mdt, uint32_t user) {
   return callChangelog(mdt, "cl" + std::to_string(user), Retry::kAtMostOnce, call);
 }
 
-AdminError clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo) {
+Failure clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo) {
   const auto call = [&](MdsConnection& connection) {
     auto request = connection.mds().clearChangelogRequest();
     request.setUser(user);

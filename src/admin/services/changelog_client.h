@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "trainfs/types.h"
 
@@ -35,7 +35,7 @@ struct ChangelogMdt {
 };
 
 struct ChangelogAnswer {
-  AdminError error;
+  Failure error;
   uint64_t last = 0;  // index of the newest record
   std::vector<Change> changes;
   std::vector<ChangelogUser> users;
@@ -45,7 +45,7 @@ struct ChangelogAnswer {
 ChangelogAnswer readChanges(const ChangelogMdt& mdt, uint64_t first);
 ChangelogAnswer listUsers(const ChangelogMdt& mdt);
 ChangelogAnswer registerUser(const ChangelogMdt& mdt, const std::string& name);
-AdminError deregisterUser(const ChangelogMdt& mdt, uint32_t user);
-AdminError clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo);
+Failure deregisterUser(const ChangelogMdt& mdt, uint32_t user);
+Failure clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo);
 
 }  // namespace trainfs::tfs

@@ -10,8 +10,8 @@ namespace {
 
 // `ask` makes the request.
 template <typename Ask>
-AdminError askKeeper(const Mount& mount, Retry retry, const Ask& ask) {
-  const auto call = [&](MdsConnection& connection) -> AdminError {
+Failure askKeeper(const Mount& mount, Retry retry, const Ask& ask) {
+  const auto call = [&](MdsConnection& connection) -> Failure {
     auto opened = connection.call(connection.mds().configRequest());
     const int code = opened.getError();
     if (code == 0) return errorOfReply(connection.callWithPatience(ask(opened.getKeeper())));
@@ -23,8 +23,8 @@ AdminError askKeeper(const Mount& mount, Retry retry, const Ask& ask) {
 
 }  // namespace
 
-AdminError changePool(const Mount& mount, const std::string& pool, PoolChange change,
-                      const std::vector<uint32_t>& osts) {
+Failure changePool(const Mount& mount, const std::string& pool, PoolChange change,
+                   const std::vector<uint32_t>& osts) {
   return askKeeper(mount, Retry::kAtMostOnce, [&](rpc::ConfigKeeper::Client keeper) {
     auto request = keeper.changePoolRequest();
     request.setPool(pool.c_str());
@@ -34,7 +34,7 @@ AdminError changePool(const Mount& mount, const std::string& pool, PoolChange ch
   });
 }
 
-AdminError setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies) {
+Failure setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies) {
   return askKeeper(mount, Retry::kDuringElection, [&](rpc::ConfigKeeper::Client keeper) {
     auto request = keeper.setPoolCopiesRequest();
     request.setPool(pool.c_str());
@@ -43,8 +43,7 @@ AdminError setPoolCopies(const Mount& mount, const std::string& pool, uint8_t co
   });
 }
 
-AdminError setParameter(const Mount& mount, const std::string& name,
-                        std::optional<uint64_t> value) {
+Failure setParameter(const Mount& mount, const std::string& name, std::optional<uint64_t> value) {
   return askKeeper(mount, Retry::kDuringElection, [&](rpc::ConfigKeeper::Client keeper) {
     auto request = keeper.setParameterRequest();
     request.setName(name.c_str());

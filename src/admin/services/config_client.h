@@ -6,19 +6,19 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "trainfs/protocol/cluster_config.h"
 
 namespace trainfs::tfs {
 
-AdminError changePool(const Mount& mount, const std::string& pool, PoolChange change,
-                      const std::vector<uint32_t>& osts);
+Failure changePool(const Mount& mount, const std::string& pool, PoolChange change,
+                   const std::vector<uint32_t>& osts);
 
 // 0 copies: the default of the file system.
-AdminError setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies);
+Failure setPoolCopies(const Mount& mount, const std::string& pool, uint8_t copies);
 
 // No value: the default again.
-AdminError setParameter(const Mount& mount, const std::string& name, std::optional<uint64_t> value);
+Failure setParameter(const Mount& mount, const std::string& name, std::optional<uint64_t> value);
 
 }  // namespace trainfs::tfs

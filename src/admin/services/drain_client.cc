@@ -16,7 +16,7 @@ constexpr std::chrono::milliseconds kScanSlice{500};
 
 // `call` gets the connection and the service. It runs again if a server fails and another one
 // leads.
-AdminError callDrainService(const Mount& mdt, const auto& call) {
+Failure callDrainService(const Mount& mdt, const auto& call) {
   const auto open = [&](MdsConnection& connection) {
     const auto opened =
         openService(connection, connection.mds().drainServiceRequest(), "drain or remove an OST");
@@ -27,8 +27,8 @@ AdminError callDrainService(const Mount& mdt, const auto& call) {
       {.tooOld = "the MDS is too old for this command; upgrade it and run 'tfs upgrade'"});
 }
 
-AdminError countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensus& census,
-                      const std::function<void()>& onStep) {
+Failure countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCensus& census,
+                   const std::function<void()>& onStep) {
   std::vector<kj::byte> cursor;
   return callDrainService(mdt, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     for (auto sliceBegan = std::chrono::steady_clock::now();;) {
@@ -53,7 +53,7 @@ AdminError countOnMdt(const Mount& mdt, const std::vector<uint32_t>& osts, OstCe
       sliceBegan = std::chrono::steady_clock::now();
     }
     census.mdts.push_back(connection.mdtIndex());
-    return AdminError{};
+    return Failure{};
   });
 }
 
@@ -74,8 +74,8 @@ OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uin
   return census;
 }
 
-AdminError startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
-                      const DrainCensus* census) {
+Failure startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
+                   const DrainCensus* census) {
   return callDrainService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     auto request = service.drainRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
@@ -85,7 +85,7 @@ AdminError startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
   });
 }
 
-AdminError cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts) {
+Failure cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts) {
   return callDrainService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     auto request = service.cancelRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
@@ -93,8 +93,7 @@ AdminError cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts) {
   });
 }
 
-AdminError removeOsts(const Mount& mount, const std::vector<uint32_t>& osts,
-                      const OstCensus& census) {
+Failure removeOsts(const Mount& mount, const std::vector<uint32_t>& osts, const OstCensus& census) {
   return callDrainService(mount, [&](MdsConnection& connection, rpc::DrainService::Client service) {
     auto request = service.removeRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));

@@ -5,14 +5,14 @@
 #include <functional>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "protocol/drain_census.h"
 
 namespace trainfs::tfs {
 
 struct OstCensus {
-  AdminError error;  // ENOTCONN or EAGAIN: a later scan may succeed
+  Failure error;  // ENOTCONN or EAGAIN: a later scan may succeed
   DrainCensus found;
   std::vector<uint16_t> mdts;  // that were scanned
   uint64_t configVersion = 0;  // that all of them had
@@ -23,11 +23,10 @@ OstCensus scanAllMdts(const Mount& mount, const std::vector<uint32_t>& osts, uin
                       const std::function<void()>& onStep);
 
 // `census` may be null.
-AdminError startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
-                      const DrainCensus* census);
-AdminError cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts);
+Failure startDrain(const Mount& mount, const std::vector<uint32_t>& osts,
+                   const DrainCensus* census);
+Failure cancelDrain(const Mount& mount, const std::vector<uint32_t>& osts);
 // The census must have found nothing on these OSTs.
-AdminError removeOsts(const Mount& mount, const std::vector<uint32_t>& osts,
-                      const OstCensus& census);
+Failure removeOsts(const Mount& mount, const std::vector<uint32_t>& osts, const OstCensus& census);
 
 }  // namespace trainfs::tfs

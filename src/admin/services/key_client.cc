@@ -20,7 +20,7 @@ std::string_view keyBytesOf(capnp::Data::Reader data) {
   return {data.asChars().begin(), data.size()};
 }
 
-AdminError noKeyService(const Mount& mount, int error) {
+Failure noKeyService(const Mount& mount, int error) {
   if (error == EPERM) return {error, onlyAdminMay(mount, "manage keys")};
   if (error == EINVAL) return {error, "this server does not serve MDT0000; give the mount source"};
   return {error, "keys require feature level " + std::to_string(kLevelKeys) +
@@ -30,7 +30,7 @@ AdminError noKeyService(const Mount& mount, int error) {
 // `call` runs again if its connection is lost.
 void callKeyService(const Mount& mount,
                     const std::function<void(MdsConnection&, KeyService)>& call) {
-  const auto open = [&](MdsConnection& connection) -> AdminError {
+  const auto open = [&](MdsConnection& connection) -> Failure {
     if (connection.highestLevel() < kLevelKeys && connection.leads())
       return noKeyService(mount, EOPNOTSUPP);
     auto opened = connection.call(connection.mds().keyServiceRequest());
@@ -89,7 +89,7 @@ void encodeRequest(const auth::KeyInfo& key, rpc::KeyRequest::Builder out) {
 
 ListedKey decodeEntry(rpc::KeyEntry::Reader in) {
   auto key = auth::decodeKeyInfo(keyBytesOf(in.getInfo()));
-  if (!key) throw AdminError(EPROTO, "a key is malformed, or too new for this tfs");
+  if (!key) throw Failure(EPROTO, "a key is malformed, or too new for this tfs");
   key->authority = in.getAuthority();
   return {.key = std::move(*key),
           .created = in.getCreated(),
@@ -108,7 +108,7 @@ auth::Policy KeyClient::policy() const {
   });
   if (bytes.empty()) return {};
   const auto policy = auth::decodePolicy(bytes);
-  if (!policy) throw AdminError(EPROTO, "the policy is malformed, or too new for this tfs");
+  if (!policy) throw Failure(EPROTO, "the policy is malformed, or too new for this tfs");
   return *policy;
 }
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "auth/policy.h"
 
@@ -21,7 +21,7 @@ struct ListedKey {
   bool isValid() const { return revoked == 0 && !expired; }
 };
 
-// Every method throws AdminError. Those that return a number return the version of the policy.
+// Every method throws Failure. Those that return a number return the version of the policy.
 class KeyClient {
  public:
   explicit KeyClient(const Mount& mount) : mount_(mount) {}

@@ -22,7 +22,7 @@ ManagerReply askManager(const Mount& mount) {
   const auto call = [&](MdsConnection& connection) {
     const auto response = connection.call(managerService(connection).statusRequest());
     reply.status = decodeManagerStatus(response.getStatus());
-    return AdminError();
+    return Failure();
   };
   reply.error = callLeader(mount, call, {.tooOld = kTooOldToMove});
   return reply;
@@ -42,7 +42,7 @@ ManagerReply startRebalance(const Mount& mount, const std::string& pool, uint8_t
   return reply;
 }
 
-AdminError cancelRebalance(const Mount& mount, uint64_t job) {
+Failure cancelRebalance(const Mount& mount, uint64_t job) {
   const auto call = [&](MdsConnection& connection) {
     auto request = managerService(connection).endRebalanceRequest();
     encodeRebalanceJob({.id = job, .state = RebalanceJob::State::kCancelled}, request.initJob());

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "protocol/manager_status.h"
 
@@ -14,7 +14,7 @@ namespace trainfs::tfs {
 struct ManagerReply {
   // ENOTCONN: MDT0 did not reply; a caller that polls should try again. EPERM: not root.
   // EOPNOTSUPP: the MDS is too old. For the others see manager.capnp.
-  AdminError error = {};
+  Failure error = {};
   ManagerStatus status = {};
 };
 
@@ -28,6 +28,6 @@ ManagerReply askManager(const Mount& mount);
 // Fills in only status.rebalance. A threshold of 0 stands for the parameter.
 ManagerReply startRebalance(const Mount& mount, const std::string& pool, uint8_t thresholdPercent);
 
-AdminError cancelRebalance(const Mount& mount, uint64_t job);
+Failure cancelRebalance(const Mount& mount, uint64_t job);
 
 }  // namespace trainfs::tfs

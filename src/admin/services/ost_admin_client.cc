@@ -10,7 +10,7 @@ namespace {
 constexpr size_t kForcedAtOnce = 256;
 
 // `call` gets the connection and the service.
-AdminError withAdmin(const Mount& mount, const auto& call, Retry retry = Retry::kDuringElection) {
+Failure withAdmin(const Mount& mount, const auto& call, Retry retry = Retry::kDuringElection) {
   const auto open = [&](MdsConnection& connection) {
     const auto opened =
         openService(connection, connection.mds().ostAdminRequest(), "change the state of an OST");
@@ -26,8 +26,8 @@ struct ForceBatch {
   rpc::OstAdmin::Client admin;
   kj::ArrayPtr<const ForcedHead> heads;
 
-  kj::Promise<kj::Array<AdminError>> send() {
-    auto promises = kj::heapArrayBuilder<kj::Promise<AdminError>>(heads.size());
+  kj::Promise<kj::Array<Failure>> send() {
+    auto promises = kj::heapArrayBuilder<kj::Promise<Failure>>(heads.size());
     for (const auto& head : heads) {
       auto request = admin.forceChainRequest();
       request.setChain(head.chain.value);
@@ -40,7 +40,7 @@ struct ForceBatch {
 
 }  // namespace
 
-AdminError declareOstLost(const Mount& mount, uint32_t index) {
+Failure declareOstLost(const Mount& mount, uint32_t index) {
   return withAdmin(mount, [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
     auto request = admin.declareLostRequest();
     request.setIndex(index);
@@ -48,7 +48,7 @@ AdminError declareOstLost(const Mount& mount, uint32_t index) {
   });
 }
 
-AdminError declareOstFound(const Mount& mount, uint32_t index) {
+Failure declareOstFound(const Mount& mount, uint32_t index) {
   return withAdmin(mount, [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
     auto request = admin.declareFoundRequest();
     request.setIndex(index);
@@ -56,7 +56,7 @@ AdminError declareOstFound(const Mount& mount, uint32_t index) {
   });
 }
 
-AdminError setOstMaintenance(const Mount& mount, uint32_t index, bool on) {
+Failure setOstMaintenance(const Mount& mount, uint32_t index, bool on) {
   return withAdmin(mount, [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
     auto request = admin.setMaintenanceRequest();
     request.setIndex(index);
@@ -65,7 +65,7 @@ AdminError setOstMaintenance(const Mount& mount, uint32_t index, bool on) {
   });
 }
 
-AdminError startScrub(const Mount& mount, const std::vector<uint32_t>& osts) {
+Failure startScrub(const Mount& mount, const std::vector<uint32_t>& osts) {
   return withAdmin(mount, [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
     auto request = admin.startScrubRequest();
     request.setOsts(kj::arrayPtr(osts.data(), osts.size()));
@@ -73,17 +73,17 @@ AdminError startScrub(const Mount& mount, const std::vector<uint32_t>& osts) {
   });
 }
 
-std::vector<AdminError> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads) {
-  std::vector<AdminError> answers;
+std::vector<Failure> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads) {
+  std::vector<Failure> answers;
   const auto force = [&](MdsConnection& connection, rpc::OstAdmin::Client admin) {
     while (answers.size() < heads.size()) {
       const size_t count = std::min(kForcedAtOnce, heads.size() - answers.size());
       ForceBatch batch{admin, kj::arrayPtr(&heads[answers.size()], count)};
       for (auto& answer : connection.callWithPatience(batch)) answers.push_back(std::move(answer));
     }
-    return AdminError{};
+    return Failure{};
   };
-  const AdminError last = withAdmin(mount, force, Retry::kAtMostOnce);
+  const Failure last = withAdmin(mount, force, Retry::kAtMostOnce);
   answers.resize(heads.size(), last);
   return answers;
 }

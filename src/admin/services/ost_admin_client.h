@@ -5,24 +5,24 @@
 #include <cstdint>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "trainfs/protocol/chain.h"
 
 namespace trainfs::tfs {
 
-AdminError declareOstLost(const Mount& mount, uint32_t index);
-AdminError declareOstFound(const Mount& mount, uint32_t index);
-AdminError setOstMaintenance(const Mount& mount, uint32_t index, bool on);
+Failure declareOstLost(const Mount& mount, uint32_t index);
+Failure declareOstFound(const Mount& mount, uint32_t index);
+Failure setOstMaintenance(const Mount& mount, uint32_t index, bool on);
 
 // No OSTs: all that are up.
-AdminError startScrub(const Mount& mount, const std::vector<uint32_t>& osts);
+Failure startScrub(const Mount& mount, const std::vector<uint32_t>& osts);
 
 struct ForcedHead {
   ChainId chain;
   uint32_t ost = 0;
 };
 // Returns one answer for each chain.
-std::vector<AdminError> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads);
+std::vector<Failure> forceChains(const Mount& mount, const std::vector<ForcedHead>& heads);
 
 }  // namespace trainfs::tfs

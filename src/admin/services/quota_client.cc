@@ -45,7 +45,7 @@ void readThroughMount(const Mount& mount, const QuotaQuery& query, QuotaAnswer& 
   try {
     const auto reply = relayQuotas(mount, query);
     const bool isRefused = reply.code == EPERM || reply.code == EACCES;
-    answer.error = isRefused ? AdminError(reply.code, "") : noReply(reply.error);
+    answer.error = isRefused ? Failure(reply.code, "") : noReply(reply.error);
     if (reply.code == 0)
       takeQuotas(reply.message->getRoot<rpc::Mds::QuotasResults>(), query.first, answer);
   } catch (const kj::Exception& exception) {
@@ -61,7 +61,7 @@ void readDirectly(const Mount& mount, const QuotaQuery& query, QuotaAnswer& answ
     request.setFirst(query.first);
     request.setMost(query.most);
     takeQuotas(connection.call(request), query.first, answer);
-    return AdminError();
+    return Failure();
   });
 }
 
@@ -119,8 +119,8 @@ void addUsage(std::vector<Quota>& sums, const std::vector<Quota>& more) {
 }
 
 // Until one refuses.
-AdminError setOnAll(const Mount& mount, const std::function<int(MdsConnection&)>& set) {
-  const auto call = [&](MdsConnection& connection) { return AdminError(set(connection), ""); };
+Failure setOnAll(const Mount& mount, const std::function<int(MdsConnection&)>& set) {
+  const auto call = [&](MdsConnection& connection) { return Failure(set(connection), ""); };
   const auto [reasons, mdts] = askMdts(mount);
   for (const auto& mdt : mdts)
     if (auto error = callLeader(mdt, call)) return error;
@@ -149,7 +149,7 @@ QuotaAnswer readQuotaGraces(const Mount& mount, QuotaKind kind) {
   return answer;
 }
 
-AdminError setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
+Failure setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
   return setOnAll(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().setQuotaRequest();
     request.setKind(encode(kind));
@@ -161,7 +161,7 @@ AdminError setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
   });
 }
 
-AdminError setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
+Failure setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
                          uint64_t inodesSeconds) {
   return setOnAll(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().setQuotaGraceRequest();

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "admin/services/quota_owner.h"
 
@@ -25,7 +25,7 @@ struct Quota {
 };
 
 struct QuotaAnswer {
-  AdminError error;
+  Failure error;
   std::vector<Quota> quotas;  // by id
   uint64_t graceBytesSeconds = 0, graceInodesSeconds = 0;
 };
@@ -37,8 +37,8 @@ QuotaAnswer readQuotas(const Mount& mount, QuotaKind kind, uint32_t first, uint3
 // Only the graces, which every user may see.
 QuotaAnswer readQuotaGraces(const Mount& mount, QuotaKind kind);
 // The four limits.
-AdminError setQuota(const Mount& mount, QuotaKind kind, const Quota& quota);
-AdminError setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
+Failure setQuota(const Mount& mount, QuotaKind kind, const Quota& quota);
+Failure setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
                          uint64_t inodesSeconds);
 
 }  // namespace trainfs::tfs

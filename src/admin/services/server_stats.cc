@@ -29,7 +29,7 @@ struct WantedStats {
 
 std::vector<ServerStats> askStatsOfMdt(const Mount& mount, const WantedStats& wanted) {
   std::vector<ServerStats> all;
-  const auto error = callLeader(mount, [&](MdsConnection& connection) -> AdminError {
+  const auto error = callLeader(mount, [&](MdsConnection& connection) -> Failure {
     auto request = connection.mds().statisticsRequest();
     request.setOsts(kj::arrayPtr(wanted.osts.data(), wanted.osts.size()));
     auto answer = connection.call(request);

@@ -5,14 +5,14 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 
 namespace trainfs::tfs {
 
 struct ServerStats {
   std::string name;     // trainfs-OST0003; of what cannot be asked at all, the mount's source
-  AdminError error;     // why there is no text
+  Failure error;     // why there is no text
   std::string text;     // docs/formats/stats.md
 };
 

@@ -15,8 +15,8 @@ namespace {
 using TierService = rpc::TierService::Client;
 
 // `call` gets the connection and the service.
-AdminError askTiers(const Mount& mdt, const auto& call) {
-  return callLeader(mdt, [&](MdsConnection& connection) -> AdminError {
+Failure askTiers(const Mount& mdt, const auto& call) {
+  return callLeader(mdt, [&](MdsConnection& connection) -> Failure {
     if (connection.highestLevel() < kLevelRelocation)
       return {EOPNOTSUPP, "the MDS is too old for tiers; update it, then run `tfs upgrade`"};
     const auto opened = openService(connection, connection.mds().tierServiceRequest(), "do this");
@@ -29,7 +29,7 @@ AdminError askTiers(const Mount& mdt, const auto& call) {
 // After a change of the leader, the scan goes on after the last page that was visited.
 using PageVisitor =
     std::function<void(MdsConnection&, TierService&, capnp::List<rpc::TierFile>::Reader)>;
-AdminError scanMdt(const Mount& mdt, const PageVisitor& visit) {
+Failure scanMdt(const Mount& mdt, const PageVisitor& visit) {
   uint64_t next = 0;
   return askTiers(mdt, [&](MdsConnection& connection, TierService& service) {
     constexpr std::chrono::milliseconds kTimeoutRenewal{500};
@@ -63,8 +63,8 @@ std::vector<std::string> fetchPaths(MdsConnection& connection, TierService& serv
 
 }  // namespace
 
-AdminError loadTierRules(const Mount& mount, const tiering::RuleFile& file) {
-  AdminError loaded;
+Failure loadTierRules(const Mount& mount, const tiering::RuleFile& file) {
+  Failure loaded;
   const auto asked = askTiers(mount, [&](MdsConnection& connection, TierService& service) {
     auto request = service.loadRequest();
     auto tiers = request.initTiers(file.tiers.size());
@@ -79,7 +79,7 @@ AdminError loadTierRules(const Mount& mount, const tiering::RuleFile& file) {
   return asked ? asked : loaded;
 }
 
-AdminError surveyTiers(const Mount& mount, TierOverview& overview) {
+Failure surveyTiers(const Mount& mount, TierOverview& overview) {
   Progress progress;
   bool isFirst = true;
   const auto [error, mdts] = askMdts(mount);
@@ -103,8 +103,8 @@ AdminError surveyTiers(const Mount& mount, TierOverview& overview) {
   return {};
 }
 
-AdminError planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
-                     const std::function<void(const PlannedMove&)>& visit) {
+Failure planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
+                  const std::function<void(const PlannedMove&)>& visit) {
   const auto planPage = [&](MdsConnection& connection, TierService& service,
                             capnp::List<rpc::TierFile>::Reader files) {
     std::vector<PlannedMove> moves;

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "tiering/policy.h"
 #include "tiering/rule_file.h"
@@ -14,7 +14,7 @@
 namespace trainfs::tfs {
 
 // A file without tiers removes the rules.
-AdminError loadTierRules(const Mount& mount, const tiering::RuleFile& file);
+Failure loadTierRules(const Mount& mount, const tiering::RuleFile& file);
 
 struct TierOverview {
   tiering::TierState state;
@@ -22,7 +22,7 @@ struct TierOverview {
   uint64_t droppedReads = 0;
 };
 // Scans all files of all MDTs.
-AdminError surveyTiers(const Mount& mount, TierOverview& overview);
+Failure surveyTiers(const Mount& mount, TierOverview& overview);
 
 struct PlannedMove {
   tiering::FileFacts file;
@@ -30,8 +30,8 @@ struct PlannedMove {
   std::string path = {};  // from the root of the file system; empty if it is unknown
 };
 // Scans them again. Only the first `pathsMax` moves get a path.
-AdminError planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
-                     const std::function<void(const PlannedMove&)>& visit);
+Failure planMoves(const Mount& mount, tiering::Planner& planner, uint64_t pathsMax,
+                  const std::function<void(const PlannedMove&)>& visit);
 
 // The paths of inodes of one MDT, in the same order. After an error there are fewer.
 std::vector<std::string> askPaths(const Mount& mdt, const std::vector<InodeId>& inodes);

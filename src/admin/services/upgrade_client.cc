@@ -22,7 +22,7 @@ rpc::UpgradeStep wireStep(UpgradeStep step) {
                                           : rpc::UpgradeStep::ACTIVATE;
 }
 
-AdminError takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
+Failure takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
   const int code = reply.getError();
   if (code == EPERM) return {code, onlyAdminMay(mdt.source, "run this command")};
   if (code != 0 && code != EBUSY) return {code, "the request is invalid"};
@@ -40,7 +40,7 @@ AdminError takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
 std::vector<MdtLevels> listMdts(const Mount& mount) {
   MdtLevels first{.source = mount};
   std::vector<MdtLevels> all;
-  callForUpgrade(first, [&](MdsConnection& connection) -> AdminError {
+  callForUpgrade(first, [&](MdsConnection& connection) -> Failure {
     if (connection.mdtIndex() != 0)
       return {EINVAL,
               "this server does not serve MDT0000; give the mount source of the file system"};
@@ -63,7 +63,7 @@ std::vector<MdtLevels> listMdts(const Mount& mount) {
 void requestStep(MdtLevels& mdt, UpgradeStep step, bool allowDownOsts) {
   mdt.blockers.clear();
   mdt.unlistedBlockers = 0;
-  callForUpgrade(mdt, [&](MdsConnection& connection) -> AdminError {
+  callForUpgrade(mdt, [&](MdsConnection& connection) -> Failure {
     KJ_REQUIRE(connection.mdtIndex() == mdt.index, "the server serves a different MDT");
     auto request = connection.mds().upgradeRequest();
     request.setStep(wireStep(step));

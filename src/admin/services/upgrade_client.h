@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 #include "admin/cluster/mounts.h"
 #include "trainfs/protocol/feature_level.h"
 
@@ -22,7 +22,7 @@ struct MdtLevels {
   Mount source;  // has the servers of this MDT
 
   // The result of the last request.
-  AdminError error;
+  Failure error;
   FeatureLevels levels;
   std::vector<UpgradeBlocker> blockers;
   uint32_t unlistedBlockers = 0;

@@ -24,9 +24,9 @@ std::string_view viewOf(capnp::Data::Reader data) {
 }
 
 void askForCheckpoint(const Mount& mdt, const std::function<int(MdsConnection&)>& question) {
-  const AdminError error = callLeader(mdt, [&](MdsConnection& mds) {
+  const Failure error = callLeader(mdt, [&](MdsConnection& mds) {
     const int code = question(mds);
-    return AdminError(code, std::strerror(code));
+    return Failure(code, std::strerror(code));
   });
   if (error.code == EOPNOTSUPP)
     throw Failure(error.code, "checkpoints need feature level 7; run `tfs upgrade`");

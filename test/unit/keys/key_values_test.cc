@@ -25,7 +25,7 @@ TEST_CASE("an expiry is a duration, a date or a time") {
                            "31.01.2030", "01/02/2030", "2030-01-31T24:00", "2030-01-31T12:00 CET",
                            "2030-01-31T12", "2020-01-01", "@5", "@99999999999999"}) {
     INFO(text);
-    CHECK_THROWS_AS(parseExpiry(text, kNow), AdminError);
+    CHECK_THROWS_AS(parseExpiry(text, kNow), Failure);
   }
 }
 
@@ -42,7 +42,7 @@ TEST_CASE("a printed expiry is read back, and a changed one is refused or in the
     int64_t parsed = 2;
     try {
       parsed = parseExpiry(text, 1);
-    } catch (const AdminError& refusal) {
+    } catch (const Failure& refusal) {
       REQUIRE(std::string_view(refusal.what()).starts_with("--expires"));
     }
     REQUIRE(parsed > 1);
@@ -55,8 +55,8 @@ TEST_CASE("the user of a key gets no group that was not asked for") {
   CHECK(parseKeyUser("0", "7", "") == auth::User{0, 7, {}});
   CHECK(parseKeyUser("4000000000", "root", "root") == auth::User{4000000000, 0, {0}});
   for (const char* user : {"", "-1", "4294967295", "4294967296", "no such user"})
-    CHECK_THROWS_AS(parseKeyUser(user, {}, {}), AdminError);
-  CHECK_THROWS_AS(parseKeyUser("7", {}, "1,,2"), AdminError);
+    CHECK_THROWS_AS(parseKeyUser(user, {}, {}), Failure);
+  CHECK_THROWS_AS(parseKeyUser("7", {}, "1,,2"), Failure);
 }
 
 }  // namespace trainfs::tfs::key_values_test

@@ -142,7 +142,7 @@ TEST_CASE("a change that must not run twice goes to only one leader") {
   Server first, second;
   const Mount mount = mountOn({first.port(), second.port()});
   int calls = 0;
-  const auto losesReply = [&calls](MdsConnection&) -> AdminError {
+  const auto losesReply = [&calls](MdsConnection&) -> Failure {
     ++calls;
     kj::throwFatalException(KJ_EXCEPTION(DISCONNECTED, "the leader has died"));
   };
@@ -156,7 +156,7 @@ TEST_CASE("a leader that lacks a request is reported as too old") {
   Server server;
   const auto call = [](MdsConnection& connection) {
     connection.call(connection.mds().ostAdminRequest());
-    return AdminError();
+    return Failure();
   };
   const auto error = callLeader(mountOn({server.port()}), call, {.tooOld = "too old"});
   REQUIRE(error.code == EOPNOTSUPP);

@@ -133,7 +133,7 @@ bool parseAssignment(const std::string& word, ParameterValue& assignment) {
 }
 
 // The MDS would accept too many copies, and give new files fewer.
-AdminError assign(const Mount& mount, const ParameterValue& assignment) {
+Failure assign(const Mount& mount, const ParameterValue& assignment) {
   uint64_t value = assignment.value.value_or(0);
   if (assignment.name == kDefaultCopies.name && value > 1 && value <= kCopiesMax) {
     auto status = askCluster(mount);

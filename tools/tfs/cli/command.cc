@@ -38,7 +38,7 @@ int reportingFailures(const char* command, const std::function<int()>& body) {
   }
 }
 
-int reportError(const Command& command, const AdminError& error) {
+int reportError(const Command& command, const Failure& error) {
   return error ? failure(command.name, error.message, error.code) : 0;
 }
 

@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "admin/cluster/admin_error.h"
+#include "admin/cluster/failure.h"
 
 namespace trainfs::tfs {
 
@@ -35,7 +35,7 @@ std::function<void(const std::string&)> warningsOf(const char* command);
 // Prints a Failure that `body` throws, and returns its code. Other runtime errors give EIO.
 int reportingFailures(const char* command, const std::function<int()>& body);
 // Prints the error, if it is one, and returns its code.
-int reportError(const Command& command, const AdminError& error);
+int reportError(const Command& command, const Failure& error);
 
 // Calls `use` with every item, also after a failure. Returns the first result that is not 0.
 int firstErrorOf(const auto& items, const auto& use) {

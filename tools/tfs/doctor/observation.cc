@@ -79,7 +79,7 @@ void compareMounts(Observation& seen, const activity::View& before) {
   }
 }
 
-AdminError observeLoad(Observation& seen, std::chrono::seconds duration) {
+Failure observeLoad(Observation& seen, std::chrono::seconds duration) {
   const Mount& mount = seen.mount;
   auto servers = readServers(mount);
   auto first = askActivity(mount, {kAllParts});
@@ -117,7 +117,7 @@ Observation observe(const Mount& mount, std::chrono::seconds duration) {
   Observation seen{mount, std::move(report.survey), std::move(report.findings)};
   const auto error = seen.survey.status.error.empty()
                          ? observeLoad(seen, duration)
-                         : AdminError(ENOTCONN, "MDT0000 does not respond");
+                         : Failure(ENOTCONN, "MDT0000 does not respond");
   seen.error = error.code;
   seen.whyNoLoad = error.message;
   return seen;

@@ -39,7 +39,7 @@ std::map<auth::Role, std::string> missingFirstKeys(const Mount& mount, const Key
     if (!client.list(std::string(auth::roleName(role))).empty()) continue;
     const std::string path = directory / mds::keyFileName(mount.fsname, role);
     if (pathExists(path))
-      throw AdminError(EEXIST, path + " exists already; remove it, or choose another --key-dir");
+      throw Failure(EEXIST, path + " exists already; remove it, or choose another --key-dir");
     std::error_code ignored;  // requireWritable() reports it
     std::filesystem::create_directories(directory, ignored);
     requireWritable(path);
@@ -51,7 +51,7 @@ std::map<auth::Role, std::string> missingFirstKeys(const Mount& mount, const Key
 void enable(const KeyArguments& arguments) {
   arguments.allowOnly({"key-dir", "force"}, "auth enable");
   const std::string directory = arguments.value("key-dir").value_or(auth::keyDirectory());
-  if (directory.empty()) throw AdminError(kExitUsage, "--key-dir needs a directory");
+  if (directory.empty()) throw Failure(kExitUsage, "--key-dir needs a directory");
   const Mount mount = arguments.fileSystem(0);
   const KeyClient client(mount);
   // A file system that requires keys has been set up, and its first keys may be gone on purpose.
@@ -167,7 +167,7 @@ void showAuth(const KeyArguments& arguments) {
   auth::Policy policy;
   try {
     policy = KeyClient(mount).policy();
-  } catch (const AdminError& error) {
+  } catch (const Failure& error) {
     // A file system below the feature level of keys has none.
     if (error.code != EOPNOTSUPP) throw;
   }
@@ -181,17 +181,17 @@ void showAuth(const KeyArguments& arguments) {
 
 void requireAllHaveKeys(const Mount& mount) {
   if (const auto own = ownKey(mount); !own || own->role != auth::Role::kAdmin)
-    throw AdminError(EPERM, "without an admin key you would lock yourself out; " +
-                                keyAdvice(mount, true) + ", or add --force");
+    throw Failure(EPERM, "without an admin key you would lock yourself out; " +
+                             keyAdvice(mount, true) + ", or add --force");
   const auto survey = surveyAuth(mount);
   const auto lacking = survey.withoutKey(mount.fsname);
   if (lacking.empty() && survey.unreachable().empty()) return;
   printSection("without a key", lacking);
   printUnknown(survey);
-  throw AdminError(EBUSY, lacking.empty()
-                              ? "an unreachable MDS may lack a key; start it, or add --force"
-                              : "some nodes have no key; install it there and wait a few seconds, "
-                                "or add --force to lock them out");
+  throw Failure(EBUSY, lacking.empty()
+                           ? "an unreachable MDS may lack a key; start it, or add --force"
+                           : "some nodes have no key; install it there and wait a few seconds, "
+                             "or add --force to lock them out");
 }
 
 void require(const KeyArguments& arguments) {
@@ -208,7 +208,7 @@ void require(const KeyArguments& arguments) {
 void encrypt(const KeyArguments& arguments) {
   arguments.allowOnly({}, "auth encrypt");
   const auto on = arguments.words.empty() ? std::nullopt : parseBoolean(arguments.words[0]);
-  if (!on) throw AdminError(kExitUsage, "specify 'encrypt on' or 'encrypt off'");
+  if (!on) throw Failure(kExitUsage, "specify 'encrypt on' or 'encrypt off'");
   const Mount mount = arguments.fileSystem(1);
   const KeyClient client(mount);
   awaitPolicy(mount, client.encrypt(*on));

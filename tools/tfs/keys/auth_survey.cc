@@ -195,11 +195,11 @@ AuthSurvey awaitPolicy(const Mount& mount, uint64_t version, AwaitAt where) {
     });
     if (behind == survey.servers.end() && survey.error.empty()) return survey;
     if (std::chrono::steady_clock::now() < deadline) continue;
-    throw AdminError(ETIMEDOUT,
-                     "the change is stored, but " +
-                         (survey.error.empty() ? behind->describe() + " has not applied it yet"
-                                               : "MDT0000 does not reply: " + survey.error) +
-                         "; check 'tfs auth status', and run this command again");
+    throw Failure(ETIMEDOUT,
+                  "the change is stored, but " +
+                      (survey.error.empty() ? behind->describe() + " has not applied it yet"
+                                            : "MDT0000 does not reply: " + survey.error) +
+                      "; check 'tfs auth status', and run this command again");
   }
 }
 

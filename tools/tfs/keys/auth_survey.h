@@ -53,7 +53,7 @@ struct AuthSurvey {
 AuthSurvey surveyAuth(const Mount& mount);
 
 // Waits until every server that replies has that version of the policy, and the replicas of MDT0
-// have applied it. Throws AdminError after a timeout.
+// have applied it. Throws Failure after a timeout.
 enum class AwaitAt : uint8_t { kAllMdts, kMdt0 };
 AuthSurvey awaitPolicy(const Mount& mount, uint64_t version, AwaitAt where = AwaitAt::kAllMdts);
 

@@ -86,7 +86,7 @@ void listKeys(const KeyArguments& arguments) {
 
 void showKey(const KeyArguments& arguments) {
   arguments.allowOnly({"json"}, "key show");
-  if (arguments.words.size() != 1) throw AdminError(kExitUsage, "specify one key file");
+  if (arguments.words.size() != 1) throw Failure(kExitUsage, "specify one key file");
   const auth::KeyInfo key = auth::loadKeyFile(arguments.words[0])->key;
   if (arguments.has("json")) {
     printJson(keyJson(key));
@@ -127,8 +127,8 @@ void revokeKeys(const KeyArguments& arguments) {
   }
   for (const auto& name : names)
     if (!known.contains(name))
-      throw AdminError(ENOENT, "there is no key '" + name +
-                                   "', so nothing was revoked; 'tfs key list' shows the keys");
+      throw Failure(ENOENT, "there is no key '" + name +
+                                "', so nothing was revoked; 'tfs key list' shows the keys");
   if (!chosen.empty()) client.revoke(chosen, arguments.has("force"));
   for (const auto& name : names)
     std::printf(
@@ -151,7 +151,7 @@ void rotate(const KeyArguments& arguments) {
   if (hasName && !arguments.has("authority") && !arguments.has("finish"))
     return rotateKey(arguments);
   std::fputs(kRotateForms, stderr);
-  throw AdminError(kExitUsage, "");
+  throw Failure(kExitUsage, "");
 }
 
 constexpr KeyVerb kKeyVerbs[] = {{"create", createKey},

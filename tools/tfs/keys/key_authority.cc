@@ -34,9 +34,9 @@ void begin(const Mount& mount, const KeyClient& client, const auth::Policy& poli
 void requireReachable(const AuthSurvey& survey) {
   if (survey.unreachable().empty()) return;
   printSection("unreachable", survey.unreachable());
-  throw AdminError(EBUSY,
-                   "an MDS that misses this step cannot rejoin; start it, or remove it with 'tfs "
-                   "mds remove', or add --force");
+  throw Failure(EBUSY,
+                "an MDS that misses this step cannot rejoin; start it, or remove it with 'tfs "
+                "mds remove', or add --force");
 }
 
 void requireUnused(const AuthSurvey& survey, const KeyClient& client, uint64_t old) {
@@ -47,10 +47,9 @@ void requireUnused(const AuthSurvey& survey, const KeyClient& client, uint64_t o
   if (keys.empty() && peers.empty()) return;
   printSection("keys that have been neither rotated nor revoked", keys);
   printSection("still on the old authority", peers);
-  throw AdminError(
-      EBUSY,
-      "the old authority is still in use; rotate those keys and install the new files, "
-      "or add --force to lock them out");
+  throw Failure(EBUSY,
+                "the old authority is still in use; rotate those keys and install the new files, "
+                "or add --force to lock them out");
 }
 
 void finish(const Mount& mount, const KeyClient& client, const auth::Policy& policy, bool force) {
@@ -65,8 +64,8 @@ void finish(const Mount& mount, const KeyClient& client, const auth::Policy& pol
     requireReachable(before);
   }
   if (const auto own = ownKey(mount); own && own->authority == old)
-    throw AdminError(EBUSY, "this command uses a key of the old authority; run 'tfs key rotate " +
-                                own->name + "', and use the new file");
+    throw Failure(EBUSY, "this command uses a key of the old authority; run 'tfs key rotate " +
+                             own->name + "', and use the new file");
   const auto switched = awaitPolicy(mount, client.switchAuthority(old), AwaitAt::kMdt0);
   if (!force) requireReachable(switched);
   awaitPolicy(mount, client.retireAuthority(old));
@@ -86,7 +85,7 @@ void rotateAuthority(const KeyArguments& arguments) {
   const KeyClient client(mount);
   const auth::Policy policy = client.policy();
   if (policy.authorities.empty())
-    throw AdminError(EINVAL, "the file system has no keys; run 'tfs auth enable' first");
+    throw Failure(EINVAL, "the file system has no keys; run 'tfs auth enable' first");
   if (arguments.has("finish"))
     finish(mount, client, policy, arguments.has("force"));
   else

@@ -1,4 +1,4 @@
-// `tfs key` and `tfs auth`, and the parts that their files share. The functions throw AdminError or
+// `tfs key` and `tfs auth`, and the parts that their files share. The functions throw Failure or
 // auth::Error.
 #pragma once
 

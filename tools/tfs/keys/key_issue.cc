@@ -29,10 +29,10 @@ constexpr uint32_t kOwnGraceSecondsMin = 60;
 std::string outputOf(const KeyArguments& arguments) {
   auto path = arguments.value("output").value_or(arguments.keyName() + ".key");
   if (path.empty() || path == "-")
-    throw AdminError(kExitUsage, "--output needs the name of a file; a key is never printed");
+    throw Failure(kExitUsage, "--output needs the name of a file; a key is never printed");
   if (struct stat status{};
       path.ends_with('/') || (stat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode)))
-    throw AdminError(EISDIR, path + " is a directory; --output needs the name of a file");
+    throw Failure(EISDIR, path + " is a directory; --output needs the name of a file");
   return path;
 }
 
@@ -47,10 +47,10 @@ auth::KeyInfo describedKey(const KeyArguments& arguments) {
   if (const auto user = arguments.value("uid"))
     key.user = parseKeyUser(*user, arguments.value("gid"), arguments.value("groups"));
   else if (arguments.has("gid") || arguments.has("groups"))
-    throw AdminError(kExitUsage, "--gid and --groups require --uid");
+    throw Failure(kExitUsage, "--gid and --groups require --uid");
   if (arguments.has("path") && key.role != auth::Role::kClient)
-    throw AdminError(kExitUsage, "only a client key can be limited to a directory");
-  if (auto wrong = auth::checkKeyInfo(key); !wrong.empty()) throw AdminError(kExitUsage, wrong);
+    throw Failure(kExitUsage, "only a client key can be limited to a directory");
+  if (auto wrong = auth::checkKeyInfo(key); !wrong.empty()) throw Failure(kExitUsage, wrong);
   return key;
 }
 
@@ -58,12 +58,12 @@ auth::KeyInfo describedKey(const KeyArguments& arguments) {
 ListedKey keyToRotate(const KeyClient& client, const std::string& name) {
   const auto keys = client.list(name);
   if (keys.empty())
-    throw AdminError(ENOENT, "there is no key '" + name + "'; 'tfs key list' shows the keys");
+    throw Failure(ENOENT, "there is no key '" + name + "'; 'tfs key list' shows the keys");
   const auto& best = *std::ranges::max_element(keys, {}, [](const ListedKey& each) {
     return std::tuple(each.isValid(), each.revoked == 0, each.created);
   });
   if (best.revoked != 0)
-    throw AdminError(EINVAL, "the key '" + name + "' has been revoked; create a new one");
+    throw Failure(EINVAL, "the key '" + name + "' has been revoked; create a new one");
   return best;
 }
 
@@ -77,7 +77,7 @@ void requireSameKey(const std::string& path, const auth::KeyInfo& key) {
   } catch (const auth::Error& error) {
     reason = error.what();
   }
-  throw AdminError(EEXIST, "only a file of the same key is replaced, but " + reason);
+  throw Failure(EEXIST, "only a file of the same key is replaced, but " + reason);
 }
 
 // Only two generations can be valid, so the next rotation ends the grace period of the last one.
@@ -94,10 +94,10 @@ void requireNoUserOfPrevious(const Mount& mount, const ListedKey& listed) {
   if (lines.empty() && unreachable.empty()) return;
   printSection("still on generation " + std::to_string(key.generation - 1), lines);
   printSection("unreachable, so their peers are unknown", unreachable);
-  throw AdminError(EBUSY, "another rotation would lock out the nodes that use generation " +
-                              std::to_string(key.generation - 1) + " of the key '" + key.name +
-                              "'; install generation " + std::to_string(key.generation) +
-                              " there first, or add --force");
+  throw Failure(EBUSY, "another rotation would lock out the nodes that use generation " +
+                           std::to_string(key.generation - 1) + " of the key '" + key.name +
+                           "'; install generation " + std::to_string(key.generation) +
+                           " there first, or add --force");
 }
 
 void saveIssued(const std::string& path, const std::string& text, auth::IfExists ifExists,
@@ -105,9 +105,9 @@ void saveIssued(const std::string& path, const std::string& text, auth::IfExists
   try {
     auth::saveKeyFile(path, text, ifExists);
   } catch (const auth::Error& error) {
-    throw AdminError(EIO, std::string(error.what()) + "; the key '" + name +
-                              "' was issued, but is lost; 'tfs key rotate " + name +
-                              " -o FILE' writes a new file for it");
+    throw Failure(EIO, std::string(error.what()) + "; the key '" + name +
+                           "' was issued, but is lost; 'tfs key rotate " + name +
+                           " -o FILE' writes a new file for it");
   }
 }
 
@@ -127,7 +127,7 @@ void requireWritable(const std::string& path) {
     close(fd);
     unlink(probe.c_str());
   }
-  if (error != 0) throw AdminError(error, "cannot write " + path + ": " + std::strerror(error));
+  if (error != 0) throw Failure(error, "cannot write " + path + ": " + std::strerror(error));
 }
 
 auth::KeyInfo issueKey(const KeyClient& client, const auth::KeyInfo& key, const std::string& path) {
@@ -147,14 +147,14 @@ void createKey(const KeyArguments& arguments) {
   key.root = directory.inode;
   const std::string path = outputOf(arguments);
   if (pathExists(path))
-    throw AdminError(EEXIST, path + " exists already; remove it, or choose another file with -o");
+    throw Failure(EEXIST, path + " exists already; remove it, or choose another file with -o");
   requireWritable(path);
   const Mount mount = directory.mount && arguments.words.size() == 1
                           ? withPresentServers(*directory.mount)
                           : arguments.fileSystem(1);
   if (directory.mount && directory.mount->fsname != mount.fsname)
-    throw AdminError(EXDEV, "--path is on the file system " + directory.mount->fsname +
-                                ", and not on " + mount.fsname);
+    throw Failure(EXDEV, "--path is on the file system " + directory.mount->fsname +
+                             ", and not on " + mount.fsname);
   key = issueKey(KeyClient(mount), key, path);
   std::printf("wrote %s: %s key '%s' for %s; rights: %s; expires: %s\n", printable(path).c_str(),
               std::string(auth::roleName(key.role)).c_str(), key.name.c_str(), key.fsname.c_str(),
@@ -174,7 +174,7 @@ void rotateKey(const KeyArguments& arguments) {
   const ListedKey listed = keyToRotate(client, arguments.keyName());
   const auth::KeyInfo& key = listed.key;
   if (listed.expired && !expires)
-    throw AdminError(EINVAL, "the key '" + key.name + "' has expired; renew it with --expires");
+    throw Failure(EINVAL, "the key '" + key.name + "' has expired; renew it with --expires");
   const bool replaces = pathExists(path);
   if (replaces) requireSameKey(path, key);
   requireWritable(path);

@@ -15,9 +15,9 @@ const KeyVerb& findVerb(std::span<const KeyVerb> verbs, const std::vector<std::s
     if (!words.empty() && verb.name == words[0]) return verb;
     names += (names.empty() ? "" : ", ") + std::string(verb.name);
   }
-  throw AdminError(kExitUsage, (words.empty() ? "the command is missing"
-                                              : "unknown command '" + words[0] + "'") +
-                                   "; the commands are " + names);
+  throw Failure(kExitUsage,
+                (words.empty() ? "the command is missing" : "unknown command '" + words[0] + "'") +
+                    "; the commands are " + names);
 }
 
 }  // namespace
@@ -33,24 +33,24 @@ void KeyArguments::allowOnly(std::initializer_list<std::string_view> names,
     return std::ranges::find(names, entry.first) == names.end();
   });
   if (other != options.end())
-    throw AdminError(kExitUsage, "--" + other->first + " does not apply to '" + form + "'");
+    throw Failure(kExitUsage, "--" + other->first + " does not apply to '" + form + "'");
 }
 
 const std::string& KeyArguments::keyName() const {
-  if (words.empty()) throw AdminError(kExitUsage, "the name of the key is missing");
+  if (words.empty()) throw Failure(kExitUsage, "the name of the key is missing");
   if (auto wrong = auth::checkKeyName(words[0]); !wrong.empty())
-    throw AdminError(kExitUsage, "'" + words[0] + "': " + wrong);
+    throw Failure(kExitUsage, "'" + words[0] + "': " + wrong);
   return words[0];
 }
 
 Mount KeyArguments::fileSystem(size_t skipped) const {
   if (words.size() > skipped + 1)
-    throw AdminError(kExitUsage, "unexpected argument '" + words[skipped + 1] + "'");
+    throw Failure(kExitUsage, "unexpected argument '" + words[skipped + 1] + "'");
   Mount chosen;
   const int code = withOneSource(command, {words.begin() + skipped, words.end()},
                                  [&](const Mount& mount) { return chosen = mount, 0; });
-  if (code == ENODEV) throw AdminError(code, "name the file system as HOST:/FSNAME");
-  if (code != 0) throw AdminError(code, "");
+  if (code == ENODEV) throw Failure(code, "name the file system as HOST:/FSNAME");
+  if (code != 0) throw Failure(code, "");
   return chosen;
 }
 
@@ -76,7 +76,7 @@ int runKeyVerb(const Command& command, const KeyOptions& options, std::span<cons
     arguments.words.erase(arguments.words.begin());
     verb.run(arguments);
     return 0;
-  } catch (const AdminError& error) {
+  } catch (const Failure& error) {
     if (*error.what() == '\0') return error.code;  // it has been reported
     if (error.code == kExitUsage) return usageError(command.name, error.what());
     return failure(command.name, error.what(), error.code);

@@ -15,7 +15,7 @@
 
 namespace trainfs::tfs {
 
-// Its methods throw AdminError with the status of a wrong command line.
+// Its methods throw Failure with the status of a wrong command line.
 struct KeyArguments {
   const char* command = nullptr;
   std::map<std::string, std::string, std::less<>> options;  // by long name
@@ -33,7 +33,7 @@ struct KeyArguments {
 
 struct KeyVerb {
   std::string_view name;
-  void (*run)(const KeyArguments&);  // throws AdminError or auth::Error
+  void (*run)(const KeyArguments&);  // throws Failure or auth::Error
 };
 
 // The long names of the options of a command. --force is also -f, and --output is also -o.

@@ -26,7 +26,7 @@ constexpr int64_t kLastExpiry = 253402300799;  // the end of the year 9999, as i
 constexpr uint64_t kGraceSecondsMax = 365 * 86400;
 
 [[noreturn]] void reject(const char* option, const std::string& text, const std::string& reason) {
-  throw AdminError(kExitUsage, std::string(option) + " '" + text + "': " + reason);
+  throw Failure(kExitUsage, std::string(option) + " '" + text + "': " + reason);
 }
 
 // Reads a text from left to right.
@@ -221,7 +221,7 @@ KeyDirectory parseKeyDirectory(const std::string& text) {
   struct stat status{};
   if (error || stat(real.c_str(), &status) != 0) {
     const int code = error ? error.value() : errno;
-    throw AdminError(code, "--path '" + text + "': " + std::strerror(code));
+    throw Failure(code, "--path '" + text + "': " + std::strerror(code));
   }
   const Mount* mount = mountOf(mounts, real);
   if (mount == nullptr) reject("--path", text, "it leads out of the mount, to " + real);

@@ -1,5 +1,5 @@
 // The values that the options of `tfs key` take, and how they are printed. The parsers throw
-// AdminError with the status of a wrong command line.
+// Failure with the status of a wrong command line.
 #pragma once
 
 #include <cstdint>

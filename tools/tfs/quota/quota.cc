@@ -134,7 +134,7 @@ class Report {
     std::vector<Mount> answering;
     for (const Mount& mount : mounts_) {
       auto answer = read(mount);
-      const AdminError& error = answer.error;
+      const Failure& error = answer.error;
       if (!error) {
         use(mount, answer);
         answering.push_back(mount);

@@ -12,7 +12,7 @@ namespace trainfs::tfs {
 namespace {
 
 // 0, or the exit code of a complaint.
-int reportSetquota(const Mount& mount, const AdminError& error) {
+int reportSetquota(const Mount& mount, const Failure& error) {
   if (!error) return 0;
   if (!error.reasons.empty())
     return failure(kSetquota.name, mount.point + ": " + error.message, error.code);

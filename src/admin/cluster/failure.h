@@ -1,16 +1,17 @@
-// Why an administrative request has failed. Functions return it. The key client and the opening of
-// a service throw it.
+// Why a request or a command has failed. The clients of services return it, except the key client.
+// That one throws it, as does the code that works on files.
 #pragma once
 
-#include <exception>
+#include <stdexcept>
 #include <string>
 #include <utility>
 
 namespace trainfs::tfs {
 
-struct AdminError : std::exception {
-  AdminError() = default;  // success
-  AdminError(int code, std::string message) : code(code), message(std::move(message)) {}
+struct Failure : std::runtime_error {
+  Failure() : Failure(0, "") {}  // success
+  Failure(int code, std::string message)
+      : std::runtime_error(""), code(code), message(std::move(message)) {}
 
   explicit operator bool() const { return code != 0; }
   const char* what() const noexcept override { return message.c_str(); }
@@ -22,6 +23,6 @@ struct AdminError : std::exception {
 
 // The error for the `reasons` of askServers(), or success if there are none. The code is EPERM if a
 // server has refused the key, and otherwise ENOTCONN: a later attempt may succeed.
-AdminError noReply(const std::string& reasons);
+Failure noReply(const std::string& reasons);
 
 }  // namespace trainfs::tfs
