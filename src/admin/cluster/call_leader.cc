@@ -13,7 +13,7 @@ Failure noReply(const std::string& reasons) {
 
 Failure callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& options) {
   Failure outcome;
-  const auto ask = [&](MdsConnection& connection, const MdsAddress& /*server*/) {
+  const auto ask = [&](MdsConnection& connection, const HostPort& /*server*/) {
     try {
       outcome = call(connection);
     } catch (const Failure& error) {

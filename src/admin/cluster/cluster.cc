@@ -101,9 +101,9 @@ bool listensBeyondLoopback(const ClusterStatus& status) {
   return std::ranges::any_of(status.mdts, mdtDoes) || std::ranges::any_of(status.osts, ostDoes);
 }
 
-ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const MdsAddress& server,
+ClusterStatus decodeStatus(rpc::ClusterStatus::Reader status, const HostPort& server,
                            uint32_t mdtIndex) {
-  ClusterStatus result{.server = nameOf(server),
+  ClusterStatus result{.server = hostPortText(server),
                        .fsname = status.getFsname().cStr(),
                        .mdts = decodeTargets(status.getMdts()),
                        .osts = decodeTargets(status.getOsts()),
@@ -153,7 +153,7 @@ ClusterStatus askThroughMount(const Mount& mount) {
 ClusterStatus askCluster(const Mount& mount) {
   if (usesRelay(mount) && !mount.servers.empty()) return askThroughMount(mount);
   ClusterStatus status;
-  status.error = askServers(mount, [&](MdsConnection& connection, const MdsAddress& server) {
+  status.error = askServers(mount, [&](MdsConnection& connection, const HostPort& server) {
     const auto answer = connection.call(connection.mds().statusRequest());
     status = decodeStatus(answer.getStatus(), server, connection.mdtIndex());
   });

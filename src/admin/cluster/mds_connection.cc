@@ -24,20 +24,20 @@ constexpr std::chrono::seconds kElectionMax{15};
 constexpr size_t kServersMax = 16;
 constexpr kj::Duration kLookUpMax = 8 * kj::SECONDS;
 
-void learn(std::vector<MdsAddress>& servers, const std::vector<MdsAddress>& told) {
+void learn(std::vector<HostPort>& servers, const std::vector<HostPort>& told) {
   for (auto& server : told)
     if (std::ranges::find(servers, server) == servers.end() && servers.size() < kServersMax)
       servers.push_back(server);
 }
 
 // Looks up all names at once, until one has an address. Returns why none has, or an empty string.
-std::string resolveAny(kj::AsyncIoContext& io, const std::vector<MdsAddress>& servers) {
+std::string resolveAny(kj::AsyncIoContext& io, const std::vector<HostPort>& servers) {
   auto found = kj::newPromiseAndFulfiller<void>();
   bool any = false;
   std::string errors;
   auto lookUps = kj::heapArrayBuilder<kj::Promise<void>>(servers.size());
   for (auto& server : servers)
-    lookUps.add(resolveServer(io.provider->getTimer(), {server.host, server.port}, kLookUpMax)
+    lookUps.add(resolveServer(io.provider->getTimer(), server, kLookUpMax)
                     .then(
                         [&](std::vector<SocketAddress>) {
                           any = true;
@@ -86,10 +86,10 @@ Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& questi
     } catch (const kj::Exception& exception) {
       // One replica may not have its key yet, so a denial does not end the search.
       if (auto reason = auth::accessDenial(exception); !reason.empty())
-        round.denial = nameOf(server) + ": " + reason;
+        round.denial = hostPortText(server) + ": " + reason;
       else
         round.errors +=
-            (round.errors.empty() ? "" : "; ") + nameOf(server) + ": " + words(exception);
+            (round.errors.empty() ? "" : "; ") + hostPortText(server) + ": " + words(exception);
     }
     if (retry == Retry::kAtMostOnce && round.reachedLeader) break;
   }
@@ -98,7 +98,7 @@ Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& questi
 
 }  // namespace
 
-MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, const Mount& mount,
+MdsConnection::MdsConnection(kj::AsyncIoContext& io, const HostPort& server, const Mount& mount,
                              AskAs who, kj::Duration patience)
     : io_(io),
       timer_(io.provider->getTimer()),
@@ -106,8 +106,7 @@ MdsConnection::MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, c
       server_(server),
       patience_(patience),
       deadline_(timer_.now() + patience) {
-  const HostPort at{server.host, server.port};
-  auto addresses = resolveServer(timer_, at, patience).wait(io.waitScope);
+  auto addresses = resolveServer(timer_, server, patience).wait(io.waitScope);
   const auto choice = chooseKey(mount);
   if (!choice.error.empty())
     kj::throwFatalException({kj::Exception::Type::FAILED, __FILE__, __LINE__,
@@ -165,7 +164,7 @@ void MdsConnection::greet() {
   servers_.clear();
   for (auto server : greeting.getServers()) {
     HostPort at;
-    if (parseHostPort(server.cStr(), kDefaultMdsPort, at)) servers_.push_back({at.host, at.port});
+    if (parseHostPort(server.cStr(), kDefaultMdsPort, at)) servers_.push_back(at);
   }
 }
 
@@ -207,9 +206,5 @@ std::string askServers(const Mount& mount, const Question& question, AskAs who, 
   }
 }
 
-std::string nameOf(const MdsAddress& server) {
-  bool v6 = server.host.find(':') != std::string::npos;
-  return (v6 ? "[" + server.host + "]" : server.host) + ":" + std::to_string(server.port);
-}
 
 }  // namespace trainfs::tfs

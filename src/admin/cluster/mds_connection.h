@@ -35,12 +35,12 @@ class MdsConnection {
   }
 
  public:
-  MdsConnection(kj::AsyncIoContext& io, const MdsAddress& server, const Mount& mount, AskAs who,
+  MdsConnection(kj::AsyncIoContext& io, const HostPort& server, const Mount& mount, AskAs who,
                 kj::Duration patience);
 
   rpc::Mds::Client mds() { return client_->bootstrap().castAs<rpc::Mds>(); }
   const Mount& mount() const { return mount_; }
-  const MdsAddress& server() const { return server_; }
+  const HostPort& server() const { return server_; }
   uint16_t mdtIndex() const { return mdtIndex_; }
   bool leads() const { return term_ != 0; }
   void requireLeader() const;
@@ -51,7 +51,7 @@ class MdsConnection {
   std::optional<int64_t> clockAheadMs() const { return clockAheadMs_; }  // of this node's, at least
   const FileSystemId& identity() const { return identity_; }
   // All servers of the MDT, as this one says; none if it is the only one.
-  const std::vector<MdsAddress>& servers() const { return servers_; }
+  const std::vector<HostPort>& servers() const { return servers_; }
 
   template <typename Request>
   auto call(Request&& request) {
@@ -78,7 +78,7 @@ class MdsConnection {
   kj::AsyncIoContext& io_;
   kj::Timer& timer_;
   const Mount& mount_;
-  const MdsAddress server_;
+  const HostPort server_;
   const kj::Duration patience_;
   kj::TimePoint deadline_;
   std::shared_ptr<auth::Keyring> keyring_;  // null: this connection has no key
@@ -89,7 +89,7 @@ class MdsConnection {
   uint32_t highestLevel_ = 0;
   std::optional<int64_t> clockAheadMs_;
   FileSystemId identity_;
-  std::vector<MdsAddress> servers_;
+  std::vector<HostPort> servers_;
 };
 
 // What askServers() does when a server fails. It starts new rounds for at most 15 s.
@@ -107,11 +107,9 @@ enum class Retry {
 // Asks the servers of the mount, and those of which they tell, one after another until one has
 // answered: an exception of `question` is no answer. Returns nothing then; else why nobody has, for
 // a person to read.
-using Question = std::function<void(MdsConnection&, const MdsAddress&)>;
+using Question = std::function<void(MdsConnection&, const HostPort&)>;
 std::string askServers(const Mount& mount, const Question& question, AskAs who = AskAs::kAnybody,
                        Retry retry = Retry::kDuringElection);
 
-// HOST:PORT, an IPv6 address in brackets.
-std::string nameOf(const MdsAddress& server);
 
 }  // namespace trainfs::tfs

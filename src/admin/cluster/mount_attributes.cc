@@ -58,7 +58,7 @@ Mount withPresentServers(Mount mount) {
     mount.clientHasKey = relay && *relay == "key";
   }
   if (known.errnoOrZero() == ENOTCONN) mount.failedPoints.push_back(mount.point);
-  auto servers = known ? parseServers(*known) : std::vector<MdsAddress>();
+  auto servers = known ? parseServers(*known) : std::vector<HostPort>();
   if (!servers.empty()) mount.servers = std::move(servers);
   return mount;
 }

@@ -9,15 +9,6 @@
 namespace trainfs::tfs {
 namespace {
 
-void parseSource(Mount& mount) {
-  size_t colon = mount.source.find(":/");
-  if (colon == std::string::npos) return;
-  auto servers = parseServers(mount.source.substr(0, colon));
-  if (servers.empty()) return;
-  mount.servers = std::move(servers);
-  mount.fsname = mount.source.substr(colon + 2);
-  mount.fsname.resize(std::min(mount.fsname.find('/'), mount.fsname.size()));  // a directory of it
-}
 
 const Mount* deepest(const std::vector<Mount>& mounts, const std::string& path) {
   const Mount* best = nullptr;
@@ -29,12 +20,10 @@ const Mount* deepest(const std::vector<Mount>& mounts, const std::string& path) 
 
 }  // namespace
 
-std::vector<MdsAddress> parseServers(const std::string& text) {
-  std::vector<HostPort> parsed;
-  if (!parseServerList(text, parsed).empty()) return {};
-  std::vector<MdsAddress> servers;
-  for (const HostPort& server : parsed) servers.push_back({server.host, server.port});
-  return servers;
+std::vector<HostPort> parseServers(const std::string& text) {
+  std::vector<HostPort> servers;
+ if (!parseServerList(text, servers).empty()) return {};
+ return servers;
 }
 
 bool isBelow(const std::string& path, const std::string& top) {
@@ -57,7 +46,11 @@ std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines) {
 
 Mount mountFrom(const std::string& source) {
   Mount mount{.source = source};
-  parseSource(mount);
+  size_t colon = source.find(":/");
+  if (colon != std::string::npos) mount.servers = parseServers(source.substr(0, colon));
+  if (mount.servers.empty()) return mount;
+  mount.fsname = source.substr(colon + 2);
+  mount.fsname.resize(std::min(mount.fsname.find('/'), mount.fsname.size()));  // a directory of it
   return mount;
 }
 

@@ -6,21 +6,17 @@
 #include <vector>
 
 #include "base/mountinfo.h"
+#include "trainfs/base/host_port.h"
 
 namespace trainfs::tfs {
 
-struct MdsAddress {
-  std::string host;
-  uint16_t port = 0;
-  friend bool operator==(const MdsAddress&, const MdsAddress&) = default;
-};
 
 struct Mount {
   std::string point;   // mounted on
   std::string root;    // the directory there: "/", or one below it (mount --bind, containers)
   std::string source;  // HOST[:PORT][,HOST[:PORT]...]:/FSNAME
   std::string fsname;  // empty: the source has another form
-  std::vector<MdsAddress> servers;
+  std::vector<HostPort> servers;
   // Mount points of this file system whose client has exited or does not respond.
   std::vector<std::string> failedPoints;
   uint32_t mdt = 0;  // to which `servers` belong
@@ -30,7 +26,7 @@ struct Mount {
 };
 
 // HOST[:PORT][,HOST[:PORT]...]. None: it is something else.
-std::vector<MdsAddress> parseServers(const std::string& text);
+std::vector<HostPort> parseServers(const std::string& text);
 
 // Those of type trainfs or fuse.trainfs; one per mount point, the last mounted there.
 std::vector<Mount> trainfsMounts(const std::vector<MountLine>& lines = readMountLines());

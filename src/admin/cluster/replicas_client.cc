@@ -27,10 +27,10 @@ std::string roleOf(rpc::Role role) {
   return "unknown";
 }
 
-MdsAddress addressOf(const std::string& text) {
+HostPort addressOf(const std::string& text) {
   HostPort at;
   KJ_REQUIRE(parseHostPort(text, kDefaultMdsPort, at), "not a valid HOST[:PORT]", text);
-  return {at.host, at.port};
+  return at;
 }
 
 // What a replica knows, and of itself for certain.
@@ -69,10 +69,10 @@ const ReplicaState* leaderOf(const ReplicasAnswer& there) {
 ReplicasAnswer askEachReplica(const Mount& mount) {
   ReplicasAnswer answer;
   ReplicaView first;
-  MdsAddress firstAt;
+  HostPort firstAt;
   answer.error = askServers(
       mount,
-      [&](MdsConnection& connection, const MdsAddress& server) {
+      [&](MdsConnection& connection, const HostPort& server) {
         first = viewOfReplica(connection, mount);
         KJ_REQUIRE(!first.members.empty(), "the replica is empty and knows no other replicas");
         firstAt = server;
@@ -113,7 +113,7 @@ ReplicasAnswer askEachReplica(const Mount& mount) {
 
 // The replicas after a running election, when its winner has applied its log and takes requests.
 ReplicasAnswer askAfterElection(const Mount& mount) {
-  const auto serves = [](MdsConnection& connection, const MdsAddress&) {
+  const auto serves = [](MdsConnection& connection, const HostPort&) {
     connection.requireLeader();
   };
   askServers(mount, serves, AskAs::kRoot);  // The next call reports the errors.

@@ -82,7 +82,7 @@ Replies greetAll(kj::AsyncIoContext& io, const Mount& mount) {
   Replies replies{.oneInUse = kj::mv(oneInUse.fulfiller)};
   auto requests = kj::heapArrayBuilder<kj::Promise<void>>(mount.servers.size());
   for (const auto& server : mount.servers)
-    requests.add(greet(io, {server.host, server.port}, mount.fsname, keyring, replies));
+    requests.add(greet(io, server, mount.fsname, keyring, replies));
   kj::joinPromises(requests.finish())
       .exclusiveJoin(timer.afterDelay(kFirstReplyWait))
       .exclusiveJoin(oneInUse.promise.then([&] { return timer.afterDelay(kOtherRepliesWait); }))

@@ -37,12 +37,11 @@ auto mapInParallel(const std::vector<Item>& items, const Function& function) {
   return values;
 }
 
-ReplicaSurvey greetReplica(const MdsAddress& address, const Mount& mount, uint32_t mdt) {
+ReplicaSurvey greetReplica(const HostPort& address, const Mount& mount, uint32_t mdt) {
   ReplicaSurvey replica{.address = address};
   try {
     auto io = kj::setupAsyncIo();
-    resolveServer(io.provider->getTimer(), {address.host, address.port}, kLookUpTimeout)
-        .wait(io.waitScope);
+    resolveServer(io.provider->getTimer(), address, kLookUpTimeout).wait(io.waitScope);
     const MdsConnection connection(io, address, mount, AskAs::kAnybody, kGreetTimeout);
     if (connection.mdtIndex() != mdt) replica.error = "the server serves a different MDT";
     replica.term = connection.term();
@@ -76,14 +75,14 @@ bool isDenied(const MdtSurvey& mdt) {
          std::ranges::any_of(mdt.replicas, [](const auto& each) { return !each.denial.empty(); });
 }
 
-MdtSurvey surveyOnce(const std::vector<MdsAddress>& seeds, const Mount& mount, uint32_t index) {
-  auto greet = [&](const MdsAddress& address) { return greetReplica(address, mount, index); };
+MdtSurvey surveyOnce(const std::vector<HostPort>& seeds, const Mount& mount, uint32_t index) {
+  auto greet = [&](const HostPort& address) { return greetReplica(address, mount, index); };
   const auto greeted = mapInParallel(seeds, greet);
   const auto best = std::ranges::max_element(greeted, {}, authorityOf);
   if (best == greeted.end() || !best->error.empty()) return {index, greeted};
   if (MdtSurvey all{index, greeted}; isDenied(all)) return all;
   if (best->members.empty()) return {index, {*best}};
-  auto surveyMember = [&](const MdsAddress& address) {
+  auto surveyMember = [&](const HostPort& address) {
     // A leader lists itself first, perhaps under another name than the seed's.
     if (best->term != 0 && address == best->members.front()) return *best;
     const auto known = std::ranges::find(greeted, address, &ReplicaSurvey::address);
@@ -115,7 +114,7 @@ void measureLag(MdtSurvey& mdt, const Mount& mount) {
   }
 }
 
-MdtSurvey surveyMdt(const std::vector<MdsAddress>& seeds, const Mount& mount, uint32_t index) {
+MdtSurvey surveyMdt(const std::vector<HostPort>& seeds, const Mount& mount, uint32_t index) {
   const auto deadline = std::chrono::steady_clock::now() + kSettleTimeout;
   auto mdt = surveyOnce(seeds, mount, index);
   // A majority is about to elect a leader, and a leader without one is about to step down.
@@ -138,11 +137,11 @@ void assumeLeader(MdtSurvey& mdt) {
 ClusterStatus completeThroughMount(MdtSurvey& mdt, const Mount& mount) {
   const auto refusing =
       *std::ranges::find_if(mdt.replicas, [](const auto& each) { return !each.denial.empty(); });
-  if (!usesRelay(mount)) return {.error = nameOf(refusing.address) + ": " + refusing.denial};
+  if (!usesRelay(mount)) return {.error = hostPortText(refusing.address) + ": " + refusing.denial};
   auto status = askSettledStatus(mount);
   if (!status.mdts.empty()) {
     const auto& members = status.mdts.front().replicas;
-    const auto surveyMember = [&](const MdsAddress& address) {
+    const auto surveyMember = [&](const HostPort& address) {
       const auto known = std::ranges::find(mdt.replicas, address, &ReplicaSurvey::address);
       return known != mdt.replicas.end() ? *known : greetReplica(address, mount, mdt.index);
     };

@@ -14,7 +14,7 @@
 namespace trainfs::tfs {
 
 struct ReplicaSurvey {
-  MdsAddress address;
+  HostPort address;
   std::string error;          // why it does not work as a replica; empty if it does
   bool stranger = false;      // it responds, but is not a member of the group that lists it
   bool otherName = false;     // it serves a file system of another name
@@ -22,7 +22,7 @@ struct ReplicaSurvey {
   uint64_t appliedIndex = 0;  // 0: an older program, which does not report it
   uint64_t lagEntries = 0;    // not 0: it lacks entries that the leader had seconds ago
   FeatureLevel highestLevel = 0;
-  std::vector<MdsAddress> members;  // as it knows them; empty if it knows no other
+  std::vector<HostPort> members;  // as it knows them; empty if it knows no other
   std::string denial;  // not empty: it is up, but tells nothing about itself without a valid key
   std::optional<int64_t> clockAheadMs = {};  // of this node's, at least
 };

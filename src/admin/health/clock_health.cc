@@ -44,7 +44,7 @@ bool mayReadStatistics(const Mount& mount) {
 StorageClocks readStorageClocks(const Mount& mount, const std::vector<const TargetStatus*>& osts) {
   StorageClocks clocks;
   if (osts.empty() || !mayReadStatistics(mount)) return clocks;
-  const auto read = [&](MdsConnection& connection, const MdsAddress&) {
+  const auto read = [&](MdsConnection& connection, const HostPort&) {
     auto request = connection.mds().statisticsRequest();
     auto indexes = request.initOsts(osts.size());
     for (size_t i = 0; i < osts.size(); ++i) indexes.set(i, osts[i]->index);
@@ -90,7 +90,7 @@ ClockReadings readClocks(const Mount& mount, const ClusterSurvey& survey) {
   for (const auto& mdt : survey.mdts)
     for (const auto& replica : mdt.replicas)
       if (replica.error.empty() && replica.clockAheadMs)
-        readings["MDS " + nameOf(replica.address)] = *replica.clockAheadMs;
+        readings["MDS " + hostPortText(replica.address)] = *replica.clockAheadMs;
   return readings;
 }
 

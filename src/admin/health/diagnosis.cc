@@ -71,7 +71,7 @@ void Diagnosis::checkQuorum(const MdtSurvey& mdt) {
 }
 
 void Diagnosis::checkReplica(const MdtSurvey& mdt, const ReplicaSurvey& replica) {
-  const auto address = hostPortText({replica.address.host, replica.address.port});
+  const auto address = hostPortText(replica.address);
   const auto name = label("MDT", mdt.index) + "@" + address;
   const auto* leader = mdt.leader();
   auto effect = fmt::format("{} of {} replicas are up", mdt.upCount(), mdt.replicas.size());
@@ -79,8 +79,7 @@ void Diagnosis::checkReplica(const MdtSurvey& mdt, const ReplicaSurvey& replica)
     effect += "; one more failure stops this MDT";
   if (replica.stranger) {
     // Not the mount source: that may lead to the stranger, or to another MDT.
-    const auto server =
-        leader == nullptr ? "LEADER" : hostPortText({leader->address.host, leader->address.port});
+    const auto server = leader == nullptr ? "LEADER" : hostPortText(leader->address);
     findings.push_back(
         {kDegraded, "replica_foreign", name, replica.error, effect,
          fmt::format("unless it is being added: stop it; tfs mds remove {0} {1}; format it with "

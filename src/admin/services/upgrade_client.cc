@@ -73,7 +73,7 @@ void requestStep(MdtLevels& mdt, UpgradeStep step, bool allowDownOsts) {
       return takeReply(connection.callWithPatience(request), mdt);
     } catch (const kj::Exception& exception) {
       if (exception.getType() != kj::Exception::Type::UNIMPLEMENTED) throw;
-      mdt.blockers.push_back({"replica", nameOf(connection.server()),
+      mdt.blockers.push_back({"replica", hostPortText(connection.server()),
                               "supports only feature level 0; restart this MDS with the new "
                               "program, then check the OSTs and clients"});
     }

@@ -38,8 +38,7 @@ void fillReplicas(FileSystemMetrics& out, const tfs::MdtSurvey& mdt) {
   out.gauge("trainfs_health_mdt_has_leader", "1 if a replica leads the MDT.", {{"mdt", name}},
             leader != nullptr);
   for (const auto& replica : mdt.replicas) {
-    const MetricsPage::Labels labels = {
-        {"mdt", name}, {"replica", hostPortText({replica.address.host, replica.address.port})}};
+    const MetricsPage::Labels labels = {{"mdt", name}, {"replica", hostPortText(replica.address)}};
     out.gauge("trainfs_health_replica_up", "1 if the MDT replica responds.", labels,
               replica.error.empty());
     out.gauge("trainfs_health_replica_leader", "1 if the MDT replica leads.", labels,

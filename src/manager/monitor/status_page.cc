@@ -137,8 +137,7 @@ Html mapSection(const tfs::ClusterSurvey& survey) {
       const bool isUp = replica.error.empty();
       const char* role = &replica == mdt.leader() ? "leader" : (isUp ? "follower" : "down");
       tiles +=
-          styled(isUp ? "tile ok" : "tile bad",
-                 hostPortText({replica.address.host, replica.address.port}) + " " + role, "div");
+          styled(isUp ? "tile ok" : "tile bad", hostPortText(replica.address) + " " + role, "div");
     }
     boxes += box(fmt::format("MDT{:04x}", mdt.index), tiles);
   }

@@ -159,7 +159,7 @@ void checkClocks(Examination& exam) {
   for (const auto& mdt : exam.seen.survey.mdts)
     for (const auto& replica : mdt.replicas)
       if (leader != nullptr && leader->clockAheadMs && replica.clockAheadMs)
-        aheadMs["the MDS at " + hostPortText({replica.address.host, replica.address.port})] =
+        aheadMs["the MDS at " + hostPortText(replica.address)] =
             *replica.clockAheadMs - *leader->clockAheadMs;
   for (const auto& [index, server] : exam.seen.osts)
     aheadMs["the OSS on " + exam.nodeOfOst(index)] = server.clockAheadMs;

@@ -88,7 +88,7 @@ bool isOutdated(const PeerAuth& peer, const Generations& newest) {
 nlohmann::json serverJson(const ServerAuth& server) {
   const bool replied = server.error.empty();
   return {{"mdt", server.target},
-          {"address", textOrNull(server.address.host.empty() ? "" : nameOf(server.address))},
+          {"address", textOrNull(server.address.host.empty() ? "" : hostPortText(server.address))},
           {"error", textOrNull(server.error)},
           {"mode", textOrNull(replied ? std::string(auth::modeName(server.mode)) : "")},
           {"policy_version", server.policyVersion},

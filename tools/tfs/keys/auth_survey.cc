@@ -26,7 +26,7 @@ constexpr size_t kReplicasMax = 16;
 struct Reply {
   ServerAuth server;
   std::vector<PeerAuth> peers;
-  std::vector<MdsAddress> members;
+  std::vector<HostPort> members;
 };
 
 void askOnce(const Mount& mount, Reply& reply) {
@@ -53,7 +53,7 @@ void askOnce(const Mount& mount, Reply& reply) {
                            .authority = peer.getAuthority()});
 }
 
-Reply askServer(const Mount& mount, uint32_t mdt, const MdsAddress& address) {
+Reply askServer(const Mount& mount, uint32_t mdt, const HostPort& address) {
   Reply reply{{.mdt = mdt, .target = targetLabel(mount.fsname, "MDT", mdt), .address = address}};
   // A server that has just got another key closes its connections.
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -68,8 +68,7 @@ Reply askServer(const Mount& mount, uint32_t mdt, const MdsAddress& address) {
   return reply;
 }
 
-std::vector<Reply> askAll(const Mount& mount, uint32_t mdt,
-                          const std::vector<MdsAddress>& addresses,
+std::vector<Reply> askAll(const Mount& mount, uint32_t mdt, const std::vector<HostPort>& addresses,
                           const std::vector<Reply>& known) {
   std::vector<std::future<Reply>> pending;
   for (const auto& address : addresses) {
@@ -90,7 +89,7 @@ std::vector<Reply> askAll(const Mount& mount, uint32_t mdt,
 }
 
 std::vector<Reply> askReplicasOf(const Mount& mount, uint32_t mdt,
-                                 const std::vector<MdsAddress>& seeds) {
+                                 const std::vector<HostPort>& seeds) {
   if (seeds.empty())
     return {{{.mdt = mdt,
               .target = targetLabel(mount.fsname, "MDT", mdt),
@@ -119,7 +118,7 @@ std::string PeerAuth::describe() const {
 }
 
 std::string ServerAuth::describe() const {
-  return address.host.empty() ? target : target + " at " + nameOf(address);
+  return address.host.empty() ? target : target + " at " + hostPortText(address);
 }
 
 std::vector<std::string> AuthSurvey::unreachable() const {

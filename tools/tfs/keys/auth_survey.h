@@ -27,7 +27,7 @@ struct PeerAuth {
 struct ServerAuth {
   uint32_t mdt = 0;
   std::string target;  // the name of the MDT
-  MdsAddress address;
+  HostPort address;
   std::string error;  // not empty: it did not reply, and why
   bool leads = false;
   uint64_t appliedIndex = 0;

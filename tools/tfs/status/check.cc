@@ -69,7 +69,7 @@ void checkReplicas(const Mount& mount, std::vector<Finding>& findings) {
     if (finding != findings.end() && finding->reason.empty() && mdt.leader() == nullptr)
       finding->reason = "no replica is the leader";
     for (const auto& replica : mdt.replicas) {
-      const auto which = "replica " + hostPortText({replica.address.host, replica.address.port});
+      const auto which = "replica " + hostPortText(replica.address);
       if (!replica.error.empty()) addProblem(findings, name, which + ": " + replica.error);
       if (replica.lagEntries != 0) addProblem(findings, name, which + " is behind the leader");
     }
