@@ -13,7 +13,7 @@ Failure noReply(const std::string& reasons) {
 
 Failure callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& options) {
   Failure outcome;
-  const auto ask = [&](MdsConnection& connection, const HostPort& /*server*/) {
+  const auto ask = [&](MdsConnection& connection) {
     try {
       outcome = call(connection);
     } catch (const Failure& error) {
@@ -24,7 +24,7 @@ Failure callLeader(const Mount& mdt, const LeaderCall& call, const CallOptions& 
       outcome = {EOPNOTSUPP, options.tooOld};
     }
   };
-  const auto reasons = askServers(mdt, ask, AskAs::kRoot, options.retry);
+  const auto reasons = askServers(mdt, ask, AskAs::kRoot, options.retry, options.timeout);
   return reasons.empty() ? outcome : noReply(reasons);
 }
 

@@ -15,6 +15,7 @@ struct CallOptions {
   Retry retry = Retry::kDuringElection;
   // The message, with EOPNOTSUPP, if the leader does not implement the request.
   const char* tooOld = nullptr;
+  std::chrono::seconds timeout = kPatience;
 };
 
 // Returns or throws the outcome as a Failure. A kj::Exception means that this server has not

@@ -153,9 +153,9 @@ ClusterStatus askThroughMount(const Mount& mount) {
 ClusterStatus askCluster(const Mount& mount) {
   if (usesRelay(mount) && !mount.servers.empty()) return askThroughMount(mount);
   ClusterStatus status;
-  status.error = askServers(mount, [&](MdsConnection& connection, const HostPort& server) {
+  status.error = askServers(mount, [&](MdsConnection& connection) {
     const auto answer = connection.call(connection.mds().statusRequest());
-    status = decodeStatus(answer.getStatus(), server, connection.mdtIndex());
+    status = decodeStatus(answer.getStatus(), connection.server(), connection.mdtIndex());
   });
   return status;
 }

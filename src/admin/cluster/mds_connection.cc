@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "admin/cluster/cluster.h"
 #include "admin/cluster/source_identity.h"
 #include "auth/rpc_link.h"
 #include "auth/rpc_stream.h"
@@ -66,9 +65,8 @@ struct Round {
 };
 
 Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& question, AskAs who,
-              Retry retry) {
-  const auto patience =
-      kPatience.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
+              Retry retry, std::chrono::seconds timeout) {
+  const auto patience = timeout.count() * kj::SECONDS / static_cast<int64_t>(mount.servers.size());
   Round round;
   auto servers = mount.servers;
   for (size_t i = 0; i < servers.size() && !round.answered; ++i) {
@@ -81,7 +79,7 @@ Round askEach(kj::AsyncIoContext& io, const Mount& mount, const Question& questi
       round.reachedLeader |= connection.leads();
       round.members = std::max(round.members, connection.servers().size());
       if (retry == Retry::kAtMostOnce) connection.requireLeader();
-      question(connection, server);
+      question(connection);
       round.answered = true;
     } catch (const kj::Exception& exception) {
       // One replica may not have its key yet, so a denial does not end the search.
@@ -178,7 +176,7 @@ void MdsConnection::requireLeader() const {
     kj::throwFatalException(KJ_EXCEPTION(FAILED, "this replica is not the leader of the MDT"));
 }
 
-std::string askServers(const Mount& mount, const Question& question, AskAs who, Retry retry) {
+std::string askServers(const Mount& mount, const Question& question, AskAs who, Retry retry, std::chrono::seconds timeout) {
   if (mount.servers.empty() && mount.source.find(":/") != std::string::npos)
     return "MDT0000 has just started and does not know the address of another MDT yet; try again";
   if (mount.servers.empty())
@@ -189,7 +187,7 @@ std::string askServers(const Mount& mount, const Question& question, AskAs who, 
   if (auto conflict = identifySource(io, mount); !conflict.empty()) return conflict;
   const auto deadline = std::chrono::steady_clock::now() + kElectionMax;
   for (bool everReached = false;;) {
-    const Round round = askEach(io, mount, question, who, retry);
+    const Round round = askEach(io, mount, question, who, retry, timeout);
     if (round.answered) return {};
     everReached |= round.reached;
     const bool isElecting = round.electors * 2 > round.members && !round.reachedLeader;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "admin/cluster/cluster.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/mounts.h"
 #include "mds.capnp.h"
@@ -106,10 +107,10 @@ enum class Retry {
 
 // Asks the servers of the mount, and those of which they tell, one after another until one has
 // answered: an exception of `question` is no answer. Returns nothing then; else why nobody has, for
-// a person to read.
-using Question = std::function<void(MdsConnection&, const HostPort&)>;
+// a person to read. The servers of the mount share `timeout`.
+using Question = std::function<void(MdsConnection&)>;
 std::string askServers(const Mount& mount, const Question& question, AskAs who = AskAs::kAnybody,
-                       Retry retry = Retry::kDuringElection);
+                       Retry retry = Retry::kDuringElection, std::chrono::seconds timeout = kPatience);
 
 
 }  // namespace trainfs::tfs

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/mountinfo.h"
@@ -23,6 +24,12 @@ struct Mount {
   // A mount point whose client queries the MDS for users (relay_client.h). Empty: there is none.
   std::string relayPoint;
   bool clientHasKey = false;  // that client
+
+  Mount withServers(std::vector<HostPort> others) const {
+    Mount mount = *this;
+    mount.servers = std::move(others);
+    return mount;
+  }
 };
 
 // HOST[:PORT][,HOST[:PORT]...]. None: it is something else.

@@ -13,7 +13,7 @@ namespace trainfs::tfs {
 namespace {
 
 constexpr kj::Duration kReplicaPatience = 2 * kj::SECONDS;
-constexpr kj::Duration kWorkPatience = 10 * kj::SECONDS;  // with a server that has work to do
+constexpr std::chrono::seconds kWorkPatience{10};  // with a server that has work to do
 
 std::string roleOf(rpc::Role role) {
   switch (role) {
@@ -72,10 +72,10 @@ ReplicasAnswer askEachReplica(const Mount& mount) {
   HostPort firstAt;
   answer.error = askServers(
       mount,
-      [&](MdsConnection& connection, const HostPort& server) {
+      [&](MdsConnection& connection) {
         first = viewOfReplica(connection, mount);
         KJ_REQUIRE(!first.members.empty(), "the replica is empty and knows no other replicas");
-        firstAt = server;
+        firstAt = connection.server();
         answer.uuid = connection.identity().uuid;
         answer.generation = connection.identity().generation;
       },
@@ -113,27 +113,28 @@ ReplicasAnswer askEachReplica(const Mount& mount) {
 
 // The replicas after a running election, when its winner has applied its log and takes requests.
 ReplicasAnswer askAfterElection(const Mount& mount) {
-  const auto serves = [](MdsConnection& connection, const HostPort&) {
-    connection.requireLeader();
-  };
+  const auto serves = [](MdsConnection& connection) { connection.requireLeader(); };
   askServers(mount, serves, AskAs::kRoot);  // The next call reports the errors.
   return askEachReplica(mount);
 }
 
-// Asks the one that leads, which the others know.
-Failure changeMembers(const Mount& mount,
-                         const std::function<Failure(MdsConnection&)>& question) {
+// The survey gives a better reason than callLeader() if the caller is refused or no replica leads.
+Failure changeMembers(const Mount& mount, const auto& makeRequest) {
   auto there = askAfterElection(mount);
   if (!there.error.empty()) return {errnoOfFailure(there.error), there.error};
   auto* leader = leaderOf(there);
   if (leader == nullptr) return {EAGAIN, kNoLeader};
-  try {
-    auto io = kj::setupAsyncIo();
-    MdsConnection connection(io, leader->reachedAt, mount, AskAs::kRoot, kWorkPatience);
-    return question(connection);
-  } catch (const kj::Exception& exception) {
-    return {ENOTCONN, leader->address + ": " + words(exception)};
-  }
+  const auto change = [&](MdsConnection& connection) -> Failure {
+    try {
+      return errorOfReply(connection.callWithPatience(makeRequest(connection.mds())));
+    } catch (const kj::Exception& exception) {
+      return {ENOTCONN, leader->address + ": " + words(exception)};
+    }
+  };
+  auto error = callLeader(mount.withServers({leader->reachedAt}), change,
+                          {.retry = Retry::kAtMostOnce, .timeout = kWorkPatience});
+  if (!error.reasons.empty()) error.message = error.reasons;
+  return error;
 }
 
 // `begin` makes the request for the check.
@@ -142,7 +143,7 @@ std::string followCheck(const Mount& mount, const ReplicaState& replica, const F
                         const Begin& begin) {
   try {
     auto io = kj::setupAsyncIo();
-    MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kWorkPatience);
+    MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kWorkPatience.count() * kj::SECONDS);
     auto response = connection.call(begin(connection.mds()));
     if (response.getError() == ENODATA) return "this MDT was not recovered from a checkpoint";
     if (response.getError() != 0) return onlyAdminMay(mount, "run this command");
@@ -171,26 +172,26 @@ ReplicasAnswer askReplicas(const Mount& mount) {
 }
 
 Failure addReplica(const Mount& mount, const std::string& address) {
-  return changeMembers(mount, [&](MdsConnection& connection) {
-    auto request = connection.mds().addReplicaRequest();
+  return changeMembers(mount, [&](rpc::Mds::Client mds) {
+    auto request = mds.addReplicaRequest();
     request.setAddress(address.c_str());
-    return errorOfReply(connection.callWithPatience(request));
+    return request;
   });
 }
 
 Failure removeReplica(const Mount& mount, uint64_t id) {
-  return changeMembers(mount, [&](MdsConnection& connection) {
-    auto request = connection.mds().removeReplicaRequest();
+  return changeMembers(mount, [&](rpc::Mds::Client mds) {
+    auto request = mds.removeReplicaRequest();
     request.setReplica(id);
-    return errorOfReply(connection.callWithPatience(request));
+    return request;
   });
 }
 
 Failure handOver(const Mount& mount, uint64_t id) {
-  return changeMembers(mount, [&](MdsConnection& connection) {
-    auto request = connection.mds().handOverRequest();
+  return changeMembers(mount, [&](rpc::Mds::Client mds) {
+    auto request = mds.handOverRequest();
     request.setReplica(id);
-    return errorOfReply(connection.callWithPatience(request));
+    return request;
   });
 }
 

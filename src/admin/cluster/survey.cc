@@ -191,9 +191,7 @@ ClusterSurvey surveyCluster(const Mount& mount) {
   } else if (leader == nullptr) {
     survey.status = {.error = "no replica is the leader"};
   } else {
-    Mount atLeader = mount;
-    atLeader.servers = {leader->address};
-    survey.status = askSettledStatus(atLeader);
+    survey.status = askSettledStatus(mount.withServers({leader->address}));
   }
   survey.status.fsname = mount.fsname;
   auto others = survey.status.mdts;

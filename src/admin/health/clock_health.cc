@@ -7,8 +7,8 @@
 #include <optional>
 #include <set>
 
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/key_choice.h"
-#include "admin/cluster/mds_connection.h"
 #include "process/host_counters.h"
 #include "trainfs/protocol/clock_skew.h"
 
@@ -44,7 +44,7 @@ bool mayReadStatistics(const Mount& mount) {
 StorageClocks readStorageClocks(const Mount& mount, const std::vector<const TargetStatus*>& osts) {
   StorageClocks clocks;
   if (osts.empty() || !mayReadStatistics(mount)) return clocks;
-  const auto read = [&](MdsConnection& connection, const HostPort&) {
+  const auto read = [&](MdsConnection& connection) {
     auto request = connection.mds().statisticsRequest();
     auto indexes = request.initOsts(osts.size());
     for (size_t i = 0; i < osts.size(); ++i) indexes.set(i, osts[i]->index);
@@ -60,8 +60,9 @@ StorageClocks readStorageClocks(const Mount& mount, const std::vector<const Targ
       if (const auto time = findHostValue(text, "mds_clock_ms"))
         clocks.leader = remoteClockAheadMs(*time, sentAt, repliedAt);
     }
+    return Failure();
   };
-  askServers(mount, read, AskAs::kRoot);
+  callLeader(mount, read);
   return clocks;
 }
 
@@ -82,11 +83,9 @@ std::string describeSkew(std::chrono::milliseconds skew) {
 ClockReadings readClocks(const Mount& mount, const ClusterSurvey& survey) {
   ClockReadings readings;
   const auto* leader = survey.mdts.empty() ? nullptr : survey.mdts.front().leader();
-  if (leader != nullptr && leader->denial.empty()) {
-    Mount atLeader = mount;
-    atLeader.servers = {leader->address};
-    readings = readStorageClocks(atLeader, oneOstPerOss(survey.status)).osss;
-  }
+  if (leader != nullptr && leader->denial.empty())
+    readings =
+        readStorageClocks(mount.withServers({leader->address}), oneOstPerOss(survey.status)).osss;
   for (const auto& mdt : survey.mdts)
     for (const auto& replica : mdt.replicas)
       if (replica.error.empty() && replica.clockAheadMs)
