@@ -221,9 +221,7 @@ Failure evictSession(const Mount& mdt, uint64_t session) {
   return error;
 }
 
-MdtList askMdts(const Mount& mount) {
-  const auto status = askCluster(mount);
-  if (!status.error.empty()) return {.error = status.error};
+std::vector<Mount> mdtsOf(const Mount& mount, const ClusterStatus& status) {
   std::vector<Mount> all{mount};
   for (const auto& mdt : status.mdts) {
     if (mdt.index == 0) continue;
@@ -231,7 +229,13 @@ MdtList askMdts(const Mount& mount) {
     all.back().mdt = mdt.index;
     all.back().servers = mdt.replicas.empty() ? parseServers(mdt.address) : mdt.replicas;
   }
-  return {.mdts = std::move(all)};
+  return all;
+}
+
+MdtList askMdts(const Mount& mount) {
+  const auto status = askCluster(mount);
+  if (!status.error.empty()) return {.error = status.error};
+  return {.mdts = mdtsOf(mount, status)};
 }
 
 }  // namespace trainfs::tfs

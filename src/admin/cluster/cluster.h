@@ -103,6 +103,7 @@ struct MdtList {
   std::vector<Mount> mdts;
 };
 MdtList askMdts(const Mount& mount);
+std::vector<Mount> mdtsOf(const Mount& mount, const ClusterStatus& status);
 
 // One answer for each: empty if it accepts connections, else why not.
 std::vector<std::string> probe(const std::vector<DataPort>& ports);

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <thread>
 #include <tuple>
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/mds_connection.h"
+#include "admin/cluster/parallel.h"
 #include "admin/cluster/relay_client.h"
 #include "admin/cluster/source_identity.h"
 #include "trainfs/base/exception_words.h"
@@ -21,21 +21,6 @@ constexpr kj::Duration kLookUpTimeout = 8 * kj::SECONDS;
 constexpr kj::Duration kGreetTimeout = 3 * kj::SECONDS;
 constexpr std::chrono::seconds kSettleTimeout{4};
 constexpr std::chrono::milliseconds kSettlePoll{200};
-constexpr size_t kSurveyThreadsMax = 16;
-
-// The timeouts of servers that do not respond must not add up.
-template <typename Item, typename Function>
-auto mapInParallel(const std::vector<Item>& items, const Function& function) {
-  using Value = decltype(function(items[0]));
-  std::vector<Value> values;
-  while (values.size() < items.size()) {
-    std::vector<std::future<Value>> batch;
-    for (size_t i = values.size(); i < items.size() && batch.size() < kSurveyThreadsMax; ++i)
-      batch.push_back(std::async(std::launch::async, function, std::cref(items[i])));
-    for (auto& future : batch) values.push_back(future.get());
-  }
-  return values;
-}
 
 ReplicaSurvey greetReplica(const HostPort& address, const Mount& mount, uint32_t mdt) {
   ReplicaSurvey replica{.address = address};

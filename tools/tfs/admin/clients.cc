@@ -4,12 +4,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
-#include <future>
 #include <nlohmann/json.hpp>
 #include <set>
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
+#include "admin/cluster/parallel.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/access/sources.h"
@@ -125,16 +125,15 @@ int evict(const Mount& mount, const std::string& word) {
     return failure(
         kClients.name,
         "'" + word + "' matches several clients; give HOST:MOUNTPOINT or a session number", EINVAL);
-  std::vector<std::future<int>> evictions;  // the leases of all MDTs run out together
-  for (const auto& [source, session] : chosen) {
+  for (const auto& [source, session] : chosen)
     std::printf("evicting session %s (%s); this waits until its lease has expired\n",
                 std::to_string(session.id).c_str(), printable(session.clientName).c_str());
-    evictions.push_back(std::async(std::launch::async, [mdt = source, id = session.id] {
-      return reportError(kClients, evictSession(*mdt, id));
-    }));
-  }
-  for (auto& eviction : evictions)
-    if (const int code = eviction.get(); error == 0) error = code;
+  const auto evictOne = [](const std::pair<const Mount*, SessionStatus>& each) {
+    return reportError(kClients, evictSession(*each.first, each.second.id));
+  };
+  // The leases of all MDTs run out together.
+  for (const int code : mapInParallel(chosen, evictOne, chosen.size()))
+    if (error == 0) error = code;
   return error;
 }
 

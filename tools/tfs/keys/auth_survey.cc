@@ -4,15 +4,14 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
-#include <future>
 #include <set>
 #include <thread>
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
 #include "admin/cluster/mds_connection.h"
+#include "admin/cluster/parallel.h"
 #include "admin/output/plain_text.h"
-#include "admin/services/key_client.h"
 #include "trainfs/base/exception_words.h"
 
 namespace trainfs::tfs {
@@ -53,8 +52,10 @@ void askOnce(const Mount& mount, Reply& reply) {
                            .authority = peer.getAuthority()});
 }
 
-Reply askServer(const Mount& mount, uint32_t mdt, const HostPort& address) {
-  Reply reply{{.mdt = mdt, .target = targetLabel(mount.fsname, "MDT", mdt), .address = address}};
+Reply askServer(const Mount& mount, const HostPort& address) {
+  Reply reply{{.mdt = mount.mdt,
+               .target = targetLabel(mount.fsname, "MDT", mount.mdt),
+               .address = address}};
   // A server that has just got another key closes its connections.
   for (int attempt = 0; attempt < 2; ++attempt) {
     try {
@@ -68,38 +69,31 @@ Reply askServer(const Mount& mount, uint32_t mdt, const HostPort& address) {
   return reply;
 }
 
-std::vector<Reply> askAll(const Mount& mount, uint32_t mdt, const std::vector<HostPort>& addresses,
+std::vector<Reply> askAll(const Mount& mount, std::vector<HostPort> addresses,
                           const std::vector<Reply>& known) {
-  std::vector<std::future<Reply>> pending;
-  for (const auto& address : addresses) {
-    if (pending.size() == kReplicasMax) break;
-    pending.push_back(std::async(std::launch::async, [&] {
-      for (const Reply& reply : known) {
-        // A leader lists itself first, perhaps under another name than the one it was reached by.
-        const bool listsItself =
-            reply.server.leads && !reply.members.empty() && reply.members.front() == address;
-        if (reply.server.address == address || listsItself) return reply;
-      }
-      return askServer(mount, mdt, address);
-    }));
-  }
-  std::vector<Reply> replies;
-  for (auto& each : pending) replies.push_back(each.get());
-  return replies;
+  if (addresses.size() > kReplicasMax) addresses.resize(kReplicasMax);
+  return mapInParallel(addresses, [&](const HostPort& address) {
+    for (const Reply& reply : known) {
+      // A leader lists itself first, perhaps under another name than the one it was reached by.
+      const bool listsItself =
+          reply.server.leads && !reply.members.empty() && reply.members.front() == address;
+      if (reply.server.address == address || listsItself) return reply;
+    }
+    return askServer(mount, address);
+  });
 }
 
-std::vector<Reply> askReplicasOf(const Mount& mount, uint32_t mdt,
-                                 const std::vector<HostPort>& seeds) {
-  if (seeds.empty())
-    return {{{.mdt = mdt,
-              .target = targetLabel(mount.fsname, "MDT", mdt),
+std::vector<Reply> askReplicasOf(const Mount& mount) {
+  if (mount.servers.empty())
+    return {{{.mdt = mount.mdt,
+              .target = targetLabel(mount.fsname, "MDT", mount.mdt),
               .error = "MDT0000 does not know its address yet"}}};
-  auto first = askAll(mount, mdt, seeds, {});
+  auto first = askAll(mount, mount.servers, {});
   const Reply& best = *std::ranges::max_element(first, {}, [](const Reply& each) {
     return std::tuple(each.server.error.empty(), !each.members.empty(), each.server.leads);
   });
   if (!best.server.error.empty()) return first;
-  return best.members.empty() ? std::vector{best} : askAll(mount, mdt, best.members, first);
+  return best.members.empty() ? std::vector{best} : askAll(mount, best.members, first);
 }
 
 const char* defaultSuffixOf(const PeerAuth& peer) {
@@ -160,15 +154,10 @@ std::vector<std::string> AuthSurvey::peersThat(
 AuthSurvey surveyAuth(const Mount& mount) {
   const auto status = askCluster(mount);
   AuthSurvey survey{.error = status.error};
-  std::vector<std::future<std::vector<Reply>>> mdts;
-  mdts.push_back(std::async(std::launch::async, askReplicasOf, std::cref(mount), 0, mount.servers));
-  for (const auto& mdt : status.mdts)
-    if (mdt.index != 0)
-      mdts.push_back(std::async(std::launch::async, askReplicasOf, std::cref(mount), mdt.index,
-                                mdt.replicas.empty() ? parseServers(mdt.address) : mdt.replicas));
+  const auto mdts = mdtsOf(mount, status);
   std::set<PeerAuth> peers;
-  for (auto& mdt : mdts) {
-    for (auto& reply : mdt.get()) {
+  for (auto& replies : mapInParallel(mdts, askReplicasOf, mdts.size())) {
+    for (auto& reply : replies) {
       survey.servers.push_back(std::move(reply.server));
       peers.insert(reply.peers.begin(), reply.peers.end());
     }
