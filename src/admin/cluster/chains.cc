@@ -113,9 +113,7 @@ uint32_t failureDomains(const ClusterStatus& status, const std::string& pool) {
   for (const auto& ost : status.osts) {
     if (isLost(status, ost)) continue;
     if (members != nullptr && !std::ranges::binary_search(members->osts, ost.index)) continue;
-    domains.insert(shareNodes         ? std::to_string(ost.index)
-                   : ost.node.empty() ? ost.address
-                                      : ost.node);
+    domains.insert(shareNodes ? std::to_string(ost.index) : ost.nodeName());
   }
   return domains.size();
 }

@@ -48,6 +48,7 @@ struct TargetStatus {
   std::string diskFault = {};                      // likewise; if it is active, it can be read
 
   bool isWritable() const { return active && diskFault.empty(); }
+  const std::string& nodeName() const { return node.empty() ? address : node; }
 };
 
 // True if the server has refused a connection in the last minute.

@@ -134,7 +134,7 @@ void Diagnosis::checkMdt(const MdtSurvey& mdt, const TargetStatus& target) {
 
 void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreachable) {
   const auto name = label("OST", ost.index);
-  const auto& node = ost.node.empty() ? ost.address : ost.node;
+  const auto& node = ost.nodeName();
   const auto findFiles = fmt::format("tfs find {} -type f -ost {}", path_, ost.index);
   const auto replace = fmt::format("mkfs.trainfs --ost --replace --index={}", ost.index);
   const bool replicated = !status_.chains.empty();
@@ -144,20 +144,15 @@ void Diagnosis::checkOst(const TargetStatus& ost, const std::string& whyUnreacha
                         fmt::format("see what is left: tfs ost drain --status {1}; when it is "
                                     "empty: tfs ost remove {0} {1}",
                                     ost.index, source_)});
-  if (isLost(status_, ost) && replicated) {
+  if (isLost(status_, ost)) {
     findings.push_back(
         {kNotice, "ost_lost", name, "it has been declared lost",
-         "reads and writes of data that has no other copy fail with EIO",
-         fmt::format(
-             "remove or restore such files: tfs find {} -type f -lost; to use a new disk: {}",
-             path_, replace)});
-    return;
-  }
-  if (isLost(status_, ost)) {
-    findings.push_back({kNotice, "ost_lost", name, "it has been declared lost",
-                        "reads and writes of its files fail with EIO; new files go to other OSTs",
-                        fmt::format("remove or restore its files: {}; to use a new disk: {}",
-                                    findFiles, replace)});
+         replicated ? "reads and writes of data that has no other copy fail with EIO"
+                    : "reads and writes of its files fail with EIO; new files go to other OSTs",
+         fmt::format("remove or restore {}; to use a new disk: {}",
+                     replicated ? "such files: tfs find " + path_ + " -type f -lost"
+                                : "its files: " + findFiles,
+                     replace)});
     return;
   }
   if (ost.diskFault.starts_with(kBlockedByOtherDisk)) {

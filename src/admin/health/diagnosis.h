@@ -19,6 +19,11 @@ struct HealthFinding {
   std::string target, cause, effect, remedy;
 };
 
+// The worst severity as a number, for findings that are sorted by it.
+inline int stateOf(const std::vector<HealthFinding>& findings) {
+  return findings.empty() ? 0 : static_cast<int>(findings.front().severity);
+}
+
 // Returns the worst findings first. `unreachableOsts` is the result of probeOsts(). `mount` is
 // named in the commands of the remedies.
 std::vector<HealthFinding> diagnose(const Mount& mount, const ClusterSurvey& survey,

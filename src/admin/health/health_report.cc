@@ -1,32 +1,94 @@
 #include "admin/health/health_report.h"
 
-#include <nlohmann/json.hpp>
-
-#include "admin/cluster/file_systems.h"
-#include "admin/health/backup_health.h"
-#include "admin/health/clock_health.h"
-#include "admin/health/key_health.h"
-#include "admin/health/replication.h"
+#include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
 #include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "admin/cluster/file_systems.h"
+#include "admin/cluster/key_choice.h"
+#include "admin/health/clock_health.h"
+#include "admin/health/replication.h"
+#include "admin/output/json_text.h"
+#include "admin/services/key_client.h"
+#include "backup/status.h"
 
 namespace trainfs::tfs {
+namespace {
+
+constexpr int64_t kSecondsPerHour = 3600;
+constexpr int64_t kExpiryNoticeHours = int64_t{14} * 24;
+
+std::vector<HealthFinding> diagnoseBackups(const ClusterConfig& config, uint64_t nowSeconds) {
+  const auto at = [](uint64_t seconds) {
+    return jsonTime({static_cast<int64_t>(seconds), 0}).substr(0, 19).replace(10, 1, " ") + " UTC";
+  };
+  std::vector<HealthFinding> findings;
+  for (const auto& job : backup::statusIn(config)) {
+    if (job.failed == 0 && (job.overdue == 0 || nowSeconds <= job.overdue)) continue;
+    const auto command =
+        "tfs backup run --class " + job.className + " --destination " + job.destination;
+    findings.push_back(
+        {.severity = Severity::kDegraded,
+         .kind = job.failed != 0 ? "backup_failed" : "backup_overdue",
+         .target = "backup of " + job.className + " to " + job.destination,
+         .cause = job.failed != 0 ? "it failed at " + at(job.failed)
+                                  : "it is overdue since " + at(job.overdue),
+         .effect =
+             job.good == 0 ? "there is no backup yet" : "the last good one is from " + at(job.good),
+         .remedy = job.failed != 0
+                       ? "see the reason in the manager's log, or run: " + command
+                       : "check that trainfs-manager runs with backup-policy, or run: " + command});
+  }
+  return findings;
+}
+
+// Notices for server and admin keys that expire soon or have expired. Only an admin key can list
+// keys, so there are none for other callers.
+std::vector<HealthFinding> diagnoseKeys(const Mount& mount, const ClusterStatus& status) {
+  if (!status.error.empty() || status.authMode == auth::Mode::kOff) return {};
+  if (const auto own = ownKey(mount); !own || own->role != auth::Role::kAdmin) return {};
+  std::vector<ListedKey> keys;
+  try {
+    keys = KeyClient(mount).list();
+  } catch (const Failure&) {
+    return {};  // the leader has gone since the survey, and the next check will say so
+  }
+  std::vector<HealthFinding> findings;
+  for (const auto& listed : keys) {
+    const auth::KeyInfo& key = listed.key;
+    const int64_t hoursLeft = (key.expires - std::time(nullptr)) / kSecondsPerHour;
+    if (key.role == auth::Role::kClient || listed.revoked != 0 || key.expires == 0 ||
+        hoursLeft >= kExpiryNoticeHours)
+      continue;
+    findings.push_back(
+        {.severity = Severity::kNotice,
+         .kind = "key_expires",
+         .target = fmt::format("{} key '{}'", auth::roleName(key.role), key.name),
+         .cause = listed.expired ? "it has expired"
+                                 : fmt::format("it expires within {} h", hoursLeft + 1),
+         .effect = "the programs that use it are refused after its expiry",
+         .remedy = fmt::format("tfs key rotate {} --expires TIME {}; then install the new file",
+                               key.name, mount.source)});
+  }
+  return findings;
+}
+
+}  // namespace
 
 HealthReport examineHealth(const Mount& mount, const OstProbe& probe, const ClockCheck& clocks) {
   HealthReport report{.survey = surveyCluster(mount)};
   const auto& status = report.survey.status;
   report.findings =
       diagnose(mount, report.survey, probe ? probe(status) : probeOsts(portsInUse(status)));
-  const auto backups = diagnoseBackups(status.config, std::time(nullptr));
-  report.findings.insert(
-      std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
-      backups.begin(), backups.end());
-  for (auto& skew :
-       clocks ? clocks(report.survey) : diagnoseClocks(readClocks(mount, report.survey)))
-    report.findings.insert(
-        std::ranges::find(report.findings, Severity::kNotice, &HealthFinding::severity),
-        std::move(skew));
+  const auto addBeforeNotices = [&all = report.findings](const std::vector<HealthFinding>& more) {
+    for (const auto& finding : more)
+      all.insert(std::ranges::find(all, Severity::kNotice, &HealthFinding::severity), finding);
+  };
+  addBeforeNotices(diagnoseBackups(status.config, std::time(nullptr)));
+  addBeforeNotices(clocks ? clocks(report.survey)
+                          : diagnoseClocks(readClocks(mount, report.survey)));
   for (auto& notice : diagnoseKeys(mount, status)) report.findings.push_back(std::move(notice));
   return report;
 }

@@ -18,7 +18,7 @@ struct HealthReport {
   ClusterSurvey survey;
   std::vector<HealthFinding> findings = {};  // the worst first
 
-  int state() const { return findings.empty() ? 0 : static_cast<int>(findings[0].severity); }
+  int state() const { return stateOf(findings); }
 };
 
 // It takes a bounded time. `probe` replaces probeOsts() of all OSTs, and `clocks` replaces

@@ -30,10 +30,6 @@ Alert::Findings Alert::resolved() const {
   return findingsNotIn(previous, findings);
 }
 
-int stateOf(const Alert::Findings& findings) {
-  return findings.empty() ? 0 : static_cast<int>(findings.front().severity);
-}
-
 void AlertPolicy::observe(Alert::Findings findings, bool isStandby) {
   // A standby that has raised an alarm must also end it.
   const bool isSilent = isStandby && !hasAlarm_;

@@ -21,8 +21,6 @@ struct Alert {
   Findings resolved() const;
 };
 
-int stateOf(const Alert::Findings& findings);
-
 class AlertPolicy {
  public:
   using Clock = std::chrono::steady_clock;

@@ -147,8 +147,7 @@ Html mapSection(const tfs::ClusterSurvey& survey) {
       if (member.state == MemberState::kSyncing) syncing.insert(member.ost);
   std::map<std::string, std::map<std::string, Html>> racks;
   for (const auto& ost : status.osts)
-    racks[ost.rack][ost.node.empty() ? ost.address : ost.node] +=
-        ostTile(status, ost, syncing.contains(ost.index));
+    racks[ost.rack][ost.nodeName()] += ostTile(status, ost, syncing.contains(ost.index));
   for (const auto& [rack, nodes] : racks) {
     Html inRack;
     for (const auto& [node, tiles] : nodes) inRack += box(node, tiles);

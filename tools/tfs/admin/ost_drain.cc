@@ -112,7 +112,7 @@ int Drain::selectOsts() {
   for (const auto& node : options_.nodes) {
     const size_t before = osts_.size();
     for (const TargetStatus& ost : status_.osts)
-      if ((ost.node.empty() ? ost.address : ost.node) == node) osts_.push_back(ost.index);
+      if (ost.nodeName() == node) osts_.push_back(ost.index);
     if (osts_.size() == before)
       return failure(kOst.name, "node '" + node + "' has no OSTs; 'tfs osts -v' lists the nodes",
                      ENOENT);

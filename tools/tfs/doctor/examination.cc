@@ -64,8 +64,7 @@ std::string Examination::ostName(uint32_t index) const {
 
 std::string Examination::nodeOfOst(uint32_t index) const {
   const auto* ost = findOst(status, index);
-  if (ost == nullptr) return "its node";
-  return ost->node.empty() ? ost->address : ost->node;
+  return ost == nullptr ? "its node" : ost->nodeName();
 }
 
 // Prefetching makes more requests than there are threads, so the parts of the servers are scaled to
