@@ -2,31 +2,26 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <sstream>
+
 #include "striping/placement.h"
 #include "trainfs/base/space.h"
 
 namespace trainfs::tfs {
 namespace {
 
-struct FieldName {
-  const char* name;
-  DfField field;
+struct DfColumn {
+  const char* names;  // for --output
+  const char* heading;
+  int width = 0;  // the heading is aligned to its right end
 };
-constexpr FieldName kFieldNames[] = {
-    {"source", DfField::kSource},      {"uuid", DfField::kSource},
-    {"device", DfField::kSource},      {"size", DfField::kTotal},
-    {"total", DfField::kTotal},        {"btotal", DfField::kTotal},
-    {"used", DfField::kUsed},          {"bused", DfField::kUsed},
-    {"free", DfField::kFree},          {"bfree", DfField::kFree},
-    {"avail", DfField::kAvailable},    {"bavail", DfField::kAvailable},
-    {"pcent", DfField::kPercent},      {"bpct", DfField::kPercent},
-    {"usepct", DfField::kPercent},     {"pct", DfField::kPercent},
-    {"itotal", DfField::kInodes},      {"inodes", DfField::kInodes},
-    {"iused", DfField::kInodesUsed},   {"iavail", DfField::kInodesFree},
-    {"ifree", DfField::kInodesFree},   {"ipcent", DfField::kInodesPercent},
-    {"ipct", DfField::kInodesPercent}, {"iusepct", DfField::kInodesPercent},
-    {"target", DfField::kTarget},      {"state", DfField::kState},
-};
+// By DfField.
+constexpr DfColumn kDfColumns[] = {{"source uuid device", "UUID                "},
+{"size total btotal", "1K-blocks", 11}, {"used bused", "Used", 11}, {"free bfree", "Free", 11},
+{"avail bavail", "Available", 11}, {"pcent bpct usepct pct", "Use%"}, {"itotal inodes", "Inodes", 11},
+{"iused", "IUsed", 11}, {"iavail ifree", "IFree", 11}, {"ipcent ipct iusepct", "IUse%"},
+{"target", "Mounted on"}, {"state", ""}};
+static_assert(std::size(kDfColumns) == static_cast<size_t>(DfField::kState) + 1);
 
 const std::vector<DfField> kSpaceFields = {DfField::kSource,    DfField::kTotal,   DfField::kUsed,
                                            DfField::kAvailable, DfField::kPercent, DfField::kTarget,
@@ -65,33 +60,9 @@ uint64_t minus(uint64_t a, uint64_t b) {
 }
 
 std::string heading(DfField field, const DfOptions& options) {
-  switch (field) {
-    case DfField::kSource:
-      return fmt::format("{:<20}", "UUID");
-    case DfField::kTotal:
-      return fmt::format("{:>11}", options.human ? "bytes" : "1K-blocks");
-    case DfField::kUsed:
-      return fmt::format("{:>11}", "Used");
-    case DfField::kFree:
-      return fmt::format("{:>11}", "Free");
-    case DfField::kAvailable:
-      return fmt::format("{:>11}", "Available");
-    case DfField::kPercent:
-      return "Use%";
-    case DfField::kInodes:
-      return fmt::format("{:>11}", "Inodes");
-    case DfField::kInodesUsed:
-      return fmt::format("{:>11}", "IUsed");
-    case DfField::kInodesFree:
-      return fmt::format("{:>11}", "IFree");
-    case DfField::kInodesPercent:
-      return "IUse%";
-    case DfField::kTarget:
-      return "Mounted on";
-    case DfField::kState:
-      return "";
-  }
-  return "";
+  const DfColumn& column = kDfColumns[static_cast<size_t>(field)];
+  const bool inBytes = field == DfField::kTotal && options.human;
+  return fmt::format("{:>{}}", inBytes ? "bytes" : column.heading, column.width);
 }
 
 // What lfs appends when something is wrong: S out of space, I out of inodes. N, no new objects,
@@ -161,15 +132,18 @@ std::string joined(const std::vector<DfField>& fields, Cell cell) {
 }  // namespace
 
 bool parseDfField(const std::string& name, DfField& field) {
-  for (const FieldName& known : kFieldNames)
-    if (name == known.name) return field = known.field, true;
+  for (size_t i = 0; i < std::size(kDfColumns); ++i) {
+    std::istringstream names(kDfColumns[i].names);
+    for (std::string known; names >> known;)
+      if (name == known) return field = static_cast<DfField>(i), true;
+  }
   return false;
 }
 
 std::string dfFieldNames() {
   std::string names;
-  for (const FieldName& known : kFieldNames)
-    names += (names.empty() ? "" : " ") + std::string(known.name);
+  for (const DfColumn& column : kDfColumns)
+ names += (names.empty() ? "" : " ") + std::string(column.names);
   return names;
 }
 
