@@ -11,6 +11,7 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
+#include "tiering/rules.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -21,8 +22,7 @@ const char* stateName(RebalanceJob::State state) {
 }
 
 std::string tierName(const striping::FillGroup& group) {
-  constexpr std::array kNames = {"hot", "warm", "cold"};
-  return group.tier ? kNames.at(static_cast<size_t>(*group.tier) - 1) : "";
+  return group.tier ? tiering::nameOf(*group.tier) : "";
 }
 
 std::string secondsText(int64_t seconds) {

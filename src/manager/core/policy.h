@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "manager/core/cluster.h"
@@ -43,5 +44,9 @@ class Policy {
   // drops the connections and calls again within seconds. Store no capability between calls.
   virtual Milliseconds run(PolicyContext& context) = 0;
 };
+
+std::unique_ptr<Policy> makeDrainPolicy();
+std::unique_ptr<Policy> makeRebalancePolicy();
+std::unique_ptr<Policy> makeTieringPolicy();
 
 }  // namespace trainfs::manager

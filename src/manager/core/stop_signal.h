@@ -5,6 +5,8 @@
 #include <atomic>
 #include <chrono>
 
+#include "trainfs/base/descriptor.h"
+
 namespace trainfs::manager {
 
 using Clock = std::chrono::steady_clock;
@@ -13,20 +15,17 @@ using Milliseconds = std::chrono::milliseconds;
 class StopSignal {
  public:
   StopSignal();
-  ~StopSignal();
-  StopSignal(const StopSignal&) = delete;
-  StopSignal& operator=(const StopSignal&) = delete;
 
   void raise();
   bool isRaised() const { return raised_; }
   // Returns false, at once, if the signal is raised.
   bool sleep(Milliseconds duration) const;
   // Readable from raise() on.
-  int descriptor() const { return descriptor_; }
+  int descriptor() const { return *descriptor_; }
 
  private:
   std::atomic<bool> raised_ = false;
-  int descriptor_ = -1;
+  Descriptor descriptor_;
 };
 
 }  // namespace trainfs::manager

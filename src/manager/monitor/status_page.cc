@@ -16,6 +16,7 @@
 #include "admin/output/table.h"
 #include "admin/reports/rebalance_format.h"
 #include "striping/fill_groups.h"
+#include "tiering/rules.h"
 #include "trainfs/base/host_port.h"
 
 namespace trainfs::manager {
@@ -73,7 +74,6 @@ Html healthSection(const tfs::HealthReport& report) {
 }
 
 Html capacitySection(const tfs::ClusterStatus& status) {
-  constexpr std::array<const char*, 4> kTierNames = {"", "hot", "warm", "cold"};
   HtmlRows rows = {{"", "OSTs up", "Used", "Size", "Full", ""}};
   const auto add = [&](const std::string& name, const std::set<uint32_t>& members) {
     uint64_t used = 0, size = 0, up = 0;
@@ -99,7 +99,7 @@ Html capacitySection(const tfs::ClusterStatus& status) {
       tiers[tiered->tier].insert(pool.osts.begin(), pool.osts.end());
   }
   for (const auto& [tier, members] : tiers)
-    add(std::string("tier ") + kTierNames.at(static_cast<size_t>(tier)), members);
+    add(std::string("tier ") + tiering::nameOf(tier), members);
   return tfs::htmlSection("capacity", "Capacity", tfs::htmlTable(rows, "lrrrrl"));
 }
 

@@ -1,5 +1,5 @@
-#include "manager/space/drain_policy.h"
-
+// Moves the files that have a single-copy stripe on a draining OST. MDT0 moves the members of
+// replicated chains by itself.
 #include <algorithm>
 #include <cerrno>
 #include <deque>
@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "manager/core/policy.h"
 #include "manager/space/file_scan.h"
 #include "striping/stripe_bytes.h"
 #include "trainfs/base/logging.h"

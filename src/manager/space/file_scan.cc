@@ -1,10 +1,9 @@
 #include "manager/space/file_scan.h"
 
-#include <spdlog/fmt/fmt.h>
-
 #include <stdexcept>
 #include <utility>
 
+#include "admin/output/plain_text.h"
 #include "striping/layout_record.h"
 
 namespace trainfs::manager {
@@ -18,7 +17,7 @@ void requireRunning(const PolicyContext& context) {
 }
 
 std::string describeProblem(InodeId inode, const std::string& message) {
-  return fmt::format("[{:#x}:{:#x}:0x0]: {}", inode.value >> 32, inode.value & 0xffffffff, message);
+  return tfs::formatFid(inode) + ": " + message;
 }
 
 FileScan::FileScan(PolicyContext& context, std::vector<uint16_t> mdts)

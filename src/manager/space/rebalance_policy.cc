@@ -1,5 +1,4 @@
-#include "manager/space/rebalance_policy.h"
-
+// Runs the job of `tfs rebalance`, and starts one by itself if the parameter auto-rebalance is set.
 #include <algorithm>
 #include <ctime>
 #include <optional>
@@ -7,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "manager/core/policy.h"
 #include "manager/space/group_moves.h"
 #include "trainfs/base/logging.h"
 

@@ -85,20 +85,17 @@ ClusterState RunningJob::measure() {
   job_.message = "measuring the OSTs";
   for (const uint16_t mdt : state.mdts) {
     const auto awaitGarbage = [&](Cluster& cluster) {
-      return cluster.call(cluster.managerService(mdt).awaitGarbageRequest()).getDone();
+      return cluster.call(cluster.managerService(mdt).awaitGarbageRequest());
     };
     // Until then the moved files take space twice, and another round would move too much.
-    const auto needsCheckpoint = [&](Cluster& cluster) {
-      return cluster.call(cluster.managerService(mdt).awaitGarbageRequest()).getNeedsCheckpoint();
-    };
-    while (retrying(context_, needsCheckpoint)) {
+    while (retrying(context_, awaitGarbage).getNeedsCheckpoint()) {
       job_.message = "waiting for the next recovery checkpoint, which frees the old objects";
       check();
       context_.stop().sleep(5 * kJobPoll);
     }
     for (int i = 0; i < kGarbageWaitsMax; ++i) {
       check();
-      if (retrying(context_, awaitGarbage)) break;
+      if (retrying(context_, awaitGarbage).getDone()) break;
     }
   }
   state = nextSpaceReports();

@@ -1,11 +1,12 @@
-#include "manager/tiering/tiering_policy.h"
-
+// Moves files between tiers by their pins and heat (docs/operators/tiers.md).
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <functional>
 #include <utility>
 
+#include "admin/output/plain_text.h"
+#include "manager/core/policy.h"
 #include "striping/layout_record.h"
 #include "tiering/rule_match.h"
 #include "tiering/tier_wire.h"
@@ -141,8 +142,8 @@ class TieringPolicy final : public Policy {
       ++activity_.filesStuck;
       if (activity_.problems.size() < kProblemsMax)
         activity_.problems.push_back(
-            fmt::format("cannot move [{:#x}:{:#x}:0x0] to the {} tier: {}", file.inode.value >> 32,
-                        file.inode.value & UINT32_MAX, tiering::nameOf(move.to),
+            fmt::format("cannot move {} to the {} tier: {}", tfs::formatFid(file.inode),
+                        tiering::nameOf(move.to),
                         result.message.empty() ? std::strerror(result.error) : result.message));
       return;
     }
