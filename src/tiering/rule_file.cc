@@ -71,14 +71,17 @@ std::string textOf(const Entry& entry) {
   return entry.value->value_or(std::string());
 }
 
-// One string, or a list of them. Each entry has the line of its element.
+// One value, or a list of them. Each entry has the line of its element.
+std::vector<Entry> elementsOf(const Entry& entry) {
+  const auto* list = entry.value->as_array();
+  if (list == nullptr) return {entry};
+  std::vector<Entry> elements;
+  for (const auto& each : *list) elements.push_back({entry.key, &each, each.source().begin.line});
+  return elements;
+}
+
 std::vector<Entry> stringsOf(const Entry& entry) {
-  std::vector<Entry> strings;
-  if (const auto* list = entry.value->as_array()) {
-    for (const auto& each : *list) strings.push_back({entry.key, &each, each.source().begin.line});
-  } else {
-    strings.push_back(entry);
-  }
+  auto strings = elementsOf(entry);
   for (const Entry& each : strings)
     if (!each.value->is_string()) reject(each, "must be a string in quotes, or a list of them");
   return strings;
@@ -225,13 +228,7 @@ Rule readRule(const Entry& section, const RuleFile& file) {
 }
 
 void readRules(const Entry& entry, RuleFile& file) {
-  std::vector<Entry> sections;
-  if (const auto* list = entry.value->as_array()) {
-    for (const auto& each : *list) sections.push_back({entry.key, &each, each.source().begin.line});
-  } else {
-    sections.push_back(entry);
-  }
-  for (const Entry& section : sections) {
+  for (const Entry& section : elementsOf(entry)) {
     if (file.rules.rules.size() == kRulesMax)
       reject(section, "occurs more than " + std::to_string(kRulesMax) + " times");
     file.rules.rules.push_back(readRule(section, file));

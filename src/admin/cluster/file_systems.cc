@@ -32,8 +32,8 @@ nlohmann::json targetJson(const ClusterStatus& status, const char* kind,
                           {"available_bytes", target.availableBytes},
                           {"inodes", target.files},
                           {"free_inodes", target.freeFiles}};
-  if (kind[0] == 'O') shown["lost"] = isLost(status, target);
   if (kind[0] == 'O') {
+    shown["lost"] = isLost(status, target);
     shown["addresses"] = nlohmann::json::array({target.address});
     for (const auto& host : target.furtherAddresses) shown["addresses"].push_back(host);
     shown["node"] = target.node;

@@ -1,11 +1,10 @@
 #include "admin/cluster/mount_attributes.h"
 
+#include <spdlog/fmt/fmt.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cinttypes>
-#include <cstdio>
 #include <future>
 #include <sstream>
 #include <thread>
@@ -20,11 +19,6 @@ namespace {
 
 constexpr size_t kAttributeBytesMax = 64 * kKiB;  // XATTR_SIZE_MAX
 
-std::string hex(uint64_t number) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%" PRIx64, number);
-  return text;
-}
 
 }  // namespace
 
@@ -90,7 +84,7 @@ Result<std::vector<NameOf>> readNames(const std::string& point, InodeId inode) {
   std::vector<NameOf> names;
   for (std::string cursor; cursor != "end";) {
     auto page = readMountAttribute(
-        point, "names." + hex(inode.value) + (cursor.empty() ? "" : "." + cursor));
+        point, fmt::format("names.{:x}{}", inode.value, cursor.empty() ? "" : "." + cursor));
     if (!page) return page.error();
     std::istringstream fields(*page);
     auto next = [&fields] {

@@ -62,8 +62,7 @@ std::vector<ServerStats> askServerStats(const Mount& mount,
   std::vector<ServerStats> all;
   for (auto& mdt : status.mdts) {
     WantedStats wanted{.mdt = named("MDT", mdt)};
-    Mount at = mount;
-    if (mdt.index != 0) at.servers = parseServers(mdt.address);
+    const Mount at = mdt.index == 0 ? mount : mount.withServers(parseServers(mdt.address));
     for (auto& ost : status.osts)
       if (mdt.index == 0 && !named("OST", ost).empty()) wanted.osts.push_back(ost.index);
     if (wanted.mdt.empty() && wanted.osts.empty()) continue;

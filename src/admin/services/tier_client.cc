@@ -14,7 +14,7 @@ namespace {
 
 using TierService = rpc::TierService::Client;
 
-// `call` gets the connection and the service.
+// `call` gets the connection and the service, and may throw a Failure.
 Failure askTiers(const Mount& mdt, const auto& call) {
   return callLeader(mdt, [&](MdsConnection& connection) -> Failure {
     if (connection.highestLevel() < kLevelRelocation)
@@ -64,8 +64,7 @@ std::vector<std::string> fetchPaths(MdsConnection& connection, TierService& serv
 }  // namespace
 
 Failure loadTierRules(const Mount& mount, const tiering::RuleFile& file) {
-  Failure loaded;
-  const auto asked = askTiers(mount, [&](MdsConnection& connection, TierService& service) {
+  return askTiers(mount, [&](MdsConnection& connection, TierService& service) {
     auto request = service.loadRequest();
     auto tiers = request.initTiers(file.tiers.size());
     for (size_t i = 0; i < file.tiers.size(); ++i) {
@@ -74,9 +73,9 @@ Failure loadTierRules(const Mount& mount, const tiering::RuleFile& file) {
     }
     const auto record = tiering::encodeRules(file.rules);
     request.setRules(kj::arrayPtr(record.data(), record.size()).asBytes());
-    loaded = errorOfReply(connection.callWithPatience(request));
+    const auto reply = connection.callWithPatience(request);
+    if (reply.getError() != 0) throw errorOfReply(reply);
   });
-  return asked ? asked : loaded;
 }
 
 Failure surveyTiers(const Mount& mount, TierOverview& overview) {

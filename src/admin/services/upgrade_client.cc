@@ -16,12 +16,6 @@ void callForUpgrade(MdtLevels& mdt, const LeaderCall& call) {
   if (!mdt.error.reasons.empty()) mdt.error.message = mdt.error.reasons;
 }
 
-rpc::UpgradeStep wireStep(UpgradeStep step) {
-  if (step == UpgradeStep::kCheck) return rpc::UpgradeStep::CHECK;
-  return step == UpgradeStep::kRaiseFloor ? rpc::UpgradeStep::RAISE_FLOOR
-                                          : rpc::UpgradeStep::ACTIVATE;
-}
-
 Failure takeReply(rpc::Mds::UpgradeResults::Reader reply, MdtLevels& mdt) {
   const int code = reply.getError();
   if (code == EPERM) return {code, onlyAdminMay(mdt.source, "run this command")};
@@ -47,8 +41,7 @@ std::vector<MdtLevels> listMdts(const Mount& mount) {
     auto reply = connection.call(connection.mds().statusRequest());
     for (auto mdt : reply.getStatus().getMap().getMdts()) {
       if (mdt.getIndex() == 0) continue;
-      MdtLevels other{.index = mdt.getIndex(), .source = mount};
-      other.source.servers.clear();
+      MdtLevels other{.index = mdt.getIndex(), .source = mount.withServers({})};
       for (auto address : mdt.getServers())
         for (const auto& server : parseServers(address.cStr()))
           other.source.servers.push_back(server);
@@ -66,7 +59,7 @@ void requestStep(MdtLevels& mdt, UpgradeStep step, bool allowDownOsts) {
   callForUpgrade(mdt, [&](MdsConnection& connection) -> Failure {
     KJ_REQUIRE(connection.mdtIndex() == mdt.index, "the server serves a different MDT");
     auto request = connection.mds().upgradeRequest();
-    request.setStep(wireStep(step));
+    request.setStep(static_cast<rpc::UpgradeStep>(step));
     request.setLevel(kFeatureLevelMax);
     request.setAllowDownOsts(allowDownOsts);
     try {

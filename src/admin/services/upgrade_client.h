@@ -28,7 +28,7 @@ struct MdtLevels {
   uint32_t unlistedBlockers = 0;
 };
 
-enum class UpgradeStep { kCheck, kRaiseFloor, kActivate };
+enum class UpgradeStep { kCheck, kRaiseFloor, kActivate };  // as in mds.capnp
 
 // All MDTs, in the order of their indexes. If MDT0 cannot list them: only MDT0, with the error.
 std::vector<MdtLevels> listMdts(const Mount& mount);

@@ -40,8 +40,7 @@ std::vector<MdtSessions> fetchSessions(const Mount& mount, int& error) {
   add(0, mount, first);
   for (const auto& mdt : first.mdts) {
     if (mdt.index == 0) continue;
-    Mount source = mount;
-    source.servers = mdt.replicas;
+    Mount source = mount.withServers(mdt.replicas);
     source.mdt = mdt.index;
     add(mdt.index, source, askCluster(source));
   }

@@ -193,7 +193,6 @@ int Drain::cancel() {
 
 void Drain::warnOnce(const std::string& text) {
   if (warned_.size() >= kWarningsMax || !warned_.insert(text).second) return;
-  hideProgress();
   warning(kOst.name, text);
 }
 
@@ -237,8 +236,7 @@ int Drain::wait() {
     status_ = std::move(status);
     for (const uint32_t ost : osts_)
       if (!status_.config.isDraining(ost) && !status_.config.isRemoved(ost))
-        return hideProgress(),
-               failure(kOst.name, "the drain of " + label(ost) + " has been cancelled", ECANCELED);
+        return failure(kOst.name, "the drain of " + label(ost) + " has been cancelled", ECANCELED);
     const ManagerReply manager = askManager(mount_);
     OstCensus census;
     if (!isMoving(manager.status, census.found)) census = scan(osts_);

@@ -2,20 +2,18 @@
 
 #include <grp.h>
 #include <pwd.h>
+#include <spdlog/fmt/fmt.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <cinttypes>
-#include <cstdio>
 #include <cstring>
 #include <ctime>
 #include <filesystem>
 #include <sstream>
 
 #include "admin/output/durations.h"
-#include "admin/services/key_client.h"
 #include "tfs/cli/command.h"
 #include "trainfs/base/values.h"
 
@@ -256,9 +254,7 @@ std::string describeRights(const auth::KeyInfo& key) {
 }
 
 std::string formatKeyId(uint64_t id) {
-  char digits[17];
-  std::snprintf(digits, sizeof digits, "%016" PRIx64, id);
-  return digits;
+  return fmt::format("{:016x}", id);
 }
 
 }  // namespace trainfs::tfs
