@@ -225,7 +225,8 @@ std::vector<Mount> mdtsOf(const Mount& mount, const ClusterStatus& status) {
   std::vector<Mount> all{mount};
   for (const auto& mdt : status.mdts) {
     if (mdt.index == 0) continue;
-    all.push_back(mount.withServers(mdt.replicas.empty() ? parseServers(mdt.address) : mdt.replicas));
+    all.push_back(
+        mount.withServers(mdt.replicas.empty() ? parseServers(mdt.address) : mdt.replicas));
     all.back().mdt = mdt.index;
   }
   return all;

@@ -41,7 +41,7 @@ struct TargetStatus {
   uint64_t totalBytes = 0, freeBytes = 0, availableBytes = 0;
   uint64_t files = 0, freeFiles = 0;
   ConnectionStats connections;  // of its server
-  std::vector<HostPort> replicas;  // of MDTs
+  std::vector<HostPort> replicas;    // of MDTs
   uint32_t downSeconds = 0;          // of OSTs
   ScrubReport scrub;                 // likewise
   std::vector<std::string> furtherAddresses = {};  // likewise

@@ -176,7 +176,8 @@ void MdsConnection::requireLeader() const {
     kj::throwFatalException(KJ_EXCEPTION(FAILED, "this replica is not the leader of the MDT"));
 }
 
-std::string askServers(const Mount& mount, const Question& question, AskAs who, Retry retry, std::chrono::seconds timeout) {
+std::string askServers(const Mount& mount, const Question& question, AskAs who, Retry retry,
+                       std::chrono::seconds timeout) {
   if (mount.servers.empty() && mount.source.find(":/") != std::string::npos)
     return "MDT0000 has just started and does not know the address of another MDT yet; try again";
   if (mount.servers.empty())
@@ -203,6 +204,5 @@ std::string askServers(const Mount& mount, const Question& question, AskAs who, 
            keyAdvice(mount, who == AskAs::kRoot);
   }
 }
-
 
 }  // namespace trainfs::tfs

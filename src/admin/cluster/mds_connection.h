@@ -110,7 +110,7 @@ enum class Retry {
 // a person to read. The servers of the mount share `timeout`.
 using Question = std::function<void(MdsConnection&)>;
 std::string askServers(const Mount& mount, const Question& question, AskAs who = AskAs::kAnybody,
-                       Retry retry = Retry::kDuringElection, std::chrono::seconds timeout = kPatience);
-
+                       Retry retry = Retry::kDuringElection,
+                       std::chrono::seconds timeout = kPatience);
 
 }  // namespace trainfs::tfs

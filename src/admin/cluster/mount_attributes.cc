@@ -19,7 +19,6 @@ namespace {
 
 constexpr size_t kAttributeBytesMax = 64 * kKiB;  // XATTR_SIZE_MAX
 
-
 }  // namespace
 
 Result<std::string> readMountAttribute(const std::string& point, const std::string& name) {

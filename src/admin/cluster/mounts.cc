@@ -9,7 +9,6 @@
 namespace trainfs::tfs {
 namespace {
 
-
 const Mount* deepest(const std::vector<Mount>& mounts, const std::string& path) {
   const Mount* best = nullptr;
   for (const Mount& mount : mounts)
@@ -22,8 +21,8 @@ const Mount* deepest(const std::vector<Mount>& mounts, const std::string& path) 
 
 std::vector<HostPort> parseServers(const std::string& text) {
   std::vector<HostPort> servers;
- if (!parseServerList(text, servers).empty()) return {};
- return servers;
+  if (!parseServerList(text, servers).empty()) return {};
+  return servers;
 }
 
 bool isBelow(const std::string& path, const std::string& top) {

@@ -11,7 +11,6 @@
 
 namespace trainfs::tfs {
 
-
 struct Mount {
   std::string point;   // mounted on
   std::string root;    // the directory there: "/", or one below it (mount --bind, containers)

@@ -143,7 +143,8 @@ std::string followCheck(const Mount& mount, const ReplicaState& replica, const F
                         const Begin& begin) {
   try {
     auto io = kj::setupAsyncIo();
-    MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot, kWorkPatience.count() * kj::SECONDS);
+    MdsConnection connection(io, replica.reachedAt, mount, AskAs::kRoot,
+                             kWorkPatience.count() * kj::SECONDS);
     auto response = connection.call(begin(connection.mds()));
     if (response.getError() == ENODATA) return "this MDT was not recovered from a checkpoint";
     if (response.getError() != 0) return onlyAdminMay(mount, "run this command");

@@ -17,7 +17,7 @@ struct ReplicaState {
   std::string role;           // leader, voter, standby, spare
   uint64_t appliedIndex = 0;  // of the log
   std::string error;          // not empty: it does not answer, and why
-  HostPort reachedAt;       // where it answered
+  HostPort reachedAt;         // where it answered
 };
 
 struct ReplicasAnswer {

@@ -162,7 +162,7 @@ Failure setQuota(const Mount& mount, QuotaKind kind, const Quota& quota) {
 }
 
 Failure setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
-                         uint64_t inodesSeconds) {
+                      uint64_t inodesSeconds) {
   return setOnAll(mount, [&](MdsConnection& connection) {
     auto request = connection.mds().setQuotaGraceRequest();
     request.setKind(encode(kind));

@@ -39,6 +39,6 @@ QuotaAnswer readQuotaGraces(const Mount& mount, QuotaKind kind);
 // The four limits.
 Failure setQuota(const Mount& mount, QuotaKind kind, const Quota& quota);
 Failure setQuotaGrace(const Mount& mount, QuotaKind kind, uint64_t bytesSeconds,
-                         uint64_t inodesSeconds);
+                      uint64_t inodesSeconds);
 
 }  // namespace trainfs::tfs

@@ -12,7 +12,7 @@ namespace trainfs::tfs {
 
 struct ServerStats {
   std::string name;     // trainfs-OST0003; of what cannot be asked at all, the mount's source
-  Failure error;     // why there is no text
+  Failure error;        // why there is no text
   std::string text;     // docs/formats/stats.md
 };
 

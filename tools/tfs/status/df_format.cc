@@ -17,10 +17,17 @@ struct DfColumn {
 };
 // By DfField.
 constexpr DfColumn kDfColumns[] = {{"source uuid device", "UUID                "},
-{"size total btotal", "1K-blocks", 11}, {"used bused", "Used", 11}, {"free bfree", "Free", 11},
-{"avail bavail", "Available", 11}, {"pcent bpct usepct pct", "Use%"}, {"itotal inodes", "Inodes", 11},
-{"iused", "IUsed", 11}, {"iavail ifree", "IFree", 11}, {"ipcent ipct iusepct", "IUse%"},
-{"target", "Mounted on"}, {"state", ""}};
+                                   {"size total btotal", "1K-blocks", 11},
+                                   {"used bused", "Used", 11},
+                                   {"free bfree", "Free", 11},
+                                   {"avail bavail", "Available", 11},
+                                   {"pcent bpct usepct pct", "Use%"},
+                                   {"itotal inodes", "Inodes", 11},
+                                   {"iused", "IUsed", 11},
+                                   {"iavail ifree", "IFree", 11},
+                                   {"ipcent ipct iusepct", "IUse%"},
+                                   {"target", "Mounted on"},
+                                   {"state", ""}};
 static_assert(std::size(kDfColumns) == static_cast<size_t>(DfField::kState) + 1);
 
 const std::vector<DfField> kSpaceFields = {DfField::kSource,    DfField::kTotal,   DfField::kUsed,
@@ -143,7 +150,7 @@ bool parseDfField(const std::string& name, DfField& field) {
 std::string dfFieldNames() {
   std::string names;
   for (const DfColumn& column : kDfColumns)
- names += (names.empty() ? "" : " ") + std::string(column.names);
+    names += (names.empty() ? "" : " ") + std::string(column.names);
   return names;
 }
 
