@@ -27,10 +27,7 @@ void checkMetadataStorm(Examination& exam, const std::string& job, const Usage& 
     return;
   const bool reachesMds = 50 * usage[kMdsRequests] >= usage[kMetadataOps];
   exam.findings.push_back(
-      {Rank::kMetadataStorm,
-       "metadata",
-       "metadata_storm",
-       reachesMds ? "mds" : "fuse",
+      {{Rank::kMetadataStorm, "metadata", "metadata_storm", reachesMds ? "mds" : "fuse"},
        job,
        fmt::format("job {} causes a metadata storm: {} operations/s", job, formatCount(rate)),
        {fmt::format("that is {} of all metadata operations, and it moves only {}",
@@ -50,10 +47,7 @@ void checkSmallReads(Examination& exam, const std::string& job, const Usage& usa
       (seen.concurrency(usage[kReadTime]) < 0.05 && rate < 2000))
     return;
   DoctorFinding finding{
-      Rank::kSmallReads,
-      "access",
-      "small_random_reads",
-      "application",
+      {Rank::kSmallReads, "access", "small_random_reads", "application"},
       job,
       fmt::format("job {} makes tiny random reads: {} per second", job, formatCount(rate)),
       {fmt::format("{} of its reads are random and at most 16 KiB; the average is {} and takes {}",
@@ -82,10 +76,7 @@ void checkJobs(Examination& exam) {
       checkSmallReads(exam, name, usage);
       continue;
     }
-    exam.findings.push_back({Rank::kAdvice,
-                             "access",
-                             "job_limited",
-                             "",
+    exam.findings.push_back({{Rank::kAdvice, "access", "job_limited", ""},
                              name,
                              fmt::format("job {} mostly waits for a limit", name),
                              {"limits cause " + formatPercent(limited) + " of its latency"},
@@ -125,10 +116,7 @@ void checkStripes(Examination& exam) {
     std::vector<std::string> names;
     for (const uint32_t ost : holders) names.push_back(exam.ostName(ost));
     exam.findings.push_back(
-        {Rank::kSingleStripe,
-         "striping",
-         "single_stripe_file",
-         "application",
+        {{Rank::kSingleStripe, "striping", "single_stripe_file", "application"},
          file.path,
          fmt::format("{} is large and shared, but has only one stripe", file.path),
          {fmt::format("it has {}; {} threads on {} mounts use it at {}, mostly of job {}",
@@ -185,10 +173,7 @@ void checkCache(Examination& exam, const ObservedMount& mount) {
       wantedMib * kMiB > mount.fact("memory_cache.limit_bytes") &&
       wantedMib * kMiB < mount.fact("memory.available_bytes") + mount.fact("memory_cache.bytes");
   exam.findings.push_back(
-      {Rank::kSmallCache,
-       "cache",
-       "cache_too_small",
-       "memory",
+      {{Rank::kSmallCache, "cache", "cache_too_small", "memory"},
        mount.name,
        fmt::format("the cache of {} is too small for the {} that it keeps reading", mount.name,
                    formatBytes(workingSet)),

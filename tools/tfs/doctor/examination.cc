@@ -18,10 +18,8 @@ namespace {
 void checkHealth(Examination& exam) {
   for (const auto& each : exam.seen.health) {
     if (each.kind == kClockSkewKind) continue;  // checkClocks() is stricter, and covers mounts
-    exam.findings.push_back({each.severity == Severity::kNotice ? Rank::kAdvice : Rank::kHealth,
-                             "health",
-                             each.kind,
-                             "",
+    exam.findings.push_back({{each.severity == Severity::kNotice ? Rank::kAdvice : Rank::kHealth,
+                              "health", each.kind, ""},
                              each.target,
                              each.cause,
                              {each.effect},

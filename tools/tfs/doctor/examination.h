@@ -25,10 +25,13 @@ enum class Rank : uint8_t {
   kAdvice,  // not a problem
 };
 
-struct DoctorFinding {
+struct FindingKind {
   Rank rank = Rank::kAdvice;
   std::string check, kind;  // stable names for programs
   std::string bottleneck;   // disk, network, memory, cpu, mds, fuse or application; may be empty
+};
+
+struct DoctorFinding : FindingKind {
   std::string target, summary;
   std::vector<std::string> evidence;
   std::string remedy;

@@ -117,15 +117,9 @@ void checkOst(Examination& exam, const activity::OstUse& ost, const Peers& peers
            perUnit(usage, time) >= kOutlierFactor * usual;
   };
   const std::string name = exam.ostName(ost.index), node = exam.nodeOfOst(ost.index);
-  DoctorFinding finding{Rank::kSlowOst,
-                        "disks",
-                        "ost_slow",
-                        "disk",
-                        name,
-                        {},
-                        {latencySplit(usage)},
-                        {},
-                        exam.seen.concurrency(service + wire)};
+  DoctorFinding finding{
+      {Rank::kSlowOst, "disks", "ost_slow", "disk"}, name, {}, {latencySplit(usage)}, {},
+      exam.seen.concurrency(service + wire)};
   finding.summary = fmt::format("{} is slow: a request takes {}", name,
                                 formatLatency(perRequest(usage, service + wire)));
   if (peers.count != 0)
@@ -177,10 +171,7 @@ void checkOsts(Examination& exam) {
     const auto name = exam.ostName(index);
     if (server.timedOut && std::ranges::count(exam.findings, name, &DoctorFinding::target) == 0)
       exam.findings.push_back(
-          {Rank::kSlowOst,
-           "disks",
-           "ost_slow",
-           "cpu",
+          {{Rank::kSlowOst, "disks", "ost_slow", "cpu"},
            name,
            name + " does not respond in time",
            {"its server did not send its statistics within 500 ms, three times"},
@@ -209,10 +200,7 @@ void checkLink(Examination& exam, const std::string& node, const Usage& usage, c
   const LinkLoad* link = load.saturatedLink();
   if (link == nullptr || !waitsForWire(exam, usage, 1000)) return;
   exam.findings.push_back(
-      {Rank::kSaturatedLink,
-       "network",
-       "link_saturated",
-       "network",
+      {{Rank::kSaturatedLink, "network", "link_saturated", "network"},
        node,
        fmt::format("the network link {} of {} is saturated", link->name, node),
        {link->describe(), latencySplit(usage)},
@@ -231,10 +219,7 @@ void checkPath(Examination& exam, const ObservedMount& mount, bool serversHaveCp
   if (!waitsForWire(exam, usage, 2000) || (!hasCpu && queueing == mount.load.links.end())) return;
   const bool isBulk = usage[kOstBytes] >= usage[kOstRequests] * 64 * kKiB;
   DoctorFinding finding{
-      Rank::kSlowNetwork,
-      "network",
-      isBulk ? "link_saturated" : "network_slow",
-      "network",
+      {Rank::kSlowNetwork, "network", isBulk ? "link_saturated" : "network_slow", "network"},
       mount.name,
       fmt::format("the network between {} and the OSTs is {} at {}", mount.node,
                   isBulk ? "saturated or slow" : "slow",
@@ -295,10 +280,7 @@ void checkMemory(Examination& exam) {
     worst = std::max(worst, load.memoryStalled.value_or(-1));
     if (load.memoryStalled.value_or(0) < 0.1 || !nodes.insert(node).second) return;
     exam.findings.push_back(
-        {Rank::kResource,
-         "memory",
-         "memory_pressure",
-         "memory",
+        {{Rank::kResource, "memory", "memory_pressure", "memory"},
          node,
          node + " is short of memory",
          {fmt::format("processes wait for memory {} of the time; {} of it is available",
@@ -334,10 +316,7 @@ void checkMds(Examination& exam) {
     busiest = std::max(busiest, server.load.loopBusy.value_or(0));
     if (server.load.loopBusy >= 0.85) {
       exam.findings.push_back(
-          {Rank::kResource,
-           "metadata",
-           "mds_busy",
-           "mds",
+          {{Rank::kResource, "metadata", "mds_busy", "mds"},
            name,
            name + " is out of CPU time",
            {"its event loop is " + formatPercent(*server.load.loopBusy) + " busy",
@@ -347,10 +326,7 @@ void checkMds(Examination& exam) {
     } else if (flushUs >= kSlowUs &&
                seen.concurrency(flushes.nanoseconds / 1000) >= kConcurrencyMin) {
       exam.findings.push_back(
-          {Rank::kResource,
-           "metadata",
-           "mdt_disk_slow",
-           "mds",
+          {{Rank::kResource, "metadata", "mdt_disk_slow", "mds"},
            name,
            fmt::format("the log of {} is slow: a flush takes {}", name, formatLatency(flushUs)),
            {diskEvidence(server.load)},
@@ -376,10 +352,7 @@ void checkFuse(Examination& exam) {
     if (rate < 100'000 || mount.load.processCpus.value_or(0) < 3 || 3 * away > usage.microseconds())
       continue;
     exam.findings.push_back(
-        {Rank::kResource,
-         "fuse",
-         "fuse_bound",
-         "fuse",
+        {{Rank::kResource, "fuse", "fuse_bound", "fuse"},
          mount.name,
          fmt::format("{} is limited by the number of FUSE requests", mount.name),
          {fmt::format("it serves {} requests/s with {:.1f} CPUs, and hardly waits for servers",

@@ -21,10 +21,7 @@ constexpr int64_t kClockSkewMsMax = 2000;
 
 void advise(Examination& exam, const char* check, const char* kind, std::string target,
             std::string summary, std::string effect, std::string remedy) {
-  exam.findings.push_back({Rank::kAdvice,
-                           check,
-                           kind,
-                           "",
+  exam.findings.push_back({{Rank::kAdvice, check, kind, ""},
                            std::move(target),
                            std::move(summary),
                            {std::move(effect)},
@@ -43,10 +40,7 @@ void checkBalance(Examination& exam) {
     const uint64_t bytes = group.leastBytes(static_cast<double>(percent) / 100);
     if (bytes == 0) continue;
     exam.findings.push_back(
-        {Rank::kSetup,
-         "balance",
-         "unbalanced",
-         "",
+        {{Rank::kSetup, "balance", "unbalanced", ""},
          group.pool.empty() ? exam.status.fsname : group.pool,
          group.pool.empty() ? "the OSTs are unevenly filled"
                             : "pool " + group.pool + " is unevenly filled",
@@ -87,10 +81,7 @@ void checkPlacement(Examination& exam) {
                           const char* domain, const char* remedy) {
     if (chains.empty()) return;
     exam.findings.push_back(
-        {Rank::kSetup,
-         "placement",
-         kind,
-         "",
+        {{Rank::kSetup, "placement", kind, ""},
          status.fsname,
          fmt::format("{} chains have all their copies in one {}", chains.size(), domain),
          {fmt::format("the loss of that {} takes their data offline: {}", domain,
@@ -171,10 +162,7 @@ void checkClocks(Examination& exam) {
     const double seconds = std::abs(static_cast<double>(ahead)) / 1000;
     worst = std::max(worst, seconds);
     if (seconds * 1000 < kClockSkewMsMax) continue;
-    exam.findings.push_back({Rank::kSetup,
-                             "clocks",
-                             "clock_skew",
-                             "",
+    exam.findings.push_back({{Rank::kSetup, "clocks", "clock_skew", ""},
                              name,
                              fmt::format("the clock of {} is {:.1f} s {} the leader of MDT0000",
                                          name, seconds, ahead > 0 ? "ahead of" : "behind"),
