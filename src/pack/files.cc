@@ -2,11 +2,12 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <xxhash.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+
+#include "base/small_file.h"
 
 namespace trainfs::tfs::pack {
 
@@ -38,12 +39,14 @@ void File::readPieces(uint64_t offsetBytes, uint64_t lengthBytes, const PieceSin
     sink(read(offsetBytes + done, std::min<uint64_t>(kPieceBytes, lengthBytes - done)));
 }
 
+uint64_t File::checksum(uint64_t lengthBytes) const {
+  Checksum checksum;
+  readPieces(0, lengthBytes, [&](std::string_view piece) { checksum.add(piece); });
+  return checksum.value();
+}
+
 void File::write(std::string_view data) const {
-  while (!data.empty()) {
-    const ssize_t bytes = TEMP_FAILURE_RETRY(::write(*descriptor_, data.data(), data.size()));
-    if (bytes < 0) failOn(path_);
-    data.remove_prefix(bytes);
-  }
+  if (!writeAll(*descriptor_, data)) failOn(path_);
 }
 
 void File::sync() const {
@@ -77,21 +80,17 @@ void refuseUrl(const std::string& path) {
     throw Failure(EINVAL, path + ": it is a URL; give a path, such as one below /mnt/trainfs");
 }
 
-Checksum::Checksum() : state_(XXH3_createState()) {
+Checksum::Checksum() : state_(XXH3_createState(), XXH3_freeState) {
   if (state_ == nullptr) throw std::bad_alloc();
-  XXH3_64bits_reset(static_cast<XXH3_state_t*>(state_));
-}
-
-Checksum::~Checksum() {
-  XXH3_freeState(static_cast<XXH3_state_t*>(state_));
+  XXH3_64bits_reset(state_.get());
 }
 
 void Checksum::add(std::string_view data) {
-  XXH3_64bits_update(static_cast<XXH3_state_t*>(state_), data.data(), data.size());
+  XXH3_64bits_update(state_.get(), data.data(), data.size());
 }
 
 uint64_t Checksum::value() const {
-  return XXH3_64bits_digest(static_cast<XXH3_state_t*>(state_));
+  return XXH3_64bits_digest(state_.get());
 }
 
 }  // namespace trainfs::tfs::pack

@@ -1,8 +1,11 @@
 // File operations for packing. They throw Failure, with the path in its text.
 #pragma once
 
+#include <xxhash.h>
+
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -25,6 +28,7 @@ class File {
   // Both throw if the file ends before the range.
   std::string read(uint64_t offsetBytes, uint64_t lengthBytes) const;
   void readPieces(uint64_t offsetBytes, uint64_t lengthBytes, const PieceSink& sink) const;
+  uint64_t checksum(uint64_t lengthBytes) const;  // of the first bytes, as Checksum
   void write(std::string_view data) const;
   void sync() const;
 
@@ -47,15 +51,12 @@ void refuseUrl(const std::string& path);
 class Checksum {
  public:
   Checksum();
-  ~Checksum();
-  Checksum(const Checksum&) = delete;
-  Checksum& operator=(const Checksum&) = delete;
 
   void add(std::string_view data);
   uint64_t value() const;
 
  private:
-  void* state_;
+  std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_;
 };
 
 }  // namespace trainfs::tfs::pack

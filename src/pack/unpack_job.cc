@@ -16,11 +16,9 @@ namespace {
 bool isRestored(const UnpackJob& job, const std::string& path, const Member& member) {
   struct stat status{};
   if (lstat(path.c_str(), &status) != 0) return false;
-  if (S_ISREG(status.st_mode) && static_cast<uint64_t>(status.st_size) == member.sizeBytes) {
-    Checksum checksum;
-    File(path, O_RDONLY).readPieces(0, member.sizeBytes, [&](auto piece) { checksum.add(piece); });
-    if (checksum.value() == member.checksum) return true;
-  }
+  if (S_ISREG(status.st_mode) && static_cast<uint64_t>(status.st_size) == member.sizeBytes &&
+      File(path, O_RDONLY).checksum(member.sizeBytes) == member.checksum)
+    return true;
   if (S_ISDIR(status.st_mode))
     throw Failure(EISDIR, path + ": a directory has the name of this file; move it away");
   if (job.overwrites) return false;

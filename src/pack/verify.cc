@@ -26,9 +26,7 @@ class SourceComparison {
       throw Failure(EBADMSG, path + ": it is in the shards, but not in the source");
     isPacked_[found - files_.begin()] = true;
     const File file(path, O_RDONLY);
-    Checksum checksum;
-    file.readPieces(0, file.size(), [&](std::string_view piece) { checksum.add(piece); });
-    if (checksum.value() != member.checksum)
+    if (file.checksum(file.size()) != member.checksum)
       throw Failure(EBADMSG, path + ": it differs from its copy in the shards");
   }
 
