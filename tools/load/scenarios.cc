@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <map>
 #include <utility>
 
 #include "trainfs/base/exception_words.h"
@@ -30,26 +29,11 @@ Scenarios::Scenarios(Simulation& simulation)
 }
 
 kj::Promise<void> Scenarios::run(std::string step, uint64_t argument, kj::Duration timeout) {
-  const std::map<std::string, kj::Promise<void> (Scenarios::*)()> steps = {
-      {"set-up", &Scenarios::setUp},
-      {"mount", &Scenarios::mount},
-      {"idle", &Scenarios::idle},
-      {"write-dataset", &Scenarios::writeDataset},
-      {"dataset", &Scenarios::dataset},
-      {"checkpoint", &Scenarios::checkpoint},
-      {"verify-checkpoint", &Scenarios::verifyCheckpoint},
-      {"poll", &Scenarios::poll},
-      {"ost-flap", &Scenarios::flapOst},
-      {"failover", &Scenarios::failover},
-      {"write-to-oss", &Scenarios::writeToOss},
-      {"oss-read", &Scenarios::readFromOss},
-      {"unmount", &Scenarios::unmount},
-      {"verify-clients", &Scenarios::verifyClients}};
   argument_ = argument;
   start_ = Clock::now();
   auto& results = simulation_.results;
-  auto finished = (this->*steps.at(step))().catch_(
-      [&](kj::Exception&& exception) { results.addError(words(exception)); });
+  auto finished =
+      begin(step).catch_([&](kj::Exception&& exception) { results.addError(words(exception)); });
   auto expired = simulation_.timer.afterDelay(timeout).then([&] {
     results.timedOut = true;
     auto message = fmt::format("step {} did not finish in {} s", step, timeout / kj::SECONDS);
@@ -57,6 +41,30 @@ kj::Promise<void> Scenarios::run(std::string step, uint64_t argument, kj::Durati
     results.addError(message, std::max<uint64_t>(unfinishedJobs_, 1));
   });
   co_await finished.exclusiveJoin(kj::mv(expired));
+}
+
+kj::Promise<void> Scenarios::begin(const std::string& step) {
+  if (step == "set-up") return setUp();
+  if (step == "mount") return timeClients(&LightClient::mount);
+  if (step == "idle")  // The argument is the duration.
+    return simulation_.timer.afterDelay(argument_ * kj::MILLISECONDS);
+  if (step == "write-dataset") return writeDataset();
+  if (step == "dataset") return onClients(std::bind_front(&Scenarios::datasetJob, this));
+  if (step == "checkpoint") {
+    checkpointDirectory_ = "job/checkpoints/step100";
+    return timeClients(
+        [this](auto& node) { return writeShard(node, checkpointDirectory_, [] {}); });
+  }
+  if (step == "verify-checkpoint") return verifyShards(simulation_, admin_, checkpointDirectory_);
+  if (step == "poll") return poll();
+  if (step == "ost-flap") return flapOst();
+  if (step == "failover") return failover();
+  if (step == "write-to-oss") return writeRealFiles(simulation_, admin_);
+  if (step == "oss-read")  // The argument is the number of readers.
+    return onClients([this](auto& node) { return readRealFiles(simulation_, node); }, argument_);
+  if (step == "unmount") return unmount();
+  KJ_REQUIRE(step == "verify-clients", "unknown step", step.c_str());
+  return onClients(std::bind_front(&Scenarios::verifyJob, this));
 }
 
 kj::Promise<void> Scenarios::onClients(Job job, size_t count) {
@@ -68,14 +76,20 @@ kj::Promise<void> Scenarios::onClients(Job job, size_t count) {
 kj::Promise<void> Scenarios::runJob(Job job, LightClient& node) {
   ++unfinishedJobs_;
   try {
-    co_await (this->*job)(node);
+    co_await job(node);
   } catch (const kj::Exception& exception) {
     simulation_.results.addError(words(exception));
   }
   --unfinishedJobs_;
 }
 
-// ---- mount, idle and unmount ----
+kj::Promise<void> Scenarios::timeClients(Job job) {
+  return onClients([this, job](LightClient& node) {
+    return job(node).then([this] { simulation_.results.addLatency(start_); });
+  });
+}
+
+// ---- set-up and unmount ----
 
 kj::Promise<void> Scenarios::setUp() {
   for (uint32_t ost = 0; ost < simulation_.settings.mockOsts; ++ost)
@@ -84,27 +98,12 @@ kj::Promise<void> Scenarios::setUp() {
   co_await admin_.makeDirectories("job/markers");
 }
 
-kj::Promise<void> Scenarios::mountJob(LightClient& node) {
-  co_await node.mount();
-  simulation_.results.addLatency(start_);
-}
-
-// The argument is the duration in milliseconds.
-kj::Promise<void> Scenarios::idle() {
-  return simulation_.timer.afterDelay(argument_ * kj::MILLISECONDS);
-}
-
 kj::Promise<void> Scenarios::unmount() {
-  co_await onClients(&Scenarios::unmountJob);
+  co_await timeClients(&LightClient::unmount);
   if (simulation_.results.errors != 0) co_return;
   // The work that the MDS does after its replies belongs to the scenario.
   while (co_await storage_.ossOf(0).countSessions() > 1)
     co_await simulation_.timer.afterDelay(100 * kj::MILLISECONDS);
-}
-
-kj::Promise<void> Scenarios::unmountJob(LightClient& node) {
-  co_await node.unmount();
-  simulation_.results.addLatency(start_);
 }
 
 // The client still has its session, and its cluster map becomes current.
@@ -131,32 +130,11 @@ kj::Promise<void> Scenarios::datasetJob(LightClient& node) {
   co_await readEpoch(simulation_, node, /*recordLatency=*/false);
 }
 
-// The argument is the number of readers.
-kj::Promise<void> Scenarios::readFromOss() {
-  return onClients(&Scenarios::ossReadJob, argument_);
-}
-
-// ---- checkpoint ----
-
-kj::Promise<void> Scenarios::checkpoint() {
-  checkpointDirectory_ = "job/checkpoints/step100";
-  return onClients(&Scenarios::checkpointJob);
-}
-
-kj::Promise<void> Scenarios::checkpointJob(LightClient& node) {
-  co_await writeShard(node, checkpointDirectory_, [] {});
-  simulation_.results.addLatency(start_);
-}
-
-kj::Promise<void> Scenarios::verifyCheckpoint() {
-  return verifyShards(simulation_, admin_, checkpointDirectory_);
-}
-
 // ---- polling ----
 
 kj::Promise<void> Scenarios::poll() {
   marker_ = {.path = "job/markers/ready"};
-  auto pollers = onClients(&Scenarios::pollJob);
+  auto pollers = onClients(std::bind_front(&Scenarios::pollJob, this));
   co_await createMarker(simulation_, admin_, marker_);
   co_await pollers;
 }
@@ -178,14 +156,11 @@ kj::Promise<void> Scenarios::flapOst() {
     start_ = Clock::now();
     auto nextChange = simulation_.timer.afterDelay(kFlapInterval);
     setFlappingOst(!flappingOstIsUp_);
-    co_await onClients(&Scenarios::flapJob);
+    co_await timeClients([this](LightClient& node) {
+      return node.session().untilOstIs(kFlappingOst, flappingOstIsUp_);
+    });
     co_await nextChange;
   }
-}
-
-kj::Promise<void> Scenarios::flapJob(LightClient& node) {
-  co_await node.session().untilOstIs(kFlappingOst, flappingOstIsUp_);
-  simulation_.results.addLatency(start_);
 }
 
 // ---- failover ----
@@ -196,8 +171,8 @@ kj::Promise<void> Scenarios::failover() {
   checkpointDirectory_ = "job/resumed/step200";
   marker_ = {.path = "job/markers/done"};
   setFlappingOst(false);
-  auto pollers = onClients(&Scenarios::failoverPollJob);
-  co_await onClients(&Scenarios::failoverJob);
+  auto pollers = onClients([this](auto& node) { return pollFor(simulation_, node, marker_); });
+  co_await onClients(std::bind_front(&Scenarios::failoverJob, this));
   co_await createMarker(simulation_, admin_, marker_);
   co_await pollers;
 }
@@ -209,10 +184,6 @@ kj::Promise<void> Scenarios::failoverJob(LightClient& node) {
   });
   if (leaderKilledAt_) simulation_.results.addLatency(*leaderKilledAt_);
   co_await reading;
-}
-
-kj::Promise<void> Scenarios::failoverPollJob(LightClient& node) {
-  return pollFor(simulation_, node, marker_);
 }
 
 void Scenarios::killLeader() {

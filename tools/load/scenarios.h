@@ -6,6 +6,7 @@
 #include <kj/async.h>
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,37 +26,26 @@ class Scenarios {
   kj::Promise<void> run(std::string step, uint64_t argument, kj::Duration timeout);
 
  private:
-  using Job = kj::Promise<void> (Scenarios::*)(LightClient&);
+  using Job = std::function<kj::Promise<void>(LightClient&)>;
   // Runs the job on the first `count` clients at once. Each exception counts as an error.
   kj::Promise<void> onClients(Job job, size_t count = SIZE_MAX);
   kj::Promise<void> runJob(Job job, LightClient& node);
 
-  // Steps.
+  // Runs the job on all clients, and records how long after `start_` each has finished it.
+  kj::Promise<void> timeClients(Job job);
+
+  kj::Promise<void> begin(const std::string& step);
   kj::Promise<void> setUp();
-  kj::Promise<void> mount() { return onClients(&Scenarios::mountJob); }
-  kj::Promise<void> idle();
   kj::Promise<void> writeDataset();
-  kj::Promise<void> dataset() { return onClients(&Scenarios::datasetJob); }
-  kj::Promise<void> checkpoint();
-  kj::Promise<void> verifyCheckpoint();
   kj::Promise<void> poll();
   kj::Promise<void> flapOst();
   kj::Promise<void> failover();
-  kj::Promise<void> writeToOss() { return writeRealFiles(simulation_, admin_); }
-  kj::Promise<void> readFromOss();
   kj::Promise<void> unmount();
-  kj::Promise<void> verifyClients() { return onClients(&Scenarios::verifyJob); }
 
   // What one client does in a step.
-  kj::Promise<void> mountJob(LightClient& node);
   kj::Promise<void> datasetJob(LightClient& node);
-  kj::Promise<void> checkpointJob(LightClient& node);
   kj::Promise<void> pollJob(LightClient& node);
-  kj::Promise<void> flapJob(LightClient& node);
   kj::Promise<void> failoverJob(LightClient& node);
-  kj::Promise<void> failoverPollJob(LightClient& node);
-  kj::Promise<void> ossReadJob(LightClient& node) { return readRealFiles(simulation_, node); }
-  kj::Promise<void> unmountJob(LightClient& node);
   kj::Promise<void> verifyJob(LightClient& node);
 
   void setFlappingOst(bool up);
