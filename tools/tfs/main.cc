@@ -11,15 +11,10 @@
 #include "base/version.h"
 #include "tfs/activity/activity_commands.h"
 #include "tfs/backup/backup_commands.h"
-#include "tfs/cache/cache_commands.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/lfs_gaps.h"
-#include "tfs/client/client_commands.h"
 #include "tfs/doctor/doctor.h"
 #include "tfs/keys/key_commands.h"
-#include "tfs/layout/mkdir.h"
-#include "tfs/lustre/lustre_commands.h"
-#include "tfs/pack/pack_commands.h"
 #include "tfs/snapshot/snapshot_commands.h"
 
 using namespace trainfs::tfs;

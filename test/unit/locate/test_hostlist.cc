@@ -7,6 +7,7 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
 #include "tfs/locate/hostlist.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs::hostlist_test {
 
@@ -102,7 +103,7 @@ TEST_CASE("random text gives either an error, or distinct names that parse to th
     if (list.hosts.empty()) continue;
     ++accepted;
     std::set<std::string> names;
-    for (const Host& host : list.hosts) names.insert(foldedHostName(host.name));
+    for (const Host& host : list.hosts) names.insert(lowerCase(host.name));
     REQUIRE(names.size() == list.hosts.size());
     REQUIRE(parseHostlist(spelledOut(list)).hosts == list.hosts);
   }

@@ -128,8 +128,8 @@ TEST_CASE("find matches any member, and a file is lost only if all members are")
   const Candidate file{
       .type = DT_REG, .layout = [&] { return &layout; }, .cluster = [&] { return &status; }};
   auto holds = [&](const char* name, const char* value) {
-    Test test;
-    REQUIRE(findTest(name)(value, {}, test));
+    const Test test = findTest(name)(value, {});
+    REQUIRE(test != nullptr);
     return test(file).value();
   };
   CHECK(holds("ost", "2"));

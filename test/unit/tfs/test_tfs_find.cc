@@ -17,7 +17,6 @@
 
 #include "admin/output/json_text.h"
 #include "admin/output/progress.h"
-#include "tfs/find/find_format.h"
 #include "tfs/find/find_query.h"
 #include "tree/failure.h"
 #include "tree/tree_walk.h"

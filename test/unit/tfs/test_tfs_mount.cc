@@ -3,7 +3,7 @@
 
 #include "admin/cluster/mount_attributes.h"
 #include "admin/output/plain_text.h"
-#include "tfs/layout/fid.h"
+#include "tfs/layout/layout_format.h"
 
 namespace trainfs::mount_test {
 

@@ -190,8 +190,8 @@ TEST_CASE("a value attached to a component option chooses components, none asks 
   REQUIRE(getstripe("-I 2").selection.fields == kFieldComponentId);
   REQUIRE(getstripe("-I 2").paths == std::vector<std::string>{"2"});
   REQUIRE(getstripe("--component-end=+64M f").selection.componentEnd->sign == '+');
-  REQUIRE(getstripe("-E-64M f").selection.componentEnd->bytes == 64 * kMiB);
-  REQUIRE(getstripe("-Eeof f").selection.componentEnd->bytes == kExtentEof);
+  REQUIRE(getstripe("-E-64M f").selection.componentEnd->limit == 64 * kMiB);
+  REQUIRE(getstripe("-Eeof f").selection.componentEnd->limit == kExtentEof);
   REQUIRE(getstripe("--component-flags=^init f").selection.initialized == false);
   REQUIRE(getstripe("--component-flags=stale f").error.find("bad component flags 'stale'") == 0);
   REQUIRE(getstripe("-I0 f").error == "bad component id '0'");

@@ -13,16 +13,13 @@ namespace trainfs::tfs {
 int forEachMount(const char* command, const std::vector<std::string>& paths,
                  const std::function<int(const Mount&)>& use) {
   auto mounts = trainfsMounts();
-  int result = 0;
-  auto note = [&result](int code) {
-    if (result == 0) result = code;
-  };
+  Failures failures(command);
   std::vector<const Mount*> chosen;
   for (const std::string& path : paths) {
     if (const Mount* mount = mountOf(mounts, path))
       chosen.push_back(mount);
     else
-      note(failure(command, "'" + path + "' is not on a mounted trainfs file system", ENOTTY));
+      failures.note(notOnTrainfs(command, path));
   }
   if (paths.empty())
     for (const Mount& mount : mounts) chosen.push_back(&mount);
@@ -30,8 +27,8 @@ int forEachMount(const char* command, const std::vector<std::string>& paths,
     return failure(command, "no trainfs file system is mounted", ENODEV);
   std::set<const Mount*> seen;
   for (const Mount* mount : chosen)
-    if (seen.insert(mount).second) note(use(withPresentServers(*mount)));
-  return result;
+    if (seen.insert(mount).second) failures.note(use(withPresentServers(*mount)));
+  return failures.firstError();
 }
 
 int forEachSource(const char* command, const std::vector<std::string>& words,
@@ -56,9 +53,8 @@ int forEachSource(const char* command, const std::vector<std::string>& words,
       same->failedPoints.push_back(mount.point);
     return 0;
   });
-  for (const Mount& mount : distinct)
-    if (int code = use(mount); result == 0) result = code;
-  return result;
+  const int later = firstErrorOf(distinct, use);
+  return result != 0 ? result : later;
 }
 
 int withOneSource(const char* command, const std::vector<std::string>& words,
@@ -75,6 +71,13 @@ int forEachFileSystem(const char* command, const std::vector<std::string>& paths
                       const std::function<int(const Mount&, const ClusterStatus&)>& use) {
   return forEachMount(command, paths,
                       [&use](const Mount& mount) { return use(mount, askCluster(mount)); });
+}
+
+ClusterStatus askClusterAt(const std::string& path) {
+  const auto mounts = trainfsMounts();
+  const Mount* mount = mountOf(mounts, path);
+  if (mount == nullptr) return {.error = "the file system is not mounted"};
+  return askCluster(withPresentServers(*mount));
 }
 
 int unreachable(const char* command, const Mount& mount, const ClusterStatus& status) {

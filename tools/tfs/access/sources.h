@@ -28,6 +28,9 @@ int withOneSource(const char* command, const std::vector<std::string>& words,
 int forEachFileSystem(const char* command, const std::vector<std::string>& paths,
                       const std::function<int(const Mount&, const ClusterStatus&)>& use);
 
+// The status of the file system of `path`. It prints nothing.
+ClusterStatus askClusterAt(const std::string& path);
+
 // What df, osts and mdts say when no MDS answered.
 int unreachable(const char* command, const Mount& mount, const ClusterStatus& status);
 

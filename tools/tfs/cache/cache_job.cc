@@ -9,16 +9,13 @@
 #include <cstring>
 #include <map>
 #include <memory>
-#include <nlohmann/json.hpp>
 
-#include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"
 #include "admin/output/sizes.h"
 #include "tfs/cache/cache_status.h"
 #include "tfs/cli/command.h"
 #include "trainfs/base/descriptor.h"
-#include "trainfs/base/values.h"
 #include "trainfs/types.h"
 #include "tree/tree_walk.h"
 
@@ -287,31 +284,6 @@ CacheTotals runCacheJob(const CacheJob& job) {
   }
   totals.seconds = std::chrono::duration<double>(Clock::now() - began).count();
   return totals;
-}
-
-OptionTable cacheJobOptions(CacheJob& job, bool& json) {
-  const auto takeThreads = [&job](const std::string& text) -> std::string {
-    const ValueRange range{1, kCacheThreadsMax};
-    const auto threads = range.parse(text);
-    if (!threads) return "--threads takes " + range.describe() + ", not '" + text + "'";
-    job.threads = *threads;
-    return {};
-  };
-  return {{"threads", 'j', takeThreads}, {"quiet", 'q', job.quiet}, {"json", 0, json}};
-}
-
-void printWarmup(const CacheTotals& totals, const char* verb, bool json) {
-  if (json) {
-    const nlohmann::json all = {
-        {"complete", totals.code == 0},         {"files", totals.files},
-        {"failures", totals.failures},          {"cached_bytes", totals.bytes},
-        {"fetched_bytes", totals.fetchedBytes}, {"seconds", totals.seconds}};
-    printJson(all);
-  } else if (totals.code == 0 || totals.bytes != 0) {
-    fmt::print("{} {} of {} {} in {:.1f} s; fetched {}\n", verb, formatBytes(totals.bytes),
-               totals.files, totals.files == 1 ? "file" : "files", totals.seconds,
-               formatBytes(totals.fetchedBytes));
-  }
 }
 
 }  // namespace trainfs::tfs

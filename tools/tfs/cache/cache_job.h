@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "protocol/cache_control.h"
-#include "tfs/cli/command_line.h"
 
 namespace trainfs::tfs {
 
@@ -31,10 +30,5 @@ struct CacheTotals {
 };
 
 CacheTotals runCacheJob(const CacheJob& job);
-
-// The options of both tfs cache and tfs warmup.
-OptionTable cacheJobOptions(CacheJob& job, bool& json);
-// The one-line result of a warm-up.
-void printWarmup(const CacheTotals& totals, const char* verb, bool json);
 
 }  // namespace trainfs::tfs

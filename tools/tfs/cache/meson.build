@@ -1,1 +1,1 @@
-tfs_sources += files('cache.cc', 'cache_job.cc', 'cache_status.cc', 'warmup.cc')
+tfs_sources += files('cache.cc', 'cache_job.cc', 'cache_status.cc')

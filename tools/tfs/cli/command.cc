@@ -24,6 +24,14 @@ void warning(const char* command, const std::string& what) {
   failure(command, what, 0);
 }
 
+int pathFailure(const char* command, const std::string& path, int code, const std::string& why) {
+  return failure(command, "'" + path + "': " + (why.empty() ? std::strerror(code) : why), code);
+}
+
+int notOnTrainfs(const char* command, const std::string& path, int code) {
+  return failure(command, "'" + path + "' is not on a mounted trainfs file system", code);
+}
+
 Warn warningsOf(const char* command) {
   return [command](const std::string& what) { warning(command, what); };
 }

@@ -25,4 +25,17 @@ Result<std::string> readInputText(const std::string& path, size_t limitBytes) {
   }
 }
 
+std::vector<std::string> splitAtCommas(const std::string& text) {
+  std::vector<std::string> items;
+  for (size_t begin = 0; begin <= text.size(); begin += items.back().size() + 1)
+    items.push_back(text.substr(begin, text.find(',', begin) - begin));
+  return items;
+}
+
+bool hasWord(std::string_view words, std::string_view word) {
+  const std::string padded = " " + std::string(words) + " ";
+  return word.find(' ') == std::string_view::npos && !word.empty() &&
+         padded.find(" " + std::string(word) + " ") != std::string::npos;
+}
+
 }  // namespace trainfs::tfs

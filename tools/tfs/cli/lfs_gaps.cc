@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "tfs/cli/input_text.h"
+
 namespace trainfs::tfs {
 namespace {
 
@@ -55,12 +57,6 @@ constexpr Gap kOptionGaps[] = {
     {"quota", "blocks inodes filesystem mount-point delimiter", "use --json to select values"},
     {"data_version", "s set-hsm", "trainfs has no external archive"},
 };
-
-bool hasWord(std::string_view words, std::string_view word) {
-  const std::string padded = " " + std::string(words) + " ";
-  return word.find(' ') == std::string_view::npos && !word.empty() &&
-         padded.find(" " + std::string(word) + " ") != std::string::npos;
-}
 
 }  // namespace
 

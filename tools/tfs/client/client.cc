@@ -1,14 +1,194 @@
-// The command line of tfs client.
+// tfs client: shows the client processes of this node's mounts, or hands the mounts over to the
+// installed client program.
+#include <fcntl.h>
+#include <spdlog/fmt/fmt.h>
+
+#include <cstdio>
+#include <cstring>
+#include <nlohmann/json.hpp>
 
 #include "admin/output/durations.h"
+#include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
+#include "protocol/restart_control.h"
 #include "tfs/cli/command_line.h"
-#include "tfs/client/client_commands.h"
+#include "tfs/cli/input_text.h"
+#include "tfs/client/local_mounts.h"
+#include "trainfs/base/descriptor.h"
 
 namespace trainfs::tfs {
 namespace {
 
+using nlohmann::json;
+
+constexpr const char* kRestartName = "client restart";
 constexpr std::chrono::seconds kRestartTimeout{30}, kStatusTimeout{10};
 constexpr uint64_t kTimeoutSecondsMax = 3600;  // the client's own limit
+// Beside the wait for changes: the supervisor gives a new program 30 s to start, and the last pause
+// and the takeover follow.
+constexpr std::chrono::seconds kHandoverTime{60};
+
+struct ClientRequest {
+  std::vector<std::string> paths;  // none: all mounts
+  std::chrono::seconds timeout{0};
+  bool json = false;
+  bool onlyReplaced = false;  // for a restart
+};
+
+json numberOrNull(const std::string& text) {
+  const auto number = parseDigits<uint64_t>(text);
+  return number ? json(*number) : json();
+}
+
+json statusOf(const ReachedClient& client, const JobLimit& limit, std::chrono::seconds timeout) {
+  const std::string whyNot = client.whyNotRestartable();
+  json status = outcomeOf("running", whyNot);
+  status["restartable"] = whyNot.empty();
+  status["version"] = textOrNull(client.detail("client_version"));
+  status["program"] = textOrNull(client.detail("client_program"));
+  for (const char* key : {"client_pid", "supervisor_pid", "restarts", "crashes"})
+    status[key] = numberOrNull(client.detail(key));
+  limit.set(timeout, status);  // The program may be on a file system that hangs.
+  status["installed_program"] = textOrNull(client.installedProgram());
+  if (whyNot.empty() && status["installed_program"] == "missing")
+    status.update({{"restartable", false}, {"reason", "install a client at the program's path"}});
+  return status;
+}
+
+void printField(const char* name, const json& value, const std::string& remark = "") {
+  if (value.is_null()) return;
+  const std::string text = value.is_string() ? value.get<std::string>() : value.dump();
+  std::printf("  %-16s %s\n", name, printable(text + remark).c_str());
+}
+
+void printClientStatus(const json& status) {
+  std::printf("%s:\n", printable(status["mounted_on"].get<std::string>()).c_str());
+  printField("source", status["source"]);
+  printField("version", status["version"]);
+  const json& installed = status["installed_program"];
+  printField("program", status["program"],
+             installed == "same"       ? " (the running one)"
+             : installed == "replaced" ? " (replaced; a restart runs the new one)"
+             : installed == "missing"  ? " (missing)"
+                                       : "");
+  printField("client PID", status["client_pid"]);
+  printField("supervisor PID", status["supervisor_pid"]);
+  printField("restarts", status["restarts"]);
+  printField("crashes", status["crashes"]);
+  printField("restartable",
+             status["restartable"] == true ? "yes" : "no: " + status["reason"].get<std::string>());
+}
+
+// Completes the results, and prints them unless JSON is wanted. Returns the exit status.
+int reportStatuses(const ClientRequest& request, json& results) {
+  int exitStatus = 0;
+  for (json& status : results) {
+    status.emplace("restartable", false);
+    for (const char* key : {"version", "program", "installed_program", "client_pid",
+                            "supervisor_pid", "restarts", "crashes"})
+      status.emplace(key, nullptr);
+    if (status["outcome"] != "running")
+      exitStatus = failure(
+          "client status",
+          status["mounted_on"].get<std::string>() + ": " + status["reason"].get<std::string>(), 1);
+    else if (!request.json)
+      printClientStatus(status);
+  }
+  return exitStatus;
+}
+
+template <size_t kSize>
+std::string textOfField(const std::array<char, kSize>& field) {
+  return {field.data(), strnlen(field.data(), kSize)};
+}
+
+json unsupported(const std::string& reason) {
+  return outcomeOf("unsupported",
+                   reason + "; it keeps running, so unmount it and mount it again instead");
+}
+
+json outcomeOfCall(const RestartCall& call) {
+  const std::string reason = textOfField(call.reason);
+  if (call.outcome == RestartOutcome::kUnsupported) return unsupported(reason);
+  if (call.outcome == RestartOutcome::kBusy)
+    return outcomeOf("busy",
+                     reason + "; the client keeps running, so check 'tfs health' and try again");
+  if (call.outcome != RestartOutcome::kRestarted) return outcomeOf("failed", reason);
+  json result = outcomeOf("restarted", "");
+  result.update({{"version", textOfField(call.version)},
+                 {"pause_seconds", static_cast<double>(call.pauseMicroseconds) / 1e6},
+                 {"kept_caches", call.keptCaches != 0}});
+  return result;
+}
+
+json restartOne(const ReachedClient& client, const JobLimit& limit, const ClientRequest& request) {
+  const auto timeout = request.timeout;
+  // An old client does not say which program it runs.
+  if (request.onlyReplaced && !client.isOld()) {
+    limit.set(timeout,
+              outcomeOf("unresponsive", "the file system of its program does not respond"));
+    if (client.installedProgram() != "replaced") return outcomeOf("skipped", "");
+  }
+  if (const auto reason = client.whyNotRestartable(); !reason.empty()) return unsupported(reason);
+  limit.set(timeout, outcomeOf("unresponsive", "opening it did not finish within " +
+                                                   formatDuration(timeout.count()) +
+                                                   "; the MDS may be down, see tfs health"));
+  const Descriptor file(open(client.path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file) return outcomeOf("failed", std::string("cannot open it: ") + std::strerror(errno));
+  limit.set(timeout + kHandoverTime,
+            outcomeOf("unresponsive",
+                      "its client did not reply, and may still restart; see tfs client status"));
+  RestartCall call{.timeoutMilliseconds =
+                       static_cast<uint32_t>(timeout / std::chrono::milliseconds(1))};
+  if (ioctl(*file, kRestartClient, &call) != 0)
+    return errno == ENOTTY ? unsupported("its client does not know this request")
+                           : outcomeOf("failed", std::strerror(errno));
+  json result = outcomeOfCall(call);
+  result["previous_version"] = client.detail("client_version");
+  return result;
+}
+
+void printRestarted(const json& result) {
+  const std::string version = result["version"], previous = result["previous_version"];
+  const auto line = fmt::format("{}: restarted after a pause of {:.0f} ms; version {}{}",
+                                result["mounted_on"].get<std::string>(),
+                                result["pause_seconds"].get<double>() * 1000, version,
+                                version == previous ? "" : ", was " + previous);
+  std::puts(printable(line).c_str());
+}
+
+// As reportStatuses().
+int reportRestarts(const ClientRequest& request, json& results) {
+  int status = 0;
+  for (json& result : results) {
+    for (const char* key : {"version", "previous_version", "pause_seconds", "kept_caches"})
+      result.emplace(key, nullptr);
+    if (result["outcome"] == "skipped") continue;
+    if (result["outcome"] != "restarted")
+      status = failure(kRestartName,
+                       "cannot restart " + result["mounted_on"].get<std::string>() + ": " +
+                           result["reason"].get<std::string>(),
+                       1);
+    else if (!request.json)
+      printRestarted(result);
+  }
+  return status;
+}
+
+int visitAndReport(const ClientRequest& request, bool restarts) {
+  if (restarts && geteuid() != 0)
+    return failure(kRestartName, "only root can restart a client", EPERM);
+  const auto visit = [&](const ReachedClient& client, const JobLimit& limit) {
+    return restarts ? restartOne(client, limit, request) : statusOf(client, limit, request.timeout);
+  };
+  json results = visitClients(request.paths, request.timeout, visit);
+  const int exitStatus = (restarts ? reportRestarts : reportStatuses)(request, results);
+  if (request.json)
+    printJson(results);
+  else if (results.empty())
+    std::puts("no trainfs file system is mounted");
+  return exitStatus;
+}
 
 int runClient(int argc, char** argv) {
   ClientRequest request;
@@ -41,7 +221,7 @@ int runClient(int argc, char** argv) {
     return usageError(kClient.name, "--replaced applies only to restart");
   const auto usual = restarts ? kRestartTimeout : kStatusTimeout;
   request.timeout = seconds == 0 ? usual : std::chrono::seconds(seconds);
-  return restarts ? restartClients(request) : showClientStatus(request);
+  return visitAndReport(request, restarts);
 }
 
 constexpr const char* kClientHelp =

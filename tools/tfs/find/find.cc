@@ -4,19 +4,17 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <ctime>
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "tfs/access/cluster_cache.h"
 #include "admin/cluster/file_systems.h"
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
+#include "tfs/access/cluster_cache.h"
 #include "tfs/cli/command.h"
 #include "tfs/cli/ost_names.h"
 #include "tfs/find/file_details.h"
-#include "tfs/find/find_format.h"
 #include "tfs/find/find_query.h"
 #include "tree/directory_reader.h"
 #include "tree/layout_xattr.h"
@@ -39,8 +37,8 @@ class Find {
   }
 
  private:
-  void complain(const std::string& path, int error) {
-    failure("find", "'" + path + "': " + std::strerror(error), error);
+  void complain(const std::string& path, int error, const std::string& why = {}) {
+    pathFailure("find", path, error, why);
     unread_ = true;
   }
 
@@ -60,8 +58,7 @@ class Find {
   void complainOfDetail(const Visit& visit, int code, const std::string& why) {
     if (code == ENOENT && visit.depth != 0) return;  // removed meanwhile
     if (code == EOPNOTSUPP && std::exchange(saidUnsupported_, true)) return;
-    failure("find", "'" + visit.path + "': " + why, code);
-    unread_ = true;
+    complain(visit.path, code, why);
   }
 
   // Spreads the skipped matches evenly.
@@ -126,8 +123,7 @@ class Find {
     if (layoutKnown_) return &layout_;
     int code = read.error().code();
     if (code == ENOENT) return nullptr;  // removed meanwhile
-    failure("find", "'" + visit.path + "': " + layoutError(code), code);
-    unread_ = true;
+    complain(visit.path, code, layoutError(code));
     return nullptr;
   }
 

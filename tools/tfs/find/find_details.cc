@@ -5,10 +5,8 @@
 #include <strings.h>
 
 #include <algorithm>
-#include <map>
 #include <memory>
 
-#include "admin/output/sizes.h"
 #include "admin/services/quota_owner.h"
 #include "trainfs/base/values.h"
 
@@ -30,7 +28,7 @@ Test onFlags(std::function<bool(const fsxattr&)> test) {
 }
 
 // A project, or "u:NAME" and "g:NAME" for the project with the number of a user or group.
-bool makeProject(const std::string& value, const FindContext&, Test& test) {
+Test makeProject(const std::string& value, const FindContext&) {
   const size_t colon = value.find(':');
   const std::string prefix = colon == std::string::npos ? "" : value.substr(0, colon);
   const bool isUser = prefix == "u" || prefix == "user";
@@ -38,22 +36,21 @@ bool makeProject(const std::string& value, const FindContext&, Test& test) {
   const auto id = isUser || isGroup ? parseOwnerId(isUser ? QuotaKind::kUser : QuotaKind::kGroup,
                                                    value.substr(colon + 1))
                                     : parseOwnerId(QuotaKind::kProject, value);
-  test = onFlags([id](const fsxattr& flags) { return flags.fsx_projid == id; });
-  return id.has_value();
+  return id ? onFlags([id](const fsxattr& flags) { return flags.fsx_projid == id; }) : nullptr;
 }
 
-bool makeAttrs(const std::string& value, const FindContext&, Test& test) {
+Test makeAttrs(const std::string& value, const FindContext&) {
   uint32_t set = 0, clear = 0;
   for (std::string item : splitAtCommas(value)) {
     uint32_t& bits = takeCaret(item) ? clear : set;
     const auto flag = std::ranges::find_if(kNamedFlags, [&item](const NamedFlag& each) {
       return item == std::string(1, each.letter) || strcasecmp(item.c_str(), each.name) == 0;
     });
-    if (flag == kNamedFlags.end()) return false;
+    if (flag == kNamedFlags.end()) return nullptr;
     bits |= flag->bit;
   }
-  test = onFlags([=](const fsxattr& flags) { return (flags.fsx_xflags & (set | clear)) == set; });
-  return (set & clear) == 0;
+  if ((set & clear) != 0) return nullptr;
+  return onFlags([=](const fsxattr& flags) { return (flags.fsx_xflags & (set | clear)) == set; });
 }
 
 // A POSIX extended regular expression that must match a whole text.
@@ -80,13 +77,15 @@ class WholePattern {
   bool isValid_;
 };
 
-bool makeXattr(const std::string& value, const FindContext&, Test& test) {
+Test makeXattr(const std::string& value, const FindContext&) {
   const size_t equals = value.find('=');
   const auto name = std::make_shared<WholePattern>(value.substr(0, equals));
   const auto content = equals == std::string::npos
                            ? nullptr
                            : std::make_shared<WholePattern>(value.substr(equals + 1));
-  test = [name, content](const Candidate& file) -> std::optional<bool> {
+  if (value.empty() || equals == 0 || !name->isValid() || (content && !content->isValid()))
+    return nullptr;
+  return [name, content](const Candidate& file) -> std::optional<bool> {
     const auto names = file.xattrNames();
     if (!names) return std::nullopt;
     for (const std::string& each : *names) {
@@ -98,8 +97,6 @@ bool makeXattr(const std::string& value, const FindContext&, Test& test) {
     }
     return false;
   };
-  return !value.empty() && equals != 0 && name->isValid() &&
-         (content == nullptr || content->isValid());
 }
 
 // "MDT0001", "trainfs-MDT0001" or "trainfs-MDT0001_UUID".
@@ -112,13 +109,12 @@ std::optional<uint32_t> mdtIndex(std::string name) {
   return static_cast<uint32_t>(*index);
 }
 
-bool makeMdt(const std::string& value, const FindContext&, Test& test) {
-  std::vector<uint32_t> wanted;
-  if (!parseIndexList(value, mdtIndex, wanted)) return false;
-  test = onAttributes([wanted](const struct stat& file) {
+Test makeMdt(const std::string& value, const FindContext&) {
+  const auto wanted = parseIndexList(value, mdtIndex);
+  if (wanted.empty()) return nullptr;
+  return onAttributes([wanted](const struct stat& file) {
     return std::ranges::count(wanted, InodeId{file.st_ino}.birthMdt()) != 0;
   });
-  return true;
 }
 
 // As in `tfs getdirstripe`, a directory on one MDT has no stripes.
@@ -131,125 +127,97 @@ Test onDirectoryStripes(std::function<bool(size_t)> test) {
   };
 }
 
-bool makeMdtCount(const std::string& value, const FindContext&, Test& test) {
-  const Signed wanted = splitSign(value);
-  Number limit = 0;
-  if (!parseFindNumber(wanted.text, limit)) return false;
-  test = onDirectoryStripes([=](size_t count) { return compare(count, wanted.sign, limit, 1); });
-  return true;
+Test makeMdtCount(const std::string& value, const FindContext&) {
+  const auto bound = parseCountBound(value);
+  return bound ? onDirectoryStripes([bound](size_t n) { return bound->admits(n); }) : nullptr;
 }
 
-bool makeMdtHash(const std::string& value, const FindContext&, Test& test) {
-  test = onDirectoryStripes([isNone = value == "none"](size_t n) { return (n == 0) == isNone; });
-  return value == "none" || value == "xxh3";
+Test makeMdtHash(const std::string& value, const FindContext&) {
+  if (value != "none" && value != "xxh3") return nullptr;
+  return onDirectoryStripes([isNone = value == "none"](size_t n) { return (n == 0) == isNone; });
 }
 
-// A size whose suffix is also the unit of the comparison.
-bool parseSizeInUnits(const std::string& text, uint64_t& bytes, uint64_t& unitBytes) {
-  const size_t letter =
-      text.starts_with("0x") ? std::string::npos : text.find_first_of("kKmMgGtTpPeE");
-  return parseBytes(text, bytes) &&
-         (letter == std::string::npos || parseBytes("1" + text.substr(letter), unitBytes));
-}
-
-bool makeBlocks(const std::string& value, const FindContext&, Test& test) {
-  Signed wanted = splitSign(value);
-  uint64_t limit = 0, unit = 1;
-  if (Number count = 0; parseFindNumber(wanted.text, count)) {
-    if (count > UINT64_MAX / 512) return false;
-    unit = 512;
-    limit = count * unit;
+Test makeBlocks(const std::string& value, const FindContext&) {
+  auto bound = parseCountBound(value);
+  if (bound) {
+    if (bound->limit > UINT64_MAX / 512) return nullptr;
+    bound = Bound{bound->sign, bound->limit * 512, 512};
   } else {
-    if (wanted.text.ends_with('c')) wanted.text.pop_back();
-    if (!parseSizeInUnits(wanted.text, limit, unit)) return false;
+    std::string text = value.ends_with('c') ? value.substr(0, value.size() - 1) : value;
+    const char sign = takeSign(text);
+    bound = parseSizeBound(sign, text);
   }
-  test = onAttributes([=, sign = wanted.sign](const struct stat& file) {
-    return compare(static_cast<uint64_t>(file.st_blocks) * 512, sign, limit, unit);
-  });
-  return true;
-}
-
-bool isPlainLayout(const Layout& layout) {
-  return layout.components.size() == 1 && layout.components[0].endBytes == kExtentEof;
+  if (!bound) return nullptr;
+  return onAttributes(
+      [bound](const struct stat& file) { return bound->admits(file.st_blocks * 512); });
 }
 
 // As in `tfs getstripe --component-count`, a plain layout has no components.
-bool makeComponentCount(const std::string& value, const FindContext&, Test& test) {
-  const Signed wanted = splitSign(value);
-  Number limit = 0;
-  if (!parseFindNumber(wanted.text, limit)) return false;
-  test = onLayout([=](const Layout& layout) {
-    return compare(isPlainLayout(layout) ? 0 : layout.components.size(), wanted.sign, limit, 1);
+Test makeComponentCount(const std::string& value, const FindContext&) {
+  const auto bound = parseCountBound(value);
+  if (!bound) return nullptr;
+  return onLayout([bound](const Layout& layout) {
+    return bound->admits(isComposite(layout) ? layout.components.size() : 0);
   });
-  return true;
 }
 
 Test onAnyComponent(std::function<bool(const Component&)> test) {
   return onLayout([test](const Layout& layout) {
-    return !isPlainLayout(layout) && std::ranges::any_of(layout.components, test);
+    return isComposite(layout) && std::ranges::any_of(layout.components, test);
   });
 }
 
 template <uint64_t Component::* Offset>
-bool makeComponentOffset(const std::string& value, const FindContext&, Test& test) {
-  Signed wanted = value == "-1" ? Signed{'=', "eof"} : splitSign(value);
-  uint64_t limit = kExtentEof, unit = 1;
-  if (wanted.text != "eof" && wanted.text != "EOF" && !parseSizeInUnits(wanted.text, limit, unit))
-    return false;
-  test = onAnyComponent([=, sign = wanted.sign](const Component& component) {
-    return compare(component.*Offset, sign, limit, unit);
-  });
-  return true;
+Test makeComponentOffset(const std::string& value, const FindContext&) {
+  std::string text = value == "-1" ? "eof" : value;
+  const char sign = takeSign(text);
+  const auto bound =
+      hasWord("eof EOF", text) ? Bound{sign, kExtentEof} : parseSizeBound(sign, text);
+  if (!bound) return nullptr;
+  return onAnyComponent([bound](const Component& each) { return bound->admits(each.*Offset); });
 }
 
 // No component has any flag of lfs but "init".
-bool makeComponentFlags(const std::string& value, const FindContext&, Test& test) {
-  const auto unused = splitAtCommas("stale,prefer,prefrd,prefwr,offline,nosync,extension");
+Test makeComponentFlags(const std::string& value, const FindContext&) {
   bool withInit = true, withoutInit = true;
   for (std::string item : splitAtCommas(value)) {
     const bool isNegated = takeCaret(item);
     if (item == "init")
       (isNegated ? withInit : withoutInit) = false;
-    else if (std::ranges::count(unused, item) == 0)
-      return false;
+    else if (!hasWord("stale prefer prefrd prefwr offline nosync extension", item))
+      return nullptr;
     else if (!isNegated)
       withInit = withoutInit = false;
   }
-  test = [=](const Candidate& file) {
+  return [=](const Candidate& file) {
     return onAnyComponent([&](const Component& component) {
       const bool isInit = component.instantiated() || (component.isOnMdt() && file.type == DT_REG);
       return isInit ? withInit : withoutInit;
     })(file);
   };
-  return true;
 }
 
 }  // namespace
 
 MakeTest findDetailTest(const std::string& name) {
-  static const std::map<std::string, MakeTest> kDetails = {
+  static const std::pair<std::string_view, MakeTest> kDetails[] = {
       {"projid", makeProject},
       {"attrs", makeAttrs},
       {"xattr", makeXattr},
-      {"blocks", makeBlocks},
-      {"b", makeBlocks},
-      {"mdt", makeMdt},
-      {"mdt-index", makeMdt},
-      {"m", makeMdt},
-      {"mdt-count", makeMdtCount},
-      {"T", makeMdtCount},
-      {"mdt-hash", makeMdtHash},
-      {"H", makeMdtHash},
+      {"blocks b", makeBlocks},
+      {"mdt mdt-index m", makeMdt},
+      {"mdt-count T", makeMdtCount},
+      {"mdt-hash H", makeMdtHash},
       {"comp-count", makeComponentCount},
       {"comp-start", makeComponentOffset<&Component::startBytes>},
-      {"comp-end", makeComponentOffset<&Component::endBytes>},
-      {"E", makeComponentOffset<&Component::endBytes>},
-      {"comp-flags", makeComponentFlags},
-      {"comp-flag", makeComponentFlags}};
+      {"comp-end E", makeComponentOffset<&Component::endBytes>},
+      {"comp-flags comp-flag", makeComponentFlags},
+  };
   constexpr std::string_view kLong = "component-";
-  const auto found =
-      kDetails.find(name.starts_with(kLong) ? "comp-" + name.substr(kLong.size()) : name);
-  return found == kDetails.end() ? nullptr : found->second;
+  const std::string wanted = name.starts_with(kLong) ? "comp-" + name.substr(kLong.size()) : name;
+  for (const auto& [names, make] : kDetails)
+    if (hasWord(names, wanted)) return make;
+  return nullptr;
 }
 
 }  // namespace trainfs::tfs

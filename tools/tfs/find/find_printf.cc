@@ -7,10 +7,12 @@
 #include <array>
 #include <ctime>
 #include <map>
+#include <nlohmann/json.hpp>
 #include <string_view>
 #include <utility>
 
 #include "admin/cluster/chains.h"
+#include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "admin/services/quota_owner.h"
 #include "tfs/find/find_details.h"
@@ -69,8 +71,7 @@ std::string takeDirective(std::string_view& rest, PrintFormat::Piece& piece) {
 }
 
 char letterOfType(unsigned char type) {
-  constexpr std::string_view kByType = "?pc?d?b?f?l?s";
-  return type < kByType.size() ? kByType[type] : '?';
+  return type < kTypeLetters.size() ? kTypeLetters[type] : '?';
 }
 
 std::string modeText(mode_t mode) {
@@ -163,9 +164,7 @@ std::string directoryValue(char letter, const Candidate& file) {
   if (letter == 'c') return std::to_string(mdts.size() == 1 ? 0 : mdts.size());
   if (letter == 'h') return mdts.size() == 1 ? "none" : "xxh3";
   if (letter == 'i') return std::to_string(mdts.front());
-  std::string text;
-  for (const uint16_t mdt : mdts) text += (text.empty() ? "[" : ",") + std::to_string(mdt);
-  return text + "]";
+  return fmt::format("[{}]", fmt::join(mdts, ","));
 }
 
 // Of a replicated stripe, the first copy.
@@ -183,9 +182,7 @@ std::string layoutValue(char letter, const Candidate& file) {
   if (letter == 'p') return last.pool;
   if (letter == 'S') return std::to_string(last.stripeBytes);
   if (letter == 'i') return last.instantiated() ? ostOfStripe(file, last.chains[0]) : kUnknown;
-  if (letter == 'c' && last.isOnMdt()) return "0";
-  if (letter == 'c')
-    return last.stripeCount == kStripeCountAll ? "-1" : std::to_string(last.stripeCount);
+  if (letter == 'c') return std::to_string(shownCount(last));
   std::string text;
   for (const Component& component : layout->components) {
     std::string osts;
@@ -207,6 +204,10 @@ std::optional<std::string> directiveValue(const std::string& directive, const Ca
   if (first == 'L') return fileFid(InodeId{attributes->st_ino});
   if (isOneOf(first, kAttributeLetters)) return attributeValue(first, *attributes);
   return timeValue(directive, file);
+}
+
+std::string utcTimeText(const timespec& time) {
+  return jsonTime({.seconds = time.tv_sec, .nanoseconds = static_cast<uint32_t>(time.tv_nsec)});
 }
 
 }  // namespace
@@ -243,6 +244,21 @@ std::optional<std::string> formatFound(const PrintFormat& format, const Candidat
     text += piece.alignsLeft ? *value + padding : padding + *value;
   }
   return text;
+}
+
+nlohmann::json foundJson(const std::string& path, const struct stat& attributes) {
+  return {{"path", path},
+          {"fid", formatFid(InodeId{attributes.st_ino})},
+          {"type", std::string{letterOfType(IFTODT(attributes.st_mode))}},
+          {"mode", fmt::format("{:04o}", attributes.st_mode & 07777)},
+          {"links", attributes.st_nlink},
+          {"uid", attributes.st_uid},
+          {"gid", attributes.st_gid},
+          {"size", attributes.st_size},
+          {"allocated_bytes", attributes.st_blocks * 512},
+          {"atime", utcTimeText(attributes.st_atim)},
+          {"mtime", utcTimeText(attributes.st_mtim)},
+          {"ctime", utcTimeText(attributes.st_ctim)}};
 }
 
 }  // namespace trainfs::tfs

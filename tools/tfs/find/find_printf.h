@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <vector>
@@ -29,5 +30,8 @@ PrintFormat parsePrintFormat(const std::string& text);
 // A value that is unknown is printed as "?". Nothing: the format needs the attributes of a file
 // that has been removed or cannot be examined.
 std::optional<std::string> formatFound(const PrintFormat& format, const Candidate& file);
+
+// For --json.
+nlohmann::json foundJson(const std::string& path, const struct stat& attributes);
 
 }  // namespace trainfs::tfs

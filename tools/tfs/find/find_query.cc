@@ -43,9 +43,8 @@ class FindParser {
     if (auto make = findTest(name)) {
       std::string value;
       if (!takeValue(word, equals, value)) return;
-      Test made;
-      if (!make(value, context_, made))
-        return fail("invalid value '" + value + "' for '-" + name + "'" + hint(name));
+      Test made = make(value, context_);
+      if (!made) return fail("invalid value '" + value + "' for '-" + name + "'" + hint(name));
       return add(std::move(made));
     }
     takeSetting(word, name, equals);
@@ -76,35 +75,29 @@ class FindParser {
   }
 
   void takeKnownSetting(const std::string& word, const std::string& name, size_t equals) {
-    if (name == "print" || name == "p" || name == "a" || name == "and") return;
-    if (name == "lazy" || name == "l") return;
+    if (hasWord("print p a and lazy l", name)) return;
     std::string value;
-    Number number = 0;
-    if (name == "print0" || name == "P" || name == "0") {
+    if (hasWord("printf threads skip k maxdepth D mindepth d", name) &&
+        !takeValue(word, equals, value))
+      return;
+    const auto number = parseFindNumber(value);
+    if (hasWord("print0 P 0", name)) {
       query_.nul = true;
     } else if (name == "json") {
       query_.json = true;
-    } else if (name == "help" || name == "h") {
+    } else if (hasWord("help h", name)) {
       query_.help = true;
-    } else if (name == "ls") {
-      takeFormat(kLsFormat);
-    } else if (name == "printf") {
-      if (takeValue(word, equals, value)) takeFormat(value);
+    } else if (hasWord("ls printf", name)) {
+      takeFormat(name == "ls" ? kLsFormat : value);
     } else if (name == "threads") {
-      if (takeValue(word, equals, value) && !parseFindNumber(value, number))
-        fail("invalid number of threads '" + value + "'");
-    } else if (name == "skip" || name == "k") {
-      if (!takeValue(word, equals, value)) return;
-      if (!parseFindNumber(value, number) || number > 99)
+      if (!number) fail("invalid number of threads '" + value + "'");
+    } else if (hasWord("skip k", name)) {
+      if (!number || *number > 99)
         return fail("invalid percentage '" + value + "' for '-skip': expected 0 to 99");
-      query_.skipPercent = static_cast<unsigned>(number);
-    } else if (name == "maxdepth" || name == "D" || name == "mindepth" || name == "d") {
-      Number depth = 0;
-      if (!takeValue(word, equals, value)) return;
-      if (!parseFindNumber(value, depth) || depth > ~0u)
-        return fail("invalid depth '" + value + "'");
-      (name == "mindepth" || name == "d" ? query_.depthMin : query_.depthMax) =
-          static_cast<unsigned>(depth);
+      query_.skipPercent = *number;
+    } else if (hasWord("maxdepth D mindepth d", name)) {
+      if (!number || *number > ~0u) return fail("invalid depth '" + value + "'");
+      (hasWord("mindepth d", name) ? query_.depthMin : query_.depthMax) = *number;
     } else {
       fail(unknownOptionError("find", word));
     }

@@ -22,67 +22,50 @@ namespace {
 
 // ---- attributes ----
 
-bool makeType(const std::string& value, const FindContext&, Test& test) {
-  static const std::map<char, unsigned char> kTypes = {{'b', DT_BLK}, {'c', DT_CHR}, {'d', DT_DIR},
-                                                       {'f', DT_REG}, {'l', DT_LNK}, {'p', DT_FIFO},
-                                                       {'s', DT_SOCK}};
-  if (value.size() != 1 || !kTypes.contains(value[0])) return false;
-  test = [type = kTypes.at(value[0])](const Candidate& file) { return file.type == type; };
-  return true;
+Test makeType(const std::string& value, const FindContext&) {
+  const size_t type = value.size() == 1 && value != "?" ? kTypeLetters.find(value) : value.npos;
+  if (type == value.npos) return nullptr;
+  return [type](const Candidate& file) { return file.type == type; };
 }
 
 template <int kFlags>
-bool makeName(const std::string& value, const FindContext&, Test& test) {
-  test = [value](const Candidate& file) {
+Test makeName(const std::string& value, const FindContext&) {
+  return [value](const Candidate& file) {
     return fnmatch(value.c_str(), file.name.c_str(), kFlags) == 0;
   };
-  return true;
 }
 
-bool makeSize(const std::string& value, const FindContext&, Test& test) {
-  auto [sign, text] = splitSign(value);
-  bool hex = text.starts_with("0x");
+Test makeSize(const std::string& value, const FindContext&) {
+  std::string text = value;
+  const char sign = takeSign(text);
   uint64_t scale = 1;
-  if (!hex && (text.ends_with("c") || text.ends_with("b"))) {  // as find has them
+  if (!text.starts_with("0x") && (text.ends_with("c") || text.ends_with("b"))) {  // as in find
     scale = text.back() == 'b' ? 512 : 1;
     text.pop_back();
-    if (text.find_first_not_of("0123456789") != text.npos) return false;  // 1Mb is no size
+    if (text.find_first_not_of("0123456789") != text.npos) return nullptr;  // 1Mb is no size
   }
-  uint64_t limit = 0, unit = 1;
-  if (!parseBytes(text, limit) || limit > ~uint64_t{0} / scale) return false;
-  size_t letter = text.find_first_of("kKmMgGtTpPeE");
-  if (!hex && letter != text.npos) parseBytes("1" + text.substr(letter), unit);
-  test = onAttributes([=, sign = sign](const struct stat& file) {
-    return compare(static_cast<uint64_t>(file.st_size), sign, limit * scale, unit * scale);
-  });
-  return true;
+  const auto size = parseSizeBound(sign, text);
+  if (!size || size->limit > UINT64_MAX / scale) return nullptr;
+  const Bound bound{sign, size->limit * scale, size->unit * scale};
+  return onAttributes([bound](const struct stat& file) { return bound.admits(file.st_size); });
 }
 
-bool makeUid(const std::string& value, const FindContext&, Test& test) {
-  Number id = 0;
+Test makeUid(const std::string& value, const FindContext&) {
   const passwd* entry = getpwnam(value.c_str());
-  if (entry != nullptr) id = entry->pw_uid;
-  if (entry == nullptr && !parseFindNumber(value, id)) return false;
-  test = onAttributes([id](const struct stat& file) { return file.st_uid == id; });
-  return true;
+  const auto id = entry != nullptr ? entry->pw_uid : parseFindNumber(value);
+  return id ? onAttributes([id](const struct stat& file) { return file.st_uid == id; }) : nullptr;
 }
 
-bool makeGid(const std::string& value, const FindContext&, Test& test) {
-  Number id = 0;
+Test makeGid(const std::string& value, const FindContext&) {
   const group* entry = getgrnam(value.c_str());
-  if (entry != nullptr) id = entry->gr_gid;
-  if (entry == nullptr && !parseFindNumber(value, id)) return false;
-  test = onAttributes([id](const struct stat& file) { return file.st_gid == id; });
-  return true;
+  const auto id = entry != nullptr ? entry->gr_gid : parseFindNumber(value);
+  return id ? onAttributes([id](const struct stat& file) { return file.st_gid == id; }) : nullptr;
 }
 
-bool makeLinks(const std::string& value, const FindContext&, Test& test) {
-  auto [sign, text] = splitSign(value);
-  Number limit = 0;
-  if (!parseFindNumber(text, limit)) return false;
-  test = onAttributes(
-      [=, sign = sign](const struct stat& file) { return compare(file.st_nlink, sign, limit, 1); });
-  return true;
+Test makeLinks(const std::string& value, const FindContext&) {
+  const auto bound = parseCountBound(value);
+  if (!bound) return nullptr;
+  return onAttributes([bound](const struct stat& file) { return bound->admits(file.st_nlink); });
 }
 
 // "u+w" or "ug=rw,o=r", applied to no permissions.
@@ -103,20 +86,19 @@ bool parseSymbolicMode(const std::string& text, unsigned long& mode) {
   return true;
 }
 
-bool makePerm(const std::string& value, const FindContext&, Test& test) {
+Test makePerm(const std::string& value, const FindContext&) {
   char kind = value.empty() ? '=' : value[0];
   std::string digits = kind == '-' || kind == '/' ? value.substr(1) : value;
   char* end = nullptr;
   unsigned long mode = std::strtoul(digits.c_str(), &end, 8);
-  if (digits.empty() || digits[0] == '-' || mode > 07777) return false;
-  if (*end != '\0' && !parseSymbolicMode(digits, mode)) return false;
-  test = onAttributes([=](const struct stat& file) {
+  if (digits.empty() || digits[0] == '-' || mode > 07777) return nullptr;
+  if (*end != '\0' && !parseSymbolicMode(digits, mode)) return nullptr;
+  return onAttributes([=](const struct stat& file) {
     unsigned long bits = file.st_mode & 07777;
     if (kind == '-') return (bits & mode) == mode;
     if (kind == '/') return mode == 0 || (bits & mode) != 0;
     return bits == mode;
   });
-  return true;
 }
 
 // ---- layouts ----
@@ -139,10 +121,10 @@ bool isLostOst(const ClusterStatus& status, uint32_t index) {
   return ost != nullptr && isLost(status, *ost);
 }
 
-bool makeOnlyOn(const std::string& value, const FindContext& context, Test& test) {
-  std::vector<uint32_t> wanted;
-  if (!parseIndexList(value, context.ostIndex, wanted)) return false;
-  test = onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
+Test makeOnlyOn(const std::string& value, const FindContext& context) {
+  const auto wanted = parseIndexList(value, context.ostIndex);
+  if (wanted.empty()) return nullptr;
+  return onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
     const ClusterStatus* status = isReplicated(chain) ? file.cluster() : nullptr;
     auto osts = ostsOf(status, chain);
     if (osts.empty()) return std::nullopt;
@@ -150,24 +132,22 @@ bool makeOnlyOn(const std::string& value, const FindContext& context, Test& test
     return std::erase_if(osts, isWanted) != 0 &&
            std::ranges::all_of(osts, [&](uint32_t ost) { return isLostOst(*status, ost); });
   });
-  return true;
 }
 
-bool makeOst(const std::string& value, const FindContext& context, Test& test) {
-  std::vector<uint32_t> wanted;
-  if (!parseIndexList(value, context.ostIndex, wanted)) return false;
-  test = onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
+Test makeOst(const std::string& value, const FindContext& context) {
+  const auto wanted = parseIndexList(value, context.ostIndex);
+  if (wanted.empty()) return nullptr;
+  return onStripes([wanted](const Candidate& file, ChainId chain) -> std::optional<bool> {
     auto osts = ostsOf(isReplicated(chain) ? file.cluster() : nullptr, chain);
     if (osts.empty()) return std::nullopt;
     return std::ranges::find_first_of(osts, wanted) != osts.end();
   });
-  return true;
 }
 
-bool makeChain(const std::string& value, const FindContext&, Test& test) {
-  auto wanted = parseChainName(value);
-  test = onStripes([wanted](const Candidate&, ChainId chain) { return chain == wanted; });
-  return wanted.has_value();
+Test makeChain(const std::string& value, const FindContext&) {
+  const auto wanted = parseChainName(value);
+  if (!wanted) return nullptr;
+  return onStripes([wanted](const Candidate&, ChainId chain) { return chain == wanted; });
 }
 
 // The fewest copies of any stripe; without stripes, the copies that the first would get. 0: unknown.
@@ -182,151 +162,112 @@ uint32_t fewestCopies(const Candidate& file, const Layout& layout) {
   return copiesOfComponent(first->copies == 0 ? file.cluster() : nullptr, *first);
 }
 
-bool makeCopies(const std::string& value, const FindContext&, Test& test) {
-  auto [sign, text] = splitSign(value);
-  Number limit = 0;
-  if (!parseFindNumber(text, limit)) return false;
-  test = [=, sign = sign](const Candidate& file) -> std::optional<bool> {
+Test makeCopies(const std::string& value, const FindContext&) {
+  const auto bound = parseCountBound(value);
+  if (!bound) return nullptr;
+  return [bound](const Candidate& file) -> std::optional<bool> {
     if (file.type != DT_REG && file.type != DT_DIR) return false;
     const Layout* layout = file.layout();
     if (layout != nullptr && layout->components.empty()) return false;
     uint32_t copies = layout == nullptr ? 0 : fewestCopies(file, *layout);
     if (copies == 0) return std::nullopt;
-    return compare(copies, sign, limit, 1);
+    return bound->admits(copies);
   };
-  return true;
 }
 
-bool makeStripeCount(const std::string& value, const FindContext&, Test& test) {
-  auto [sign, text] = splitSign(value);
-  Number limit = 0;
-  if (value == "-1") {
-    sign = '=';
-    limit = kStripeCountAll;
-  } else if (!parseFindNumber(text, limit)) {
-    return false;
-  }
-  test = onLayout([=, sign = sign](const Layout& layout) {
-    return compare(chief(layout).stripeCount, sign, limit, 1);
+Test makeStripeCount(const std::string& value, const FindContext&) {
+  const auto bound = value == "-1" ? Bound{'=', kStripeCountAll} : parseCountBound(value);
+  if (!bound) return nullptr;
+  return onLayout(
+      [bound](const Layout& layout) { return bound->admits(chief(layout).stripeCount); });
+}
+
+Test makeStripeSize(const std::string& value, const FindContext&) {
+  std::string text = value;
+  Bound bound{takeSign(text)};
+  if (!parseBytes(text, bound.limit)) return nullptr;
+  return onLayout(
+      [bound](const Layout& layout) { return bound.admits(chief(layout).stripeBytes); });
+}
+
+Test makePool(const std::string& value, const FindContext&) {
+  return onLayout([value](const Layout& layout) {
+    return std::ranges::any_of(layout.components, [&](const Component& component) {
+      return value == "*" ? !component.pool.empty() : component.pool == value;
+    });
   });
-  return true;
 }
 
-bool makeStripeSize(const std::string& value, const FindContext&, Test& test) {
-  auto [sign, text] = splitSign(value);
-  uint64_t limit = 0;
-  if (!parseBytes(text, limit)) return false;
-  test = onLayout([=, sign = sign](const Layout& layout) {
-    return compare(chief(layout).stripeBytes, sign, limit, 1);
-  });
-  return true;
-}
-
-bool makePool(const std::string& value, const FindContext&, Test& test) {
-  test = onLayout([value](const Layout& layout) {
-    return std::any_of(layout.components.begin(), layout.components.end(),
-                       [&](const Component& component) {
-                         return value == "*" ? !component.pool.empty() : component.pool == value;
-                       });
-  });
-  return true;
-}
-
-bool makeLayout(const std::string& value, const FindContext&, Test& test) {
+Test makeLayout(const std::string& value, const FindContext&) {
   const auto kinds = splitAtCommas(value);
-  test = onLayout([kinds](const Layout& layout) {
+  for (const std::string& kind : kinds)  // No file is released to an archive.
+    if (!hasWord("raid0 mdt released", kind)) return nullptr;
+  return onLayout([kinds](const Layout& layout) {
     return std::ranges::any_of(layout.components, [&](const Component& component) {
       return std::ranges::count(kinds, component.isOnMdt() ? "mdt" : "raid0") != 0;
     });
   });
-  // No file is released to an archive.
-  return std::ranges::all_of(kinds, [](const std::string& kind) {
-    return kind == "raid0" || kind == "mdt" || kind == "released";
-  });
 }
 
-const std::map<std::string, MakeTest> kTests = {
-    {"type", makeType},
-    {"t", makeType},
-    {"name", makeName<0>},
-    {"n", makeName<0>},
+// Each test with all its names.
+const std::pair<std::string_view, MakeTest> kTests[] = {
+    {"type t", makeType},
+    {"name n", makeName<0>},
     {"iname", makeName<FNM_CASEFOLD>},
-    {"size", makeSize},
-    {"s", makeSize},
-    {"uid", makeUid},
-    {"user", makeUid},
-    {"u", makeUid},
-    {"U", makeUid},
-    {"gid", makeGid},
-    {"group", makeGid},
-    {"g", makeGid},
-    {"G", makeGid},
+    {"size s", makeSize},
+    {"uid user u U", makeUid},
+    {"gid group g G", makeGid},
     {"links", makeLinks},
     {"perm", makePerm},
-    {"ost", makeOst},
-    {"obd", makeOst},
-    {"O", makeOst},
-    {"stripe-index", makeOst},
-    {"i", makeOst},
+    {"ost obd O stripe-index i", makeOst},
     {"only-on", makeOnlyOn},
     {"chain", makeChain},
-    {"copies", makeCopies},
-    {"mirror-count", makeCopies},
-    {"N", makeCopies},
-    {"stripe-count", makeStripeCount},
-    {"c", makeStripeCount},
-    {"stripe-size", makeStripeSize},
-    {"S", makeStripeSize},
+    {"copies mirror-count N", makeCopies},
+    {"stripe-count c", makeStripeCount},
+    {"stripe-size S", makeStripeSize},
     {"pool", makePool},
-    {"layout", makeLayout},
-    {"L", makeLayout},
+    {"layout L", makeLayout},
 };
 
 }  // namespace
 
-Signed splitSign(const std::string& text) {
-  bool sign = !text.empty() && (text[0] == '+' || text[0] == '-');
-  return sign ? Signed{text[0], text.substr(1)} : Signed{'=', text};
+std::optional<uint64_t> parseFindNumber(const std::string& text) {
+  return text.starts_with('+') ? std::nullopt : parseUnsigned(text);
 }
 
-bool parseFindNumber(const std::string& text, Number& number) {
-  auto parsed = parseUnsigned(text);
-  number = parsed.value_or(0);
-  return parsed && text[0] != '+';
+std::optional<Bound> parseCountBound(std::string text) {
+  const char sign = takeSign(text);
+  const auto limit = parseFindNumber(text);
+  return limit ? std::optional(Bound{sign, *limit}) : std::nullopt;
 }
 
-std::vector<std::string> splitAtCommas(const std::string& text) {
-  std::vector<std::string> items;
-  for (size_t begin = 0; begin <= text.size(); begin += items.back().size() + 1)
-    items.push_back(text.substr(begin, text.find(',', begin) - begin));
-  return items;
+std::optional<Bound> parseSizeBound(char sign, const std::string& text) {
+  Bound bound{sign};
+  if (!parseBytes(text, bound.limit)) return std::nullopt;
+  const size_t letter = text.starts_with("0x") ? text.npos : text.find_first_of("kKmMgGtTpPeE");
+  if (letter != text.npos) parseBytes("1" + text.substr(letter), bound.unit);
+  return bound;
 }
 
-bool parseIndexList(const std::string& text,
-                    const std::function<std::optional<uint32_t>(const std::string&)>& indexOfName,
-                    std::vector<uint32_t>& indexes) {
+std::vector<uint32_t> parseIndexList(
+    const std::string& text,
+    const std::function<std::optional<uint32_t>(const std::string&)>& indexOfName) {
+  std::vector<uint32_t> indexes;
   for (const std::string& item : splitAtCommas(text)) {
     const size_t dash = item.find('-');
-    Number first = 0, last = 0;
-    if (parseFindNumber(item.substr(0, dash), first) &&
-        parseFindNumber(dash == item.npos ? item : item.substr(dash + 1), last)) {
-      if (first > last || last >= kSingleOstChains || indexes.size() > kSingleOstChains)
-        return false;
-      for (; first <= last; first++) indexes.push_back(static_cast<uint32_t>(first));
+    const auto first = parseFindNumber(item.substr(0, dash));
+    const auto last = dash == item.npos ? first : parseFindNumber(item.substr(dash + 1));
+    if (first && last) {
+      if (*first > *last || *last >= kSingleOstChains || indexes.size() > kSingleOstChains)
+        return {};
+      for (uint32_t index = *first; index <= *last; index++) indexes.push_back(index);
     } else if (auto named = indexOfName(item)) {
       indexes.push_back(*named);
     } else {
-      return false;
+      return {};
     }
   }
-  return true;
-}
-
-// Counts whole units, as find and lfs do, the last one begun included: 1 byte is 1M.
-bool compare(uint64_t value, char sign, uint64_t limit, uint64_t unit) {
-  if (sign == '+') return value > limit;
-  if (sign == '-') return limit >= unit && value <= limit - unit;
-  return value <= limit && limit - value < unit;
+  return indexes;
 }
 
 Test onAttributes(std::function<bool(const struct stat&)> test) {
@@ -374,8 +315,8 @@ Test lostData() {
 }
 
 MakeTest findTest(const std::string& name) {
-  auto found = kTests.find(name);
-  if (found != kTests.end()) return found->second;
+  for (const auto& [names, make] : kTests)
+    if (hasWord(names, name)) return make;
   auto make = findTimeTest(name);
   return make ? make : findDetailTest(name);
 }

@@ -12,11 +12,10 @@
 #include <string_view>
 #include <vector>
 
-#include "trainfs/types.h"
+#include "tfs/cli/input_text.h"
+#include "tfs/layout/layout_format.h"
 
 namespace trainfs::tfs {
-
-struct ClusterStatus;
 
 // A file that is looked at. What costs a question is asked only if a test needs it; nothing: it
 // cannot be told (the walk has complained).
@@ -45,34 +44,29 @@ struct FindContext {
   std::function<std::optional<uint32_t>(const std::string&)> ostIndex;
 };
 
-// Makes the test for a value; false: the value is wrong.
-using MakeTest =
-    std::function<bool(const std::string& value, const FindContext& context, Test& test)>;
+// Makes the test for a value; null: the value is wrong.
+using MakeTest = std::function<Test(const std::string& value, const FindContext& context)>;
 // Of an option, named without its dashes; null: there is no such test.
 MakeTest findTest(const std::string& name);
 // The tests without a value.
 Test emptiness();
 Test lostData();
 
-// "+3", "-3", "3": sign '+', '-' or '='; what follows.
-struct Signed {
-  char sign = '=';
-  std::string text;
-};
-Signed splitSign(const std::string& text);
+// The letter of each DT_* value, as -type takes it.
+inline constexpr std::string_view kTypeLetters = "?pc?d?b?f?l?s";
 
-// A number without a sign, decimal, octal or hexadecimal.
-using Number = unsigned long long;
-bool parseFindNumber(const std::string& text, Number& number);
-
-std::vector<std::string> splitAtCommas(const std::string& text);
-// Adds the targets of a list such as "0,4-7,NAME".
-bool parseIndexList(const std::string& text,
-                    const std::function<std::optional<uint32_t>(const std::string&)>& indexOfName,
-                    std::vector<uint32_t>& indexes);
+// A number without a sign, decimal or hexadecimal.
+std::optional<uint64_t> parseFindNumber(const std::string& text);
+// "+3", "-3" or "3".
+std::optional<Bound> parseCountBound(std::string text);
+// A size without a sign. Its suffix is also the unit of the comparison.
+std::optional<Bound> parseSizeBound(char sign, const std::string& text);
+// The targets of a list such as "0,4-7,NAME". Empty: the list is wrong.
+std::vector<uint32_t> parseIndexList(
+    const std::string& text,
+    const std::function<std::optional<uint32_t>(const std::string&)>& indexOfName);
 
 // What tests are made of.
-bool compare(uint64_t value, char sign, uint64_t limit, uint64_t unit);
 Test onAttributes(std::function<bool(const struct stat&)> test);
 Test onLayout(std::function<bool(const Layout&)> test);  // false without a layout
 const Component& chief(const Layout& layout);

@@ -32,11 +32,9 @@ std::optional<Age> parseAge(const std::string& text) {
     const size_t letter = std::min(text.find_first_of("smhdwy", at), text.size());
     if (letter == text.size() && at != 0) return std::nullopt;  // "1h30" is ambiguous
     const int64_t unit = letter == text.size() ? kDaySeconds : kUnits.at(text[letter]);
-    Number count = 0;
-    if (!parseFindNumber(text.substr(at, letter - at), count) || count > UINT32_MAX ||
-        unit >= age.unitSeconds)
-      return std::nullopt;
-    age = {age.seconds + static_cast<int64_t>(count) * unit, unit};
+    const auto count = parseFindNumber(text.substr(at, letter - at));
+    if (!count || *count > UINT32_MAX || unit >= age.unitSeconds) return std::nullopt;
+    age = {age.seconds + static_cast<int64_t>(*count) * unit, unit};
     at = letter + 1;
   }
   return age;
@@ -44,19 +42,18 @@ std::optional<Age> parseAge(const std::string& text) {
 
 // Whole units count, as for find and lfs: 36 hours are 1 day.
 MakeTest ageTest(char letter) {
-  return [letter](const std::string& value, const FindContext& context, Test& test) {
-    const Signed limit = splitSign(value);
-    const auto wanted = parseAge(limit.text);
-    if (!wanted) return false;
+  return [letter](std::string value, const FindContext& context) -> Test {
+    const char sign = takeSign(value);
+    const auto wanted = parseAge(value);
+    if (!wanted) return nullptr;
     const int64_t newest = context.now - wanted->seconds, oldest = newest - wanted->unitSeconds;
-    test = [=, sign = limit.sign](const Candidate& file) -> std::optional<bool> {
+    return [=](const Candidate& file) -> std::optional<bool> {
       const auto time = timeOf(file, letter);
       if (!time) return std::nullopt;
       if (sign == '+') return time->tv_sec <= oldest;
       if (sign == '-') return time->tv_sec > newest;
       return time->tv_sec > oldest && time->tv_sec <= newest;
     };
-    return true;
   };
 }
 
@@ -77,16 +74,15 @@ std::optional<timespec> timeOfReference(const std::string& path, char letter) {
 }
 
 MakeTest newerTest(char letter, char referenceLetter) {
-  return [=](const std::string& value, const FindContext& context, Test& test) {
+  return [=](const std::string& value, const FindContext& context) -> Test {
     const auto mark = referenceLetter == 't' ? parseMoment(value, context.now)
                                              : timeOfReference(value, referenceLetter);
-    if (!mark) return false;
-    test = [letter, mark = *mark](const Candidate& file) -> std::optional<bool> {
+    if (!mark) return nullptr;
+    return [letter, mark = *mark](const Candidate& file) -> std::optional<bool> {
       const auto time = timeOf(file, letter);
       if (!time) return std::nullopt;
       return std::tie(time->tv_sec, time->tv_nsec) > std::tie(mark.tv_sec, mark.tv_nsec);
     };
-    return true;
   };
 }
 
@@ -117,10 +113,10 @@ std::optional<timespec> timeOf(const Candidate& file, char letter) {
 std::optional<timespec> parseMoment(const std::string& text, time_t now) {
   // Without the @, 2026 and 20261201 are more likely meant as dates than as seconds in 1970.
   const bool isMarked = text.starts_with('@');
-  if (Number seconds = 0; parseFindNumber(text.substr(isMarked ? 1 : 0), seconds)) {
-    if (seconds > INT64_MAX || (!isMarked && text.size() != 9 && text.size() != 10))
+  if (const auto seconds = parseFindNumber(text.substr(isMarked ? 1 : 0))) {
+    if (*seconds > INT64_MAX || (!isMarked && text.size() != 9 && text.size() != 10))
       return std::nullopt;
-    return timespec{.tv_sec = static_cast<time_t>(seconds), .tv_nsec = 0};
+    return timespec{.tv_sec = static_cast<time_t>(*seconds), .tv_nsec = 0};
   }
   for (const char* format : {"%Y-%m-%d", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M:%S",
                              "%Y-%m-%dT%H:%M", "%H:%M:%S", "%H:%M"})
@@ -129,10 +125,10 @@ std::optional<timespec> parseMoment(const std::string& text, time_t now) {
 }
 
 MakeTest findTimeTest(const std::string& name) {
-  static const std::map<std::string, char> kAges = {
-      {"atime", 'a'}, {"A", 'a'}, {"btime", 'b'}, {"Btime", 'b'}, {"crtime", 'b'},
-      {"B", 'b'},     {"C", 'c'}, {"ctime", 'c'}, {"mtime", 'm'}, {"M", 'm'}};
-  if (const auto age = kAges.find(name); age != kAges.end()) return ageTest(age->second);
+  if (hasWord("atime A", name)) return ageTest('a');
+  if (hasWord("btime Btime crtime B", name)) return ageTest('b');
+  if (hasWord("ctime C", name)) return ageTest('c');
+  if (hasWord("mtime M", name)) return ageTest('m');
   if (name == "newer") return newerTest('m', 'm');
   if (name == "anewer" || name == "cnewer") return newerTest(name[0], 'm');
   if (name.size() != 7 || !name.starts_with("newer")) return nullptr;

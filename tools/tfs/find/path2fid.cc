@@ -10,7 +10,7 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"
-#include "tfs/layout/fid.h"
+#include "tfs/layout/layout_format.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -39,18 +39,15 @@ int printFid(const std::string& path, const PathRequest& request, bool several,
              nlohmann::json& all) {
   const char* name = kPath2fid.name;
   struct stat status{};
-  if (lstat(path.c_str(), &status) != 0)
-    return failure(name, "'" + path + "': " + std::strerror(errno), errno);
+  if (lstat(path.c_str(), &status) != 0) return pathFailure(name, path, errno);
   const Mount* mount = mountOf(request.mounts, path);
-  if (mount == nullptr)
-    return failure(name, "'" + path + "' is not on a mounted trainfs file system", ENOTTY);
+  if (mount == nullptr) return notOnTrainfs(name, path);
   InodeId inode{status.st_ino};
   std::vector<NameOf> names;
   if (request.parents) {
     auto found = readNames(mount->point, inode);
-    if (!found)
-      return failure(name, "'" + path + "': " + fidLookupError(found.error().code()),
-                     found.error().code());
+    if (const int code = found.errnoOrZero())
+      return pathFailure(name, path, code, fidLookupError(code));
     names = *std::move(found);
   }
   nlohmann::json parents = nlohmann::json::array();
@@ -155,9 +152,7 @@ int findMounts(const std::string& where, std::vector<Mount>& chosen) {
   if (where.find('/') == where.npos && lstat(where.c_str(), &status) != 0)
     return failure(kFid2path.name, "no file system '" + where + "' is mounted here", ENODEV);
   const Mount* found = mountOf(mounts, where);
-  if (found == nullptr)
-    return failure(kFid2path.name, "'" + where + "' is not on a mounted trainfs file system",
-                   ENOTTY);
+  if (found == nullptr) return notOnTrainfs(kFid2path.name, where);
   chosen.push_back(*found);
   return 0;
 }

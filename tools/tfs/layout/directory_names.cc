@@ -4,13 +4,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 
-#include "admin/cluster/cluster.h"
-#include "admin/cluster/mount_attributes.h"
-#include "admin/cluster/mounts.h"
 #include "striping/directory_stripes.h"
+#include "tfs/access/sources.h"
+#include "tfs/cli/input_text.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -27,12 +25,6 @@ std::vector<uint16_t> parseList(std::string text) {
   if (text.find(' ') != text.npos) return {};
   std::ranges::replace(text, ',', ' ');
   return striping::parseMdts(text);
-}
-
-bool parseCount(const std::string& text, int& count) {
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  bool whole = error == std::errc() && end == text.data() + text.size();
-  return whole && (count == -1 || (count >= 1 && count <= static_cast<int>(kMdtsMax)));
 }
 
 }  // namespace
@@ -63,10 +55,7 @@ std::vector<uint16_t> chooseMdts(const std::string& path, const MdtChoice& choic
                                  std::string& why) {
   auto& [given, count] = choice;
   if (given.size() > 1 || count == 1) return given;
-  auto mounts = trainfsMounts();
-  auto* mount = mountOf(mounts, path);
-  auto status = mount == nullptr ? ClusterStatus{.error = "the file system is not mounted"}
-                                 : askCluster(withPresentServers(*mount));
+  const auto status = askClusterAt(path);
   if (!status.error.empty()) {
     why = "cannot list the MDTs: " + status.error;
     return {};
@@ -90,11 +79,14 @@ std::string MdtChoice::take(char option, const std::string& text) {
   };
   // trainfs has one hash function, and any that lfs offers stands for it.
   if (option == 'H') {
-    const bool known = text == "xxh3" || text == "crush" || text == "crush2" ||
-                       text == "fnv_1a_64" || text == "all_char";
+    const bool known = hasWord("xxh3 crush crush2 fnv_1a_64 all_char", text);
     return known ? "" : wrong("xxh3, crush, crush2, fnv_1a_64 or all_char");
   }
-  if (option == 'c') return parseCount(text, count) ? "" : wrong("a number of MDTs");
+  if (option == 'c') {
+    count = parseDigits<int>(text).value_or(0);
+    const bool isValid = count == -1 || (count >= 1 && count <= static_cast<int>(kMdtsMax));
+    return isValid ? "" : wrong("a number of MDTs");
+  }
   mdts = parseList(text);
   return mdts.empty() ? wrong("a list of MDT indexes") : "";
 }

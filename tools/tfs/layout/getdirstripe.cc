@@ -4,7 +4,6 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <nlohmann/json.hpp>
 
 #include "admin/output/json_text.h"
@@ -64,7 +63,7 @@ void printFields(const Shown& shown, const DirStripeFields& wanted) {
 int showDirStripes(const std::string& path, const std::string& from, const DirStripeFields& wanted,
                    bool several, nlohmann::json* all) {
   auto fail = [&](int code) {
-    return failure(kGetdirstripe.name, "'" + path + "': " + namesError(code), code);
+    return pathFailure(kGetdirstripe.name, path, code, namesError(code));
   };
   struct stat status{};
   if (stat(from.c_str(), &status) != 0) return fail(errno);
@@ -100,22 +99,19 @@ int runGetdirstripe(int argc, char** argv) {
   if (exitStatus) return *exitStatus;
   if (paths.empty()) return usageError(kGetdirstripe.name, "DIRECTORY must be specified");
   nlohmann::json all = nlohmann::json::array();
-  int result = 0;
+  Failures failures(kGetdirstripe.name);
   auto showOne = [&](const std::string& path, const std::string& from) {
     hideProgress();
     bool several = wanted.recursive || paths.size() > 1;
     int error = showDirStripes(path, from, wanted, several, json ? &all : nullptr);
-    if (result == 0) result = error;
+    failures.note(error);
     return error == 0;
   };
   TreeWalk walk(
       [&](const Visit& visit) {
         return (visit.type == DT_DIR || visit.depth == 0) && showOne(visit.path, visit.reachable());
       },
-      [&](const std::string& path, int error) {
-        failure(kGetdirstripe.name, "'" + path + "': " + std::strerror(error), error);
-        if (result == 0) result = error;
-      });
+      [&](const std::string& path, int error) { failures.add(path, error); });
   for (const std::string& path : paths) {
     if (wanted.recursive)
       walk.run(path);
@@ -124,7 +120,7 @@ int runGetdirstripe(int argc, char** argv) {
   }
   hideProgress();
   if (json) printJson(all);
-  return result;
+  return failures.firstError();
 }
 
 }  // namespace

@@ -9,16 +9,9 @@ namespace trainfs::tfs {
 namespace {
 
 std::string takeBound(const std::string& value, std::optional<Bound>& bound) {
-  Bound parsed;
-  std::string number = value;
-  if (value[0] == '+' || value[0] == '-') {
-    parsed.sign = value[0];
-    number.erase(0, 1);
-  }
-  bool eof = value == "-1" || number == "eof" || number == "EOF";
-  if (eof)
-    parsed = {value == "-1" ? '=' : parsed.sign, kExtentEof};
-  else if (!parseStripeSize(number, parsed.bytes))
+  std::string number = value == "-1" ? "eof" : value;
+  Bound parsed{takeSign(number), kExtentEof};
+  if (number != "eof" && number != "EOF" && !parseStripeSize(number, parsed.limit))
     return "bad component offset '" + value + "'";
   bound = parsed;
   return {};
@@ -102,13 +95,8 @@ OptionTable getstripeOptions(GetstripeRequest& request, Modes& modes) {
 // As in lfs: a single field is asked of the path itself, everything of what is in a directory.
 void settle(GetstripeRequest& request, const Modes& modes) {
   Selection& selection = request.selection;
-  bool single = selection.fields != 0 || request.mdtIndex;
-  if (selection.verbose) {
-    selection.fields = kFieldsDefault;
-    single = false;
-  } else if (selection.fields == 0) {
-    selection.fields = kFieldsDefault;
-  }
+  const bool single = !selection.verbose && (selection.fields != 0 || request.mdtIndex);
+  if (selection.verbose || selection.fields == 0) selection.fields = kFieldsDefault;
   if (modes.quiet) selection.fields = kFieldObjects;
   request.depthMax = modes.recursive ? -1 : (single || modes.directory) ? 0 : 1;
   selection.showPath = request.depthMax != 0;

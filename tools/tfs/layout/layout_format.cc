@@ -3,6 +3,8 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <cinttypes>
+#include <cstdio>
 #include <nlohmann/json.hpp>
 
 #include "admin/cluster/chains.h"
@@ -14,17 +16,6 @@ namespace trainfs::tfs {
 namespace {
 
 constexpr const char* kIndent = "      ";
-
-bool isComposite(const Layout& layout) {
-  return layout.components.size() > 1 ||
-         (layout.components.size() == 1 && layout.components[0].endBytes != kExtentEof);
-}
-
-// Stripe counts as lfs prints them: "all" is -1.
-int64_t shownCount(const Component& component) {
-  if (component.isOnMdt()) return 0;
-  return component.stripeCount == kStripeCountAll ? int64_t{-1} : int64_t{component.stripeCount};
-}
 
 // -1: the chain is unknown.
 int64_t headOf(const Striped& striped, ChainId chain) {
@@ -363,10 +354,43 @@ nlohmann::json objectJson(const Striped& striped, size_t index, uint32_t stripe)
 
 }  // namespace
 
+// Counts whole units, as find and lfs do, the last one begun included: 1 byte is 1M.
 bool Bound::admits(uint64_t value) const {
-  if (sign == '+') return value > bytes;
-  if (sign == '-') return value < bytes;
-  return value == bytes;
+  if (sign == '+') return value > limit;
+  if (sign == '-') return limit >= unit && value <= limit - unit;
+  return value <= limit && limit - value < unit;
+}
+
+char takeSign(std::string& text) {
+  if (!text.starts_with('+') && !text.starts_with('-')) return '=';
+  const char sign = text[0];
+  text.erase(0, 1);
+  return sign;
+}
+
+bool isComposite(const Layout& layout) {
+  return layout.components.size() > 1 ||
+         (layout.components.size() == 1 && layout.components[0].endBytes != kExtentEof);
+}
+
+int64_t shownCount(const Component& component) {
+  if (component.isOnMdt()) return 0;
+  return component.stripeCount == kStripeCountAll ? int64_t{-1} : int64_t{component.stripeCount};
+}
+
+bool parseFid(const std::string& text, InodeId& inode) {
+  std::string inner = text;
+  if (inner.size() > 1 && inner.front() == '[' && inner.back() == ']')
+    inner = inner.substr(1, inner.size() - 2);
+  uint64_t high = 0, low = 0, version = 0;
+  int length = -1;
+  if (inner.find_first_not_of("0123456789abcdefABCDEFxX:") != inner.npos) return false;
+  std::sscanf(inner.c_str(), "%" SCNx64 ":%" SCNx64 ":%" SCNx64 "%n", &high, &low, &version,
+              &length);
+  if (length != static_cast<int>(inner.size())) return false;
+  if (high > 0xffffffff || low > 0xffffffff || version != 0) return false;
+  inode = {high << 32 | low};
+  return inode != kNoInode;
 }
 
 std::string fileFid(InodeId inode) {

@@ -32,12 +32,18 @@ enum Field : uint32_t {
 };
 inline constexpr uint32_t kFieldsDefault = kFieldFid - 1;
 
-// A bound on a component's start or end: exactly, greater than (+N) or less than (-N).
+// A bound on a size or a count: exactly, greater than (+N) or less than (-N).
 struct Bound {
   char sign = '=';
-  uint64_t bytes = 0;
+  uint64_t limit = 0, unit = 1;
   bool admits(uint64_t value) const;
 };
+// Removes a leading '+' or '-' and returns it, or else '='.
+char takeSign(std::string& text);
+
+bool isComposite(const Layout& layout);
+// Stripe counts as lfs prints them: "all" is -1.
+int64_t shownCount(const Component& component);
 
 struct Selection {
   uint32_t fields = 0;
@@ -77,5 +83,7 @@ nlohmann::json stripedJson(const Striped& striped);
 // The three numbers of a Lustre FID, of a file and of an object of one.
 std::string fileFid(InodeId inode);
 std::string objectFid(const ObjectId& object);
+// With or without brackets, numbers in hexadecimal. False: not a FID, or not one of trainfs.
+bool parseFid(const std::string& text, InodeId& inode);
 
 }  // namespace trainfs::tfs

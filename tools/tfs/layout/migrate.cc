@@ -25,32 +25,30 @@ struct NameMigration : ParsedOptions {
 };
 
 int migrate(const std::string& start, const NameMigration& request) {
-  int result = 0;
-  auto fail = [&](const std::string& path, const std::string& what, int code) {
-    failure(kMigrate.name, "'" + path + "': " + what, code);
-    if (result == 0) result = code;
-  };
+  const char* name = kMigrate.name;
   struct stat status{};
-  if (lstat(start.c_str(), &status) == 0 && !S_ISDIR(status.st_mode))
-    return fail(start, std::string("Not a directory: ") + kOnlyDirectories, ENOTDIR), result;
-  if (!S_ISDIR(status.st_mode)) return fail(start, std::strerror(errno), errno), result;
+  if (lstat(start.c_str(), &status) != 0) return pathFailure(name, start, errno);
+  if (!S_ISDIR(status.st_mode))
+    return pathFailure(name, start, ENOTDIR, std::string("Not a directory: ") + kOnlyDirectories);
   std::string why;
   auto mdts = chooseMdts(start, request.where, why);
-  if (mdts.empty()) return fail(start, why, ENODEV), result;
+  if (mdts.empty()) return pathFailure(name, start, ENODEV, why);
+  Failures failures(name);
   TreeWalk walk(
       [&](const Visit& visit) {
         if (visit.type != DT_DIR) return false;
         auto moved = spreadNames(visit.reachable(), mdts);
-        if (!moved) fail(visit.path, namesError(moved.error().code()), moved.error().code());
+        if (!moved)
+          failures.add(visit.path, moved.error().code(), namesError(moved.error().code()));
         if (moved && request.verbose) {
           hideProgress();
           std::puts(listedName(visit.path).c_str());
         }
         return !request.alone;
       },
-      [&](const std::string& path, int error) { fail(path, std::strerror(error), error); });
+      [&](const std::string& path, int error) { failures.add(path, error); });
   walk.run(start);
-  return result;
+  return failures.firstError();
 }
 
 // For an unrecognized option: true if `lfs migrate` uses it to restripe a file.

@@ -1,37 +1,27 @@
 // tfs mkdir: a directory on a chosen MDT, or on several.
-#include "tfs/layout/mkdir.h"
-
 #include <fcntl.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <filesystem>
 #include <optional>
 #include <random>
 
-#include "admin/cluster/cluster.h"
-#include "admin/cluster/mount_attributes.h"
+#include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/cli/input_text.h"
 #include "tfs/layout/directory_names.h"
+#include "trainfs/base/descriptor.h"
 #include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::tfs {
 namespace {
 
-std::optional<mode_t> parseMode(const std::string& text) {
-  mode_t mode = 0;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), mode, 8);
-  if (error != std::errc() || end != text.data() + text.size() || mode > 07777) return std::nullopt;
-  return mode;
-}
-
 struct MakeRequest {
   MdtChoice where;
-  mode_t mode = 0777;
-  bool modeGiven = false;
+  std::optional<mode_t> mode;
   const Command* command = &kMkdir;
   bool balances = false;        // -i -1
   bool removesDefault = false;  // -d
@@ -40,10 +30,7 @@ struct MakeRequest {
 // One of the active MDTs, at random in proportion to their free space. None if the MDS cannot be
 // asked; the mount then chooses.
 std::vector<uint16_t> balancedMdt(const std::string& parent) {
-  const auto mounts = trainfsMounts();
-  const Mount* mount = mountOf(mounts, parent);
-  if (mount == nullptr) return {};
-  const auto status = askCluster(withPresentServers(*mount));
+  const auto status = askClusterAt(parent);
   std::vector<uint16_t> mdts;
   std::vector<double> weights;
   for (const TargetStatus& mdt : status.mdts) {
@@ -59,7 +46,7 @@ std::vector<uint16_t> balancedMdt(const std::string& parent) {
 // No directory has a default for its subdirectories, so it is enough that this one exists.
 int removeDefault(const std::string& path, const MakeRequest& request) {
   const int code = readStripes(path).errnoOrZero();
-  return code == 0 ? 0 : failure(request.command->name, "'" + path + "': " + mdtError(code), code);
+  return code == 0 ? 0 : pathFailure(request.command->name, path, code, mdtError(code));
 }
 
 // The directory is there, and has no names yet.
@@ -83,30 +70,25 @@ int spread(const std::string& path, const MakeRequest& request) {
 
 int make(const std::string& path, MakeRequest request) {
   auto fail = [&](int code) {
-    return failure(request.command->name, "'" + path + "': " + mdtError(code), code);
+    return pathFailure(request.command->name, path, code, mdtError(code));
   };
   auto whole = std::filesystem::path(path);
   if (!whole.has_filename()) whole = whole.parent_path();  // "dir/"
-  auto above = whole.parent_path();
-  int parent = open(above.empty() ? "." : above.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (parent < 0) return fail(errno);
-  int error = 0;
+  const std::string above = whole.has_parent_path() ? whole.parent_path().string() : ".";
+  const std::string name = whole.filename();
+  const Descriptor parent(open(above.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!parent) return fail(errno);
   if (request.balances) {
-    const std::string place = above.empty() ? "." : above.string();
-    if (readStripes(place).errnoOrZero() == ENOTTY) error = ENOTTY;
-    request.where.mdts = balancedMdt(place);
+    if (readStripes(above).errnoOrZero() == ENOTTY) return fail(ENOTTY);
+    request.where.mdts = balancedMdt(above);
   }
-  if (error == 0 && !request.where.mdts.empty()) {
+  if (!request.where.mdts.empty()) {
     uint32_t mdt = request.where.mdts.front();
-    if (ioctl(parent, client::kWantMdt, &mdt) != 0) error = errno;
+    if (ioctl(*parent, client::kWantMdt, &mdt) != 0) return fail(errno);
   }
-  if (error == 0 && mkdirat(parent, whole.filename().c_str(), request.mode) != 0) error = errno;
+  if (mkdirat(*parent, name.c_str(), request.mode.value_or(0777)) != 0) return fail(errno);
   // As mkdir -m: whatever the umask is.
-  if (error == 0 && request.modeGiven &&
-      fchmodat(parent, whole.filename().c_str(), request.mode, 0) != 0)
-    error = errno;
-  close(parent);
-  if (error != 0) return fail(error);
+  if (request.mode && fchmodat(*parent, name.c_str(), *request.mode, 0) != 0) return fail(errno);
   bool several = request.where.count != 1 || request.where.mdts.size() > 1;
   return several ? spread(path, request) : 0;
 }
@@ -121,10 +103,9 @@ OptionTable makeOptions(MakeRequest& request) {
     return request.where.take('c', value == "0" ? "1" : value);
   };
   const auto takeMode = [&](const std::string& value) {
-    const auto mode = parseMode(value);
-    request.mode = mode.value_or(0);
-    request.modeGiven = true;
-    return mode ? "" : "the mode must be an octal number, not '" + value + "'";
+    request.mode = parseDigits<mode_t>(value, 8);
+    const bool isValid = request.mode && *request.mode <= 07777;
+    return isValid ? "" : "the mode must be an octal number, not '" + value + "'";
   };
   // In lfs, -m names the MDT. `tfs mkdir` has the -m of mkdir(1).
   const bool isMkdir = request.command == &kMkdir;

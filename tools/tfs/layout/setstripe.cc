@@ -9,9 +9,9 @@
 #include <filesystem>
 
 #include "admin/cluster/chains.h"
-#include "admin/cluster/mount_attributes.h"
 #include "striping/layout.h"
 #include "striping/pools.h"
+#include "tfs/access/sources.h"
 #include "tfs/cli/command.h"
 #include "tfs/layout/layout_yaml.h"
 #include "tfs/layout/setstripe_options.h"
@@ -28,10 +28,7 @@ int failSetstripe(const std::string& path, int code) {
 
 // The MDS says only that it refuses the layout. Empty: it is not for its pool or its copies.
 std::string whyRefused(const std::string& path, const Layout& layout) {
-  auto mounts = trainfsMounts();
-  const Mount* mount = mountOf(mounts, path);
-  if (mount == nullptr) return {};
-  auto status = askCluster(withPresentServers(*mount));
+  const auto status = askClusterAt(path);
   if (!status.error.empty()) return {};
   auto wrong = striping::checkPools(layout, status.config.pools);
   return wrong.empty() ? checkCopies(status, layout) : wrong;
@@ -46,10 +43,9 @@ int complainOfLayout(const std::string& path, int code, const Layout& layout) {
                  code == ENOTTY ? EOPNOTSUPP : code);
 }
 
-int setOnDirectory(const std::string& path, const SetstripeRequest& request) {
-  auto done =
-      request.layout.components.empty() ? removeLayout(path) : writeLayout(path, request.layout);
-  return done ? 0 : complainOfLayout(path, done.error().code(), request.layout);
+int applyLayout(const std::string& path, const Layout& layout) {
+  auto done = layout.components.empty() ? removeLayout(path) : writeLayout(path, layout);
+  return done ? 0 : complainOfLayout(path, done.error().code(), layout);
 }
 
 // Removes the file again if it cannot have that layout: nobody is to find it with another one.
@@ -74,13 +70,12 @@ int setOn(const std::string& path, const SetstripeRequest& request) {
     if (errno != ENOENT) return failSetstripe(path, errno);
     return request.remove ? failSetstripe(path, ENOENT) : createStriped(path, request);
   }
-  if (S_ISDIR(status.st_mode)) return setOnDirectory(path, request);
+  if (S_ISDIR(status.st_mode)) return applyLayout(path, request.layout);
   if (request.remove) return failSetstripe(path, ENOTDIR);
   if (!S_ISREG(status.st_mode))
     return failure(kSetstripeName, "'" + path + "' is neither a file nor a directory", EINVAL);
   if (status.st_size != 0 || request.layout.components.empty()) return failSetstripe(path, EEXIST);
-  auto done = writeLayout(path, request.layout);
-  return done ? 0 : complainOfLayout(path, done.error().code(), request.layout);
+  return applyLayout(path, request.layout);
 }
 
 // True if a full OST has split a component. Components with named OSTs are never split.

@@ -7,6 +7,7 @@
 
 #include "admin/output/sizes.h"
 #include "striping/layout.h"
+#include "tfs/cli/input_text.h"
 #include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
@@ -99,10 +100,7 @@ std::string SetstripeParser::takeIndex(const std::string& value) {
 // "1,2-4,7"; several -o add up.
 std::string SetstripeParser::takeOsts(const std::string& value) {
   std::string wrong = "invalid OST target(s) '" + value + "'";
-  for (size_t begin = 0; begin <= value.size();) {
-    size_t comma = std::min(value.find(',', begin), value.size());
-    std::string item = value.substr(begin, comma - begin);
-    begin = comma + 1;
+  for (const std::string& item : splitAtCommas(value)) {
     size_t dash = item.find('-');
     long first = 0, last = 0;
     if (!parseInteger(item.substr(0, dash), 0, kSingleOstChains - 1, first)) return wrong;
@@ -270,12 +268,10 @@ std::string SetstripeParser::finishComponent() {
     component.ostList = osts;
   }
   components.push_back(component);
-  ComponentOptions next;
-  next.stripeBytes = current_.stripeBytes;
-  next.stripeCount = current_.stripeCount;
-  next.pool = current_.pool;
-  next.copies = current_.copies;
-  current_ = next;
+  current_ = {.stripeBytes = current_.stripeBytes,
+              .stripeCount = current_.stripeCount,
+              .pool = current_.pool,
+              .copies = current_.copies};
   return {};
 }
 

@@ -5,14 +5,14 @@
 #include <algorithm>
 #include <cctype>
 #include <cerrno>
-#include <charconv>
 #include <cstdint>
-#include <cstdio>
 #include <cstring>
 #include <optional>
 #include <unordered_map>
 
 #include "admin/output/plain_text.h"
+#include "tfs/cli/input_text.h"
+#include "trainfs/base/values.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -29,10 +29,7 @@ std::string tooManyHosts() {
 
 std::optional<uint64_t> numberOf(std::string_view text) {
   constexpr size_t kDigitsMax = 18;
-  if (text.empty() || text.size() > kDigitsMax) return std::nullopt;
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
+  return text.size() > kDigitsMax ? std::nullopt : parseDigits<uint64_t>(text);
 }
 
 std::string_view trimmed(std::string_view text) {
@@ -43,10 +40,7 @@ std::string_view trimmed(std::string_view text) {
 
 // Expands what is between two brackets. As in Slurm, the lower bound gives the width.
 std::string expandRanges(std::string_view text, Names& numbers) {
-  for (size_t at = 0; at <= text.size();) {
-    const size_t end = std::min(text.find(',', at), text.size());
-    const std::string_view range = text.substr(at, end - at);
-    at = end + 1;
+  for (const std::string_view range : splitAtCommas(std::string(text))) {
     const size_t dash = range.find('-');
     const std::string_view lowText = trimmed(range.substr(0, dash));
     const auto low = numberOf(lowText);
@@ -138,7 +132,7 @@ class HostlistParser {
     named_ += names.size();
     if (named_ > kHostsMax) return tooManyHosts();
     for (auto& name : names) {
-      const auto [place, isNew] = places_.try_emplace(foldedHostName(name), hosts_.size());
+      const auto [place, isNew] = places_.try_emplace(lowerCase(name), hosts_.size());
       if (isNew) hosts_.push_back({std::move(name), rack});
       Host& host = hosts_[place->second];
       if (host.rack.empty()) host.rack = rack;
@@ -154,11 +148,6 @@ class HostlistParser {
 };
 
 }  // namespace
-
-std::string foldedHostName(std::string name) {
-  for (char& byte : name) byte = static_cast<char>(std::tolower(static_cast<unsigned char>(byte)));
-  return name;
-}
 
 Hostlist parseHostlist(std::string_view text) {
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
@@ -184,16 +173,11 @@ Hostlist readHostlist(const std::string& argument) {
   const auto failed = [&](const std::string& reason) {
     return Hostlist{.error = printable(path) + ": " + reason};
   };
-  FILE* file = std::fopen(path.c_str(), "re");
-  if (file == nullptr) return failed(std::strerror(errno));
-  std::string text(kHostFileBytesMax + 1, '\0');
-  text.resize(std::fread(text.data(), 1, text.size(), file));
-  const int error = std::ferror(file) != 0 ? errno : 0;
-  std::fclose(file);
-  if (error != 0) return failed(std::strerror(error));
-  if (text.size() > kHostFileBytesMax)
+  const auto text = readInputText(path == "-" ? "./-" : path, kHostFileBytesMax);
+  if (text.errnoOrZero() == EFBIG)
     return failed(fmt::format("a list of nodes has at most {} MiB", kHostFileBytesMax >> 20));
-  auto list = parseHostlist(text);
+  if (!text) return failed(std::strerror(text.error().code()));
+  auto list = parseHostlist(*text);
   return list.error.empty() ? list : failed(list.error);
 }
 

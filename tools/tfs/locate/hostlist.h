@@ -29,7 +29,4 @@ Hostlist parseHostlist(std::string_view text);
 // The same for an argument, which may also be @FILE.
 Hostlist readHostlist(const std::string& argument);
 
-// Host names do not depend on case.
-std::string foldedHostName(std::string name);
-
 }  // namespace trainfs::tfs

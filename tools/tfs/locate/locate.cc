@@ -3,13 +3,13 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <functional>
 #include <optional>
 
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/cli/input_text.h"
 #include "tfs/locate/input_files.h"
 #include "tfs/locate/node_reports.h"
 
@@ -135,9 +135,8 @@ std::string takeHosts(const char* option, const std::string& text, LocateRequest
 }
 
 std::string takeTop(const std::string& text, LocateRequest& request) {
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, request.top);
-  if (parsed.ec == std::errc() && parsed.ptr == end && request.top > 0) return "";
+  request.top = parseDigits<size_t>(text).value_or(0);
+  if (request.top > 0) return "";
   return fmt::format("--top takes a number of nodes from 1 on, not '{}'", printable(text));
 }
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <functional>
 #include <nlohmann/json.hpp>
-#include <numeric>
 
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
@@ -78,13 +77,8 @@ NodeReports Ranking::reports(const NodeSet& nodes) const {
     const uint64_t inRack = rack < rackBytes_.size() ? rackBytes_[rack] : 0;
     reports.push_back({nodes.hosts()[node], bytes_, local, inRack - std::min(inRack, local)});
   }
-  std::vector<size_t> order(reports.size());
-  std::iota(order.begin(), order.end(), 0);
-  std::ranges::sort(order, {},
-                    [&](size_t node) { return std::pair(-reports[node].score(), node); });
-  NodeReports ranked;
-  for (const size_t node : order) ranked.push_back(std::move(reports[node]));
-  return ranked;
+  std::ranges::stable_sort(reports, std::greater{}, &NodeReport::score);
+  return reports;
 }
 
 NodeReports assignmentReports(std::vector<NamedShard> shards, const NodeSet& nodes) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "trainfs/base/values.h"
+
 namespace trainfs::tfs {
 namespace {
 
@@ -44,7 +46,7 @@ uint32_t NodeSet::add(const Host& host) {
   racks_.push_back(kNoRack);
   hasOst_.push_back(false);
   setRack(node, host.rack);
-  const std::string name = foldedHostName(host.name);
+  const std::string name = lowerCase(host.name);
   byName_.emplace(name, node);
   if (auto [entry, isNew] = byShortName_.emplace(shortHostName(name), node); !isNew)
     entry->second = kNoNode;
@@ -60,7 +62,7 @@ void NodeSet::setRack(uint32_t node, const std::string& rack) {
 // Schedulers mostly use short names, whereas an OSS may go by its fully qualified one, or the other
 // way round.
 uint32_t NodeSet::match(const std::string& ostNode) const {
-  const std::string name = foldedHostName(ostNode);
+  const std::string name = lowerCase(ostNode);
   if (const auto found = byName_.find(name); found != byName_.end()) return found->second;
   if (!isGiven_) return kNoNode;
   const std::string first = shortHostName(name);

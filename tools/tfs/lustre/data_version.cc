@@ -20,7 +20,6 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"
-#include "tfs/lustre/lustre_commands.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"
 
@@ -110,7 +109,7 @@ int showDataVersion(const std::string& path, bool showsPath, bool json) {
     const char* why = code == EBUSY    ? "it changes while it is read; try later"
                       : code == EINVAL ? "not a regular file"
                                        : std::strerror(code);
-    return failure(kDataVersion.name, "'" + path + "': " + why, code);
+    return pathFailure(kDataVersion.name, path, code, why);
   }
   // As a string, because many readers of JSON round numbers to 53 bits.
   const std::string text = std::to_string(*version);

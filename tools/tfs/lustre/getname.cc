@@ -6,7 +6,6 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
@@ -14,7 +13,6 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command_line.h"
-#include "tfs/lustre/lustre_commands.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -39,7 +37,7 @@ int showName(const std::string& path, const Mount& mount, const NameRequest& req
   const auto uuid = request.uuid || request.json ? readMountAttribute(mount.point, "uuid")
                                                  : Result<std::string>(std::string());
   if (const int code = instance ? uuid.errnoOrZero() : instance.errnoOrZero(); code != 0)
-    return failure(kGetname.name, "'" + path + "': " + std::strerror(code), code);
+    return pathFailure(kGetname.name, path, code);
   if (request.json) {
     all.push_back({{"fsname", mount.fsname},
                    {"instance", *instance},
@@ -48,7 +46,7 @@ int showName(const std::string& path, const Mount& mount, const NameRequest& req
     return 0;
   }
   if (request.uuid && uuid->empty())
-    return failure(kGetname.name, "'" + path + "': the file system has no UUID", ENODATA);
+    return pathFailure(kGetname.name, path, ENODATA, "the file system has no UUID");
   std::string text = mount.fsname + "-" + *instance;
   if (request.fsname != request.instance) text = request.fsname ? mount.fsname : *instance;
   if (request.uuid) text = *uuid;
@@ -62,10 +60,9 @@ int showNameOfPath(const std::string& path, const std::vector<Mount>& mounts,
   // A symbolic link can lead off the mount that the path seems to be on.
   std::error_code error;
   const auto real = std::filesystem::canonical(path, error);
-  if (error) return failure(kGetname.name, "'" + path + "': " + error.message(), error.value());
+  if (error) return pathFailure(kGetname.name, path, error.value());
   const Mount* mount = mountOf(mounts, real.string());
-  if (mount == nullptr)
-    return failure(kGetname.name, "'" + path + "' is not on a mounted trainfs file system", ENODEV);
+  if (mount == nullptr) return notOnTrainfs(kGetname.name, path, ENODEV);
   return showName(path, *mount, request, all);
 }
 

@@ -4,15 +4,12 @@
 #include <fcntl.h>
 
 #include <algorithm>
-#include <cstring>
 #include <filesystem>
 #include <unordered_map>
 #include <utility>
 
 #include "admin/cluster/chains.h"
 #include "admin/cluster/mount_attributes.h"
-#include "admin/output/plain_text.h"
-#include "tfs/cli/command.h"
 #include "tree/layout_xattr.h"
 #include "tree/tree_walk.h"
 
@@ -42,12 +39,6 @@ class SeenFiles {
 };
 
 }  // namespace
-
-void Failures::add(const std::string& path, int error, const std::string& why) {
-  failure(command_, printable("'" + path + "': " + (why.empty() ? std::strerror(error) : why)),
-          error);
-  if (count_++ == 0) firstError_ = error;
-}
 
 // O_DIRECT keeps the handle from streaming. O_NONBLOCK is for a FIFO that has just replaced the
 // file. The two together keep the open from counting as heat where O_NOATIME, which only the owner

@@ -3,32 +3,17 @@
 
 #include <sys/stat.h>
 
-#include <cstdint>
 #include <functional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "admin/cluster/cluster.h"
+#include "tfs/cli/command.h"
 #include "trainfs/base/descriptor.h"
 #include "trainfs/result.h"
 
 namespace trainfs::tfs {
-
-// Reports failures on standard error, and remembers the exit status.
-class Failures {
- public:
-  explicit Failures(const char* command) : command_(command) {}
-
-  void add(const std::string& path, int error, const std::string& why = {});  // empty: strerror()
-  uint64_t count() const { return count_; }
-  int firstError() const { return firstError_; }
-
- private:
-  const char* const command_;
-  uint64_t count_ = 0;
-  int firstError_ = 0;
-};
 
 struct FoundFile {
   const std::string& path;  // as it is printed

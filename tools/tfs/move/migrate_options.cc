@@ -91,12 +91,16 @@ MigrateRequest parseMigrate(int argc, char** argv) {
   return request;
 }
 
-OptionTable moveOptions(Migration& migration) {
+CommandOption bandwidthOption(uint64_t& bytesPerSecond) {
   const auto takeRate = [&](const std::string& value) {
     const auto rate = parseBandwidth(value);
-    migration.bytesPerSecond = rate.value_or(0);
+    bytesPerSecond = rate.value_or(0);
     return rate ? "" : bandwidthError(value);
   };
+  return {"bandwidth-limit", 'W', takeRate};
+}
+
+OptionTable moveOptions(Migration& migration) {
   const auto takeJobs = [&](const std::string& value) -> std::string {
     const auto count = parseUnsigned(value);
     if (!count || *count == 0 || *count > client::kMoveJobsPerUserMax)
@@ -105,10 +109,14 @@ OptionTable moveOptions(Migration& migration) {
     migration.filesAtOnce = static_cast<uint32_t>(*count);
     return {};
   };
-  return {{"block", 'b', migration.block},     {"non-block", 'n', [&] { migration.block = false; }},
-          {"bandwidth-limit", 'W', takeRate},  {"jobs", 'j', takeJobs},
-          {"verbose", 'v', migration.verbose}, {"quiet", 'q', migration.quiet},
-          {"dry-run", 0, migration.dryRun},    {"json", 0, migration.json}};
+  return {{"block", 'b', migration.block},
+          {"non-block", 'n', [&] { migration.block = false; }},
+          bandwidthOption(migration.bytesPerSecond),
+          {"jobs", 'j', takeJobs},
+          {"verbose", 'v', migration.verbose},
+          {"quiet", 'q', migration.quiet},
+          {"dry-run", 0, migration.dryRun},
+          {"json", 0, migration.json}};
 }
 
 }  // namespace trainfs::tfs

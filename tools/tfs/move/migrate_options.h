@@ -22,5 +22,6 @@ MigrateRequest parseMigrate(int argc, char** argv);
 
 // The options that say how files are moved.
 OptionTable moveOptions(Migration& migration);
+CommandOption bandwidthOption(uint64_t& bytesPerSecond);
 
 }  // namespace trainfs::tfs

@@ -12,7 +12,6 @@
 #include "tfs/move/migrate_options.h"
 #include "tfs/move/replica_checks.h"
 #include "trainfs/base/values.h"
-#include "tree/mount_job.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -81,11 +80,6 @@ int changeCopies(std::string_view verb, int argc, char** argv) {
 }
 
 OptionTable replicaCheckOptions(bool verifies, ReplicaCheck& check) {
-  const auto takeRate = [&](const std::string& value) {
-    const auto rate = parseBandwidth(value);
-    check.bytesPerSecond = rate.value_or(0);
-    return rate ? "" : bandwidthError(value);
-  };
   const auto takeTimeout = [&](const std::string& value) -> std::string {
     if (parseDuration(value, check.timeoutSeconds.emplace())) return {};
     return "invalid timeout '" + value + "': expected seconds, or a time such as 10m";
@@ -93,7 +87,7 @@ OptionTable replicaCheckOptions(bool verifies, ReplicaCheck& check) {
   if (verifies)
     return {{"verbose", 'v', check.verbose},
             {"json", 0, check.json},
-            {"bandwidth-limit", 'W', takeRate},
+            bandwidthOption(check.bytesPerSecond),
             {"timeout", 0, refusal("option --timeout belongs to 'tfs mirror resync'")},
             {"only", 0, refusal(kNoMirrorIds)}};
   const auto onlyWaits =

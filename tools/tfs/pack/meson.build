@@ -1,1 +1,1 @@
-tfs_sources += files('pack.cc', 'unpack.cc')
+tfs_sources += files('pack.cc')

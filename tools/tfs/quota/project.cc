@@ -15,6 +15,7 @@
 #include "admin/output/plain_text.h"
 #include "tfs/cli/command.h"
 #include "tfs/quota/project_options.h"
+#include "trainfs/base/descriptor.h"
 #include "tree/tree_walk.h"
 
 namespace trainfs::tfs {
@@ -24,31 +25,6 @@ std::string projectError(int code) {
   if (code == ENOTTY) return "the mount's trainfs-client is too old to support projects";
   return std::strerror(code);
 }
-
-// Open, as the project can be asked for and set through a descriptor only.
-class OpenFile {
- public:
-  explicit OpenFile(const Visit& visit) {
-    const char* name = visit.directory == AT_FDCWD ? visit.path.c_str() : visit.name.c_str();
-    fd_ = openat(visit.directory, name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
-  }
-  ~OpenFile() {
-    if (fd_ >= 0) close(fd_);
-  }
-  OpenFile(const OpenFile&) = delete;
-  OpenFile& operator=(const OpenFile&) = delete;
-
-  // 0, or an errno.
-  int read(fsxattr& attributes) const {
-    return fd_ >= 0 && ioctl(fd_, FS_IOC_FSGETXATTR, &attributes) == 0 ? 0 : errno;
-  }
-  int write(const fsxattr& attributes) const {
-    return ioctl(fd_, FS_IOC_FSSETXATTR, &attributes) == 0 ? 0 : errno;
-  }
-
- private:
-  int fd_;
-};
 
 class ProjectWalk {
  public:
@@ -63,18 +39,14 @@ class ProjectWalk {
       if (mountOf(mounts, path) != nullptr)
         walk.run(path);
       else
-        note(failure(kProject.name, "'" + path + "' is not on a mounted trainfs file system",
-                     ENOTTY));
+        failures_.note(notOnTrainfs(kProject.name, path));
     }
-    return result_;
+    return failures_.firstError();
   }
 
  private:
-  void note(int code) {
-    if (result_ == 0) result_ = code;
-  }
   void complain(const std::string& path, int error) {
-    note(failure(kProject.name, "'" + path + "': " + projectError(error), error));
+    failures_.add(path, error, projectError(error));
   }
 
   // True: go into the directory.
@@ -87,8 +59,8 @@ class ProjectWalk {
     if (visit.type != DT_DIR && visit.type != DT_REG) {
       // Below the start there may be anything.
       if (start)
-        note(failure(kProject.name, "'" + visit.path + "' is neither a file nor a directory",
-                     EOPNOTSUPP));
+        failures_.note(failure(
+            kProject.name, "'" + visit.path + "' is neither a file nor a directory", EOPNOTSUPP));
       return false;
     }
     int error = treat(visit);
@@ -98,9 +70,11 @@ class ProjectWalk {
   }
 
   int treat(const Visit& visit) {
-    OpenFile file(visit);
+    // The project can be read and set only through a descriptor.
+    const Descriptor file(
+        openat(visit.directory, visit.relative(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
     fsxattr now{};
-    if (int error = file.read(now)) return error;
+    if (!file || ioctl(*file, FS_IOC_FSGETXATTR, &now) != 0) return errno;
     if (request_.action == ProjectRequest::kList) return print(visit, now), 0;
     if (request_.action == ProjectRequest::kCheck) return check(visit, now), 0;
     fsxattr wanted = now;
@@ -112,7 +86,7 @@ class ProjectWalk {
       wanted.fsx_projid = request_.project.value_or(now.fsx_projid);
     }
     bool same = wanted.fsx_xflags == now.fsx_xflags && wanted.fsx_projid == now.fsx_projid;
-    return same ? 0 : file.write(wanted);
+    return same || ioctl(*file, FS_IOC_FSSETXATTR, &wanted) == 0 ? 0 : errno;
   }
 
   static bool inherits(const fsxattr& file) {
@@ -121,14 +95,12 @@ class ProjectWalk {
 
   void print(const Visit& visit, const fsxattr& file) {
     hideProgress();
-    if (!request_.json) {
+    if (request_.json)
+      printJsonLine(
+          {{"path", visit.path}, {"project", file.fsx_projid}, {"inherit", inherits(file)}});
+    else
       std::printf("%5u %c %s\n", file.fsx_projid, inherits(file) ? 'P' : '-',
                   listedName(visit.path).c_str());
-      return;
-    }
-    nlohmann::json json = {
-        {"path", visit.path}, {"project", file.fsx_projid}, {"inherit", inherits(file)}};
-    printJsonLine(json);
   }
 
   void check(const Visit& visit, const fsxattr& file) {
@@ -149,7 +121,7 @@ class ProjectWalk {
 
   const ProjectRequest& request_;
   std::optional<uint32_t> expected_;  // by kCheck
-  int result_ = 0;
+  Failures failures_{kProject.name};
 };
 
 int runProject(int argc, char** argv) {

@@ -2,7 +2,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <ctime>
 #include <nlohmann/json.hpp>
@@ -15,6 +14,7 @@
 #include "admin/services/quota_client.h"
 #include "tfs/access/sources.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/cli/input_text.h"
 #include "tfs/quota/quota_format.h"
 
 namespace trainfs::tfs {
@@ -30,10 +30,9 @@ struct QuotaRequest {
 };
 
 std::string takeId(const std::string& text, uint32_t& id) {
-  const char* end = text.data() + text.size();
-  auto [behind, error] = std::from_chars(text.data(), end, id);
-  return error == std::errc() && behind == end ? ""
-                                               : "invalid id '" + text + "': expected a number";
+  const auto parsed = parseDigits<uint32_t>(text);
+  id = parsed.value_or(0);
+  return parsed ? "" : "invalid id '" + text + "': expected a number";
 }
 
 OptionTable quotaOptions(QuotaRequest& request) {

@@ -21,27 +21,18 @@ bool asksForTimes(int argc, char** argv) {
 
 // A number alone is KiB, as lfs takes it.
 std::string takeBytes(const std::string& text, std::optional<uint64_t>& limit) {
-  uint64_t bytes = 0;
-  if (!parseBytes(text + "k", bytes) && !parseBytes(text, bytes))
-    return "invalid limit '" + text + "': expected a number of KiB or a size such as 10G";
-  limit = bytes;
-  return {};
+  if (parseBytes(text + "k", limit.emplace()) || parseBytes(text, *limit)) return {};
+  return "invalid limit '" + text + "': expected a number of KiB or a size such as 10G";
 }
 
 std::string takeInodes(const std::string& text, std::optional<uint64_t>& limit) {
-  uint64_t inodes = 0;
-  if (!parseBytes(text, inodes))
-    return "invalid limit '" + text + "': expected a number of inodes, such as 5000 or 10k";
-  limit = inodes;
-  return {};
+  if (parseBytes(text, limit.emplace())) return {};
+  return "invalid limit '" + text + "': expected a number of inodes, such as 5000 or 10k";
 }
 
 std::string takeGrace(const std::string& text, std::optional<uint64_t>& grace) {
-  uint64_t seconds = 0;
-  if (!parseDuration(text, seconds) || seconds > UINT32_MAX)
-    return "invalid time '" + text + "': expected seconds or a duration such as 1w2d3h4m5s";
-  grace = seconds;
-  return {};
+  if (parseDuration(text, grace.emplace()) && *grace <= UINT32_MAX) return {};
+  return "invalid time '" + text + "': expected seconds or a duration such as 1w2d3h4m5s";
 }
 
 std::string takeOwner(QuotaKind kind, const std::string& name, SetquotaRequest& request) {
