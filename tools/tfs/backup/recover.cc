@@ -50,7 +50,7 @@ struct ObjectDifference {
   uint64_t objects = 0, bytes = 0;
   std::string path;
 };
-// By kind and inode. See mds/fsck/recovery_check.h for the lines.
+// By kind and inode. See maintenance/fsck/recovery_check.h for the lines.
 using ObjectDifferences = std::map<std::pair<std::string, uint64_t>, ObjectDifference>;
 
 int collectDifferences(const Mount& mdt, bool discards, ObjectDifferences& differences) {
