@@ -80,6 +80,7 @@ build_libfuse() {
 }
 
 # Builds only the four libraries that the programs link, and the schema compiler, which needs no optimization.
+# The test client trainfs-probe links its parser.
 build_capnproto() {
   local libraries=(libkj.la libkj-async.la libcapnp.la libcapnp-rpc.la)
   unpack capnproto
@@ -87,8 +88,8 @@ build_capnproto() {
     --disable-shared --enable-static --with-pic --without-openssl --without-zlib \
     CC=clang-19 CXX=clang++-19 CFLAGS='-O2' CXXFLAGS='-std=c++20'
   make -j "$JOBS" CXXFLAGS='-std=c++20 -O2 -gline-tables-only' "${libraries[@]}"
-  make -j "$JOBS" install DESTDIR="$WORK/stage-capnproto" lib_LTLIBRARIES="${libraries[*]}" BUILT_SOURCES= \
-    bin_PROGRAMS='capnp capnpc-c++' pkgconfig_DATA="$(echo pkgconfig/{kj,kj-async,capnp,capnp-rpc}.pc)"
+  make -j "$JOBS" install DESTDIR="$WORK/stage-capnproto" lib_LTLIBRARIES="${libraries[*]} libcapnpc.la" BUILT_SOURCES= \
+    bin_PROGRAMS='capnp capnpc-c++' pkgconfig_DATA="$(echo pkgconfig/{kj,kj-async,capnp,capnp-rpc,capnpc}.pc)"
 }
 
 # Into a directory of that name, which it enters; with our patch, where there is one.
