@@ -149,23 +149,23 @@ class MdsRpc final : public rpc::Mds::Server {
     return offerCheck(context, makeObjectCheck(endpoint_->leading(), ObjectCheck::Task::kFind));
   }
   kj::Promise<void> mendObjects(MendObjectsContext context) override {
-    return offerCheck(context, makeObjectCheck(endpoint_->leading(), ObjectCheck::Task::kRemove));
+    return offerCheck(context, makeObjectCheck(servingCore(), ObjectCheck::Task::kRemove));
   }
   kj::Promise<void> checkNames(CheckNamesContext context) override {
     return offerCheck(context, makeNameCheck(endpoint_->leading(), NameCheck::Task::kFind));
   }
   kj::Promise<void> mendNames(MendNamesContext context) override {
-    return offerCheck(context, makeNameCheck(endpoint_->leading(), NameCheck::Task::kMend));
+    return offerCheck(context, makeNameCheck(servingCore(), NameCheck::Task::kMend));
   }
   kj::Promise<void> mendStore(MendStoreContext context) override {
-    endpoint_->leading();
+    servingCore();
     return offerCheck(context, makeStoreMend(endpoint_));
   }
   kj::Promise<void> statistics(StatisticsContext context) override;
   kj::Promise<void> upgrade(UpgradeContext context) override;
   kj::Promise<void> evictSession(EvictSessionContext context) override;
   kj::Promise<void> ostAdmin(OstAdminContext context) override {
-    auto core = endpoint_->leading();
+    auto core = servingCore();
     context.getResults().setAdmin(
         guarded<rpc::OstAdmin>(makeOstAdmin(leaderOf(core), core->osts, core->cluster)));
     return core->leader.guard(kj::READY_NOW);
@@ -547,7 +547,7 @@ kj::Promise<void> MdsRpc::removeReplica(RemoveReplicaContext context) {
 }
 
 kj::Promise<void> MdsRpc::handOver(HandOverContext context) {
-  endpoint_->leading();
+  servingCore();
   Waiting waiting(waiting_);
   const auto answer = co_await endpoint_->membership.handOver(context.getParams().getReplica());
   encodeRefusal(answer, context.getResults());
