@@ -207,10 +207,12 @@ class MdsRpc final : public rpc::Mds::Server {
         .attach(kj::heap<Waiting>(waiting_));
   }
   kj::Promise<void> dumpStore(DumpStoreContext context) override {
-    return serveDumpStore(endpoint_, context).attach(kj::heap<Waiting>(waiting_));
+    auto waiting = kj::heap<Waiting>(waiting_);
+    return serveDumpStore(endpoint_, context).attach(kj::mv(waiting));
   }
   kj::Promise<void> releaseReplaced(ReleaseReplacedContext context) override {
-    return serveReleaseReplaced(endpoint_->leading(), context).attach(kj::heap<Waiting>(waiting_));
+    auto waiting = kj::heap<Waiting>(waiting_);
+    return serveReleaseReplaced(endpoint_->leading(), context).attach(kj::mv(waiting));
   }
   kj::Promise<void> compareObjects(CompareObjectsContext context) override {
     auto core = servingCore();
