@@ -88,13 +88,16 @@ subdir('backup')
 subdir('admin')
 
 # What tfs does to whole trees.
-engine_sources = []
+engine_sources = [] # These process the data, or compute for each of millions of files.
+calling_engine_sources = [] # These only wait for the servers or for restic.
 foreach folder : ['tree', 'snapshot', 'pack', 'backup/engine']
   subdir(folder)
 endforeach
 engine_needs = [admin, subprocess, dependencies['libxxhash'], dependencies['liblz4'], dependencies['libzstd']]
 engines = declare_dependency(dependencies: engine_needs,
-  link_with: static_library('engines', engine_sources, dependencies: engine_needs))
+  link_with: [
+    static_library('calling_engines', calling_engine_sources, dependencies: engine_needs, override_options: unoptimized),
+    static_library('engines', engine_sources, dependencies: engine_needs)])
 
 subdir('mds')
 subdir('oss')

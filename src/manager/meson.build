@@ -10,7 +10,7 @@ manager_planning_dep = declare_dependency(link_with: manager_planning_lib, depen
 manager_monitor_needs = [admin, subprocess, metrics, server_process, civetweb, dependency('threads')]
 manager_monitor_dep = declare_dependency(dependencies: manager_monitor_needs,
   link_with: static_library('manager_monitor', manager_monitor_sources, 'core/stop_signal.cc',
-    dependencies: manager_monitor_needs))
+    dependencies: manager_monitor_needs, override_options: unoptimized))
 
 trainfs_manager = executable('trainfs-manager',
   'core/active_term.cc', 'core/cluster.cc', 'core/lease_loop.cc', 'core/move_queue.cc', 'core/movers.cc',

@@ -83,7 +83,7 @@ def main():
     parser.add_argument("--dir", default="/var/lib/trainfs-quickstart", help="the cluster's directory")
     parser.add_argument("--mount", default="/mnt/trainfs", metavar="PATH", help="the mount point")
     parser.add_argument("--corpus-mb", type=int, default=40, metavar="N", help="corpus size in MiB (default: 40)")
-    parser.add_argument("--steps", type=int, default=200, metavar="N", help="training steps (default: 200)")
+    parser.add_argument("--steps", type=int, default=100, metavar="N", help="training steps (default: 100)")
     args = parser.parse_args()
     if os.geteuid() != 0:
         sys.exit("quickstart: must be run as root, because it installs packages and mounts a file system")
