@@ -268,9 +268,12 @@ class Lives {
   void checkAfterKill(uint64_t number, size_t kill) {
     auto& history = histories_[number];
     INFO("object " << number << ", killed after " << kill << " operations");
-    auto back = look(number, history.afterKill(kill));
+    const auto states = history.afterKill(kill);
+    const bool lacksReply = states.back()->destroying && states.back()->answered > kill;
+    auto back = look(number, states);
     history.forgetAfter(kill);
-    if (back.error != 0) return destroy(number);
+    // The MDS repeats a destroy until it has a reply. Only then can the name not come back.
+    if (back.error != 0 || (back.missing && lacksReply)) return destroy(number);
     history.begin(kill, contentOf(back));
     history.answer(kill);
   }
