@@ -41,8 +41,10 @@ enum InodeMark : uint32_t {
   kSealedByOwner = 1U << 25,  // its owner may remove the seal, and not only root
   kHasSnapshots = 1U << 26,   // listings of this directory omit kSnapshotsName
   kUncharged = 1U << 27,      // it counts for no quota; new entries of a directory inherit this
+  kSealedByTenant = 1U << 28,  // root with a restricted key may remove the seal too
 };
-inline constexpr uint32_t kInodeMarks = kSealed | kSealedByOwner | kHasSnapshots | kUncharged;
+inline constexpr uint32_t kInodeMarks =
+    kSealed | kSealedByOwner | kHasSnapshots | kUncharged | kSealedByTenant;
 inline constexpr const char* kSnapshotsName = ".snapshots";
 // The errno for a change of an immutable or append-only inode.
 constexpr int protectionError(uint32_t flags) {

@@ -33,7 +33,10 @@ inline constexpr FeatureLevel kLevelSnapshots = 7;
 // The time of an MDT, and the ctime of an inode, can go back after a clock was ahead.
 inline constexpr FeatureLevel kLevelClockSteps = 8;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelClockSteps;
+// The MDS protects snapshots and works on trees in pages, and the OSSs clone shared objects.
+inline constexpr FeatureLevel kLevelOwnedSnapshots = 9;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelOwnedSnapshots;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -6,6 +6,8 @@
 #include <array>
 #include <cstdint>
 
+#include "trainfs/protocol/tree_step.h"
+
 namespace trainfs::client {
 
 // Chooses the MDT for the next directory that the calling thread creates in this directory.
@@ -33,5 +35,32 @@ struct MarkRequest {
   std::array<char, 256> name = {};
 };
 inline constexpr unsigned kChangeMarks = _IOW('t', 0x7a, MarkRequest);
+// On a directory: its InodeMark bits.
+inline constexpr unsigned kGetMarks = _IOR('t', 0x7b, uint32_t);
+
+// On a directory: returns a secret that names it in kTreeStep.
+inline constexpr unsigned kOfferDirectory = _IOR('t', 0x7d, uint64_t);
+// Setting this attribute of the directory to that secret lets steps change the tree. It is not
+// stored. EOPNOTSUPP: the caller has to use ordinary calls.
+inline constexpr const char* kAllowChangesXattr = "trainfs.allow-changes";
+
+// On any directory. See TreeStep and TreePage. EBADF: an offer is unknown; make it again.
+struct TreeStepCall {
+  uint64_t source = 0, target = 0, links = 0;  // secrets, or 0
+  uint64_t passedOver = 0;                     // an inode number
+  int64_t mtimeSeconds = 0;
+  uint32_t mtimeNanoseconds = 0;
+  TreeWork work = TreeWork::kCompare;
+  uint8_t options = 0;
+  uint16_t cursorBytes = 0;  // the reply replaces the cursor, and sets the rest
+  std::array<char, kTreeCursorBytesMax> cursor = {};
+  TreeTotals totals;
+  std::array<char, kTreePathBytesMax + 1> skipped = {};
+};
+inline constexpr unsigned kTreeStep = _IOWR('t', 0x7e, TreeStepCall);
+
+// On any directory, with the index of an MDT. Returns when no write grant from before reaches an
+// object of that MDT that is shared now. EOPNOTSUPP: the feature level is too low.
+inline constexpr unsigned kRevokeWriteGrants = _IOW('t', 0x7f, uint32_t);
 
 }  // namespace trainfs::client

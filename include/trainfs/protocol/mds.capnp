@@ -559,7 +559,16 @@ interface Session {
   cloneFile @33 (source :UInt64, target :UInt64, settings :UInt64, identity :Identity, seal :Bool) -> (error :UInt16, node :Node);
   # The target is an empty file that only this session writes; `settings` is its count, which makes a repetition harmless.
   # EAGAIN: a writer of the source could not be paused; try again. EMLINK: the objects have too many holders.
-  # EOPNOTSUPP: the feature level is too low. EACCES: the key is restricted.
+  # EOPNOTSUPP: the feature level is too low. A restricted key needs level 9.
+
+  # ---- trees, from feature level 9 on (docs/design/snapshots.md) ----
+
+  treeStep @34 (work :UInt8, options :UInt8, source :UInt64, target :UInt64, links :UInt64, passedOver :UInt64,
+                mtime :Time, cursor :Data, identity :Identity)
+      -> (error :UInt16, cursor :Data, skipped :Data, entries :UInt64, files :UInt64, bytes :UInt64, changes :UInt64,
+          digest :UInt64, unsynced :List(Data));
+  # protocol/tree_step.h describes the fields. It takes no slot, and can be repeated. It recalls from the caller too.
+  # EXDEV: a top directory is striped. ESTALE: it is gone. EAGAIN: other mutations keep overtaking it.
 }
 
 struct MoveRequest {

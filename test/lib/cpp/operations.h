@@ -91,7 +91,9 @@ inline std::vector<Operation> oneOfEachOperation() {
           UnshareOp{{1}},
           SwapSharedOp{{{1}, 2, {{0, 1}}}, 3, {{4}, {5}}},
           KeepReplacedOp{1},
-          ReleaseReplacedOp{{"key", "another"}}};
+          ReleaseReplacedOp{{"key", "another"}},
+          TreeOp{{{TreeAction::kRemove, {1}, "n", {2}, {3}, {4, 5}, {{6}, {7}}}}, true},
+          UnchargeOp{{{1}, {2}}, "key"}};
 }
 
 }  // namespace trainfs::mds

@@ -7,6 +7,7 @@
 #include "mds/coordination/leases/outdated.h"
 #include "mds/state/model/command_record.h"
 #include "mds/state/namespace/directory.h"
+#include "mds/state/namespace/inodes.h"
 #include "striping/directory_stripes.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
@@ -264,6 +265,7 @@ kj::Promise<Coordinator::Planned> Coordinator::planNamesToMove(const SetXattrOp&
   if (op.inode == kRootInode) co_return Errno(EINVAL);
   if (record.attributes.links == 0) co_return Errno(ENOENT);
   if (identity.uid != 0 && identity.uid != record.attributes.uid) co_return Errno(EPERM);
+  if (record.attributes.flags & kSealed) co_return Errno(EROFS);
   for (auto mdt : mdts) {
     auto servers = co_await services_.mdts.findServers(mdt);
     if (servers.empty()) co_return Errno(ENODEV);
@@ -301,7 +303,8 @@ kj::Promise<Coordinator::Planned> Coordinator::planRemoval(InodeId parent, const
   auto inode = from->entry->inode;
   auto victim = co_await seeNamed(parent, name, inode);
   if (!victim) co_return victim.error();
-  co_return mds::planRemoval(name, ofDirectory, *from, *victim);
+  const bool isEnforced = isSealEnforced(*services_.store.snapshot(), victim->record.attributes);
+  co_return mds::planRemoval(name, ofDirectory, *from, *victim, isEnforced);
 }
 
 kj::Promise<Coordinator::Planned> Coordinator::planRename(const RenameOp& op,

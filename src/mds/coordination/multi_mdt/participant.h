@@ -62,6 +62,8 @@ class Participant final : public PeerMdt {
   }
   kj::Promise<Quotas> limitedQuotas(QuotaOwner first) override;
 
+  const Peers& peers() const { return peers_; }
+
   // The way to an entry of any MDT.
   kj::Promise<Result<Way>> pathFrom(const Way::Above& above, InodeId root) {
     return peers_(above.mdt).path(above.at, root);

@@ -80,17 +80,15 @@ kj::Promise<void> serve(MoveService& moves, SessionId /*session*/, CurrentLayout
   if (node) encode(*node, call.getResults().initNode());
 }
 
-kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call) {
-  constexpr size_t kCallerGroupsMax = 65536;
+kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call,
+                        const SessionAccess* access) {
   const auto in = call.getParams();
-  const auto caller = in.getIdentity();
-  KJ_REQUIRE(caller.getGroups().size() <= kCallerGroupsMax, "too many groups");
   CloneOp op{.source = {in.getSource()},
              .target = {in.getTarget()},
              .settings = in.getSettings(),
-             .caller = {caller.getUid(), caller.getGid(), {}},
+             .caller = decode(in.getIdentity()),
              .seal = in.getSeal()};
-  for (const uint32_t group : caller.getGroups()) op.caller.groups.push_back(group);
+  if (access != nullptr) access->mapIdentity(op.caller);
   const auto node = co_await moves.clone(session, std::move(op));
   call.getResults().setError(node.errnoOrZero());
   if (node) encode(*node, call.getResults().initNode());

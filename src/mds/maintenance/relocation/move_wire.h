@@ -4,6 +4,7 @@
 #include <kj/async.h>
 
 #include "mds.capnp.h"
+#include "mds/replica/net/session_access.h"
 #include "trainfs/types.h"
 
 namespace trainfs::mds {
@@ -24,7 +25,8 @@ using ExtendLayoutCall =
     SessionCall<rpc::Session::ExtendLayoutParams, rpc::Session::ExtendLayoutResults>;
 using CloneFileCall = SessionCall<rpc::Session::CloneFileParams, rpc::Session::CloneFileResults>;
 
-kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call);
+kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call,
+                        const SessionAccess* access);  // null unless the key is restricted
 kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, ContinueMoveCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call,

@@ -32,6 +32,10 @@ constexpr kj::Duration kCatchUpPatience = 10 * kj::SECONDS;  // without progress
 constexpr uint64_t kNever = UINT64_MAX;                      // is the log that long
 
 bool grows(const Operation& op) {
+  if (const auto* tree = std::get_if<TreeOp>(&op))
+    return std::ranges::any_of(tree->actions, [](const TreeAction& action) {
+      return action.kind != TreeAction::kRemove && action.kind != TreeAction::kUnseal;
+    });
   return isOneOf<CreateOp, LinkOp, SetXattrOp, SetLayoutOp, InstantiateOp, SetQuotaOp, WriteOp,
                  HoldDirectoryOp, CloneOp>(op);
 }

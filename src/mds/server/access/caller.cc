@@ -47,7 +47,8 @@ uint8_t Caller::dataAccess(const InodeFacts& inode) const {
   const bool isRegular = S_ISREG(attributes.mode);
   const bool ownsFile = isRegular && owns(attributes);
   const bool reads = ownsFile || may(inode, kMayRead) || (isRegular && may(inode, kMayExecute));
-  const bool isImmutable = isChecked_ && (attributes.flags & FS_IMMUTABLE_FL) != 0;
+  const bool isImmutable = (attributes.flags & (kSealed | kUncharged)) != 0 ||
+                           (isChecked_ && (attributes.flags & FS_IMMUTABLE_FL) != 0);
   const bool writes = !isImmutable && (ownsFile || may(inode, kMayWrite));
   return (reads ? auth::kGrantRead : 0) | (writes ? auth::kGrantWrite : 0);
 }

@@ -6,8 +6,10 @@
 
 #include <variant>
 
+#include "mds/state/model/seals.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 #include "striping/directory_stripes.h"
 #include "tiering/rules.h"
 #include "trainfs/protocol/acl_names.h"
@@ -36,6 +38,12 @@ bool onlyClearsSetIdBits(const SetAttrOp& op, const Attributes& inode) {
   const uint32_t changed = (op.mode ^ inode.mode) & ALLPERMS;
   return (op.mask & kSetMode) != 0 && S_ISREG(inode.mode) && changed != 0 &&
          (changed & ~(inode.mode & kSetIdBits)) == 0;
+}
+
+// An administrator's unfinished snapshots and backups have the mark, and so do finished snapshots.
+Verdict checkNotUncharged(const Attributes& inode) {
+  if ((inode.flags & kUncharged) == 0) return {};
+  return {protectionError(inode.flags), "it belongs to an administrator's snapshot or backup"};
 }
 
 bool isSafeToLink(const InodeFacts& file, const Caller& caller) {
@@ -87,6 +95,7 @@ Verdict ChangeRules::findEntryIn(const std::string& name, Place& place) {
 }
 
 Verdict ChangeRules::mayAddTo(const Place& place) const {
+  if (const auto own = checkNotUncharged(place.directory.attributes); !own.isAllowed()) return own;
   if (caller_.may(place.directory, kMayChangeEntries)) return {};
   return place.entry ? Verdict{EEXIST} : kNoPermission;
 }
@@ -95,11 +104,13 @@ Verdict ChangeRules::mayAddTo(const Place& place) const {
 // first in the queue of that name.
 Verdict ChangeRules::mayRemoveFrom(const Place& place) {
   if (!caller_.may(place.directory, kMayChangeEntries)) return kNoPermission;
-  if (!place.entry || !isStickyFor(caller_, place.directory.attributes)) return {};
+  if (const auto own = checkNotUncharged(place.directory.attributes); !own.isAllowed()) return own;
+  const bool isSticky = isStickyFor(caller_, place.directory.attributes);
+  if (!place.entry || (!isSticky && place.entry->type != DT_DIR)) return {};
   InodeFacts victim;
   if (const auto found = inquiry_.find(place.entry->inode, victim); !found.isAllowed())
     return found;
-  if (caller_.owns(victim.attributes)) return {};
+  if (!isSticky || caller_.owns(victim.attributes)) return checkNotUncharged(victim.attributes);
   return {EPERM, "the directory is sticky, and the entry belongs to another user"};
 }
 
@@ -115,6 +126,7 @@ Verdict ChangeRules::check(CreateOp& op) {
   auto verdict = op.unnamed
                      ? inquiry_.useDirectoryHere(op.parent, caller_, kMayExecute, place.directory)
                      : findPlace(op.parent, op.name, place);
+  if (verdict.isAllowed()) verdict = checkNotUncharged(place.directory.attributes);
   if (!verdict.isAllowed() || !caller_.isChecked()) return verdict;
   if (place.entry && !op.exclusive && S_ISREG(op.mode))
     return mayOpenExisting(op, place.entry->inode);
@@ -145,6 +157,7 @@ Verdict ChangeRules::check(const LinkOp& op) {
   const bool isOwnOrphan =
       file.attributes.links == 0 && inquiry_.principal().openAccess(inquiry_.view(), op.inode);
   if (!isOwnOrphan) verdict = inquiry_.reachByName(file);
+  if (verdict.isAllowed()) verdict = checkNotUncharged(file.attributes);
   if (verdict.isAllowed()) verdict = mayAddTo(place);
   if (!verdict.isAllowed() || isSafeToLink(file, caller_)) return verdict;
   if (place.entry) return {EEXIST};
@@ -198,6 +211,19 @@ Verdict ChangeRules::reachForChange(InodeId inode, InodeFacts& facts) {
   return inquiry_.isHere(inode) ? inquiry_.reach(inode, facts) : Verdict{ESTALE};
 }
 
+// apply() checks the owner, and the leader that snapshots are unsealed from the top down.
+Verdict ChangeRules::checkMarks(SetAttrOp& op, const Attributes& inode) const {
+  if (featureLevels(inquiry_.view()).level < kLevelOwnedSnapshots) return {EINVAL};
+  op.flags &= ~uint32_t{kSealedByTenant};  // from an earlier check of this request
+  if (op.flags != kSealed && op.flags != kHasSnapshots)
+    return {EPERM, "the key may not exempt a directory from quotas"};
+  if (op.flags == kSealed && op.mask == kRemoveMarks && isSealed(inode) &&
+      !mayUnseal(inode, request_.identity.uid, true))
+    return {EPERM, "only its maker or an administrator may delete a snapshot"};
+  if (op.flags == kSealed && op.mask == kAddMarks) op.flags |= kSealedByTenant;
+  return checkNotUncharged(inode);
+}
+
 Verdict ChangeRules::checkOwnerChange(const SetAttrOp& op, const Attributes& inode) const {
   const auto given = [&](uint32_t bit, uint32_t id) {
     return (op.mask & bit) != 0 ? std::optional(id) : std::nullopt;
@@ -217,6 +243,9 @@ Verdict ChangeRules::check(SetAttrOp& op) {
   auto verdict = reachForChange(op.inode, facts);
   if (!verdict.isAllowed()) return verdict;
   const auto& inode = facts.attributes;
+  if (op.mask == kAddMarks || op.mask == kRemoveMarks) return checkMarks(op, inode);
+  if (isSealed(inode)) return {EROFS, "it belongs to a snapshot"};
+  if (verdict = checkNotUncharged(inode); !verdict.isAllowed()) return verdict;
   if ((op.mask & ~(kMaskOfData | kMaskOfTouch | kMaskOfOwner)) != 0) return {EINVAL};
   if (changesProject(op, inode)) return {EPERM, "the key may not change projects"};
   const bool changesData = (op.mask & kMaskOfData) != 0;
@@ -238,7 +267,8 @@ Verdict ChangeRules::check(SetAttrOp& op) {
 
 Verdict ChangeRules::checkXattr(InodeId inode, const std::string& name, const std::string& value) {
   InodeFacts facts;
-  const auto reached = reachForChange(inode, facts);
+  auto reached = reachForChange(inode, facts);
+  if (reached.isAllowed()) reached = checkNotUncharged(facts.attributes);
   if (!reached.isAllowed() || !caller_.isChecked()) return reached;
   const auto& attributes = facts.attributes;
   if (name == kLayoutXattr && value.starts_with(tiering::kExpectedSizePrefix) &&

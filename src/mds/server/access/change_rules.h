@@ -50,6 +50,7 @@ class ChangeRules {
   Verdict mayOpenExisting(CreateOp& op, InodeId inode);
   Verdict checkRemoval(InodeId directory, const std::string& name);
   Verdict reachForChange(InodeId inode, InodeFacts& facts);
+  Verdict checkMarks(SetAttrOp& op, const Attributes& inode) const;
   Verdict checkOwnerChange(const SetAttrOp& op, const Attributes& inode) const;
   Verdict checkXattr(InodeId inode, const std::string& name, const std::string& value);
   Verdict checkWriter(InodeId inode, InodeFacts& facts);

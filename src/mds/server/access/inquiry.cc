@@ -259,8 +259,9 @@ Verdict Inquiry::useData(InodeId inode, const Caller& caller, uint8_t wanted, In
   if (!reached.isAllowed()) return open && reached.isRefused() ? kNoPermission : reached;
   if ((caller.dataAccess(facts) & wanted) != 0) return {};
   const bool isImmutable = (facts.attributes.flags & FS_IMMUTABLE_FL) != 0;
-  return wanted == auth::kGrantWrite && isImmutable ? Verdict{EPERM, "the file is immutable"}
-                                                    : kNoPermission;
+  return wanted == auth::kGrantWrite && isImmutable
+             ? Verdict{protectionError(facts.attributes.flags), "the file is immutable"}
+             : kNoPermission;
 }
 
 // A write at an OSS cannot clear set-ID bits, so such a file has to be opened for writing first.

@@ -77,6 +77,7 @@ Verdict checkHold(Inquiry& inquiry, InodeId directory, const Identity* creator) 
   constexpr uint8_t kWanted = kMayWrite | kMayExecute;
   InodeFacts facts;
   const auto verdict = inquiry.useDirectoryHere(directory, principal.caller(), kWanted, facts);
+  if (verdict.isAllowed() && (facts.attributes.flags & kUncharged) != 0) return {EPERM};
   if (!verdict.isAllowed() || principal.caller().isRoot()) return verdict;
   if ((facts.attributes.mode & S_ISVTX) != 0) return {EPERM};
   if (creator == nullptr) return {};

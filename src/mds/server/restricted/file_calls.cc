@@ -12,6 +12,7 @@
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/shares.h"
 #include "tiering/heat.h"
+#include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::mds {
 namespace {
@@ -240,12 +241,36 @@ kj::Promise<void> RestrictedSession::extendLayout(ExtendLayoutContext context) {
   return check({"extendLayout", inode, dataAllows(inode, auth::kGrantWrite), setError(context)});
 }
 
-// A grant covers all objects of an inode, so the key could later change what its clone shares.
+// ---- clones ----
+
 kj::Promise<void> RestrictedSession::cloneFile(CloneFileContext context) {
-  const auto rule = [](Inquiry& /*inquiry*/) {
-    return Verdict{EACCES, "a restricted key cannot make clones"};
+  const InodeId source{context.getParams().getSource()}, target{context.getParams().getTarget()};
+  const auto rule = [source, target](Inquiry& inquiry) {
+    // Below this level a grant covers all objects of an inode, also those that become shared.
+    if (featureLevels(inquiry.view()).level < kLevelOwnedSnapshots) return Verdict{EOPNOTSUPP};
+    const auto verdict = checkData(inquiry, source, auth::kGrantRead);
+    return verdict.isAllowed() ? checkData(inquiry, target, auth::kGrantWrite) : verdict;
   };
-  return check({"cloneFile", {context.getParams().getTarget()}, rule, setError(context)});
+  return check({"cloneFile", target, rule, setError(context), completeNode(context)});
+}
+
+// The step itself checks the permissions from the top directories down.
+kj::Promise<void> RestrictedSession::treeStep(TreeStepContext context) {
+  const auto params = context.getParams();
+  const auto rule = [params](Inquiry& inquiry) {
+    const auto& principal = inquiry.principal();
+    if (principal.key().readOnly && static_cast<TreeWork>(params.getWork()) != TreeWork::kCompare)
+      return kReadOnlyKey;
+    Verdict verdict;
+    for (const uint64_t top : {params.getTarget(), params.getSource(), params.getLinks()}) {
+      InodeFacts facts;
+      if (top != 0 && verdict.isAllowed() && principal.key().needsGrants())
+        verdict = inquiry.useDirectoryHere({top}, principal.caller(), kMayExecute, facts);
+    }
+    return verdict;
+  };
+  KJ_REQUIRE(params.getTarget() != 0, "a step through a tree has no target");
+  return check({"treeStep", {params.getTarget()}, rule, setError(context)});
 }
 
 }  // namespace trainfs::mds

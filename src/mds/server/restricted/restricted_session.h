@@ -66,6 +66,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> currentLayout(CurrentLayoutContext context) override;
   kj::Promise<void> extendLayout(ExtendLayoutContext context) override;
   kj::Promise<void> cloneFile(CloneFileContext context) override;
+  kj::Promise<void> treeStep(TreeStepContext context) override;
 
  private:
   // Calls whose checks wait; further ones fail with OVERLOADED.

@@ -5,6 +5,7 @@
 
 #include "auth/keyring.h"
 #include "mds/maintenance/relocation/move_wire.h"
+#include "mds/maintenance/trees/tree_service.h"
 #include "mds/replica/net/wire.h"
 #include "mds/server/restricted/restricted_session.h"
 #include "mds/server/rpc/activity_rpc.h"
@@ -31,6 +32,7 @@ class SessionRpc final : public rpc::Session::Server {
         service_(core->service),
         clients_(core->clients),
         relocation_(*core->relocation),
+        trees_(*core->trees),
         osts_(core->osts),
         mdts_(core->cluster.mdts),
         choices_(core->mutations.choices),
@@ -82,7 +84,15 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> commitMove(CommitMoveContext context) override {
     return relocate(context, session_->access == nullptr);
   }
-  kj::Promise<void> cloneFile(CloneFileContext context) override { return relocate(context); }
+  kj::Promise<void> cloneFile(CloneFileContext context) override {
+    return relocate(context, session_->access.get());
+  }
+  kj::Promise<void> treeStep(TreeStepContext context) override {
+    auto inFlight = kj::heap<InFlight>(*this, Call::kExecute);
+    co_await trees_.serve(session_, context);
+    inFlight->answered(context.getResults().getError());
+    requireLive();
+  }
   kj::Promise<void> endMove(EndMoveContext context) override { return relocate(context); }
   kj::Promise<void> currentLayout(CurrentLayoutContext context) override {
     return relocate(context);
@@ -167,6 +177,7 @@ class SessionRpc final : public rpc::Session::Server {
   SessionService& service_;
   ClientState& clients_;
   RelocationServices& relocation_;
+  TreeService& trees_;
   OstTable& osts_;
   MdtTable& mdts_;
   Choices& choices_;

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "mds/cluster/replication/chain_follower.h"
+#include "mds/maintenance/trees/snapshot_rules.h"
+#include "mds/maintenance/trees/tree_service.h"
 #include "mds/server/access/access_service.h"
 #include "mds/server/activity/activity_state.h"
 #include "mds/server/keys/key_service.h"
@@ -88,7 +90,10 @@ Core::Core(const Parts& parts, ServerOptions options)
            mutations.commands, clients.sessions,   clients.leases,       mutations.names,
            upkeep.glimpse,     upkeep.truncations, upkeep.recovery,      upkeep.reaper,
            cluster.mdts,       crossMdt.promised,  crossMdt.coordinator, crossMdt.participant,
-           leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks}) {
+           leader.statistics,  relocation->pauses, relocation->tiers,    clients.locks}),
+      trees(std::make_unique<TreeService>(policyParts(), leader.log, mutations.names,
+                                          crossMdt.promised,
+                                          [this] { operations.notePathChange(); })) {
   connectServices();
   startTasks();
   crossMdt.coordinator.begin();
@@ -137,6 +142,7 @@ void Core::startTasks() {
   tasks.add(cluster.mdts.run());
   tasks.add(crossMdt.participant.run());
   tasks.add(crossMdt.quotas.run());
+  tasks.add(unchargeOldSnapshots(policyParts()));
   tasks.add(runClockVotes(mutations.choices.clock(), osts, leader.timer, leader.options));
 }
 

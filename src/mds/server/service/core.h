@@ -39,6 +39,7 @@ struct ActivityState;
 class KeyService;
 struct PolicyParts;
 struct RelocationServices;
+class TreeService;
 
 // The sessions of clients, and the locks and delegations that they hold.
 struct ClientState {
@@ -128,6 +129,7 @@ class Core final {
   const std::unique_ptr<KeyService> keys;
   const std::unique_ptr<ActivityState> activity;
   Operations operations;
+  const std::unique_ptr<TreeService> trees;
 
  private:
   PolicyParts policyParts();

@@ -8,6 +8,7 @@
 #include "mds/coordination/leases/outdated.h"
 #include "mds/maintenance/relocation/write_pauses.h"
 #include "mds/maintenance/tiers/tier_service.h"
+#include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/certain_error.h"
 #include "mds/state/accounting/quota.h"
@@ -192,6 +193,11 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
   const auto check = access ? access->beginCheck() : nullptr;
   while (check && !isDecided(*check, request, *session, reply)) co_await check->wait();
   if (reply.error != 0) co_return;
+  if (auto checked = checkSnapshotRules(parts_.store, parts_.participant.peers(), request.op)) {
+    const int error = co_await *std::move(checked);
+    reply.error = isRepeated(request, *session) ? 0 : error;
+    if (reply.error != 0) co_return;
+  }
   if (auto* create = std::get_if<CreateOp>(&request.op); create != nullptr && S_ISREG(create->mode))
     if (auto path = parts_.tiers.fetchPathOf(create->parent)) co_await *std::move(path);
   reply.error = entries.empty() ? 0 : unloggedError(request, *session);
@@ -278,7 +284,8 @@ bool Operations::isDecided(ChangeCheck& check, ChangeRequest& request, const Ses
 std::shared_ptr<void> Operations::noteOwnerChange(const Operation& op) {
   auto* set = std::get_if<SetAttrOp>(&op);
   const InodeId inode = inodeChangedBy(op);
-  const bool setsOthers = set != nullptr && (set->mask & (kSetFlags | kSetProject));
+  const bool setsOthers = set != nullptr &&
+                          (set->mask & (kSetFlags | kSetProject | kAddMarks | kRemoveMarks));
   if (inode == kNoInode || !(setsOthers || mayChangePaths(op))) return nullptr;
   changingOwner_.insert(inode);
   return {this, [this, inode](void*) {

@@ -150,6 +150,7 @@ class Operations {
 
   // Counts the finished mutations that may have moved a directory or changed who can search it.
   const uint64_t& pathChanges() const { return pathChanges_; }
+  void notePathChange() { ++pathChanges_; }
 
  private:
   // Once more while changes that several MDTs have a part in are in the way.

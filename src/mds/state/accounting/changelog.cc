@@ -1,6 +1,7 @@
 #include "mds/state/accounting/changelog.h"
 
 #include <kj/debug.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 
@@ -54,6 +55,19 @@ ChangeRecord decodeChange(uint64_t index, std::string_view bytes) {
   changeFields(decoder, change);
   KJ_REQUIRE(version != 0 && decoder.finished(), "corrupt changelog record", index, bytes.size());
   return change;
+}
+
+ChangeType creationType(uint32_t mode) {
+  switch (mode & S_IFMT) {
+    case S_IFREG:
+      return ChangeType::kCreate;
+    case S_IFDIR:
+      return ChangeType::kMkdir;
+    case S_IFLNK:
+      return ChangeType::kSymlink;
+    default:
+      return ChangeType::kMknod;
+  }
 }
 
 void logChange(Txn& txn, const Command& command, ChangeRecord change) {

@@ -69,6 +69,8 @@ inline constexpr size_t kTrimmedAtOnce = 1024;
 // Of one answer, whatever was asked for.
 inline constexpr size_t kChangesReadMax = 4096;
 
+ChangeType creationType(uint32_t mode);
+
 // `change` without index, time and owner, which are the command's. Nothing happens while nobody is
 // registered.
 void logChange(Txn& txn, const Command& command, ChangeRecord change);

@@ -2,6 +2,7 @@
 // time, new inode numbers, placement and who asks are chosen once, before the command is logged.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -350,6 +351,37 @@ struct ReleaseReplacedOp {
   std::vector<std::string> keys;
 };
 
+// ---- trees, from kLevelOwnedSnapshots on ----
+
+struct TreeAction {
+  enum Kind : uint8_t {
+    kCopy,            // creates `inode` as a clone of `source`; a directory is empty and private
+    kCopySealed,      // the same, but not of a directory
+    kLink,            // gives `inode` another name
+    kRemove,          // unlink or rmdir, if the name leads to `inode`
+    kTakeSeed,        // the empty directory `inode` gets the hash seed of `source`
+    kTakeAttributes,  // the directory `inode` gets those of `source`, with `mtime`
+    kSeal,
+    kUnseal,
+  };
+  Kind kind = kCopy;
+  InodeId directory;  // that has the name of `inode`; none for the top of a tree
+  std::string name;   // only if an entry changes
+  InodeId source, inode;
+  Time mtime;
+  std::vector<SessionId> holders;  // kRemove: see UnlinkOp
+};
+// As an errno of a TreeOp: the store is not as it was planned for. The earlier actions are done.
+inline constexpr int kTreeHasChanged = ECANCELED;
+struct TreeOp {
+  std::vector<TreeAction> actions;
+  bool isRestricted = false;  // the key of the command's session
+};
+struct UnchargeOp {  // a page of the scan for the snapshots that administrators made earlier
+  std::vector<InodeId> inodes;
+  std::string next;  // the store key at which the scan continues; empty: it is complete
+};
+
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
 using Operation =
@@ -362,7 +394,7 @@ using Operation =
                  WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp,
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
-                 ReleaseReplacedOp>;
+                 ReleaseReplacedOp, TreeOp, UnchargeOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

@@ -29,6 +29,7 @@ uint8_t commandVersionOf(const Operation& op) {
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
+  if (isOneOf<TreeOp, UnchargeOp>(op)) return kCommandVersion + kLevelOwnedSnapshots;
   const auto* set = std::get_if<SetAttrOp>(&op);
   if (isOneOf<CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp, ReleaseReplacedOp>(op) ||
       (set != nullptr && (set->mask & (kAddMarks | kRemoveMarks)) != 0))
@@ -172,6 +173,13 @@ void fields(auto& codec, T& op) {
     codec(op.untilSeconds);
   else if constexpr (OneOf<T, ReleaseReplacedOp>)
     codec(op.keys);
+  else if constexpr (OneOf<T, TreeOp>)
+    codec(op.actions, op.isRestricted);
+  else if constexpr (OneOf<T, UnchargeOp>)
+    codec(op.inodes, op.next);
+  else if constexpr (OneOf<T, TreeAction>)
+    codec(op.kind, op.directory, op.name, op.source, op.inode, op.mtime, op.holders),
+        codec.require(op.kind <= TreeAction::kUnseal);
   else if constexpr (OneOf<T, Identity>)
     codec(op.uid, op.gid, op.groups);
   else if constexpr (OneOf<T, Accessed>)

@@ -183,6 +183,7 @@ inline constexpr std::string_view kChangelogUsersKey = "CchangelogUsers";
 inline constexpr std::string_view kNextChangelogUserKey = "CnextChangelogUser";
 inline constexpr std::string_view kLastChangeKey = "ClastChange";
 inline constexpr std::string_view kKeepReplacedKey = "CkeepReplaced";
+inline constexpr std::string_view kUnchargeKey = "Cuncharge";
 inline constexpr std::string_view kLeastGenerationKey = "CleastGeneration";
 inline constexpr std::string_view kRecoveredAtKey = "Crecovered";
 inline constexpr std::string_view kClusterConfigKey = "Ccluster";

@@ -23,6 +23,17 @@ Status mayTake(const InodeRecord& victim, const InodeRecord& directory) {
   return unless(victim, kEither);
 }
 
+Status mayUnlink(const InodeRecord& victim, const InodeRecord& directory, bool ownsSnapshots) {
+  if (ownsSnapshots && (victim.attributes.flags & kSealed) && !victim.isDirectory())
+    return unless(directory, kEither);
+  return mayTake(victim, directory);
+}
+
+Status mayRenameEntry(const InodeRecord& directory, std::string_view name) {
+  if ((directory.attributes.flags & kHasSnapshots) && name == kSnapshotsName) return Errno(EPERM);
+  return Done{};
+}
+
 Status mayLink(const InodeRecord& file) {
   return unless(file, kEither);
 }

@@ -14,6 +14,11 @@ namespace trainfs::mds {
 Status mayAddTo(const InodeRecord& directory);
 // may_delete(), of a name that goes or moves
 Status mayTake(const InodeRecord& victim, const InodeRecord& directory);
+// The same for a name that goes. `ownsSnapshots` (kLevelOwnedSnapshots): the seal of a file holds
+// its name only in a sealed directory, so that deleting a snapshot never makes a file writable.
+Status mayUnlink(const InodeRecord& victim, const InodeRecord& directory, bool ownsSnapshots);
+// For the old and the new name of a rename: the snapshots of a directory stay where they are.
+Status mayRenameEntry(const InodeRecord& directory, std::string_view name);
 // vfs_link()
 Status mayLink(const InodeRecord& file);
 // may_setattr(), vfs_truncate(), vfs_fallocate()

@@ -129,6 +129,10 @@ bool dropLink(Txn& txn, InodeRecord record, const Holders& holders, Time now) {
   return kept;
 }
 
+bool isSealEnforced(const View& view, const Attributes& inode) {
+  return (inode.flags & kSealed) != 0 && featureLevels(view).level >= kLevelOwnedSnapshots;
+}
+
 std::string dataOf(const View& view, InodeId inode) {
   return std::string(view.get(dataKey(inode)).value_or(std::string_view()));
 }

@@ -45,6 +45,9 @@ using Holders = std::vector<std::pair<InodeId, SessionId>>;
 // still there.
 bool dropLink(Txn& txn, InodeRecord record, const Holders& holders, Time now);
 
+// True if the inode is sealed, and the feature level makes the MDS enforce all that this means.
+bool isSealEnforced(const View& view, const Attributes& inode);
+
 // ---- data that is on the MDT ----
 
 // Never longer than the file. Where it is shorter, zeros follow.

@@ -62,6 +62,8 @@ Result<Outcome> run(const UnshareOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const KeepReplacedOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const ReleaseReplacedOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const TreeOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const UnchargeOp& op, const Command& command, Txn& txn);
 // A SetAttrOp with kAddMarks or kRemoveMarks.
 Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& txn);
 

@@ -42,6 +42,8 @@ Status checkTypes(const RenameOp& op, const InodeRecord& moved, const SeenInode&
 
 Status mayMove(const RenameOp& op, const SeenName& from, const SeenName& to,
                const InodeRecord& moved, const std::optional<SeenInode>& replaced) {
+  if (auto may = mayRenameEntry(from.directory, op.name); !may) return may;
+  if (auto may = mayRenameEntry(to.directory, op.newName); !may) return may;
   if (auto may = mayTake(moved, from.directory); !may) return may;
   auto may = replaced ? mayTake(replaced->record, to.directory) : mayAddTo(to.directory);
   if (!may || op.parent == op.newParent) return may;
@@ -111,10 +113,10 @@ Result<JointPlan> planLink(const LinkOp& op, const SeenName& to, const SeenInode
 }
 
 Result<JointPlan> planRemoval(const std::string& name, bool ofDirectory, const SeenName& from,
-                              const SeenInode& victim) {
+                              const SeenInode& victim, bool ownsSnapshots) {
   auto& record = victim.record;
   if (record.isDirectory() != ofDirectory) return Errno(ofDirectory ? ENOTDIR : EISDIR);
-  if (auto may = mayTake(record, from.directory); !may) return may.error();
+  if (auto may = mayUnlink(record, from.directory, ownsSnapshots); !may) return may.error();
   if (ofDirectory && !victim.empty) return Errno(ENOTEMPTY);
   InodeId inode = idOf(record);
   JointPlan plan{.inode = inode, .replaced = inode};

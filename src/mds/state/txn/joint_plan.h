@@ -30,7 +30,7 @@ Result<JointPlan> planCreate(const CreateOp& op, const Command& command, const V
                              const SeenName& parent, InodeId newInode);
 Result<JointPlan> planLink(const LinkOp& op, const SeenName& to, const SeenInode& file);
 Result<JointPlan> planRemoval(const std::string& name, bool ofDirectory, const SeenName& from,
-                              const SeenInode& victim);
+                              const SeenInode& victim, bool ownsSnapshots = false);
 // `replaced`: what the new name leads to, if it is there. The whiteout is made here.
 Result<JointPlan> planRename(const RenameOp& op, const Command& command, const View& view,
                              const SeenName& from, const SeenName& to, const SeenInode& moved,

@@ -21,6 +21,9 @@ Result<Outcome> run(const RaiseLevelOp& op, const Command& /*command*/, Txn& txn
                              .level = std::max(stored.level, op.level)};
   if (raised.level > raised.floor) return Errno(EINVAL);
   if (raised != stored) setFeatureLevels(txn, raised);
+  if (stored.level >= kLevelSnapshots && stored.level < kLevelOwnedSnapshots &&
+      raised.level >= kLevelOwnedSnapshots)
+    txn.put(kUnchargeKey, kInodesPrefix);
   return Outcome{};
 }
 

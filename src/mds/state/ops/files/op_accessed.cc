@@ -12,6 +12,7 @@ Result<Outcome> run(const AccessedOp& op, const Command&, Txn& txn) {
     auto record = findInode(txn, file.inode);
     if (!record) continue;  // removed meanwhile
     auto& attributes = record->attributes;
+    if (isSealEnforced(txn, attributes)) continue;
     // Who has set times since meant what he said.
     if (file.settings != attributes.settings || file.time <= attributes.atime) continue;
     attributes.atime = file.time;

@@ -1,33 +1,24 @@
 // Clones, and the marks that make a snapshot of them. The leader has paused the source's writers.
 #include <linux/fs.h>
-#include <sys/stat.h>
 
-#include <algorithm>
-#include <limits>
+#include <utility>
 
 #include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/protection.h"
+#include "mds/state/model/seals.h"
+#include "mds/state/namespace/clones.h"
+#include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
-#include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/namespace.h"
-#include "mds/state/namespace/privileges.h"
 #include "mds/state/namespace/shares.h"
 #include "mds/state/ops/op_run.h"
 #include "striping/layout.h"
 #include "striping/layout_record.h"
-#include "trainfs/protocol/absent_xattrs.h"
-#include "trainfs/protocol/acl_names.h"
 
 namespace trainfs::mds {
 namespace {
-
-constexpr uint32_t kSealFlags = kSealed | kSealedByOwner | FS_IMMUTABLE_FL | FS_NOATIME_FL;
-
-uint32_t sealOf(const Identity& caller) {
-  return caller.uid == 0 ? kSealFlags & ~uint32_t{kSealedByOwner} : kSealFlags;
-}
 
 Status checkCloneTarget(const View& view, const CloneOp& op, SessionId session,
                         const InodeRecord& target) {
@@ -43,47 +34,13 @@ Status checkCloneTarget(const View& view, const CloneOp& op, SessionId session,
   return Done{};
 }
 
-// As cp -a: only root can give the clone away, and a set-ID bit stays only with its owner.
-Attributes clonedAttributes(const CloneOp& op, const Attributes& source, Attributes clone,
-                            Time now) {
-  if (op.caller.uid == 0) clone.uid = source.uid;
-  if (maySetGroupId(op.caller, source.gid)) clone.gid = source.gid;
-  clone.mode = source.mode;
-  if (clone.uid != source.uid) clone.mode &= ~uint32_t{S_ISUID};
-  if (clone.gid != source.gid) clone.mode &= ~uint32_t{S_ISGID};
-  clone.sizeBytes = source.sizeBytes;
-  clone.usedBytes = source.usedBytes;
-  clone.atime = source.atime;
-  clone.mtime = source.mtime;
-  clone.acls = source.acls;
-  clone.absentXattrs = source.absentXattrs;
-  if (op.seal) clone.flags |= sealOf(op.caller);
-  ++clone.settings;
-  clone.setAt = now;
-  return clone;
-}
-
-void cloneXattrs(Txn& txn, const CloneOp& op) {
-  for (const auto& key : keysOf(txn, xattrPrefix(op.target))) txn.erase(key);
-  for (const auto& key : keysOf(txn, xattrPrefix(op.source))) {
-    const auto name = xattrName(key);
-    if (op.caller.uid != 0 && !name.starts_with("user.") && !aclNamed(name)) continue;
-    txn.put(xattrKey(op.target, name), std::string(txn.get(key).value_or("")));
-  }
-}
-
-// Returns the clone's layout.
-Layout shareObjects(Txn& txn, InodeRecord& source, Layout layout, InodeId clone) {
-  const InodeId inode = source.attributes.inode;
-  if (!layout.isShared()) {
-    ++layout.sharing;
-    source.layout = striping::encodeLayout(layout);
-    putInode(txn, source);
-    addHolder(txn, inode, layout);
-  }
-  layout.source = layout.objectInode(inode);
-  addHolder(txn, clone, layout);
-  return layout;
+// A snapshot is unsealed from its top down. The leader has checked a directory on another MDT.
+Status checkSealRemoval(const View& view, const InodeRecord& record) {
+  const auto parent = findInode(view, record.parent);
+  if ((parent && isSealed(parent->attributes)) ||
+      (!record.isDirectory() && record.attributes.links > 1))
+    return Errno(EROFS);
+  return Done{};
 }
 
 }  // namespace
@@ -98,25 +55,19 @@ Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn) {
   if (truncating(txn, op.source) || related(txn, Relation::kWriter, kMdsItself, op.source))
     return Errno(EAGAIN);
   auto layout = decodeLayoutOf(*source);
-  if (holdersOf(txn, op.source, layout).size() == kHoldersMax ||
-      layout.sharing >= std::numeric_limits<uint32_t>::max() - 1)
-    return Errno(EMLINK);
+  if (auto allowed = mayShare(txn, op.source, layout); !allowed) return allowed.error();
   const auto before = target->attributes;
-  target->attributes = clonedAttributes(op, source->attributes, before, command.now);
+  target->attributes = clonedAttributes(op.caller, source->attributes, before);
+  if (op.seal) target->attributes.flags |= sealBy(op.caller.uid, false);
+  ++target->attributes.settings;
+  target->attributes.setAt = command.now;
   touch(txn, target->attributes, command.now);
   const Command charged{.identity = op.caller, .now = command.now};
   if (auto allowed = mayCharge(txn, charged, &before, &target->attributes); !allowed)
     return allowed.error();
 
-  if (striping::anyExists(layout)) {
-    layout = shareObjects(txn, *source, std::move(layout), op.target);
-  } else {
-    layout = striping::shapeOf(layout);
-    layout.generation = nextGeneration(txn, op.target, decodeLayoutOf(*target).generation);
-  }
-  target->layout = striping::encodeLayout(layout);
-  if (const auto data = dataOf(txn, op.source); !data.empty()) txn.put(dataKey(op.target), data);
-  cloneXattrs(txn, op);
+  shareData(txn, *source, std::move(layout), *target, decodeLayoutOf(*target).generation);
+  replaceXattrs(txn, op.target, clonedXattrs(txn, op.caller, op.source));
   charge(txn, &before, &target->attributes, command.now);
   putInode(txn, *target);
   logChange(txn, command, {.type = ChangeType::kLayout, .target = op.target});
@@ -139,11 +90,14 @@ Result<Outcome> run(const UnshareOp& op, const Command& /*command*/, Txn& txn) {
 }
 
 Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& txn) {
-  if (featureLevels(txn).level < kLevelSnapshots) return Errno(EOPNOTSUPP);
+  const FeatureLevel level = featureLevels(txn).level;
+  if (level < kLevelSnapshots) return Errno(EOPNOTSUPP);
+  const bool ownsSnapshots = level >= kLevelOwnedSnapshots;
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
   const bool adds = op.mask == kAddMarks;
-  const bool isSeal = op.flags == kSealed;
+  const bool isTenant = ownsSnapshots && adds && op.flags == (kSealed | kSealedByTenant);
+  const bool isSeal = op.flags == kSealed || isTenant;
   if ((!adds && op.mask != kRemoveMarks) ||
       (!isSeal && op.flags != kHasSnapshots && op.flags != kUncharged))
     return Errno(EINVAL);
@@ -157,9 +111,14 @@ Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& tx
       op.flags == kUncharged || (isProtected && !(before.flags & kSealedByOwner));
   if (command.identity.uid != 0 && (needsRoot || command.identity.uid != before.uid))
     return Errno(EPERM);
+  if (ownsSnapshots && !adds) {
+    if (auto good = isSeal ? checkSealRemoval(txn, *record) : Done{}; !good) return good.error();
+    if (op.flags == kHasSnapshots && findEntry(txn, *record, kSnapshotsName))
+      return Errno(ENOTEMPTY);
+  }
 
   if (adds)
-    attributes.flags |= isSeal ? sealOf(command.identity) : op.flags;
+    attributes.flags |= isSeal ? sealBy(command.identity.uid, isTenant) : op.flags;
   else
     attributes.flags &= ~(isSeal ? kSealFlags : op.flags);
   touch(txn, attributes, command.now);
@@ -167,6 +126,22 @@ Result<Outcome> changeMarks(const SetAttrOp& op, const Command& command, Txn& tx
   putInode(txn, *record);
   logChange(txn, command, {.type = ChangeType::kSetattr, .target = op.inode});
   return Outcome{.inode = op.inode};
+}
+
+// No cache is recalled: a client does not use this mark.
+Result<Outcome> run(const UnchargeOp& op, const Command& command, Txn& txn) {
+  for (const InodeId inode : op.inodes) {
+    auto record = findInode(txn, inode);
+    if (!record || !isSealedByAdministrator(record->attributes)) continue;
+    charge(txn, &record->attributes, nullptr, command.now);
+    record->attributes.flags |= kUncharged;
+    putInode(txn, *record);
+  }
+  if (op.next.empty())
+    txn.erase(kUnchargeKey);
+  else
+    txn.put(kUnchargeKey, op.next);
+  return Outcome{};
 }
 
 }  // namespace trainfs::mds

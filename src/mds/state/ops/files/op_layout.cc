@@ -73,6 +73,7 @@ Result<Outcome> run(const InstantiateOp& op, const Command&, Txn& txn) {
   if (record->isDirectory()) return Errno(EISDIR);
   auto layout = decodeLayoutOf(*record);
   if (!record->isRegular() || op.component >= layout.components.size()) return Errno(EINVAL);
+  if (isSealEnforced(txn, record->attributes)) return Errno(EROFS);
   auto& component = layout.components[op.component];
   // The client finds the shared layout in the reply, and gets objects of its own first.
   if (component.instantiated() || layout.isShared()) return Outcome{.inode = op.inode};

@@ -11,6 +11,10 @@ Result<Outcome> run(const OpenWriteOp& op, const Command& command, Txn& txn) {
   if (!record) return record.error();
   if (record->isDirectory()) return Errno(EISDIR);
   if (!record->isRegular()) return Errno(EINVAL);
+  // The client that has cloned and sealed a file still has it open.
+  if (isSealEnforced(txn, record->attributes) && command.session != kMdsItself &&
+      !related(txn, Relation::kWriter, command.session, op.inode))
+    return Errno(EROFS);
   relate(txn, Relation::kWriter, command.session, op.inode);
   return Outcome{.inode = op.inode};
 }

@@ -37,6 +37,10 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
   if (!record) return record.error();
   if (op.sizeBytes > kFileBytesMax || op.usedBytes > kFileBytesMax) return Errno(EFBIG);
   if (op.mtime.nanoseconds >= kNanosecondsPerSecond) return Errno(EINVAL);
+  if (isSealEnforced(txn, record->attributes)) {
+    if (!op.stillWriting) unrelate(txn, Relation::kWriter, command.session, op.inode);
+    return Outcome{.inode = op.inode};
+  }
   auto before = encodeInode(*record);
   const auto attributesBefore = record->attributes;
   if (!op.exists.empty()) {

@@ -151,6 +151,7 @@ Result<Outcome> run(const SetAttrOp& op, const Command& command, Txn& txn) {
   if (auto good = check(op, *record); !good) return good.error();
   bool cut = op.mask & kCutObjects;
   if (cut && !truncating(txn, op.inode)) return Errno(EINVAL);
+  if (!cut && isSealEnforced(txn, record->attributes)) return Errno(EROFS);
   // A truncation that has begun is finished, whatever the file has become.
   if (!cut)
     if (auto allowed = maySet(op, *record); !allowed) return allowed.error();

@@ -12,6 +12,7 @@ Result<Outcome> run(const WriteOp& op, const Command& command, Txn& txn) {
   if (!related(txn, Relation::kWriter, command.session, op.inode)) return Errno(ESTALE);
   auto record = loadInode(txn, op.inode);
   if (!record) return record.error();
+  if (isSealEnforced(txn, record->attributes)) return Errno(EROFS);
   FileRange range{op.offsetBytes, op.data.size()};
   if (range.lengthBytes == 0 ||
       striping::bytesOnMdt(decodeLayoutOf(*record), range) != range.lengthBytes)

@@ -53,22 +53,10 @@ Result<Outcome> openExisting(const CreateOp& op, const Command& command, Txn& tx
   if (!existing) return existing.error();
   if (existing->isDirectory()) return Errno(EISDIR);
   if (!existing->isRegular()) return Errno(EEXIST);
+  if (op.writing && isSealEnforced(txn, existing->attributes)) return Errno(EROFS);
   if (op.writing && command.session.value != 0)
     relate(txn, Relation::kWriter, command.session, inode);
   return Outcome{.inode = inode, .existed = true};
-}
-
-ChangeType creationType(uint32_t mode) {
-  switch (mode & S_IFMT) {
-    case S_IFREG:
-      return ChangeType::kCreate;
-    case S_IFDIR:
-      return ChangeType::kMkdir;
-    case S_IFLNK:
-      return ChangeType::kSymlink;
-    default:
-      return ChangeType::kMknod;
-  }
 }
 
 // An orphan of the session from the start: it goes with the last handle, unless it is linked

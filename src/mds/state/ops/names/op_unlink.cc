@@ -20,7 +20,8 @@ Result<Outcome> removeName(const auto& op, bool ofDirectory, const Command& comm
   auto record = ofDirectory ? loadDirectory(txn, inode) : loadInode(txn, inode);
   if (!record) return record.error();
   if (!ofDirectory && record->isDirectory()) return Errno(EISDIR);
-  if (auto allowed = mayTake(*record, *parent); !allowed) return allowed.error();
+  if (auto allowed = mayUnlink(*record, *parent, isSealEnforced(txn, record->attributes)); !allowed)
+    return allowed.error();
   if (ofDirectory && !isEmpty(txn, inode)) return Errno(ENOTEMPTY);
 
   logEntryChange(txn, command, ofDirectory ? ChangeType::kRmdir : ChangeType::kUnlink, op, inode,
