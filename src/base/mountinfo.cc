@@ -35,7 +35,7 @@ bool parseMountLine(const std::string& line, MountLine& result) {
   std::string word;
   unsigned high = 0, low = 0;
   char colon = 0;
-  words >> result.id >> word >> high >> colon >> low;
+  words >> result.id >> result.parentId >> high >> colon >> low;
   words >> result.root >> result.mountPoint >> result.options;
   while (words >> word && word != "-") {
   }
@@ -50,8 +50,8 @@ std::vector<MountLine> parseMountLines(const std::string& text) {
   return mountLinesIn(std::istringstream(text));
 }
 
-std::vector<MountLine> readMountLines() {
-  return mountLinesIn(std::ifstream(kMountinfoPath));
+std::vector<MountLine> readMountLines(const std::string& path) {
+  return mountLinesIn(std::ifstream(path));
 }
 
 }  // namespace trainfs

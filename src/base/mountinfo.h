@@ -12,7 +12,7 @@ inline constexpr const char* kMountinfoPath = "/proc/self/mountinfo";
 
 // The paths and the source are unescaped.
 struct MountLine {
-  std::string id;
+  std::string id, parentId;
   dev_t device = 0;
   std::string root, mountPoint, options, type, source, superOptions;
 };
@@ -22,6 +22,6 @@ bool parseMountLine(const std::string& line, MountLine& result);
 // In the kernel's order: a mount follows those that it hides. Malformed lines are left out.
 std::vector<MountLine> parseMountLines(const std::string& text);
 // Empty if /proc is not mounted.
-std::vector<MountLine> readMountLines();
+std::vector<MountLine> readMountLines(const std::string& path = kMountinfoPath);
 
 }  // namespace trainfs

@@ -10,6 +10,7 @@
 #include "client/ops/attribute_ops.h"
 #include "client/ops/namespace_ops.h"
 #include "striping/layout.h"
+#include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::client::ops {
 namespace {
@@ -17,8 +18,6 @@ namespace {
 constexpr std::chrono::milliseconds kCloneRetryDelay{50};
 // Longer than the eviction of a writer that has died.
 constexpr std::chrono::seconds kClonePatience{90};
-// An OST has long synced the data of a file that is older.
-constexpr int64_t kMayBeUnsyncedSeconds = 600;
 
 struct Cloning {
   CallPtr call;

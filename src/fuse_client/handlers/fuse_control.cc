@@ -9,6 +9,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/kernel/thread_progress.h"
 #include "fuse_client/restart/restart_reply.h"
 
 namespace trainfs::client {
@@ -23,11 +24,7 @@ void replyText(fuse_req_t req, const std::string& text) {
 
 // False also for a thread outside the client's PID namespace.
 bool hasAdminCapability(int thread) {
-  std::ifstream status("/proc/" + std::to_string(thread) + "/status");
-  for (std::string line; std::getline(status, line);)
-    if (line.starts_with("CapEff:"))
-      return ((std::strtoull(line.c_str() + 7, nullptr, 16) >> CAP_SYS_ADMIN) & 1) != 0;
-  return false;
+  return ((capabilitiesOf(thread).value_or(0) >> CAP_SYS_ADMIN) & 1) != 0;
 }
 
 // Root in a container that has only a directory of the mount must not pause its other users.

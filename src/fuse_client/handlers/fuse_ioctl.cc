@@ -19,12 +19,12 @@ namespace trainfs::client {
 
 namespace {
 
-void getFlags(fuse_req_t req, fuse_ino_t node) {
+void getFlags(fuse_req_t req, fuse_ino_t node, uint32_t shown) {
   auto request = Request::begin(req);
   auto inode = request->client().inodes().obtain(inodeOf(req, node));
-  request->client().files().attributes().get(inode, [request](Result<Inodes::Taken> taken) {
+  request->client().files().attributes().get(inode, [=](Result<Inodes::Taken> taken) {
     if (!taken) return request->error(taken.error().code());
-    uint32_t flags = taken->attributes.flags & ~kInodeMarks;
+    uint32_t flags = taken->attributes.flags & shown;
     request->ioctlDone(std::as_bytes(std::span(&flags, 1)));
   });
 }
@@ -121,7 +121,8 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
            unsigned kind, const void* in, size_t inBytes, size_t outBytes) {
   uint32_t flags;
   // The kernel sends an int for both, whatever size their numbers name.
-  if (command == FS_IOC_GETFLAGS && outBytes == sizeof flags) return getFlags(req, node);
+  if (command == FS_IOC_GETFLAGS && outBytes == sizeof flags)
+    return getFlags(req, node, ~kInodeMarks);
   if (command == FS_IOC_SETFLAGS && inBytes == sizeof flags) {
     std::memcpy(&flags, in, sizeof flags);
     return setFlags(req, node, flags);
@@ -143,6 +144,10 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
       (command == kCloneFile && inBytes == sizeof(CloneRequest)))
     return controlClone(req, command, (kind & FUSE_IOCTL_DIR) != 0 ? nullptr : file, in);
   if (command == kChangeMarks && inBytes == sizeof(MarkRequest)) return changeMarks(req, node, in);
+  if (command == kGetMarks && outBytes == sizeof flags) return getFlags(req, node, kInodeMarks);
+  if (command == kOfferDirectory && outBytes == sizeof(uint64_t)) return offerDirectory(req, node);
+  if (command == kTreeStep && inBytes == sizeof(TreeStepCall) && outBytes == inBytes)
+    return stepThroughTree(req, in);
   controlMount(req, node, command, in, inBytes, outBytes);
 }
 

@@ -12,6 +12,7 @@
 #include "client/move/unsharer.h"
 #include "fuse_client/handlers/in_flight.h"
 #include "fuse_client/handlers/interrupt_watch.h"
+#include "fuse_client/kernel/directory_offers.h"
 #include "fuse_client/kernel/handle_table.h"
 #include "fuse_client/kernel/inherited_sizes.h"
 #include "fuse_client/kernel/invalidator.h"
@@ -70,6 +71,7 @@ class FuseMount {
   SecondTries& secondTries() { return secondTries_; }
   ToldDirectories& toldDirectories() { return toldDirectories_; }
   MovedDirectories& movedDirectories() { return movedDirectories_; }
+  DirectoryOffers& directoryOffers() { return directoryOffers_; }
   WantedMdts& wantedMdts() { return wantedMdts_; }
   Streaming& streaming() { return streaming_; }
   KernelFeatures& kernelFeatures() { return kernelFeatures_; }
@@ -100,6 +102,7 @@ class FuseMount {
   InterruptWatch interrupts_{inFlight_};
   SecondTries secondTries_{client_.files().handles()};
   ToldDirectories toldDirectories_;
+  DirectoryOffers directoryOffers_;
   WantedMdts wantedMdts_;
   Streaming streaming_{client_.inodes(), client_.data()};
   KernelFeatures kernelFeatures_;

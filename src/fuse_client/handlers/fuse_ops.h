@@ -28,5 +28,11 @@ void controlMount(fuse_req_t req, fuse_ino_t node, unsigned command, const void*
 void controlMoveJob(fuse_req_t req, unsigned command, fuse_file_info* file, const void* in);
 // The same for kOfferClone and kCloneFile.
 void controlClone(fuse_req_t req, unsigned command, fuse_file_info* file, const void* in);
+// kOfferDirectory and kTreeStep.
+void offerDirectory(fuse_req_t req, fuse_ino_t node);
+void stepThroughTree(fuse_req_t req, const void* in);
+// For kAllowChangesXattr. Returns an errno, or 0.
+class Request;
+int allowTreeChanges(Request& request, InodeId directory, std::string_view value);
 
 }  // namespace trainfs::client

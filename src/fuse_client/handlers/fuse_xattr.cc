@@ -6,6 +6,7 @@
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
 #include "fuse_client/handlers/mount_attributes.h"
+#include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::client {
 
@@ -44,6 +45,8 @@ void listxattr(fuse_req_t req, fuse_ino_t id, size_t size) {
 void setxattr(fuse_req_t req, fuse_ino_t id, const char* name, const char* value, size_t size,
               int flags) {
   auto request = Request::begin(req);
+  if (std::string_view(name) == kAllowChangesXattr)
+    return request->error(allowTreeChanges(*request, inodeOf(req, id), {value, size}));
   if (auto valid = ops::checkXattrName(name); !valid) return request->error(valid.error().code());
   SetXattrOp op{.inode = inodeOf(req, id),
                 .name = name,

@@ -8,6 +8,7 @@
 #include <charconv>
 #include <cstdint>
 #include <filesystem>
+#include <fstream>
 #include <string_view>
 #include <system_error>
 
@@ -52,6 +53,14 @@ ThreadProgress progressOf(int thread) {
   int64_t nanoseconds = 0;
   std::from_chars(schedule->data(), schedule->data() + schedule->size(), nanoseconds);
   return {stateOfLetter((*status)[label + kLabel.size()]), std::chrono::nanoseconds(nanoseconds)};
+}
+
+std::optional<uint64_t> capabilitiesOf(int thread) {
+  constexpr std::string_view kField = "CapEff:";
+  std::ifstream status("/proc/" + std::to_string(thread) + "/status");
+  for (std::string line; std::getline(status, line);)
+    if (line.starts_with(kField)) return std::strtoull(line.c_str() + kField.size(), nullptr, 16);
+  return std::nullopt;
 }
 
 std::string whyNoThreadProgress() {

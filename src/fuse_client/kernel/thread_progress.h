@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -21,6 +22,8 @@ struct ThreadProgress {
 };
 
 ThreadProgress progressOf(int thread);
+// The bits of its effective capabilities. Nothing for a thread outside the client's PID namespace.
+std::optional<uint64_t> capabilitiesOf(int thread);
 
 // Follows one thread that a reply has woken. Applying the reply takes little CPU time, so the
 // thread has done so once it sleeps again or has run for longer than that.

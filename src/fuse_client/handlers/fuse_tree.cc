@@ -1,0 +1,91 @@
+// FUSE handlers for the requests with which `tfs` has the MDS work on a whole tree.
+#include <linux/capability.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <memory>
+#include <span>
+
+#include "base/mountinfo.h"
+#include "client/ops/tree_ops.h"
+#include "fuse_client/handlers/fuse_mount.h"
+#include "fuse_client/handlers/fuse_ops.h"
+#include "fuse_client/handlers/fuse_request.h"
+#include "fuse_client/kernel/thread_progress.h"
+#include "fuse_client/mount/mount_table.h"
+#include "trainfs/protocol/ioctls.h"
+
+namespace trainfs::client {
+namespace {
+
+// The MDS would pass through such a mount, even if it is a read-only view of the same directory.
+bool hasMountsOnTrainfs(int thread) {
+  const auto mounts = readMountLines("/proc/" + std::to_string(thread) + "/mountinfo");
+  return std::ranges::any_of(mounts, [&](const MountLine& below) {
+    return below.type == kMountType && std::ranges::any_of(mounts, [&](const MountLine& above) {
+             return above.parentId == below.id && above.id != below.id;
+           });
+  });
+}
+
+// The MDS takes user 0 to have these.
+bool lacksRightsOfRoot(int thread) {
+  constexpr uint64_t kRights = (1U << CAP_DAC_OVERRIDE) | (1U << CAP_FOWNER);
+  return (capabilitiesOf(thread).value_or(kRights) & kRights) != kRights;
+}
+
+Result<TreeStep> stepOfCall(const TreeStepCall& call, FuseMount& mount) {
+  if (call.work > TreeWork::kRemove || call.cursorBytes > call.cursor.size()) return Errno(EINVAL);
+  const bool changes = call.work != TreeWork::kCompare;
+  if (changes && mount.isReadOnly()) return Errno(EROFS);
+  auto& offers = mount.directoryOffers();
+  TreeStep step{.work = call.work,
+                .options = call.options,
+                .source = hasSource(call.work) ? offers.find(call.source, false) : kNoInode,
+                .target = offers.find(call.target, changes),
+                .links = offers.find(call.links, true),
+                .passedOver = {call.passedOver},
+                .mtime = {call.mtimeSeconds, call.mtimeNanoseconds},
+                .cursor = {call.cursor.data(), call.cursorBytes}};
+  if (step.target == kNoInode || (hasSource(call.work) && step.source == kNoInode) ||
+      (call.links != 0 && step.links == kNoInode))
+    return Errno(EBADF);
+  return step;
+}
+
+}  // namespace
+
+void offerDirectory(fuse_req_t req, fuse_ino_t node) {
+  const auto request = Request::begin(req);
+  const uint64_t secret = request->mount().directoryOffers().add(inodeOf(req, node));
+  request->ioctlDone(std::as_bytes(std::span(&secret, 1)));
+}
+
+int allowTreeChanges(Request& request, InodeId directory, std::string_view value) {
+  uint64_t secret = 0;
+  if (value.size() != sizeof secret) return EINVAL;
+  std::memcpy(&secret, value.data(), sizeof secret);
+  if (hasMountsOnTrainfs(request.caller()) ||
+      (request.identity().uid == 0 && lacksRightsOfRoot(request.caller())))
+    return EOPNOTSUPP;
+  return request.mount().directoryOffers().allowChanges(secret, directory) ? 0 : EBADF;
+}
+
+void stepThroughTree(fuse_req_t req, const void* in) {
+  const auto request = Request::begin(req);
+  const auto call = std::make_shared<TreeStepCall>();
+  std::memcpy(call.get(), in, sizeof *call);
+  auto step = stepOfCall(*call, request->mount());
+  if (!step) return request->error(step.error().code());
+  ops::stepThroughTree(request, *std::move(step), [request, call](const Result<TreePage>& page) {
+    if (!page) return request->error(page.error().code());
+    call->cursorBytes = page->cursor.copy(call->cursor.data(), call->cursor.size());
+    call->skipped.fill('\0');
+    page->skipped.copy(call->skipped.data(), call->skipped.size() - 1);
+    call->totals = page->totals;
+    request->ioctlDone(std::as_bytes(std::span(call.get(), 1)));
+  });
+}
+
+}  // namespace trainfs::client

@@ -1,0 +1,33 @@
+// The directories that callers have named for kTreeStep. An ioctl cannot pass a descriptor, so a
+// caller proves with a secret that it has had the directory open. Thread-safe.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+
+#include "trainfs/base/mutex.h"
+#include "trainfs/types.h"
+
+namespace trainfs::client {
+
+class DirectoryOffers {
+ public:
+  // Returns the secret, which is never 0.
+  uint64_t add(InodeId directory);
+  // The kernel has let the caller change the directory. False: that is not its offer.
+  bool allowChanges(uint64_t secret, InodeId directory);
+  // kNoInode: there is no such offer.
+  InodeId find(uint64_t secret, bool forChanges);
+
+ private:
+  static constexpr size_t kOffersMax = 4096;  // the oldest are forgotten, and then made again
+  struct Offer {
+    uint64_t secret;
+    InodeId directory;
+    bool allowsChanges = false;
+  };
+  Mutex mutex_;
+  std::deque<Offer> offers_ GUARDED_BY(mutex_);  // the newest first
+};
+
+}  // namespace trainfs::client
