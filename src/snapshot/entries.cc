@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
 #include <random>
 
 #include "admin/cluster/mounts.h"
@@ -53,45 +52,6 @@ std::vector<std::string> xattrNamesOf(const Folder& directory, const std::string
   return names;
 }
 
-void removeEntry(const Folder& directory, const std::string& name, int flags) {
-  if (unlinkat(directory.fd(), name.c_str(), flags) == 0 || errno == ENOENT) return;
-  if (errno != EROFS) failAt("remove", directory.pathOf(name));
-  directory.mark(name, kSealed, true);
-  if (unlinkat(directory.fd(), name.c_str(), flags) != 0) failAt("remove", directory.pathOf(name));
-}
-
-void removeFilesBelow(const Folder& parent, const std::string& name, const struct stat& status,
-                      WorkerPool& queue) {
-  if (status.st_dev != parent.stat().st_dev) failAt("remove", parent.pathOf(name), EBUSY);
-  const auto directory = std::make_shared<const Folder>(parent.open(name));
-  if (directory->isImmutable()) directory->mark(".", kSealed, true);
-  if (geteuid() != 0 && (status.st_mode & S_IRWXU) != S_IRWXU) fchmod(directory->fd(), S_IRWXU);
-  std::vector<std::string> files;
-  // Looking an entry up would wait for the removals in its directory, so those come last.
-  for (auto& each : directory->list()) {
-    if (const auto found = directory->find(each); found && S_ISDIR(found->st_mode))
-      removeFilesBelow(*directory, each, *found, queue);
-    else
-      files.push_back(std::move(each));
-  }
-  for (const auto& each : files)
-    queue.add(directory.get(), [directory, each] { removeEntry(*directory, each, 0); });
-}
-
-void removeEmptyFolders(const Folder& parent, const std::string& name) {
-  if (const auto directory = parent.tryOpen(name)) {
-    for (const auto& each : directory->list()) removeEmptyFolders(*directory, each);
-    removeEntry(parent, name, AT_REMOVEDIR);
-  }
-}
-
-void removeFolder(const Folder& parent, const std::string& name, const struct stat& status) {
-  auto queue = WorkerPool::forChanges();
-  removeFilesBelow(parent, name, status, queue);
-  queue.wait();
-  removeEmptyFolders(parent, name);
-}
-
 }  // namespace
 
 std::string joinPath(const std::string& directory, const std::string& name) {
@@ -119,6 +79,10 @@ std::vector<std::string> Folder::list() const {
   if (const int error = reader.error(); error != 0 && error != ENOENT && error != ESTALE)
     failAt("list", path_, error);
   std::ranges::sort(names);
+  // An MDS of release 0.2.0 lists it, and the client's filter can miss it.
+  if (std::ranges::binary_search(names, std::string(kSnapshotsName)) &&
+      (marks().value_or(0) & kHasSnapshots) != 0)
+    std::erase(names, kSnapshotsName);
   return names;
 }
 
@@ -167,11 +131,13 @@ Folder Folder::makePrivate(const std::string& name, std::optional<ino_t> near) c
 void Folder::mark(const std::string& name, uint32_t mark, bool remove) const {
   client::MarkRequest request{.marks = mark, .remove = remove ? 1U : 0U};
   if (name != ".") name.copy(request.name.data(), request.name.size() - 1);
-  if (ioctl(fd(), client::kChangeMarks, &request) == 0) return;
+  const auto change = [&] { return ioctl(fd(), client::kChangeMarks, &request) == 0; };
+  if (change() || (errno == EIO && change())) return;  // EIO: the client has crashed
   if (errno == EOPNOTSUPP || errno == ENOTTY)
     throw Failure(EOPNOTSUPP, "snapshots need feature level 7; run `tfs upgrade`");
   if (errno == EINVAL)
-    throw Failure(EACCES, "a mount with a restricted key cannot change snapshots");
+    throw Failure(EACCES,
+                  "snapshots with a restricted key need feature level 9; run `tfs upgrade`");
   if (errno == EPERM)
     throw Failure(
         EPERM,
@@ -184,10 +150,16 @@ bool Folder::isImmutable() const {
   return ioctl(fd(), FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_IMMUTABLE_FL) != 0;
 }
 
-void Folder::remove(const std::string& name) const {
-  const auto found = find(name);
-  if (found && S_ISDIR(found->st_mode)) return removeFolder(*this, name, *found);
-  if (found) removeEntry(*this, name, 0);
+std::optional<uint32_t> Folder::marks() const {
+  uint32_t marks = 0;
+  return ioctl(fd(), client::kGetMarks, &marks) == 0 ? std::optional(marks) : std::nullopt;
+}
+
+// The mark comes before the directory, so only one that a user has made is ever listed.
+bool Folder::hasSnapshots() const {
+  if (!find(kSnapshotsName)) return false;
+  if (const auto known = marks()) return (*known & kHasSnapshots) != 0;
+  return !std::ranges::binary_search(list(), std::string(kSnapshotsName));
 }
 
 void requireTrainfs(const Folder& directory) {

@@ -41,8 +41,8 @@ class Folder {
   // Adds or removes an InodeMark.
   void mark(const std::string& name, uint32_t mark, bool remove = false) const;
   bool isImmutable() const;
-  // Removes an entry and all below it, if it exists. Seals do not stop that.
-  void remove(const std::string& name) const;
+  std::optional<uint32_t> marks() const;  // nothing: the mount's client is too old to say
+  bool hasSnapshots() const;              // false for an ordinary entry of that name
 
  private:
   Descriptor descriptor_;

@@ -1,1 +1,2 @@
-calling_engine_sources += files('entries.cc', 'snapshot_directory.cc', 'snapshots.cc', 'tree_clone.cc', 'tree_compare.cc')
+calling_engine_sources += files('entries.cc', 'entry_clone.cc', 'mds_walk.cc', 'snapshot_directory.cc', 'snapshots.cc',
+  'tree_clone.cc', 'tree_compare.cc', 'tree_remove.cc', 'tree_restore.cc')

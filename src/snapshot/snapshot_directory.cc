@@ -3,19 +3,18 @@
 #include <fcntl.h>
 #include <sys/xattr.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdio>
 
 #include "admin/output/plain_text.h"
+#include "snapshot/tree_remove.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {
 
 std::optional<Folder> findSnapshots(const Folder& directory) {
   if (!directory.find(kSnapshotsName)) return std::nullopt;
-  // The mark comes before the directory, so only one that a user has made is ever listed.
-  if (std::ranges::binary_search(directory.list(), std::string(kSnapshotsName)))
+  if (!directory.hasSnapshots() && directory.find(kSnapshotsName))
     throw Failure(EEXIST, directory.pathOf(kSnapshotsName) +
                               " was not made by tfs; rename it to use snapshots here");
   return directory.tryOpen(kSnapshotsName);
@@ -41,13 +40,17 @@ Folder ensureSnapshots(const Folder& directory) {
 
 void dropSnapshotsIfEmpty(const Folder& directory) {
   if (unlinkat(directory.fd(), kSnapshotsName, AT_REMOVEDIR) != 0) return;
-  directory.mark(".", kHasSnapshots, true);
+  try {
+    directory.mark(".", kHasSnapshots, true);
+  } catch (const Failure& error) {
+    if (error.code != ENOTEMPTY) throw;  // another command has made it again
+  }
   if (directory.find(kSnapshotsName)) directory.mark(".", kHasSnapshots);
 }
 
 Staging::~Staging() {
   try {
-    parent_.remove(name_);
+    discardTree(parent_, name_);
   } catch (const std::exception& error) {
     std::fprintf(stderr, "tfs: %s\n", printable(error.what()).c_str());
   }

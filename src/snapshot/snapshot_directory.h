@@ -9,6 +9,8 @@
 
 namespace trainfs::tfs {
 
+inline constexpr const char* kUnfinishedPrefix = ".unfinished-";
+
 std::optional<Folder> findSnapshots(const Folder& directory);
 Folder ensureSnapshots(const Folder& directory);
 // So that the directory can be removed again.

@@ -7,7 +7,8 @@
 
 #include "backup/manifest.h"
 #include "snapshot/snapshot_directory.h"
-#include "snapshot/tree_compare.h"
+#include "snapshot/tree_remove.h"
+#include "snapshot/tree_restore.h"
 #include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {
@@ -15,41 +16,55 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* kUnfinishedPrefix = ".unfinished-";
-
 bool isSnapshotName(const std::string& name) {
   return !name.empty() && name.size() <= kNameBytesMax && name[0] != '.' &&
          name.find('/') == std::string::npos;
+}
+
+// Root on a mount with a restricted key is refused, and is charged like a user.
+void exemptFromQuotas(const Folder& staging) {
+  try {
+    if (geteuid() == 0) staging.mark(".", kUncharged);
+  } catch (const Failure& error) {
+    if (error.code != EPERM) throw;
+  }
+}
+
+// It loses its name first, so that no partial snapshot is left under it.
+void discardSnapshot(const Folder& snapshots, const std::string& name) {
+  const auto doomed = temporaryName(kUnfinishedPrefix);
+  if (renameat(snapshots.fd(), name.c_str(), snapshots.fd(), doomed.c_str()) != 0 &&
+      (errno != EIO || !snapshots.find(doomed)))
+    failAt("delete", snapshots.pathOf(name));
+  discardTree(snapshots, doomed);
 }
 
 CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool perFile) {
   const Folder snapshots = ensureSnapshots(directory);
   if (snapshots.find(name)) throw Failure(EEXIST, "the snapshot '" + name + "' exists already");
   const Staging staging(snapshots, kUnfinishedPrefix, directory.stat().st_ino);
-  const auto totals = cloneTree(directory, staging.folder(), {.seal = true, .perFile = perFile});
-  if (renameat2(snapshots.fd(), staging.name().c_str(), snapshots.fd(), name.c_str(),
-                RENAME_NOREPLACE) != 0)
-    failAt("create", snapshots.pathOf(name));
-  staging.folder().mark(".", kSealed);
-  return totals;
-}
-
-// Missing directories on the way are created, and get their attributes from the snapshot.
-uint64_t restorePath(const Folder& from, const Folder& into, const std::string& path,
-                     const Folder& staging, bool removesOthers) {
-  const size_t slash = path.find('/');
-  const auto name = path.substr(0, slash);
-  if (slash == std::string::npos) {
-    const auto copy = temporaryName("");
-    cloneEntry(from, name, staging, copy, false);
-    return mergeEntry(staging, copy, into, name, removesOthers);
+  const Folder& top = staging.folder();
+  exemptFromQuotas(top);
+  const auto hasItsName = [&] {
+    const auto found = snapshots.find(name);
+    return found && found->st_ino == top.stat().st_ino;
+  };
+  const auto giveName = [&] {
+    const int renamed = renameat2(snapshots.fd(), staging.name().c_str(), snapshots.fd(),
+                                  name.c_str(), RENAME_NOREPLACE);
+    if (const int error = errno; renamed != 0 && !hasItsName())
+      failAt("create", snapshots.pathOf(name), error);
+  };
+  try {
+    const auto totals =
+        cloneTree(directory, top, {.seal = true, .beforeLastSeal = giveName, .perFile = perFile});
+    // The owner of the directory could rename it until it was sealed.
+    if (hasItsName() && top.isImmutable()) return totals;
+    throw Failure(ESTALE, "the snapshot '" + name + "' was renamed while it was being made");
+  } catch (const Failure&) {
+    if (hasItsName() && !top.isImmutable()) discardSnapshot(snapshots, name);
+    throw;
   }
-  const Folder source = from.open(name);
-  const bool isMissing = !into.find(name);
-  const Folder target = isMissing ? into.makePrivate(name) : into.open(name);
-  const auto count = restorePath(source, target, path.substr(slash + 1), staging, removesOthers);
-  if (isMissing) applyAttributes(target, ".", readAttributes(source, ".", source.stat()));
-  return count;
 }
 
 }  // namespace
@@ -71,12 +86,13 @@ std::multimap<Time, ListedSnapshot> listSnapshots(const Folder& directory) {
   for (const auto& name : snapshots ? snapshots->list() : std::vector<std::string>()) {
     const auto status = snapshots->find(name);
     if (!status || (!isSnapshotName(name) && !name.starts_with(kUnfinishedPrefix))) continue;
-    const Descriptor opened(
-        openat(snapshots->fd(), name.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    const bool isComplete =
-        isSnapshotName(name) && (!opened || snapshots->open(name).isImmutable());
+    const bool isReadable = faccessat(snapshots->fd(), name.c_str(), R_OK, AT_EACCESS) == 0;
+    const auto opened = isReadable ? snapshots->tryOpen(name) : std::nullopt;
+    const bool isComplete = isSnapshotName(name) && (!opened || opened->isImmutable());
+    const uint32_t marks = opened ? opened->marks().value_or(0) : 0;
+    const bool isAdministrators = (marks & (kSealed | kSealedByOwner | kSealedByTenant)) == kSealed;
     const Time created{status->st_ctim.tv_sec, static_cast<uint32_t>(status->st_ctim.tv_nsec)};
-    byTime.emplace(created, ListedSnapshot{name, isComplete});
+    byTime.emplace(created, ListedSnapshot{name, isComplete, isAdministrators});
   }
   return byTime;
 }
@@ -90,16 +106,13 @@ Folder openSnapshot(const Folder& directory, const std::string& name) {
   return *std::move(snapshot);
 }
 
-// It loses its name first, so that no partial snapshot is left under it.
 void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names) {
   for (const auto& name : names) {
     const bool isUnfinished = name.starts_with(kUnfinishedPrefix) && name.find('/') == name.npos;
     if (!isUnfinished) openSnapshot(directory, name).mark(".", kSealed, true);
-    const Folder snapshots = directory.open(kSnapshotsName);
-    const auto doomed = temporaryName(kUnfinishedPrefix);
-    if (renameat(snapshots.fd(), name.c_str(), snapshots.fd(), doomed.c_str()) != 0)
-      failAt("delete", snapshots.pathOf(name));
-    snapshots.remove(doomed);
+    const auto snapshots = findSnapshots(directory);
+    if (!snapshots) failAt("delete", joinPath(directory.pathOf(kSnapshotsName), name), ENOENT);
+    discardSnapshot(*snapshots, name);
   }
   dropSnapshotsIfEmpty(directory);
 }
@@ -117,12 +130,7 @@ uint64_t restoreSnapshot(const Folder& directory, const std::string& name,
     paths.push_back(path);
   }
   if (paths.empty()) paths = {"."};
-  const Folder snapshots = directory.open(kSnapshotsName);
-  const Staging staging(snapshots, kUnfinishedPrefix);
-  uint64_t count = 0;
-  for (const auto& path : paths)
-    count += restorePath(snapshot, directory, path, staging.folder(), removesOthers);
-  return count;
+  return restoreTree(snapshot, directory, paths, removesOthers);
 }
 
 void clonePath(const std::string& sourceText, const std::string& targetText, bool perFile) {

@@ -14,6 +14,7 @@ namespace trainfs::tfs {
 struct ListedSnapshot {
   std::string name;
   bool isComplete = false;
+  bool isAdministrators = false;  // root has made it, on a mount without a restricted key
 };
 
 CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile);

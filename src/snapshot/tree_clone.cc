@@ -1,19 +1,16 @@
 #include "snapshot/tree_clone.h"
 
-#include <fcntl.h>
-
 #include <algorithm>
-#include <array>
-#include <climits>
 #include <map>
 #include <memory>
-#include <mutex>
+#include <set>
+#include <tuple>
 #include <utility>
 
-#include "admin/output/progress.h"
 #include "base/worker_pool.h"
+#include "snapshot/mds_walk.h"
+#include "snapshot/tree_remove.h"
 #include "trainfs/protocol/changes.h"
-#include "trainfs/protocol/ioctls.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -29,111 +26,14 @@ Stamp stampOf(const struct stat& status) {
           {status.st_ctim.tv_sec, status.st_ctim.tv_nsec}};
 }
 
-bool isOnSameMdt(ino_t one, ino_t other) {
-  return onSameMdt(InodeId{one}, InodeId{other});
-}
-
-[[noreturn]] void failToClone(const std::string& path, int code) {
-  const std::map<int, const char*> reasons = {
-      {EOPNOTSUPP, "clones need feature level 7; run `tfs upgrade`"},
-      {ENOTTY, "the mount's client is too old; run `tfs client restart`"},
-      {EBADF, "the source and the target must be on the same mount"},
-      {EACCES, "a mount with a restricted key cannot make clones"},
-      {EMLINK, "it has 4,095 clones already; delete a snapshot"},
-      {EAGAIN, "a client that writes it, or one of its OSTs, does not respond; see `tfs health`"}};
-  if (!reasons.contains(code)) failAt("clone", path, code);
-  throw Failure(code, "cannot clone " + path + ": " + reasons.at(code));
-}
-
-// False: the source has been removed or replaced.
-bool cloneFile(const Folder& from, const std::string& name, ino_t inode, const Folder& to,
-               const std::string& newName, bool seal) {
-  const Descriptor source(
-      openat(from.fd(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-  if (!source && (errno == ENOENT || errno == ESTALE || errno == ELOOP)) return false;
-  if (!source) failAt("read", from.pathOf(name));
-  if (struct stat status{}; fstat(*source, &status) != 0 || status.st_ino != inode) return false;
-  client::CloneRequest request{.seal = seal ? 1U : 0U};
-  if (ioctl(*source, client::kOfferClone, &request.offer) != 0)
-    failToClone(from.pathOf(name), errno);
-  const Descriptor target(
-      openat(to.fd(), newName.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR));
-  if (!target) failAt("clone", from.pathOf(name));
-  if (ioctl(*target, client::kCloneFile, &request) == 0) return true;
-  if (errno != ESTALE) failToClone(from.pathOf(name), errno);
-  to.remove(newName);
-  return false;
-}
-
-bool copySpecial(const Folder& from, const std::string& name, const struct stat& status,
-                 const Folder& to, const std::string& newName) {
-  const auto attributes = readAttributes(from, name, status);
-  if (S_ISLNK(status.st_mode)) {
-    std::array<char, PATH_MAX + 1> text{};
-    if (readlinkat(from.fd(), name.c_str(), text.data(), PATH_MAX) < 0) {
-      if (errno == ENOENT || errno == ESTALE || errno == EINVAL) return false;
-      failAt("read", from.pathOf(name));
-    }
-    if (symlinkat(text.data(), to.fd(), newName.c_str()) != 0) failAt("clone", from.pathOf(name));
-  } else if (mknodat(to.fd(), newName.c_str(), status.st_mode, status.st_rdev) != 0) {
-    failAt("clone", from.pathOf(name));
-  }
-  applyAttributes(to, newName, attributes);
-  return true;
-}
-
-bool copyEntry(const Folder& from, const std::string& name, const struct stat& status,
-               const Folder& to, const std::string& newName, bool seal) {
-  return S_ISREG(status.st_mode) ? cloneFile(from, name, status.st_ino, to, newName, seal)
-                                 : copySpecial(from, name, status, to, newName);
-}
-
-// A clone has to be created on the MDT of its source, and a file with several names only once. Such
-// files are cloned into temporary directories, and linked from there. Thread-safe.
-class LinkedClones {
- public:
-  explicit LinkedClones(const Folder& top) : top_(top) {}
-
-  bool link(const Folder& from, const std::string& name, const struct stat& status,
-            const Folder& to, const std::string& newName) {
-    const Folder& scratch = scratchFor(status.st_ino);
-    const auto id = std::to_string(status.st_ino) + "-" + std::to_string(status.st_ctim.tv_sec) +
-                    "-" + std::to_string(status.st_ctim.tv_nsec);
-    const std::lock_guard lock(byInode_.at(status.st_ino % byInode_.size()));
-    if (!scratch.find(id) && !copyEntry(from, name, status, scratch, id, false)) return false;
-    if (linkat(scratch.fd(), id.c_str(), to.fd(), newName.c_str(), 0) != 0)
-      failAt("clone", from.pathOf(name));
-    return true;
-  }
-
-  void finish() {
-    for (const auto& [mdt, scratch] : scratches_) top_.remove(prefix_ + std::to_string(mdt));
-  }
-
- private:
-  const Folder& scratchFor(ino_t inode) {
-    const uint16_t mdt = InodeId{inode}.birthMdt();
-    const std::lock_guard lock(mutex_);
-    if (!scratches_.contains(mdt))
-      scratches_.emplace(mdt, top_.makePrivate(prefix_ + std::to_string(mdt), inode));
-    return scratches_.at(mdt);
-  }
-
-  const Folder& top_;
-  const std::string prefix_ = temporaryName(".links-") + "-";
-  std::mutex mutex_;
-  std::map<uint16_t, Folder> scratches_;
-  std::array<std::mutex, 64> byInode_;
-};
-
 class TreeClone {
  public:
   TreeClone(const Folder& source, const Folder& target, const CloneOptions& options)
-      : source_(source), target_(target), options_(options), links_(target) {}
+      : source_(source), target_(target), options_(options) {}
 
   CloneTotals run() {
     root_.isCopied = true;
-    for (int round = 0; round < (options_.perFile ? kRoundsPerFile : kRoundsMax); ++round) {
+    for (; round_ < (options_.perFile ? kRoundsPerFile : kRoundsMax); ++round_) {
       changed_.reset();
       auto top = std::make_shared<Place>(Place{source_.open("."), &root_, nullptr, "."});
       top->target.emplace(target_.open("."));
@@ -145,7 +45,8 @@ class TreeClone {
     if (changed_ && !options_.perFile)
       throw Failure(EBUSY, joinPath(source_.path(), *changed_) +
                                " keeps changing; try again later, or use --per-file");
-    links_.finish();
+    ownLinks_.finish();
+    for (const uint16_t mdt : mdts_) revokeWriteGrants(target_, mdt);
     finishFolder(target_, root_, "");
     return totals_;
   }
@@ -155,6 +56,9 @@ class TreeClone {
     Stamp stamp;  // from before it was copied
     bool isCopied = false, isSealed = false;
     std::unique_ptr<EntryAttributes> attributes;  // of a directory
+    // Set if the MDS copies what is below the directory. `children` then has only the entries that
+    // it has skipped, by their paths.
+    std::optional<TreeTotals> atMds;
     std::map<std::string, Node> children;
   };
   // A directory of the source, and its copy once that is needed.
@@ -180,7 +84,7 @@ class TreeClone {
   void drop(Place& place, const std::string& name, const std::string& path) {
     const auto found = place.node->children.find(name);
     if (found == place.node->children.end()) return;
-    if (found->second.isCopied) targetOf(place).remove(name);
+    if (found->second.isCopied) discardTree(targetOf(place), name);
     place.node->children.erase(found);
     changed_ = path;
   }
@@ -199,12 +103,76 @@ class TreeClone {
       return;
     }
     if (isWanted && !node.isCopied) targetOf(*place);
+    if (syncAtMds(place, path)) return;
     const auto names = place->source.list();
     std::vector<std::string> gone;
     for (const auto& [name, child] : node.children)
       if (!std::ranges::binary_search(names, name)) gone.push_back(name);
     for (const auto& name : gone) drop(*place, name, joinPath(path, name));
     for (const auto& name : names) syncEntry(place, name, joinPath(path, name));
+  }
+
+  // False: it has to be done entry by entry.
+  bool syncAtMds(const PlacePtr& place, const std::string& path) {
+    Node& node = *place->node;
+    if (options_.choose || options_.visit || (!node.atMds && !node.children.empty())) return false;
+    auto former = std::exchange(node.children, {});
+    // If the second round changes nothing, the first has synced all. Otherwise a third follows.
+    const bool syncs = round_ != 1 || options_.perFile;
+    const auto walked = walkAtMds(
+        {.work = TreeWork::kCopy,
+         .options =
+             static_cast<uint8_t>((options_.seal ? kSealsFiles : 0) | (syncs ? kSyncsFiles : 0)),
+         .source = &place->source,
+         .target = targetOf(*place),
+         .links = [&] { return links_.findScratch(node.stamp.inode); },
+         .passedOver = options_.skippedInode,
+         .onSkipped = [&](const std::string& below) { syncSkipped(place, path, below, former); },
+         .progress = &progress_});
+    if (walked.end == MdsWalkResult::End::kDeclined) {
+      if (!node.atMds) return false;
+      throw Failure(EBUSY, place->source.path() + " has changed its stripes or its permissions");
+    }
+    if (walked.end == MdsWalkResult::End::kGone || !node.atMds || walked.totals.changes != 0 ||
+        walked.totals.digest != node.atMds->digest)
+      changed_ = path;
+    node.atMds = walked.totals;
+    mdts_.insert(InodeId{node.stamp.inode}.birthMdt());
+    return true;
+  }
+
+  // `former` has what the MDS skipped in the round before.
+  void syncSkipped(const PlacePtr& top, const std::string& topPath, const std::string& below,
+                   std::map<std::string, Node>& former) {
+    if (top->node == &root_ && ownLinks_.isScratch(below)) return;
+    auto from = findBelow(top->source, below);
+    auto to = findBelow(targetOf(*top), below);
+    if (!from || !to) {
+      changed_ = joinPath(topPath, below);
+      return;
+    }
+    const std::string name = to->name;
+    // The MDS restores the mode when it leaves the directory.
+    if (const mode_t mode = to->directory.stat().st_mode; geteuid() != 0 && (mode & S_IWUSR) == 0)
+      fchmod(to->directory.fd(), S_IRWXU);
+    Node parent{.stamp = stampOf(from->directory.stat()), .isCopied = true};
+    auto known = top->node->children.extract(below);
+    if (!known) known = former.extract(below);
+    if (known && known.mapped().isCopied && to->directory.find(name))
+      parent.children[name] = std::move(known.mapped());
+    else
+      discardTree(to->directory, name);
+    const auto place = std::make_shared<Place>(
+        Place{std::move(from->directory), &parent, top, "", std::move(to->directory)});
+    try {
+      syncEntry(place, name, joinPath(topPath, below));
+    } catch (const Failure&) {
+      queue_.wait();  // its tasks use `parent`
+      throw;
+    }
+    queue_.wait();
+    if (auto synced = parent.children.extract(name))
+      top->node->children[below] = std::move(synced.mapped());
   }
 
   void syncEntry(const PlacePtr& place, const std::string& name, const std::string& path) {
@@ -234,6 +202,7 @@ class TreeClone {
     Node& node = children[name];
     node.stamp = stampOf(*status);
     changed_ = path;
+    mdts_.insert(InodeId{status->st_ino}.birthMdt());
     const Folder& to = targetOf(*place);
     const ino_t home = place->parent ? place->node->stamp.inode : targetStatus_.st_ino;
     const bool isDirect = status->st_nlink == 1 && isOnSameMdt(status->st_ino, home);
@@ -246,20 +215,59 @@ class TreeClone {
 
   // A directory is opened to others only after all that is below it.
   void finishFolder(const Folder& folder, const Node& node, const std::string& path) {
-    for (const auto& [name, child] : node.children) {
+    for (const auto& [below, child] : node.children) {
       if (!child.isCopied) continue;
-      if (child.attributes) {
-        finishFolder(folder.open(name), child, joinPath(path, name));
-        continue;
-      }
-      ++totals_.files;
-      totals_.bytes += child.stamp.sizeBytes;
-      if (options_.visit) options_.visit(joinPath(path, name), folder, name, child.stamp);
-      if (options_.seal && !child.isSealed) folder.mark(name, kSealed);
+      const auto entry = node.atMds ? findBelow(folder, below) : std::nullopt;
+      finishEntry(entry ? entry->directory : folder, entry ? entry->name : below, child,
+                  joinPath(path, below));
+    }
+    if (node.atMds) {
+      totals_.files += node.atMds->files;
+      totals_.bytes += node.atMds->bytes;
+      if (options_.seal) sealAtMds(folder);
+    }
+    if (path.empty() && options_.seal) {
+      options_.beforeLastSeal();
+      if (sealTopAtMds()) return;
     }
     applyAttributes(folder, ".", *node.attributes);
     if (options_.visit) options_.visit(path, folder, ".", node.stamp);
-    if (options_.seal && !path.empty()) folder.mark(".", kSealed);
+    if (options_.seal) folder.mark(".", kSealed);
+  }
+
+  void finishEntry(const Folder& in, const std::string& name, const Node& node,
+                   const std::string& path) {
+    if (node.attributes) return finishFolder(in.open(name), node, path);
+    ++totals_.files;
+    totals_.bytes += node.stamp.sizeBytes;
+    if (options_.visit) options_.visit(path, in, name, node.stamp);
+    if (options_.seal && !node.isSealed) in.mark(name, kSealed);
+  }
+
+  void sealAtMds(const Folder& folder) {
+    const auto onSkipped = [&](const std::string& below) {
+      if (const auto entry = findBelow(folder, below)) entry->directory.mark(entry->name, kSealed);
+    };
+    const auto walked = walkAtMds({.work = TreeWork::kSeal,
+                                   .target = folder,
+                                   .onSkipped = onSkipped,
+                                   .progress = &progress_});
+    if (walked.end != MdsWalkResult::End::kComplete) failAt("seal", folder.path(), ESTALE);
+  }
+
+  // The MDS takes the attributes that the source has now, so they must be the ones of the instant.
+  bool sealTopAtMds() const {
+    const auto fieldsOf = [](const EntryAttributes& of) {
+      return std::tie(of.status.st_mode, of.status.st_uid, of.status.st_gid, of.xattrs, of.layout);
+    };
+    const auto present = readAttributes(source_, ".", source_.stat());
+    const auto& [seconds, nanoseconds] = root_.stamp.mtime;
+    return fieldsOf(present) == fieldsOf(*root_.attributes) &&
+           walkAtMds({.work = TreeWork::kSealTop,
+                      .source = &source_,
+                      .target = target_,
+                      .mtime = {seconds, static_cast<uint32_t>(nanoseconds)}})
+                   .end == MdsWalkResult::End::kComplete;
   }
 
   const Folder& source_;
@@ -267,7 +275,10 @@ class TreeClone {
   const struct stat targetStatus_ = target_.stat();
   const CloneOptions& options_;
   Node root_;
-  LinkedClones links_;
+  int round_ = 0;
+  LinkedClones ownLinks_{target_};
+  LinkedClones& links_ = options_.links != nullptr ? *options_.links : ownLinks_;
+  std::set<uint16_t> mdts_;             // that have files of the source
   std::optional<std::string> changed_;  // a path that this round had to copy or remove
   CloneTotals totals_;
   Progress progress_{"entries"};
@@ -291,6 +302,7 @@ CloneTotals cloneEntry(const Folder& from, const std::string& name, const Folder
   LinkedClones links(to);
   const bool isCopied = links.link(from, name, status, to, newName);
   links.finish();
+  revokeWriteGrants(to, InodeId{status.st_ino}.birthMdt());
   if (!isCopied) failAt("clone", from.pathOf(name), ESTALE);
   return {.files = 1, .bytes = static_cast<uint64_t>(status.st_size), .isConsistent = true};
 }

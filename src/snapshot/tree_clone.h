@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "snapshot/entries.h"
+#include "snapshot/entry_clone.h"
 
 namespace trainfs::tfs {
 
@@ -19,10 +19,14 @@ struct Stamp {
 };
 
 struct CloneOptions {
-  bool seal = false;       // all but the top directory, which the caller has to rename first
-  bool perFile = false;    // a tree that never rests is no failure
-  ino_t skippedInode = 0;  // a directory above the target, which may be inside the source
+  bool seal = false;
+  // With `seal`: only the top directory is still unsealed and private, and can get its name.
+  std::function<void()> beforeLastSeal = nullptr;
+  bool perFile = false;           // a tree that never rests is no failure
+  ino_t skippedInode = 0;         // a directory above the target, which may be inside the source
+  LinkedClones* links = nullptr;  // for hard links to files outside the tree; the caller's
   enum class Choice : uint8_t { kTake, kOnlyBelow, kSkip };
+  // With either of these two, the tree is cloned entry by entry, and not in pages at the MDS.
   // Paths are relative to the source. A directory is also taken if something below it is.
   std::function<Choice(const std::string& path)> choose = nullptr;
   // Called at the end, for each entry and the top, with the stamp of its source.

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 #include <climits>
-#include <cstdio>
+#include <filesystem>
 #include <iterator>
 #include <tuple>
+#include <utility>
 
+#include "snapshot/mds_walk.h"
 #include "striping/layout.h"
 #include "striping/layout_text.h"
 
@@ -52,6 +54,37 @@ std::string linkTextOf(const Folder& in, const std::string& name) {
   return text;
 }
 
+void reportAll(const Folder& in, const std::string& name, Difference kind, const std::string& path,
+               const DifferenceReport& report) {
+  report(kind, path);
+  if (const auto folder = in.tryOpen(name))
+    for (const auto& each : folder->list())
+      reportAll(*folder, each, kind, joinPath(path, each), report);
+}
+
+void compareFolders(const Folder& before, const Folder& after, const std::string& path,
+                    const DifferenceReport& report, Progress& progress) {
+  if (!areEqual(before, ".", before.stat(), after, ".", after.stat()))
+    report(Difference::kModified, path.empty() ? "." : path);
+  const auto compare = [&](const Folder& one, const Folder& other, const std::string& name,
+                           const std::string& relative) {
+    const auto old = one.find(name);
+    const auto now = other.find(name);
+    const auto below = joinPath(path, relative);
+    if (!old || !now || S_ISDIR(old->st_mode) != S_ISDIR(now->st_mode)) {
+      if (old) reportAll(one, name, Difference::kRemoved, below, report);
+      if (now) reportAll(other, name, Difference::kAdded, below, report);
+    } else if (S_ISDIR(old->st_mode)) {
+      compareFolders(one.open(name), other.open(name), below, report, progress);
+    } else if (!areEqual(one, name, *old, other, name, *now)) {
+      report(Difference::kModified, below);
+    }
+  };
+  visitPossibleDifferences(before, after, false, progress, compare);
+}
+
+}  // namespace
+
 // A snapshot by a user other than root has that user as its owner.
 bool areEqual(const Folder& one, const std::string& name, const struct stat& first,
               const Folder& other, const std::string& otherName, const struct stat& second) {
@@ -70,66 +103,50 @@ bool areEqual(const Folder& one, const std::string& name, const struct stat& fir
                        bytesToCompare(one, name, other, otherName, first.st_size));
 }
 
-void reportAll(const Folder& in, const std::string& name, Difference kind, const std::string& path,
-               const std::function<void(Difference, const std::string&)>& report) {
-  report(kind, path);
-  if (const auto folder = in.tryOpen(name))
-    for (const auto& each : folder->list())
-      reportAll(*folder, each, kind, joinPath(path, each), report);
-}
-
-}  // namespace
-
-void compareTrees(const Folder& before, const Folder& after,
-                  const std::function<void(Difference, const std::string&)>& report,
-                  const std::string& path) {
-  if (!areEqual(before, ".", before.stat(), after, ".", after.stat()))
-    report(Difference::kModified, path.empty() ? "." : path);
+void visitPossibleDifferences(const Folder& one, const Folder& other, bool comparesTimes,
+                              Progress& progress, const VisitPair& visit) {
+  constexpr size_t kSortedPathsMax = 100'000;
+  std::vector<std::filesystem::path> paths;
+  const auto visitPaths = [&] {
+    std::ranges::sort(paths);
+    for (const auto& path : std::exchange(paths, {})) {
+      const auto first = findBelow(one, path), second = findBelow(other, path);
+      if (first && second) visit(first->directory, second->directory, first->name, path);
+    }
+  };
+  const auto onSkipped = [&](const std::string& path) {
+    paths.emplace_back(path);
+    if (paths.size() == kSortedPathsMax) visitPaths();
+  };
+  const auto walked = walkAtMds({.work = TreeWork::kCompare,
+                                 .options = comparesTimes ? kComparesTimes : TreeOption{},
+                                 .source = &one,
+                                 .target = other,
+                                 .onSkipped = onSkipped,
+                                 .progress = &progress});
+  if (walked.end == MdsWalkResult::End::kGone) failAt("compare", other.path(), ESTALE);
+  if (walked.end == MdsWalkResult::End::kComplete) return visitPaths();
   std::vector<std::string> names;
-  std::ranges::set_union(before.list(), after.list(), std::back_inserter(names));
+  std::ranges::set_union(one.list(), other.list(), std::back_inserter(names));
   for (const auto& name : names) {
-    const auto old = before.find(name);
-    const auto now = after.find(name);
-    const auto below = joinPath(path, name);
-    if (!old || !now || S_ISDIR(old->st_mode) != S_ISDIR(now->st_mode)) {
-      if (old) reportAll(before, name, Difference::kRemoved, below, report);
-      if (now) reportAll(after, name, Difference::kAdded, below, report);
-    } else if (S_ISDIR(old->st_mode)) {
-      compareTrees(before.open(name), after.open(name), report, below);
-    } else if (!areEqual(before, name, *old, after, name, *now)) {
-      report(Difference::kModified, below);
-    }
+    progress.look();
+    visit(one, other, name, name);
   }
 }
 
-uint64_t mergeEntry(const Folder& from, const std::string& fromName, const Folder& into,
-                    const std::string& name, bool removesOthers) {
-  const auto wanted = from.stat(fromName);
-  const auto present = into.find(name);
-  if (present && S_ISDIR(wanted.st_mode) && S_ISDIR(present->st_mode)) {
-    const auto attributes = readAttributes(from, fromName, wanted);
-    const Folder source = from.open(fromName);
-    const Folder target = into.open(name);
-    fchmod(source.fd(), S_IRWXU);
-    const auto names = source.list();
-    uint64_t count = 0;
-    for (const auto& each : names) count += mergeEntry(source, each, target, each, removesOthers);
-    for (const auto& each : removesOthers ? target.list() : std::vector<std::string>()) {
-      if (std::ranges::binary_search(names, each)) continue;
-      target.remove(each);
-      ++count;
-    }
-    applyAttributes(target, ".", attributes);
-    return count;
+void compareTrees(const Folder& before, const Folder& after, const DifferenceReport& report) {
+  Progress progress("entries");
+  compareFolders(before, after, "", report, progress);
+}
+
+bool treesDiffer(const Folder& before, const Folder& after) {
+  struct Differs : std::exception {};
+  try {
+    compareTrees(before, after, [](Difference, const std::string&) { throw Differs(); });
+  } catch (const Differs&) {
+    return true;
   }
-  if (present && areEqual(from, fromName, wanted, into, name, *present)) return 0;
-  if (present && S_ISDIR(present->st_mode) && !removesOthers)
-    throw Failure(EISDIR, into.pathOf(name) + " is a directory now; move it away, or use --delete");
-  if (present && (S_ISDIR(present->st_mode) || S_ISDIR(wanted.st_mode))) into.remove(name);
-  if (renameat(from.fd(), fromName.c_str(), into.fd(), name.c_str()) == 0) return 1;
-  if (errno == EXDEV)
-    throw Failure(EXDEV, into.pathOf(name) + " has another project; restore it with `tfs clone`");
-  failAt("restore", into.pathOf(name));
+  return false;
 }
 
 }  // namespace trainfs::tfs

@@ -1,25 +1,31 @@
-// Compares two trees, and makes one like the other. The functions throw Failure.
+// Compares two trees. The functions throw Failure.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <string>
 
+#include "admin/output/progress.h"
 #include "snapshot/entries.h"
 
 namespace trainfs::tfs {
 
 enum class Difference : char { kAdded = '+', kRemoved = '-', kModified = 'M' };
+using DifferenceReport = std::function<void(Difference, const std::string& path)>;
 
 // Reports what `after` has changed. The times of directories do not count.
-void compareTrees(const Folder& before, const Folder& after,
-                  const std::function<void(Difference, const std::string& path)>& report,
-                  const std::string& path = "");
+void compareTrees(const Folder& before, const Folder& after, const DifferenceReport& report);
+bool treesDiffer(const Folder& before, const Folder& after);
 
-// Moves what differs from a temporary tree into the entry `name` of `into`. `removesOthers`:
-// entries that only the latter has go. Returns the number of entries that it has replaced, added or
-// removed.
-uint64_t mergeEntry(const Folder& from, const std::string& fromName, const Folder& into,
-                    const std::string& name, bool removesOthers);
+// Compares two entries, but not what is below directories.
+bool areEqual(const Folder& one, const std::string& name, const struct stat& first,
+              const Folder& other, const std::string& otherName, const struct stat& second);
+
+// Gets the directories of an entry in both trees, its name, and its path below the tops.
+using VisitPair = std::function<void(const Folder& one, const Folder& other,
+                                     const std::string& name, const std::string& path)>;
+// Visits entries so that each difference is at or below one of them, in sorted runs of 100,000.
+// `comparesTimes`: the mtime and the default layout of a directory count too.
+void visitPossibleDifferences(const Folder& one, const Folder& other, bool comparesTimes,
+                              Progress& progress, const VisitPair& visit);
 
 }  // namespace trainfs::tfs

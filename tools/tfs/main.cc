@@ -32,7 +32,7 @@ const CommandGroup kGroups[] = {
     {"Finding and identifying files",
      {&kFind, &kLocate, &kPath2fid, &kFid2path, &kDataVersion, &kGetname}},
     {"Datasets and caches", {&kPack, &kUnpack, &kWarmup, &kLadvise, &kCache}},
-    {"Snapshots and backups", {&kClone, &kSnapshot, &kBackup, &kRecover}},
+    {"Snapshots and backups", {&kClone, &kSnapshot, &kRemove, &kBackup, &kRecover}},
     {"Space, quotas and limits", {&kDf, &kQuota, &kSetquota, &kProject, &kQos}},
     {"Health and performance",
      {&kHealth, &kDoctor, &kCheck, &kTop, &kProfile, &kStats, &kFeatures}},

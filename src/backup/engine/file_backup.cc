@@ -8,6 +8,7 @@
 #include "backup/engine/backup_source.h"
 #include "backup/manifest.h"
 #include "snapshot/tree_clone.h"
+#include "snapshot/tree_remove.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -28,7 +29,7 @@ class FileBackup final : public BackupSource {
       : class_(of.name), work_(work), warn_(std::move(warn)) {}
   ~FileBackup() override {
     try {
-      work_.remove(class_);
+      discardTree(work_, class_);
     } catch (const std::exception& error) {
       warn_(error.what());
     }
@@ -37,7 +38,7 @@ class FileBackup final : public BackupSource {
   FileBackup& operator=(const FileBackup&) = delete;
 
   void clone(const backup::Policy& policy) {
-    work_.remove(class_);  // of a run that was killed
+    discardTree(work_, class_);  // of a run that was killed
     const Folder top = work_.makePrivate(class_);
     const Folder source(policy.source);
     std::ofstream manifest(top.procPath(kBackupManifest), std::ios::binary);

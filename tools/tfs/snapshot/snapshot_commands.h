@@ -4,6 +4,6 @@
 
 namespace trainfs::tfs {
 
-extern const Command kClone, kSnapshot;
+extern const Command kClone, kRemove, kSnapshot;
 
 }  // namespace trainfs::tfs

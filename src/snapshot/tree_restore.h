@@ -1,0 +1,16 @@
+// Puts back what a directory has lost since a snapshot, and touches nothing else. Throws Failure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "snapshot/entries.h"
+
+namespace trainfs::tfs {
+
+// `paths` are relative to both, and "." means all. `removesOthers`: entries that only `directory`
+// has go. Returns the number of entries that it has replaced, added or removed.
+uint64_t restoreTree(const Folder& snapshot, const Folder& directory,
+                     const std::vector<std::string>& paths, bool removesOthers);
+
+}  // namespace trainfs::tfs
