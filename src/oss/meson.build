@@ -13,11 +13,12 @@ oss_core_lib = static_library('oss_core',
   'control/scrubber.cc', 'store/space_gauge.cc',
   'data/access.cc', 'data/authenticator.cc', 'loop/socket_writer_tls.cc', 'loop/stream.cc',
   'disk/threaded_disk_queue.cc',
+  'store/clone/clone_step.cc', 'store/clone/object_store_clone.cc',
   include_directories: includes,
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])
 oss_chain_lib = static_library('oss_chain',
   'chain/head.cc', 'chain/head_reconcile.cc', 'chain/head_resync.cc', 'chain/head_settle.cc', 'chain/marks.cc',
-  'chain/member.cc', 'chain/replicas.cc', 'chain/head_vote.cc',
+  'chain/member.cc', 'chain/replicas.cc', 'chain/head_vote.cc', 'chain/head_clone.cc',
   include_directories: includes, dependencies: base)
 oss_peer_lib = static_library('oss_peer',
   'peer/peer_client.cc', 'peer/peer_frame.cc', 'peer/peer_link.cc', 'peer/peer_reader.cc', 'peer/peer_server.cc',

@@ -31,9 +31,10 @@ bool carriesOnlyChecksums(const BulkHeader& header) {
 const char* opName(BulkOp op) {
   static constexpr const char* kNames[] = {
       nullptr, "hello",     "read",      "write",   "punch",      nullptr,    "sync",
-      "stat",  "seek data", "seek hole", "reserve", "peer hello", "checksums"};
-  static_assert(std::size(kNames) == static_cast<size_t>(BulkOp::kChecksums) + 1);
-  return op <= BulkOp::kChecksums ? kNames[static_cast<size_t>(op)] : nullptr;
+      "stat",  "seek data", "seek hole", "reserve", "peer hello", "checksums",
+      "clone"};
+  static_assert(std::size(kNames) == static_cast<size_t>(BulkOp::kClone) + 1);
+  return op <= BulkOp::kClone ? kNames[static_cast<size_t>(op)] : nullptr;
 }
 
 std::string frameName(const BulkHeader& header) {
@@ -68,12 +69,14 @@ bool forEachPiece(uint64_t offsetBytes, size_t lengthBytes, Visit visit) {
 }
 
 bool isChangeOrSync(BulkOp op) {
-  return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kSync;
+  return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kSync ||
+         op == BulkOp::kClone;
 }
 
 std::string checkRequestExtent(BulkOp op, const BulkExtent& extent) {
   uint32_t known = op == BulkOp::kRead ? kExtentMustExist | kExtentVerify : kExtentMustExist;
   if (op == BulkOp::kWrite) known |= kExtentKeepReserve;
+  if (op == BulkOp::kClone) known = kExtentSource;
   if (extent.flags & ~known) return "unknown flags " + number(extent.flags);
   switch (op) {
     case BulkOp::kChecksums:
@@ -85,6 +88,7 @@ std::string checkRequestExtent(BulkOp op, const BulkExtent& extent) {
       return extent.lengthBytes == 0 ? "length 0" : "";
     case BulkOp::kSeekData:
     case BulkOp::kSeekHole:
+    case BulkOp::kClone:
       return extent.lengthBytes != 0 ? "length given, must be 0" : "";
     default:
       return extent.lengthBytes != 0 || extent.offsetBytes != 0
@@ -108,6 +112,19 @@ std::string checkExtent(const BulkHeader& header, const BulkExtent& extent) {
   if (!reply) return checkRequestExtent(header.op, extent);
   if (extent.flags & ~(kExtentMustExist | kExtentMissing))
     return "unknown flags " + number(extent.flags);
+  return "";
+}
+
+std::string checkCloneRequest(const BulkHeader& header, std::span<const std::byte> tail) {
+  BulkExtent extents[2];
+  if (header.extentCount != 2) return number(header.extentCount) + " extents, must be 2";
+  std::memcpy(extents, tail.data(), sizeof extents);
+  const auto& [target, source] = extents;
+  if (target.flags != 0 || source.flags != kExtentSource || source.offsetBytes != 0)
+    return "the extents are not a target and a source";
+  if (target.offsetBytes % kBlockBytes != 0) return "offset is not at a block border";
+  if (decodeObjectId(target.object) == decodeObjectId(source.object))
+    return "the target is the source";
   return "";
 }
 
@@ -262,6 +279,9 @@ std::string checkHead(const BulkHeader& header, std::span<const std::byte> tail)
     totals.bytes += extent.lengthBytes;
     totals.pieces += blockPieces(extent.offsetBytes, extent.lengthBytes);
   }
+  if (header.op == BulkOp::kClone && !(header.flags & kBulkReply))
+    if (auto wrong = checkCloneRequest(header, tail); !wrong.empty())
+      return frameName(header) + ": " + wrong;
   return checkTotals(header, totals);
 }
 

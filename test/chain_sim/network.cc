@@ -17,7 +17,7 @@ constexpr Duration kSilenceMax = 3s;
 const char* nameOf(oss::PeerOp op) {
   constexpr std::array kNames = {"write",     "punch",  "cut",     "destroy", "put-corrupt",
                                  "finish",    "settle", "discard", "sync",    "digest",
-                                 "checksums", "fetch",  "list",    "probe"};
+                                 "checksums", "fetch",  "list",    "probe",   "clone"};
   const size_t index = static_cast<size_t>(op) - 1;
   return index < kNames.size() ? kNames[index] : "other";
 }

@@ -18,6 +18,7 @@ void requireSafe(const BulkHeader& header, std::span<const std::byte> tail) {
   require(header.extentCount <= kBulkExtentsMax && header.sumCount <= kBulkSumsMax);
   require(header.payloadBytes <= kBulkPayloadBytesMax);
   require(sizeof header + tail.size() <= kBulkHeadBytesMax);
+  if (header.op == BulkOp::kClone && !(header.flags & kBulkReply)) require(header.extentCount == 2);
   bool stat = header.op == BulkOp::kStat;
   uint64_t bytes = 0, pieces = 0;
   for (uint32_t i = 0; i < header.extentCount; ++i) {

@@ -87,6 +87,9 @@ inline std::vector<std::string> legalFrames(bool replies) {
   frames.push_back(makeFrame(shared(BulkOp::kWrite, 0), two, replies ? "" : data));
   if (!replies)
     frames.push_back(makeFrame(shared(BulkOp::kChecksums, 0), {makeExtent(5, 0, 100'000)}));
+  frames.push_back(
+      makeFrame(shared(BulkOp::kClone, 0),
+                {makeExtent(5, 0, 0), makeExtent(6, 0, 0, replies ? 0 : kExtentSource)}));
   return frames;
 }
 

@@ -30,6 +30,7 @@ std::vector<std::string> fuzz::seeds() {
                                        .data = data})),
           asText(encodePeerRequest(2, {.op = PeerOp::kList, .words = list})),
           asText(encodePeerRequest(3, {.op = PeerOp::kFinish, .object = object, .mtime = {7, 8}})),
+          asText(encodePeerRequest(5, {.op = PeerOp::kClone, .object = object, .words = sums})),
           asText(encodePeerReply(4, {.flags = kPeerExists, .sizeBytes = 9, .words = sums}))};
 }
 
@@ -57,6 +58,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   request.data = payload;
   if (request.op == PeerOp::kWrite)
     require(blockPieces(request.offsetBytes, payload.size()) == words.size());
+  if (request.op == PeerOp::kClone) require(words.size() == 2);
   require(std::memcmp(encodePeerRequest(header.id, request).data(), &header, sizeof header) == 0);
   return 0;
 }

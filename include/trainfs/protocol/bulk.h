@@ -70,6 +70,10 @@ enum class BulkOp : uint8_t {
   // Version 4, feature level 5. Each extent starts at a block border. Reply: one checksum for each
   // block of each extent, and no payload. See kNoDataChecksum.
   kChecksums = 12,
+  // Version 4, feature level 9. One step of making an object equal to another. Two extents of
+  // length 0: the target with the step's offset, at first 0, and the source (kExtentSource).
+  // Reply: the target's offsetBytes is that of the next step, or kBulkNowhere after the last.
+  kClone = 13,
 };
 
 inline constexpr uint64_t kBulkNowhere = kFileBytesMax;
@@ -94,6 +98,8 @@ inline constexpr uint32_t kExtentVerify = 4;     // read request: the server che
 // Write request, feature level 5: refuse it with ENOSPC, and write nothing, if it would take space
 // from the OST's reserve. The writer then extends the layout to another OST.
 inline constexpr uint32_t kExtentKeepReserve = 8;
+// Clone request: the object is only read, and may belong to another worker.
+inline constexpr uint32_t kExtentSource = 16;
 
 // What can be wrong with a request. Errno-like outcomes of I/O travel in BulkHeader::errorCode.
 enum class BulkStatus : uint8_t {

@@ -6,6 +6,7 @@
 
 #include "base/descriptor_limit.h"
 #include "client/oss/borrowed_objects.h"
+#include "client/oss/clone_run.h"
 #include "client/oss/data_request.h"
 #include "client/oss/request_router.h"
 
@@ -29,6 +30,7 @@ class RoutedDataClient final : public DataClient {
 
   void setMap(ClusterMap map) override {
     if (map.featureLevel >= kLevelRelocation) hasRelocation_ = true;
+    if (map.featureLevel >= kLevelOwnedSnapshots) hasClones_ = true;
     if (borrowed_) borrowed_->setMap(map);
     router_.setMap(std::move(map));
   }
@@ -100,6 +102,31 @@ class RoutedDataClient final : public DataClient {
     if (!hasRelocation_) plan.fail(EOPNOTSUPP);
     for (const SearchPiece& piece : pieces) plan.addBlocks(piece);
     plan.submit();
+  }
+
+  void clone(std::vector<ClonePiece> pieces, ChangeCompletion done, Unwanted unwanted,
+             Misplaced misplaced) override {
+    int error = hasClones_ ? 0 : EOPNOTSUPP;
+    for (const ClonePiece& piece : pieces) {
+      // A request belongs to the session with one MDT.
+      if (piece.source.inode.birthMdt() != piece.target.inode.birthMdt()) error = EOPNOTSUPP;
+      if (piece.source == piece.target) error = EINVAL;
+    }
+    if (error != 0 || pieces.empty()) {
+      Plan plan(router_, BulkOp::kClone, 0, std::move(done));
+      plan.fail(error);
+      return plan.submit();
+    }
+    auto send = [this, unwanted, misplaced](BulkOp op, const ClonePiece& piece,
+                                            uint64_t offsetBytes, CloneRun::Replied replied) {
+      Plan plan(router_, op);
+      plan.operation().unwanted = unwanted;
+      plan.operation().misplaced = misplaced;
+      plan.addCloneRequest(op, piece, offsetBytes, std::move(replied));
+      if (mayHaveChanged(unwanted)) plan.fail(EINTR);
+      plan.submit();
+    };
+    std::make_shared<CloneRun>(std::move(pieces), std::move(send), std::move(done))->start();
   }
 
   void sync(std::vector<ObjectRef> objects, ChangeCompletion done) override {
@@ -199,6 +226,20 @@ class RoutedDataClient final : public DataClient {
       operation_->firstBlocks.push_back(extent.objectOffsetBytes / kBlockBytes);
       add(extent, {.flags = piece.mustExist ? kExtentMustExist : 0}, extent.lengthBytes);
     }
+    // See CloneRun::Send. It is the only request of the plan.
+    void addCloneRequest(BulkOp op, const ClonePiece& piece, uint64_t offsetBytes,
+                         CloneRun::Replied replied) {
+      operation_->verifiers.resize(1);
+      operation_->found.resize(1);
+      operation_->changeDone = [replied = std::move(replied),
+                                next = operation_->found.data()](Result<Verifiers> verifiers) {
+        if (!verifiers) return replied(verifiers.error());
+        replied(CloneRun::Reply{verifiers->front(), *next});
+      };
+      if (op == BulkOp::kSync) return addObject({piece.source, piece.chain});
+      planner_.add(piece.chain, 0, {.object = piece.target, .offsetBytes = offsetBytes});
+      planner_.add(piece.chain, 0, {.object = piece.source, .flags = kExtentSource});
+    }
     void fail(int error) { error_ = error; }
 
     void submit() {
@@ -220,6 +261,7 @@ class RoutedDataClient final : public DataClient {
   RequestRouter router_;
   Statistics* const statistics_;
   std::atomic<bool> hasRelocation_{false};   // a map has had that feature level
+  std::atomic<bool> hasClones_{false};       // likewise
   std::optional<BorrowedObjects> borrowed_;  // none: switched off
 };
 

@@ -82,6 +82,12 @@ struct ObjectRef {
   ObjectId object;
   ChainId chain;
 };
+// Both objects are on `chain`. The source is shared, so it does not change.
+struct ClonePiece {
+  ObjectId source, target;
+  ChainId chain;
+  uint64_t sizeBytes = 0;  // upper bound of the object's size
+};
 struct ObjectFigures {
   bool exists = false;
   uint64_t sizeBytes = 0, usedBytes = 0;
@@ -168,6 +174,15 @@ class DataClient {
   using ChecksumCompletion = std::function<void(Result<std::vector<std::vector<uint64_t>>>)>;
   virtual void checksums(std::vector<SearchPiece> pieces, ChecksumCompletion done,
                          Unwanted unwanted = {}) {
+    done(Errno(EOPNOTSUPP));
+  }
+  // From kLevelOwnedSnapshots on. Makes each target, which is new or the remainder of an earlier
+  // attempt, equal to its source, on the OSTs. The verifiers are as for a write, one for each
+  // piece; 0: the source does not exist, and no target was made. After any error the caller copies
+  // through the client instead, and compares first. EOPNOTSUPP: the level is too low, or the chain
+  // cannot clone now.
+  virtual void clone(std::vector<ClonePiece> pieces, ChangeCompletion done, Unwanted unwanted = {},
+                     Misplaced misplaced = {}) {
     done(Errno(EOPNOTSUPP));
   }
   virtual void sync(std::vector<ObjectRef> objects, ChangeCompletion done) = 0;

@@ -122,7 +122,7 @@ void FramePlanner::add(ChainId chain, uint64_t lengthBytes, Slice slice) {
     // Cut at a block border, so that no block is summed in two parts for it.
     uint64_t piece = lengthBytes <= most ? lengthBytes : most - slice.offsetBytes % kBlockBytes;
     slice.lengthBytes = static_cast<uint32_t>(piece);
-    Request* frame = frameFor(chain, slice);
+    Request* frame = (slice.flags & kExtentSource) != 0 ? frames_.last() : frameFor(chain, slice);
     frame->slices.push_back(slice);
     if (hasPayload(op_)) frame->payloadBytes += slice.lengthBytes;
     lengthBytes -= piece;

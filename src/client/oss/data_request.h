@@ -67,7 +67,7 @@ struct Slice {
   ObjectId object;
   uint64_t offsetBytes = 0;
   uint32_t lengthBytes = 0;
-  uint32_t flags = 0;         // kExtentMustExist, kExtentVerify, kExtentKeepReserve
+  uint32_t flags = 0;         // kExtentMustExist, kExtentVerify, kExtentKeepReserve, kExtentSource
   std::byte* data = nullptr;  // a write never changes it
   uint32_t piece = 0;         // of the operation
   uint32_t stripes = 1;       // see ReadPiece
@@ -119,10 +119,10 @@ struct Request {
   std::vector<uint64_t> sums;  // of a write
   ReplicaState replica;
 
-  bool isChange() const {
-    return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kSync;
+  bool isChange() const { return modifiesObjects() || op == BulkOp::kSync; }
+  bool modifiesObjects() const {
+    return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kClone;
   }
-  bool modifiesObjects() const { return op == BulkOp::kWrite || op == BulkOp::kPunch; }
   // A fence is never sent. It only waits until its channel is open; see RequestRouter::fence().
   bool isFence() const { return op == BulkOp::kHello; }
   bool canBeLeftOut() const { return !sent && operation->isUnwanted(); }
@@ -174,6 +174,7 @@ class RequestPool {
 // Cuts what an operation is about into frames: one chain, one data port, at most kBulkExtentsMax
 // extents and kFrameBytes of payload each. On the thread of the caller.
 // A frame of a replicated chain has only one object, so it fits one port of any member.
+// The source of a clone joins the last frame, which is that of its target.
 class FramePlanner {
  public:
   // `frameBytes`: whole blocks, and at most kFrameBytes.

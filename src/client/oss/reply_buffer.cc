@@ -63,7 +63,8 @@ std::string matchReply(const Request& request, const ReplyHead& head) {
     auto id = encodeObjectId(slice.object);
     if (std::memcmp(extent.object, id.data(), id.size()) != 0)
       return fmt::format("extent {} belongs to another object", i);
-    bool sought = request.op == BulkOp::kSeekData || request.op == BulkOp::kSeekHole;
+    bool sought = request.op == BulkOp::kSeekData || request.op == BulkOp::kSeekHole ||
+                  request.op == BulkOp::kClone;
     if (sought && extent.offsetBytes < slice.offsetBytes)
       return fmt::format("extent {}: seek result {} is before the requested offset {}", i,
                          extent.offsetBytes, slice.offsetBytes);

@@ -179,7 +179,16 @@ Task<Status> Head::checkRoom(const PeerRequest& write) {
   const auto hole = co_await member_.store.seek(write.object, write.offsetBytes, Sought::kHole);
   const bool overwrites =
       hole && hole->offsetBytes.value_or(0) >= write.offsetBytes + write.lengthBytes;
-  co_return overwrites ? Status(Done{}) : Status(Errno(ENOSPC));
+  if (!overwrites) co_return Errno(ENOSPC);
+  // An overwrite of cloned blocks takes space. Members differ in this: a resync shares no blocks.
+  const PeerRequest probe{.op = PeerOp::kProbe,
+                          .object = write.object,
+                          .offsetBytes = write.offsetBytes,
+                          .lengthBytes = write.lengthBytes};
+  auto probing = epoch_->serving == 1 ? ask(0, probe) : applyOnAll(probe);
+  const auto reply = co_await probing;
+  if (reply.error != 0) co_return Errno(reply.error);
+  co_return (reply.flags & kPeerShares) == 0 ? Status(Done{}) : Status(Errno(ENOSPC));
 }
 
 // The store refuses to change part of a corrupt block. The head finds that out before any member

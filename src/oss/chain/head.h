@@ -51,6 +51,10 @@ class Head : public std::enable_shared_from_this<Head> {
   // change. Returns whether the object exists.
   Task<Result<bool>> change(PeerRequest request, Admission caller);
 
+  // One step of a clone on all members. `request` is a kClone without its words. Returns the offset
+  // of the next step, or kBulkNowhere. EOPNOTSUPP: some member cannot clone the source now.
+  Task<Result<uint64_t>> clone(ObjectId source, PeerRequest request, Admission caller);
+
   enum class Comparison : uint8_t { kEqual, kRepairing, kUndecided };
   // For the scrubber: compares the checksums of the serving members. The majority wins.
   Task<Result<Comparison>> compare(ObjectId object);

@@ -20,6 +20,8 @@ constexpr uint32_t kSettlingMax = 64, kResyncingMax = 16, kCopyBuffersMax = 8;
 constexpr std::chrono::seconds kUnreachableAfter{3};
 // So is one that keeps answering EAGAIN, which a hung disk causes.
 constexpr std::chrono::seconds kRefusingAfter{120};
+// A slower copy is abandoned, long before the sender would report this member.
+constexpr std::chrono::seconds kCloneCopyMax{45};
 constexpr std::chrono::milliseconds kRoomMaxAge{50};
 // What a request without data counts for the rebuild rate.
 constexpr uint64_t kResyncRequestBytes = 4 * kKiB;
@@ -171,6 +173,8 @@ Task<PeerReply> Member::apply(ChainEpoch& epoch, PeerRequest request) {
   }
   reply.roomBytes = theirs.roomBytes;
   if (reportsSpareBytes(request.op)) reply.value = theirs.value;
+  if (request.op == PeerOp::kProbe) reply.flags |= theirs.flags;
+  if (request.op == PeerOp::kClone && reply.value != theirs.value) reply.value = 0;
   co_return reply;
 }
 
@@ -251,12 +255,30 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     }
     case PeerOp::kCut:
       co_return co_await store.cut(object, request.offsetBytes, untilFinished());
+    case PeerOp::kClone:
+      co_return co_await clone(epoch, request, reply);
     case PeerOp::kDestroy:
       if ((request.flags & kPeerReconciles) != 0) co_return co_await store.discard(object);
       co_return co_await store.destroy(object);
     default:
       co_return co_await putCorrupt(request, admission);
   }
+}
+
+Task<Status> Member::clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply) {
+  const auto deadline = std::chrono::steady_clock::now() + kCloneCopyMax;
+  const ObjectStore::MayCopy mayCopy = [&](uint64_t bytes) -> Status {
+    if (epoch.ended) return Errno(ESTALE);
+    if (std::chrono::steady_clock::now() > deadline) return Errno(ETIMEDOUT);
+    writtenSinceRoom_ += bytes;
+    return bytes <= spareBytes() ? Status(Done{}) : Status(Errno(ENOSPC));
+  };
+  const auto cloned = co_await store.clone(objectOfWords(request.words.data()), request.object,
+                                           request.offsetBytes, mayCopy, untilFinished());
+  if (!cloned) co_return cloned.error();
+  reply.value = cloned->digest;
+  reply.sizeBytes = cloned->nextBytes;
+  co_return Done{};
 }
 
 // No member has the block's data. This replica must fail reads too instead of returning older data,
@@ -317,6 +339,12 @@ Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
       co_return co_await fetch(request.object, request.offsetBytes, reply);
     case PeerOp::kList:
       co_return list(request, reply);
+    case PeerOp::kProbe: {
+      const FileRange range{request.offsetBytes, request.lengthBytes};
+      const bool shares = co_await store.sharesBlocks(request.object, range);
+      if (shares) reply.flags = kPeerShares;
+      co_return Done{};
+    }
     default:
       co_return Done{};
   }

@@ -111,6 +111,7 @@ class Member : public MemberContext {
   Task<> forward(ChainEpoch& epoch, PeerRequest request, PeerReply& reply, Event& done);
   Task<PeerReply> applyHere(ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> change(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
+  Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
   Task<Status> settle(ChainEpoch& epoch, ObjectId object);

@@ -30,10 +30,13 @@ enum class PeerOp : uint8_t {
   kChecksums = 11,  // of lengthBytes blocks from block offsetBytes; `value`: the next used block
   kFetch = 12,      // the verified data of block offsetBytes
   kList = 13,       // marks of kind words[0] after `object`, for worker words[1] of words[2]
-  kProbe = 14,      // only the free space
+  kProbe = 14,      // the free space, and kPeerShares for offsetBytes, lengthBytes
+  // A change, from feature level 9 on: ObjectStore::clone() at offsetBytes, of the source in
+  // `words`. Reply: `sizeBytes` is the next offset; `value` is the digest, or 0 unless all agree.
+  kClone = 15,
 };
 constexpr bool mayRepeat(PeerOp op) {
-  return op >= PeerOp::kSync;
+  return op >= PeerOp::kSync && op <= PeerOp::kProbe;
 }
 
 // In the replies to these, `value` is like `roomBytes`, but counts from spillReserveBytes().
@@ -54,6 +57,8 @@ inline constexpr uint8_t kPeerKeptWrites = 4;
 inline constexpr uint8_t kPeerServedEarlier = 2;
 // Only in kChecksums replies for a single block: it is not unproven.
 inline constexpr uint8_t kPeerProven = 1;
+// Only in kProbe replies: on some member, a write of the range takes space because of a clone.
+inline constexpr uint8_t kPeerShares = 1;
 
 struct PeerRequest {
   PeerOp op = PeerOp::kProbe;

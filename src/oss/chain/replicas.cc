@@ -177,6 +177,16 @@ Task<Result<Replicas::Changed>> Replicas::change(ChainRef ref, PeerRequest reque
   co_return Changed{*exists, found->epoch->row.verifier};
 }
 
+Task<Result<Replicas::CloneProgress>> Replicas::clone(ChainRef ref, ObjectId source,
+                                                      PeerRequest request, Admission caller) {
+  const auto found = findServed(ref.chain);
+  if (!found) co_return found.error();
+  if (!found->head || found->epoch->row.epoch != ref.epoch) co_return Errno(ESTALE);
+  const auto next = co_await found->head->clone(source, request, caller);
+  if (!next) co_return next.error();
+  co_return CloneProgress{*next, found->epoch->row.verifier};
+}
+
 // ---- other members ----
 
 Task<PeerReply> Replicas::serve(PeerRequest request) {

@@ -69,6 +69,14 @@ class Replicas {
   // words and data. `caller` is checked right before the change.
   Task<Result<Changed>> change(ChainRef ref, PeerRequest request, Admission caller);
 
+  struct CloneProgress {
+    uint64_t nextBytes = 0;
+    uint64_t verifier = 0;  // of the chain
+  };
+  // See Head::clone().
+  Task<Result<CloneProgress>> clone(ChainRef ref, ObjectId source, PeerRequest request,
+                                    Admission caller);
+
   // ---- for other members ----
 
   // The request has passed checkPeerFrame().

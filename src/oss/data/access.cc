@@ -28,7 +28,8 @@ constexpr OperationRule kOperationRules[] = {
     {BulkOp::kSeekData, "seek data", false, auth::kGrantRead},
     {BulkOp::kSeekHole, "seek hole", false, auth::kGrantRead},
     {BulkOp::kReserve, "reserve", true, auth::kGrantWrite},
-    {BulkOp::kChecksums, "checksums", false, auth::kGrantRead}};
+    {BulkOp::kChecksums, "checksums", false, auth::kGrantRead},
+    {BulkOp::kClone, "clone", true, auth::kGrantWrite}};
 
 const OperationRule* ruleFor(BulkOp op) {
   const auto* rule = std::ranges::find(kOperationRules, op, &OperationRule::op);
@@ -92,7 +93,8 @@ std::string SessionAccess::denyForKey(BulkOp op, std::span<const BulkExtent> ext
   if (!key_->needsGrants()) return "";
   for (const auto& extent : extents) {
     const ObjectId object = decodeObjectId(extent.object);
-    if ((grantedAccess(object.inode, extent.verifier) & rule->anyOf) == 0)
+    const uint8_t anyOf = (extent.flags & kExtentSource) != 0 ? auth::kGrantRead : rule->anyOf;
+    if ((grantedAccess(object.inode, extent.verifier) & anyOf) == 0)
       return "no grant allows this for object " + objectIdHex(object);
   }
   return "";

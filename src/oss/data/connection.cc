@@ -190,7 +190,7 @@ std::string Connection::checkFrame() {
   if (!greeted_) return "request received before the hello";
   for (auto& extent : reader_.extents()) {
     ObjectId object = decodeObjectId(extent.object);
-    if (!worker_.owns(object))
+    if (!worker_.owns(object) && (extent.flags & kExtentSource) == 0)
       return "request for object " + objectIdHex(object) + ", which another port serves";
   }
   return "";

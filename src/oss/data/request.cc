@@ -94,6 +94,7 @@ class ExtentRun {
       case BulkOp::kHello:
       case BulkOp::kReserve:
       case BulkOp::kPeerHello:
+      case BulkOp::kClone:
         break;  // never comes here
     }
     std::abort();
@@ -231,6 +232,47 @@ bool payloadIsWhole(const Request& request) {
   return true;
 }
 
+Task<Result<Replicas::CloneProgress>> cloneSingleCopy(ObjectStore& store, SpaceGauge& space,
+                                                      ObjectId source, PeerRequest step,
+                                                      Admission admission) {
+  const bool possible = co_await store.canClone(source, step.object, step.offsetBytes);
+  if (!possible) co_return Errno(EOPNOTSUPP);
+  const ObjectStore::MayCopy mayCopy = [&](uint64_t bytes) -> Status {
+    if (!admission.holds()) return Errno(EAGAIN);
+    if (!SpaceGauge::Claim(space, bytes, std::chrono::steady_clock::now()).fits())
+      return Errno(ENOSPC);
+    return Done{};
+  };
+  const auto cloned =
+      co_await store.clone(source, step.object, step.offsetBytes, mayCopy, admission);
+  if (!cloned) co_return cloned.error();
+  if (cloned->digest == 0) co_return Errno(EOPNOTSUPP);
+  co_return Replicas::CloneProgress{cloned->nextBytes, store.verifier()};
+}
+
+// A busy OST replies with the same offset. A refusal would make the client pause all its writes to
+// the chain, and a queue would delay fences.
+Task<> runClone(ObjectStore& store, Replicas& replicas, SpaceGauge& space, const Request& request,
+                Outcome& target) {
+  const bool hasSlot = co_await store.takeCloneSlot();
+  if (!hasSlot) co_return;
+  const ObjectId source = decodeObjectId(request.extents[1].object);
+  const PeerRequest step{.op = PeerOp::kClone,
+                         .object = decodeObjectId(target.extent.object),
+                         .offsetBytes = target.extent.offsetBytes,
+                         .inClear = !request.encrypted};
+  const ChainRef chain{{request.header.chain}, request.header.chainVersion};
+  auto task = isForReplica(request.header)
+                  ? replicas.clone(chain, source, step, request.admission)
+                  : cloneSingleCopy(store, space, source, step, request.admission);
+  const auto progress = co_await task;
+  store.releaseCloneSlot();
+  target.error = progress.errnoOrZero();
+  if (!progress) co_return;
+  target.extent.offsetBytes = progress->nextBytes;
+  target.extent.verifier = progress->verifier;
+}
+
 // For a write to an OST that has no space above its reserve.
 Task<bool> mustBeRefused(ObjectStore& store, const Request& write) {
   for (const auto& extent : write.extents) {
@@ -302,7 +344,10 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     if (op == BulkOp::kWrite) sums += blockPieces(extent.offsetBytes, extent.lengthBytes);
   }
   auto begun = std::chrono::steady_clock::now();
-  co_await runAll(reactor, runs);
+  if (op == BulkOp::kClone)
+    co_await runClone(store, replicas, space, request, outcomes[0]);
+  else
+    co_await runAll(reactor, runs);
   auto ended = std::chrono::steady_clock::now();
   request.stored = ended - begun;
   // The reply repeats it.

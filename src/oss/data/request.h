@@ -41,7 +41,8 @@ struct Request {
 
   bool keepsReserve() const;  // some extent has kExtentKeepReserve
   bool isChange() const {
-    return header.op == BulkOp::kWrite || header.op == BulkOp::kPunch || header.op == BulkOp::kSync;
+    return header.op == BulkOp::kWrite || header.op == BulkOp::kPunch ||
+           header.op == BulkOp::kSync || header.op == BulkOp::kClone;
   }
 
   // Bytes of buffer that the request needs, known from its checked head.

@@ -1,12 +1,14 @@
 #include "oss/peer/peer_frame.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <limits>
 
 #include "oss/chain/marks.h"
 #include "oss/store/block_sums.h"
 #include "trainfs/protocol/bulk.h"
+#include "trainfs/protocol/chain.h"
 #include "trainfs/protocol/cluster_map.h"
 #include "trainfs/protocol/object_id.h"
 
@@ -33,6 +35,12 @@ bool isValidList(std::span<const uint64_t> words) {
          words[1] < words[2] && words[2] <= kOstPortsMax;
 }
 
+bool isValidSource(const PeerHeader& header, std::span<const uint64_t> words) {
+  std::array<uint8_t, kObjectIdBytes> source{};
+  std::memcpy(source.data(), words.data(), source.size());
+  return source != header.object && decodeObjectId(source.data()).inode.birthMdt() < kMdtsMax;
+}
+
 bool hasValidFields(const PeerHeader& header, std::span<const uint64_t> words) {
   const uint64_t offset = header.offsetBytes, length = header.lengthBytes;
   if (offset > kFileBytesMax || length > kFileBytesMax - offset) return false;
@@ -44,6 +52,9 @@ bool hasValidFields(const PeerHeader& header, std::span<const uint64_t> words) {
   if (header.dataBytes != 0) return false;
   if (header.op == PeerOp::kPutCorrupt)
     return offset % kBlockBytes == 0 && length > 0 && length <= kBlockBytes && words.size() == 1;
+  if (header.op == PeerOp::kClone)
+    return offset % kBlockBytes == 0 && offset <= kReplicaBytesMax && length == 0 &&
+           words.size() == 2 && isValidSource(header, words);
   if (header.op == PeerOp::kChecksums || header.op == PeerOp::kFetch)
     return offset < kFileBytesMax / kBlockBytes && length <= kChunkBlocks && words.empty();
   return words.empty() && header.mtimeNanoseconds < 1'000'000'000;
@@ -87,7 +98,7 @@ std::string checkPeerHeader(const PeerHeader& header, bool isReply) {
   if (header.magic != kPeerMagic) return "not a peer frame: magic " + std::to_string(header.magic);
   if (header.isReply != (isReply ? 1 : 0))
     return isReply ? "unexpected request" : "unexpected reply";
-  if (header.op < PeerOp::kWrite || header.op > PeerOp::kProbe)
+  if (header.op < PeerOp::kWrite || header.op > PeerOp::kClone)
     return "unknown operation " + std::to_string(static_cast<int>(header.op));
   if (header.flags >= 2 * kPeerLost) return "unknown flags " + std::to_string(header.flags);
   if (header.hops >= kChainMembersMax || header.wordCount > kPeerWordsMax ||

@@ -357,7 +357,8 @@ Task<Result<ObjectStore::Figures>> ObjectStore::stat(ObjectId id) {
 // If the object cannot be examined, the write itself reports the error.
 Task<bool> ObjectStore::wouldAllocate(ObjectId id, FileRange range) {
   const auto hole = co_await seek(id, range.offsetBytes, Sought::kHole);
-  co_return hole && hole->offsetBytes.value_or(0) < range.endBytes();
+  if (hole && hole->offsetBytes.value_or(0) < range.endBytes()) co_return true;
+  co_return co_await sharesBlocks(id, range);
 }
 
 // The file's own holes. Blocks that were written and hold zeros are data, as on a local file

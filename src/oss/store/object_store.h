@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <bitset>
 #include <chrono>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -30,6 +31,8 @@
 #include "trainfs/result.h"
 
 namespace trainfs::oss {
+
+struct CloneStep;
 
 struct ObjectStoreLimits {
   size_t descriptors = 16384;            // open object files
@@ -94,7 +97,8 @@ class ObjectStore {
   };
   // The first data or hole from `offsetBytes` on. The object's end is a hole.
   Task<Result<Place>> seek(ObjectId id, uint64_t offsetBytes, Sought sought);
-  // Whether a write of the range would take space: some of it is a hole or beyond the end.
+  // Whether a write of the range would take space: some of it is a hole, is beyond the end, or
+  // is shared with a clone.
   Task<bool> wouldAllocate(ObjectId id, FileRange range);
   // For BulkOp::kChecksums: one value for each block, which depends only on what a read of the
   // whole block returns. Empty: there is no such object. `blocks` is not empty.
@@ -112,6 +116,26 @@ class ObjectStore {
 
   // Durably no longer than that. A missing object stays missing.
   Task<Status> cut(ObjectId id, uint64_t sizeBytes, Admission admission);
+
+  // ---- clones ----
+
+  // Limits the steps that clients run at a time. False: none has ended for a second.
+  Task<bool> takeCloneSlot();
+  void releaseCloneSlot() { --cloning_; }
+  // Whether the source is clean and has a step at that offset, and the target reaches it.
+  Task<bool> canClone(ObjectId source, ObjectId target, uint64_t offsetBytes);
+  struct Cloned {
+    uint64_t digest = 0;     // see CloneStep; 0: the step was not possible, and added nothing
+    uint64_t nextBytes = 0;  // the offset of the next step, or kBulkNowhere
+  };
+  // Asked before each part of a copy, where the file system cannot share blocks.
+  using MayCopy = std::function<Status(uint64_t bytes)>;
+  // Makes the target `offsetBytes` long, and durably appends the source's next step with its stored
+  // checksums. The source may belong to another worker. Errors concern only the target.
+  Task<Result<Cloned>> clone(ObjectId source, ObjectId target, uint64_t offsetBytes,
+                             const MayCopy& mayCopy, Admission admission);
+  // Whether some of the range is on the same disk blocks as another object.
+  Task<bool> sharesBlocks(ObjectId id, FileRange range);
 
   // ---- for replicas ----
 
@@ -286,6 +310,10 @@ class ObjectStore {
   bool isLost(const Object& object);
   Task<Status> createEmptyFile(ObjectId id);
 
+  // -- clone/object_store_clone.cc --
+  Task<Status> cloneData(Object& target, const CloneStep& step, const MayCopy& mayCopy);
+  Task<Status> copyData(Object& target, int source, FileRange range, const MayCopy& mayCopy);
+
   // -- object_store_replica.cc --
   Task<int> applyMtime(Object& object, timespec mtime);
   uint64_t nextUsedBlock(const Object& object, uint64_t block);
@@ -345,6 +373,8 @@ class ObjectStore {
   // BufferPool.
   Permits scratchPermits_;
   std::vector<std::unique_ptr<std::byte[]>> scratch_;
+
+  uint32_t cloning_ = 0;  // slots taken
 
   std::map<uint16_t, DirectorySync> directorySyncs_;
   std::bitset<65536> durableDirectories_;

@@ -113,6 +113,26 @@ TEST_CASE("a read-only key changes nothing, even with a grant") {
   CHECK(!objectExists(oss, object));
 }
 
+TEST_CASE("a clone needs a grant to read the source and one to write the target") {
+  KeyedOss oss;
+  const ObjectId source = objectNumber(7), target = objectNumber(8);
+  const auto client = openShared(oss, {.id = 5, .root = {2}, .path = "/a"});
+  for (const uint8_t toSource : {kGrantRead, kGrantWrite}) {
+    for (const uint8_t toTarget : {kGrantRead, kGrantWrite}) {
+      Frame frame =
+          client->request(BulkOp::kClone, {extentOf(target, 0, 0), extentOf(source, 0, 0)});
+      frame.extents[0].verifier = oss.grant(5, target, toTarget);
+      frame.extents[1].verifier = oss.grant(5, source, toSource);
+      frame.extents[1].flags = kExtentSource;
+      const bool allowed = toSource == kGrantRead && toTarget == kGrantWrite;
+      // The source does not exist.
+      CHECK(client->call(asShared(std::move(frame))).header.status ==
+            (allowed ? BulkStatus::kIoError : BulkStatus::kDenied));
+    }
+  }
+  CHECK(!objectExists(oss, target));
+}
+
 TEST_CASE("each operation of a limited key needs the right grant") {
   using enum BulkOp;
   KeyedOss oss;

@@ -21,7 +21,9 @@ bool grantSuffices(auth::Grant grant, const Request& request) {
 bool needsGrantFetch(const Request& request, const GrantTable& table) {
   if (request.grant != GrantStep::kUnchecked) return request.grant != GrantStep::kFetched;
   return !std::ranges::all_of(request.slices, [&](const Slice& slice) {
-    return grantSuffices(table.find(slice.object.inode), request);
+    const auth::Grant grant = table.find(slice.object.inode);
+    if ((slice.flags & kExtentSource) != 0) return (auth::accessOf(grant) & auth::kGrantRead) != 0;
+    return grantSuffices(grant, request);
   });
 }
 

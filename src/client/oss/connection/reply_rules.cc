@@ -44,6 +44,10 @@ void ReplyRules::takeResults(Request& request, const ReplyHead& reply) {
         sums += blocks;
         break;
       }
+      case BulkOp::kClone:
+        if ((slice.flags & kExtentSource) != 0) break;
+        operation.found[slice.piece] = extent.offsetBytes;
+        [[fallthrough]];
       default:
         operation.noteVerifier(slice.piece, extent.verifier);
     }

@@ -349,6 +349,7 @@ void FakeOss::execute(const Frame& request, Frame& reply) {
       case BulkOp::kHello:
       case BulkOp::kReserve:
       case BulkOp::kPeerHello:
+      case BulkOp::kClone:
       case BulkOp::kChecksums:
         break;
     }

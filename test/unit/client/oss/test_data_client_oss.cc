@@ -4,6 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <future>
 #include <semaphore>
 
@@ -12,6 +13,7 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/temp_dir.h"
 #include "oss/data/data_worker.h"
+#include "trainfs/protocol/object_id.h"
 
 namespace trainfs::client::data_client_oss_test {
 
@@ -162,6 +164,99 @@ TEST_CASE("checksums of many long pieces come back in their places", "[data_clie
     expected.back()[written] = blockSum(block.data(), block.size());
   }
   CHECK((*checksumsOf(*client, pieces) == expected));
+}
+
+Result<Verifiers> cloneAll(DataClient& client, std::vector<ClonePiece> pieces) {
+  std::promise<Result<Verifiers>> answer;
+  client.clone(std::move(pieces), [&](auto verifiers) { answer.set_value(std::move(verifiers)); });
+  return answer.get_future().get();
+}
+
+// Makes both OSTs members of a chain, and adds it to the map.
+ChainId addChain(RealOss& oss, ClusterMap& map) {
+  const ChainRow row{.id = replicatedChain(2, 1),
+                     .epoch = 1,
+                     .verifier = 9,
+                     .members = {{.ost = 0, .state = MemberState::kServing, .complete = true},
+                                 {.ost = 1, .state = MemberState::kServing, .complete = true}}};
+  const oss::PeerAddress address{"127.0.0.1", map.osts[0].ports};
+  for (const uint32_t ost : {0, 1})
+    oss.ost(ost).chains.apply(ost, {row}, {{0, address}, {1, address}});
+  map.chains = {publicRow(row)};
+  return row.id;
+}
+
+ClonePiece clonePiece(uint32_t stripe, ChainId chain) {
+  return {{{77}, 1, 0, stripe}, {{77}, 2, 0, stripe}, chain, 2 * kGiB};
+}
+
+uint64_t storedBytes(oss::Ost& ost, ObjectId object) {
+  const auto found = oss::ObjectIndex::Reader(*ost.index).find(object);
+  REQUIRE((found && !found->record.dirty));
+  return found->record.sizeBytes;
+}
+
+TEST_CASE("the OSTs clone objects of any worker, with one copy or two", "[data_client]") {
+  RealOss oss(2);
+  auto client = DataClient::create({});
+  client->setMap(oss.map(1, kLevelOwnedSnapshots - 1));
+  client->setSession({5}, 1);
+  CHECK(cloneAll(*client, {clonePiece(0, {0})}).errnoOrZero() == EOPNOTSUPP);
+  ClusterMap map = oss.map(2, kLevelOwnedSnapshots);
+  const ChainId chain = addChain(oss, map);
+  client->setMap(map);
+
+  std::vector<std::byte> data(100'000, std::byte{7});
+  std::vector<ClonePiece> pieces;
+  for (uint32_t stripe = 0; stripe < 20; ++stripe) {
+    const ClonePiece& piece =
+        pieces.emplace_back(clonePiece(stripe, stripe % 2 ? chain : ChainId{0}));
+    if (stripe < 2) continue;  // these sources do not exist
+    const ObjectExtent extent{.object = piece.source,
+                              .chain = piece.chain,
+                              .objectOffsetBytes = stripe < 6 ? kGiB : stripe,
+                              .lengthBytes = data.size()};
+    REQUIRE(wait([&](auto done) { client->write({{extent, data}}, done); }) == 0);
+  }
+  const auto verifiers = cloneAll(*client, pieces);
+  REQUIRE(verifiers);
+  for (uint32_t stripe = 0; stripe < pieces.size(); ++stripe) {
+    const ClonePiece& piece = pieces[stripe];
+    const uint64_t verifier = piece.chain == chain ? 9 : oss.ost(0).index->verifier();
+    CHECK((*verifiers)[stripe] == (stripe < 2 ? 0 : verifier));
+    if (stripe < 2) continue;
+    const ObjectExtent extent{.object = piece.target,
+                              .chain = piece.chain,
+                              .objectOffsetBytes = stripe < 6 ? kGiB : stripe,
+                              .lengthBytes = data.size()};
+    std::vector<std::byte> back(data.size());
+    REQUIRE(wait([&](auto done) { client->read({{extent, back, true}}, done); }) == 0);
+    CHECK(back == data);
+    if (piece.chain == chain)
+      CHECK(storedBytes(oss.ost(1), piece.target) == extent.objectOffsetBytes + data.size());
+  }
+}
+
+TEST_CASE("a clone that one member cannot make is undone on all", "[data_client]") {
+  RealOss oss(2);
+  auto client = DataClient::create({});
+  ClusterMap map = oss.map(1, kLevelOwnedSnapshots);
+  const ClonePiece piece = clonePiece(0, addChain(oss, map));
+  client->setMap(map);
+  client->setSession({5}, 1);
+  const std::vector<std::byte> data(1000, std::byte{7});
+  const ObjectExtent extent{
+      .object = piece.source, .chain = piece.chain, .lengthBytes = data.size()};
+  REQUIRE(wait([&](auto done) { client->write({{extent, data}}, done); }) == 0);
+  REQUIRE(wait([&](auto done) { client->sync({{piece.source, piece.chain}}, done); }) == 0);
+  for (const auto& file : std::filesystem::recursive_directory_iterator(oss.ost(1).directory))
+    if (file.path().filename() == objectIdHex(piece.source))
+      std::filesystem::resize_file(file.path(), 1);
+  CHECK(cloneAll(*client, {piece}).errnoOrZero() == EOPNOTSUPP);
+  for (const uint32_t ost : {0, 1}) {
+    CHECK(storedBytes(oss.ost(ost), piece.target) == 0);
+    CHECK(oss.ost(ost).chains.reports().empty());
+  }
 }
 
 TEST_CASE("a full OST refuses only the writes that would take from its reserve", "[data_client]") {
