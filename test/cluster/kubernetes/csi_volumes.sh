@@ -102,6 +102,9 @@ refused '^FailedPrecondition.*did not create' create foreign 8
 for id in dataset '/data sets' "$(id_of '../../data sets')" "$(id_of '')"; do succeeds delete "$id"; done
 ln -s '../../../../data sets' "$(data_of a)/link"
 read -r project _ < <("$tfs" project -d "$(data_of a)")
+mkdir -p "$(data_of a)/kept/.snapshots/inner" # An ordinary directory of that name.
+touch "$(data_of a)/kept/.snapshots/inner/file"
+for path in kept/.snapshots/inner .; do "$tfs" snapshot create --per-file -- "$(data_of a)/$path" -one >/dev/null; done
 succeeds delete "$a"
 expect $'foreign\nlink' ls "$volumes"
 expect other ls "$mnt/kubernetes/trash"

@@ -23,6 +23,8 @@ const (
 	abandonedAfter  = time.Hour
 	abandonedSuffix = ".abandoned"
 
+	snapshotsName = ".snapshots"
+
 	removersMax      = 16 // For each volume.
 	parallelDepthMax = 16
 	namesPerRead     = 1024
@@ -71,12 +73,55 @@ func (s *Store) purge(ctx context.Context, entry, name string) error {
 		return err
 	}
 	emptyInParallel(s.root, data, make(chan struct{}, removersMax), 0)
-	if err := s.root.RemoveAll(data); errors.Is(err, fs.ErrPermission) {
+	err = s.root.RemoveAll(data)
+	if errors.Is(err, syscall.ENOTEMPTY) {
+		if err = s.deleteSnapshots(ctx, s.root, data); err == nil {
+			err = s.root.RemoveAll(data)
+		}
+	}
+	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("in %s: %w; if the file is immutable or append-only, clear that with chattr", s.directory, err)
 	} else if err != nil {
 		return err
 	}
 	return ignoreMissing(s.root.Remove(entry))
+}
+
+// deleteSnapshots deletes the snapshots of a directory and of those below it. Listings do not show
+// snapshots, so RemoveAll leaves the directories that have some.
+func (s *Store) deleteSnapshots(ctx context.Context, parent *os.Root, name string) error {
+	root, err := parent.OpenRoot(name)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	defer root.Close()
+	directory, err := root.Open(".")
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	defer directory.Close()
+	entries, err := directory.ReadDir(-1)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	isOrdinary := false
+	for _, each := range entries {
+		isOrdinary = isOrdinary || each.Name() == snapshotsName
+		if !each.IsDir() {
+			continue
+		}
+		if err := s.deleteSnapshots(ctx, root, each.Name()); err != nil {
+			return err
+		}
+	}
+	if _, err := root.Lstat(snapshotsName); err != nil || isOrdinary {
+		return ignoreMissing(err)
+	}
+	if err := s.tool.DeleteSnapshots(ctx, directory); err != nil {
+		return err
+	}
+	// An interrupted command can leave it behind without snapshots.
+	return root.RemoveAll(snapshotsName)
 }
 
 // emptyInParallel removes most of what a directory contains, and leaves the rest and all errors to

@@ -114,6 +114,26 @@ func (t Tool) SetLayout(ctx context.Context, directory *os.File, layout volume.L
 	return err
 }
 
+// DeleteSnapshots deletes all snapshots of a directory. After a timeout, another call continues the work.
+func (t Tool) DeleteSnapshots(ctx context.Context, directory *os.File) error {
+	output, err := t.run(ctx, directory, "snapshot", "list", "--json", inherited)
+	if err != nil {
+		return err
+	}
+	var snapshots []struct {
+		Name string `json:"name"`
+	}
+	if err := json.Unmarshal(output, &snapshots); err != nil {
+		return status.Errorf(codes.Internal, "cannot parse the output of tfs snapshot: %v", err)
+	}
+	for _, each := range snapshots {
+		if _, err := t.run(ctx, directory, "snapshot", "delete", "--", inherited, each.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RestartClient hands a mount to the program that is now at its client's path.
 func (t Tool) RestartClient(ctx context.Context, mountPoint string) error {
 	_, err := t.run(ctx, nil, "client", "restart", mountPoint)
