@@ -79,10 +79,6 @@ std::vector<std::string> Folder::list() const {
   if (const int error = reader.error(); error != 0 && error != ENOENT && error != ESTALE)
     failAt("list", path_, error);
   std::ranges::sort(names);
-  // An MDS of release 0.2.0 lists it, and the client's filter can miss it.
-  if (std::ranges::binary_search(names, std::string(kSnapshotsName)) &&
-      (marks().value_or(0) & kHasSnapshots) != 0)
-    std::erase(names, kSnapshotsName);
   return names;
 }
 

@@ -36,12 +36,3 @@ class SnapshotBreaksWritesWithUserKey(KnownFailure):
         log = tree.trace_path.with_name("user-mount.log").read_text()
         inodes = REFUSED_COPY.findall(log)
         return bool({int(inode, 16) for inode in inodes} & tree.inodes_in_use(client))
-
-
-class SnapshotsShowUpInListing(KnownFailure):
-    """An open or working directory lists .snapshots after its first snapshot, or after a client restart."""
-
-    @staticmethod
-    def matches(tree, client, call, wanted, found):
-        entry = {("list_open",): ".snapshots", ("list", "."): (".snapshots", "directory")}.get(call)
-        return entry is not None and found == wanted | {entry}

@@ -177,8 +177,7 @@ class Tree(Workload):
         for view in (*self.views.values(), *self.models.values()):
             view.abandon()
         for path in (*self.top.iterdir(), *self.model.iterdir()):
-            if path.name != ".snapshots":  # See SnapshotsShowUpInListing.
-                (shutil.rmtree if path.is_dir() else os.unlink)(path)
+            (shutil.rmtree if path.is_dir() else os.unlink)(path)
         self.is_spoiled = self.is_shared = False
         self.populate()
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "trainfs/protocol/changes.h"
+
 namespace trainfs::client {
 
 namespace {
@@ -10,6 +12,11 @@ namespace {
 // The MDS resolves "." and "..", and rejects names that are too long.
 bool isEntryName(std::string_view name) {
   return !name.empty() && name != "." && name != ".." && name.size() <= kNameBytesMax;
+}
+
+// Listings omit the directory of snapshots, so only a lookup shows that it is absent.
+bool isAlwaysListed(std::string_view name) {
+  return isEntryName(name) && name != kSnapshotsName;
 }
 
 }  // namespace
@@ -31,7 +38,7 @@ std::optional<EntryTable::Found> EntryTable::find(EntryName entry) {
   directory.released = false;
   if (auto found = directory.entries.find(entry.name); found != directory.entries.end())
     return Found{found->second, directory.quietSince};
-  if (!directory.complete || !isEntryName(entry.name) || isChanging(entry)) return std::nullopt;
+  if (!directory.complete || !isAlwaysListed(entry.name) || isChanging(entry)) return std::nullopt;
   return Found{{}, directory.quietSince};
 }
 
@@ -148,7 +155,8 @@ bool EntryTable::endChange(EntryName entry, std::optional<InodeId> result, Insta
     if (known && *result != kNoInode) insert(entry, {.inode = *result}, dropped);
     auto* directory = directoryOf(entry.directory);
     if (directory != nullptr && !known) directory->complete = false;
-    if (known && *result == kNoInode) known = directory != nullptr && directory->complete;
+    if (known && *result == kNoInode)
+      known = directory != nullptr && directory->complete && isAlwaysListed(entry.name);
   }
   report(dropped);
   return known;

@@ -64,7 +64,8 @@ class EntryTable {
   // full. Returns false if the reply may be stale.
   bool put(EntryName entry, Target target, Instant askedAt);
   // This client has created the directory and may cache that it is empty. Names that the table
-  // lacks there do not exist, for as long as it learns of every new one.
+  // lacks there do not exist, for as long as it learns of every new one. It never concludes that
+  // for kSnapshotsName.
   void putEmpty(InodeId directory, Instant askedAt);
   // The same for a directory that a listing has shown to have only `names`, if the table has them.
   void putComplete(InodeId directory, const std::vector<std::string_view>& names, Instant askedAt);
@@ -102,7 +103,7 @@ class EntryTable {
     InodeId id;
     Clock::time_point quietSince;
     uint32_t usedAt = 0;    // by ticks_
-    bool complete = false;  // every name that exists is in `entries` or in changes_
+    bool complete = false;  // every name that a listing has is in `entries` or in changes_
     bool released = false;  // and not used since
     size_t negative = 0;
     Entries entries = {};

@@ -97,7 +97,8 @@ struct DirPage {
   bool keepNames = false;  // until they are recalled
   uint64_t next = 0;       // beside `end`: another MDT has what follows this cookie
   InodeId directory = {};
-  bool whole = false;  // this one reply has all entries of the directory
+  bool whole = false;  // this one reply has all entries of the directory, apart from its snapshots
+  bool omitsSnapshots = false;  // false: the MDS is too old to leave them out
 
   bool isEmpty() const { return entries.empty() && names.empty(); }
 };

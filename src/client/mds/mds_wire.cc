@@ -243,7 +243,8 @@ DirPage decodePage(rpc::Session::ReaddirResults::Reader reader, uint32_t entries
                .names = toString(reader.getNames()),
                .end = reader.getEnd(),
                .keepNames = reader.getKeepNames(),
-               .next = reader.getNext()};
+               .next = reader.getNext(),
+               .omitsSnapshots = reader.getOmitsSnapshots()};
   page.entries.reserve(entries.size());
   for (auto entry : entries) {
     auto& added = page.entries.emplace_back(

@@ -132,7 +132,6 @@ void DirectoryReader::answerOrFetch(Position position, Prefetch* arrived,
     changing_ = !valid;
     if (valid) prefetch();
   }
-  if (valid) position.cookie = skipHidden(position.cookie);
   if (valid && page_.covers(position.cookie)) return answer(Batch(*this, position));
   fetch(position, answer);
 }
@@ -156,10 +155,7 @@ void DirectoryReader::fetch(Position position, const Answer<Batch>& answer) {
             if (!changing_) prefetch();
             // An empty page that is not the last one is a protocol error.
             if (!page_.covers(position.cookie)) return answer(Errno(EIO));
-            // An empty batch would mean the end of the directory.
-            const Position shown{skipHidden(position.cookie), position.listed};
-            if (!page_.covers(shown.cookie)) return fetch(shown, answer);
-            answer(Batch(*this, shown));
+            answer(Batch(*this, position));
           });
 }
 
@@ -193,23 +189,6 @@ Status DirectoryReader::copyTo(DirectorySink& sink, Position position) {
   return Done{};
 }
 
-bool DirectoryReader::hides(std::string_view name) const {
-  if (name != kSnapshotsName) return false;
-  const MutexLock lock(directory_->mutex);
-  return (directory_->attributes.flags & kHasSnapshots) != 0;
-}
-
-uint64_t DirectoryReader::skipHidden(uint64_t cookie) const {
-  if (cookie < kCookieDotDot) return cookie;  // the batch has the dots at least
-  if (page_.listed == Listed::kNames) {
-    auto names = page_.namesAfter(cookie).value_or("");
-    const auto next = unpack(names);
-    return next && hides(next->name) ? next->cookie : cookie;
-  }
-  const auto entries = page_.entriesAfter(cookie).value_or(std::span<const DirEntry>());
-  return !entries.empty() && hides(entries.front().name) ? entries.front().cookie : cookie;
-}
-
 // Returns false if the sink is full.
 bool DirectoryReader::copyDots(DirectorySink& sink, uint64_t cookie) const {
   if (cookie >= kCookieDotDot) return true;
@@ -227,8 +206,7 @@ Status DirectoryReader::copyNames(DirectorySink& sink, uint64_t cookie) {
     if (!name) return Errno(EIO);
     // Packed names end with a NUL byte.
     const char* text = name->name.data();  // NOLINT(bugprone-suspicious-stringview-data-usage)
-    if (!hides(name->name) && !sink.addName(text, name->inode, DTTOIF(name->type), name->cookie))
-      break;
+    if (!sink.addName(text, name->inode, DTTOIF(name->type), name->cookie)) break;
     page_.lastCookie = name->cookie;
     page_.lastEnd = page_.content.names.size() - names.size();
   }
@@ -240,7 +218,6 @@ void DirectoryReader::copyEntries(DirectorySink& sink, Position position) const 
   const auto entries = page_.entriesAfter(position.cookie).value_or(std::span<const DirEntry>());
   for (const auto& entry : entries) {
     const auto& node = entry.node;
-    if (hides(entry.name)) continue;
     // Attributes that came without a delegation may have changed since the page arrived.
     if (position.listed == Listed::kNames || node.elsewhere || node.lease == kNoInode) {
       if (!sink.addName(entry.name.c_str(), node.attributes.inode, node.attributes.mode,

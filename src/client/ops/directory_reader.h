@@ -98,9 +98,6 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
   bool copyDots(DirectorySink& sink, uint64_t cookie) const;
   Status copyNames(DirectorySink& sink, uint64_t cookie);
   void copyEntries(DirectorySink& sink, Position position) const;
-  bool hides(std::string_view name) const;
-  // The cookie after the next entry if that is hidden, and otherwise `cookie`.
-  uint64_t skipHidden(uint64_t cookie) const;
 
   Client& client_;
   const InodePtr directory_;

@@ -31,6 +31,19 @@ struct Table {
   EntryTable entries{[this](InodeId inode) { dropped.push_back(inode); }};
 };
 
+TEST_CASE("only a lookup shows that a directory has no snapshots", "[client]") {
+  Table table;
+  table.entries.putEmpty(kClasses, 1);
+  table.entries.put({kImages, "a"}, {kSample}, 1);
+  table.entries.putComplete(kImages, {"a"}, 1);
+  for (const InodeId directory : {kClasses, kImages}) {
+    CHECK(table.find(directory, "other") == kNoInode);
+    CHECK_FALSE(table.find(directory, ".snapshots"));
+    table.entries.put({directory, ".snapshots"}, {}, 1);
+    CHECK(table.find(directory, ".snapshots") == kNoInode);
+  }
+}
+
 TEST_CASE("a released directory is evicted unless it is used again", "[client]") {
   Table table;
   table.entries.putEmpty(kClasses, 1);

@@ -47,6 +47,35 @@ TEMPLATE_TEST_CASE("lookup finds, and says why not", "[mds]", MemStore, LmdbStor
   CHECK(loadNode(*fs.view(), file)->layout() == placedLayout());
 }
 
+TEST_CASE("readdir omits the snapshots, except for an old client below their level", "[mds]") {
+  Fixture<MemStore> fs;
+  REQUIRE(fs.error(RaiseLevelOp{.floor = kLevelSnapshots, .level = kLevelSnapshots}) == 0);
+  const auto ordinary = fs.directory(kRootInode, "ordinary");
+  const auto marked = fs.directory(kRootInode, "marked");
+  REQUIRE(fs.error(SetAttrOp{.inode = marked, .mask = kAddMarks, .flags = kHasSnapshots}) == 0);
+  for (const auto directory : {ordinary, marked}) fs.directory(directory, kSnapshotsName);
+  for (const Listed listed : {Listed::kNodes, Listed::kNodesWithData, Listed::kNames}) {
+    const auto isEmpty = [&](InodeId directory, bool mayOmitSnapshots) {
+      const auto page = *readdir(*fs.view(), directory, 0, 1, listed, mayOmitSnapshots);
+      CHECK(page.end);
+      return page.entries.empty() && page.names.empty();
+    };
+    CHECK(isEmpty(marked, true));
+    CHECK_FALSE(isEmpty(marked, false));
+    CHECK_FALSE(isEmpty(ordinary, true));
+  }
+
+  const FeatureLevel level = kLevelOwnedSnapshots;
+  REQUIRE(fs.error(RaiseLevelOp{.floor = level, .level = level}) == 0);
+  std::multiset<std::string> names;
+  for (int i = 0; i < 20; ++i) fs.file(marked, *names.insert(std::to_string(i)));
+  for (const uint32_t pageEntries : {1U, 7U, 20U})
+    CHECK(namesOf(listAll(*fs.view(), marked, pageEntries)) == names);
+  CHECK(readdir(*fs.view(), marked, 0, 20)->end);
+  CHECK(fs.at(marked, kSnapshotsName) != kNoInode);
+  CHECK(listAll(*fs.view(), ordinary, 1).size() == 1);
+}
+
 TEMPLATE_TEST_CASE("readdir shows every entry once, whatever the page", "[mds]", MemStore,
                    LmdbStore) {
   Fixture<TestType> fs;

@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include "client/mds/calls/snapshot_filter.h"
 #include "client/mds/mds_wire.h"
 #include "striping/directory_stripes.h"
 
@@ -107,6 +108,7 @@ void MdtRouter::readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Lis
               request.setEntriesMax(entriesMax);
               request.setNamesOnly(listed == Listed::kNames);
               request.setWithData(listed == Listed::kNodesWithData);
+              request.setMayOmitSnapshots(true);
             }),
       [=](auto& response) {
         auto page = decodePage(response, entriesMax);
@@ -114,7 +116,22 @@ void MdtRouter::readdir(InodeId inode, uint64_t cookie, uint32_t entriesMax, Lis
         page.whole = cookie == 0 && page.end && page.next == 0;
         return page;
       },
-      std::move(whole));
+      [this, whole = std::move(whole)](Result<DirPage> page) mutable {
+        filterSnapshots(std::move(page), std::move(whole));
+      });
+}
+
+// For an MDS that lists the entry. The directory gets its mark first, so attributes that are newer
+// than the page have it. Cached attributes may be older.
+void MdtRouter::filterSnapshots(Result<DirPage> page, Answer<DirPage> answer) {
+  if (!page || page->omitsSnapshots || !listsSnapshotsName(*page)) return answer(std::move(page));
+  const InodeId directory = page->directory;
+  getattrAt(directory.birthMdt(), directory, /*mayEstimate=*/false,
+            [page = *std::move(page), answer = std::move(answer)](Result<Node> node) mutable {
+              if (!node) return answer(node.error());
+              if ((node->attributes.flags & kHasSnapshots) != 0) dropSnapshotsName(page);
+              answer(std::move(page));
+            });
 }
 
 void MdtRouter::getattr(InodeId inode, bool mayEstimate, Answer<Node> answer, int misled) {

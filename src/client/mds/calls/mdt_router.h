@@ -61,6 +61,7 @@ class MdtRouter {
   uint64_t localMark() { return localChanges_ != nullptr ? localChanges_->mark() : 0; }
   bool lacksLocalChanges(const Node& node, uint64_t mark);
   void learn(InodeId directory, std::function<void()> next);
+  void filterSnapshots(Result<DirPage> page, Answer<DirPage> answer);
   void addParts(Node node, std::vector<uint16_t> mdts, Answer<Node> answer, int misled);
   void getattrAt(uint16_t mdt, InodeId inode, bool mayEstimate, Answer<Node> answer);
   void completeNode(std::optional<Node> node, std::function<void(std::optional<Node>)> next);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "mds/state/model/protection.h"
 #include "mds/state/namespace/directory.h"
 #include "trainfs/base/codec.h"
 
@@ -13,10 +14,6 @@ constexpr size_t kTreePageCost = 1024, kTreeActionCost = 3, kTreeBytesPerCost = 
 // The inode of the listed directory, the cookie, and whether the target is being listed.
 constexpr size_t kTreeLevelBytes = 17;
 constexpr size_t kTreeDepthMax = kTreeCursorBytesMax / kTreeLevelBytes;
-
-bool isSnapshotsEntry(const InodeRecord& directory, std::string_view name) {
-  return (directory.attributes.flags & kHasSnapshots) != 0 && name == kSnapshotsName;
-}
 
 std::optional<Entry> entryAfter(const View& view, const InodeRecord& directory, uint64_t cookie) {
   std::optional<Entry> next;

@@ -334,12 +334,14 @@ kj::Promise<void> SessionRpc::readdir(ReaddirContext context) {
                                            std::max(params.getEntriesMax(), 1u),
                                            params.getNamesOnly()  ? Listed::kNames
                                            : params.getWithData() ? Listed::kNodesWithData
-                                                                  : Listed::kNodes);
+                                                                  : Listed::kNodes,
+                                           params.getMayOmitSnapshots());
   auto results = context.getResults();
   if (!page) co_return finish(inFlight, page.errnoOrZero(), results);
   results.setEnd(page->end);
   results.setNext(page->next);
   results.setKeepNames(page->keepNames);
+  results.setOmitsSnapshots(params.getMayOmitSnapshots());
   if (params.getNamesOnly())
     results.setNames(bytes(page->names));
   else

@@ -133,7 +133,8 @@ class Operations {
   // Whether pages of the file may be kept that are read from now on, although others write it.
   kj::Promise<bool> fill(std::shared_ptr<Session> session, InodeId inode);
   kj::Promise<Result<DirPage>> readdir(std::shared_ptr<Session> session, InodeId inode,
-                                       uint64_t cookie, uint32_t entriesMax, Listed listed);
+                                       uint64_t cookie, uint32_t entriesMax, Listed listed,
+                                       bool mayOmitSnapshots);
   kj::Promise<Result<Node>> open(std::shared_ptr<Session> session, OpenedFile file);
   kj::Promise<Status> release(std::shared_ptr<Session> session, InodeId inode);
   // False: it would have to wait, and nothing was done.

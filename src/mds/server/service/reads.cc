@@ -147,14 +147,14 @@ kj::Promise<Result<Node>> Operations::sizeOf(InodeId inode) {
 
 kj::Promise<Result<DirPage>> Operations::readdir(std::shared_ptr<Session> session, InodeId inode,
                                                  uint64_t cookie, uint32_t entriesMax,
-                                                 Listed listed) {
+                                                 Listed listed, bool mayOmitSnapshots) {
   for (;;) {
     if (parts_.promised.has(inode)) co_await parts_.participant.certain(inode);
     if (!parts_.leases.holds().isHeldByOther(session->id, inode)) break;
     co_await parts_.leases.holds().returned(inode);
   }
   auto view = parts_.store.snapshot();
-  auto page = mds::readdir(*view, inode, cookie, entriesMax, listed);
+  auto page = mds::readdir(*view, inode, cookie, entriesMax, listed, mayOmitSnapshots);
   if (!page) co_return page;
   std::vector<Node*> unsettled;
   page->keepNames = parts_.leases.keepNames(*session, inode);

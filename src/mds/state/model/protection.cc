@@ -29,8 +29,12 @@ Status mayUnlink(const InodeRecord& victim, const InodeRecord& directory, bool o
   return mayTake(victim, directory);
 }
 
+bool isSnapshotsEntry(const InodeRecord& directory, std::string_view name) {
+  return (directory.attributes.flags & kHasSnapshots) != 0 && name == kSnapshotsName;
+}
+
 Status mayRenameEntry(const InodeRecord& directory, std::string_view name) {
-  if ((directory.attributes.flags & kHasSnapshots) && name == kSnapshotsName) return Errno(EPERM);
+  if (isSnapshotsEntry(directory, name)) return Errno(EPERM);
   return Done{};
 }
 

@@ -17,6 +17,8 @@ Status mayTake(const InodeRecord& victim, const InodeRecord& directory);
 // The same for a name that goes. `ownsSnapshots` (kLevelOwnedSnapshots): the seal of a file holds
 // its name only in a sealed directory, so that deleting a snapshot never makes a file writable.
 Status mayUnlink(const InodeRecord& victim, const InodeRecord& directory, bool ownsSnapshots);
+// Whether the name is that of the directory's snapshots, and not an ordinary entry.
+bool isSnapshotsEntry(const InodeRecord& directory, std::string_view name);
 // For the old and the new name of a rename: the snapshots of a directory stay where they are.
 Status mayRenameEntry(const InodeRecord& directory, std::string_view name);
 // vfs_link()

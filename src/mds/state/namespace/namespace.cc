@@ -8,6 +8,7 @@
 
 #include "mds/state/model/command_record.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/model/protection.h"
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
@@ -90,7 +91,7 @@ Result<Node> lookup(const View& view, InodeId parent, std::string_view name) {
 }
 
 Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t entriesMax,
-                        Listed listed) {
+                        Listed listed, bool mayOmitSnapshots) {
   auto directory = loadDirectory(view, dir);
   if (!directory) return directory.error();
   if (cookie >= kCookieMax) return DirPage{.entries = {}, .names = {}, .end = true};
@@ -101,10 +102,15 @@ Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t
   if (end != striping::kNameHashEnd) page.next = EntryPlace{end, 0}.cookie() - 1;
   size_t left = std::min(entriesMax, kReaddirEntriesMax), bytes = 0;
   if (listed != Listed::kNames) page.entries.reserve(left);
+  const bool omitsSnapshots =
+      isSnapshotsEntry(*directory, kSnapshotsName) &&
+      (mayOmitSnapshots || featureLevels(view).level >= kLevelOwnedSnapshots);
   auto from = entryPlaceKey(dir, first);
   view.scan(from, directoryPrefix(dir), [&](std::string_view key, std::string_view value) {
-    if (left == 0 || bytes >= kReaddirBytesMax) return page.end = false;
     auto [place, name] = parseEntryKey(key);
+    // It takes no room, so only a page with `end` can be empty.
+    if (omitsSnapshots && name == kSnapshotsName) return true;
+    if (left == 0 || bytes >= kReaddirBytesMax) return page.end = false;
     if (place.hash >= end) return false;
     --left;
     auto entry = decodeEntry(value);

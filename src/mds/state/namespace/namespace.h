@@ -62,11 +62,13 @@ Result<Node> loadNode(const View& view, InodeId inode);
 // ENOENT, ENOTDIR, ENAMETOOLONG; kNameIsElsewhere.
 Result<Node> lookup(const View& view, InodeId parent, std::string_view name);
 // Entries strictly after `cookie` (0: from the start), at most min(entriesMax, kReaddirEntriesMax),
-// and fewer when those have wide layouts.
+// and fewer when those have wide layouts. The entry of the directory's snapshots is left out from
+// kLevelOwnedSnapshots on. Below that level this needs `mayOmitSnapshots`, because an older client
+// answers lookups from complete listings.
 inline constexpr uint32_t kReaddirEntriesMax = 4096;
 inline constexpr size_t kReaddirBytesMax = 4 * kMiB;
 Result<DirPage> readdir(const View& view, InodeId dir, uint64_t cookie, uint32_t entriesMax,
-                        Listed listed = Listed::kNodes);
+                        Listed listed = Listed::kNodes, bool mayOmitSnapshots = false);
 Result<std::string> readlink(const View& view, InodeId inode);  // EINVAL: not a symlink
 Result<std::string> read(const View& view, InodeId inode);  // see dataOf(). EINVAL: no regular file
 // The layout in text form (striping/layout_text.h) is read and set as this attribute; listxattr
