@@ -49,6 +49,7 @@ man_pages = [
   'tfs-snapshot.1',
   'tfs-quota.1',
   'tfs-rebalance.1',
+  'tfs-rm.1',
   'tfs-scrub.1',
   'tfs-set_param.1',
   'tfs-setdirstripe.1',
