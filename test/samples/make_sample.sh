@@ -101,7 +101,7 @@ issue_keys() {
   "$tfs" key rotate rotated --grace 0 -o "$cluster/keys/rotated-again.key" "$mnt"
 }
 
-# Leaves shared objects with and without their source, and a snapshot.
+# Leaves shared objects with and without their source, and a snapshot by root.
 share() {
   "$tfs" clone "$mnt/tree/first/components" "$mnt/tree/second/clone"
   text 100000 >"$mnt/tree/first/source"
@@ -109,6 +109,24 @@ share() {
   rm "$mnt/tree/first/source"
   "$tfs" snapshot create "$mnt/tree/second" kept
 }
+
+# Leaves TreeOps that make and delete snapshots in the log of MDT0, after its last checkpoint.
+log_tree_steps() {
+  "$tfs" mkdir -i 0 "$mnt/paged"
+  "$tfs" mkdir -i 0 "$mnt/paged/below"
+  "$tfs" mkdir -i 0 "$mnt/paged/below/empty"
+  echo plain >"$mnt/paged/plain"
+  echo linked >"$mnt/paged/file"
+  ln "$mnt/paged/file" "$mnt/paged/below/link"
+  sync "$mnt/paged/plain" "$mnt/paged/file"
+  cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
+  until_true 60 provokes_checkpoint # The next one is then five seconds away.
+  cp "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"
+  for name in deleted last; do "$tfs" snapshot create "$mnt/paged" $name; done
+  "$tfs" snapshot delete "$mnt/paged" deleted
+}
+has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
+provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"
@@ -129,6 +147,7 @@ until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 find "$mnt/tree" -type f -exec sync {} +
 python3 "$ROOT/test/samples/list_tree.py" "$mnt/tree" >"$cluster/tree"
 if [ "$ending" = crashed ]; then
+  [ -n "$upgraded" ] || log_tree_steps
   # The client dies with a file that it is writing and one that it has unlinked.
   exec 8>"$mnt/being_written" 9>"$mnt/unlinked"
   echo orphan >&9
@@ -148,6 +167,7 @@ fi
 if [ "$ending" = crashed ]; then
   for name in mds0 mdt1 ost0 ost1 client0; do minicluster kill "$name"; done
   exec 8>&- 9>&-
+  [ -n "$upgraded" ] || has_same_checkpoint || fail "a checkpoint came before the crash; run this script again"
 fi
 minicluster down
 trap - EXIT

@@ -26,6 +26,22 @@ fill_varied "$other/tree"
 describe "$other/tree/.snapshots/kept" >kept
 exec 5>>"$other/steps"
 
+# The client may learn all names of the directory from the lookups that fail.
+hides_snapshots() { # DIRECTORY
+  local number
+  for number in $(seq 50); do [ ! -e "$1/absent$number" ] || fail "absent$number exists"; done
+  expect "" find "$1" -name .snapshots
+  [ -d "$1/.snapshots/kept" ] || fail "$1 lacks its snapshot"
+}
+echo "-- the snapshot commands of the new tfs and client, with the old servers"
+hides_snapshots "$mnt/tree"
+"$tfs" snapshot create "$mnt/tree" brief
+rm "$mnt/tree/small"
+expect "- small" "$tfs" snapshot diff "$mnt/tree" brief
+"$tfs" snapshot restore --delete "$mnt/tree" brief
+expect "" "$tfs" snapshot diff "$mnt/tree" kept
+"$tfs" snapshot delete "$mnt/tree" brief
+
 # exchange WRITER READER NAME: one mount reads what the other has written, and then truncates it.
 exchange() {
   local model=$WORK/${3/\//-}
@@ -65,6 +81,10 @@ for name in mds0 mds1; do
 done
 step new mds0 mds2 mdt1 ost1 ost2 manager0
 "$old_build/tools/tfs/tfs" health --wait 120 "$mnt"
+"$tfs" mkdir -i 0 "$mnt/late"
+echo data >"$mnt/late/file"
+"$tfs" snapshot create "$mnt/late" kept
+hides_snapshots "$other/late" # The old client still gets the entry from the new MDS.
 hand_over "$build"
 equals "$other/tree/.snapshots/kept" kept
 
@@ -81,7 +101,7 @@ step new mds0 mds1 mds2 mdt1 ost0 ost1 ost2 manager0
 fails_with "$other supports only feature level 7" "$tfs" upgrade "$mnt"
 hand_over "$build"
 until_true 60 "$tfs" upgrade "$mnt"
-until_true 60 levels_are "8/8 8/8"
+until_true 60 levels_are "9/9 9/9"
 all_goes_on upgraded
 equals "$other/tree/.snapshots/kept" kept
 stop_loads

@@ -25,7 +25,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level8}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level9}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
@@ -51,6 +51,11 @@ has_its_contents() {
   "$tfs" changelog "$mnt" >/dev/null # It can be empty: the MDS deregisters a user that has been idle for 30 days.
   [[ $name != *-crashed.* ]] || expect synced cat "$mnt/being_written"
   [ "$level" -lt 7 ] || expect "" "$tfs" snapshot diff "$mnt/tree/second" kept
+  if [ "$level" -ge 9 ] && [[ $name == *-crashed.* ]]; then
+    expect last ls -A "$mnt/paged/.snapshots"
+    expect "" "$tfs" snapshot diff "$mnt/paged" last
+    expect linked cat "$mnt/paged/.snapshots/last/below/link"
+  fi
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
 
@@ -83,7 +88,7 @@ has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "8/8 8/8"
+until_true 60 levels_are "9/9 9/9"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

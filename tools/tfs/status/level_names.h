@@ -16,7 +16,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "migration, draining, rebalancing and tiers",
                                               "keys, and reserved ports for sessions without a key",
                                               "clones, snapshots, backups and recovery checkpoints",
-                                              "the recovery of file times from a wrong clock"};
+                                              "the recovery of file times from a wrong clock",
+                                              "protected snapshots, and faster work on trees"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }
