@@ -164,6 +164,9 @@ Layout layoutInPool(Layout layout, const std::string& pool) {
     if (component.isOnMdt()) continue;
     component.pool = pool;
     if (component.copies == 0) component.copies = copies;
+    for (const ChainId chain : component.chains)
+      if (isReplicated(chain))
+        component.copies = std::max(component.copies, static_cast<uint8_t>(copiesOf(chain)));
   }
   return striping::shapeOf(layout);
 }

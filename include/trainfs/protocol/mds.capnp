@@ -530,8 +530,9 @@ interface Session {
   # pauses its writers, for 2 s or with `block` until the move ends. EAGAIN: a writer did not pause in time.
 
   commitMove @26 (inode :UInt64, token :UInt64, generation :UInt32, pause :UInt64, exists :List(StripeExists),
-                  withClones :Bool) -> (error :UInt16);
-  # withClones: the files that share the old objects get the new ones too. It is ignored for a restricted key.
+                  withClones :Bool, byAdministrator :Bool) -> (error :UInt16);
+  # withClones: the files that share the old objects get the new ones too, unless that weakens them. byAdministrator: see
+  # MoveRequest. Both are ignored for a restricted key.
   # Installs the target layout, whose objects must be durable, and ends the move. EAGAIN: the pause is over; compare again.
 
   endMove @27 (inode :UInt64, token :UInt64) -> (error :UInt16);
@@ -582,6 +583,9 @@ struct MoveRequest {
   rack @4 :Text;             # or in this rack
   ifGeneration @5 :UInt32;   # 0: any
   dryRun @6 :Bool;           # only places the layout
+  unshare @7 :Bool;          # for a write to a shared file: the MDS chooses the layout. The token must agree (move_token.h)
+  sameChains @8 :Bool;       # with `unshare`, from feature level 9 on: the mover wants to clone the objects
+  byAdministrator @9 :Bool;  # root has named this file, so a sealed file may lose copies. Ignored for a restricted key
 }
 
 struct Move {
@@ -589,6 +593,7 @@ struct Move {
   target @1 :Data;           # a layout record
   written @2 :Bool;          # some client has the file open for writing
   pause @3 :UInt64;          # 0: the writers are not paused
+  clonable @4 :Bool;         # each object of the target can be a clone of the source's, on the same chain
 }
 
 struct FileReads {

@@ -40,6 +40,7 @@ MoveReply decodeMove(const auto& reply) {
   state.target = *std::move(target);
   state.written = move.getWritten();
   state.pause = move.getPause();
+  state.clonable = move.getClonable();
   return {std::move(state)};
 }
 
@@ -68,6 +69,9 @@ void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer) {
     request.setRack(start.rack.c_str());
     request.setIfGeneration(start.ifGeneration);
     request.setDryRun(start.dryRun);
+    request.setUnshare(start.unshare);
+    request.setSameChains(start.sameChains);
+    request.setByAdministrator(start.byAdministrator);
     return call.send();
   };
   askAboutMove(mds, inode, std::move(send), std::move(answer));
@@ -83,13 +87,14 @@ void continueMove(MdsClient& mds, MoveId id, MoveWriters writers, Answer<MoveSta
 }
 
 void commitMove(MdsClient& mds, MoveId id, const MoveState& state, StripeList exists,
-                bool withClones, Answer<Done> answer) {
-  auto fill = [id, withClones, generation = state.target.generation, pause = state.pause,
+                MoveScope scope, Answer<Done> answer) {
+  auto fill = [id, scope, generation = state.target.generation, pause = state.pause,
                exists = std::move(exists)](auto& request) {
     request.setToken(id.token);
     request.setGeneration(generation);
     request.setPause(pause);
-    request.setWithClones(withClones);
+    request.setWithClones(scope.withClones);
+    request.setByAdministrator(scope.byAdministrator);
     auto list = request.initExists(exists.size());
     for (size_t i = 0; i < exists.size(); ++i) {
       list[i].setComponent(exists[i].first);

@@ -21,6 +21,7 @@ struct MoveStart {
   std::string node, rack;
   uint32_t ifGeneration = 0;
   bool dryRun = false;
+  bool unshare = false, sameChains = false, byAdministrator = false;
 };
 
 struct MoveState {
@@ -30,6 +31,11 @@ struct MoveState {
   Layout target = {};
   bool written = false;
   uint64_t pause = 0;
+  bool clonable = false;
+};
+
+struct MoveScope {
+  bool withClones = false, byAdministrator = false;
 };
 
 enum class MoveWriters : uint8_t { kContinue, kPause, kBlock };
@@ -38,7 +44,7 @@ using StripeList = std::vector<std::pair<uint8_t, uint32_t>>;  // (component, st
 void beginMove(MdsClient& mds, MoveStart start, Answer<MoveState> answer);
 void continueMove(MdsClient& mds, MoveId id, MoveWriters writers, Answer<MoveState> answer);
 void commitMove(MdsClient& mds, MoveId id, const MoveState& state, StripeList exists,
-                bool withClones, Answer<Done> answer);
+                MoveScope scope, Answer<Done> answer);
 void endMove(MdsClient& mds, MoveId id, Answer<Done> answer);
 
 void currentLayout(MdsClient& mds, InodeId inode, Answer<Node> answer, bool unshare = false);

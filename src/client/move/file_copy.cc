@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint64_t kChunkBytes = kMoveBufferBytes / 2;
 constexpr uint64_t kWindowBytes = 256 * kMiB;  // whose checksums are compared at once
+constexpr size_t kClonesAtOnce = 64;
 
 uint64_t blocksIn(uint64_t bytes) {
   return (bytes + kBlockBytes - 1) / kBlockBytes;
@@ -31,6 +32,33 @@ FileCopy::~FileCopy() {
   parts_.data.withdraw();
 }
 
+Status FileCopy::clone(const MoveState& state) {
+  state_ = &state;
+  const auto& file = state.source.attributes;
+  const Layout& source = *state.source.layout;
+  const auto objects = striping::objectsOf(file.inode, state.target, false);
+  const int error = check();
+  Status status = error == 0 ? Status(Done{}) : Errno(error);
+  for (size_t next = 0; status && next < objects.size();) {
+    std::vector<ClonePiece> pieces;
+    changed_.clear();
+    for (; next < objects.size() && pieces.size() < kClonesAtOnce; ++next) {
+      const ObjectId& target = objects[next].object;
+      pieces.push_back(
+          {{source.objectInode(file.inode), source.generation, target.component, target.stripe},
+           target,
+           objects[next].chain,
+           striping::objectSize(source, target.component, target.stripe, file.sizeBytes)});
+      changed_.push_back({target, objects[next].chain});
+    }
+    parts_.data.clone(std::move(pieces), change_.completion(parts_.changing), unwanted_,
+                      parts_.evicted);
+    status = finishChange();
+  }
+  hasFailed_ = !status;
+  return status;
+}
+
 Status FileCopy::pass(const MoveState& state) {
   state_ = &state;
   const auto& file = state.source.attributes;
@@ -39,8 +67,8 @@ Status FileCopy::pass(const MoveState& state) {
   Status status = Done{};
   if (const int error = check(); error != 0)
     status = Errno(error);
-  else if (isFirstPass_ && file.usedBytes >= file.sizeBytes)  // no holes, and nothing to compare
-    status = copy(range);
+  else if (isFirstPass_ && !state.clonable && file.usedBytes >= file.sizeBytes)
+    status = copy(range);  // no holes, and nothing to compare
   else
     status = compareAndCopy(range);
   isFirstPass_ = false;
@@ -199,7 +227,7 @@ Status FileCopy::finishChange() {
   if (!verifiers) return verifiers.error();
   for (size_t i = 0; i < changed_.size(); ++i) {
     const uint64_t verifier = verifiers->at(i);
-    if (verifier == 0) continue;  // a punch of an object that does not exist
+    if (verifier == 0) continue;  // a punch or clone of an object that does not exist
     auto& object = written_[changed_[i].object];
     if (verifier == kVerifiersDiffer || (object.verifier != 0 && object.verifier != verifier))
       lostWrites_ = true;

@@ -30,6 +30,9 @@ class FileCopy {
   FileCopy(const FileCopy&) = delete;
   FileCopy& operator=(const FileCopy&) = delete;
 
+  // Has the OSSs clone the source's objects, before the first pass. The state must be `clonable`.
+  // After an error the target is in an unknown state, and the move must end.
+  Status clone(const MoveState& state);
   // One pass over the file, and a sync of the target. EAGAIN: an OST of the target has lost writes,
   // so another pass is needed. EHOSTDOWN: an OST is down. EINTR: cancelled.
   Status pass(const MoveState& state);

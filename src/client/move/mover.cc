@@ -13,13 +13,14 @@
 #include "client/move/file_copy.h"
 #include "client/move/move_records.h"
 #include "client/move/pending.h"
+#include "striping/move_token.h"
 
 namespace trainfs::client {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// How often a move starts over after a truncation or an eviction.
+// How often a move starts over after a truncation, an interruption or an eviction.
 constexpr int kStartsMax = 4;
 // Writers are paused when a pass has copied no more than this, or after so many passes.
 constexpr uint64_t kSmallPassBytes = 32 * kMiB;
@@ -30,6 +31,8 @@ constexpr int kSetbacksMax = 5;
 constexpr std::chrono::seconds kMdsWaitMax{60};
 constexpr std::chrono::milliseconds kMdsRetryDelay{100};
 constexpr std::chrono::seconds kEndWaitMax{2};
+// How often a pass asks the MDS whether the move has been cancelled.
+constexpr std::chrono::seconds kCancelCheckInterval{2};
 
 MoveResult moveFailure(int error, std::string message = {}) {
   if (!message.empty()) return {error, std::move(message)};
@@ -51,6 +54,9 @@ MoveResult moveFailure(int error, std::string message = {}) {
 bool isUntouched(const MoveState& before, const MoveState& after) {
   const auto& first = before.source.attributes;
   const auto& second = after.source.attributes;
+  if (before.source.layout->isShared() && *before.source.layout == *after.source.layout &&
+      first.sizeBytes == second.sizeBytes)
+    return true;  // shared objects never change
   return !before.written && !after.written && first.mtime == second.mtime &&
          first.ctime == second.ctime && first.sizeBytes == second.sizeBytes;
 }
@@ -58,11 +64,12 @@ bool isUntouched(const MoveState& before, const MoveState& after) {
 // One attempt, from beginMove to commitMove or endMove.
 class Move {
  public:
-  Move(Client& client, const MoveRequest& request, const MovePace& pace)
+  Move(Client& client, const MoveRequest& request, const MovePace& pace, bool clones)
       : client_(client),
         request_(request),
         pace_(pace),
-        id_{request.inode, randomToken()},
+        clones_(clones),
+        id_{request.inode, randomToken(request.unshare)},
         evicted_(client.files().layouts().evicted(request.inode.birthMdt())),
         records_(std::make_shared<MoveRecords>(request.dryRun ? nullptr : client.records(), id_)) {}
 
@@ -85,10 +92,14 @@ class Move {
     return result;
   }
 
+  bool hasCloneFailed() const { return hasCloneFailed_; }
+
  private:
-  static uint64_t randomToken() {
+  enum class Standing : uint8_t { kValid, kAsking, kCancelled };
+
+  static uint64_t randomToken(bool unshares) {
     std::random_device device;
-    return (uint64_t{device()} << 32) | device() | (uint64_t{1} << 63);
+    return moveToken((uint64_t{device()} << 32) | device(), unshares);
   }
 
   MoveResult beginAndCopy() {
@@ -97,14 +108,47 @@ class Move {
                           .node = request_.node,
                           .rack = request_.rack,
                           .ifGeneration = request_.ifGeneration,
-                          .dryRun = request_.dryRun};
+                          .dryRun = request_.dryRun,
+                          .unshare = request_.unshare,
+                          .sameChains = clones_,
+                          .byAdministrator = request_.byAdministrator};
     if (!update([&](auto answer) { beginMove(client_.mds(), start, std::move(answer)); }))
       return moveFailure(state_.error, state_.message);
     if (request_.dryRun) return {.layout = state_.target};
-    FileCopy copy({client_.data(), pace_, evicted_, changing_});
-    auto result = copyAndCommit(copy);
+    const MovePace pace = [this](uint64_t bytes, bool urgent) {
+      return (urgent || !isCancelled()) && pace_(bytes, urgent);
+    };
+    FileCopy copy({client_.data(), pace, evicted_, changing_});
+    auto result = clones_ && state_.clonable ? cloneObjects(copy) : MoveResult{};
+    if (result.error == 0) result = copyAndCommit(copy);
+    if (result.error == EINTR && *standing_ == Standing::kCancelled && check() == 0)
+      result = moveFailure(ECANCELED);
     result.bytesCopied = copy.bytesCopied();
     return result;
+  }
+
+  // A clone that has failed may have left objects that are not durable, and the copy needs space
+  // that this move was not promised. So the copy is a new move.
+  MoveResult cloneObjects(FileCopy& copy) {
+    const int error = copy.clone(state_).errnoOrZero();
+    if (error == 0) return {};
+    if (error == EINTR || error == EHOSTDOWN || *evicted_) return moveFailure(error);
+    hasCloneFailed_ = true;
+    return moveFailure(ECANCELED);
+  }
+
+  // A long pass must notice that a writer wants the file. This does not wait for the MDS.
+  bool isCancelled() {
+    if (*standing_ == Standing::kValid && Clock::now() >= nextCancelCheck_) {
+      nextCancelCheck_ = Clock::now() + kCancelCheckInterval;
+      *standing_ = Standing::kAsking;
+      continueMove(client_.mds(), id_, MoveWriters::kContinue,
+                   [standing = standing_](const Result<MoveState>& state) {
+                     const bool isOver = state && state->error == ECANCELED;
+                     *standing = isOver ? Standing::kCancelled : Standing::kValid;
+                   });
+    }
+    return *standing_ == Standing::kCancelled;
   }
 
   MoveResult copyAndCommit(FileCopy& copy) {
@@ -136,16 +180,18 @@ class Move {
     if (!isUntouched(copied, state_))
       if (const auto passed = copy.pass(state_); !passed) return explain(passed.error());
     Pending<Done> pending;
-    commitMove(client_.mds(), id_, state_, copy.existing(), request_.withClones,
+    commitMove(client_.mds(), id_, state_, copy.existing(),
+               {.withClones = request_.withClones, .byAdministrator = request_.byAdministrator},
                pending.completion(changing_));
     const auto committed = pending.wait([this] { return check(); });
     if (!committed) return moveFailure(committed.error().code());
     return {.layout = state_.target};
   }
 
-  // The objects of a file that has been removed are missing too.
+  // The objects of a file that has been removed are missing too. An interrupted move loses its
+  // grants.
   MoveResult explain(Errno error) {
-    if (error == Errno(EIO) && !advance(MoveWriters::kContinue))
+    if ((error == Errno(EIO) || error == Errno(EACCES)) && !advance(MoveWriters::kContinue))
       return moveFailure(state_.error, state_.message);
     return moveFailure(error.code());
   }
@@ -179,11 +225,16 @@ class Move {
   Client& client_;
   const MoveRequest& request_;
   const MovePace& pace_;
+  const bool clones_;
   const MoveId id_;
   const Misplaced evicted_;
   const std::shared_ptr<MoveRecords> records_;
   std::shared_ptr<void> changing_;  // ends the move when its last holder lets go
   MoveState state_;
+  bool hasCloneFailed_ = false;
+  const std::shared_ptr<std::atomic<Standing>> standing_ =
+      std::make_shared<std::atomic<Standing>>(Standing::kValid);
+  Clock::time_point nextCancelCheck_ = Clock::now() + kCancelCheckInterval;
 };
 
 }  // namespace
@@ -193,8 +244,11 @@ MoveResult moveFile(Client& client, const MoveRequest& request, const MovePace& 
   grants->pin(request.inode);
   const std::shared_ptr<void> pinned(nullptr, [&](void*) { grants->unpin(request.inode); });
   uint64_t bytesCopied = 0;
+  bool clones = request.unshare;
   for (int starts = 0; starts < kStartsMax; ++starts) {
-    auto result = Move(client, request, pace).run();
+    Move move(client, request, pace, clones);
+    auto result = move.run();
+    clones = clones && !move.hasCloneFailed();
     bytesCopied += result.bytesCopied;
     result.bytesCopied = bytesCopied;
     if (result.error != ECANCELED) return result;

@@ -25,13 +25,20 @@ struct MoveRequest {
   uint32_t ifGeneration = 0;         // ESTALE if the file's layout has another one; 0: any
   bool block = false;                // writers wait for as long as the last step takes
   bool dryRun = false;               // only places the target
-  bool withClones = false;           // the files that share its objects get the new ones too
+  // The files that share its objects get the new ones too, unless that would weaken them.
+  bool withClones = false;
+  bool byAdministrator =
+      false;  // root has named this file: it may lose copies even if it is sealed
+  // The file is shared and about to be changed. The MDS chooses the target, and interrupts a
+  // migration. Only an older MDS uses `target`.
+  bool unshare = false;
 };
 
 struct MoveResult {
   // ESTALE: the file is gone. EBUSY: another move has it, or its writers change it too fast.
   // ENOSPC: it does not fit. EINTR: `pace` has cancelled the move. EOPNOTSUPP: the feature level is
-  // too low. After any error the file has its old layout or, rarely, the new one.
+  // too low. EPERM: a sealed file would lose copies. After any error the file has its old layout
+  // or, rarely, the new one.
   int error = 0;
   std::string message = {};  // for the user, without the file's name
   uint64_t bytesCopied = 0;

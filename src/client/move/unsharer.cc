@@ -60,13 +60,14 @@ int Unsharer::attempt(const Task& task) {
   if (!node->layout->isShared()) return 0;
   const MoveRequest request{.inode = task.file,
                             .target = striping::shapeOf(*node->layout),
-                            .ifGeneration = node->layout->generation};
+                            .ifGeneration = node->layout->generation,
+                            .unshare = true};
   const auto result = moveFile(client_, request,
                                [this](uint64_t /*bytes*/, bool /*urgent*/) { return !stopping_; });
   switch (result.error) {
     case 0:
       return 0;
-    case EBUSY:  // another client is moving it
+    case EBUSY:  // another client is unsharing it, or a migration has yet to stop
     case ESTALE:
     case EAGAIN:
     case EHOSTDOWN:

@@ -41,7 +41,8 @@ Result<Work> workFor(Request& request, const KernelHandle& handle, const MoveJob
                    .ifGeneration = wanted.generation,
                    .block = wanted.kind == MoveJobKind::kBlockingMove,
                    .dryRun = wanted.kind == MoveJobKind::kDryRun,
-                   .withClones = request.identity().uid == 0};
+                   .withClones = request.identity().uid == 0,
+                   .byAdministrator = request.identity().uid == 0};
   auto caller = request.identity().uid == 0 ? request.identity() : request.identityWithGroups();
   return Work([&client, caller = std::move(caller), move = std::move(move)](const MovePace& pace) {
     return moveFor(caller, client, move, pace);

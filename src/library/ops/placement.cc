@@ -83,7 +83,8 @@ Task<Done> setCopies(Call& call, const Found& file, uint32_t copies, std::string
   if (!allowed || hasCopies(**layout, copies)) co_return allowed;
   client::MoveRequest request{.inode = file.id(),
                               .target = striping::shapeOf(**layout),
-                              .ifGeneration = (*layout)->generation};
+                              .ifGeneration = (*layout)->generation,
+                              .byAdministrator = call.isRoot()};
   for (Component& component : request.target.components)
     if (!component.isOnMdt()) component.copies = copies;
   auto moved = client::moveFile(call.client(), request, [](uint64_t, bool) { return !isBroken(); });

@@ -22,11 +22,15 @@ bool poolAdmits(const ClusterConfig& config, const std::string& name, uint32_t o
 // A component without a number of copies gets today's default, which may have changed.
 Layout withPresentCopies(Layout layout, const ClusterConfig& config) {
   for (auto& component : layout.components) {
-    if (!component.instantiated() || component.copies != 0) continue;
+    if (!component.instantiated()) continue;
+    const uint32_t present = copiesOf(component.chains.front());
+    if (component.copies != 0) {
+      component.copies = std::max<uint32_t>(component.copies, present);
+      continue;
+    }
     const Pool* pool = striping::findPool(config.pools, component.pool);
     const uint64_t byDefault =
         pool != nullptr && pool->copies != 0 ? pool->copies : config.valueOf(kDefaultCopies, 1);
-    const uint32_t present = copiesOf(component.chains.front());
     if (present != byDefault) component.copies = present;
   }
   return layout;

@@ -93,7 +93,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           KeepReplacedOp{1},
           ReleaseReplacedOp{{"key", "another"}},
           TreeOp{{{TreeAction::kRemove, {1}, "n", {2}, {3}, {4, 5}, {{6}, {7}}}}, true},
-          UnchargeOp{{{1}, {2}}, "key"}};
+          UnchargeOp{{{1}, {2}}, "key"},
+          InterruptMoveOp{{1}, {2}, 3}};
 }
 
 }  // namespace trainfs::mds

@@ -68,6 +68,35 @@ TEST_CASE("an abandoned target becomes garbage, and its generation is not used a
   CHECK(problemsOf(*fs.view()).empty());
 }
 
+TEST_CASE("an interrupted move frees the file, and keeps its target until it ends", "[mds]") {
+  Moving fs;
+  REQUIRE(fs.begin() == 0);
+  REQUIRE(fs.error(InterruptMoveOp{fs.moved, fs.mover, kToken + 1}) == 0);
+  CHECK(fs.begin(kToken + 1) == EBUSY);
+  REQUIRE(fs.error(InterruptMoveOp{fs.moved, fs.mover, kToken}) == 0);
+  CHECK(fs.swapLayout() == ECANCELED);
+  CHECK(fs.begin() == ECANCELED);
+  CHECK(problemsOf(*fs.view()).empty());
+
+  REQUIRE(fs.begin(kToken + 1) == 0);
+  CHECK(findMove(*fs.view(), fs.moved)->target.generation == 3);
+  CHECK(isMoveTarget(*fs.view(), {fs.moved, 2, 0, 0}));
+  CHECK(!fs.isGarbage(2));
+  SECTION("by its mover") {
+    REQUIRE(fs.error(EndMoveOp{fs.moved, kToken}, fs.mover) == 0);
+    CHECK(fs.error(SwapLayoutOp{fs.moved, kToken + 1, {}}, fs.mover) == 0);
+    CHECK(!fs.isGarbage(3));
+  }
+  SECTION("with its session") {
+    REQUIRE(fs.error(EndSessionOp{fs.mover}) == 0);
+    CHECK(fs.isGarbage(3));
+  }
+  CHECK(fs.isGarbage(2));
+  CHECK(!fs.view()->hasAny(kMovesPrefix));
+  CHECK(nextGeneration(*fs.view(), fs.moved, fs.layout().generation) == 4);
+  CHECK(problemsOf(*fs.view()).empty());
+}
+
 TEST_CASE("the target outlives a truncated or removed file until its mover lets go", "[mds]") {
   Moving fs;
   REQUIRE(fs.begin() == 0);

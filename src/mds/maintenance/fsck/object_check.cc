@@ -58,8 +58,7 @@ bool isToBeDestroyed(const View& view, const ObjectId& object) {
 // A client may have written it for a file whose create is still on its way.
 // Or a mover has, for a layout that is not installed yet.
 bool isReserved(const View& view, const ObjectId& object) {
-  const auto move = findMove(view, object.inode);
-  if (move && move->target.generation == object.generation) return true;
+  if (isMoveTarget(view, object)) return true;
   return view.get(reservationKey(object.inode)).has_value();
 }
 

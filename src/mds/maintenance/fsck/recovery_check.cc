@@ -24,9 +24,7 @@ bool isKnownObject(const View& view, const ObjectId& object) {
     const auto components = decodeLayoutOf(*file).components;
     return object.component < components.size() && components[object.component].instantiated();
   }
-  const auto move = findMove(view, object.inode);
-  return (move && move->target.generation == object.generation) ||
-         view.get(reservationKey(object.inode)) ||
+  return isMoveTarget(view, object) || view.get(reservationKey(object.inode)) ||
          view.get(garbageKey(object.inode, object.generation)) ||
          view.get(replacedKey(object.inode, object.generation));
 }

@@ -4,9 +4,12 @@
 #include "mds/cluster/services/own_commands.h"
 #include "mds/coordination/leases/outdated.h"
 #include "mds/maintenance/relocation/move_service.h"
+#include "mds/maintenance/relocation/redundancy.h"
 #include "mds/maintenance/relocation/write_pauses.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/moves.h"
 #include "mds/state/namespace/shares.h"
+#include "striping/move_token.h"
 
 namespace trainfs::mds {
 namespace {
@@ -46,14 +49,24 @@ kj::Promise<Result<Node>> MoveService::clone(SessionId session, CloneOp op) {
   co_return loadNode(*parts_.store.snapshot(), op.target);
 }
 
-kj::Promise<int> MoveService::commitShared(SessionId session, SwapSharedOp op, bool withClones) {
-  const InodeId inode = op.swap.inode;
+kj::Promise<int> MoveService::commitShared(MoveCommit request) {
+  const auto [inode, session, token] = request.id;
   const auto file = findInode(*parts_.store.snapshot(), inode);
-  if (!file || !file->isRegular()) co_return ECANCELED;
-  if (!decodeLayoutOf(*file).isShared()) co_return EAGAIN;
+  const auto move = findMove(*parts_.store.snapshot(), inode, session, token);
+  if (!file || !file->isRegular() || !move) co_return ECANCELED;
+  const auto source = decodeLayoutOf(*file);
+  if (!source.isShared()) co_return EAGAIN;
+  const bool withClones = request.withClones && !isUnsharingToken(token);
+  // The manager would move each holder that stays behind to the same pool, with objects of its own.
+  // So only the loss of a copy keeps them from following one of its moves.
+  const bool weakensClones =
+      losesCopies(source, move->target, file->attributes.sizeBytes, parts_.choices) ||
+      (request.byAdministrator && isWeaker(source, move->target, parts_.choices, parts_.osts));
+  SwapSharedOp op{.swap = {inode, token, std::move(request.exists)},
+                  .sharing = static_cast<uint32_t>(request.pause)};
   std::vector<InodeId> moved{inode};
-  if (withClones) {
-    moved = holdersOf(*parts_.store.snapshot(), inode, decodeLayoutOf(*file));
+  if (withClones && !weakensClones) {
+    moved = holdersOf(*parts_.store.snapshot(), inode, source);
     op.clones = moved;
     std::erase(op.clones, inode);
   }

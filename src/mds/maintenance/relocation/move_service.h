@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "mds/maintenance/policy/policy_parts.h"
@@ -29,6 +30,16 @@ struct MoveRequest {
   std::string node, rack;
   uint32_t ifGeneration = 0;
   bool dryRun = false;
+  bool unshare = false, sameChains = false;
+  bool byAdministrator = false;
+};
+
+struct MoveCommit {
+  MoveId id;
+  uint32_t generation = 0;
+  uint64_t pause = 0;
+  std::vector<std::pair<uint8_t, uint32_t>> exists = {};
+  bool withClones = false, byAdministrator = false;
 };
 
 struct MoveState {
@@ -37,6 +48,7 @@ struct MoveState {
   Layout target = {};
   bool written = false;
   uint64_t pause = 0;
+  bool clonable = false;
 };
 
 struct Extension {
@@ -58,8 +70,7 @@ class MoveService {
   kj::Promise<MoveState> begin(MoveRequest request);
   kj::Promise<MoveState> advance(MoveId id, Writers writers);
   // These resolve to an errno, or 0.
-  kj::Promise<int> commit(MoveId id, uint32_t generation, uint64_t pause,
-                          std::vector<std::pair<uint8_t, uint32_t>> exists, bool withClones);
+  kj::Promise<int> commit(MoveCommit request);
   kj::Promise<int> end(MoveId id);
   kj::Promise<int> extend(Extension extension);
 
@@ -73,7 +84,13 @@ class MoveService {
   static constexpr uint64_t kSharedSource = uint64_t{1} << 63;
 
   bool isActive() const;
-  kj::Promise<int> commitShared(SessionId session, SwapSharedOp op, bool withClones);
+  // Deals with another move of the file, which the request may interrupt or have to wait for.
+  kj::Promise<Refusal> makeWay(MoveId id);
+  void noteWaitingWriter(InodeId inode);
+  bool hasWaitingWriter(InodeId inode) const;
+  // Leaves the target in the request.
+  Refusal chooseTarget(MoveRequest& request, const Node& file);
+  kj::Promise<int> commitShared(MoveCommit request);
   void noteEnded(InodeId inode);
   // Adds the target as it is stored now, after placing what the source has grown into.
   kj::Promise<MoveState> describe(MoveId id, MoveState state);
@@ -82,6 +99,8 @@ class MoveService {
   WritePauses& pauses_;
   SizeOf sizeOf_;
   uint64_t extensions_ = 0;
+  // Until these times, migrations leave the files to the writers that want to unshare them.
+  std::unordered_map<InodeId, kj::TimePoint> waitingWriters_;
 };
 
 }  // namespace trainfs::mds

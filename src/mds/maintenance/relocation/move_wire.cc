@@ -24,6 +24,7 @@ void reply(const MoveState& state, auto results) {
   move.setTarget(bytes(striping::encodeLayout(state.target)));
   move.setWritten(state.written);
   move.setPause(state.pause);
+  move.setClonable(state.clonable);
 }
 
 MoveId idIn(auto params, SessionId session) {
@@ -32,7 +33,8 @@ MoveId idIn(auto params, SessionId session) {
 
 }  // namespace
 
-kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall call) {
+kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall call,
+                        bool isUnrestricted) {
   const auto in = call.getParams().getRequest();
   const auto record = in.getLayout().asChars();
   auto target = striping::decodeLayout({record.begin(), record.size()});
@@ -42,7 +44,10 @@ kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall cal
                       .node = in.getNode().cStr(),
                       .rack = in.getRack().cStr(),
                       .ifGeneration = in.getIfGeneration(),
-                      .dryRun = in.getDryRun()};
+                      .dryRun = in.getDryRun(),
+                      .unshare = in.getUnshare(),
+                      .sameChains = in.getSameChains(),
+                      .byAdministrator = isUnrestricted && in.getByAdministrator()};
   const auto state = co_await moves.begin(std::move(request));
   reply(state, call.getResults());
 }
@@ -57,14 +62,17 @@ kj::Promise<void> serve(MoveService& moves, SessionId session, ContinueMoveCall 
 }
 
 kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call,
-                        bool mayMoveClones) {
+                        bool isUnrestricted) {
   const auto in = call.getParams();
   KJ_REQUIRE(in.getExists().size() <= kLayoutObjectsMax, "too many objects in a layout");
-  std::vector<std::pair<uint8_t, uint32_t>> exists;
+  MoveCommit request{.id = idIn(in, session),
+                     .generation = in.getGeneration(),
+                     .pause = in.getPause(),
+                     .withClones = isUnrestricted && in.getWithClones(),
+                     .byAdministrator = isUnrestricted && in.getByAdministrator()};
   for (const auto object : in.getExists())
-    exists.emplace_back(object.getComponent(), object.getStripe());
-  const int error = co_await moves.commit(idIn(in, session), in.getGeneration(), in.getPause(),
-                                          std::move(exists), mayMoveClones && in.getWithClones());
+    request.exists.emplace_back(object.getComponent(), object.getStripe());
+  const int error = co_await moves.commit(std::move(request));
   call.getResults().setError(error);
 }
 

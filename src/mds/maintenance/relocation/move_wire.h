@@ -27,10 +27,11 @@ using CloneFileCall = SessionCall<rpc::Session::CloneFileParams, rpc::Session::C
 
 kj::Promise<void> serve(MoveService& moves, SessionId session, CloneFileCall call,
                         const SessionAccess* access);  // null unless the key is restricted
-kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall call);
+kj::Promise<void> serve(MoveService& moves, SessionId session, BeginMoveCall call,
+                        bool isUnrestricted);
 kj::Promise<void> serve(MoveService& moves, SessionId session, ContinueMoveCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, CommitMoveCall call,
-                        bool mayMoveClones);
+                        bool isUnrestricted);
 kj::Promise<void> serve(MoveService& moves, SessionId session, EndMoveCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, CurrentLayoutCall call);
 kj::Promise<void> serve(MoveService& moves, SessionId session, ExtendLayoutCall call);

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "mds/state/namespace/moves.h"
+#include "striping/move_token.h"
 
 namespace trainfs::mds {
 
@@ -57,11 +58,16 @@ Verdict checkLock(Inquiry& inquiry, const FileLock& lock) {
 Verdict checkMove(Inquiry& inquiry, InodeId inode, uint64_t token) {
   const auto& principal = inquiry.principal();
   if (principal.key().readOnly) return kReadOnlyKey;
-  if (findMove(inquiry.view(), inode, principal.session()->id, token)) return {};
+  const SessionId session = principal.session()->id;
+  if (findMove(inquiry.view(), inode, session, token) ||
+      findInterruptedMove(inquiry.view(), inode, session, token))
+    return {};
+  // Such a move is a part of a write, and the MDS chooses its target.
+  if (isUnsharingToken(token)) return checkData(inquiry, inode, auth::kGrantWrite);
   InodeFacts file;
   auto verdict = inquiry.findHere(inode, file);
   if (!verdict.isAllowed()) return verdict;
-  // A write to a shared file moves it first, also after an unlink, and retries on ESTALE.
+  // An older client unshares with an ordinary move, also after an unlink, and retries on ESTALE.
   const bool isOpen = principal.openAccess(inquiry.view(), inode).has_value();
   if (!isOpen || file.attributes.links != 0) verdict = inquiry.reachByName(file);
   if (isOpen && verdict.isRefused()) return kNoPermission;

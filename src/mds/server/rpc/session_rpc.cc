@@ -79,7 +79,9 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> names(NamesContext context) override;
   kj::Promise<void> holdDirectory(HoldDirectoryContext context) override;
   kj::Promise<void> executeBatch(ExecuteBatchContext context) override;
-  kj::Promise<void> beginMove(BeginMoveContext context) override { return relocate(context); }
+  kj::Promise<void> beginMove(BeginMoveContext context) override {
+    return relocate(context, session_->access == nullptr);
+  }
   kj::Promise<void> continueMove(ContinueMoveContext context) override { return relocate(context); }
   kj::Promise<void> commitMove(CommitMoveContext context) override {
     return relocate(context, session_->access == nullptr);

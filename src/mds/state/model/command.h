@@ -381,6 +381,12 @@ struct UnchargeOp {  // a page of the scan for the snapshots that administrators
   std::vector<InodeId> inodes;
   std::string next;  // the store key at which the scan continues; empty: it is complete
 };
+// From kLevelOwnedSnapshots on. Frees the file for another move, unless this one has ended.
+struct InterruptMoveOp {
+  InodeId inode;
+  SessionId mover;
+  uint64_t token = 0;
+};
 
 // In the log an operation is known by its place in this list, and its fields by their order
 // (command_record.cc): new ones go to the end.
@@ -394,7 +400,7 @@ using Operation =
                  WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp,
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
-                 ReleaseReplacedOp, TreeOp, UnchargeOp>;
+                 ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

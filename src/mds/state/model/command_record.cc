@@ -29,7 +29,8 @@ uint8_t commandVersionOf(const Operation& op) {
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
-  if (isOneOf<TreeOp, UnchargeOp>(op)) return kCommandVersion + kLevelOwnedSnapshots;
+  if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp>(op))
+    return kCommandVersion + kLevelOwnedSnapshots;
   const auto* set = std::get_if<SetAttrOp>(&op);
   if (isOneOf<CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp, ReleaseReplacedOp>(op) ||
       (set != nullptr && (set->mask & (kAddMarks | kRemoveMarks)) != 0))
@@ -155,6 +156,8 @@ void fields(auto& codec, T& op) {
     codec(op.inode, op.token, op.exists);
   else if constexpr (OneOf<T, EndMoveOp>)
     codec(op.inode, op.token);
+  else if constexpr (OneOf<T, InterruptMoveOp>)
+    codec(op.inode, op.mover, op.token);
   else if constexpr (OneOf<T, SplitComponentOp>)
     codec(op.inode, op.generation, op.component, op.atBytes, op.chains);
   else if constexpr (OneOf<T, HeatOp>)

@@ -249,6 +249,10 @@ std::string replacedKey(InodeId inode, uint32_t generation) {
   return tagged(kReplacedPrefix, inode.value, generation);
 }
 
+std::string interruptedMoveKey(InodeId inode, uint32_t generation) {
+  return tagged(kMovesPrefix, inode.value, generation);
+}
+
 std::string usedGenerationKey(InodeId inode) {
   return tagged(kUsedGenerationsPrefix, inode.value);
 }

@@ -11,6 +11,7 @@
 //   'S' 's' session slot:16              slot record
 //   'G' inode generation:32              layout record of objects to be destroyed
 //   'M' inode                            move in progress
+//   'M' inode generation:32              interrupted move, whose mover may still write
 //   'J' inode                            highest layout generation that an ended move has used
 //   'E' inode                            heat of a file
 //   'R' inode generation:32 holder       a file that shares these objects
@@ -138,7 +139,8 @@ inline constexpr std::string_view kReservationsPrefix = "N";
 std::string reservationKey(InodeId inode);
 
 inline constexpr std::string_view kMovesPrefix = "M", kUsedGenerationsPrefix = "J";
-std::string moveKey(InodeId inode);
+std::string moveKey(InodeId inode);  // also the prefix of its interrupted moves
+std::string interruptedMoveKey(InodeId inode, uint32_t generation);
 std::string usedGenerationKey(InodeId inode);
 inline constexpr std::string_view kHeatPrefix = "E";
 std::string heatKey(InodeId inode);

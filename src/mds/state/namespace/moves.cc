@@ -23,6 +23,19 @@ SessionId moverIn(std::string_view bytes) {
   return session;
 }
 
+std::string encodeMove(const MoveRecord& move) {
+  RecordEncoder encoder(kMoveVersion);
+  encoder(move.session, move.token, move.generation, move.settings, move.target);
+  return encoder.take();
+}
+
+// A replica that is offline can keep an object long after the reaper has destroyed it.
+void retireMove(Txn& txn, InodeId inode, const MoveRecord& move) {
+  txn.erase(moveKey(inode));
+  if (txn.get(inodeKey(inode)))
+    txn.put(usedGenerationKey(inode), encodeNumber(move.target.generation));
+}
+
 }  // namespace
 
 MoveRecord decodeMove(InodeId inode, std::string_view bytes) {
@@ -47,9 +60,30 @@ std::optional<MoveRecord> findMove(const View& view, InodeId inode, SessionId se
 }
 
 void putMove(Txn& txn, InodeId inode, const MoveRecord& move) {
-  RecordEncoder encoder(kMoveVersion);
-  encoder(move.session, move.token, move.generation, move.settings, move.target);
-  txn.put(moveKey(inode), encoder.take());
+  txn.put(moveKey(inode), encodeMove(move));
+}
+
+void interruptMove(Txn& txn, InodeId inode, const MoveRecord& move) {
+  retireMove(txn, inode, move);
+  txn.put(interruptedMoveKey(inode, move.target.generation), encodeMove(move));
+}
+
+std::optional<MoveRecord> findInterruptedMove(const View& view, InodeId inode, SessionId session,
+                                              uint64_t token) {
+  std::optional<MoveRecord> found;
+  view.scan(interruptedMoveKey(inode, 0), moveKey(inode),
+            [&](std::string_view /*key*/, std::string_view value) {
+              auto move = decodeMove(inode, value);
+              if (move.session == session && move.token == token) found = std::move(move);
+              return !found;
+            });
+  return found;
+}
+
+bool isMoveTarget(const View& view, const ObjectId& object) {
+  const auto move = findMove(view, object.inode);
+  return (move && move->target.generation == object.generation) ||
+         view.get(interruptedMoveKey(object.inode, object.generation));
 }
 
 bool isMoveValid(const MoveRecord& move, const InodeRecord& file) {
@@ -59,10 +93,10 @@ bool isMoveValid(const MoveRecord& move, const InodeRecord& file) {
 
 void abandonMove(Txn& txn, InodeId inode, const MoveRecord& move) {
   putGarbage(txn, inode, move.target);
-  txn.erase(moveKey(inode));
-  // A replica that is offline can keep an object long after the reaper has destroyed it.
-  if (txn.get(inodeKey(inode)))
-    txn.put(usedGenerationKey(inode), encodeNumber(move.target.generation));
+  if (const auto key = interruptedMoveKey(inode, move.target.generation); txn.get(key))
+    txn.erase(key);
+  else
+    retireMove(txn, inode, move);
 }
 
 void abandonMoves(Txn& txn, SessionId session) {

@@ -11,7 +11,8 @@
 
 namespace trainfs::mds {
 
-inline constexpr size_t kMovesMax = 4096;  // in progress on one MDT
+// In progress on one MDT, with the interrupted ones. Migrations cannot use up the writers' share.
+inline constexpr size_t kMovesMax = 4096, kMovesWithUnsharingMax = 2 * kMovesMax;
 
 struct MoveRecord {
   SessionId session;  // of the mover
@@ -28,6 +29,13 @@ std::optional<MoveRecord> findMove(const View& view, InodeId inode);
 std::optional<MoveRecord> findMove(const View& view, InodeId inode, SessionId session,
                                    uint64_t token);
 void putMove(Txn& txn, InodeId inode, const MoveRecord& move);
+
+// The move can never be committed. Its target stays reserved until its mover ends it.
+void interruptMove(Txn& txn, InodeId inode, const MoveRecord& move);
+std::optional<MoveRecord> findInterruptedMove(const View& view, InodeId inode, SessionId session,
+                                              uint64_t token);
+// A mover may be writing the object, also one that was interrupted.
+bool isMoveTarget(const View& view, const ObjectId& object);
 
 // False: the file was truncated or got another layout, so the target can never be installed.
 bool isMoveValid(const MoveRecord& move, const InodeRecord& file);

@@ -52,6 +52,7 @@ Result<Outcome> run(const BatchOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BeginMoveOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const PlaceMoveOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const SwapLayoutOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const InterruptMoveOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const EndMoveOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const SplitComponentOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const HeatOp& op, const Command& command, Txn& txn);

@@ -38,6 +38,7 @@ Result<Outcome> run(const BeginMoveOp& op, const Command& command, Txn& txn) {
   if (!record) return record.error();
   if (!record->isRegular() || command.session == kMdsItself) return Errno(EINVAL);
   if (findMove(txn, op.inode, command.session, op.token)) return Outcome{.inode = op.inode};
+  if (findInterruptedMove(txn, op.inode, command.session, op.token)) return Errno(ECANCELED);
   if (txn.get(moveKey(op.inode))) return Errno(EBUSY);
   const auto source = decodeLayoutOf(*record);
   if (source.generation != op.generation) return Errno(ECANCELED);
@@ -105,7 +106,7 @@ Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn) {
   for (const InodeId id : op.clones) {
     auto clone = findInode(txn, id);
     if (!clone || !txn.get(shareKey(old.objectInode(inode), old.generation, id)) ||
-        txn.get(moveKey(id)) || isMdsUsingObjects(txn, id) ||
+        txn.hasAny(moveKey(id)) || isMdsUsingObjects(txn, id) ||
         clone->attributes.sizeBytes > layout.components.back().endBytes)
       continue;
     putReplaced(txn, id, decodeLayoutOf(*clone), command.now);
@@ -124,9 +125,16 @@ Result<Outcome> run(const SwapSharedOp& op, const Command& command, Txn& txn) {
   return Outcome{.inode = inode};
 }
 
+Result<Outcome> run(const InterruptMoveOp& op, const Command& /*command*/, Txn& txn) {
+  if (const auto move = findMove(txn, op.inode, op.mover, op.token))
+    interruptMove(txn, op.inode, *move);
+  return Outcome{};
+}
+
 Result<Outcome> run(const EndMoveOp& op, const Command& command, Txn& txn) {
-  if (const auto move = findMove(txn, op.inode, command.session, op.token))
-    abandonMove(txn, op.inode, *move);
+  auto move = findMove(txn, op.inode, command.session, op.token);
+  if (!move) move = findInterruptedMove(txn, op.inode, command.session, op.token);
+  if (move) abandonMove(txn, op.inode, *move);
   return Outcome{};
 }
 
