@@ -4,11 +4,10 @@ __main__        the command line, and the summary of many seeds
 plan            what a seed switches on
 run             one seed: the load, with threads for actions and faults
 final_checks    what must hold at the end
-known_failures  faults of trainfs that do not fail a run yet
 
-steps, actions, faults, disk_faults, clients    the kinds that a seed chooses from, one class each
-trees, slots, worker, views, manifest           the workloads and their models
-cluster, disks, network, machine                the cluster, and what it runs on
+steps, actions, home_actions, faults, disk_faults, clients    the kinds that a seed chooses from, one class each
+trees, slots, homes, worker, views, manifest                  the workloads and their models
+cluster, disks, network, machine                              the cluster, and what it runs on
 """
 
 import sys

@@ -23,7 +23,6 @@ from pathlib import Path
 
 from . import ROOT, machine
 from .base import Failure
-from .known_failures import KnownFailure
 from .plan import FAMILIES, KINDS, Plan, allowed_kinds
 from .run import Run
 
@@ -68,7 +67,6 @@ def parse():
     build = os.environ.get("TRAINFS_BUILD") or ROOT / "build"
     add("--build", type=Path, default=build, metavar="DIR", help="the programs (default: $TRAINFS_BUILD, or build)")
     add("--dir", type=Path, default="/var/tmp", help="where each seed gets a directory for logs (default: /var/tmp)")
-    add("--strict", action="store_true", help="fail on the known failures too")
     add("--keep", action="store_true", help="keep the logs of clean seeds too")
     add("--hold", action="store_true", help="after a failure, leave the cluster running until Ctrl-C")
     add("--verbose", "-v", action="store_true", help="print each action and fault")
@@ -146,7 +144,7 @@ def run_seed(seed, options):
 
 
 def print_kinds(describe):
-    for title, family in (FAMILIES | {"known failures": KnownFailure}).items():
+    for title, family in FAMILIES.items():
         if text := " ".join(filter(None, map(describe, family.kinds()))):
             print(textwrap.fill(f"{title}: {text}", 120, subsequent_indent="  ", break_on_hyphens=False))
 

@@ -4,6 +4,7 @@ A command may fail while a fault disturbs the cluster. The action then does not 
 """
 
 import errno
+import os
 import re
 import time
 
@@ -54,21 +55,24 @@ class FileAction(Action):
         self.tree = random.choice(run.trees)
         self.label = f"{self.name}{next(run.numbers)}"
 
-    def tfs(self, *arguments, prefix=(), **options):
-        self.say(" ".join(map(str, arguments)).replace(f"{self.run.dir}/", ""))
+    def tfs(self, *arguments, prefix=(), remark="", **options):
+        self.say(" ".join(map(str, arguments)).replace(f"{self.run.dir}/", "") + remark)
         return execute(*prefix, "tfs", *arguments, **options)
 
     def copy_tree(self, *command):
         """Returns what the copy must have. The tree's files stay open, mapped and unsynced meanwhile."""
         with self.tree.paused():
-            if (wanted := self.tree.call("share")) is None:
+            if (wanted := self.tree.call("describe")) is None:
                 raise Incomplete
             self.tfs(*command)
         return wanted
 
     def keep(self, path, wanted):
         self.run.copies[path] = wanted
-        if len(self.run.copies) > COPIES_KEPT:
+        self.delete_surplus_copies()
+
+    def delete_surplus_copies(self):
+        while len(self.run.copies) > COPIES_KEPT:
             self.delete_copy()
 
     def delete_copy(self):
@@ -78,8 +82,12 @@ class FileAction(Action):
         directory, is_snapshot, name = path.partition("/.snapshots/")
         if is_snapshot:
             self.tfs("snapshot", "delete", self.mount / directory, name)
+        elif self.random.random() < 0.7:
+            self.tfs("rm", "-r", self.mount / path)
         else:
             execute("rm", "-r", self.mount / path)
+        if os.path.lexists(self.mount / path):
+            raise Failure(f"{self.mount / path} still exists after its removal")
 
 
 class Snapshot(FileAction):

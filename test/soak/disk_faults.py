@@ -48,7 +48,7 @@ class SitePowerCut(DiskFault):
     """All servers lose power right after the applications have synced."""
 
     def perform(self):
-        with contextlib.ExitStack() as stack:
+        with self.run.unsynced_writes, contextlib.ExitStack() as stack:
             for name in self.cluster.servers:
                 stack.enter_context(self.claim([name]))
             for worker in self.run.workers:

@@ -79,6 +79,14 @@ def mount_tmpfs(path):
     execute("mount", "--no-mtab", "-t", "tmpfs", "-o", "mode=755", "tmpfs", path)
 
 
+def publish_program(name, directory):
+    """Shows a program in `directory`, for users who cannot enter the build."""
+    directory.mkdir()
+    directory.chmod(0o755)
+    (directory / name).touch()
+    execute("mount", "--no-mtab", "--bind", shutil.which(name), directory / name)
+
+
 def reclaim_memory(pid, directory):
     """Reclaims a process's anonymous pages and those of files below `directory`. Returns whether the kernel did."""
     process, done = os.pidfd_open(pid), False

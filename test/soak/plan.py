@@ -2,7 +2,7 @@
 
 import random
 
-from . import disk_faults, slots  # noqa: F401 (They define kinds.)
+from . import disk_faults, home_actions, slots  # noqa: F401 (They define kinds.)
 from .actions import Action, MigrateToPool
 from .base import Failure
 from .clients import Client, Mount
@@ -25,7 +25,7 @@ def allowed_kinds(options):
 
 class Plan:
     def __init__(self, seed, options):
-        self.seed, self.seconds, self.strict = seed, options.seconds, options.strict
+        self.seed, self.seconds = seed, options.seconds
         self.osts, self.mdss = options.osts, options.mds
         allowed = allowed_kinds(options)
         # The load goes on until these have completed. Consecutive seeds thus cover all actions and faults.

@@ -7,6 +7,7 @@ import os
 import threading
 import time
 from collections import Counter
+from pathlib import Path
 
 from tree_view import USER
 
@@ -26,7 +27,7 @@ AFTERMATH_SECONDS = 15  # Leases, and the moves of a dead client, outlast a faul
 class Run:
     def __init__(self, plan, directory, verbose):
         self.plan, self.verbose = plan, verbose
-        self.dir = directory / "memory"
+        self.dir = Path("/run", directory.name)  # in the run's own /run, where every user can reach the mounts
         self.cluster = Cluster(self.dir, directory, plan)
         self.clients = [kind(self.cluster) for kind in plan.enabled(Client)]
         self.mounts = [client for client in self.clients if isinstance(client, Mount)]
@@ -37,6 +38,7 @@ class Run:
         self.events = (directory / "events").open("w", buffering=1)
         self.errors = []  # of threads
         self.claimed, self.claims_changed = set(), threading.Condition()
+        self.unsynced_writes = threading.Lock()  # An action holds it until it has synced what it writes.
         self.load_ends, self.disturbed_until, self.last_event = math.inf, 0, 0
 
     def perform(self):
@@ -98,8 +100,9 @@ class Run:
 
     def _set_up(self):
         self.say(f"seed {self.plan.seed}: {self.plan}")
-        machine.isolate(self.dir)
+        machine.isolate(self.cluster.logs)
         machine.mount_tmpfs(self.dir)
+        machine.publish_program("tfs", self.dir / "bin")
         os.environ.update(TMPDIR=str(self.dir), RESTIC_CACHE_DIR=str(self.dir / "restic-cache"))
         self.cluster.create()
         self.cluster.mount(self.mounts)

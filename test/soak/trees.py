@@ -14,7 +14,6 @@ from tree_view import Attributes, Refused, want_mdt_for
 from . import manifest, steps
 from .base import Failure
 from .cluster import MDTS
-from .known_failures import KnownFailure, is_short_write
 from .worker import Workload
 
 ROOT_CLIENT = "default-mount"
@@ -36,6 +35,12 @@ def difference(wanted, found):
     return f"{short(found)}, should be {short(wanted)}"
 
 
+def is_short_write(call, wanted, found):
+    is_write = call[0] in ("write", "pwrite", "write_file", "copy")
+    # `write` returns its length together with the file position.
+    return is_write and type(found) is type(wanted) and not isinstance(found, Refused) and found < wanted
+
+
 class Spoiled(Exception):
     """A call has failed in a way that is allowed, and may have been carried out in part."""
 
@@ -49,13 +54,11 @@ class Tree(Workload):
         self.top, self.model = self.clients[ROOT_CLIENT].path / name, run.dir / "model" / name
         self.steps = [kind() for kind in run.plan.enabled(self.family)]
         self.required = run.plan.required
-        self.known_failures = [] if run.plan.strict else KnownFailure.kinds()
         # With a single-user key, the MDS clears set-ID bits earlier than Linux does; see docs/users/posix.md.
         self.pick = steps.Picker(self.random, with_set_id="user-mount" not in self.clients)
         self.client = ROOT_CLIENT
         self.views, self.models = {}, {}  # by the name of a client
         self.inodes = {}  # by the inode number in the model
-        self.is_shared = False  # whether a snapshot, clone or backup has been made of these files
         self.is_spoiled = False
         self.untouched = []  # the files of a spoiled tree that must still equal the model
 
@@ -129,23 +132,11 @@ class Tree(Workload):
             return f" [file {os.stat(file).st_ino}]"
         return ""
 
-    def inodes_in_use(self, client):
-        """The inode numbers of the files that have a name, or that this mount has open."""
-        view = self.views[client]
-        files = *view.handles.values(), *(each.fd for each in view.maps.values()), *self.top.rglob("*")
-        return {os.stat(file, follow_symlinks=isinstance(file, int)).st_ino for file in files}
-
     def _judge(self, client, call, wanted, found):
         errors = self.allowed_errors.get(client)
         if errors and (found.error in errors if isinstance(found, Refused) else is_short_write(call, wanted, found)):
             self.note(f"-- allowed: {found}")
             raise Spoiled
-        for known in self.known_failures:
-            if known.matches(self, client, call, wanted, found):
-                self.counts[known.name] += 1
-                if known.spoils_tree:
-                    raise Spoiled
-                return
         raise Failure(f"{call[0]}{short(call[1:])} by {client} returned {difference(wanted, found)}")
 
     def _perform_and_sync(self, client, call):
@@ -178,7 +169,7 @@ class Tree(Workload):
             view.abandon()
         for path in (*self.top.iterdir(), *self.model.iterdir()):
             (shutil.rmtree if path.is_dir() else os.unlink)(path)
-        self.is_spoiled = self.is_shared = False
+        self.is_spoiled = False
         self.populate()
 
     def allow_errors(self, errors):
@@ -224,9 +215,8 @@ class Tree(Workload):
         self._connect(self.absent)
         super().rejoin()
 
-    def share(self):
+    def describe(self):
         """Returns what a copy of the paused tree must have, or None if that is unknown."""
-        self.is_shared = True
         return None if self.is_spoiled else manifest.describe(self.model)
 
     def finish(self):

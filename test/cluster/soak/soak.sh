@@ -18,7 +18,7 @@ fi
 losetup --find >/dev/null || skip "this machine has no loop devices"
 need_program restic restic
 if [ -n "${TRAINFS_SANITIZER:-}" ]; then
-  soak --seconds 300 --without migrate-to-pool --with clients,snapshot,migrate,kill-oss,kill-mds,dead-disk,rot-and-crash
+  soak --seconds 300 --without migrate-to-pool --with clients,snapshot,restore,migrate,kill-oss,kill-mds,dead-disk,rot-and-crash
 else
   soak --seeds 2
 fi
