@@ -12,6 +12,20 @@
 #include "auth/key_info.h"
 
 namespace trainfs::auth {
+namespace {
+
+// An object grant has the lowest byte of its era above the two bits of the access.
+constexpr unsigned kGrantEraShift = 2;
+constexpr GrantEra kGrantEraCycle = 256, kGrantErasAheadMax = 15;
+constexpr Grant kGrantPlainBits = (kGrantEraCycle << kGrantEraShift) - 1;
+
+}  // namespace
+
+GrantEra eraOf(Grant grant, GrantEra known) {
+  const GrantEra ahead = ((grant >> kGrantEraShift) - known) % kGrantEraCycle;
+  const GrantEra behind = kGrantEraCycle - ahead;
+  return ahead <= kGrantErasAheadMax || behind > known ? known + ahead : known - behind;
+}
 
 std::string randomBytes(size_t count) {
   std::string bytes(count, '\0');
@@ -40,6 +54,23 @@ Grant GrantSigner::sign(InodeId file, uint8_t access) {
   std::array<unsigned char, sizeof file.value + 1> message{};
   std::memcpy(message.data(), &file.value, sizeof file.value);
   message.back() = access;
+  return (digestOf(message) & ~Grant{kGrantRead | kGrantWrite}) | access;
+}
+
+// The message is longer than that of a file grant, so neither can pass for the other.
+Grant GrantSigner::signObjects(const ObjectAccess& objects, GrantEra era) {
+  if (objects.access != kGrantRead && objects.access != kGrantWrite) return 0;
+  if (objects.access == kGrantRead) era = 0;
+  std::array<unsigned char, 21> message{};
+  std::memcpy(message.data(), &objects.inode.value, 8);
+  std::memcpy(&message[8], &objects.generation, 4);
+  std::memcpy(&message[12], &era, 8);
+  message.back() = objects.access;
+  return (digestOf(message) & ~kGrantPlainBits) | (era % kGrantEraCycle) << kGrantEraShift |
+         objects.access;
+}
+
+uint64_t GrantSigner::digestOf(std::span<const unsigned char> message) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
   size_t length = 0;
   EVP_MAC_CTX* hmac = hmac_.get();
@@ -47,9 +78,9 @@ Grant GrantSigner::sign(InodeId file, uint8_t access) {
       EVP_MAC_update(hmac, message.data(), message.size()) != 1 ||
       EVP_MAC_final(hmac, digest.data(), &length, digest.size()) != 1)
     throw Error("HMAC-SHA256 failed");
-  Grant grant = 0;
-  std::memcpy(&grant, digest.data(), sizeof grant);
-  return (grant & ~Grant{kGrantRead | kGrantWrite}) | access;
+  uint64_t first = 0;
+  std::memcpy(&first, digest.data(), sizeof first);
+  return first;
 }
 
 // One comparison of two words takes constant time.

@@ -166,6 +166,8 @@ void Client::mapChanged(ClusterMap map) {
   const auto credential = keyring_ ? keyring_->credential() : nullptr;
   if (!credential || !credential->key.readOnly) heat_->mapChanged(map);
   activity_->mapChanged(map);
+  for (const auto& mdt : map.mdts)
+    if (mdt.index < kMdtsMax) knownMdts_[mdt.index] = true;
   const auto rolledBack = dataTags_.update(map);
   data_->setMap(std::move(map));
   auto files = inodes_.filesOn(rolledBack);

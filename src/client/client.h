@@ -3,6 +3,8 @@
 // system operations are in ops/. Nothing here needs FUSE.
 #pragma once
 
+#include <array>
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -56,6 +58,8 @@ class Client final : private MdsEvents {
   Inodes& inodes() { return inodes_; }
   const MountKey& key() const { return inodes_.key(); }  // known once there is a session
   auth::Keyring* keyring() { return keyring_.get(); }    // may be null
+  // The cluster map has listed that MDT. Any thread.
+  bool knowsMdt(uint32_t mdt) const { return mdt == 0 || (mdt < kMdtsMax && knownMdts_[mdt]); }
   Coherence& coherence() { return coherence_; }
   const DataTags& dataTags() const { return dataTags_; }
   FileIo& files() { return files_; }
@@ -148,6 +152,7 @@ class Client final : private MdsEvents {
   std::map<uint16_t, BootClock::time_point> trusted_;  // until when each
   std::set<uint16_t> lapsed_;                          // that have said nothing for too long
 
+  std::array<std::atomic<bool>, kMdtsMax> knownMdts_{};
   const std::shared_ptr<auth::Keyring> keyring_;
   const bool writesBack_, rootQuota_;
   RecordFile* const records_;

@@ -34,7 +34,12 @@ class Stored:
     port: int
     chain: int
     chain_version: int
+    generation: int
     grant: int = 0
+    write_grant: int = 0  # if not 0, it is sent in place of `grant` with a write or punch
+
+    def grant_for(self, op: int) -> int:
+        return self.write_grant if op in (WRITE, PUNCH) and self.write_grant else self.grant
 
 
 def locate(admin: Client, inode: int, cluster_map: dict) -> Stored:
@@ -44,7 +49,14 @@ def locate(admin: Client, inode: int, cluster_map: dict) -> Stored:
     name = object_id(inode, place["generation"])
     worker = worker_of(name, len(ost["ports"]))
     version = place.get("epoch", ost["chainVersion"])
-    return Stored(inode, name.hex(), ost["index"], ost["uuid"], worker, ost["ports"][worker], place["chain"], version)
+    where = (ost["index"], ost["uuid"], worker, ost["ports"][worker], place["chain"], version)
+    return Stored(inode, name.hex(), *where, place["generation"])
+
+
+def with_grants(session: Session, stored: Stored) -> Stored:
+    """With the file grant and the object grant for writing that the MDS gives, if any."""
+    reply = session.results("grant", inodes=[stored.inode], generations=[stored.generation], accesses=[2])
+    return replace(stored, grant=reply["grants"][0], write_grant=reply["objectGrants"][0])
 
 
 def is_refused(reply: dict) -> bool:
@@ -104,7 +116,8 @@ class Channel:
     def _exchange(self, handle: int, op: int, objects: tuple[Stored, ...]) -> dict:
         first = objects[0]
         extents = [
-            {"object": each.object, "offset": 0, "length": LENGTHS.get(op, 0), "grant": each.grant} for each in objects
+            {"object": each.object, "offset": 0, "length": LENGTHS.get(op, 0), "grant": each.grant_for(op)}
+            for each in objects
         ]
         return self.client.command(
             "exchange",
@@ -136,8 +149,7 @@ class BulkProbes:
         """With the grant that the MDS gives for the file, if any."""
         if self.client.name not in KEYS_WITH_GRANTS:
             return self.objects[inode]
-        grants = (session or self.client.session_for(inode)).results("grant", inodes=[inode])["grants"]
-        return replace(self.objects[inode], grant=grants[0])
+        return with_grants(session or self.client.session_for(inode), self.objects[inode])
 
     def require_refusal(self, channel: Channel, what: str, op: int | str, *objects: Stored) -> None:
         reply = channel.send(op, *objects)
@@ -150,6 +162,7 @@ class BulkProbes:
             grants = {stored.grant: "the MDS's grant", 0: "no grant"}
             if mine.grant:
                 grants |= {mine.grant: "another file's grant", stored.grant | READ_WRITE: "a widened grant"}
+                grants |= {mine.write_grant: "another file's write grant"}
             for op in (op for op, needs in NEEDS.items() if needs not in allowed):
                 where = f"on {file} in {place.path}"
                 for grant, which in grants.items():

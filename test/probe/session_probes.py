@@ -296,8 +296,10 @@ def probes_across(mdt: int) -> list[Probe]:
 PROBES = [*read_probes(), *content_probes(), *attribute_probes(), *name_probes()]
 # These name no inode. Every session may call them; `end` is called when a probe's client closes.
 UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "reportActivity": {}}
+ELSEWHERE = {"revokeWriteGrants"}  # kept_grants.py
 
 
 def covered() -> set[str]:
     """`cloneFile` is refused whatever its arguments are; snapshot_with_keys.sh shows that."""
-    return {probe.covers for probe in PROBES} | {*UNRESTRICTED, "end", "execute", "executeBatch", "cloneFile"}
+    others = {*UNRESTRICTED, *ELSEWHERE, "end", "execute", "executeBatch", "cloneFile"}
+    return {probe.covers for probe in PROBES} | others

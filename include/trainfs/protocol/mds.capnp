@@ -41,8 +41,8 @@ interface Mds {
 
   registerOst @2 (request :Oss.OstRegistration, control :Oss.OssControl)
       -> (error :UInt16, message :Text, lease :Oss.OstLease, chainVersion :UInt32,
-          termMilliseconds :UInt32, chains :Oss.ChainUpdate);
-  # chains: from MDT0. The OST applies it before it uses the lease.
+          termMilliseconds :UInt32, chains :Oss.ChainUpdate, grantEra :UInt64);
+  # chains: from MDT0. The OST applies it, and the grant era (OssControl.setGrantEra), before it uses the lease.
   # error: EEXIST (that index belongs to another target), ESTALE (an older copy of the target: see OstRegistration.start),
   # EINVAL (wrong fsname or malformed), EBUSY (the target is
   # registered at another address or other ports, and may be served there until that lease is over: try again).
@@ -552,8 +552,10 @@ interface Session {
 
   # ---- keys, from feature level 6 on ----
 
-  grant @31 (inodes :List(UInt64)) -> (grants :List(UInt64));
-  # Node.grant for each of at most `grantsMax` files of this MDT.
+  grant @31 (inodes :List(UInt64), generations :List(UInt32), accesses :List(UInt8))
+      -> (grants :List(UInt64), objectGrants :List(UInt64));
+  # Node.grant for each of at most `grantsMax` files of this MDT. The other two lists are both empty, or as long as `inodes`. They
+  # ask for object grants: for reading (1), for writing (2), or none (0). 0: refused, not needed, or the feature level is below 9.
 
   reportActivity @32 (report :AnyPointer) -> (reply :AnyPointer);
   # ActivityReport and ActivityReply in activity.capnp. To MDT0, at any feature level.
@@ -573,6 +575,10 @@ interface Session {
           digest :UInt64, unsynced :List(Data));
   # protocol/tree_step.h describes the fields. It takes no slot, and can be repeated. It recalls from the caller too.
   # EXDEV: a top directory is striped. ESTALE: it is gone. EAGAIN: other mutations keep overtaking it.
+
+  revokeWriteGrants @35 () -> (error :UInt16);
+  # Replies when no OST accepts a write grant of this MDT from before the call. It can be repeated.
+  # EOPNOTSUPP: the feature level is below 9. EROFS: the key is read-only.
 }
 
 struct MoveRequest {
@@ -709,6 +715,8 @@ struct Node {
   # In replies that make the client a writer: it has to call `currentLayout` before it writes.
   grant @9 :UInt64;
   # Of a regular file, if the session's key needs grants (src/auth/grants.h). 0: the key may neither read nor write it.
+  writeGrant @10 :UInt64;
+  # The object grant for writing in the generation of `layout`, if the session has the file open for writing. 0: ask with `grant`.
 }
 
 struct DirectoryStripe {

@@ -247,6 +247,9 @@ interface OssControl {
 
   startScrub @8 () -> ();
   # Starts to verify every object, unless a pass is running. OstStats.scrub shows that by the next renewal.
+
+  setGrantEra @9 (era :UInt64) -> ();
+  # From the reply on, the OST starts no change under a grant of this MDT from an earlier era. From feature level 9 on.
 }
 
 struct ObjectCut {

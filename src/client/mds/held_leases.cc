@@ -11,6 +11,9 @@ namespace trainfs::client {
 void HeldLeases::note(const Node& node) {
   if (grants_ != nullptr && S_ISREG(node.attributes.mode) && !node.elsewhere)
     grants_->add(node.attributes.inode, node.grant);
+  if (grants_ != nullptr && node.writeGrant != 0 && node.layout != nullptr)
+    grants_->addObjects({node.attributes.inode, node.layout->generation, auth::kGrantWrite},
+                        node.writeGrant);
   if (node.lease != kNoInode) hold(delegations_, node.lease, node.attributes.inode);
   if (node.mayFill) hold(filled_, node.attributes.inode);
 }

@@ -32,8 +32,8 @@ class KjMdsClient final : public MdsClient {
         dirops_(makeDirops(events)),
         lockWaits_(RecordFile::firstNumber(options_.records)) {
     if (options_.grants)
-      options_.grants->setSource([this](InodeId file, Answer<auth::Grant> answer) {
-        batches_.fetchGrant(file, std::move(answer));
+      options_.grants->setSource([this](const auto& wanted, Answer<FetchedGrants> answer) {
+        batches_.fetchGrant(wanted, std::move(answer));
       });
   }
 

@@ -68,6 +68,7 @@ struct Node {
   bool shared = false;     // in answers to open: other clients have the file open
   bool paused = false;     // in replies to a new writer: the layout is about to change
   uint64_t grant = 0;      // see auth/grants.h
+  uint64_t writeGrant = 0;  // the object grant for the generation of `layout`
 };
 
 // Whether that is what the MDS answers of an inode that is there no more, or only for others.

@@ -204,6 +204,7 @@ Node decodeNode(rpc::Node::Reader reader) {
   node.estimated = reader.getEstimated();
   node.paused = reader.getPaused();
   node.grant = reader.getGrant();
+  node.writeGrant = reader.getWriteGrant();
   KJ_REQUIRE(node.attributes.inode != kNoInode, "the MDS reply has no inode");
   if (reader.hasStripes()) {
     KJ_REQUIRE(reader.getStripes().size() <= kDirectoryStripesMax,

@@ -77,4 +77,15 @@ void stepThroughTree(const CallPtr& call, TreeStep step, Answer<TreePage> answer
   mds.call(std::move(question));
 }
 
+void revokeWriteGrants(const CallPtr& call, uint32_t mdt, Answer<Done> answer) {
+  if (!call->client().knowsMdt(mdt)) return answer(Errno(EINVAL));
+  auto question = makeQuestion<Done>(
+      MdsCallKind::kOther,
+      [](rpc::Session::Client& session) { return session.revokeWriteGrantsRequest().send(); },
+      kNoResult, std::move(answer));
+  question->mdt = mdt;
+  question->waits = true;  // for the OSTs
+  call->client().mds().call(std::move(question));
+}
+
 }  // namespace trainfs::client::ops

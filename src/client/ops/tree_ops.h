@@ -10,4 +10,8 @@ namespace trainfs::client::ops {
 // step changes from this client too.
 void stepThroughTree(const CallPtr& call, TreeStep step, Answer<TreePage> answer);
 
+// Answers when no OST accepts a write grant of that MDT from before the call. EINVAL: there is no
+// such MDT. EOPNOTSUPP: its feature level is too low.
+void revokeWriteGrants(const CallPtr& call, uint32_t mdt, Answer<Done> answer);
+
 }  // namespace trainfs::client::ops

@@ -178,7 +178,7 @@ void BorrowedObjects::borrow(const ObjectId& id) {
       .session = session->id.value, .epoch = session->epoch, .chainVersion = ost.chainVersion};
   std::memcpy(request.object, encodeObjectId(id).data(), sizeof request.object);
   // If it is missing, the read over the network fetches it for the next attempt.
-  const auth::Grant grant = keys_.grantOf(id.inode);
+  const auth::Grant grant = keys_.readGrantOf(id);
   std::shared_ptr<const BorrowedObject> object;
   if (isReplicated(chain)) {
     object = borrowReplica({index, chain.value}, worker, *lender, request, grant);

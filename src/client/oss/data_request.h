@@ -11,6 +11,7 @@
 #include <mutex>
 #include <vector>
 
+#include "auth/grants.h"
 #include "client/oss/data_client.h"
 #include "trainfs/protocol/bulk.h"
 
@@ -113,6 +114,8 @@ struct Request {
   bool sent = false;      // a server may have it: still carry it out, or use its memory
   GrantStep grant = GrantStep::kUnchecked;
   int grantError = 0;  // with kFetched: why the MDS gave none
+  uint32_t equalDenials = 0;  // in a row, after the first one with these grants
+  uint64_t sentGrants = 0, deniedGrants = 0;  // sums over its extents
   TimePoint started, sentAt, answeredAt;  // sent for the last time
   ServerTimes there;                      // as the answer tells
   std::vector<Slice> slices;
@@ -122,6 +125,13 @@ struct Request {
   bool isChange() const { return modifiesObjects() || op == BulkOp::kSync; }
   bool modifiesObjects() const {
     return op == BulkOp::kWrite || op == BulkOp::kPunch || op == BulkOp::kClone;
+  }
+  // The grant bits of which that extent needs one.
+  uint8_t accessFor(const Slice& slice) const {
+    if ((slice.flags & kExtentSource) != 0) return auth::kGrantRead;
+    if (modifiesObjects()) return auth::kGrantWrite;
+    if (op == BulkOp::kStat || op == BulkOp::kSync) return auth::kGrantRead | auth::kGrantWrite;
+    return auth::kGrantRead;
   }
   // A fence is never sent. It only waits until its channel is open; see RequestRouter::fence().
   bool isFence() const { return op == BulkOp::kHello; }

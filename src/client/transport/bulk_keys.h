@@ -41,7 +41,9 @@ class BulkKeys {
 
   const std::shared_ptr<auth::Keyring>& keyring() const { return keyring_; }
   GrantTable* grants() const { return grants_.get(); }
-  auth::Grant grantOf(InodeId file) const { return grants_ ? grants_->find(file) : 0; }
+  auth::Grant readGrantOf(const ObjectId& object) const {
+    return grants_ ? grants_->find(object, auth::kGrantRead) : 0;
+  }
   // Null: the client has no key.
   std::shared_ptr<const auth::Credential> credential() const;
   // False: neither the client nor its file system has keys, so no connection needs a check.

@@ -148,6 +148,8 @@ void ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_i
   if (command == kOfferDirectory && outBytes == sizeof(uint64_t)) return offerDirectory(req, node);
   if (command == kTreeStep && inBytes == sizeof(TreeStepCall) && outBytes == inBytes)
     return stepThroughTree(req, in);
+  if (command == kRevokeWriteGrants && inBytes == sizeof(uint32_t))
+    return revokeWriteGrants(req, in);
   controlMount(req, node, command, in, inBytes, outBytes);
 }
 

@@ -31,6 +31,8 @@ void controlClone(fuse_req_t req, unsigned command, fuse_file_info* file, const 
 // kOfferDirectory and kTreeStep.
 void offerDirectory(fuse_req_t req, fuse_ino_t node);
 void stepThroughTree(fuse_req_t req, const void* in);
+// kRevokeWriteGrants.
+void revokeWriteGrants(fuse_req_t req, const void* in);
 // For kAllowChangesXattr. Returns an errno, or 0.
 class Request;
 int allowTreeChanges(Request& request, InodeId directory, std::string_view value);

@@ -88,4 +88,15 @@ void stepThroughTree(fuse_req_t req, const void* in) {
   });
 }
 
+void revokeWriteGrants(fuse_req_t req, const void* in) {
+  const auto request = Request::begin(req);
+  if (request->mount().isReadOnly()) return request->error(EROFS);
+  uint32_t mdt = 0;
+  std::memcpy(&mdt, in, sizeof mdt);
+  ops::revokeWriteGrants(request, mdt, [request](Status revoked) {
+    if (!revoked) return request->error(revoked.error().code());
+    request->ioctlDone({});
+  });
+}
+
 }  // namespace trainfs::client

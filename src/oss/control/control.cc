@@ -425,6 +425,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
     co_return EINVAL;
   }
   co_await writeStart(own, &ObjectIndex::beginStart);
+  ost.grantEras[own.mdt].beginRegistration();
   auto sent = std::chrono::steady_clock::now();
   auto response = co_await offerStart(own, mds, host);
   while (response.getError() == 0 && !index.accepted(own.mdt)) {
@@ -444,6 +445,7 @@ kj::Promise<int> Control::registerOst(Registration& own, rpc::Mds::Client mds, s
   own.refusal.clear();
   if (own.mdt == 0) ost.chainVersion = response.getChainVersion();
   links_.at(own.mdt).checks->clearCache();
+  ost.grantEras[own.mdt].registered(response.getGrantEra());
   leaseOf(own).begin(endOfLease(own, sent));
   spdlog::info("serving {} on {}:{}{}", ost.name, host, portList(config_.ports), ofMdt(own.mdt));
   co_return 0;

@@ -110,10 +110,11 @@ bool mayPass(Errno error) {
 
 class OssControlServer final : public rpc::OssControl::Server {
  public:
-  OssControlServer(uint32_t number, const Ost& ost, uint16_t mdt, SessionTable& sessions,
+  OssControlServer(uint32_t number, Ost& ost, uint16_t mdt, SessionTable& sessions,
                    Workers workers, Scrubber& scrubber)
       : ost_(number),
         lease_(ost.leases[mdt]),
+        grantEra_(ost.grantEras[mdt]),
         disk_(ost.disk),
         directory_(ost.directory),
         sessions_(sessions),
@@ -184,6 +185,11 @@ class OssControlServer final : public rpc::OssControl::Server {
       epoch = std::max(epoch, each.getEpoch());
     }
     return fenceAll(std::move(fenced));
+  }
+
+  kj::Promise<void> setGrantEra(SetGrantEraContext context) override {
+    grantEra_.announce(context.getParams().getEra());
+    return kj::READY_NOW;
   }
 
   kj::Promise<void> truncate(TruncateContext context) override {
@@ -282,6 +288,7 @@ class OssControlServer final : public rpc::OssControl::Server {
 
   const uint32_t ost_;
   const Lease& lease_;
+  KnownGrantEra& grantEra_;
   const DiskState& disk_;
   const std::string directory_;
   SessionTable& sessions_;
@@ -293,7 +300,7 @@ class OssControlServer final : public rpc::OssControl::Server {
 
 }  // namespace
 
-rpc::OssControl::Client makeOssControl(uint32_t number, const Ost& ost, uint16_t mdt,
+rpc::OssControl::Client makeOssControl(uint32_t number, Ost& ost, uint16_t mdt,
                                        SessionTable& sessions, Workers workers,
                                        Scrubber& scrubber) {
   return kj::heap<OssControlServer>(number, ost, mdt, sessions, workers, scrubber);

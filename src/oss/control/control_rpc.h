@@ -10,7 +10,7 @@ namespace trainfs::oss {
 
 // `number` counts the OSTs of this process. Lives on the control thread's event loop; what is
 // passed by reference and the workers outlive that loop's turns.
-rpc::OssControl::Client makeOssControl(uint32_t number, const Ost& ost, uint16_t mdt,
+rpc::OssControl::Client makeOssControl(uint32_t number, Ost& ost, uint16_t mdt,
                                        SessionTable& sessions, Workers workers, Scrubber& scrubber);
 
 }  // namespace trainfs::oss

@@ -77,27 +77,44 @@ BulkStatus SessionAccess::bind(const SessionKey& owner, bool keysAreOptional) {
   return BulkStatus::kOk;
 }
 
-uint8_t SessionAccess::grantedAccess(InodeId file, auth::Grant grant) {
-  if (!signer_ || grant == 0 || file.birthMdt() != session_.mdt()) return 0;
+const SessionAccess::Verified* SessionAccess::verify(const ObjectId& object, auth::Grant grant,
+                                                     auth::GrantEra known) {
+  if (!signer_ || grant == 0 || object.inode.birthMdt() != session_.mdt()) return nullptr;
   for (const auto& each : verified_)
-    if (each.file == file && each.grant == grant) return auth::accessOf(grant);
-  const uint8_t access = signer_->verify(file, grant);
-  if (access != 0) verified_[nextVerified_++ % verified_.size()] = {file, grant};
-  return access;
+    if (each.file == object.inode && each.generation == object.generation && each.grant == grant)
+      return &each;
+  const auth::ObjectAccess objects{object.inode, object.generation, auth::accessOf(grant)};
+  const bool onlyWrites = objects.access == auth::kGrantWrite;
+  auth::GrantEra era = onlyWrites ? auth::eraOf(grant, known) : 0;
+  // The likelier kind of grant is tried first.
+  if (!onlyWrites || signer_->signObjects(objects, era) != grant) {
+    era = 0;
+    if (signer_->verify(object.inode, grant) == 0 && signer_->signObjects(objects, era) != grant)
+      return nullptr;
+  }
+  auto& entry = verified_[nextVerified_++ % verified_.size()];
+  entry = {object.inode, object.generation, grant, era};
+  return &entry;
 }
 
-std::string SessionAccess::denyForKey(BulkOp op, std::span<const BulkExtent> extents) {
+AccessDecision SessionAccess::decideForKey(BulkOp op, std::span<const BulkExtent> extents,
+                                           auth::GrantEra era) {
   const auto* rule = ruleFor(op);
-  if (rule == nullptr) return "no key may use this operation";
-  if (rule->changes && key_->readOnly) return "the key is read-only";
-  if (!key_->needsGrants()) return "";
+  if (rule == nullptr) return {"no key may use this operation"};
+  if (rule->changes && key_->readOnly) return {"the key is read-only"};
+  AccessDecision decision;
+  if (!key_->needsGrants()) return decision;
   for (const auto& extent : extents) {
     const ObjectId object = decodeObjectId(extent.object);
     const uint8_t anyOf = (extent.flags & kExtentSource) != 0 ? auth::kGrantRead : rule->anyOf;
-    if ((grantedAccess(object.inode, extent.verifier) & anyOf) == 0)
-      return "no grant allows this for object " + objectIdHex(object);
+    const Verified* verified = verify(object, extent.verifier, era);
+    if (verified == nullptr || (auth::accessOf(verified->grant) & anyOf) == 0)
+      return {"no grant allows this for object " + objectIdHex(object)};
+    if (anyOf != auth::kGrantWrite) continue;
+    if (verified->era < era) return {.denial = "the write grant is revoked", .isOutdated = true};
+    decision.lastEra = std::min(decision.lastEra, verified->era);
   }
-  return "";
+  return decision;
 }
 
 }  // namespace trainfs::oss

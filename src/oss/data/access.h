@@ -1,6 +1,6 @@
 // What the key of a connection allows: which sessions it may use, and which objects it may read and
-// change. docs/design/security.md. No I/O. The functions return the reason for a denial, or an
-// empty string.
+// change. docs/design/security.md. No I/O. The free functions return the reason for a denial, or
+// an empty string.
 #pragma once
 
 #include <array>
@@ -26,6 +26,18 @@ std::string denyAsClient(const auth::PeerKey& key);
 // The reason for kDenied from SessionAccess::bind().
 std::string otherKeysSession(SessionId session);
 
+// What SessionAccess decides about a request.
+struct AccessDecision {
+  static constexpr auth::GrantEra kAnyEra = UINT64_MAX;
+
+  std::string denial;  // empty: it is allowed
+  // Its grant was valid in an earlier era. Honest clients send such requests.
+  bool isOutdated = false;
+  auth::GrantEra lastEra = kAnyEra;  // in which it is allowed
+
+  bool isAllowed() const { return denial.empty(); }
+};
+
 // The access of one key through one session.
 class SessionAccess {
  public:
@@ -40,19 +52,23 @@ class SessionAccess {
   // It was accepted although it has no key, which holds only while keys are optional.
   bool isProvisional() const { return provisional_; }
 
-  // After bind() has returned kOk.
-  std::string deny(BulkOp op, std::span<const BulkExtent> extents) {
-    return key_ ? denyForKey(op, extents) : std::string();
+  // After bind() has returned kOk. `era` is that of the session's MDT.
+  AccessDecision decide(BulkOp op, std::span<const BulkExtent> extents, auth::GrantEra era) {
+    return key_ ? decideForKey(op, extents, era) : AccessDecision{};
   }
 
  private:
   struct Verified {
     InodeId file;
+    uint32_t generation = 0;
     auth::Grant grant = 0;
+    // Only for an object grant for writing is this the era in which it was signed.
+    auth::GrantEra era = 0;
   };
 
-  std::string denyForKey(BulkOp op, std::span<const BulkExtent> extents);
-  uint8_t grantedAccess(InodeId file, auth::Grant grant);
+  AccessDecision decideForKey(BulkOp op, std::span<const BulkExtent> extents, auth::GrantEra era);
+  // Null if the MDS has not signed that grant for the object. Valid until the next call.
+  const Verified* verify(const ObjectId& object, auth::Grant grant, auth::GrantEra known);
 
   auth::PeerKey key_;
   SessionId session_;

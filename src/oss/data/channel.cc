@@ -113,10 +113,13 @@ Task<BulkStatus> Channel::admit(Request& request) {
     }
     if (BulkStatus status = co_await verify(*ost); status != BulkStatus::kOk) co_return status;
   }
-  if (auto reason = access_.deny(header.op, request.extents); !reason.empty()) {
-    connection_.noteDenial(operationName(header.op), reason);
+  const auto decision =
+      access_.decide(header.op, request.extents, worker_.ost(*ost).grantEras[session_.mdt()].get());
+  if (!decision.isAllowed()) {
+    if (!decision.isOutdated) connection_.noteDenial(operationName(header.op), decision.denial);
     co_return BulkStatus::kDenied;
   }
+  request.lastGrantEra = decision.lastEra;
   if (requests_ >= kRequestsMax || (requests_ > 0 && worker_.requestsOf(*ost) >= kOstRequestsMax))
     co_return BulkStatus::kRetry;
   request.admission = {worker_.ost(*ost).leases[session_.mdt()], verifiedIn_};
@@ -126,6 +129,9 @@ Task<BulkStatus> Channel::admit(Request& request) {
 BulkStatus Channel::stillAdmitted(const Request& request) const {
   if (closed_) return BulkStatus::kStaleSession;
   if (!request.admission.holds()) return BulkStatus::kRetry;
+  // A client must not hold back the payload of a write until its grant is revoked.
+  if (worker_.ost(request.ost).grantEras[session_.mdt()].get() > request.lastGrantEra)
+    return BulkStatus::kRetry;
   if (request.isChange() && worker_.ost(request.ost).disk.failed) return BulkStatus::kRetry;
   if (!isForReplica(request.header) &&
       request.header.chainVersion != worker_.ost(request.ost).chainVersion)

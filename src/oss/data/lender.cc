@@ -176,10 +176,12 @@ Task<BulkStatus> Lender::admit(int socket, const Wanted& wanted) {
   if (!wanted.renews()) {
     BulkExtent extent{.verifier = wanted.grant};
     std::memcpy(extent.object, request.object, sizeof extent.object);
-    if (auto reason = access.deny(BulkOp::kRead, {&extent, 1}); !reason.empty())
-      co_return deny(socket, reason);
+    const auto era = ost.grantEras[session.mdt()].get();
+    if (auto reading = access.decide(BulkOp::kRead, {&extent, 1}, era); !reading.isAllowed())
+      co_return deny(socket, reading.denial);
     // The client then reads over the network.
-    if (!access.deny(BulkOp::kWrite, {&extent, 1}).empty() && wouldGainWriteAccess(socket))
+    if (!access.decide(BulkOp::kWrite, {&extent, 1}, era).isAllowed() &&
+        wouldGainWriteAccess(socket))
       co_return BulkStatus::kDenied;
   }
   if (!ost.leases[session.mdt()].holdsIn(registration)) co_return BulkStatus::kRetry;

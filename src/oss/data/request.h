@@ -35,6 +35,7 @@ struct Request {
   BufferPool::Buffer buffer;   // a write's payload; room for what a read reads
   uint32_t ost = 0;            // counts the OSTs of this process
   Admission admission;
+  uint64_t lastGrantEra = UINT64_MAX;  // in which its grants allow it
   bool encrypted = false;                          // its connection is
   std::chrono::steady_clock::time_point received;  // less what it waited for its buffer
   std::chrono::nanoseconds stored{0};              // in the object store

@@ -1,6 +1,7 @@
 // One OST of this process: what its control and the data workers share about it.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -19,6 +20,26 @@
 
 namespace trainfs::oss {
 
+// The grant era of one MDT, as one OST knows it (auth/grants.h). The control thread writes it, and
+// any thread reads it.
+class KnownGrantEra {
+ public:
+  uint64_t get() const { return era_; }
+
+  void announce(uint64_t era) {
+    announced_ = std::max(announced_, era);
+    era_ = std::max(get(), era);
+  }
+  // A registration can lower the era, because the MDT may have been recovered from an older store.
+  // It does not undo an announcement that has overtaken its reply.
+  void beginRegistration() { announced_ = 0; }
+  void registered(uint64_t era) { era_ = std::max(announced_, era); }
+
+ private:
+  std::atomic<uint64_t> era_{0};
+  uint64_t announced_ = 0;
+};
+
 struct Ost {
   Ost() {
     chains.onChange = [this] { chainChanged.notify(); };
@@ -35,6 +56,7 @@ struct Ost {
   // Written by the control thread.
   std::atomic<uint32_t> chainVersion{0};
   std::array<Lease, kMdtsMax> leases;  // by the index of the MDT
+  std::array<KnownGrantEra, kMdtsMax> grantEras;  // likewise
   ChainBoard chains;
   Listeners chainChanged, chainReported;
   DiskState disk;

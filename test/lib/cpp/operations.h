@@ -94,7 +94,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           ReleaseReplacedOp{{"key", "another"}},
           TreeOp{{{TreeAction::kRemove, {1}, "n", {2}, {3}, {4, 5}, {{6}, {7}}}}, true},
           UnchargeOp{{{1}, {2}}, "key"},
-          InterruptMoveOp{{1}, {2}, 3}};
+          InterruptMoveOp{{1}, {2}, 3},
+          RaiseGrantEraOp{2}};
 }
 
 }  // namespace trainfs::mds

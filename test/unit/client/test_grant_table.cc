@@ -16,6 +16,25 @@ constexpr InodeId kGrantedFile{77};
 constexpr auth::Grant kToRead = 0x100 | auth::kGrantRead;
 constexpr auth::Grant kToReadAndWrite = 0x200 | auth::kGrantRead | auth::kGrantWrite;
 
+TEST_CASE("an object grant serves one generation, and replaces the file grant for writes",
+          "[client]") {
+  constexpr auth::Grant kObjectsToWrite = 0x400 | auth::kGrantWrite;
+  const ObjectId first{kGrantedFile, 1}, second{kGrantedFile, 2};
+  GrantTable table;
+  table.addObjects({kGrantedFile, 1, auth::kGrantRead}, kToRead);
+  CHECK(table.find(first, auth::kGrantRead) == kToRead);
+  CHECK(table.find(second, auth::kGrantRead) == 0);
+  table.add(kGrantedFile, kToReadAndWrite);
+  CHECK(table.find(second, auth::kGrantWrite) == kToReadAndWrite);
+  table.addObjects({kGrantedFile, 1, auth::kGrantWrite}, kObjectsToWrite);
+  CHECK(table.find(first, auth::kGrantWrite) == kObjectsToWrite);
+  CHECK(table.find(second, auth::kGrantWrite) == 0);
+  CHECK(table.find(second, auth::kGrantRead) == kToReadAndWrite);
+  table.forget(0);
+  CHECK(table.find(first, auth::kGrantRead) == 0);
+  CHECK(table.find(first, auth::kGrantWrite) == 0);
+}
+
 TEST_CASE("only a pinned file keeps its grant after a chmod", "[client]") {
   GrantTable table;
   table.add(kGrantedFile, kToRead);
@@ -65,16 +84,17 @@ TEST_CASE("fetches of one grant share a request and its result", "[client]") {
     table.fetch(kGrantedFile, [&](Status status) { errors.push_back(status.errnoOrZero()); });
   };
   fetch();  // there is no MDS
-  std::vector<std::function<void(Result<auth::Grant>)>> requests;
-  table.setSource([&](InodeId /*file*/, auto answer) { requests.push_back(std::move(answer)); });
+  std::vector<std::function<void(Result<FetchedGrants>)>> requests;
+  table.setSource(
+      [&](const auto& /*wanted*/, auto answer) { requests.push_back(std::move(answer)); });
   fetch();
-  requests.at(0)(auth::Grant{0});
+  requests.at(0)(FetchedGrants{});
   fetch();
   requests.at(1)(Errno(EIO));
   fetch();
   fetch();
   REQUIRE(requests.size() == 3);
-  requests.at(2)(kToRead);
+  requests.at(2)(FetchedGrants{kToRead});
   CHECK(errors == std::vector{EACCES, EACCES, EIO, 0, 0});
   CHECK(table.find(kGrantedFile) == kToRead);
 }

@@ -62,6 +62,10 @@ class KeyedOss {
   auth::Grant grant(uint64_t session, ObjectId object, uint8_t access) const {
     return auth::GrantSigner(secrets_.at(session)).sign(object.inode, access);
   }
+  auth::Grant objectGrant(uint64_t session, ObjectId object, uint8_t access, uint64_t era) const {
+    return auth::GrantSigner(secrets_.at(session))
+        .signObjects({object.inode, object.generation, access}, era);
+  }
   const WorkerStatistics& statistics() const { return worker.workers()[0]->statistics(); }
 
   // Authenticated, before its hello.

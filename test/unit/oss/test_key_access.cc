@@ -166,6 +166,39 @@ TEST_CASE("each operation of a limited key needs the right grant") {
   CHECK(tryOn(*client, kRead, ofOtherMdt, oss.grant(5, ofOtherMdt, both)) == BulkStatus::kDenied);
 }
 
+TEST_CASE("only an object grant of the present era or a later one allows writing") {
+  using enum BulkOp;
+  KeyedOss oss;
+  const ObjectId object = objectNumber(7);
+  ObjectId later = object;
+  ++later.generation;
+  const auto client = openShared(oss, {.id = 5, .rootSquash = true});
+  const auto ofFile = oss.grant(5, object, kGrantRead | kGrantWrite);
+  const auto writing = [&](uint64_t era) { return oss.objectGrant(5, object, kGrantWrite, era); };
+  CHECK(tryOn(*client, kWrite, object, ofFile) == BulkStatus::kOk);
+  CHECK(tryOn(*client, kWrite, object, writing(1)) == BulkStatus::kOk);
+  for (const uint64_t era : {2, 255, 256, 1000}) {
+    oss.worker.ost().grantEras[0].announce(era);
+    for (const auto op : {kWrite, kPunch}) {
+      for (const auto outdated : {ofFile, writing(era - 1)})
+        CHECK(tryOn(*client, op, object, outdated) == BulkStatus::kDenied);
+      for (const auto valid : {writing(era), writing(era + 1)})
+        CHECK(tryOn(*client, op, object, valid) == BulkStatus::kOk);
+    }
+  }
+  CHECK(oss.statistics().denied.value() == 0);  // honest clients send outdated grants
+  CHECK(tryOn(*client, kWrite, object, writing(1000 - 256)) == BulkStatus::kDenied);
+  CHECK(tryOn(*client, kWrite, later, writing(1000)) == BulkStatus::kDenied);
+  CHECK(tryOn(*client, kRead, object, writing(1000)) == BulkStatus::kDenied);
+  CHECK(tryOn(*client, kRead, object, ofFile) == BulkStatus::kOk);
+
+  const auto reading = oss.objectGrant(5, object, kGrantRead, 0);
+  for (const auto op : {kRead, kStat, kSync})
+    CHECK(tryOn(*client, op, object, reading) == BulkStatus::kOk);
+  CHECK(tryOn(*client, kRead, later, reading) == BulkStatus::kDenied);
+  CHECK(tryOn(*client, kWrite, object, reading) == BulkStatus::kDenied);
+}
+
 TEST_CASE("a connection is closed after many denied requests") {
   KeyedOss oss;
   const auto client = openShared(oss, {.id = 5, .rootSquash = true});

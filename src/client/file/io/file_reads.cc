@@ -11,6 +11,11 @@
 namespace trainfs::client {
 namespace {
 
+// The former objects of a file are missing, and those of a clone get no grant.
+bool mayMeanMoved(Errno error) {
+  return error == Errno(EIO) || error == Errno(EACCES);
+}
+
 std::string_view partOf(std::string_view data, FileRange range) {
   return data.substr(std::min<size_t>(range.offsetBytes, data.size()), range.lengthBytes);
 }
@@ -90,7 +95,7 @@ void FileReads::readParts(const ReadPtr& read, size_t onMdt, std::string_view th
     auto& atHand = read->inode->hints.readsAtHand;
     atHand = std::this_thread::get_id() == caller ? atHand + 1 : 0;
     const auto result = status ? Result<size_t>(read->into.size()) : status.error();
-    if (status ? !mayBeAbsent : status.error() != Errno(EIO)) return read->answer(result);
+    if (status ? !mayBeAbsent : !mayMeanMoved(status.error())) return read->answer(result);
     layouts_.checkMoved(read->inode, read->layout, !status,
                         [this, read, result](Result<bool> moved) {
                           if (!moved) return read->answer(result ? moved.error() : result.error());
@@ -178,7 +183,7 @@ void FileReads::seekNow(const InodePtr& inode, uint64_t offset, Sought sought, P
   for (auto& range : search.ranges)
     pieces.push_back({range, striping::exists(*layout, range.object)});
   auto done = [=, this, search = std::move(search)](Result<std::vector<uint64_t>> found) {
-    if (!found && found.error() != Errno(EIO)) return answer(found.error());
+    if (!found && !mayMeanMoved(found.error())) return answer(found.error());
     layouts_.checkMoved(inode, layout, !found, [=, this](Result<bool> moved) {
       if (moved && *moved) return seekNow(inode, offset, sought, pass, answer);
       if (!found || !moved) return answer(found ? moved.error() : found.error());

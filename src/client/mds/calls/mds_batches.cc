@@ -15,6 +15,8 @@ class MdsBatches::Call : public MdsCall {
   struct Request {
     InodeId inode;
     Answer<T> answer;
+    uint32_t generation = 0;  // these two only for an object grant
+    uint8_t access = 0;
   };
 
   Call(MdsCallKind kind, Unsent<T>& unsent) : MdsCall(kind), unsent_(unsent) {}
@@ -39,7 +41,7 @@ class MdsBatches::Call : public MdsCall {
   Unsent<T>& unsent_;
 };
 
-class MdsBatches::GrantCall final : public Call<auth::Grant> {
+class MdsBatches::GrantCall final : public Call<FetchedGrants> {
  public:
   static constexpr size_t kRequestsMax = rpc::GRANTS_MAX;
   explicit GrantCall(MdsBatches& batches) : Call(MdsCallKind::kOther, batches.grants_) {}
@@ -49,13 +51,21 @@ class MdsBatches::GrantCall final : public Call<auth::Grant> {
   kj::Promise<void> send(rpc::Session::Client& session, HeldLeases& /*leases*/) override {
     auto request = session.grantRequest();
     encodeInodes(request);
+    auto generations = request.initGenerations(requests.size());
+    auto accesses = request.initAccesses(requests.size());
+    for (uint32_t i = 0; i < accesses.size(); ++i) {
+      generations.set(i, requests[i].generation);
+      accesses.set(i, requests[i].access);
+    }
     using Reply = capnp::Response<rpc::Session::GrantResults>;
     return request.send().then([this](Reply&& response) {
       noteTimes(response, 0);
       const auto grants = response.getGrants();
       if (grants.size() != requests.size()) return fail(EIO);
       const auto batch = std::exchange(requests, {});
-      for (uint32_t i = 0; i < grants.size(); ++i) batch[i].answer(grants[i]);
+      const auto ofObjects = response.getObjectGrants();  // an older MDS sends none
+      for (uint32_t i = 0; i < grants.size(); ++i)
+        batch[i].answer(FetchedGrants{grants[i], i < ofObjects.size() ? ofObjects[i] : 0});
     });
   }
 
@@ -108,7 +118,8 @@ class MdsBatches::ReleaseCall final : public Call<Done> {
 };
 
 template <typename Kind, typename T>
-std::unique_ptr<MdsCall> MdsBatches::join(Unsent<T>& unsent, InodeId inode, Answer<T> answer) {
+std::unique_ptr<MdsCall> MdsBatches::join(Unsent<T>& unsent, typename Call<T>::Request request) {
+  const InodeId inode = request.inode;
   std::unique_ptr<Kind> started;  // before the lock, which its destructor takes
   const MutexLock lock(unsent.mutex);
   auto& open = unsent.byMdt[inode.birthMdt()];
@@ -117,18 +128,19 @@ std::unique_ptr<MdsCall> MdsBatches::join(Unsent<T>& unsent, InodeId inode, Answ
     started->mdt = inode.birthMdt();
     open = started.get();
   }
-  open->requests.push_back({inode, std::move(answer)});
+  open->requests.push_back(std::move(request));
   return started;
 }
 
-void MdsBatches::fetchGrant(InodeId file, Answer<auth::Grant> answer) {
+void MdsBatches::fetchGrant(const auth::ObjectAccess& wanted, Answer<FetchedGrants> answer) {
   // A data worker must not wait for room in the inbox. Callers of its requests do that.
-  if (auto call = join<GrantCall>(grants_, file, std::move(answer)))
+  if (auto call = join<GrantCall>(
+          grants_, {wanted.inode, std::move(answer), wanted.generation, wanted.access}))
     inbox_.put(std::move(call), /*mayWait=*/false);
 }
 
 void MdsBatches::release(InodeId inode, Answer<Done> answer) {
-  if (auto call = join<ReleaseCall>(releases_, inode, std::move(answer)))
+  if (auto call = join<ReleaseCall>(releases_, {inode, std::move(answer)}))
     inbox_.put(std::move(call));
 }
 

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "auth/grants.h"
+#include "client/base/grant_table.h"
 #include "client/mds/mds_call.h"
 #include "trainfs/base/mutex.h"
 
@@ -18,7 +19,7 @@ class MdsBatches {
   explicit MdsBatches(MdsInbox& inbox) : inbox_(inbox) {}
 
   // It does not wait for local changes, because the MDS also answers for reserved inode numbers.
-  void fetchGrant(InodeId file, Answer<auth::Grant> answer);
+  void fetchGrant(const auth::ObjectAccess& wanted, Answer<FetchedGrants> answer);
   void release(InodeId inode, Answer<Done> answer);
 
  private:
@@ -34,10 +35,10 @@ class MdsBatches {
 
   // Returns the call if the request has started one.
   template <typename Kind, typename T>
-  std::unique_ptr<MdsCall> join(Unsent<T>& unsent, InodeId inode, Answer<T> answer);
+  std::unique_ptr<MdsCall> join(Unsent<T>& unsent, typename Call<T>::Request request);
 
   MdsInbox& inbox_;
-  Unsent<auth::Grant> grants_;
+  Unsent<FetchedGrants> grants_;
   Unsent<Done> releases_;
 };
 

@@ -188,7 +188,7 @@ bool ChannelMux::startFrame(ChannelState& channel) {
   channel.sent.pushBack(sending_);
   sending_->sent = true;
   sending_->sentAt = std::chrono::steady_clock::now();
-  writer_->startRequest(*sending_);
+  sending_->sentGrants = writer_->startRequest(*sending_);
   return true;
 }
 

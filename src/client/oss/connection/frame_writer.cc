@@ -38,7 +38,7 @@ void FrameWriter::startControl(const ChannelState& channel, BulkOp op, uint32_t 
   seal(header, {});
 }
 
-void FrameWriter::startRequest(const Request& request) {
+uint64_t FrameWriter::startRequest(const Request& request) {
   const bool isWrite = request.op == BulkOp::kWrite;
   BulkHeader header = headerFor(*request.channel, request.op, &request);
   header.requestId = request.id;
@@ -46,6 +46,7 @@ void FrameWriter::startRequest(const Request& request) {
   header.extentCount = static_cast<uint16_t>(request.slices.size());
   header.sumCount = static_cast<uint16_t>(request.sums.size());
   std::byte* end = head_ + sizeof header;
+  uint64_t grantsSum = 0;
   for (const Slice& slice : request.slices) {
     BulkExtent extent;
     auto id = encodeObjectId(slice.object);
@@ -53,13 +54,15 @@ void FrameWriter::startRequest(const Request& request) {
     extent.offsetBytes = slice.offsetBytes;
     extent.lengthBytes = slice.lengthBytes;
     extent.flags = slice.flags;
-    if (grants_ != nullptr) extent.verifier = grants_->find(slice.object.inode);
+    if (grants_ != nullptr) extent.verifier = grants_->find(slice.object, request.accessFor(slice));
+    grantsSum += extent.verifier;
     std::memcpy(end, &extent, sizeof extent);
     end += sizeof extent;
   }
   if (!request.sums.empty())
     std::memcpy(end, request.sums.data(), request.sums.size() * sizeof(uint64_t));
   seal(header, isWrite ? std::span(request.slices) : std::span<const Slice>());
+  return grantsSum;
 }
 
 std::span<iovec> FrameWriter::unsent(Parts& parts) {

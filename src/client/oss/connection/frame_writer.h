@@ -19,8 +19,8 @@ class FrameWriter {
   // A hello, or the reservation for `write`. Its request number is channel.controlId.
   void startControl(const ChannelState& channel, BulkOp op, uint32_t lane, const Request* write);
   // For each attempt, because the session and the chain's version may have changed since the last.
-  // The memory of a write is in use until isDone().
-  void startRequest(const Request& request);
+  // The memory of a write is in use until isDone(). Returns the sum of the extents' grants.
+  uint64_t startRequest(const Request& request);
 
   using Parts = std::array<iovec, 1 + kBulkExtentsMax>;
   std::span<iovec> unsent(Parts& parts);

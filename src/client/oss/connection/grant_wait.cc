@@ -1,8 +1,8 @@
 #include "client/oss/connection/grant_wait.h"
 
 #include <algorithm>
-#include <unordered_map>
-#include <unordered_set>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "trainfs/base/mutex.h"
@@ -11,19 +11,17 @@ namespace trainfs::client {
 
 namespace {
 
-bool grantSuffices(auth::Grant grant, const Request& request) {
-  const uint8_t access = auth::accessOf(grant);
-  if (request.modifiesObjects()) return (access & auth::kGrantWrite) != 0;
-  if (request.op == BulkOp::kStat || request.op == BulkOp::kSync) return access != 0;
-  return (access & auth::kGrantRead) != 0;
+auth::ObjectAccess grantWantedFor(const Request& request, const Slice& slice) {
+  const bool writes = request.accessFor(slice) == auth::kGrantWrite;
+  return {slice.object.inode, slice.object.generation,
+          writes ? auth::kGrantWrite : auth::kGrantRead};
 }
 
 bool needsGrantFetch(const Request& request, const GrantTable& table) {
   if (request.grant != GrantStep::kUnchecked) return request.grant != GrantStep::kFetched;
   return !std::ranges::all_of(request.slices, [&](const Slice& slice) {
-    const auth::Grant grant = table.find(slice.object.inode);
-    if ((slice.flags & kExtentSource) != 0) return (auth::accessOf(grant) & auth::kGrantRead) != 0;
-    return grantSuffices(grant, request);
+    const uint8_t anyOf = request.accessFor(slice);
+    return (auth::accessOf(table.find(slice.object, anyOf)) & anyOf) != 0;
   });
 }
 
@@ -32,7 +30,7 @@ bool needsGrantFetch(const Request& request, const GrantTable& table) {
 struct GrantWait::Fetch {
   Mutex mutex;
   size_t pending GUARDED_BY(mutex) = 0;
-  std::unordered_map<InodeId, int> errors GUARDED_BY(mutex);  // of the files that got no grant
+  std::map<auth::ObjectAccess, int> errors GUARDED_BY(mutex);  // of those that got no grant
   std::function<void()> done GUARDED_BY(mutex);
 };
 
@@ -43,22 +41,22 @@ bool GrantWait::mustWait(GrantTable& table, RequestList& queue, bool anyUnanswer
   if (fetch_) return true;
   // Unanswered requests may be denied, too, and must be resent before those that were never sent.
   if (request->grant == GrantStep::kDenied && anyUnanswered) return true;
-  std::unordered_set<InodeId> files;
+  std::set<auth::ObjectAccess> wanted;
   for (uint32_t left = window; request != nullptr && left > 0; request = request->next, --left) {
-    if (request->isFence() || (!files.empty() && !needsGrantFetch(*request, table))) continue;
+    if (request->isFence() || (!wanted.empty() && !needsGrantFetch(*request, table))) continue;
     request->grant = GrantStep::kFetching;
-    for (const Slice& slice : request->slices) files.insert(slice.object.inode);
+    for (const Slice& slice : request->slices) wanted.insert(grantWantedFor(*request, slice));
   }
   fetch_ = std::make_shared<Fetch>();
   {
     const MutexLock lock(fetch_->mutex);
-    fetch_->pending = files.size();
+    fetch_->pending = wanted.size();
     fetch_->done = fetched;
   }
-  for (const InodeId file : files) {
-    table.fetch(file, [fetch = fetch_, file](Status status) {
+  for (const auto& objects : wanted) {
+    table.fetchObjects(objects, [fetch = fetch_, objects](Status status) {
       const MutexLock lock(fetch->mutex);
-      if (!status) fetch->errors[file] = status.error().code();
+      if (!status) fetch->errors[objects] = status.error().code();
       if (--fetch->pending == 0 && fetch->done) fetch->done();
     });
   }
@@ -75,7 +73,8 @@ bool GrantWait::finish(RequestList& queue) {
     request->grant = GrantStep::kFetched;
     request->grantError = 0;
     for (const Slice& slice : request->slices)
-      if (const auto error = fetch->errors.find(slice.object.inode); error != fetch->errors.end())
+      if (const auto error = fetch->errors.find(grantWantedFor(*request, slice));
+          error != fetch->errors.end())
         request->grantError = error->second;
   }
   fetch_.reset();
@@ -95,6 +94,9 @@ void GrantWait::requeueDenied(RequestList& queue, Request* request) {
     denied.pushBack(queue.popFront());
   request->grant = GrantStep::kDenied;
   request->sent = false;
+  const bool isEqual =
+      std::exchange(request->deniedGrants, request->sentGrants) == request->sentGrants;
+  request->equalDenials = isEqual ? request->equalDenials + 1 : 0;
   denied.pushBack(request);
   queue.prepend(denied);
 }

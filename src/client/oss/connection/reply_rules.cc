@@ -90,7 +90,16 @@ ReplyOutcome ReplyRules::afterDenial(const Request& request, const SocketSecurit
   if (!security.needsGrants || !canFetchGrants) return {.error = EACCES};
   // A new session has other grants.
   if (request.grant != GrantStep::kFetched || renewed) return {.needsGrant = true};
-  return {.error = request.grantError != 0 ? request.grantError : EACCES};
+  if (request.grantError != 0) return {.error = request.grantError};
+  // The grant era may have risen again. The same grant proves a refusal only when it is repeated,
+  // because a fetch can share a request from before the denial.
+  constexpr uint32_t kEqualDenialsMax = 2;
+  const bool isNew = request.sentGrants != request.deniedGrants;
+  const bool writes = std::ranges::any_of(request.slices, [&](const Slice& slice) {
+    return request.accessFor(slice) == auth::kGrantWrite;
+  });
+  if (writes && (isNew || request.equalDenials < kEqualDenialsMax)) return {.needsGrant = true};
+  return {.error = EACCES};
 }
 
 ReplyOutcome ReplyRules::afterRefusal(Request& request, const BulkHeader& header) {

@@ -91,6 +91,8 @@ class AccessService {
   PolicyParts parts;
   RemoteInodes remote;
   SearchableDirectories searchable;
+  // A client may have got a write grant since the grant era last rose; see GrantEraService.
+  bool mayHaveWriteGrants = false;
   Statistics* statistics = nullptr;  // null until a restricted session is served
 };
 

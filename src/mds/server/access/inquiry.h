@@ -38,6 +38,7 @@ class Inquiry {
 
   const View& view() const { return *view_; }
   Principal& principal() { return principal_; }
+  AccessService& service() { return service_; }
   bool isHere(InodeId inode) const;
 
   // ESTALE: it does not exist. The inode may be on any MDT.

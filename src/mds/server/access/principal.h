@@ -29,7 +29,10 @@ class Principal {
 
   // 0 if the key needs no grants.
   auth::Grant sign(InodeId file, uint8_t access);
-  // The access that a grant of this session gives.
+  auth::Grant signObjects(const auth::ObjectAccess& objects, auth::GrantEra era) {
+    return signer_ ? signer_->signObjects(objects, era) : 0;
+  }
+  // The access that a file grant of this session gives.
   uint8_t verify(InodeId file, auth::Grant grant);
 
   // The access with which the session has the inode open, which may be 0. Nothing: it is not open.

@@ -7,9 +7,11 @@
 #include <vector>
 
 #include "mds/maintenance/tiers/tier_service.h"
+#include "mds/server/access/object_rules.h"
 #include "mds/server/access/read_rules.h"
 #include "mds/server/restricted/restricted_session.h"
 #include "mds/state/namespace/inodes.h"
+#include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/shares.h"
 #include "tiering/heat.h"
 #include "trainfs/protocol/tree_step.h"
@@ -26,7 +28,8 @@ void completeMove(ReplyFilter& filter, auto results) {
   if (results.hasMove()) filter.complete(results.getMove().getSource());
 }
 
-// The objects of a clone have the inode of its source in their IDs.
+// The objects of a clone have the inode of its source in their IDs. This is for the levels
+// that have no object grants.
 void grantByClones(Inquiry& inquiry, const View& view, InodeId source, Verdict& verdict,
                    uint8_t& access) {
   for (const InodeId holder : holdersOf(view, source)) {
@@ -127,21 +130,40 @@ kj::Promise<void> RestrictedSession::grant(GrantContext context) {
 kj::Promise<void> RestrictedSession::serveGrants(Inquiry& inquiry, GrantContext context) {
   const auto inodes = context.getParams().getInodes();
   KJ_REQUIRE(inodes.size() <= rpc::GRANTS_MAX, "too many files in one request", inodes.size());
+  const auto generations = context.getParams().getGenerations();
+  const auto accesses = context.getParams().getAccesses();
+  KJ_REQUIRE(generations.size() == accesses.size() &&
+                 (accesses.size() == 0 || accesses.size() == inodes.size()),
+             "the lists of a request for grants differ in length");
   auto grants = context.getResults().initGrants(inodes.size());
+  auto objectGrants = context.getResults().initObjectGrants(accesses.size());
   if (!needsGrants()) co_return;
   std::vector<Verdict> verdicts(inodes.size());
   co_await decideEach(inquiry, inodes.size(), [&](size_t i) {
+    const InodeId inode{inodes[i]};
     uint8_t access = 0;
-    verdicts[i] = inquiry.grantable({inodes[i]}, access);
-    if (access == 0)
-      grantByClones(inquiry, *leader_->store.snapshot(), {inodes[i]}, verdicts[i], access);
-    grants.set(i, rights_->principal().sign({inodes[i]}, access));
+    verdicts[i] = inquiry.grantable(inode, access);
+    if (access == 0 && grantEra(inquiry.view()) == 0)
+      grantByClones(inquiry, inquiry.view(), inode, verdicts[i], access);
+    grants.set(i, rights_->principal().sign(inode, access));
+    if (accesses.size() == 0) return verdicts[i];
+    auth::Grant grant = 0;
+    const auto verdict = grantObjects(inquiry, {inode, generations[i], accesses[i]}, access, grant);
+    objectGrants.set(i, grant);
+    if (grant != 0 || verdict.isUndecided() || verdicts[i].isAllowed()) verdicts[i] = verdict;
     return verdicts[i];
   });
   for (size_t i = 0; i < inodes.size(); ++i) {
-    if (grants[i] == 0)
+    if (grants[i] == 0 && (accesses.size() == 0 || objectGrants[i] == 0))
       rights_->refuse("grant", {inodes[i]}, verdicts[i].isAllowed() ? kNoPermission : verdicts[i]);
   }
+}
+
+kj::Promise<void> RestrictedSession::revokeWriteGrants(RevokeWriteGrantsContext context) {
+  const auto rule = [](Inquiry& inquiry) {
+    return inquiry.principal().key().readOnly ? kReadOnlyKey : Verdict{};
+  };
+  return check({"revokeWriteGrants", kNoInode, rule, setError(context)});
 }
 
 kj::Promise<void> RestrictedSession::reportHeat(ReportHeatContext context) {

@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "mds/replica/net/wire.h"
+#include "mds/server/access/object_rules.h"
 #include "mds/server/access/read_rules.h"
+#include "striping/layout_record.h"
 
 namespace trainfs::mds {
 namespace {
@@ -26,6 +28,18 @@ Attributes permissionFieldsOf(rpc::Attributes::Reader in) {
           .absentXattrs = in.getAbsentXattrs()};
 }
 
+// 0 unless the session has the file open for writing.
+auth::Grant writeGrantOf(Inquiry& inquiry, rpc::Node::Reader node) {
+  const InodeId inode{node.getAttributes().getInode()};
+  const uint8_t open = inquiry.principal().openAccess(inquiry.view(), inode).value_or(0);
+  if ((open & auth::kGrantWrite) == 0) return 0;
+  const auto record = node.getLayout().asChars();
+  const auto layout = striping::decodeLayout({record.begin(), record.size()});
+  auth::Grant grant = 0;
+  if (layout) grantObjects(inquiry, {inode, layout->generation, auth::kGrantWrite}, open, grant);
+  return grant;
+}
+
 }  // namespace
 
 void ReplyFilter::complete(rpc::Node::Builder node) {
@@ -34,7 +48,10 @@ void ReplyFilter::complete(rpc::Node::Builder node) {
   if (!describesFile(node)) return;
   const InodeId inode{attributes.getInode()};
   uint8_t access = 0;
-  inquiry_.decide([&] { return inquiry_.grantable(inode, access); });
+  inquiry_.decide([&] {
+    node.setWriteGrant(writeGrantOf(inquiry_, node));
+    return inquiry_.grantable(inode, access);
+  });
   inquiry_.prefetch();
   node.setGrant(rights_.principal().sign(inode, access));
 }

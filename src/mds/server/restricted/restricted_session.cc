@@ -26,6 +26,7 @@ RestrictedSession::RestrictedSession(const std::shared_ptr<Core>& core,
   rights_->service().statistics = &leader_->statistics;
   rights_->service().searchable.follow(operations_.pathChanges());
   rights_->adoptOpens();
+  if (needsGrants()) rights_->service().mayHaveWriteGrants = true;  // from an earlier leader
 }
 
 // ---- checking and passing on ----

@@ -57,6 +57,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> lock(LockContext context) override;
   kj::Promise<void> testLock(TestLockContext context) override;
   kj::Promise<void> grant(GrantContext context) override;
+  kj::Promise<void> revokeWriteGrants(RevokeWriteGrantsContext context) override;
   kj::Promise<void> reportHeat(ReportHeatContext context) override;
 
   kj::Promise<void> beginMove(BeginMoveContext context) override;

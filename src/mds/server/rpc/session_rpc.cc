@@ -9,6 +9,7 @@
 #include "mds/replica/net/wire.h"
 #include "mds/server/restricted/restricted_session.h"
 #include "mds/server/rpc/activity_rpc.h"
+#include "mds/server/service/grant_era_service.h"
 #include "mds/server/service/relocation_services.h"
 #include "mds/state/accounting/project_space.h"
 #include "mds/state/accounting/quota.h"
@@ -33,6 +34,7 @@ class SessionRpc final : public rpc::Session::Server {
         clients_(core->clients),
         relocation_(*core->relocation),
         trees_(*core->trees),
+        grantEras_(*core->grantEras),
         osts_(core->osts),
         mdts_(core->cluster.mdts),
         choices_(core->mutations.choices),
@@ -119,6 +121,15 @@ class SessionRpc final : public rpc::Session::Server {
     context.getResults().initGrants(count);
     return finished();
   }
+  kj::Promise<void> revokeWriteGrants(RevokeWriteGrantsContext context) override {
+    requireLive();
+    if (revocations_ >= kSlotsPerSession)
+      kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "too many pending revocations"));
+    ++revocations_;
+    KJ_DEFER(--revocations_);
+    const int error = co_await grantEras_.revoke();
+    context.getResults().setError(error);
+  }
 
  private:
   // Counts a request of the session while it is worked on.
@@ -180,12 +191,14 @@ class SessionRpc final : public rpc::Session::Server {
   ClientState& clients_;
   RelocationServices& relocation_;
   TreeService& trees_;
+  GrantEraService& grantEras_;
   OstTable& osts_;
   MdtTable& mdts_;
   Choices& choices_;
   ActivityState& activity_;
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
+  uint32_t revocations_ = 0;  // pending; they take no slot
   bool callIsFinished_ = false;
 };
 

@@ -9,6 +9,7 @@
 #include "mds/server/activity/activity_state.h"
 #include "mds/server/keys/key_service.h"
 #include "mds/server/service/clock_vote.h"
+#include "mds/server/service/grant_era_service.h"
 #include "mds/server/service/relocation_services.h"
 #include "mds/state/namespace/held_directories.h"
 
@@ -81,6 +82,7 @@ Core::Core(const Parts& parts, ServerOptions options)
           [this](auto session, const char* why) { service.evict(std::move(session), why); },
           [this](InodeId file) { return operations.sizeOf(file); })),
       access(std::make_unique<AccessService>(policyParts(), crossMdt.peerFinder(leader.mdtIndex))),
+      grantEras(std::make_unique<GrantEraService>(policyParts(), *access)),
       keys(std::make_unique<KeyService>(policyParts(), *access)),
       activity(std::make_unique<ActivityState>(
           leader.timer.now(), systemRandom(),
@@ -115,6 +117,7 @@ void Core::connectServices() {
   osts.onChange([this] {
     leader.setEvictAfter(osts.config().valueOf(kEvictAfter, 0));
     service.pushMap();
+    grantEras->kick();
   });
   cluster.mdts.onChange([this] { osts.setMdts(cluster.mdts.addresses()); });
   cluster.mdts.besides([this](rpc::Mds::Client mdt0) {
@@ -138,6 +141,7 @@ void Core::startTasks() {
   tasks.add(upkeep.ended.run());
   tasks.add(upkeep.changelog.run());
   tasks.add(cluster.levels.run());
+  tasks.add(grantEras->run());
   tasks.add(cluster.chains.run());
   tasks.add(cluster.mdts.run());
   tasks.add(crossMdt.participant.run());

@@ -36,6 +36,7 @@ namespace trainfs::mds {
 
 class AccessService;
 struct ActivityState;
+class GrantEraService;
 class KeyService;
 struct PolicyParts;
 struct RelocationServices;
@@ -126,6 +127,7 @@ class Core final {
   SessionService service;
   const std::unique_ptr<RelocationServices> relocation;
   const std::unique_ptr<AccessService> access;
+  const std::unique_ptr<GrantEraService> grantEras;
   const std::unique_ptr<KeyService> keys;
   const std::unique_ptr<ActivityState> activity;
   Operations operations;

@@ -256,6 +256,9 @@ struct ConfigureOp {
 
 // ---- feature levels ----
 
+struct RaiseGrantEraOp {  // from kLevelOwnedSnapshots on; a lower era changes nothing
+  uint64_t era = 0;
+};
 struct RaiseLevelOp {  // a value below the stored one leaves that one as it is
   FeatureLevel floor = 0, level = 0;
 };
@@ -400,7 +403,7 @@ using Operation =
                  WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp,
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
-                 ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp>;
+                 ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

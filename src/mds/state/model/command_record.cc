@@ -29,7 +29,7 @@ uint8_t commandVersionOf(const Operation& op) {
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
-  if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp>(op))
+  if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>(op))
     return kCommandVersion + kLevelOwnedSnapshots;
   const auto* set = std::get_if<SetAttrOp>(&op);
   if (isOneOf<CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp, ReleaseReplacedOp>(op) ||
@@ -140,6 +140,8 @@ void fields(auto& codec, T& op) {
     codec(op.config);
   else if constexpr (OneOf<T, WriteOp>)
     codec(op.inode, op.offsetBytes, op.data, op.killPrivileges, op.atEnd);
+  else if constexpr (OneOf<T, RaiseGrantEraOp>)
+    codec(op.era);
   else if constexpr (OneOf<T, RaiseLevelOp>)
     codec(op.floor, op.level);
   else if constexpr (OneOf<T, StoreChainsOp>)

@@ -172,6 +172,7 @@ uint64_t indexOfChangeKey(std::string_view key);
 
 inline constexpr std::string_view kFormatVersionKey = "Cversion";
 inline constexpr std::string_view kFeatureLevelKey = "Clevel";  // absent: 0
+inline constexpr std::string_view kGrantEraKey = "CgrantEra";
 inline constexpr std::string_view kFsnameKey = "Cfsname";
 inline constexpr std::string_view kMdtIndexKey = "Cmdt";
 inline constexpr std::string_view kNextInodeKey = "CnextInode";

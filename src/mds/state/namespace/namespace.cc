@@ -305,6 +305,11 @@ std::string fsname(const View& view) {
   return std::string(*name);
 }
 
+uint64_t grantEra(const View& view) {
+  if (const auto stored = findNumber(view, kGrantEraKey)) return *stored;
+  return featureLevels(view).level >= kLevelOwnedSnapshots ? 1 : 0;
+}
+
 FeatureLevels featureLevels(const View& view) {
   const auto version =
       std::max<uint64_t>(findNumber(view, kFormatVersionKey).value_or(0), kFormatVersion);

@@ -137,5 +137,7 @@ Time lastCommandTime(const View& view);
 std::string fsname(const View& view);
 uint16_t mdtIndex(const View& view);
 FeatureLevels featureLevels(const View& view);
+// See auth/grants.h. 0 below kLevelOwnedSnapshots.
+uint64_t grantEra(const View& view);
 
 }  // namespace trainfs::mds

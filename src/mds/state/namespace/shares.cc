@@ -24,6 +24,10 @@ std::vector<InodeId> holdersOf(const View& view, InodeId source) {
   return holdersUnder(view, sharesPrefix(source), kHoldersMax);
 }
 
+std::vector<InodeId> holdersOfGeneration(const View& view, InodeId source, uint32_t generation) {
+  return holdersUnder(view, sharesPrefix(source, generation), kHoldersMax);
+}
+
 void addHolder(Txn& txn, InodeId file, const Layout& layout) {
   txn.put(shareKey(layout.objectInode(file), layout.generation, file), {});
 }

@@ -19,6 +19,8 @@ std::vector<InodeId> holdersOf(const View& view, InodeId file, const Layout& lay
                                size_t most = kHoldersMax);
 // The files that share objects of any generation with this inode in their IDs.
 std::vector<InodeId> holdersOf(const View& view, InodeId source);
+// The same for one generation.
+std::vector<InodeId> holdersOfGeneration(const View& view, InodeId source, uint32_t generation);
 void addHolder(Txn& txn, InodeId file, const Layout& layout);
 // True if an older file has the same objects. Scans count and move them with that one.
 bool isFurtherHolder(const View& view, InodeId file, const Layout& layout);

@@ -54,23 +54,23 @@ struct KeyedOss {
 // Stands for the MDS: it replies to fetches when the test says so.
 struct HeldGrants {
   HeldGrants() {
-    table->setSource([this](InodeId, std::function<void(Result<auth::Grant>)> done) {
+    table->setSource([this](const auto&, std::function<void(Result<FetchedGrants>)> done) {
       const std::scoped_lock lock(mutex);
       waiting.push_back(std::move(done));
       ++fetches;
     });
   }
-  void reply(int fetch, const Result<auth::Grant>& grant) {
+  void reply(int fetch, auth::Grant file, auth::Grant objects = 0) {
     REQUIRE(eventually([&] { return fetches >= fetch; }));
     std::unique_lock lock(mutex);
     const auto done = waiting.at(fetch - 1);
     lock.unlock();
-    done(grant);
+    done(FetchedGrants{file, objects});
   }
 
   std::shared_ptr<GrantTable> table = std::make_shared<GrantTable>();
   std::mutex mutex;
-  std::vector<std::function<void(Result<auth::Grant>)>> waiting;
+  std::vector<std::function<void(Result<FetchedGrants>)>> waiting;
   std::atomic<int> fetches{0};
 };
 
@@ -202,6 +202,29 @@ TEST_CASE("writes wait in order for a grant that is missing, weak or stale") {
   CHECK(grants.fetches == 1);
 }
 
+TEST_CASE("a write is repeated for as long as its grant changes") {
+  constexpr int kEras = 6;
+  const auto grantIn = [](int era) { return auth::Grant{0x1000} * era | auth::kGrantWrite; };
+  KeyedOss server;
+  HeldGrants grants;
+  server.oss.authorize([&](const BulkHeader& header, std::span<const BulkExtent> extents) {
+    return header.op == BulkOp::kHello || extents.front().verifier == grantIn(kEras);
+  });
+  const std::vector<std::byte> data(1, std::byte{1});
+  std::promise<int> written, refused;
+  Client client(
+      {.workers = 1, .keyring = server.keyring({.rootSquash = true}), .grants = grants.table});
+  server.connect(client);
+  client.client->write({{extentOf(0, 0, 1), data}}, completes(written));
+  for (int era = 1; era <= kEras; ++era) grants.reply(era, kFullGrant, grantIn(era));
+  CHECK(outcomeOf(written) == 0);
+
+  grants.table->setSource([](const auto&, const auto& done) { done(FetchedGrants{kFullGrant}); });
+  server.oss.authorize([](const BulkHeader& header, auto) { return header.op == BulkOp::kHello; });
+  client.client->write({{extentOf(0, 0, 1), data}}, completes(refused));
+  CHECK(outcomeOf(refused) == EACCES);
+}
+
 TEST_CASE("a second denial fails a read, and no other replica is tried") {
   KeyedOss server;
   FakeOss other(1, 1);
@@ -228,7 +251,7 @@ TEST_CASE("a second denial fails a read, and no other replica is tried") {
   client.client->read({{extentOf(0, 0, back.size(), row.id.value), back}}, completes(read));
   grants.reply(1, kReadGrant);
   // On a busy machine the read can move because a reply is slow, and then fetches again.
-  grants.table->setSource([](InodeId, const auto& done) { done(kReadGrant); });
+  grants.table->setSource([](const auto&, const auto& done) { done(FetchedGrants{kReadGrant}); });
   if (grants.fetches > 1) grants.reply(2, kReadGrant);
   CHECK(outcomeOf(read) == EACCES);
   for (const ReadMove reason : {ReadMove::kError, ReadMove::kRefused, ReadMove::kConnection})

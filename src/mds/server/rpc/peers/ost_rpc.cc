@@ -276,6 +276,7 @@ kj::Promise<bool> grantLease(std::shared_ptr<Core> core, OstRecord record, Peer 
     core->cluster.chains.updates().encode(record.index, results.initChains());
   }
   results.setLease(kj::mv(lease));
+  results.setGrantEra(grantEra(*core->leader.store.snapshot()));
   results.setChainVersion(record.chainVersion);
   results.setTermMilliseconds(core->leader.options.ostTerm / kj::MILLISECONDS);
   co_return true;

@@ -1,4 +1,5 @@
-// Raises the floor or the feature level of this MDT. Repeating the command changes nothing.
+// Raises the floor, the feature level or the grant era of this MDT. Repeating a command changes
+// nothing.
 #include <algorithm>
 #include <cerrno>
 
@@ -24,6 +25,13 @@ Result<Outcome> run(const RaiseLevelOp& op, const Command& /*command*/, Txn& txn
   if (stored.level >= kLevelSnapshots && stored.level < kLevelOwnedSnapshots &&
       raised.level >= kLevelOwnedSnapshots)
     txn.put(kUnchargeKey, kInodesPrefix);
+  return Outcome{};
+}
+
+Result<Outcome> run(const RaiseGrantEraOp& op, const Command& /*command*/, Txn& txn) {
+  const uint64_t present = grantEra(txn);
+  if (present == 0) return Errno(EOPNOTSUPP);
+  if (op.era > present) txn.put(kGrantEraKey, encodeNumber(op.era));
   return Outcome{};
 }
 
