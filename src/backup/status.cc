@@ -11,6 +11,9 @@ namespace {
 constexpr std::string_view kStatusPrefix = "backup.";
 constexpr size_t kBackupNameBytesMax = 24;
 constexpr size_t kStatusParametersMax = 384;
+constexpr uint64_t kRetrySecondsMax = 600;
+// A stored time that is further ahead comes from a wrong clock.
+constexpr uint64_t kStatusAheadSecondsMax = 60;
 
 struct StatusField {
   std::string_view name;
@@ -32,6 +35,12 @@ const StatusField* parseStatusName(const std::string& name, JobStatus& job) {
 }
 
 }  // namespace
+
+bool isRunDue(const JobStatus& job, uint64_t everySeconds, uint64_t now) {
+  if ((job.failed != 0 ? job.failed : job.good) > now + kStatusAheadSecondsMax) return true;
+  if (job.failed != 0) return now >= job.failed + std::min(everySeconds, kRetrySecondsMax);
+  return now >= job.good + everySeconds;
+}
 
 bool isValidName(const std::string& name) {
   constexpr std::string_view kAllowed =

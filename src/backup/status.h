@@ -19,6 +19,9 @@ struct JobStatus {
   uint64_t overdue = 0;  // from when on the next one is late
 };
 
+// A failed run is repeated sooner than a good one.
+bool isRunDue(const JobStatus& job, uint64_t everySeconds, uint64_t now);
+
 // Of a class or destination.
 bool isValidName(const std::string& name);
 bool isStatusParameter(const std::string& name);

@@ -14,6 +14,7 @@
 #include "manager/core/lease_loop.h"
 #include "manager/core/source.h"
 #include "manager/monitor/monitor.h"
+#include "manager/snapshot_policy.h"
 #include "trainfs/base/config.h"
 #include "trainfs/base/host_name.h"
 #include "trainfs/base/logging.h"
@@ -61,11 +62,13 @@ void declare(ProgramOptions& options, Config& config) {
               checkSource);
 }
 
-std::vector<std::unique_ptr<Policy>> makePolicies() {
+std::vector<std::unique_ptr<Policy>> makePolicies(const ServerDirectory& directory,
+                                                  TfsRuns& snapshotRuns) {
   std::vector<std::unique_ptr<Policy>> policies;
   policies.push_back(makeDrainPolicy());
   policies.push_back(makeRebalancePolicy());
   policies.push_back(makeTieringPolicy());
+  policies.push_back(makeSnapshotPolicy(directory, snapshotRuns));
   return policies;
 }
 
@@ -117,11 +120,12 @@ int serve(ServerProcess& process, const Config& config) {
 
   monitor.start();
   BackupSchedule backups({config.backupPolicy, config.key}, counters, stop);
+  TfsRuns snapshotRuns(stop);
   std::thread lease([&] {
     const ServerProcess::KjLog kjLog;
     LeaseLoop({.name = name,
                .movers = config.movers,
-               .makePolicies = makePolicies,
+               .makePolicies = [&] { return makePolicies(directory, snapshotRuns); },
                .onRole = [&](const std::string& role) { process.serving(role); }},
               directory, counters, stop)
         .run();
@@ -130,6 +134,7 @@ int serve(ServerProcess& process, const Config& config) {
   stop.raise();
   lease.join();
   backups.finish();
+  snapshotRuns.finish();
   const bool isIdle = monitor.finish();
   spdlog::info("stopped");
   if (isIdle) return 0;
@@ -145,7 +150,7 @@ int main(int argc, char** argv) {
   trainfs::ProgramOptions options(
       "trainfs-manager",
       "Drains and rebalances the OSTs of a trainfs file system, and moves files between tiers.\n"
-      "It also serves a web page with the health and the load, and sends alerts.");
+      "It also makes scheduled snapshots and backups, serves a web page, and sends alerts.");
   trainfs::manager::declare(options, config);
   options.addExamples(
       "  trainfs-manager --source=mds1,mds2,mds3:/trainfs\n"

@@ -14,7 +14,7 @@ manager_monitor_dep = declare_dependency(dependencies: manager_monitor_needs,
 
 trainfs_manager = executable('trainfs-manager',
   'core/active_term.cc', 'core/cluster.cc', 'core/lease_loop.cc', 'core/move_queue.cc', 'core/movers.cc',
-  'backup_schedule.cc', 'main.cc', manager_tiering_sources,
+  'backup_schedule.cc', 'main.cc', 'snapshot_policy.cc', 'tfs_runs.cc', manager_tiering_sources,
   'space/drain_policy.cc', 'space/file_scan.cc', 'space/group_moves.cc', 'space/rebalance_policy.cc',
   'space/running_job.cc',
   dependencies: [manager_planning_dep, manager_monitor_dep, client_core_dep, tiering, reserved_port, build_commit],

@@ -10,6 +10,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <sstream>
 #include <system_error>
 #include <thread>
@@ -25,6 +26,20 @@ std::string findProgram(const std::string& name) {
     if (file.starts_with('/') && access(file.append("/").append(name).c_str(), X_OK) == 0)
       return file;
   return "";
+}
+
+std::string findOwnProgram(const std::string& name, const std::string& buildFolder) {
+  std::error_code error;
+  const auto here = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
+  const auto above = here.parent_path();
+  std::vector<std::filesystem::path> folders;
+  if (here.filename() == "bin" || here.filename() == "sbin")
+    folders = {above / "bin", above / "sbin"};
+  else if (above.filename() == "src" || above.filename() == "tools")
+    folders = {above.parent_path() / buildFolder};
+  for (const auto& folder : folders)
+    if (access((folder / name).c_str(), X_OK) == 0) return folder / name;
+  return findProgram(name);
 }
 
 // A file in memory takes the output, because a full pipe would block the program between polls.

@@ -15,6 +15,9 @@ namespace trainfs {
 
 // Searches PATH, then the sbin directories. Returns an empty string if the program is missing.
 std::string findProgram(const std::string& name);
+// Prefers the trainfs program that was installed or built with this one. `buildFolder` is its place
+// in a build directory, in which this program is two levels down too.
+std::string findOwnProgram(const std::string& name, const std::string& buildFolder);
 
 // The destructor neither kills nor waits for the program, which may be blocked on a failed disk.
 class Subprocess {

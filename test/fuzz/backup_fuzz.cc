@@ -5,6 +5,7 @@
 
 #include "backup/manifest.h"
 #include "backup/policy.h"
+#include "backup/snapshot_schedules.h"
 #include "backup/status.h"
 #include "backup/store_dump.h"
 #include "oss/control/known_rows.h"
@@ -21,9 +22,12 @@ std::vector<std::string> fuzz::seeds() {
   const std::string policy =
       "source = '/m'\nexclude = ['**/a/**']\n[destination.d]\nurl = 'http://h/b'\nrate = '1M'\n"
       "[class.c]\npatterns = './x/*'\nevery = '1h'\nkeep = 'daily'\nto = ['d']\n";
-  return {manifest.str(), "backup.critical.nas.good",
+  return {manifest.str(),
+          "backup.critical.nas.good",
+          "snapshot.42.rule",
           encodeDumpHeader({"fs", 0, {}}) + encodeDumpBlock({{"k", "v"}}) + encodeDumpEnd(1),
-          oss::encodeKnownRows({{row.id, encodeChainRow(row)}}), policy};
+          oss::encodeKnownRows({{row.id, encodeChainRow(row)}}),
+          policy};
 }
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -33,6 +37,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     policy.classOf("a/b/c.pt");
   }
   statusIn({.parameters = {{text, 1}}});
+  ClusterConfig config;
+  const bool isStored = changeScheduleParameter(config, text, encodeScheduleRule(1, 1), 1).empty();
+  fuzz::require(schedulesIn(config).size() == (isStored ? 1U : 0U));
   oss::decodeKnownRows(text);
   std::istringstream in(text);
   try {

@@ -65,7 +65,7 @@ _tfs() {
       ladvise) [[ ${COMP_WORDS[COMP_CWORD - 1]} =~ ^(-a|--advice)$ ]] && words=(willread dontneed) ;;
       mirror) [ "$COMP_CWORD" = 2 ] && words=(create extend split verify resync) ;;
       tier) [ "$COMP_CWORD" = 2 ] && words=(status plan pin unpin load show clear) ;;
-      snapshot) [ "$COMP_CWORD" = 2 ] && words=(create list diff restore delete) ;;
+      snapshot) [ "$COMP_CWORD" = 2 ] && words=(create list diff restore delete schedule schedules unschedule run) ;;
       backup) [ "$COMP_CWORD" = 2 ] && words=(plan run list verify restore) ;;
       recover) [ "$COMP_CWORD" = 2 ] && words=(restore report discard) ;;
       qos) [ "$COMP_CWORD" = 2 ] && words=(set list clear) ;;

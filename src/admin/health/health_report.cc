@@ -11,7 +11,9 @@
 #include "admin/health/clock_health.h"
 #include "admin/health/replication.h"
 #include "admin/output/json_text.h"
+#include "admin/output/plain_text.h"
 #include "admin/services/key_client.h"
+#include "backup/snapshot_schedules.h"
 #include "backup/status.h"
 
 namespace trainfs::tfs {
@@ -20,10 +22,11 @@ namespace {
 constexpr int64_t kSecondsPerHour = 3600;
 constexpr int64_t kExpiryNoticeHours = int64_t{14} * 24;
 
+std::string utcText(uint64_t seconds) {
+  return jsonTime({static_cast<int64_t>(seconds), 0}).substr(0, 19).replace(10, 1, " ") + " UTC";
+}
+
 std::vector<HealthFinding> diagnoseBackups(const ClusterConfig& config, uint64_t nowSeconds) {
-  const auto at = [](uint64_t seconds) {
-    return jsonTime({static_cast<int64_t>(seconds), 0}).substr(0, 19).replace(10, 1, " ") + " UTC";
-  };
   std::vector<HealthFinding> findings;
   for (const auto& job : backup::statusIn(config)) {
     if (job.failed == 0 && (job.overdue == 0 || nowSeconds <= job.overdue)) continue;
@@ -33,13 +36,37 @@ std::vector<HealthFinding> diagnoseBackups(const ClusterConfig& config, uint64_t
         {.severity = Severity::kDegraded,
          .kind = job.failed != 0 ? "backup_failed" : "backup_overdue",
          .target = "backup of " + job.className + " to " + job.destination,
-         .cause = job.failed != 0 ? "it failed at " + at(job.failed)
-                                  : "it is overdue since " + at(job.overdue),
-         .effect =
-             job.good == 0 ? "there is no backup yet" : "the last good one is from " + at(job.good),
+         .cause = job.failed != 0 ? "it failed at " + utcText(job.failed)
+                                  : "it is overdue since " + utcText(job.overdue),
+         .effect = job.good == 0 ? "there is no backup yet"
+                                 : "the last good one is from " + utcText(job.good),
          .remedy = job.failed != 0
                        ? "see the reason in the manager's log, or run: " + command
                        : "check that trainfs-manager runs with backup-policy, or run: " + command});
+  }
+  return findings;
+}
+
+std::vector<HealthFinding> diagnoseSchedules(const Mount& mount, const ClusterConfig& config,
+                                             uint64_t nowSeconds) {
+  std::vector<HealthFinding> findings;
+  for (const auto& schedule : backup::schedulesIn(config)) {
+    const bool hasFailed = schedule.failed != 0;
+    if (!hasFailed && nowSeconds <= schedule.overdueAfter()) continue;
+    const auto fid = formatFid(schedule.directory);
+    const auto command = fmt::format("tfs snapshot run --fid '{}' {}", fid, mount.source);
+    findings.push_back(
+        {.severity = Severity::kDegraded,
+         .kind = hasFailed ? "snapshot_failed" : "snapshot_overdue",
+         .target = "snapshot schedule of " + fid,
+         .cause = hasFailed
+                      ? "it failed at " + utcText(schedule.failed) + ": " + schedule.errorText()
+                      : "it is overdue since " + utcText(schedule.overdueAfter()),
+         .effect = schedule.good == 0 ? "no run has succeeded yet"
+                                      : "the last good run was at " + utcText(schedule.good),
+         .remedy = (hasFailed ? "see the reason in the manager's log, or run: "
+                              : "check that trainfs-manager runs, or run: ") +
+                   command});
   }
   return findings;
 }
@@ -87,6 +114,7 @@ HealthReport examineHealth(const Mount& mount, const OstProbe& probe, const Cloc
       all.insert(std::ranges::find(all, Severity::kNotice, &HealthFinding::severity), finding);
   };
   addBeforeNotices(diagnoseBackups(status.config, std::time(nullptr)));
+  addBeforeNotices(diagnoseSchedules(mount, status.config, std::time(nullptr)));
   addBeforeNotices(clocks ? clocks(report.survey)
                           : diagnoseClocks(readClocks(mount, report.survey)));
   for (auto& notice : diagnoseKeys(mount, status)) report.findings.push_back(std::move(notice));

@@ -1,8 +1,5 @@
 #include "backup/engine/backup_run.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
-
 #include <algorithm>
 #include <chrono>
 
@@ -11,8 +8,7 @@
 #include "admin/services/config_client.h"
 #include "backup/engine/backup_source.h"
 #include "backup/status.h"
-#include "snapshot/snapshot_directory.h"
-#include "trainfs/protocol/changes.h"
+#include "snapshot/work_directory.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -21,40 +17,12 @@ using backup::BackupClass;
 using backup::JobStatus;
 
 constexpr const char* kWorkName = ".backup";
-constexpr uint64_t kRetrySecondsMax = 600;
-// A stored time that is further ahead comes from a wrong clock.
-constexpr uint64_t kStatusAheadSecondsMax = 60;
 
 Mount mountOfSource(const backup::Policy& policy) {
   const auto mounts = trainfsMounts();
   const Mount* mount = mountOf(mounts, policy.source);
   if (mount == nullptr) throw Failure(ENOTTY, policy.source + " is not on a trainfs mount");
   return *mount;
-}
-
-Folder openWork(const backup::Policy& policy) {
-  const Folder snapshots = ensureSnapshots(Folder(policy.source));
-  if (mkdirat(snapshots.fd(), kWorkName, S_IRWXU) != 0 && errno != EEXIST)
-    failAt("create", snapshots.pathOf(kWorkName));
-  Folder work = snapshots.open(kWorkName);
-  if (work.stat().st_uid != 0 || (work.stat().st_mode & (S_IRWXG | S_IRWXO)) != 0)
-    throw Failure(EPERM, work.path() + " must belong to root, with mode 700");
-  work.mark(".", kUncharged);
-  return work;
-}
-
-// It holds on all nodes. Closed: another run has it.
-Descriptor lockIn(const Folder& work, const std::string& name, bool waits) {
-  Descriptor file(openat(work.fd(), (name + ".lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (file && flock(*file, LOCK_EX | (waits ? 0 : LOCK_NB)) == 0) return file;
-  if (errno != EWOULDBLOCK) failAt("lock", work.pathOf(name + ".lock"));
-  return Descriptor();
-}
-
-bool isDue(const JobStatus& job, const BackupClass& of, uint64_t now) {
-  if ((job.failed != 0 ? job.failed : job.good) > now + kStatusAheadSecondsMax) return true;
-  if (job.failed != 0) return now >= job.failed + std::min(of.everySeconds, kRetrySecondsMax);
-  return now >= job.good + of.everySeconds;
 }
 
 std::chrono::nanoseconds agreedTime(const Mount& mount, const Warn& warn) {
@@ -72,7 +40,7 @@ class BackupRun {
         scope_(scope),
         events_(events),
         mount_(mountOfSource(policy)),
-        work_(openWork(policy)),
+        work_(openWorkDirectory(Folder(policy.source), kWorkName)),
         start_(agreedTime(mount_, events.warn)) {}
 
   int run() {
@@ -114,7 +82,8 @@ class BackupRun {
       JobStatus job{of.name, name};
       for (const auto& each : stored)
         if (each.className == of.name && each.destination == name) job = each;
-      if (!isChosen(scope_.destinations, name) || (scope_.onlyDue && !isDue(job, of, secondsNow())))
+      if (!isChosen(scope_.destinations, name) ||
+          (scope_.onlyDue && !backup::isRunDue(job, of.everySeconds, secondsNow())))
         continue;
       if (job.overdue == 0) {  // a first backup that never ends must be noticed too
         const JobStatus before = job;

@@ -4,6 +4,7 @@
 #include <exception>
 #include <utility>
 
+#include "backup/snapshot_schedules.h"
 #include "trainfs/base/exception_words.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/process/server_process.h"
@@ -70,6 +71,12 @@ ActiveTerm::~ActiveTerm() {
 
 void ActiveTerm::configure(const ClusterConfig& config) {
   movers_.setRate(std::max<uint64_t>(config.valueOf(kMoveRate, kMoveRateDefault), 1) * kMiB);
+  // Schedules record their status often, and a policy that is woken scans all files again.
+  auto settings = config;
+  settings.version = 0;
+  std::erase_if(settings.parameters, backup::isRunStatus);
+  if (settings_ == settings) return;
+  settings_ = std::move(settings);
   const std::lock_guard lock(mutex_);
   configVersion_ = config.version;
   changed_ = Clock::now();

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -28,7 +29,7 @@ class ActiveTerm {
   ActiveTerm(const ActiveTerm&) = delete;
   ActiveTerm& operator=(const ActiveTerm&) = delete;
 
-  // Applies the parameters, and wakes the policies.
+  // Applies the parameters, and wakes the policies unless only the status of a run has changed.
   void configure(const ClusterConfig& config);
   void start(std::unique_ptr<Policy> policy);
 
@@ -52,6 +53,7 @@ class ActiveTerm {
   Movers movers_;
   std::once_flag evicted_;
   std::atomic<uint64_t> configVersion_ = 0;
+  std::optional<ClusterConfig> settings_;  // without the version and the status of runs
 
   std::mutex mutex_;
   std::condition_variable woken_;

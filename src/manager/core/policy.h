@@ -25,7 +25,8 @@ class PolicyContext {
   virtual MoveQueue& moves() = 0;
   // Raised when the manager stops or loses its lease. Calls of cluster() then throw.
   virtual const StopSignal& stop() const = 0;
-  // The newest ClusterConfig::version that the manager has heard of. Sends no request.
+  // The newest ClusterConfig::version that the manager has heard of, not counting those that
+  // only record how a backup or a schedule went. Sends no request.
   virtual uint64_t configVersion() const = 0;
   // Replaces this policy's part of the manager's status. Cheap; sends no request.
   virtual void report(std::vector<Activity> activities) = 0;

@@ -1,5 +1,5 @@
 test('backup',
-  executable('test_backup', 'test_adoption.cc', 'test_formats.cc', 'test_policy.cc',
+  executable('test_backup', 'test_adoption.cc', 'test_formats.cc', 'test_policy.cc', 'test_schedules.cc',
     dependencies: [backup, mds_core_dep, catch2],
     override_options: test_options),
   suite: ['unit', 'memory'])

@@ -1,1 +1,1 @@
-tfs_sources += files('clone.cc', 'rm.cc', 'snapshot.cc')
+tfs_sources += files('clone.cc', 'rm.cc', 'schedule.cc', 'snapshot.cc')

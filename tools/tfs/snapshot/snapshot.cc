@@ -7,9 +7,12 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
+#include "backup/snapshot_schedules.h"
 #include "snapshot/snapshots.h"
 #include "snapshot/tree_compare.h"
 #include "tfs/cli/command_line.h"
+#include "tfs/cli/input_text.h"
+#include "tfs/snapshot/schedule.h"
 #include "tfs/snapshot/snapshot_commands.h"
 #include "trainfs/protocol/changes.h"
 
@@ -23,6 +26,8 @@ struct SnapshotRequest {
 
 void runSnapshotCreate(const Folder& directory, const SnapshotRequest& request) {
   const std::string& name = request.words[0];
+  if (geteuid() == 0 && backup::isScheduledName(name))
+    throw Failure(EINVAL, "'" + name + "' is a name for scheduled snapshots, which expire");
   const auto totals = createSnapshot(directory, name, request.perFile);
   const auto path = joinPath(directory.pathOf(kSnapshotsName), name);
   if (request.json)
@@ -91,28 +96,54 @@ const std::map<std::string, SnapshotVerb> kSnapshotVerbs = {
     {"restore", {runSnapshotRestore, 1, SIZE_MAX, "DIR NAME [PATH...]"}},
     {"diff", {runSnapshotDiff, 1, 2, "DIR NAME [NAME]"}}};
 
+const std::map<std::string, int (*)(const ScheduleRequest&)> kScheduleVerbs = {
+    {"schedule", setSnapshotSchedule},
+    {"schedules", listSnapshotSchedules},
+    {"unschedule", removeSnapshotSchedule},
+    {"run", runSnapshotSchedule}};
+
+// The verbs that take each option.
+const std::map<std::string, std::string> kSnapshotOptionVerbs = {
+    {"per-file", "create"}, {"delete", "restore"}, {"json", "create, list, diff and schedules"},
+    {"every", "schedule"},  {"keep", "schedule"},  {"fid", "unschedule and run"},
+    {"due", "run"}};
+
+// What is wrong, or an empty string.
+std::string checkSnapshotOptions(const ParsedOptions& parsed, const std::string& verb) {
+  for (const auto& [option, verbs] : kSnapshotOptionVerbs)
+    if (parsed.has(option.c_str()) && !hasWord(verbs, verb) && !hasWord(verbs, verb + ","))
+      return std::string("--").append(option).append(" is only for ").append(verbs);
+  return "";
+}
+
 int runSnapshot(int argc, char** argv) {
   SnapshotRequest request;
-  const OptionTable table = {{"per-file", 0, request.perFile},
+  ScheduleRequest schedule;
+  OptionTable table = schedule.options();
+  table.insert(table.end(), {{"per-file", 0, request.perFile},
                              {"delete", 0, request.removesOthers},
-                             {"json", 0, request.json}};
-  auto [exitStatus, words] = readCommandLine(kSnapshot, argc, argv, table);
-  if (exitStatus) return *exitStatus;
+                             {"json", 0, request.json}});
+  ParsedOptions parsed;
+  auto words = parsed.parse(argc, argv, table);
+  if (const auto exitStatus = parsed.report(kSnapshot)) return *exitStatus;
   std::string name = words.empty() ? "" : words[0];
   if (name == "ls") name = "list";
   if (name == "rm" || name == "remove") name = "delete";
-  if (!kSnapshotVerbs.contains(name))
-    return usageError(kSnapshot.name, "expected create, list, delete, restore or diff");
+  if (!kSnapshotVerbs.contains(name) && !kScheduleVerbs.contains(name))
+    return usageError(
+        kSnapshot.name,
+        "expected create, list, delete, restore, diff, schedule, schedules, unschedule or run");
+  if (const auto wrong = checkSnapshotOptions(parsed, name); !wrong.empty())
+    return usageError(kSnapshot.name, wrong);
+  if (kScheduleVerbs.contains(name)) {
+    schedule.json = request.json;
+    schedule.words.assign(words.begin() + 1, words.end());
+    return kScheduleVerbs.at(name)(schedule);
+  }
   if (name == "list" && words.size() == 1) words.emplace_back(".");
   const SnapshotVerb& verb = kSnapshotVerbs.at(name);
   if (words.size() < 2 + verb.wordsLeast || words.size() - 2 > verb.wordsMost)
     return usageError(kSnapshot.name, name + " takes " + verb.arguments);
-  if (request.perFile && name != "create")
-    return usageError(kSnapshot.name, "--per-file is only for create");
-  if (request.removesOthers && name != "restore")
-    return usageError(kSnapshot.name, "--delete is only for restore");
-  if (request.json && (name == "delete" || name == "restore"))
-    return usageError(kSnapshot.name, "--json is only for create, list and diff");
   request.words.assign(words.begin() + 2, words.end());
   return reportingFailures(kSnapshot.name, [&] {
     const Folder directory(words[1]);
@@ -126,20 +157,33 @@ constexpr const char* kSnapshotHelp = R"(Usage: tfs snapshot create [--per-file]
        tfs snapshot diff [--json] DIR NAME [NAME]
        tfs snapshot restore [--delete] DIR NAME [PATH...]
        tfs snapshot delete DIR NAME...
+       tfs snapshot schedule DIR --every TIME --keep N
+       tfs snapshot schedules [--json] [PATH|SOURCE]
+       tfs snapshot unschedule DIR | --fid FID [PATH|SOURCE]
+       tfs snapshot run [--due] DIR | --fid FID [PATH|SOURCE]
 A snapshot is a read-only copy of a directory at one instant, and shares its data. Any program can
 read it at DIR/.snapshots/NAME, which listings do not show. Root and the owner of DIR can make one.
 
-  diff      lists what has been added (+), removed (-) or modified (M) since the first snapshot
-  restore   puts back what was removed or modified, in all of DIR or in the PATHs, which are
-            relative to it
+  diff        lists what has been added (+), removed (-) or modified (M) since the first snapshot
+  restore     puts back what was removed or modified, in all of DIR or in the PATHs, which are
+              relative to it
+  schedule    lets trainfs-manager make snapshots of DIR when it has changed; for administrators
+  schedules   lists the schedules of a file system, and how their last runs went
+  unschedule  removes a schedule; its snapshots stay
+  run         runs a schedule now
 
-  --per-file  create succeeds even if the tree keeps changing; each file is still consistent
-  --delete    restore also removes what was added
-  --json      print the result as JSON
+  --per-file    create succeeds even if the tree keeps changing; each file is still consistent
+  --delete      restore also removes what was added
+  --every TIME  the interval, from 1s to 365d
+  --keep N      how many scheduled snapshots stay, from 1 to 1000
+  --fid FID     the directory as `schedules` shows it, also if it has been removed
+  --due         run only if the interval has passed
+  --json        print the result as JSON
 
 Examples:
   tfs snapshot create /mnt/trainfs/datasets/laion v3
   tfs snapshot restore /mnt/trainfs/datasets/laion v3 shards/00042.tar
+  tfs snapshot schedule /mnt/trainfs/home --every 1h --keep 24
 )";
 
 }  // namespace

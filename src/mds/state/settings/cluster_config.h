@@ -13,7 +13,8 @@
 namespace trainfs::mds {
 
 inline constexpr size_t kPoolsMax = 1024, kPoolMembersMax = 65536;  // members: of all together
-inline constexpr size_t kParametersMax = 1024;
+// Only snapshot schedules, from kLevelOwnedSnapshots on, lead to more than 1,024.
+inline constexpr size_t kParametersMax = 1536;
 inline constexpr size_t kLostTargetsMax = 4096;
 
 // One record has all of it (docs/formats/mdt.md).

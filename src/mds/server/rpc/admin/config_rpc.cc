@@ -1,8 +1,10 @@
 #include <kj/debug.h>
 
 #include <algorithm>
+#include <ctime>
 
 #include "activity/limit_rules.h"
+#include "backup/snapshot_schedules.h"
 #include "backup/status.h"
 #include "mds/cluster/replication/replication_admin.h"
 #include "mds/replica/net/wire.h"
@@ -20,6 +22,7 @@ PoolChange decodePoolChange(rpc::PoolChange in) {
 }
 
 FeatureLevel levelOfParameter(const std::string& name) {
+  if (backup::isScheduleParameter(name)) return kLevelOwnedSnapshots;
   for (const auto& kind : {kAutoRebalance, kRebalanceThreshold, kMoveRate, kHeat, kHeatHour})
     if (name == kind.name) return kLevelRelocation;
   return kLevelReplication;
@@ -54,11 +57,16 @@ class ConfigRpc final : public LeaderRpc<rpc::ConfigKeeper> {
     std::string name(text(params.getName()));
     std::optional<uint64_t> value;
     if (!params.getIsDefault()) value = params.getValue();
-    if (value && isReplicationParameter(name)) {
+    const bool isSchedule = backup::isScheduleParameter(name);
+    if (value && (isSchedule || isReplicationParameter(name))) {
       auto tooLow = checkFeatureLevel(osts_, levelOfParameter(name), "parameter " + name);
       if (tooLow.error != 0) co_return encodeRefusal(tooLow, context.getResults());
     }
     auto refusal = co_await config_.change([&](ClusterConfig& config) -> Refusal {
+      if (isSchedule) {
+        auto wrong = backup::changeScheduleParameter(config, name, value, std::time(nullptr));
+        return wrong.empty() ? Refusal{} : Refusal{EINVAL, std::move(wrong)};
+      }
       const bool isStatus = backup::isStatusParameter(name);
       if (!isStatus && !activity::isLimitParameter(name))
         return mds::setParameter(config, name, value);

@@ -1,0 +1,25 @@
+// The snapshots that a schedule makes of one directory (docs/design/manager.md). The caller is an
+// administrator, and has the lock of the schedule. The functions throw Failure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "snapshot/entries.h"
+
+namespace trainfs::tfs {
+
+// Removes what runs that were killed have left unfinished.
+void removeScheduleRemains(const Folder& directory);
+
+// False if the directory equals the newest scheduled snapshot, or has become empty.
+bool needsScheduledSnapshot(const Folder& directory);
+
+// Returns its name.
+std::string createScheduledSnapshot(const Folder& directory, uint64_t nowSeconds);
+
+// Deletes the oldest scheduled snapshot if there are more than `keep`, and returns its name.
+std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep);
+
+}  // namespace trainfs::tfs
