@@ -36,6 +36,7 @@ Status checkCloneTarget(const View& view, const CloneOp& op, SessionId session,
 
 // A snapshot is unsealed from its top down. The leader has checked a directory on another MDT.
 Status checkSealRemoval(const View& view, const InodeRecord& record) {
+  if (record.attributes.inode == kRootInode) return Done{};  // it is its own parent
   const auto parent = findInode(view, record.parent);
   if ((parent && isSealed(parent->attributes)) ||
       (!record.isDirectory() && record.attributes.links > 1))

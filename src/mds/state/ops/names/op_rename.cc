@@ -9,6 +9,7 @@
 #include "mds/state/namespace/directory.h"
 #include "mds/state/namespace/inodes.h"
 #include "mds/state/namespace/names.h"
+#include "mds/state/namespace/namespace.h"
 #include "mds/state/namespace/new_inode.h"
 #include "mds/state/ops/op_run.h"
 
@@ -103,6 +104,13 @@ Status checkProtection(Rename& rename) {
   if (auto allowed = mayTake(rename.moved, rename.from); !allowed) return allowed;
   if (rename.replaced) return mayTake(*rename.replaced, rename.toDirectory());
   return mayAddTo(rename.toDirectory());
+}
+
+// The directory may have got its first snapshot since the leader checked this.
+Status checkSnapshotsStay(const RenameOp& op, const View& view, Rename& rename) {
+  auto allowed = mayRenameEntry(rename.from, op.name);
+  if (allowed) allowed = mayRenameEntry(rename.toDirectory(), op.newName);
+  return allowed || featureLevels(view).level < kLevelOwnedSnapshots ? Status(Done{}) : allowed;
 }
 
 Status checkProjects(const RenameOp& op, Rename& rename) {
@@ -203,6 +211,7 @@ Result<Outcome> run(const RenameOp& op, const Command& command, Txn& txn) {
   if (sameInode(rename)) return outcome;
   if (auto good = checkCycles(op, txn, rename); !good) return good.error();
   if (auto allowed = checkProtection(rename); !allowed) return allowed.error();
+  if (auto allowed = checkSnapshotsStay(op, txn, rename); !allowed) return allowed.error();
   if (auto good = checkProjects(op, rename); !good) return good.error();
   if (!op.exchange)
     if (auto good = checkReplaced(txn, rename); !good) return good.error();
