@@ -1,5 +1,6 @@
 // The walks that make a snapshot or a clone: one copies, and can be repeated until nothing has
 // changed; the other seals the result.
+#include <linux/fs.h>
 #include <sys/stat.h>
 #include <xxhash.h>
 
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "mds/maintenance/trees/tree_walk.h"
+#include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/model/seals.h"
 #include "mds/state/namespace/clones.h"
@@ -46,12 +48,19 @@ class CopyWalk final : public TreeWalk {
       auto links = loadTop(step_.links);
       if (!links) return links.error();
       if (!mayChange(*links)) return Errno(EPERM);
-      links_ = *std::move(links);
+      if (areInOneProject(*links, top.target)) links_ = *std::move(links);
     }
     top.isNew = step_.cursor.empty() && !view_.hasAny(directoryPrefix(step_.target));
     if (top.isNew && top.target.hashSeed != top.source->hashSeed)
       add({.kind = TreeAction::kTakeSeed, .source = step_.source, .inode = step_.target});
     return Done{};
+  }
+
+  // Otherwise a link fails in the middle of a command, and the caller cannot tell what was done.
+  static bool areInOneProject(const InodeRecord& links, const InodeRecord& target) {
+    const bool inherits = (links.attributes.flags & FS_PROJINHERIT_FL) != 0;
+    const Attributes clone{.project = inherits ? links.attributes.project : 0};
+    return mds::mayEnter(target.attributes, clone).ok();
   }
 
   bool mayChange(const InodeRecord& directory) const {
@@ -88,7 +97,7 @@ class CopyWalk final : public TreeWalk {
       return visitDirectory(level, name, *std::move(source.record), std::move(target));
     const InodeRecord& file = *source.record;
     const bool isLinked = file.attributes.links > 1;
-    if (!mayClone(file) || (isLinked && !links_)) return skip(name);
+    if (!mayClone(file) || (isLinked && !mayLinkClone(file))) return skip(name);
     if (isLinked)
       link(level, name, file, target);
     else if (!target.exists || target.record->attributes.links != 1 ||
@@ -149,10 +158,22 @@ class CopyWalk final : public TreeWalk {
     noteChange(level);
   }
 
+  static std::string scratchName(const InodeRecord& file) {
+    return scratchNameOf(file.attributes.inode.value, file.attributes.ctime);
+  }
+
+  // The user could have moved anything to that name, such as another user's file.
+  bool mayLinkClone(const InodeRecord& file) {
+    if (!links_) return false;
+    const Named present = find(*links_, scratchName(file));
+    return !present.exists ||
+           (present.record && !present.isDirectory() && user_.controls(present.record->attributes));
+  }
+
   // The one clone of the file has a name in the scratch directory. It is sealed later, because a
   // sealed file gets no further names.
   void link(Level& level, const std::string& name, const InodeRecord& file, const Named& target) {
-    const auto key = scratchNameOf(file.attributes.inode.value, file.attributes.ctime);
+    const auto key = scratchName(file);
     const auto [known, isFirstName] = linked_.try_emplace(key);
     if (isFirstName) {
       const Named present = find(*links_, key);
