@@ -236,6 +236,7 @@ void KernelMount::settle() {
 
 void KernelMount::settleDevice(dev_t device) {
   connection_ = minor(device);
+  mount_.device() = device;
   readaheadFile_ = "/sys/class/bdi/" + std::to_string(major(device)) + ":" +
                    std::to_string(minor(device)) + "/read_ahead_kb";
   mount_.kernelFeatures().whyNoReadahead = setReadahead(options_.readaheadKib);

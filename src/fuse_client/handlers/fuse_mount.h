@@ -80,6 +80,7 @@ class FuseMount {
   Throttle& throttle() { return throttle_; }
   Locking locking() const { return locking_; }
   bool isReadOnly() const { return readOnly_; }
+  std::atomic<dev_t>& device() { return device_; }  // st_dev of its files; 0: not known yet
   MountControl& control() { return control_; }
   const Restart& restart() const { return restart_; }
 
@@ -112,6 +113,7 @@ class FuseMount {
   Throttle throttle_;
   const Locking locking_;
   std::atomic<bool> readOnly_{false};
+  std::atomic<dev_t> device_{0};
   MountControl& control_;
   const Restart restart_;
 };

@@ -20,10 +20,11 @@ namespace trainfs::client {
 namespace {
 
 // The MDS would pass through such a mount, even if it is a read-only view of the same directory.
-bool hasMountsOnTrainfs(int thread) {
+bool hasMountsOn(dev_t device, int thread) {
   const auto mounts = readMountLines("/proc/" + std::to_string(thread) + "/mountinfo");
   return std::ranges::any_of(mounts, [&](const MountLine& below) {
-    return below.type == kMountType && std::ranges::any_of(mounts, [&](const MountLine& above) {
+    const bool isOwn = device == 0 ? below.type == kMountType : below.device == device;
+    return isOwn && std::ranges::any_of(mounts, [&](const MountLine& above) {
              return above.parentId == below.id && above.id != below.id;
            });
   });
@@ -66,7 +67,7 @@ int allowTreeChanges(Request& request, InodeId directory, std::string_view value
   uint64_t secret = 0;
   if (value.size() != sizeof secret) return EINVAL;
   std::memcpy(&secret, value.data(), sizeof secret);
-  if (hasMountsOnTrainfs(request.caller()) ||
+  if (hasMountsOn(request.mount().device(), request.caller()) ||
       (request.identity().uid == 0 && lacksRightsOfRoot(request.caller())))
     return EOPNOTSUPP;
   return request.mount().directoryOffers().allowChanges(secret, directory) ? 0 : EBADF;
