@@ -116,8 +116,10 @@ Folder Folder::makePrivate(const std::string& name, std::optional<ino_t> near) c
     failAt("create", pathOf(name));
   Folder made = open(name);
   const auto status = made.stat();
-  if (status.st_uid != geteuid() || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+  if (status.st_uid != geteuid() || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+    unlinkat(fd(), name.c_str(), AT_REMOVEDIR);
     throw Failure(EPERM, pathOf(name) + " was replaced, or this mount changes its owner");
+  }
   // Entries must get their ACLs from their source alone.
   if (xattrOf(made, ".", "system.posix_acl_default"))
     fremovexattr(made.fd(), "system.posix_acl_default");

@@ -31,12 +31,28 @@ void exemptFromQuotas(const Folder& staging) {
 }
 
 // It loses its name first, so that no partial snapshot is left under it.
-void discardSnapshot(const Folder& snapshots, const std::string& name) {
+std::string takeNameAway(const Folder& snapshots, const std::string& name) {
   const auto doomed = temporaryName(kUnfinishedPrefix);
   if (renameat(snapshots.fd(), name.c_str(), snapshots.fd(), doomed.c_str()) != 0 &&
       (errno != EIO || !snapshots.find(doomed)))
     failAt("delete", snapshots.pathOf(name));
-  discardTree(snapshots, doomed);
+  return doomed;
+}
+
+// A snapshot that keeps its name must keep its seal. The kernel does not check the ioctl that
+// removes a seal against a read-only mount.
+std::string unsealAndTakeNameAway(const Folder& snapshots, const Folder& top,
+                                  const std::string& name) {
+  if (faccessat(snapshots.fd(), ".", W_OK, AT_EACCESS) != 0 && errno == EROFS)
+    failAt("delete", top.path());
+  const bool wasSealed = top.isImmutable();
+  top.mark(".", kSealed, true);
+  try {
+    return takeNameAway(snapshots, name);
+  } catch (const Failure& error) {
+    if (wasSealed && error.code != ENOENT) top.mark(".", kSealed);
+    throw;
+  }
 }
 
 CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool perFile) {
@@ -62,7 +78,7 @@ CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool 
     if (hasItsName() && top.isImmutable()) return totals;
     throw Failure(ESTALE, "the snapshot '" + name + "' was renamed while it was being made");
   } catch (const Failure&) {
-    if (hasItsName() && !top.isImmutable()) discardSnapshot(snapshots, name);
+    if (hasItsName() && !top.isImmutable()) discardTree(snapshots, takeNameAway(snapshots, name));
     throw;
   }
 }
@@ -109,10 +125,11 @@ Folder openSnapshot(const Folder& directory, const std::string& name) {
 void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names) {
   for (const auto& name : names) {
     const bool isUnfinished = name.starts_with(kUnfinishedPrefix) && name.find('/') == name.npos;
-    if (!isUnfinished) openSnapshot(directory, name).mark(".", kSealed, true);
+    const auto top = isUnfinished ? std::nullopt : std::optional(openSnapshot(directory, name));
     const auto snapshots = findSnapshots(directory);
     if (!snapshots) failAt("delete", joinPath(directory.pathOf(kSnapshotsName), name), ENOENT);
-    discardSnapshot(*snapshots, name);
+    discardTree(*snapshots, top ? unsealAndTakeNameAway(*snapshots, *top, name)
+                                : takeNameAway(*snapshots, name));
   }
   dropSnapshotsIfEmpty(directory);
 }

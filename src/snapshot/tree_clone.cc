@@ -1,5 +1,7 @@
 #include "snapshot/tree_clone.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -246,7 +248,14 @@ class TreeClone {
 
   void sealAtMds(const Folder& folder) {
     const auto onSkipped = [&](const std::string& below) {
-      if (const auto entry = findBelow(folder, below)) entry->directory.mark(entry->name, kSealed);
+      const auto entry = findBelow(folder, below);
+      if (!entry) return;
+      // With `perFile`, the last round can leave a directory behind whose source it has missed.
+      const bool mayList =
+          faccessat(entry->directory.fd(), entry->name.c_str(), R_OK, AT_EACCESS) == 0;
+      const auto left = mayList ? entry->directory.tryOpen(entry->name) : std::nullopt;
+      if (left && !left->isImmutable()) sealAtMds(*left);
+      entry->directory.mark(entry->name, kSealed);
     };
     const auto walked = walkAtMds({.work = TreeWork::kSeal,
                                    .target = folder,
