@@ -126,6 +126,8 @@ class CopyWalk final : public TreeWalk {
 
   void leave(Level& parent, const Level& level) override {
     const InodeRecord& source = *level.source;
+    // It may have changed since the page that entered it.
+    plan_.page.totals.digest += hashOfStamp(source.attributes);
     if (!level.isNew && level.changes == 0 && isCloneOf(source, level.target)) return;
     addCostOfContents(source);
     add({.kind = TreeAction::kTakeAttributes,
@@ -269,7 +271,11 @@ class SealWalk final : public TreeWalk {
 }  // namespace
 
 Result<TreePlan> planTreeCopy(const TreeWalk::Context& context) {
-  return CopyWalk(context).run();
+  auto plan = CopyWalk(context).run();
+  if (plan && plan->page.cursor.empty())  // as leave() does for the other directories
+    plan->page.totals.digest +=
+        hashOfStamp(findInode(context.view, context.step.source)->attributes);
+  return plan;
 }
 
 Result<TreePlan> planTreeSealing(const TreeWalk::Context& context) {
