@@ -150,7 +150,12 @@ def read_probes() -> list[Probe]:
     def readdir(**params: bool) -> Callable[[Target], dict]:
         return lambda t: t.session.call("readdir", inode=t.place.directory, entriesMax=100, **params)
 
+    def compare_tree(t: Target) -> dict:
+        top = t.place.directory
+        return t.session.call("treeStep", source=top, target=top, identity=t.session.client.identity)
+
     return [
+        Probe("treeStep", May.SEE, compare_tree),
         Probe("lookup", May.SEE, lambda t: t.session.call("lookup", **t.entry("data"))),
         Probe("getattr", May.SEE, lambda t: t.ask("getattr")),
         Probe("getattr", May.SEE, lambda t: t.ask("getattr", filling=True), "filling"),
@@ -300,6 +305,6 @@ ELSEWHERE = {"revokeWriteGrants"}  # kept_grants.py
 
 
 def covered() -> set[str]:
-    """`cloneFile` is refused whatever its arguments are; snapshot_with_keys.sh shows that."""
+    """snapshot_with_keys.sh tests `cloneFile`, and snapshot_stays_whole.sh the steps that change a tree."""
     others = {*UNRESTRICTED, *ELSEWHERE, "end", "execute", "executeBatch", "cloneFile"}
     return {probe.covers for probe in PROBES} | others

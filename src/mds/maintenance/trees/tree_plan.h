@@ -7,6 +7,7 @@
 
 #include "mds/maintenance/trees/tree_user.h"
 #include "trainfs/protocol/tree_step.h"
+#include "trainfs/result.h"
 
 namespace trainfs::mds {
 
