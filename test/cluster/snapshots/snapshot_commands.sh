@@ -51,7 +51,7 @@ as_user ./tfs snapshot create "$mnt/home" own >/dev/null
 "$tfs" snapshot create "$mnt/home" protected >/dev/null
 refused 1 "root made" as_user ./tfs snapshot delete "$mnt/home" protected
 refused 1 "another user" as_user ./tfs snapshot create "$mnt" all
-"$tfs" setquota -u 2001 -B 3500K "$mnt"
+"$tfs" setquota -u 2001 -B 2500K "$mnt" # The file and the user's own snapshot count.
 refused 122 "quota exceeded" as_user ./tfs snapshot create "$mnt/home" third
 as_user ./tfs snapshot delete "$mnt/home" own
 install -m 600 /dev/null "$mnt/home/secret"
