@@ -9,7 +9,7 @@ foreach unit : ['trainfs-gateway@.service', 'trainfs-manager@.service', 'trainfs
     install_dir: get_option('systemd_unit_dir'))
 endforeach
 foreach example : ['gateway.toml', 'manager.toml', 'mds.toml', 'oss.toml',
-                   'manager-backup.conf', 'manager-user.conf', 'server-user.conf']
+                   'manager-backup.conf', 'manager-snapshots.conf', 'manager-user.conf', 'server-user.conf']
   configure_file(input: example + '.in', output: example + '.example', configuration: unit_places,
     install_dir: get_option('config_dir'))
 endforeach

@@ -1,5 +1,5 @@
 // Removes trees: in pages at the MDS where it can, and otherwise entry by entry. It enters neither
-// another mount nor the snapshots of a directory.
+// another file system nor the snapshots of a directory.
 #pragma once
 
 #include <functional>
