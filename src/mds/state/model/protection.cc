@@ -38,6 +38,11 @@ Status mayRenameEntry(const InodeRecord& directory, std::string_view name) {
   return Done{};
 }
 
+Status mayMoveUncharged(const InodeRecord& moved, const Identity& caller) {
+  if ((moved.attributes.flags & kUncharged) && caller.uid != 0) return Errno(EPERM);
+  return Done{};
+}
+
 Status mayLink(const InodeRecord& file) {
   return unless(file, kEither);
 }

@@ -21,6 +21,8 @@ Status mayUnlink(const InodeRecord& victim, const InodeRecord& directory, bool o
 bool isSnapshotsEntry(const InodeRecord& directory, std::string_view name);
 // For the old and the new name of a rename: the snapshots of a directory stay where they are.
 Status mayRenameEntry(const InodeRecord& directory, std::string_view name);
+// Nobody but root takes a directory out of an administrator's unfinished snapshot, or moves that.
+Status mayMoveUncharged(const InodeRecord& moved, const Identity& caller);
 // vfs_link()
 Status mayLink(const InodeRecord& file);
 // may_setattr(), vfs_truncate(), vfs_fallocate()

@@ -134,6 +134,9 @@ Result<JointPlan> planRename(const RenameOp& op, const Command& command, const V
   if (replaced)
     if (auto good = checkTypes(op, record, *replaced); !good) return good.error();
   if (auto may = mayMove(op, from, to, record, replaced); !may) return may.error();
+  if (auto may = mayMoveUncharged(record, command.identity); !may) return may.error();
+  if (replaced)
+    if (auto may = mayMoveUncharged(replaced->record, command.identity); !may) return may.error();
   bool comes = record.isDirectory() && !(replaced && replaced->record.isDirectory());
   if (comes && to.directory.attributes.links >= kLinksMax) return Errno(EMLINK);
 

@@ -107,9 +107,12 @@ Status checkProtection(Rename& rename) {
 }
 
 // The directory may have got its first snapshot since the leader checked this.
-Status checkSnapshotsStay(const RenameOp& op, const View& view, Rename& rename) {
+Status checkSnapshotsStay(const RenameOp& op, const Identity& caller, const View& view,
+                          Rename& rename) {
   auto allowed = mayRenameEntry(rename.from, op.name);
   if (allowed) allowed = mayRenameEntry(rename.toDirectory(), op.newName);
+  if (allowed) allowed = mayMoveUncharged(rename.moved, caller);
+  if (allowed && rename.replaced) allowed = mayMoveUncharged(*rename.replaced, caller);
   return allowed || featureLevels(view).level < kLevelOwnedSnapshots ? Status(Done{}) : allowed;
 }
 
@@ -211,7 +214,8 @@ Result<Outcome> run(const RenameOp& op, const Command& command, Txn& txn) {
   if (sameInode(rename)) return outcome;
   if (auto good = checkCycles(op, txn, rename); !good) return good.error();
   if (auto allowed = checkProtection(rename); !allowed) return allowed.error();
-  if (auto allowed = checkSnapshotsStay(op, txn, rename); !allowed) return allowed.error();
+  if (auto allowed = checkSnapshotsStay(op, command.identity, txn, rename); !allowed)
+    return allowed.error();
   if (auto good = checkProjects(op, rename); !good) return good.error();
   if (!op.exchange)
     if (auto good = checkReplaced(txn, rename); !good) return good.error();
