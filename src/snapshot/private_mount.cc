@@ -63,8 +63,9 @@ std::optional<Folder> openWithoutSymlinks(const Folder& root, const std::string&
 
 Folder mountPrivately(const Mount& fileSystem) {
   if (unshare(CLONE_NEWNS) != 0)
-    throw Failure(EPERM, "cannot mount the file system: that needs root with CAP_SYS_ADMIN; see "
-"manager-snapshots.conf.example");
+    throw Failure(EPERM,
+                  "cannot mount the file system: that needs root with CAP_SYS_ADMIN; see "
+                  "manager-snapshots.conf.example");
   // This fails in a chroot. An unmount could then reach the rest of the node.
   const bool isIsolated = ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) == 0;
   const auto others = isIsolated ? trainfsMounts() : std::vector<Mount>();

@@ -9,7 +9,6 @@
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/snapshots.h"
 #include "snapshot/tree_compare.h"
-#include "snapshot/tree_remove.h"
 #include "trainfs/protocol/changes.h"
 #include "tree/directory_reader.h"
 
@@ -49,34 +48,6 @@ bool hasNoEntries(const Folder& directory) {
   return reader.next() == nullptr && reader.error() == 0;
 }
 
-void fillScheduledSnapshot(const Folder& directory, const Folder& snapshots,
-                           const std::string& name) {
-  const Staging staging(snapshots, scheduledWorkPrefix(), directory.stat().st_ino);
-  const Folder& top = staging.folder();
-  top.mark(".", kUncharged);
-  const auto hasItsName = [&] {
-    const auto found = snapshots.find(name);
-    return found && found->st_ino == top.stat().st_ino;
-  };
-  const auto giveName = [&] {
-    const int renamed = renameat2(snapshots.fd(), staging.name().c_str(), snapshots.fd(),
-                                  name.c_str(), RENAME_NOREPLACE);
-    if (const int error = errno; renamed != 0 && !hasItsName())
-      failAt("create", snapshots.pathOf(name), error);
-  };
-  cloneTree(directory, top, {.seal = true, .beforeLastSeal = giveName, .perFile = true});
-  if (!hasItsName() || !top.isImmutable())
-    throw Failure(EBUSY, "the snapshot '" + name + "' was renamed while it was being made");
-}
-
-// It loses its name first, so that no partial snapshot is left under it.
-void discardScheduled(const Folder& snapshots, const std::string& name) {
-  const auto doomed = temporaryName(scheduledWorkPrefix());
-  if (renameat(snapshots.fd(), name.c_str(), snapshots.fd(), doomed.c_str()) != 0)
-    failAt("delete", snapshots.pathOf(name));
-  discardTree(snapshots, doomed);
-}
-
 }  // namespace
 
 // The owner of the directory can use any name, but only an administrator can set kUncharged. A run
@@ -91,7 +62,7 @@ void removeScheduleRemains(const Folder& directory) {
     const auto marks = found ? found->marks() : std::nullopt;
     if (!marks || (*marks & kSealed) != 0) continue;
     if ((*marks & kUncharged) != 0)
-      discardScheduled(*snapshots, name);
+      deleteSnapshots(directory, {name}, scheduledWorkPrefix());
     else if (isWork)
       unlinkat(snapshots->fd(), name.c_str(), AT_REMOVEDIR);
   }
@@ -112,24 +83,16 @@ bool needsScheduledSnapshot(const Folder& directory) {
 }
 
 std::string createScheduledSnapshot(const Folder& directory, uint64_t nowSeconds) {
-  try {
-    const Folder snapshots = ensureSnapshots(directory);
-    auto name = nextScheduledName(directory, snapshots, nowSeconds);
-    fillScheduledSnapshot(directory, snapshots, name);
-    return name;
-  } catch (const Failure& error) {
-    if (error.code != EEXIST) dropSnapshotsIfEmpty(directory);
-    throw;
-  }
+  auto name = nextScheduledName(directory, ensureSnapshots(directory), nowSeconds);
+  createSnapshot(directory, name, true, scheduledWorkPrefix());
+  return name;
 }
 
 std::optional<std::string> expireScheduledSnapshot(const Folder& directory, uint64_t keep) {
   const auto complete = completeScheduledSnapshots(directory);
   if (complete.size() <= keep) return std::nullopt;
   const std::string& name = complete.begin()->second;
-  const Folder snapshots = directory.open(kSnapshotsName);
-  snapshots.open(name).mark(".", kSealed, true);
-  discardScheduled(snapshots, name);
+  deleteSnapshots(directory, {name}, scheduledWorkPrefix());
   return name;
 }
 

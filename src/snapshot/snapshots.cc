@@ -31,8 +31,9 @@ void exemptFromQuotas(const Folder& staging) {
 }
 
 // It loses its name first, so that no partial snapshot is left under it.
-std::string takeNameAway(const Folder& snapshots, const std::string& name) {
-  const auto doomed = temporaryName(kUnfinishedPrefix);
+std::string takeNameAway(const Folder& snapshots, const std::string& name,
+                         const std::string& prefix) {
+  const auto doomed = temporaryName(prefix);
   if (renameat(snapshots.fd(), name.c_str(), snapshots.fd(), doomed.c_str()) != 0 &&
       (errno != EIO || !snapshots.find(doomed)))
     failAt("delete", snapshots.pathOf(name));
@@ -42,23 +43,24 @@ std::string takeNameAway(const Folder& snapshots, const std::string& name) {
 // A snapshot that keeps its name must keep its seal. The kernel does not check the ioctl that
 // removes a seal against a read-only mount.
 std::string unsealAndTakeNameAway(const Folder& snapshots, const Folder& top,
-                                  const std::string& name) {
+                                  const std::string& name, const std::string& prefix) {
   if (faccessat(snapshots.fd(), ".", W_OK, AT_EACCESS) != 0 && errno == EROFS)
     failAt("delete", top.path());
   const bool wasSealed = top.isImmutable();
   top.mark(".", kSealed, true);
   try {
-    return takeNameAway(snapshots, name);
+    return takeNameAway(snapshots, name, prefix);
   } catch (const Failure& error) {
     if (wasSealed && error.code != ENOENT) top.mark(".", kSealed);
     throw;
   }
 }
 
-CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool perFile) {
+CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool perFile,
+                         const std::string& prefix) {
   const Folder snapshots = ensureSnapshots(directory);
   if (snapshots.find(name)) throw Failure(EEXIST, "the snapshot '" + name + "' exists already");
-  const Staging staging(snapshots, kUnfinishedPrefix, directory.stat().st_ino);
+  const Staging staging(snapshots, prefix, directory.stat().st_ino);
   const Folder& top = staging.folder();
   exemptFromQuotas(top);
   const auto hasItsName = [&] {
@@ -76,20 +78,22 @@ CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool 
         cloneTree(directory, top, {.seal = true, .beforeLastSeal = giveName, .perFile = perFile});
     // The owner of the directory could rename it until it was sealed.
     if (hasItsName() && top.isImmutable()) return totals;
-    throw Failure(ESTALE, "the snapshot '" + name + "' was renamed while it was being made");
+    throw Failure(EBUSY, "the snapshot '" + name + "' was renamed while it was being made");
   } catch (const Failure&) {
-    if (hasItsName() && !top.isImmutable()) discardTree(snapshots, takeNameAway(snapshots, name));
+    if (hasItsName() && !top.isImmutable())
+      discardTree(snapshots, takeNameAway(snapshots, name, prefix));
     throw;
   }
 }
 
 }  // namespace
 
-CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile) {
+CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile,
+                           const std::string& workPrefix) {
   if (!isSnapshotName(name))
     throw Failure(EINVAL, "the name of a snapshot has 1 to 255 bytes, no '/', and no '.' in front");
   try {
-    return fillSnapshot(directory, name, perFile);
+    return fillSnapshot(directory, name, perFile, workPrefix);
   } catch (const Failure& error) {
     if (error.code != EEXIST) dropSnapshotsIfEmpty(directory);
     throw;
@@ -122,14 +126,15 @@ Folder openSnapshot(const Folder& directory, const std::string& name) {
   return *std::move(snapshot);
 }
 
-void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names) {
+void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names,
+                     const std::string& workPrefix) {
   for (const auto& name : names) {
     const bool isUnfinished = name.starts_with(kUnfinishedPrefix) && name.find('/') == name.npos;
     const auto top = isUnfinished ? std::nullopt : std::optional(openSnapshot(directory, name));
     const auto snapshots = findSnapshots(directory);
     if (!snapshots) failAt("delete", joinPath(directory.pathOf(kSnapshotsName), name), ENOENT);
-    discardTree(*snapshots, top ? unsealAndTakeNameAway(*snapshots, *top, name)
-                                : takeNameAway(*snapshots, name));
+    discardTree(*snapshots, top ? unsealAndTakeNameAway(*snapshots, *top, name, workPrefix)
+                                : takeNameAway(*snapshots, name, workPrefix));
   }
   dropSnapshotsIfEmpty(directory);
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "snapshot/snapshot_directory.h"
 #include "snapshot/tree_clone.h"
 #include "trainfs/types.h"
 
@@ -17,10 +18,14 @@ struct ListedSnapshot {
   bool isAdministrators = false;  // root has made it, on a mount without a restricted key
 };
 
-CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile);
+// A snapshot has a name with `workPrefix` while it is being made or deleted. That begins with
+// kUnfinishedPrefix.
+CloneTotals createSnapshot(const Folder& directory, const std::string& name, bool perFile,
+                           const std::string& workPrefix = kUnfinishedPrefix);
 std::multimap<Time, ListedSnapshot> listSnapshots(const Folder& directory);  // by creation time
 Folder openSnapshot(const Folder& directory, const std::string& name);
-void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names);
+void deleteSnapshots(const Folder& directory, const std::vector<std::string>& names,
+                     const std::string& workPrefix = kUnfinishedPrefix);
 // Restores the `wanted` paths, which are relative to the directory, or else all of it. Returns the
 // number of entries that it has changed.
 uint64_t restoreSnapshot(const Folder& directory, const std::string& name,
