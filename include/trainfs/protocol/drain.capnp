@@ -14,7 +14,7 @@ interface DrainService {
   drain @1 (osts :List(UInt32), measured :Bool, loads :List(DrainLoad)) -> (error :UInt16, message :Text);
   # MDT0 only. Marks the OSTs as draining if their data fits elsewhere. measured: `loads` is the result of scanning all MDTs for
   # these OSTs and those that are draining already. Otherwise MDT0 takes all used space for data, and fails with ERANGE if that
-  # may not fit. ENOSPC: the data does not fit. ENOENT: no such OST.
+  # may not fit, or always from feature level 9 on. ENOSPC: the data does not fit. ENOENT: no such OST.
 
   cancel @2 (osts :List(UInt32)) -> (error :UInt16, message :Text);
   # MDT0 only. The OSTs get new objects again.

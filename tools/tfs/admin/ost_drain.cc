@@ -30,6 +30,7 @@ using Osts = std::vector<uint32_t>;  // ascending
 
 constexpr std::chrono::milliseconds kPollMin{200}, kPollMax{10'000};
 constexpr size_t kWarningsMax = 100;
+constexpr int kScanTriesMax = 50;  // while an MDT lacks the latest configuration
 
 // What keeps an OST from being removed.
 struct Remainder {
@@ -171,7 +172,11 @@ int Drain::start() {
   if (answer.code == ERANGE) {
     Osts all;
     std::ranges::set_union(osts_, status_.config.draining, std::back_inserter(all));
-    const OstCensus census = scan(all);
+    OstCensus census = scan(all);
+    for (int tries = 1; census.error.code == EAGAIN && tries < kScanTriesMax; ++tries) {
+      std::this_thread::sleep_for(kPollMin);
+      census = scan(all);
+    }
     answer = census.error ? census.error : startDrain(mount_, osts_, &census.found);
   }
   if (answer.code == ENOSPC) answer.message = "the drain has not been started: " + answer.message;

@@ -11,6 +11,7 @@
 #include "mds/cluster/replication/chain_service.h"
 #include "protocol/space_reserve.h"
 #include "trainfs/base/logging.h"
+#include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::mds {
 namespace {
@@ -34,6 +35,8 @@ class DrainFit {
         singles_[usablePool(config_, name)] += bytes;
         totalBytes_ += bytes;
       }
+    } else if (table_.map().featureLevel >= kLevelOwnedSnapshots) {
+      return {ERANGE, "cloned objects can share disk blocks, so the used space is no upper limit"};
     } else if (!assumeTheMost()) {
       return {ERANGE, "the space used on an OST that is down is not known"};
     }

@@ -14,7 +14,8 @@
 namespace trainfs::mds {
 
 // ENOSPC: the data does not fit. Without a census all used space counts as data of every pool and
-// chain of the OSTs; ERANGE then means that only a census can tell.
+// chain of the OSTs; ERANGE then means that only a census can tell. From kLevelOwnedSnapshots on
+// that is always so, because objects that share disk blocks take their full size when they move.
 Refusal checkDrainFits(const OstTable& table, const std::set<uint32_t>& leaving,
                        const std::optional<DrainCensus>& census);
 
