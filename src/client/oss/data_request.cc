@@ -100,6 +100,8 @@ void RequestPool::give(Request* request) {
   request->operation = nullptr;
   request->payloadBytes = request->badSums = request->refusals = 0;
   request->sent = false;
+  request->equalDenials = 0;
+  request->deniedGrants = 0;
   request->replica = {};
   std::lock_guard lock(mutex_);
   if (free_.size() < kPooledRequests) {
