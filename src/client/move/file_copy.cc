@@ -47,8 +47,7 @@ Status FileCopy::clone(const MoveState& state) {
       pieces.push_back(
           {{source.objectInode(file.inode), source.generation, target.component, target.stripe},
            target,
-           objects[next].chain,
-           striping::objectSize(source, target.component, target.stripe, file.sizeBytes)});
+           objects[next].chain});
       changed_.push_back({target, objects[next].chain});
     }
     parts_.data.clone(std::move(pieces), change_.completion(parts_.changing), unwanted_,

@@ -86,7 +86,6 @@ struct ObjectRef {
 struct ClonePiece {
   ObjectId source, target;
   ChainId chain;
-  uint64_t sizeBytes = 0;  // upper bound of the object's size
 };
 struct ObjectFigures {
   bool exists = false;

@@ -187,7 +187,7 @@ ChainId addChain(RealOss& oss, ClusterMap& map) {
 }
 
 ClonePiece clonePiece(uint32_t stripe, ChainId chain) {
-  return {{{77}, 1, 0, stripe}, {{77}, 2, 0, stripe}, chain, 2 * kGiB};
+  return {{{77}, 1, 0, stripe}, {{77}, 2, 0, stripe}, chain};
 }
 
 uint64_t storedBytes(oss::Ost& ost, ObjectId object) {
