@@ -3,6 +3,7 @@
 
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
 #include "unit/mds/trees/tree_fixture.h"
 
 namespace trainfs::mds::seal_test {
@@ -119,6 +120,19 @@ TEST_CASE("raising the level starts a scan that uncharges only root's snapshots"
   fs.makeFor(kTreeOwner, fs.top, "new", S_IFREG | 0644);
   CHECK(fs.charged() == (isRoots ? 2 : 5));
   CHECK(problemsOf(*fs.view()).empty());
+}
+
+TEST_CASE("the scan frees no quota for a directory of another MDT", "[mds]") {
+  Snapshot fs(kLevelOwnedSnapshots);
+  auto part = *findInode(*fs.view(), fs.inner);
+  part.attributes.inode = {(uint64_t{1} << 48) | 5};
+  {
+    const auto txn = fs.store.begin();
+    txn->put(inodeKey(part.attributes.inode), encodeInode(part));
+    txn->commit();
+  }
+  REQUIRE(fs.error(UnchargeOp{{part.attributes.inode}, ""}) == 0);
+  CHECK(fs.charged() == 3);
 }
 
 }  // namespace trainfs::mds::seal_test

@@ -134,7 +134,8 @@ Result<Outcome> run(const UnchargeOp& op, const Command& command, Txn& txn) {
   for (const InodeId inode : op.inodes) {
     auto record = findInode(txn, inode);
     if (!record || !isSealedByAdministrator(record->attributes)) continue;
-    charge(txn, &record->attributes, nullptr, command.now);
+    // A striped directory has a record on several MDTs, and only its own counts it.
+    if (inode.birthMdt() == mdtIndex(txn)) charge(txn, &record->attributes, nullptr, command.now);
     record->attributes.flags |= kUncharged;
     putInode(txn, *record);
   }
