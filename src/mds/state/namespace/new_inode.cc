@@ -82,13 +82,17 @@ Result<InodeRecord> newInode(const CreateOp& op, const Command& command, const V
                              const InodeRecord& parent) {
   if (auto good = checkNumber(view, op.newInode); !good) return good.error();
   auto record = recordFor(op, command, parent);
-  // An administrator's snapshot that is being deleted is open to the owners of its directories.
-  if ((record.attributes.flags & kUncharged) != 0 && command.identity.uid != 0 &&
-      featureLevels(view).level >= kLevelOwnedSnapshots)
-    record.attributes.flags &= ~uint32_t{kUncharged};
+  keepUnchargedOnlyForRoot(view, record.attributes);
   if (auto allowed = mayCharge(view, command, nullptr, &record.attributes); !allowed)
     return allowed.error();
   return record;
+}
+
+// An administrator's snapshot that is being deleted is open to the owners of its directories.
+void keepUnchargedOnlyForRoot(const View& view, Attributes& made) {
+  if ((made.flags & kUncharged) != 0 && made.uid != 0 &&
+      featureLevels(view).level >= kLevelOwnedSnapshots)
+    made.flags &= ~uint32_t{kUncharged};
 }
 
 void putMadeInode(Txn& txn, const InodeRecord& record, const Xattrs& xattrs, Time now) {

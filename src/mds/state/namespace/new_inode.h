@@ -13,6 +13,8 @@ namespace trainfs::mds {
 // Changes nothing yet. EDQUOT; EIO: the number is in use.
 Result<InodeRecord> newInode(const CreateOp& op, const Command& command, const View& view,
                              const InodeRecord& parent);
+// newInode() does this. A caller that then gives the inode to its real creator does it again.
+void keepUnchargedOnlyForRoot(const View& view, Attributes& made);
 // With its ACLs; counts what it takes.
 void putMadeInode(Txn& txn, const InodeRecord& record, const Xattrs& xattrs, Time now);
 void putNewInode(const CreateOp& op, const Command& command, Txn& txn, const InodeRecord& parent,

@@ -135,4 +135,15 @@ TEST_CASE("the scan frees no quota for a directory of another MDT", "[mds]") {
   CHECK(fs.charged() == 3);
 }
 
+TEST_CASE("a file that a user creates in a batch counts for the quota", "[mds]") {
+  Snapshot fs(kLevelOwnedSnapshots);
+  REQUIRE(fs.mark(fs.home, kUncharged) == 0);
+  const InodeId made = nextInode(*fs.view());
+  REQUIRE(fs.error(HoldDirectoryOp{fs.home, made, {placedLayout()}}, fs.writer) == 0);
+  const BatchedChange create{
+      .directory = fs.home, .inode = made, .name = "new", .uid = kTreeOwner.identity.uid};
+  REQUIRE(fs.error(BatchOp{{create}, {}}, fs.writer) == 0);
+  CHECK(fs.charged() == 4);
+}
+
 }  // namespace trainfs::mds::seal_test

@@ -34,6 +34,7 @@ Status createFile(const CreateOp& op, const Command& command, Txn& txn) {
   auto record = newInode(op, asRoot, txn, *parent);
   if (!record) return record.error();
   record->attributes.uid = command.identity.uid;
+  keepUnchargedOnlyForRoot(txn, record->attributes);
 
   linkNewInode(op, command, txn, *parent, *key, *std::move(record));
   logEntryChange(txn, command, ChangeType::kCreate, op, op.newInode);
