@@ -146,4 +146,17 @@ TEST_CASE("a file that a user creates in a batch counts for the quota", "[mds]")
   CHECK(fs.charged() == 4);
 }
 
+TEST_CASE("from level 9 on, only an uncharged clone gets an administrator's seal", "[mds]") {
+  const FeatureLevel level = GENERATE(kLevelClockSteps, kLevelOwnedSnapshots);
+  const bool isUncharged = GENERATE(true, false);
+  Snapshot fs(level);
+  if (isUncharged) REQUIRE(fs.mark(fs.home, kUncharged) == 0);
+  const InodeId clone = fs.file(fs.home, "clone");
+  REQUIRE(fs.error(OpenWriteOp{clone}, fs.writer) == 0);
+  const CloneOp op{fs.data, clone, fs.attributes(clone).settings, {}, true};
+  REQUIRE(fs.error(op, fs.writer) == 0);
+  CHECK(isSealedByAdministrator(fs.attributes(clone)) ==
+        (isUncharged || level < kLevelOwnedSnapshots));
+}
+
 }  // namespace trainfs::mds::seal_test

@@ -34,6 +34,12 @@ Status checkCloneTarget(const View& view, const CloneOp& op, SessionId session,
   return Done{};
 }
 
+// The command does not name the key. But the files of an administrator's snapshot are uncharged
+// from the start, and a tenant cannot make such files.
+bool mayBeTenants(const View& view, const Attributes& file) {
+  return (file.flags & kUncharged) == 0 && featureLevels(view).level >= kLevelOwnedSnapshots;
+}
+
 // A snapshot is unsealed from its top down. The leader has checked a directory on another MDT.
 Status checkSealRemoval(const View& view, const InodeRecord& record) {
   if (record.attributes.inode == kRootInode) return Done{};  // it is its own parent
@@ -59,7 +65,7 @@ Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn) {
   if (auto allowed = mayShare(txn, op.source, layout); !allowed) return allowed.error();
   const auto before = target->attributes;
   target->attributes = clonedAttributes(op.caller, source->attributes, before);
-  if (op.seal) target->attributes.flags |= sealBy(op.caller.uid, false);
+  if (op.seal) target->attributes.flags |= sealBy(op.caller.uid, mayBeTenants(txn, before));
   ++target->attributes.settings;
   target->attributes.setAt = command.now;
   touch(txn, target->attributes, command.now);
