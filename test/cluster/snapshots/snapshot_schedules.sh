@@ -27,7 +27,6 @@ refused 4 "schedule takes" "$tfs" snapshot schedule "$dir" --every 1h
 refused 4 "only for schedule" "$tfs" snapshot list "$dir" --keep 2
 refused 25 "not on a trainfs" "$tfs" snapshot schedule "$WORK" --every 1h --keep 2
 refused 2 "no snapshot schedule" "$tfs" snapshot unschedule "$dir"
-refused 22 "for scheduled snapshots" "$tfs" snapshot create "$dir" "$users"
 ! user_tfs snapshot schedule "$dir" --every 1h --keep 2 || fail "a user has set a schedule"
 "$tfs" snapshot create "$dir" manual
 refused 22 "belongs to a snapshot" "$tfs" snapshot schedule "$dir/.snapshots/manual" --every 1h --keep 2
@@ -37,6 +36,7 @@ echo "-- expiry"
 grep -q "until a manager is active" warning || fail "the missing manager is not mentioned"
 expect pending states
 user_tfs snapshot create "$dir" "$users"
+"$tfs" snapshot create "$dir" auto-20020202T000000Z # The schedule takes this one over.
 mkdir "$dir/.snapshots/.unfinished-1" "$dir/.snapshots/.unfinished-auto-1"
 for version in 1 2 3; do run_with $version; done
 "$tfs" snapshot run "$dir"

@@ -7,7 +7,6 @@
 #include "admin/output/plain_text.h"
 #include "admin/output/sizes.h"
 #include "admin/output/table.h"
-#include "backup/snapshot_schedules.h"
 #include "snapshot/snapshots.h"
 #include "snapshot/tree_compare.h"
 #include "tfs/cli/command_line.h"
@@ -26,8 +25,6 @@ struct SnapshotRequest {
 
 void runSnapshotCreate(const Folder& directory, const SnapshotRequest& request) {
   const std::string& name = request.words[0];
-  if (geteuid() == 0 && backup::isScheduledName(name))
-    throw Failure(EINVAL, "'" + name + "' is a name for scheduled snapshots, which expire");
   const auto totals = createSnapshot(directory, name, request.perFile);
   const auto path = joinPath(directory.pathOf(kSnapshotsName), name);
   if (request.json)
