@@ -95,7 +95,8 @@ void changeMarks(fuse_req_t req, fuse_ino_t node, const void* in) {
   MarkRequest wanted;
   std::memcpy(&wanted, in, sizeof wanted);
   if (wanted.name.back() != '\0' || wanted.remove > 1) return request->error(EINVAL);
-  if (request->mount().isReadOnly()) return request->error(EROFS);
+  if (request->mount().isReadOnly() || hasOnlyReadOnlyMounts(*request))
+    return request->error(EROFS);
   const SetAttrOp op{.inode = inodeOf(req, node),
                      .mask = wanted.remove != 0 ? kRemoveMarks : kAddMarks,
                      .flags = wanted.marks};

@@ -36,5 +36,8 @@ void revokeWriteGrants(fuse_req_t req, const void* in);
 // For kAllowChangesXattr. Returns an errno, or 0.
 class Request;
 int allowTreeChanges(Request& request, InodeId directory, std::string_view value);
+// The caller sees the file system only through read-only mounts, as a container may. The kernel
+// does not check that for an ioctl, and does not say which mount one came through.
+bool hasOnlyReadOnlyMounts(Request& request);
 
 }  // namespace trainfs::client

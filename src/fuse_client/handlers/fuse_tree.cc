@@ -19,9 +19,13 @@
 namespace trainfs::client {
 namespace {
 
+std::vector<MountLine> mountsOf(int thread) {
+  return readMountLines("/proc/" + std::to_string(thread) + "/mountinfo");
+}
+
 // The MDS would pass through such a mount, even if it is a read-only view of the same directory.
 bool hasMountsOn(dev_t device, int thread) {
-  const auto mounts = readMountLines("/proc/" + std::to_string(thread) + "/mountinfo");
+  const auto mounts = mountsOf(thread);
   return std::ranges::any_of(mounts, [&](const MountLine& below) {
     const bool isOwn = device == 0 ? below.type == kMountType : below.device == device;
     return isOwn && std::ranges::any_of(mounts, [&](const MountLine& above) {
@@ -56,6 +60,15 @@ Result<TreeStep> stepOfCall(const TreeStepCall& call, FuseMount& mount) {
 }
 
 }  // namespace
+
+bool hasOnlyReadOnlyMounts(Request& request) {
+  const dev_t device = request.mount().device();
+  auto mounts = mountsOf(request.caller());
+  std::erase_if(mounts, [&](const MountLine& each) { return each.device != device; });
+  return !mounts.empty() && std::ranges::all_of(mounts, [](const MountLine& each) {
+    return each.options == "ro" || each.options.starts_with("ro,");
+  });
+}
 
 void offerDirectory(fuse_req_t req, fuse_ino_t node) {
   const auto request = Request::begin(req);

@@ -78,6 +78,11 @@ at_exit+=("umount -ql $WORK/view $data/inner")
 mount --bind -o ro "$data" view
 refused 30 "Read-only" "$tfs" rm -r "$WORK/view/inner"
 refused 30 "Read-only" "$tfs" snapshot delete "$WORK/view" one
+# kChangeMarks, to remove the seal, from a mount namespace that has only the view.
+unseal='import fcntl, os, struct, sys
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x4108747A, struct.pack("II256s", 1 << 24, 1, b""))'
+# shellcheck disable=SC2016
+refused 1 "Read-only" unshare -m sh -c 'umount -l "$1" && python3 -c "$2" view/.snapshots/one' sh "$mnt" "$unseal"
 umount view
 mount --bind -o ro "$data/inner" "$data/inner"
 refused 30 "Read-only" "$tfs" rm -r "$data"
