@@ -100,4 +100,13 @@ grep -q '^one .* complete$' <("$tfs" snapshot list "$data") || fail "the snapsho
 equals "$other/data/.snapshots/one" before
 "$tfs" snapshot delete "$data" one
 "$tfs" rm -r "$data"
+
+echo "-- a seal outside a snapshot"
+as_user mkdir -p "$mnt/home/sealed/inner"
+seal='import fcntl, os, struct, sys
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x4108747A, struct.pack("II256s", 1 << 24, 0, b""))'
+for path in "$mnt"/home/sealed{/inner,}; do python3 -c "$seal" "$path"; done
+refused 30 "Read-only" "$tfs" rm -r "$mnt/home/sealed"
+refused 1 "root made" user_tfs rm -r --unseal "$mnt/home/sealed"
+"$tfs" rm -r --unseal "$mnt/home/sealed"
 fsck_is_clean

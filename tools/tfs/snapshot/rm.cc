@@ -12,7 +12,7 @@ namespace trainfs::tfs {
 namespace {
 
 struct RemoveRequest {
-  bool isRecursive = false, ignoresMissing = false;
+  bool isRecursive = false, ignoresMissing = false, removesSeals = false;
 };
 
 void removeOperand(std::string path, const RemoveRequest& request,
@@ -35,13 +35,15 @@ void removeOperand(std::string path, const RemoveRequest& request,
   if (parent.stat().st_dev != status.st_dev)
     throw Failure(EBUSY, "cannot remove " + path + ": it is a mount point");
   requireTrainfs(parent);
+  if (request.removesSeals) return discardTree(parent, name);
   removeTree(parent, name, report);
 }
 
 int runRemove(int argc, char** argv) {
   RemoveRequest request;
   const OptionTable table = {{"recursive", "rR", request.isRecursive},
-                             {"force", 'f', request.ignoresMissing}};
+                             {"force", 'f', request.ignoresMissing},
+                             {"unseal", 0, request.removesSeals}};
   auto [exitStatus, paths] = readCommandLine(kRemove, argc, argv, table);
   if (exitStatus) return *exitStatus;
   if (paths.empty()) return usageError(kRemove.name, "expected a PATH");
@@ -61,12 +63,13 @@ int runRemove(int argc, char** argv) {
   return code;
 }
 
-constexpr const char* kRemoveHelp = R"(Usage: tfs rm [-r] [-f] PATH...
+constexpr const char* kRemoveHelp = R"(Usage: tfs rm [-r] [-f] [--unseal] PATH...
 Removes files and trees like rm, with your permissions, but has the MDS remove a page of entries
-with each request. It never asks, and never removes a snapshot.
+with each request. It never asks, and removes no snapshot without --unseal.
 
   -r, -R, --recursive   remove directories and all that is below them
   -f, --force           ignore a PATH that does not exist
+  --unseal              also remove sealed entries, such as parts of snapshots in lost+found
 
 Example:
   tfs rm -r /mnt/trainfs/scratch/run7
