@@ -318,4 +318,9 @@ Result<std::vector<std::string>> ObjectIndex::Reader::keys(const std::string& pr
   return found;
 }
 
+// The simulated disk has no reflinks.
+Task<bool> ObjectStore::sharesBlocks(ObjectId /*id*/, FileRange /*range*/) {
+  co_return false;
+}
+
 }  // namespace trainfs::oss
