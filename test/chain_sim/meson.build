@@ -2,7 +2,7 @@
 chain_sim_product = []
 foreach source : [
     'oss/chain/head.cc', 'oss/chain/head_reconcile.cc', 'oss/chain/head_resync.cc', 'oss/chain/head_settle.cc',
-    'oss/chain/head_vote.cc', 'oss/store/block_set.cc',
+    'oss/chain/head_vote.cc', 'oss/chain/head_clone.cc', 'oss/store/block_set.cc',
     'oss/chain/marks.cc', 'oss/chain/member.cc', 'oss/chain/replicas.cc', 'oss/loop/reactor.cc',
     'oss/store/block_sums.cc', 'oss/store/chain_board.cc', 'oss/store/object_list.cc', 'oss/store/object_record.cc',
     'oss/store/object_store.cc', 'oss/store/object_store_lost.cc', 'oss/store/object_store_replica.cc',
@@ -21,5 +21,5 @@ chain_sim = executable('chain_sim', chain_sim_product, 'clients.cc', 'clients_re
   'main.cc', 'mdt.cc', 'network.cc', 'schedule.cc', 'seams.cc', 'server.cc', 'world.cc',
   include_directories: [includes, include_directories('..')], cpp_args: xxhash_dispatch, link_args: chain_sim_wrapped,
   dependencies: [dependencies['libxxhash'], dependencies['spdlog'], dependencies['liburing']],
-  override_options: ['optimization=1', 'unity_size=29'])
+  override_options: ['optimization=1', 'unity_size=30'])
 test('chain_sim', chain_sim, args: ['--seeds', '300'], suite: 'simulation', timeout: 300)

@@ -323,4 +323,16 @@ Task<bool> ObjectStore::sharesBlocks(ObjectId /*id*/, FileRange /*range*/) {
   co_return false;
 }
 
+Task<bool> ObjectStore::canClone(ObjectId /*source*/, ObjectId /*target*/,
+                                 uint64_t /*offsetBytes*/) {
+  co_return false;
+}
+
+Task<Result<ObjectStore::Cloned>> ObjectStore::clone(ObjectId /*source*/, ObjectId /*target*/,
+                                                     uint64_t /*offsetBytes*/,
+                                                     const MayCopy& /*mayCopy*/,
+                                                     Admission /*admission*/) {
+  co_return Errno(EOPNOTSUPP);
+}
+
 }  // namespace trainfs::oss

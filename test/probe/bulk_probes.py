@@ -16,7 +16,8 @@ NEEDS = {
     **dict.fromkeys([WRITE, PUNCH], May.WRITE),
 }
 LENGTHS = {READ: CONTENT_BYTES, CHECKSUMS: CONTENT_BYTES, WRITE: 8, PUNCH: 8}
-COVERED = {HELLO, RESERVE, PEER_HELLO, *NEEDS} - {BORROW}
+CLONE = 13  # test/unit/oss/test_key_access.cc tries it with each pair of grants.
+COVERED = {HELLO, RESERVE, PEER_HELLO, CLONE, *NEEDS} - {BORROW}
 FILES = ("data", "copy")  # with one copy, and with two
 KEYS_WITH_GRANTS = ("directory", "user", "squash")
 READ_WRITE = 3  # the access bits of a grant
