@@ -153,6 +153,10 @@ std::optional<uint32_t> Folder::marks() const {
   return ioctl(fd(), client::kGetMarks, &marks) == 0 ? std::optional(marks) : std::nullopt;
 }
 
+bool Folder::hasTrueOwners() const {
+  return (marks().value_or(0) & kSealedByOwner) == 0;
+}
+
 // The mark comes before the directory, so only one that a user has made is ever listed.
 bool Folder::hasSnapshots() const {
   if (!find(kSnapshotsName)) return false;

@@ -42,7 +42,9 @@ class Folder {
   void mark(const std::string& name, uint32_t mark, bool remove = false) const;
   bool isImmutable() const;
   std::optional<uint32_t> marks() const;  // nothing: the mount's client is too old to say
-  bool hasSnapshots() const;              // false for an ordinary entry of that name
+  // False in a snapshot by a user other than root, who owns all of it.
+  bool hasTrueOwners() const;
+  bool hasSnapshots() const;  // false for an ordinary entry of that name
 
  private:
   Descriptor descriptor_;

@@ -21,6 +21,15 @@ bool isSnapshotName(const std::string& name) {
          name.find('/') == std::string::npos;
 }
 
+void requireNotSnapshots(const Folder& directory) {
+  struct stat sibling{};
+  const auto own = directory.stat();
+  if (fstatat(directory.fd(), "../.snapshots", &sibling, AT_SYMLINK_NOFOLLOW) == 0 &&
+      sibling.st_dev == own.st_dev && sibling.st_ino == own.st_ino &&
+      directory.open("..").hasSnapshots())
+    throw Failure(EINVAL, directory.path() + " holds snapshots, and cannot have any of its own");
+}
+
 // Root on a mount with a restricted key is refused, and is charged like a user.
 void exemptFromQuotas(const Folder& staging) {
   try {
@@ -92,6 +101,7 @@ CloneTotals createSnapshot(const Folder& directory, const std::string& name, boo
                            const std::string& workPrefix) {
   if (!isSnapshotName(name))
     throw Failure(EINVAL, "the name of a snapshot has 1 to 255 bytes, no '/', and no '.' in front");
+  requireNotSnapshots(directory);
   try {
     return fillSnapshot(directory, name, perFile, workPrefix);
   } catch (const Failure& error) {
@@ -165,6 +175,8 @@ void clonePath(const std::string& sourceText, const std::string& targetText, boo
   else if (!target.has_filename())
     target = target.parent_path();
   const bool isFolder = fs::is_directory(source, error);
+  if (!isFolder && targetText.ends_with('/') && !fs::is_directory(targetText, error))
+    failAt("create", targetText, ENOTDIR);
   const Folder from(isFolder ? source : source.parent_path());
   const Folder to(target.parent_path());
   requireTrainfs(from);

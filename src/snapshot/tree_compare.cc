@@ -88,10 +88,13 @@ void compareFolders(const Folder& before, const Folder& after, const std::string
 // A snapshot by a user other than root has that user as its owner.
 bool areEqual(const Folder& one, const std::string& name, const struct stat& first,
               const Folder& other, const std::string& otherName, const struct stat& second) {
-  const auto fieldsOf = [](const struct stat& status) {
+  const bool comparesOwners = geteuid() == 0 &&
+                              (first.st_uid != second.st_uid || first.st_gid != second.st_gid) &&
+                              one.hasTrueOwners() && other.hasTrueOwners();
+  const auto fieldsOf = [&](const struct stat& status) {
     const bool isFolder = S_ISDIR(status.st_mode);
-    return std::tuple(status.st_mode, geteuid() == 0 ? status.st_uid : 0,
-                      geteuid() == 0 ? status.st_gid : 0, status.st_rdev, status.st_size,
+    return std::tuple(status.st_mode, comparesOwners ? status.st_uid : 0,
+                      comparesOwners ? status.st_gid : 0, status.st_rdev, status.st_size,
                       isFolder ? 0 : status.st_mtim.tv_sec, isFolder ? 0 : status.st_mtim.tv_nsec);
   };
   if (fieldsOf(first) != fieldsOf(second) ||

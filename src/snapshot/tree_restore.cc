@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <set>
@@ -21,22 +22,38 @@ bool isRefusedOrFull(int error) {
   return error == EACCES || error == EPERM || error == EDQUOT;
 }
 
-// As cp does it. That needs no right to change the directory, and no room for both versions.
+// Returns an errno, or 0.
+int copyRestoredRange(int source, int target, off_t offset, off_t end) {
+  std::string data(kMiB, '\0');
+  while (offset < end) {
+    const ssize_t got = pread(source, data.data(), std::min<size_t>(end - offset, kMiB), offset);
+    if (got <= 0) return got == 0 ? EIO : errno;
+    const ssize_t put = pwrite(target, data.data(), got, offset);
+    if (put < 0) return errno;
+    offset += put;
+  }
+  return fsync(target) == 0 ? 0 : errno;
+}
+
+// That needs no right to change the directory, and no room for both versions. The file grows first,
+// so it keeps its contents if there is no room for that.
 void copyInPlace(const Folder& from, const Folder& into, const std::string& name) {
   constexpr int kFlags = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
   const Descriptor source(openat(from.fd(), name.c_str(), O_RDONLY | kFlags));
   if (!source) failAt("read", from.pathOf(name));
-  const Descriptor target(openat(into.fd(), name.c_str(), O_WRONLY | O_TRUNC | kFlags));
-  if (!target) failAt("restore", into.pathOf(name));
-  std::string data(kMiB, '\0');
-  for (ssize_t got = 0; (got = read(*source, data.data(), data.size())) != 0;) {
-    if (got < 0) failAt("read", from.pathOf(name));
-    for (ssize_t done = 0, put = 0; done < got; done += put)
-      if (put = write(*target, data.data() + done, got - done); put < 0)
-        failAt("finish restoring", into.pathOf(name));
+  const Descriptor target(openat(into.fd(), name.c_str(), O_WRONLY | kFlags));
+  struct stat present{};
+  if (!target || fstat(*target, &present) != 0) failAt("restore", into.pathOf(name));
+  const auto wanted = from.stat(name);
+  const off_t common = std::min(present.st_size, wanted.st_size);
+  if (const int error = copyRestoredRange(*source, *target, common, wanted.st_size)) {
+    failAt(ftruncate(*target, present.st_size) == 0 ? "restore" : "finish restoring",
+           into.pathOf(name), error);
   }
-  if (fsync(*target) != 0) failAt("finish restoring", into.pathOf(name));
-  applyAttributes(into, name, readAttributes(from, name, from.stat(name)));
+  int error = copyRestoredRange(*source, *target, 0, common);
+  if (error == 0 && ftruncate(*target, wanted.st_size) != 0) error = errno;
+  if (error != 0) failAt("finish restoring", into.pathOf(name), error);
+  applyAttributes(into, name, readAttributes(from, name, wanted));
 }
 
 class TreeRestore {
@@ -61,6 +78,14 @@ class TreeRestore {
     links_.finish();
     for (const uint16_t mdt : mdts_) revokeWriteGrants(snapshots_, mdt);
     return count_;
+  }
+
+  // An entry that cannot be restored does not stop the others.
+  void requireComplete() const {
+    if (!firstFailure_) return;
+    throw Failure(firstFailure_->code, std::string(firstFailure_->what()) +
+                                           " (entries restored: " + std::to_string(count_) +
+                                           ", failed: " + std::to_string(failures_) + ")");
   }
 
  private:
@@ -90,12 +115,21 @@ class TreeRestore {
     const auto restore = [&](const Folder& from, const Folder& into, const std::string& name,
                              const std::string& /*path*/) {
       const uint64_t before = count_;
-      restoreEntry(from, into, name);
+      try {
+        restoreEntry(from, into, name);
+      } catch (const Failure& error) {
+        if (failures_++ == 0) firstFailure_ = error;
+      }
       const std::array times = {timespec{0, UTIME_OMIT}, from.stat().st_mtim};
       if (count_ != before) futimens(into.fd(), times.data());
     };
     visitPossibleDifferences(source, target, true, progress_, restore);
-    applyAttributes(target, ".", readAttributes(source, ".", source.stat()));
+    auto attributes = readAttributes(source, ".", source.stat());
+    if (!source.hasTrueOwners()) {
+      attributes.status.st_uid = target.stat().st_uid;
+      attributes.status.st_gid = target.stat().st_gid;
+    }
+    applyAttributes(target, ".", attributes);
   }
 
   // The clone is made in its directory, so it gets that one's project, and appears by a rename.
@@ -153,7 +187,8 @@ class TreeRestore {
   const bool removesOthers_;
   LinkedClones links_{snapshots_, kUnfinishedPrefix};
   std::set<uint16_t> mdts_;  // of the files that it has cloned one by one
-  uint64_t count_ = 0;
+  uint64_t count_ = 0, failures_ = 0;
+  std::optional<Failure> firstFailure_;
   Progress progress_{"entries"};
 };
 
@@ -168,7 +203,9 @@ uint64_t restoreTree(const Folder& snapshot, const Folder& directory,
     restore.finish();
     throw;
   }
-  return restore.finish();
+  const uint64_t count = restore.finish();
+  restore.requireComplete();
+  return count;
 }
 
 }  // namespace trainfs::tfs

@@ -27,6 +27,25 @@ done
 write_as_user checkpoint
 refused 122 "quota exceeded" user_tfs snapshot create "$home" second
 
+echo "-- a restore that finds no room loses nothing, and goes on with the other entries"
+echo work | as_user tee "$home/1" >/dev/null
+as_user chmod 700 "$home"
+"$tfs" setquota -u 2001 -B 1M "$mnt"
+refused 122 "failed: 1" user_tfs snapshot restore "$home" own
+expect work cat "$home/1"
+expect 755 stat -c %a "$home"
+"$tfs" setquota -u 2001 -B 0 "$mnt"
+
+echo "-- a user's snapshot does not know the owners, so root keeps them"
+install -d -o 2002 "$home/foreign"
+install -o 2002 -m 644 /dev/null "$home/foreign/file"
+user_tfs snapshot create "$home" mixed >/dev/null
+expect "" "$tfs" snapshot diff "$home" mixed
+expect "restored 0 entries" "$tfs" snapshot restore "$home" mixed
+expect $'2002\n2002' stat -c %u "$home/foreign" "$home/foreign/file"
+refused 22 "holds snapshots" "$tfs" snapshot create "$home/.snapshots" nested
+refused 20 "Not a directory" "$tfs" clone "$home/2" "$home/missing/"
+
 echo "-- restored entries join the project of their directory"
 projects=$mnt/projects
 for project in 7 8; do
