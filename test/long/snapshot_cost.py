@@ -11,9 +11,12 @@ The cluster is made in DIR, an empty directory, and goes down afterwards.
 """
 
 import argparse
+import contextlib
+import http.client
 import json
 import multiprocessing.pool
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -28,9 +31,18 @@ CONTENT = b"x" * 100
 STAT_PAUSE_SECONDS = 0.01
 
 
-def requests_of(mount):
+def calls_of(mount, timer):
     lines = (line.split() for line in os.getxattr(mount, "system.trainfs.stats").decode().splitlines())
-    return sum(int(line[2]) for line in lines if line[1:2] in (["mds.questions"], ["mds.changes"]))
+    return sum(int(line[2]) for line in lines if line[1:2] == [timer])
+
+
+def executed_by(address):
+    """The mutations and tree steps that an MDS has answered."""
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as connection:
+        connection.request("GET", "/metrics")
+        page = connection.getresponse().read().decode()
+    (count,) = re.findall(r'^trainfs_mds_request_seconds_count\{.*call="execute".*\} (\d+)$', page, re.MULTILINE)
+    return int(count)
 
 
 def write_files(top, numbers, directories):
@@ -51,7 +63,7 @@ class Bench:
 
     def start(self):
         mounts = ("--mount", self.mount, "--mount", self.observer)
-        minicluster("up", self.cluster, "--mds", "3", "--osts", "2", "--no-manager", *mounts)
+        minicluster("up", self.cluster, "--mds", "3", "--osts", "2", "--no-manager", "--metrics", *mounts)
         minicluster("mount", self.cluster, self.writer, "-o", "async_dirops,writeback")
         Path(self.mount, "probe").touch()
         if self.args.layout:
@@ -67,19 +79,25 @@ class Bench:
             )
         minicluster("remount", self.cluster, self.writer)  # It reports everything, and drops its delegations.
 
+    def count_requests(self):
+        """Those of the measured mount. Its own statistics leave out tree steps, so the MDSs count what it executes."""
+        nodes = json.loads(minicluster("status", "--json", self.cluster))
+        executed = sum(executed_by(node["metrics"]) for node in nodes if node["name"].startswith("mds"))
+        return executed - calls_of(self.writer, "mds.changes") + calls_of(self.mount, "mds.questions")
+
     def time_stat(self):
         """Seconds, or None if the observer has answered from its cache."""
         os.utime(f"{self.writer}/probe")
-        before, started = requests_of(self.observer), time.monotonic()
+        before, started = calls_of(self.observer, "mds.questions"), time.monotonic()
         os.stat(f"{self.observer}/probe")
         seconds = time.monotonic() - started
-        return seconds if requests_of(self.observer) > before else None
+        return seconds if calls_of(self.observer, "mds.questions") > before else None
 
     def measure(self, verb, *words):
         """Returns what the command has printed."""
         minicluster("remount", self.cluster, self.mount)
         with multiprocessing.pool.ThreadPool(1) as pool:
-            before, stats = requests_of(self.mount), []
+            before, stats = self.count_requests(), []
             running = pool.apply_async(run_timed, ([TFS, "snapshot", verb, *words],))
             while not running.ready():
                 stats.append(self.time_stat())
@@ -88,7 +106,7 @@ class Bench:
         files, stats = self.args.files, sorted(each for each in stats if each is not None)
         latency = f"{stats[len(stats) * 99 // 100] * 1000:.1f} ms" if stats else "unknown"
         print(
-            f"  {verb:6} {(requests_of(self.mount) - before) / files:7.4f} requests and {seconds / files * 1e6:7.1f} us"
+            f"  {verb:6} {(self.count_requests() - before) / files:7.4f} requests and {seconds / files * 1e6:7.1f} us"
             f" per file, {seconds:6.1f} s; stat p99 {latency} of {len(stats)}",
             flush=True,
         )
