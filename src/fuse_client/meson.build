@@ -17,7 +17,8 @@ pooled_new = get_option('b_sanitize') != 'none' ? [] : declare_dependency(link_a
 
 trainfs_client = executable('trainfs-client',
   'kernel_mount.cc', 'main.cc', 'mount_handover.cc', 'mount_takeover.cc', 'serving_process.cc',
-  'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'kernel/invalidator.cc', 'kernel/receive_loop.cc',
+  'kernel/handle_table.cc', 'kernel/inherited_sizes.cc', 'kernel/invalidator.cc', 'kernel/listing_lease.cc',
+  'kernel/receive_loop.cc',
   'mount/abort_watch.cc', 'mount/daemon.cc', 'mount/dead_mount.cc', 'mount/own_mount.cc', 'move/move_work.cc',
   'names/moved_directories.cc', 'restart/child_process.cc', 'restart/supervisor.cc',
   # Last, because in a unity build their names hide read(), write() and open().
@@ -26,6 +27,6 @@ trainfs_client = executable('trainfs-client',
   'handlers/fuse_ioctl.cc', 'handlers/fuse_locks.cc', 'handlers/fuse_lookup.cc', 'handlers/fuse_meta.cc',
   'handlers/fuse_mount.cc', 'handlers/fuse_move.cc', 'handlers/fuse_ops.cc', 'handlers/fuse_request.cc',
   'handlers/fuse_space.cc', 'handlers/fuse_xattr.cc', 'handlers/in_flight.cc', 'handlers/interrupt_watch.cc',
-  'handlers/fuse_tree.cc', 'handlers/listing_lease.cc', 'handlers/mount_attributes.cc',
+  'handlers/fuse_tree.cc', 'handlers/mount_attributes.cc',
   dependencies: [build_commit, pooled_new, fuse_support_dep, dependencies['fuse3'], dependency('threads')],
   install: true, install_dir: get_option('sbindir'))

@@ -122,7 +122,7 @@ void visitPossibleDifferences(const Folder& one, const Folder& other, bool compa
     if (paths.size() == kSortedPathsMax) visitPaths();
   };
   const auto walked = walkAtMds({.work = TreeWork::kCompare,
-                                 .options = comparesTimes ? kComparesTimes : TreeOption{},
+                                 .options = comparesTimes ? uint8_t{kComparesTimes} : uint8_t{0},
                                  .source = &one,
                                  .target = other,
                                  .onSkipped = onSkipped,

@@ -112,7 +112,7 @@ class TreeRemoval {
       if (entry) remove(entry->directory, entry->name);
     };
     return walkAtMds({.work = TreeWork::kRemove,
-                      .options = removesSeals_ ? kRemovesSeals : TreeOption{},
+                      .options = removesSeals_ ? uint8_t{kRemovesSeals} : uint8_t{0},
                       .target = directory,
                       .onSkipped = onSkipped,
                       .progress = &progress_})

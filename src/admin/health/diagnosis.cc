@@ -8,8 +8,8 @@
 #include "admin/cluster/file_systems.h"
 #include "admin/health/replication.h"
 #include "admin/output/plain_text.h"
+#include "trainfs/base/disk_fault.h"
 #include "trainfs/base/host_port.h"
-#include "trainfs/protocol/disk_fault.h"
 
 namespace trainfs::tfs {
 namespace {

@@ -8,7 +8,7 @@
 #include "fuse_client/handlers/fuse_mount.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/handlers/fuse_request.h"
-#include "fuse_client/handlers/listing_lease.h"
+#include "fuse_client/kernel/listing_lease.h"
 
 namespace trainfs::client {
 

@@ -12,7 +12,7 @@
 #include "client/activity/activity_meter.h"
 #include "fuse_client/handlers/fuse_counting.h"
 #include "fuse_client/handlers/fuse_mount.h"
-#include "fuse_client/handlers/listing_lease.h"
+#include "fuse_client/kernel/listing_lease.h"
 #include "fuse_client/kernel/receive_loop.h"
 #include "protocol/permissions.h"
 #include "trainfs/base/logging.h"

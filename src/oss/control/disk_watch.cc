@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "trainfs/base/disk_fault.h"
 #include "trainfs/base/logging.h"
-#include "trainfs/protocol/disk_fault.h"
 
 namespace trainfs::oss {
 

@@ -126,8 +126,8 @@ TEST_CASE("a clone needs a grant to read the source and one to write the target"
       frame.extents[1].flags = kExtentSource;
       const bool allowed = toSource == kGrantRead && toTarget == kGrantWrite;
       // The source does not exist.
-      CHECK(client->call(asShared(std::move(frame))).header.status ==
-            (allowed ? BulkStatus::kIoError : BulkStatus::kDenied));
+      const auto status = client->call(asShared(std::move(frame))).header.status;
+      CHECK(status == (allowed ? BulkStatus::kIoError : BulkStatus::kDenied));
     }
   }
   CHECK(!objectExists(oss, target));

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <map>
 #include <memory>
+#include <thread>
 
 #include "admin/output/plain_text.h"
 #include "admin/output/progress.h"

@@ -240,17 +240,17 @@ TEST_CASE("a tree that changes between steps is copied as it was at one instant"
     CHECK(fs.differences(fs.source, fs.target) == 0);
     fs.seal(fs.target);
     for (const auto& [path, inode] : fs.allBelow(fs.target)) REQUIRE(fs.hasSeal(inode));
-    CHECK(problemsOf(*fs.view()) == std::vector<std::string>());
+    CHECK(problemsOf(*fs.view()).empty());
 
     for (int count = 0; count < 50; ++count) fs.change();
     fs.file(fs.source, "added");
     CHECK(fs.differences(fs.source, fs.target) != 0);
     fs.discard(kRootInode, "source");
     CHECK((fs.describe(fs.target) == rested));
-    CHECK(problemsOf(*fs.view()) == std::vector<std::string>());
+    CHECK(problemsOf(*fs.view()).empty());
     fs.discard(kRootInode, "target");
     CHECK(countInodes(*fs.view()) == 1);
-    CHECK(problemsOf(*fs.view()) == std::vector<std::string>());
+    CHECK(problemsOf(*fs.view()).empty());
   }
 }
 

@@ -7,7 +7,7 @@
 #include "trainfs/base/host_port.h"
 #include "trainfs/base/logging.h"
 #include "trainfs/protocol/cluster_map.h"
-#include "trainfs/protocol/disk_fault.h"
+#include "trainfs/base/disk_fault.h"
 
 namespace trainfs::mds {
 namespace {

@@ -1,4 +1,4 @@
-#include "fuse_client/handlers/listing_lease.h"
+#include "fuse_client/kernel/listing_lease.h"
 
 #include <algorithm>
 #include <chrono>
