@@ -37,7 +37,7 @@ rm -rf "$data" 2>/dev/null && fail "rm has removed a directory with a snapshot"
 expect "" ls -A "$data"
 "$tfs" snapshot restore --delete "$data" one >/dev/null
 equals "$data" before
-"$tfs" snapshot delete "$data" one
+"$tfs" snapshot delete "$data" one/
 rm -r "$data"
 until_true 60 no_objects
 

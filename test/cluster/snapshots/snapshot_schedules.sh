@@ -21,7 +21,8 @@ install -d -o 2001 "$dir"
 echo 0 >"$dir/file"
 
 echo "-- bad input"
-refused 4 "from 1s to 365d" "$tfs" snapshot schedule "$dir" --every 0 --keep 2
+refused 4 "from 1s to 365d" "$tfs" snapshot schedule "$dir" --every 0s --keep 2
+refused 4 "with a unit" "$tfs" snapshot schedule "$dir" --every 5 --keep 2
 refused 4 "from 1 to 1000" "$tfs" snapshot schedule "$dir" --every 1h --keep 0
 refused 4 "schedule takes" "$tfs" snapshot schedule "$dir" --every 1h
 refused 4 "only for schedule" "$tfs" snapshot list "$dir" --keep 2

@@ -111,9 +111,12 @@ void printSchedules(const Mount& mount, bool json) {
 
 OptionTable ScheduleRequest::options() {
   const CommandOption::Take takeEvery = [this](const char* text) -> std::string {
-    const bool isValid = parseDuration(text, everySeconds) && everySeconds >= 1 &&
+    // A bare number would mean seconds, and the schedule would soon replace all of its snapshots.
+    const bool hasUnit =
+        std::string_view(text).find_first_not_of("0123456789. ") != std::string_view::npos;
+    const bool isValid = hasUnit && parseDuration(text, everySeconds) && everySeconds >= 1 &&
                          everySeconds <= backup::kScheduleEverySecondsMax;
-    return isValid ? "" : "--every takes a time from 1s to 365d, such as 30m or 1h";
+    return isValid ? "" : "--every takes a time from 1s to 365d with a unit, such as 30m or 1h";
   };
   const CommandOption::Take takeKeep = [this](const char* text) -> std::string {
     keep = parseDigits<uint64_t>(text).value_or(0);

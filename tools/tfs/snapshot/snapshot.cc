@@ -142,6 +142,9 @@ int runSnapshot(int argc, char** argv) {
   if (words.size() < 2 + verb.wordsLeast || words.size() - 2 > verb.wordsMost)
     return usageError(kSnapshot.name, name + " takes " + verb.arguments);
   request.words.assign(words.begin() + 2, words.end());
+  if (name != "create")  // a shell completes the name of a snapshot with a slash
+    for (auto& word : request.words)
+      if (word.size() > 1 && word.ends_with('/')) word.pop_back();
   return reportingFailures(kSnapshot.name, [&] {
     const Folder directory(words[1]);
     requireTrainfs(directory);
