@@ -204,17 +204,7 @@ class CopyWalk final : public TreeWalk {
   }
 
   void removeEntry(Level& level, const std::string& name, const Named& target) {
-    if (!target.exists) return;
-    add({.kind = TreeAction::kRemove,
-         .directory = level.targetId(),
-         .name = name,
-         .inode = target.record->attributes.inode});
-    noteChange(level);
-  }
-
-  void noteChange(Level& level) {
-    ++level.changes;
-    ++plan_.page.totals.changes;
+    if (target.exists) addRemoval(level, name, target.record->attributes.inode);
   }
 
   void addCostOfContents(const InodeRecord& source) {

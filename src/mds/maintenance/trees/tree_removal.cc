@@ -60,12 +60,7 @@ class RemovalWalk final : public TreeWalk {
 
   void removeEntry(Level& level, const std::string& name, const InodeRecord& victim) {
     if (!mayRemove(level.target, victim)) return skip(name);
-    add({.kind = TreeAction::kRemove,
-         .directory = level.targetId(),
-         .name = name,
-         .inode = victim.attributes.inode});
-    ++level.changes;
-    ++plan_.page.totals.changes;
+    addRemoval(level, name, victim.attributes.inode);
   }
 };
 

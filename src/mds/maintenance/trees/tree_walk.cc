@@ -158,6 +158,16 @@ void TreeWalk::add(TreeAction action) {
   plan_.actions.push_back(std::move(action));
 }
 
+void TreeWalk::addRemoval(Level& level, const std::string& name, InodeId inode) {
+  add({.kind = TreeAction::kRemove, .directory = level.targetId(), .name = name, .inode = inode});
+  noteChange(level);
+}
+
+void TreeWalk::noteChange(Level& level) {
+  ++level.changes;
+  ++plan_.page.totals.changes;
+}
+
 void TreeWalk::addCost(size_t bytes) {
   cost_ += bytes / kTreeBytesPerCost;
 }

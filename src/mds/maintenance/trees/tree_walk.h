@@ -61,6 +61,8 @@ class TreeWalk {
   bool hasRoomBelow(const std::string& name) const;
   void skip(const std::string& name);
   void add(TreeAction action);
+  void addRemoval(Level& level, const std::string& name, InodeId inode);
+  void noteChange(Level& level);
   void addCost(size_t bytes);
   InodeId provisionalInode();
   Named find(const InodeRecord& directory, const std::string& name);
