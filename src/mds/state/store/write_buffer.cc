@@ -7,27 +7,49 @@ void WriteBuffer::set(std::string_view key, Value value, Version version) {
   Changes::mapped_type copy(value);
   bytes_ += key.size() + value.value_or("").size();
   std::lock_guard lock(mutex_);
-  changes_.insert_or_assign(std::move(place), std::move(copy));
+  if (const auto known = newest_.find(key); known != newest_.end()) {
+    known->second = changes_.insert_or_assign(known->second, std::move(place), std::move(copy));
+    return;
+  }
+  const auto made = changes_.emplace(std::move(place), std::move(copy)).first;
+  newest_.emplace(made->first.first, made);
 }
 
 void WriteBuffer::undo(Version version) {
   std::lock_guard lock(mutex_);
-  std::erase_if(changes_, [=](auto& change) { return change.first.second == version; });
+  for (auto at = changes_.begin(); at != changes_.end();) {
+    const auto change = at++;
+    if (change->first.second != version) continue;
+    const auto known = newest_.find(change->first.first);
+    if (at != changes_.end() && at->first.first == known->first)
+      known->second = at;
+    else
+      newest_.erase(known);
+    changes_.erase(change);
+  }
 }
 
 void WriteBuffer::writeTo(Txn& txn) const {
-  for (auto next = firstFrom("", kAfterAll); next; next = firstBehind(next->key, kAfterAll)) {
-    if (next->value)
-      txn.put(next->key, *next->value);
+  const std::string* previous = nullptr;
+  for (const auto& [place, value] : changes_) {
+    if (previous != nullptr && *previous == place.first) continue;
+    previous = &place.first;
+    if (value)
+      txn.put(place.first, *value);
     else
-      txn.erase(next->key);
+      txn.erase(place.first);
   }
 }
 
 WriteBuffer::Value WriteBuffer::get(const View& below, Version version,
                                     std::string_view key) const {
-  auto change = firstFrom(key, version);
-  return change && change->key == key ? change->value : below.get(key);
+  {
+    std::lock_guard lock(mutex_);
+    if (const auto known = newest_.find(key); known != newest_.end())
+      for (auto at = known->second; at != changes_.end() && at->first.first == key; ++at)
+        if (at->first.second <= version) return Value(at->second);
+  }
+  return below.get(key);
 }
 
 void WriteBuffer::scan(const View& below, Version version, std::string_view from,

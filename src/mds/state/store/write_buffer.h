@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <unordered_map>
 
 #include "mds/state/store/store.h"
 
@@ -42,7 +43,7 @@ class WriteBuffer {
     std::string_view key;
     Value value;
   };
-  static constexpr Version kBeforeAll = 0, kAfterAll = UINT64_MAX;
+  static constexpr Version kBeforeAll = 0;
 
   // What counts at that version for the first key from there on, or behind it.
   std::optional<Change> firstFrom(std::string_view key, Version version) const;
@@ -51,6 +52,8 @@ class WriteBuffer {
 
   mutable std::mutex mutex_;  // over the map's order; what others may read of it never changes
   Changes changes_;
+  // The newest change of each key, for lookups without a search. The oldest one owns the key's text.
+  std::unordered_map<std::string_view, Changes::iterator> newest_;
   size_t bytes_ = 0;
 };
 
