@@ -2,6 +2,8 @@
 
 #include <kj/debug.h>
 
+#include <atomic>
+#include <memory>
 #include <utility>
 
 #include "client/mds/mds_question.h"
@@ -38,43 +40,88 @@ TreePage decodeTreePage(rpc::Session::TreeStepResults::Reader reply) {
   return page;
 }
 
-void syncTreePage(const CallPtr& call, TreePage page, const Answer<TreePage>& answer) {
-  std::vector<ObjectRef> objects;
-  for (const auto& record : std::exchange(page.unsynced, {})) {
-    const auto layout = striping::decodeLayout(record);
-    if (!layout) return answer(Errno(EIO));
-    for (const auto& placed : striping::objectsOf(layout->source, *layout, true))
-      objects.push_back({placed.object, placed.chain});
+// Takes several steps in a row, so that the OSSs sync the files of one page while the MDS handles
+// the next. It answers once all these files are durable.
+class TreeStepRun : public std::enable_shared_from_this<TreeStepRun> {
+ public:
+  TreeStepRun(CallPtr call, TreeStep step, Answer<TreePage> answer)
+      : call_(std::move(call)),
+        caller_(call_->identity().uid == 0 ? call_->identity() : call_->identityWithGroups()),
+        step_(std::move(step)),
+        answer_(std::move(answer)) {}
+
+  void takeStep() {
+    auto question = makeQuestion<TreePage>(
+        MdsCallKind::kOther,
+        [step = step_, caller = caller_](rpc::Session::Client& session) {
+          return sendTreeStep(session, step, caller);
+        },
+        [](const auto& reply) { return decodeTreePage(reply); },
+        [self = shared_from_this()](Result<TreePage> page) { self->onPage(std::move(page)); });
+    question->mdt = step_.target.birthMdt();
+    question->waits = true;  // for other clients
+    auto& mds = call_->client().mds();
+    mds.hurry();  // a file whose close has not been reported would be skipped
+    mds.call(std::move(question));
   }
-  if (objects.empty()) return answer(std::move(page));
-  call->client().data().sync(std::move(objects),
-                             [page = std::move(page), answer](const Result<Verifiers>& synced) {
-                               answer(synced ? Result<TreePage>(page) : synced.error());
-                             });
-}
+
+ private:
+  static constexpr int kStepsMax = 16;
+
+  void onPage(Result<TreePage> page) {
+    // After a step that has succeeded, the caller gets its result, and repeats the failed one.
+    if (!page) return finishPart(steps_ == 0 ? page.errnoOrZero() : 0);
+    sum_.totals += page->totals;
+    sum_.skipped = std::move(page->skipped);
+    sum_.cursor = step_.cursor = std::move(page->cursor);
+    if (!sync(page->unsynced)) return finishPart(EIO);
+    if (page->unsynced.empty() || sum_.cursor.empty() || !sum_.skipped.empty() ||
+        ++steps_ == kStepsMax)
+      return finishPart(0);
+    takeStep();
+  }
+
+  // False: a layout is corrupt.
+  bool sync(const std::vector<std::string>& layouts) {
+    std::vector<ObjectRef> objects;
+    for (const auto& record : layouts) {
+      const auto layout = striping::decodeLayout(record);
+      if (!layout) return false;
+      for (const auto& placed : striping::objectsOf(layout->source, *layout, true))
+        objects.push_back({placed.object, placed.chain});
+    }
+    if (objects.empty()) return true;
+    ++parts_;
+    call_->client().data().sync(std::move(objects),
+                                [self = shared_from_this()](const Result<Verifiers>& synced) {
+                                  self->finishPart(synced.errnoOrZero());
+                                });
+    return true;
+  }
+
+  void finishPart(int error) {
+    if (error != 0) error_ = error;
+    if (--parts_ != 0) return;
+    answer_(error_ == 0 ? Result<TreePage>(std::move(sum_)) : Errno(error_));
+  }
+
+  const CallPtr call_;
+  const Identity caller_;
+  TreeStep step_;
+  const Answer<TreePage> answer_;
+  TreePage sum_;
+  int steps_ = 0;
+  std::atomic<int> parts_ = 1;  // the series of steps, and each sync in flight
+  std::atomic<int> error_ = 0;
+};
 
 }  // namespace
 
 void stepThroughTree(const CallPtr& call, TreeStep step, Answer<TreePage> answer) {
-  const uint16_t mdt = step.target.birthMdt();
   for (const InodeId other : {step.source, step.links})
-    if (other != kNoInode && other.birthMdt() != mdt) return answer(Errno(EXDEV));
-  auto caller = call->identity().uid == 0 ? call->identity() : call->identityWithGroups();
-  auto question = makeQuestion<TreePage>(
-      MdsCallKind::kOther,
-      [step = std::move(step), caller = std::move(caller)](rpc::Session::Client& session) {
-        return sendTreeStep(session, step, caller);
-      },
-      [](const auto& reply) { return decodeTreePage(reply); },
-      [call, answer = std::move(answer)](Result<TreePage> page) {
-        if (!page) return answer(page.error());
-        syncTreePage(call, *std::move(page), answer);
-      });
-  question->mdt = mdt;
-  question->waits = true;  // for other clients
-  auto& mds = call->client().mds();
-  mds.hurry();  // a file whose close has not been reported would be skipped
-  mds.call(std::move(question));
+    if (other != kNoInode && other.birthMdt() != step.target.birthMdt())
+      return answer(Errno(EXDEV));
+  std::make_shared<TreeStepRun>(call, std::move(step), std::move(answer))->takeStep();
 }
 
 void revokeWriteGrants(const CallPtr& call, uint32_t mdt, Answer<Done> answer) {
