@@ -6,6 +6,7 @@
 
 #include "fixture.h"
 #include "mds/state/namespace/inodes.h"
+#include "striping/directory_stripes.h"
 
 namespace trainfs::mds::test::several_mdts_test {
 
@@ -180,6 +181,112 @@ TEST_CASE("a rename is led by the MDT that has the old name") {
   REQUIRE(heard.wait(fixture.io.waitScope).ok());
   RenameOp op{.parent = kThere, .name = "a", .newParent = kThere, .newName = "b", .holders = {}};
   CHECK_FALSE(core.crossMdt.coordinator.concerns(op, kAnyMdt));
+}
+
+// The directory "d" with the directories "a" and "b". A test can move its entries to MDT1.
+struct MovingEntries {
+  using Fill = std::function<void(rpc::Operation::Builder)>;
+
+  MovingEntries() {
+    client.open();
+    directory = makeDirectory(kRootInode, "d");
+    a = makeDirectory(directory, "a");
+    b = makeDirectory(directory, "b");
+  }
+
+  InodeId makeDirectory(InodeId parent, const char* name) {
+    auto made = client.execute(mkdir(parent, name));
+    REQUIRE(made.getReply().getError() == 0);
+    return {made.getReply().getNode().getAttributes().getInode()};
+  }
+  static Fill mkdir(InodeId parent, const char* name, uint16_t mdt = kAnyMdt) {
+    return [=](rpc::Operation::Builder op) {
+      auto create = op.initCreate();
+      create.setParent(parent.value);
+      create.setName(name);
+      create.setMode(S_IFDIR | 0755);
+      if (mdt != kAnyMdt) create.setMdt(mdt);
+    };
+  }
+  Fill removeA() const {
+    return [this](rpc::Operation::Builder op) {
+      auto rmdir = op.initRmdir();
+      rmdir.setParent(directory.value);
+      rmdir.setName("a");
+      rmdir.setMeant(a.value);
+    };
+  }
+  Fill renameAToB(InodeId meant, bool exchange) const {
+    return [=, this](rpc::Operation::Builder op) {
+      auto rename = op.initRename();
+      rename.setParent(directory.value);
+      rename.setName("a");
+      rename.setNewParent(directory.value);
+      rename.setNewName("b");
+      rename.setMeant(meant.value);
+      rename.setExchange(exchange);
+    };
+  }
+  int errorOf(const Fill& fill) { return client.execute(fill).getReply().getError(); }
+
+  void prepareMove() {
+    auto& mdt = fixture.server->core().crossMdt.participant;
+    auto& scope = fixture.io.waitScope;
+    const striping::NamesToMove move{0, striping::kNameHashEnd, 0, 1};
+    auto seen = mdt.seeInode(directory).wait(scope);
+    auto names = mdt.seeNames(directory, move.first, move.end).wait(scope);
+    REQUIRE((seen.ok() && names.ok()));
+    auto plan = planNamesToMove(*seen, move, *names);
+    REQUIRE(mdt.prepare(kThere.value, plan.parts[0]).wait(scope).ok());
+  }
+  void commitMove() {
+    auto& mdt = fixture.server->core().crossMdt.participant;
+    mdt.settle(kThere.value, true).wait(fixture.io.waitScope);
+  }
+
+  Fixture fixture;
+  Client client{fixture, "a"};
+  InodeId directory, a, b;
+};
+
+TEST_CASE("a mutation of an entry that has moved to another MDT is redirected") {
+  MovingEntries test;
+  test.prepareMove();
+  test.commitMove();
+  CHECK(test.errorOf(test.removeA()) == kNameIsElsewhere);
+  CHECK(test.errorOf(test.renameAToB(test.b, false)) == kNameIsElsewhere);
+  CHECK(test.errorOf(MovingEntries::mkdir(test.directory, "c")) == kNameIsElsewhere);
+  CHECK(test.errorOf(MovingEntries::mkdir(test.directory, "c", 1)) == kNameIsElsewhere);
+}
+
+TEST_CASE("an rmdir is redirected if its entry moves while it waits") {
+  MovingEntries test;
+  test.prepareMove();
+  auto request = KJ_ASSERT_NONNULL(test.client.session).executeRequest();
+  request.setSlot(1);
+  request.setSequence(1);
+  test.removeA()(request.initOp());
+  auto reply = request.send();
+  test.fixture.settle();
+  REQUIRE_FALSE(reply.poll(test.fixture.io.waitScope));
+  test.commitMove();
+  CHECK(reply.wait(test.fixture.io.waitScope).getReply().getError() == kNameIsElsewhere);
+}
+
+TEST_CASE("an rmdir that is sent again after the entries have moved gets its first outcome") {
+  MovingEntries test;
+  REQUIRE(test.client.executeAs(1, 1, test.removeA()).getReply().getError() == 0);
+  test.prepareMove();
+  test.commitMove();
+  test.client.resume({});
+  CHECK(test.client.executeAs(1, 1, test.removeA()).getReply().getError() == 0);
+}
+
+// The access check pins a target on another MDT. Its entry may then move to this one.
+TEST_CASE("an exchange within one MDT accepts the target that is meant") {
+  MovingEntries test;
+  CHECK(test.errorOf(test.renameAToB(test.a, true)) == ESTALE);
+  CHECK(test.errorOf(test.renameAToB(test.b, true)) == 0);
 }
 
 // It may have been told of an error there.

@@ -320,7 +320,8 @@ kj::Promise<Coordinator::Planned> Coordinator::planRename(const RenameOp& op,
   if (op.exchange && !to->entry) co_return Errno(ENOENT);
   auto inode = from->entry->inode;
   // POSIX: two names of the same file: nothing happens, successfully.
-  if (to->entry && to->entry->inode == inode) co_return JointPlan{.parts = {}, .inode = inode};
+  if (to->entry && to->entry->inode == inode)
+    co_return JointPlan{.parts = {}, .inode = inode, .replaced = inode};
   auto moved = co_await seeNamed(op.parent, op.name, inode);
   if (!moved) co_return moved.error();
   std::optional<SeenInode> replaced;

@@ -111,6 +111,22 @@ std::vector<Outdated::Name> entriesOf(const Operation& op) {
   return newNames(op);
 }
 
+// True if another MDT has the entry by which the client has routed the request.
+bool isMisrouted(const Operation& op, const View& view) {
+  const auto entries = entriesOf(op);
+  if (entries.empty() || !checkName(entries.front().text)) return false;
+  const auto& entry = entries.front();
+  return loadDirectory(view, entry.directory, entry.text).errnoOrZero() == kNameIsElsewhere;
+}
+
+// The inode behind the name that an rmdir removes or a rename moves to, if this MDT has the name.
+InodeId targetOf(const Operation& op, const View& view) {
+  const auto entries = entriesOf(op);
+  if (entries.empty()) return kNoInode;
+  const auto node = mds::lookup(view, entries.back().directory, entries.back().text);
+  return node ? node->attributes.inode : kNoInode;
+}
+
 // A late report must not mark the objects of a newer layout. While a new layout is in the log, the
 // paused writers have reported all their objects already.
 bool namesFormerObjects(const ReportOp& report, const Operations::Parts& parts) {
@@ -237,10 +253,13 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
   }
   // It has come again meanwhile. What it was answered there, which may be an error, is so for good.
   session->requireAttachment(request.attachment);
-  if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
+  // The name may have moved while the request waited. What follows takes it for absent then.
+  if (isMisrouted(request.op, *parts_.store.snapshot()) && !isRepeated(request, *session))
+    reply.error = kNameIsElsewhere;
+  else if (auto good = prepare(request, *session, hold); !good && !isRepeated(request, *session))
     reply.error = good.error().code();
   Submitted submitted;
-  if (reply.error == 0) reply.error = submit(*session, request, claim, submitted);
+  if (reply.error == 0) reply.error = submit(*session, request, submitted);
   if (reply.error != 0) co_return;
   auto outcome = co_await submitted.outcome;
   if (submitted.changesPaths) ++pathChanges_;
@@ -321,8 +340,7 @@ std::optional<kj::Promise<int>> Operations::clearSetGroupId(const ChangeRequest&
       .then([](const Outcome& outcome) -> int { return outcome.error; });
 }
 
-int Operations::submit(const Session& session, ChangeRequest& request,
-                       const LeaseService::Claim& claim, Submitted& submitted) {
+int Operations::submit(const Session& session, ChangeRequest& request, Submitted& submitted) {
   cutWhatOthersWrote(session, request.op);
   if (auto* accessed = std::get_if<AccessedOp>(&request.op))
     limitAccessTimes(*accessed, parts_.choices.now());
@@ -344,7 +362,8 @@ int Operations::submit(const Session& session, ChangeRequest& request,
   if (ofRoot && request.mdt == kAnyMdt) request.mdt = parts_.mdts.next();
   bool joint =
       parts_.coordinator.concerns(request.op, request.mdt) && !isRepeated(request, session);
-  bool another = !joint && request.meant != kNoInode && claim.going() != request.meant;
+  bool another = !joint && request.meant != kNoInode &&
+                 targetOf(request.op, *parts_.store.snapshot()) != request.meant;
   if (another && !isRepeated(request, session)) return ESTALE;
   submitted.names = newNames(request.op);
   if (create != nullptr && !create->unnamed && !joint)

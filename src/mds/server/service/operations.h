@@ -178,8 +178,7 @@ class Operations {
     std::chrono::steady_clock::time_point at;
   };
   // Returns an errno, or 0 if `submitted` is filled in. Takes the operation out of `request`.
-  int submit(const Session& session, ChangeRequest& request, const LeaseService::Claim& claim,
-             Submitted& submitted);
+  int submit(const Session& session, ChangeRequest& request, Submitted& submitted);
   // Puts the inode and the new names into the reply. True: its size still has to be settled.
   bool describe(const Session& session, InodeId inode, const Submitted& submitted,
                 ChangeReply& reply);
