@@ -44,8 +44,7 @@ PageInvalidator::~PageInvalidator() {
   hasTasks_.notify_all();
   hasWork_.notify_all();
   supervisor_.join();
-  for (auto* workers : {&workers_, &retired_})
-    for (auto& worker : *workers) worker.thread.join();
+  for (auto& worker : workers_) worker.thread.join();
 }
 
 // ---- open files ----
@@ -123,9 +122,9 @@ void PageInvalidator::work(Worker& worker) {
   }
   --idle_;
   if (stopping_) return;
-  worker.status = Descriptor();
-  retired_.splice(retired_.end(), workers_,
-                  std::ranges::find(workers_, &worker, [](Worker& each) { return &each; }));
+  // This thread uses nothing of the object once it has released the mutex.
+  worker.thread.detach();
+  workers_.erase(std::ranges::find(workers_, &worker, [](Worker& each) { return &each; }));
 }
 
 void PageInvalidator::perform(Worker& worker, Task task, std::unique_lock<std::mutex>& lock) {
@@ -182,10 +181,8 @@ void PageInvalidator::supervise() {
     if (stalled && !stopping_ && workers_.size() < kThreadsMax) startWorker();
     quiet = busy ? 0 : quiet + 1;
     if (quiet >= kQuietTicks) watching_ = false;
-    auto retired = std::exchange(retired_, {});
     lock.unlock();
     completions.clear();
-    for (auto& worker : retired) worker.thread.join();
     lock.lock();
   }
 }

@@ -86,7 +86,7 @@ class PageInvalidator {
   std::mutex mutex_;
   std::condition_variable hasTasks_, hasWork_;
   std::deque<Task> tasks_;
-  std::list<Worker> workers_, retired_;
+  std::list<Worker> workers_;
   size_t idle_ = 0;
   uint64_t begun_ = 0;  // tasks
   bool watching_ = false, stopping_ = false;
