@@ -9,7 +9,7 @@
 namespace trainfs::mds {
 namespace {
 
-constexpr uint64_t kRecordsAtOnce = 10'000;  // between two looks at whether to go on
+constexpr uint64_t kRecordsAtOnce = 1'000;  // in one view of the snapshot
 
 }  // namespace
 
@@ -33,10 +33,16 @@ RunningCheck::Found RunningCheck::take() {
 
 void RunningCheck::run() {
   auto failure = kj::runCatchingExceptions([&] {
-    auto view = store_.snapshot();
-    StoreCheck check(*view, [this](auto problem) { report(std::move(problem)); });
+    const auto snapshot = store_.longSnapshot();
+    ForwardingView view;
+    view.target = snapshot->open();
+    std::vector<StoreCheck::Problem> problems;
+    StoreCheck check(view, [&](auto problem) { problems.push_back(std::move(problem)); });
     for (bool more = true; more;) {
+      view.target = snapshot->open();
       more = check.goOn(kRecordsAtOnce);
+      view.target = nullptr;  // report() may wait for the client
+      for (auto& problem : std::exchange(problems, {})) report(std::move(problem));
       std::lock_guard lock(mutex_);
       found_.records = check.seen();
       if (stopping_) return;

@@ -32,15 +32,15 @@ StoreCheck::StoreCheck(const View& view, Report report)
 
 bool StoreCheck::goOn(uint64_t records) {
   bool all = true;
-  uint64_t end = seen_ + std::min(records, UINT64_MAX - seen_);
-  view_.scan(from_, "", [&](std::string_view key, std::string_view value) {
-    if (seen_ == end) {
+  view_.walk(std::string(from_), [&](std::string_view key, std::optional<std::string_view> value) {
+    if (records-- == 0) {
       from_ = key;
       return all = false;
     }
+    if (!value) return true;
     ++seen_;
     key_ = key;
-    KJ_IF_MAYBE (damage, kj::runCatchingExceptions([&] { visit(key, value); }))
+    KJ_IF_MAYBE (damage, kj::runCatchingExceptions([&] { visit(key, *value); }))
       report_({damage->getDescription().cStr(), {.key = key_}});
     return true;
   });

@@ -26,7 +26,7 @@ class StoreCheck {
   using Report = std::function<void(Problem problem)>;
   StoreCheck(const View& view, Report report);
 
-  // Looks at so many records more. False: it has seen all.
+  // Looks at so many records more. False: it has seen all. It keeps no pointer into the view.
   bool goOn(uint64_t records = UINT64_MAX);
   uint64_t seen() const { return seen_; }  // records
 

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "mds/replica/log/scratch_store.h"
 #include "mds/state/namespace/namespace.h"
 #include "mds/state/ops/state_machine.h"
 #include "trainfs/base/logging.h"
@@ -54,7 +55,9 @@ void Journal::openStore(const std::optional<Checkpoint>& last, const Member& sel
   // What goes back to the store as it was made must find it whole, whatever is written into it now.
   if (!last) saveFile({.appliedCount = applied, .meta = pin_->meta()});
   upgradeFormat(*store_, self);
-  buffered_ = std::make_unique<BufferedStore>(*store_);
+  SavedValuesOptions saving;
+  saving.openScratch = [this] { return openScratchStore(directory_, options_.store.mapBytes); };
+  buffered_ = std::make_unique<BufferedStore>(*store_, BufferedStore::kRoomBytesDefault, saving);
   snapshot_ = prefixOf(*store_->snapshot());
   auto logOptions = options_.log;
   logOptions.needsCut = [this] { askForCheckpoint(); };

@@ -59,8 +59,8 @@ struct Endpoint {
   };
   std::map<ReplicaId, Caller> callers;
   ServerPeer::All serverPeers;
-  // Snapshots that are being copied, by number.
-  std::map<uint64_t, std::unique_ptr<View>> copied;
+  // Snapshots that are being copied, by number. Null: the copy has reached its end.
+  std::map<uint64_t, std::unique_ptr<LongSnapshot>> copied;
   uint64_t copies = 0;  // begun
   std::unique_ptr<RunningCheck> check;
 };

@@ -10,6 +10,16 @@ namespace {
 
 constexpr uint64_t kBytesToOneKey = 16 * kKiB;  // the pages of a tree of four levels
 
+class SavingSnapshot final : public LongSnapshot {
+ public:
+  explicit SavingSnapshot(std::shared_ptr<SavedValues> saved) : saved_(std::move(saved)) {}
+  std::unique_ptr<View> open() override { return saved_->open(); }
+  void skipTo(std::string_view key) override { saved_->skipTo(key); }
+
+ private:
+  const std::shared_ptr<SavedValues> saved_;
+};
+
 }  // namespace
 
 class BufferedStore::Snapshot final : public View {
@@ -73,6 +83,15 @@ std::unique_ptr<View> BufferedStore::snapshot() {
   return std::make_unique<Snapshot>(*this, committed_);
 }
 
+// A writeDown() that is in progress may save nothing for it, but writes only keys that the buffer
+// has at this version.
+std::unique_ptr<LongSnapshot> BufferedStore::longSnapshot() {
+  std::lock_guard lock(mutex_);
+  auto saved = std::make_shared<SavedValues>(below_, buffer_, committed_, saving_);
+  readers_.push_back(saved);
+  return std::make_unique<SavingSnapshot>(std::move(saved));
+}
+
 std::unique_ptr<Txn> BufferedStore::begin() {
   std::unique_lock writing(writing_);
   if (isFull() && !writeDown())
@@ -98,10 +117,22 @@ bool BufferedStore::isFull() const {
   return atWorst > std::min(roomBytes_, below_.spareBytes());
 }
 
+void BufferedStore::saveOldValues(const View& present) {
+  std::vector<std::weak_ptr<SavedValues>> readers;
+  {
+    std::lock_guard lock(mutex_);
+    std::erase_if(readers_, [](const auto& reader) { return reader.expired(); });
+    readers = readers_;
+  }
+  for (const auto& reader : readers)
+    if (const auto saved = reader.lock()) saved->save(present, *buffer_);
+}
+
 bool BufferedStore::writeDown() {
   if (committed_ == 0) return true;
   try {
     auto txn = below_.begin();
+    saveOldValues(*txn);
     buffer_->writeTo(*txn);
     txn->commit();
   } catch (const kj::Exception& exception) {

@@ -6,7 +6,9 @@
 
 #include <memory>
 #include <mutex>
+#include <vector>
 
+#include "mds/state/store/saved_values.h"
 #include "mds/state/store/store.h"
 #include "mds/state/store/write_buffer.h"
 #include "trainfs/types.h"
@@ -15,12 +17,17 @@ namespace trainfs::mds {
 
 class BufferedStore final : public Store {
  public:
+  static constexpr uint64_t kRoomBytesDefault = 16 * kMiB;
+
   // `below` outlives this and its snapshots, and has no other writer. What is not flushed at the
   // end is gone. What waits could at worst take `roomBytes` of it, and no more than it can spare.
-  explicit BufferedStore(Store& below, uint64_t roomBytes = 16 * kMiB)
-      : below_(below), roomBytes_(roomBytes) {}
+  explicit BufferedStore(Store& below, uint64_t roomBytes = kRoomBytesDefault,
+                         SavedValuesOptions saving = {})
+      : below_(below), roomBytes_(roomBytes), saving_(std::move(saving)) {}
 
   std::unique_ptr<View> snapshot() override;
+  // It holds no snapshot of the store below, and must not outlive this store.
+  std::unique_ptr<LongSnapshot> longSnapshot() override;
   // Throws kj::Exception of type OVERLOADED while the buffer is full and the store below is, too.
   std::unique_ptr<Txn> begin() override;
   // Nothing waits where room is not plenty, unless it does not fit: then there is none.
@@ -37,13 +44,16 @@ class BufferedStore final : public Store {
   // writing_ held.
   bool isFull() const;
   bool writeDown();
+  void saveOldValues(const View& present);
 
   Store& below_;
   const uint64_t roomBytes_;
+  const SavedValuesOptions saving_;
   std::mutex writing_;  // held by a transaction, and while the buffer is written down
   std::mutex mutex_;    // over what follows; who changes it has both
   std::shared_ptr<WriteBuffer> buffer_ = std::make_shared<WriteBuffer>();
   WriteBuffer::Version committed_ = 0;  // of this buffer; 0: nothing
+  std::vector<std::weak_ptr<SavedValues>> readers_;  // of long snapshots; needs only mutex_
 };
 
 }  // namespace trainfs::mds

@@ -19,6 +19,7 @@ namespace trainfs::mds {
 class View {
  public:
   using Visit = std::function<bool(std::string_view key, std::string_view value)>;
+  using Step = std::function<bool(std::string_view key, std::optional<std::string_view> value)>;
   template <typename Decode>
   using Decoded = std::invoke_result_t<Decode, std::string_view, std::string_view>;
 
@@ -27,6 +28,11 @@ class View {
   // Visits keys >= from in order while they start with `prefix` and `visit` returns true. `from` is
   // not less than `prefix`. `visit` must not change the store: collect, then change.
   virtual void scan(std::string_view from, std::string_view prefix, const Visit& visit) const = 0;
+  // Like scan() without a prefix, but `step` may also get absent keys, without a value. A view of a
+  // LongSnapshot can have millions of them in a row, and so its reader can stop among them.
+  virtual void walk(std::string_view from, const Step& step) const {
+    scan(from, "", [&](std::string_view key, std::string_view value) { return step(key, value); });
+  }
 
   // Calls `visit(key, value)` for all keys that start with `prefix`.
   void forEach(std::string_view prefix, auto visit) const {
@@ -82,11 +88,45 @@ class StoreBroken final : public kj::Exception {
   explicit StoreBroken(kj::Exception&& what) : kj::Exception(kj::mv(what)) {}
 };
 
+// Shows another view, which may be replaced between calls.
+struct ForwardingView final : View {
+  std::optional<std::string_view> get(std::string_view key) const override {
+    return target->get(key);
+  }
+  void scan(std::string_view from, std::string_view prefix, const Visit& visit) const override {
+    target->scan(from, prefix, visit);
+  }
+  void walk(std::string_view from, const Step& step) const override { target->walk(from, step); }
+
+  std::shared_ptr<const View> target;
+};
+
+// The store at one moment, for a reader that may take hours or stall. Used by one thread at a time.
+class LongSnapshot {
+ public:
+  virtual ~LongSnapshot() = default;
+  // Every view shows the same moment. Drop it before waiting for anything: like a snapshot, it
+  // stops the reuse of pages. Throws kj::Exception if the store has cancelled the snapshot.
+  virtual std::unique_ptr<View> open() = 0;
+  // The reader will not look at keys before this one again.
+  virtual void skipTo(std::string_view /*key*/) {}
+};
+
 class Store {
  public:
   virtual ~Store() = default;
   virtual std::unique_ptr<View> snapshot() = 0;  // any thread
   virtual std::unique_ptr<Txn> begin() = 0;      // one at a time; it stays on its thread
+  // Any thread. The default holds a snapshot, which does not suit an LMDB store that is written.
+  virtual std::unique_ptr<LongSnapshot> longSnapshot() {
+    struct Held final : LongSnapshot {
+      std::unique_ptr<View> open() override { return std::make_unique<ForwardingView>(view); }
+      ForwardingView view;
+    };
+    auto held = std::make_unique<Held>();
+    held->view.target = snapshot();
+    return held;
+  }
   // The writer asks before it takes on more.
   virtual Room makeRoom() { return Room::kPlenty; }
   // By how much it may grow and still have plenty, as makeRoom() found last. Not beside that.

@@ -41,15 +41,26 @@ void WriteBuffer::writeTo(Txn& txn) const {
   }
 }
 
+void WriteBuffer::forEachKey(const std::function<void(std::string_view)>& visit) const {
+  const std::string* previous = nullptr;
+  for (const auto& [place, value] : changes_) {
+    if (previous == nullptr || *previous != place.first) visit(place.first);
+    previous = &place.first;
+  }
+}
+
+std::optional<WriteBuffer::Change> WriteBuffer::find(std::string_view key, Version version) const {
+  std::lock_guard lock(mutex_);
+  if (const auto known = newest_.find(key); known != newest_.end())
+    for (auto at = known->second; at != changes_.end() && at->first.first == key; ++at)
+      if (at->first.second <= version) return Change{at->first.first, Value(at->second)};
+  return std::nullopt;
+}
+
 WriteBuffer::Value WriteBuffer::get(const View& below, Version version,
                                     std::string_view key) const {
-  {
-    std::lock_guard lock(mutex_);
-    if (const auto known = newest_.find(key); known != newest_.end())
-      for (auto at = known->second; at != changes_.end() && at->first.first == key; ++at)
-        if (at->first.second <= version) return Value(at->second);
-  }
-  return below.get(key);
+  const auto change = find(key, version);
+  return change ? change->value : below.get(key);
 }
 
 void WriteBuffer::scan(const View& below, Version version, std::string_view from,

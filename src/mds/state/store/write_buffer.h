@@ -16,11 +16,16 @@ class WriteBuffer {
  public:
   using Version = uint64_t;                       // from 1 on
   using Value = std::optional<std::string_view>;  // nothing: the key is erased
+  struct Change {
+    std::string_view key;
+    Value value;
+  };
 
   // ---- the writer's; `version` is the newest, which nobody else reads yet ----
   void set(std::string_view key, Value value, Version version);
   void undo(Version version);
   void writeTo(Txn& txn) const;  // the last word of each key, in their order
+  void forEachKey(const std::function<void(std::string_view)>& visit) const;  // in order
   size_t changes() const { return changes_.size(); }
   size_t bytes() const { return bytes_; }  // of keys and values; no less than that
 
@@ -28,6 +33,10 @@ class WriteBuffer {
   Value get(const View& below, Version version, std::string_view key) const;
   void scan(const View& below, Version version, std::string_view from, std::string_view prefix,
             const View::Visit& visit) const;
+
+  // The change that counts at that version: for this key, or for the first one from it on.
+  std::optional<Change> find(std::string_view key, Version version) const;
+  std::optional<Change> firstFrom(std::string_view key, Version version) const;
 
  private:
   struct NewestFirst {
@@ -39,14 +48,8 @@ class WriteBuffer {
   };
   using Changes =
       std::map<std::pair<std::string, Version>, std::optional<std::string>, NewestFirst>;
-  struct Change {
-    std::string_view key;
-    Value value;
-  };
   static constexpr Version kBeforeAll = 0;
 
-  // What counts at that version for the first key from there on, or behind it.
-  std::optional<Change> firstFrom(std::string_view key, Version version) const;
   std::optional<Change> firstBehind(std::string_view key, Version version) const;
   std::optional<Change> first(std::pair<std::string_view, Version> from, Version version) const;
 

@@ -17,45 +17,61 @@ namespace {
 
 constexpr uint32_t kStoreCopiesMax = 2;  // at a time; each keeps a snapshot
 constexpr size_t kCopyBytes = 1 * kMiB;  // of one answer; a pair more at most
+constexpr size_t kCopyKeysMax = 32768;  // that one answer looks at, including absent ones
 
 class StoreCopyRpc final : public rpc::StoreCopy::Server {
  public:
   StoreCopyRpc(std::shared_ptr<Endpoint> endpoint, ReplicaId by)
       : endpoint_(std::move(endpoint)), by_(by), number_(++endpoint_->copies) {
-    auto& snapshot = endpoint_->copied[number_] = endpoint_->store.snapshot();
-    lastIndex_ = prefixOf(*snapshot).last.index;
+    auto snapshot = endpoint_->store.longSnapshot();
+    lastIndex_ = prefixOf(*snapshot->open()).last.index;
+    endpoint_->copied[number_] = std::move(snapshot);
   }
   ~StoreCopyRpc() { endpoint_->copied.erase(number_); }
 
   kj::Promise<void> next(NextContext context) override {
     endpoint_->requireRunning();
     if (by_ != 0) endpoint_->replica.copying(by_, lastIndex_);
-    std::vector<std::pair<std::string_view, std::string_view>> pairs;  // the snapshot's
-    size_t bytesThere = 0;
-    bool end = true;
-    endpoint_->copied[number_]->scan(from_, "", [&](std::string_view key, std::string_view value) {
-      if (bytesThere >= kCopyBytes) return end = false;
-      bytesThere += key.size() + value.size();
-      pairs.emplace_back(key, value);
+    auto& snapshot = endpoint_->copied[number_];
+    const bool end = snapshot == nullptr || fill(*snapshot->open(), context.getResults());
+    context.getResults().setEnd(end);
+    if (end)
+      snapshot = nullptr;
+    else
+      snapshot->skipTo(from_);
+    return kj::READY_NOW;
+  }
+
+ private:
+  // Returns whether these pairs are the last.
+  bool fill(const View& view, rpc::StoreCopy::NextResults::Builder results) {
+    std::vector<std::pair<std::string_view, std::string_view>> pairs;  // the view's
+    size_t bytesThere = 0, keys = 0;
+    std::optional<std::string_view> next;
+    view.walk(from_, [&](std::string_view key, std::optional<std::string_view> value) {
+      if (bytesThere >= kCopyBytes || ++keys > kCopyKeysMax) {
+        next = key;
+        return false;
+      }
+      if (!value) return true;
+      bytesThere += key.size() + value->size();
+      pairs.emplace_back(key, *value);
       return true;
     });
-    auto results = context.getResults();
-    results.setEnd(end);
     auto out = results.initPairs(pairs.size());
     for (size_t i = 0; i < pairs.size(); ++i) {
       out[i].setKey(bytes(pairs[i].first));
       out[i].setValue(bytes(pairs[i].second));
     }
-    if (!pairs.empty()) from_ = std::string(pairs.back().first) + '\0';
-    return kj::READY_NOW;
+    if (next) from_ = *next;
+    return !next;
   }
 
- private:
   std::shared_ptr<Endpoint> endpoint_;
   const ReplicaId by_;
   const uint64_t number_;
   uint64_t lastIndex_ = 0;  // the last entry that the snapshot has
-  std::string from_;
+  std::string from_;  // the next key
 };
 
 class ReplicaRpc final : public rpc::Replica::Server {
