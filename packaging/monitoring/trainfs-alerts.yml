@@ -23,6 +23,12 @@ groups:
         annotations:
           summary: "The {{ $labels.target }} of {{ $labels.fs }} expires within two weeks"
           description: "Run `tfs key rotate`, and install the new file."
+      - alert: TrainfsBackupHeld
+        expr: max by (fs, target) (trainfs_health_findings{kind="backup_held"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.target }} of {{ $labels.fs }} may lack files, so an earlier one is held"
+          description: "Run `tfs backup list`, restore what is missing, and run `tfs backup release`."
       - alert: TrainfsFillingUp
         expr: >-
           sum by (fs) (max by (fs, ost) (trainfs_health_ost_available_bytes))

@@ -8,7 +8,8 @@
 namespace trainfs::backup {
 namespace {
 
-constexpr const char* kManifestHeader = "trainfs manifest 1";
+constexpr const char* kManifestHeader1 = "trainfs manifest 1";
+constexpr const char* kManifestHeader2 = "trainfs manifest 2";
 constexpr size_t kManifestFieldBytesMax = 128 * kKiB;
 
 [[noreturn]] void failManifest() {
@@ -20,6 +21,23 @@ std::string readManifestField(std::istream& in, std::vector<char>& buffer) {
   return buffer.data();
 }
 
+bool hasMoreFields(std::istream& in) {
+  if (in.peek() != std::istream::traits_type::eof()) return true;
+  if (in.bad()) failManifest();
+  return false;
+}
+
+ManifestHeader readManifestHeader(std::istream& in, std::vector<char>& buffer) {
+  const auto first = readManifestField(in, buffer);
+  if (first == kManifestHeader1) return {.version = 1};
+  if (first != kManifestHeader2) failManifest();
+  ManifestHeader header;
+  std::istringstream numbers(readManifestField(in, buffer));
+  if (!(numbers >> header.begun.seconds >> header.begun.nanoseconds) || !numbers.eof())
+    failManifest();
+  return header;
+}
+
 }  // namespace
 
 bool isPlainRelativePath(const std::string& path) {
@@ -28,36 +46,53 @@ bool isPlainRelativePath(const std::string& path) {
          framed.find("/../") == std::string::npos;
 }
 
-void writeManifestHeader(std::ostream& out) {
-  out << kManifestHeader << '\0';
+void writeManifestHeader(std::ostream& out, Time begun) {
+  out << kManifestHeader2 << '\0' << begun.seconds << ' ' << begun.nanoseconds << '\0';
 }
 
 void writeManifestEntry(std::ostream& out, const ManifestEntry& entry) {
   out << static_cast<char>(entry.kind) << ' ' << entry.inode << ' ' << entry.sizeBytes << ' '
       << entry.mtime.seconds << ' ' << entry.mtime.nanoseconds << ' ' << entry.ctime.seconds << ' '
-      << entry.ctime.nanoseconds << '\0' << entry.path << '\0' << entry.layout << '\0';
+      << entry.ctime.nanoseconds << ' ' << entry.flags << ' ' << entry.project << '\0' << entry.path
+      << '\0' << (entry.kind == ManifestEntry::Kind::kSymlink ? entry.target : entry.layout)
+      << '\0';
 }
 
-void readManifest(std::istream& in, const std::function<void(ManifestEntry)>& take) {
+ManifestHeader readManifest(std::istream& in, const std::function<void(ManifestEntry)>& take) {
   using enum ManifestEntry::Kind;
   std::vector<char> buffer(kManifestFieldBytesMax);
-  if (readManifestField(in, buffer) != kManifestHeader) failManifest();
-  while (in.peek() != std::istream::traits_type::eof()) {
+  const auto header = readManifestHeader(in, buffer);
+  const std::string_view kinds = header.version == 1 ? "dfs" : "dfslom";
+  while (hasMoreFields(in)) {
     ManifestEntry entry;
     char kind = 0;
     std::istringstream numbers(readManifestField(in, buffer));
     numbers >> kind >> entry.inode >> entry.sizeBytes >> entry.mtime.seconds >>
         entry.mtime.nanoseconds >> entry.ctime.seconds >> entry.ctime.nanoseconds;
+    if (header.version != 1) numbers >> entry.flags >> entry.project;
     entry.kind = static_cast<ManifestEntry::Kind>(kind);
     entry.path = readManifestField(in, buffer);
-    entry.layout = readManifestField(in, buffer);
+    (entry.kind == kSymlink ? entry.target : entry.layout) = readManifestField(in, buffer);
     const bool isRoot = entry.kind == kDirectory && entry.path.empty();
     if (!numbers || !numbers.eof() || (!isRoot && !isPlainRelativePath(entry.path)) ||
-        (entry.kind != kDirectory && entry.kind != kFile && entry.kind != kSparseFile))
+        kinds.find(kind) == std::string_view::npos)
       failManifest();
     take(std::move(entry));
   }
-  if (in.bad()) failManifest();
+  return header;
+}
+
+void writeRemovedPath(std::ostream& out, const std::string& path) {
+  out << path << '\0';
+}
+
+void readRemovedPaths(std::istream& in, const std::function<void(std::string)>& take) {
+  std::vector<char> buffer(kManifestFieldBytesMax);
+  while (hasMoreFields(in)) {
+    auto path = readManifestField(in, buffer);
+    if (!isPlainRelativePath(path)) failManifest();
+    take(std::move(path));
+  }
 }
 
 }  // namespace trainfs::backup

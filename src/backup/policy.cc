@@ -27,6 +27,22 @@ bool matchesAny(const std::vector<std::string>& patterns, const std::string& pat
   return std::ranges::any_of(patterns, [&](const auto& each) { return matchesPath(each, path); });
 }
 
+std::vector<std::string> criticalPatterns() {
+  return {"checkpoint", "checkpoints", "checkpoint-*", "models", "config", "configs", "*.ckpt",
+          "*.pt", "*.pth", "*.safetensors", "*.onnx", "*.gguf", "*.yaml", "*.yml", "*.toml",
+          "config.json",
+          // PyTorch and its distributed checkpoints
+          "*.pt2", "*.pth.tar", "*.distcp", ".metadata",
+          // DeepSpeed
+          "global_step*", "latest", "zero_to_fp32.py",
+          // Hugging Face
+          "*pytorch_model*.bin", "*pytorch_model_fsdp*", "adapter_model.bin", "optimizer*.bin",
+          "scheduler*.bin", "training_args.bin", "random_states_*.pkl", "*.bin.index.json",
+          "*.safetensors.index.json", "*_config.json", "model_index.json", "trainer_state.json",
+          "tokenizer.json", "tokenizer.model", "spiece.model", "special_tokens_map.json",
+          "added_tokens.json", "vocab.json", "vocab.txt", "merges.txt", "chat_template.*"};
+}
+
 }  // namespace
 
 const Destination* Policy::findDestination(const std::string& name) const {
@@ -40,8 +56,12 @@ const BackupClass* Policy::findClass(const std::string& name) const {
   return found == classes.end() ? nullptr : &*found;
 }
 
+bool Policy::isExcluded(const std::string& path) const {
+  return matchesAny(exclude, path);
+}
+
 const BackupClass* Policy::classOf(const std::string& path) const {
-  if (matchesAny(exclude, path)) return nullptr;
+  if (isExcluded(path)) return nullptr;
   const auto found = std::ranges::find_if(
       classes, [&](const BackupClass& each) { return matchesAny(each.patterns, path); });
   return found == classes.end() ? &classes.back() : &*found;
@@ -49,15 +69,12 @@ const BackupClass* Policy::classOf(const std::string& path) const {
 
 Policy defaultPolicy() {
   Policy policy;
-  policy.classes = {
-      {"critical",
-       {"checkpoint", "checkpoints", "checkpoint-*", "models", "config", "configs", "*.ckpt",
-        "*.pt", "*.pth", "*.safetensors", "*.onnx", "*.gguf", "*.yaml", "*.yml", "*.toml",
-        "config.json"},
-       kHour,
-       30 * kDay},
-      {"important", {"dataset", "datasets", "logs", "*.log", "*.tfevents.*"}, kDay, 7 * kDay},
-      {"normal", {}, 7 * kDay, 3 * kDay}};
+  policy.classes = {{"critical", criticalPatterns(), kHour, 30 * kDay},
+                    {"important",
+                     {"dataset", "datasets", "logs", "lightning_logs", "*.log", "*.tfevents.*"},
+                     kDay,
+                     7 * kDay},
+                    {"normal", {}, 7 * kDay, 3 * kDay}};
   policy.checkpoint = {kCheckpointClass, {}, kHour, 7 * kDay};
   return policy;
 }
@@ -65,28 +82,6 @@ Policy defaultPolicy() {
 int64_t countedGapSeconds(const BackupClass& of) {
   return static_cast<int64_t>(
       std::max<uint64_t>(2 * of.everySeconds, std::min<uint64_t>(kDay, of.keepSeconds / 4)));
-}
-
-std::vector<int64_t> withoutClockJumps(std::vector<int64_t> times, int64_t gapSecondsMax,
-                                       int64_t now) {
-  int64_t later = now;
-  int64_t age = 0;
-  for (int64_t& time : std::views::reverse(times)) {
-    age += later - std::clamp(time, later - gapSecondsMax, later);
-    later = std::exchange(time, now - age);
-  }
-  return times;
-}
-
-std::vector<size_t> expiredAmong(const std::vector<int64_t>& times, uint64_t keepSeconds,
-                                 int64_t now) {
-  std::vector<size_t> expired;
-  size_t newest = 0;
-  for (size_t i = 0; i < times.size(); ++i)
-    if (times[i] >= times[newest]) newest = i;
-  for (size_t i = 0; i < times.size(); ++i)
-    if (i != newest && std::cmp_greater_equal(now - times[i], keepSeconds)) expired.push_back(i);
-  return expired;
 }
 
 }  // namespace trainfs::backup

@@ -21,6 +21,8 @@ struct Destination {
   uint64_t bytesPerSecond = 0;  // 0: no limit
   uint64_t timeoutSeconds = 60;
   bool isS3() const { return repository.starts_with("s3:"); }
+  // Its data needs a thaw before it can be read.
+  bool isArchived() const { return storageClass == "GLACIER" || storageClass == "DEEP_ARCHIVE"; }
 };
 
 struct BackupClass {
@@ -33,12 +35,15 @@ struct BackupClass {
 struct Policy {
   std::string source;
   std::vector<std::string> exclude;
+  uint64_t deltas = 0;                     // how many follow each full backup
+  uint64_t proveEverySeconds = 24 * 3600;  // 0: never
   std::vector<Destination> destinations;
   std::vector<BackupClass> classes;  // in the order of matching; the last one takes the rest
   BackupClass checkpoint;
 
   const Destination* findDestination(const std::string& name) const;
   const BackupClass* findClass(const std::string& name) const;  // also the checkpoint's
+  bool isExcluded(const std::string& path) const;
   // `path` is relative to the source. Null: it is excluded.
   const BackupClass* classOf(const std::string& path) const;
 };
@@ -54,15 +59,5 @@ ParsedPolicy parsePolicy(std::string_view text);
 
 // The most that the gap between two backups adds to the age of the older ones.
 int64_t countedGapSeconds(const BackupClass& of);
-
-// `times` are those of backups in the order in which they were made. Returns the times for
-// expiredAmong(): each interval counts as 0 to `gapSecondsMax`, so a clock jump ages no backup
-// more.
-std::vector<int64_t> withoutClockJumps(std::vector<int64_t> times, int64_t gapSecondsMax,
-                                       int64_t now);
-
-// Which of the backups of these times (seconds since 1970) have expired. The newest never has.
-std::vector<size_t> expiredAmong(const std::vector<int64_t>& times, uint64_t keepSeconds,
-                                 int64_t now);
 
 }  // namespace trainfs::backup

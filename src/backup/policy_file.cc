@@ -98,6 +98,15 @@ uint64_t secondsOf(const toml::node& node, const std::string& key) {
   return seconds;
 }
 
+uint64_t deltasOf(const toml::node& node) {
+  constexpr int64_t kDeltasDefault = 23, kDeltasMax = 1000;
+  if (const auto wanted = node.value_exact<bool>()) return *wanted ? kDeltasDefault : 0;
+  const int64_t count = node.value_exact<int64_t>().value_or(-1);
+  if (count < 0 || count > kDeltasMax)
+    refuse(node, "deltas must be true, false, or the number between two full backups, up to 1000");
+  return count;
+}
+
 uint64_t rateOf(const toml::node& node) {
   auto text = node.value_exact<std::string>().value_or("");
   if (text.ends_with("/s")) text.resize(text.size() - 2);
@@ -198,16 +207,22 @@ Policy policyOf(const toml::table& file) {
       policy.source = pathOf(*value, key);
     } else if (key == "exclude") {
       policy.exclude = patternsOf(*value, key);
+    } else if (key == "deltas") {
+      policy.deltas = deltasOf(*value);
     } else if (key == "destination") {
       for (const auto& [name, section] : entriesOf(*value, "destination.NAME"))
         policy.destinations.push_back(destinationOf(name, *section));
       if (policy.destinations.size() > kDestinationsMax)
         refuse(*value, "there are more than 8 destinations");
+    } else if (key == "prove-every") {
+      const bool isNever = lowerCase(value->value_exact<std::string>().value_or("")) == "never";
+      policy.proveEverySeconds = isNever ? 0 : secondsOf(*value, key);
     } else if (key == "class") {
       classes = value;
     } else {
       refuse(*value, "unknown key '" + key +
-                         "'; expected source, exclude, [destination.NAME] or [class.NAME]");
+                         "'; expected source, exclude, deltas, prove-every, [destination.NAME] or "
+                         "[class.NAME]");
     }
   }
   if (policy.source.empty())

@@ -78,6 +78,14 @@ DumpHeader readDumpHeader(std::istream& in) {
   return header;
 }
 
+std::optional<DumpHeader> findDump(std::istream& in, uint16_t mdt) {
+  do {
+    if (auto header = readDumpHeader(in); header.mdt == mdt) return header;
+    readDumpBlocks(in, [](const DumpRecords& /*records*/) {});
+  } while (in.peek() != std::istream::traits_type::eof() || in.bad());
+  return std::nullopt;
+}
+
 void readDumpBlocks(std::istream& in, const std::function<void(const DumpRecords&)>& take) {
   for (uint64_t count = 0;;) {
     const auto payload = readFramed(in);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <iosfwd>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,7 +28,9 @@ std::string encodeDumpBlock(const DumpRecords& records);
 std::string encodeDumpEnd(uint64_t recordCount);
 
 DumpHeader readDumpHeader(std::istream& in);
-// Reads the rest. A block is passed on only if its checksum is right.
+// Reads up to the header of that MDT's dump, among dumps that follow each other.
+std::optional<DumpHeader> findDump(std::istream& in, uint16_t mdt);
+// Reads the rest of one dump. A block is passed on only if its checksum is right.
 void readDumpBlocks(std::istream& in, const std::function<void(const DumpRecords&)>& take);
 
 }  // namespace trainfs::backup

@@ -23,9 +23,9 @@ backup::ParsedPolicy readBackupPolicy(const std::string& file) {
 }
 
 std::vector<std::string> backupArguments(const BackupSchedule::Options& options,
-                                         const std::string& className) {
-  std::vector<std::string> words = {"backup", "run", "--due", "--class=" + className,
-                                    "--policy=" + options.policyFile};
+                                         std::vector<std::string> words) {
+  words.insert(words.begin(), "backup");
+  words.insert(words.end(), {"--due", "--policy=" + options.policyFile});
   if (!options.keyFile.empty()) words.push_back("--key=" + options.keyFile);
   return words;
 }
@@ -62,8 +62,12 @@ void BackupSchedule::run() const {
     for (const auto& each : policy.classes) {
       if (each.destinations.empty()) continue;
       pause = std::min(pause, std::chrono::seconds((each.everySeconds / 10) + 1));
-      runs.start("backup of " + each.name, backupArguments(options_, each.name));
+      runs.start("backup of " + each.name,
+                 backupArguments(options_, {"run", "--class=" + each.name}));
     }
+    if (policy.proveEverySeconds == 0) continue;
+    pause = std::min(pause, std::chrono::seconds((policy.proveEverySeconds / 10) + 1));
+    runs.start("proof of the backups", backupArguments(options_, {"prove"}));
   }
 }
 

@@ -1,5 +1,5 @@
-// Runs `tfs backup run --due` for each class of a policy, while this manager is active. Each class
-// has a process of its own, so that a long backup does not delay a frequent one.
+// Runs `tfs backup run --due` for each class of a policy, and `tfs backup prove --due`, while this
+// manager is active. Each has a process of its own, so that a long one delays no other.
 #pragma once
 
 #include <string>

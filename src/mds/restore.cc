@@ -42,8 +42,12 @@ void putRestored(Txn& txn, std::string_view key, std::string_view value) {
 void restoreMdt(const MdtConfig& mdt, const std::string& dumpFile) {
   std::ifstream in(dumpFile, std::ios::binary);
   if (!in) throw std::runtime_error(dumpFile + ": " + std::strerror(errno));
-  const auto header = backup::readDumpHeader(in);
-  if (header.fsname != mdt.target.fsname || header.mdt != mdt.target.index)
+  const auto found = backup::findDump(in, mdt.target.index);
+  if (!found)
+    throw std::runtime_error(fmt::format("the checkpoint has no MDT {}, but {} is {}",
+                                         mdt.target.index, mdt.directory, targetName(mdt.target)));
+  const auto& header = *found;
+  if (header.fsname != mdt.target.fsname)
     throw std::runtime_error(fmt::format("the checkpoint is of MDT {} of '{}', but {} is {}",
                                          header.mdt, header.fsname, mdt.directory,
                                          targetName(mdt.target)));

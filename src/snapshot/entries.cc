@@ -72,6 +72,10 @@ std::string Folder::procPath(const std::string& name) const {
   return "/proc/self/fd/" + std::to_string(fd()) + "/" + name;
 }
 
+std::string Folder::procPathForChild(const std::string& name) const {
+  return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(fd()) + "/" + name;
+}
+
 std::vector<std::string> Folder::list() const {
   DirectoryReader reader(fd(), ".");
   std::vector<std::string> names;

@@ -28,6 +28,8 @@ class Folder {
   std::string pathOf(const std::string& name) const;
   // For calls that take no descriptor.
   std::string procPath(const std::string& name) const;
+  // The same for a program that this process runs.
+  std::string procPathForChild(const std::string& name) const;
 
   std::vector<std::string> list() const;  // sorted
   // Nothing: there is no such entry, or in the second case no such directory.

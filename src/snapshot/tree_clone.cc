@@ -20,6 +20,14 @@ namespace {
 // The last round must find nothing to do.
 constexpr int kRoundsMax = 6, kRoundsPerFile = 2;
 
+// Equal stamps mean that the inode has not changed.
+struct Stamp {
+  uint64_t inode = 0, sizeBytes = 0;
+  uint32_t mode = 0;
+  std::pair<int64_t, int64_t> mtime, ctime;
+  friend bool operator==(const Stamp&, const Stamp&) = default;
+};
+
 Stamp stampOf(const struct stat& status) {
   return {status.st_ino,
           static_cast<uint64_t>(status.st_size),
@@ -91,7 +99,7 @@ class TreeClone {
     changed_ = path;
   }
 
-  void syncFolder(const PlacePtr& place, const std::string& path, bool isWanted = true) {
+  void syncFolder(const PlacePtr& place, const std::string& path) {
     Node& node = *place->node;
     const auto status = place->source.find(".");
     if (status && stampOf(*status) != node.stamp) {
@@ -104,7 +112,7 @@ class TreeClone {
       changed_ = path;  // it has just been removed
       return;
     }
-    if (isWanted && !node.isCopied) targetOf(*place);
+    if (!node.isCopied) targetOf(*place);
     if (syncAtMds(place, path)) return;
     const auto names = place->source.list();
     std::vector<std::string> gone;
@@ -117,7 +125,7 @@ class TreeClone {
   // False: it has to be done entry by entry.
   bool syncAtMds(const PlacePtr& place, const std::string& path) {
     Node& node = *place->node;
-    if (options_.choose || options_.visit || (!node.atMds && !node.children.empty())) return false;
+    if (!node.atMds && !node.children.empty()) return false;
     auto former = std::exchange(node.children, {});
     // If the second round changes nothing, the first has synced all. Otherwise a third follows.
     const bool syncs = round_ != 1 || options_.perFile;
@@ -178,16 +186,13 @@ class TreeClone {
   }
 
   void syncEntry(const PlacePtr& place, const std::string& name, const std::string& path) {
-    using enum CloneOptions::Choice;
     progress_.look();
-    const auto choice = options_.choose ? options_.choose(path) : kTake;
-    const auto status = choice == kSkip ? std::nullopt : place->source.find(name);
+    const auto status = place->source.find(name);
     if (status && status->st_dev != targetStatus_.st_dev)
       throw Failure(EXDEV,
                     place->source.pathOf(name) + " is another mount, which cannot be cloned");
     const bool isFolder = status && S_ISDIR(status->st_mode);
-    if (!status || status->st_ino == options_.skippedInode || (!isFolder && choice != kTake))
-      return drop(*place, name, path);
+    if (!status || status->st_ino == options_.skippedInode) return drop(*place, name, path);
     auto& children = place->node->children;
     if (const auto known = children.find(name); known != children.end()) {
       const Node& old = known->second;
@@ -199,7 +204,7 @@ class TreeClone {
       if (!opened) return changed_ = path, drop(*place, name, path);
       const auto below =
           std::make_shared<Place>(Place{*std::move(opened), &children[name], place, name});
-      return syncFolder(below, path, choice == kTake);
+      return syncFolder(below, path);
     }
     Node& node = children[name];
     node.stamp = stampOf(*status);
@@ -233,7 +238,6 @@ class TreeClone {
       if (sealTopAtMds()) return;
     }
     applyAttributes(folder, ".", *node.attributes);
-    if (options_.visit) options_.visit(path, folder, ".", node.stamp);
     if (options_.seal) folder.mark(".", kSealed);
   }
 
@@ -242,7 +246,6 @@ class TreeClone {
     if (node.attributes) return finishFolder(in.open(name), node, path);
     ++totals_.files;
     totals_.bytes += node.stamp.sizeBytes;
-    if (options_.visit) options_.visit(path, in, name, node.stamp);
     if (options_.seal && !node.isSealed) in.mark(name, kSealed);
   }
 

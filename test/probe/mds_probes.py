@@ -71,6 +71,7 @@ def rules(victim_session: int, replica: dict, ost: dict) -> dict[str, Rule]:
         "config": Rule((ADMIN, SERVER)),
         "changelog": Rule((ADMIN,), {"most": 100}),
         "changelogUsers": admin,
+        "changelogPosition": admin,
         "registerChangelog": Rule((ADMIN,), {"name": "probe"}),
         "clearChangelog": Rule((ADMIN,), {"user": 1}),
         "deregisterChangelog": Rule((ADMIN,), {"user": 1}),

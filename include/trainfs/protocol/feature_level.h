@@ -36,7 +36,10 @@ inline constexpr FeatureLevel kLevelClockSteps = 8;
 // The MDS protects snapshots and works on trees in pages, and the OSSs clone shared objects.
 inline constexpr FeatureLevel kLevelOwnedSnapshots = 9;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelOwnedSnapshots;
+// The changelog can stand in for a walk, and backups have more status parameters.
+inline constexpr FeatureLevel kLevelBackups = 10;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelBackups;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -183,6 +183,12 @@ interface Mds {
 
   reportDiskFault @40 (index :UInt32, uuid :Text, fault :Text) -> ();
   # Why this target does not register. An OSS repeats it every few seconds. Ignored if the OST is unknown or registered.
+
+  changelogPosition @41 (first :UInt64, recallHolds :Bool)
+      -> (error :UInt16, writers :List(UInt64), next :UInt64, last :UInt64, history :Text);
+  # A page of the files with a write mark, from the inode `first` on: 0 at first, then `next` until that is 0. The last page
+  # has `last` and `history` (docs/formats/mds-rpc.md). recallHolds: the MDS first recalls the held directories.
+  # EOPNOTSUPP: the feature level is below 10. EAGAIN: another MDT has not committed a cross-MDT transaction yet. EPERM likewise.
 }
 
 struct AuthStatus {

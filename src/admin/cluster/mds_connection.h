@@ -70,7 +70,14 @@ class MdsConnection {
   }
   // Between questions that go on and on; the bound begins anew.
   void pause();
-  void extendDeadline() { deadline_ = timer_.now() + patience_; }  // the same without a delay
+  // The same without a delay. The timer's own time stands still while the caller blocks elsewhere.
+  void extendDeadline() { extendDeadline(patience_); }
+  void extendDeadline(kj::Duration by) { deadline_ = kj::systemPreciseMonotonicClock().now() + by; }
+  // The MDS closes a connection that has been idle for a minute.
+  void keepAlive() {
+    extendDeadline();
+    greet();
+  }
 
  private:
   void open(std::vector<SocketAddress> addresses, bool reservedPort);

@@ -8,6 +8,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/cluster/key_choice.h"
+#include "admin/health/backup_health.h"
 #include "admin/health/clock_health.h"
 #include "admin/health/replication.h"
 #include "admin/output/json_text.h"
@@ -21,31 +22,6 @@ namespace {
 
 constexpr int64_t kSecondsPerHour = 3600;
 constexpr int64_t kExpiryNoticeHours = int64_t{14} * 24;
-
-std::string utcText(uint64_t seconds) {
-  return jsonTime({static_cast<int64_t>(seconds), 0}).substr(0, 19).replace(10, 1, " ") + " UTC";
-}
-
-std::vector<HealthFinding> diagnoseBackups(const ClusterConfig& config, uint64_t nowSeconds) {
-  std::vector<HealthFinding> findings;
-  for (const auto& job : backup::statusIn(config)) {
-    if (job.failed == 0 && (job.overdue == 0 || nowSeconds <= job.overdue)) continue;
-    const auto command =
-        "tfs backup run --class " + job.className + " --destination " + job.destination;
-    findings.push_back(
-        {.severity = Severity::kDegraded,
-         .kind = job.failed != 0 ? "backup_failed" : "backup_overdue",
-         .target = "backup of " + job.className + " to " + job.destination,
-         .cause = job.failed != 0 ? "it failed at " + utcText(job.failed)
-                                  : "it is overdue since " + utcText(job.overdue),
-         .effect = job.good == 0 ? "there is no backup yet"
-                                 : "the last good one is from " + utcText(job.good),
-         .remedy = job.failed != 0
-                       ? "see the reason in the manager's log, or run: " + command
-                       : "check that trainfs-manager runs with backup-policy, or run: " + command});
-  }
-  return findings;
-}
 
 std::vector<HealthFinding> diagnoseSchedules(const Mount& mount, const ClusterConfig& config,
                                              uint64_t nowSeconds) {
@@ -135,12 +111,18 @@ nlohmann::json findingsJson(const std::vector<HealthFinding>& findings) {
 
 nlohmann::json healthJson(const Mount& mount, const HealthReport& report) {
   const auto& status = report.survey.status;
+  auto backups = nlohmann::json::array();
+  for (const auto& job : backup::statusIn(status.config)) {
+    backups.push_back({{"class", job.className}, {"destination", job.destination}});
+    backups.back().update(backupAgesJson(job, std::time(nullptr)));
+  }
   return {{"fsname", mount.fsname},
           {"source", mount.source},
           {"state", kStateNames.at(report.state())},
           {"replication", status.error.empty() ? replicationJson(status) : nlohmann::json()},
           {"authentication", status.error.empty() ? nlohmann::json(auth::modeName(status.authMode))
                                                   : nlohmann::json()},
+          {"backups", backups},
           {"findings", findingsJson(report.findings)}};
 }
 

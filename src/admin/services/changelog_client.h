@@ -42,10 +42,26 @@ struct ChangelogAnswer {
   uint32_t user = 0;  // registered
 };
 
+struct ChangelogPosition {
+  Failure error;  // EOPNOTSUPP: below kLevelBackups. EAGAIN: the MDT waits for another one.
+  // It differs after anything that has changed the MDT without records, such as a recovery or a
+  // repair, and on another file system.
+  std::string history;
+  std::vector<InodeId> writers;  // the files with a write mark, listed before `last` is read
+  uint64_t last = 0;
+};
+
+// With `recallsHolds`, clients with async_dirops first send what they have queued. They then work
+// synchronously for two seconds, so a caller that polls must not set it.
+ChangelogPosition askPosition(const ChangelogMdt& mdt, bool recallsHolds = true);
+// At most 4,096 records. They begin after `first` if that record has been erased.
 ChangelogAnswer readChanges(const ChangelogMdt& mdt, uint64_t first);
 ChangelogAnswer listUsers(const ChangelogMdt& mdt);
 ChangelogAnswer registerUser(const ChangelogMdt& mdt, const std::string& name);
 Failure deregisterUser(const ChangelogMdt& mdt, uint32_t user);
+// Includes the record `upTo`. With 0 it does nothing.
 Failure clearChanges(const ChangelogMdt& mdt, uint32_t user, uint64_t upTo);
+// Also clears the records that the caller has not seen.
+Failure clearAllChanges(const ChangelogMdt& mdt, uint32_t user);
 
 }  // namespace trainfs::tfs

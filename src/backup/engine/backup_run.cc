@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <chrono>
 
+#include "admin/cluster/call_leader.h"
 #include "admin/cluster/cluster.h"
 #include "admin/health/clock_health.h"
 #include "admin/services/config_client.h"
 #include "backup/engine/backup_source.h"
+#include "backup/engine/upkeep.h"
 #include "backup/status.h"
 #include "snapshot/work_directory.h"
 
@@ -18,13 +20,6 @@ using backup::JobStatus;
 
 constexpr const char* kWorkName = ".backup";
 
-Mount mountOfSource(const backup::Policy& policy) {
-  const auto mounts = trainfsMounts();
-  const Mount* mount = mountOf(mounts, policy.source);
-  if (mount == nullptr) throw Failure(ENOTTY, policy.source + " is not on a trainfs mount");
-  return *mount;
-}
-
 std::chrono::nanoseconds agreedTime(const Mount& mount, const Warn& warn) {
   const std::chrono::seconds correction(askClockCorrection(mount));
   if (correction.count() != 0)
@@ -33,62 +28,87 @@ std::chrono::nanoseconds agreedTime(const Mount& mount, const Warn& warn) {
   return std::chrono::system_clock::now().time_since_epoch() + correction;
 }
 
+Failure askFileSystemUuid(const Mount& mount, std::string& uuid) {
+  return callLeader(mount, [&](MdsConnection& mds) {
+    uuid = mds.identity().uuid;
+    return Failure();
+  });
+}
+
+ClusterStatus askClusterForBackup(const Mount& mount) {
+  auto status = askCluster(mount);
+  if (!status.error.empty()) throw Failure(EIO, "cannot query the MDS: " + status.error);
+  return status;
+}
+
 class BackupRun {
  public:
   BackupRun(const backup::Policy& policy, const BackupScope& scope, const BackupEvents& events)
       : policy_(policy),
         scope_(scope),
         events_(events),
-        mount_(mountOfSource(policy)),
-        work_(openWorkDirectory(Folder(policy.source), kWorkName)),
+        mount_(mountOfBackupSource(policy)),
+        work_(openBackupWork(policy)),
         start_(agreedTime(mount_, events.warn)) {}
 
   int run() {
-    for (const auto& job : storedStatus()) {
+    for (const auto& job : askStatus(mount_)) {
       const auto* of = policy_.findClass(job.className);
       if (of == nullptr || std::ranges::count(of->destinations, job.destination) == 0)
-        publish({job.className, job.destination});
+        publishStatus(mount_, {job.className, job.destination}, job);
     }
+    if (const auto error = askFileSystemUuid(mount_, fileSystem_); error || fileSystem_.empty())
+      throw Failure(EIO, "cannot query the MDS for its UUID: " + error.message);
+    warnIfFails([&] { followChanges(policy_, mount_); });
     runClass(policy_.checkpoint);
     for (const auto& each : policy_.classes) runClass(each);
     return code_;
   }
 
  private:
-  uint64_t secondsNow() const {
-    return (start_ + (std::chrono::steady_clock::now() - startedAt_)) / std::chrono::seconds(1);
-  }
+  using Note = DestinationNotes::Kind;
 
-  std::vector<JobStatus> storedStatus() const {
-    const auto status = askCluster(mount_);
-    if (!status.error.empty()) throw Failure(EIO, "cannot query the MDS: " + status.error);
-    return backup::statusIn(status.config);
-  }
+  // What the destinations of a class share.
+  struct ClassRun {
+    const BackupClass& of;
+    Time begun;
+    std::unique_ptr<BackupSource> source = nullptr;
+    std::optional<Failure> sourceFailure = std::nullopt;
+    bool isStored = false;
+  };
 
-  void publish(const JobStatus& job, const JobStatus* before = nullptr) const {
-    const auto parameters = backup::parametersOf(job);
-    for (size_t i = 0; i < parameters.size(); ++i) {
-      if (before != nullptr && backup::parametersOf(*before)[i] == parameters[i]) continue;
-      const auto answer = setParameter(mount_, parameters[i].first, parameters[i].second);
-      if (answer.code != 0)
-        throw Failure(answer.code, "cannot record the status of the backup: " + answer.message);
+  Time timeNow() const {
+    const auto now = start_ + (std::chrono::steady_clock::now() - startedAt_);
+    return {now / std::chrono::seconds(1),
+            static_cast<uint32_t>((now % std::chrono::seconds(1)).count())};
+  }
+  uint64_t secondsNow() const { return timeNow().seconds; }
+
+  // For what a backup can do without.
+  void warnIfFails(const std::function<void()>& work) const {
+    try {
+      work();
+    } catch (const std::runtime_error& error) {
+      events_.warn(error.what());
     }
   }
 
+  bool isDue(const BackupClass& of, const JobStatus& job) const {
+    if (!backup::isRunDue(job, of.everySeconds, secondsNow())) return false;
+    return job.failed == 0 || backup::isDueAfterPartial(job, of.everySeconds, secondsNow()) ||
+           !DestinationNotes(work_, job.destination).has(Note::kPartial, of.name);
+  }
+
   std::vector<JobStatus> chooseJobs(const BackupClass& of) const {
-    const auto stored = storedStatus();
+    const auto stored = askStatus(mount_);
     std::vector<JobStatus> jobs;
     for (const auto& name : of.destinations) {
-      JobStatus job{of.name, name};
-      for (const auto& each : stored)
-        if (each.className == of.name && each.destination == name) job = each;
-      if (!isChosen(scope_.destinations, name) ||
-          (scope_.onlyDue && !backup::isRunDue(job, of.everySeconds, secondsNow())))
-        continue;
+      JobStatus job = backup::statusOf(stored, of.name, name);
+      if (!isChosen(scope_.destinations, name) || (scope_.onlyDue && !isDue(of, job))) continue;
       if (job.overdue == 0) {  // a first backup that never ends must be noticed too
         const JobStatus before = job;
         job.overdue = secondsNow() + (2 * of.everySeconds);
-        publish(job, &before);
+        publishStatus(mount_, job, before);
       }
       jobs.push_back(std::move(job));
     }
@@ -103,51 +123,140 @@ class BackupRun {
       code_ = EBUSY;
     }
     if (!lock) return;
-    const uint64_t begun = secondsNow();
-    std::unique_ptr<BackupSource> source;
-    std::optional<Failure> sourceFailure;
-    bool isStored = false;
-    for (const auto& job : chooseJobs(of)) {
+    ClassRun current{.of = of, .begun = timeNow()};
+    for (auto& job : chooseJobs(of)) {
       try {
-        if (sourceFailure) throw Failure(*sourceFailure);
-        auto repository = open(job.destination);
-        if (!source) source = prepare(of, sourceFailure);
-        const auto stored = source->storeAt(repository, static_cast<int64_t>(begun));
-        isStored = true;
-        repository.expire(of, static_cast<int64_t>(secondsNow()));
-        publish({job.className, job.destination, begun, 0, secondsNow() + (2 * of.everySeconds)},
-                &job);
-        events_.stored(job, stored);
+        runJob(current, job);
       } catch (const Failure& error) {
         noteFailure(job, error);
+      } catch (const std::exception& error) {
+        noteFailure(job, Failure(EIO, error.what()));
       }
     }
-    if (isStored) source->noteStored();
+    if (current.isStored) warnIfFails([&] { current.source->noteStored(); });
+  }
+
+  // Keeps `job` equal to what it publishes.
+  void runJob(ClassRun& current, JobStatus& job) {
+    const auto& of = current.of;
+    const JobStatus atStart = job;
+    const DestinationNotes notes(work_, job.destination);
+    notes.remove(Note::kPartial, of.name);
+    if (current.sourceFailure) throw Failure(*current.sourceFailure);
+    notes.lockShared(events_.warn);
+    auto repository = open(job.destination);
+    warnIfFails([&] { noteStatusEvidence(repository, notes, of, job, current.begun.seconds); });
+    const auto before = review(repository, notes, job);
+    repository.setContext({.holds = heldBackupsOf(repository, before, of.name),
+                           .goodSeconds = static_cast<int64_t>(job.good),
+                           .warn = events_.warn});
+    if (!current.source) prepare(current);
+
+    warnIfFails([&] { notes.add(Note::kAttempt, {of.name}); });
+    const auto result = store(current, repository, notes, job);
+    const bool isPartial = result.backup.isPartial;
+    current.isStored = current.isStored || !isPartial || &of != &policy_.checkpoint;
+    notes.remove(Note::kAttempt, of.name);
+    if (isPartial) {
+      warnIfFails([&] { notes.add(Note::kPartial, {of.name}); });
+      publishFailure(job, EIO);
+    } else {
+      publishSuccess(job, current);
+    }
+
+    const auto expire = [&] {
+      auto plan = review(repository, notes, job);
+      warnOfKeptBackups(job, atStart);
+      if (takeTurnForExpiry(repository, notes, plan, of, timeNow().seconds, events_.warn)) {
+        // The backups that other classes have made meanwhile can hold older ones.
+        if (repository.refresh()) plan = review(repository, notes, job);
+        removeExpiredBackups(policy_, repository, notes, plan);
+      }
+      warnOfOverdueExpiry(repository, notes, timeNow().seconds, events_.warn);
+    };
+    if (isPartial)
+      warnIfFails(expire);  // the missing files matter more
+    else
+      expire();
+    events_.stored(job, result);
+  }
+
+  BackupResult store(const ClassRun& current, Repository& repository, const DestinationNotes& notes,
+                     JobStatus& job) const {
+    try {
+      return current.source->storeAt(repository, current.begun);
+    } catch (const Failure&) {
+      if (!repository.isFull()) throw;
+      events_.warn(job.destination + " is full; removing expired backups and unfinished uploads");
+      bool isFreed = false;
+      warnIfFails([&] {
+        isFreed = freeDestinationSpace(repository, notes, review(repository, notes, job));
+      });
+      if (!isFreed) throw;
+    }
+    notes.lockShared(events_.warn);
+    return current.source->storeAt(repository, current.begun);
+  }
+
+  // Plans the expiry, and publishes how many backups of the job it keeps for an administrator.
+  backup::ExpiryPlan review(const Repository& repository, const DestinationNotes& notes,
+                            JobStatus& job) const {
+    const auto statuses = askStatus(mount_);
+    auto plan = planExpiryAt(policy_, repository, &notes, statuses, timeNow().seconds);
+    const auto stored = backup::statusOf(statuses, job.className, job.destination);
+    job = withExpiryCounts(stored, repository, plan);
+    warnIfFails([&] { publishStatus(mount_, job, stored); });
+    return plan;
+  }
+
+  // Below kLevelBackups every run warns, because the status has no counts.
+  void warnOfKeptBackups(const JobStatus& job, const JobStatus& before) const {
+    const auto subject = job.className + " to " + job.destination + ": ";
+    if (job.held > before.held)
+      events_.warn(subject + "an earlier backup is held; see `tfs backup list`, and run " +
+                   "`tfs backup release` if you do not need it");
+    if (job.foreign > before.foreign)
+      events_.warn(subject + "backups of another file system are kept; see `tfs backup list`, " +
+                   "and run `tfs backup adopt` to let them expire");
   }
 
   // Two classes must not create the repository at once.
   Repository open(const std::string& destination) const {
     const auto lock = lockIn(work_, "destination." + destination, true);
-    return {*policy_.findDestination(destination), true};
+    return {*policy_.findDestination(destination), fileSystem_, true};
   }
 
-  std::unique_ptr<BackupSource> prepare(const BackupClass& of,
-                                        std::optional<Failure>& failed) const {
+  void prepare(ClassRun& current) const {
     try {
-      return &of == &policy_.checkpoint ? takeCheckpoint(mount_, of)
-                                        : snapshotFiles(policy_, of, work_, events_.warn);
+      current.source = &current.of == &policy_.checkpoint
+                           ? takeCheckpoint(mount_, current.of)
+                           : snapshotFiles({policy_, current.of, mount_, work_, askStatus(mount_),
+                                            events_.warn});
     } catch (const Failure& error) {
-      failed = error;
+      current.sourceFailure = error;
       throw;
     }
   }
 
-  void noteFailure(const JobStatus& job, const Failure& error) {
+  void publishSuccess(JobStatus& job, const ClassRun& current) const {
+    JobStatus good = job;
+    good.good = current.begun.seconds;
+    good.failed = 0;
+    good.overdue = secondsNow() + (2 * current.of.everySeconds);
+    publishStatus(mount_, good, job);
+    job = std::move(good);
+  }
+
+  void publishFailure(JobStatus& job, int code) {
+    if (code_ == 0) code_ = code;
+    const JobStatus before = job;
+    job.failed = secondsNow();
+    publishStatus(mount_, job, before);
+  }
+
+  void noteFailure(JobStatus& job, const Failure& error) {
     events_.failed(job, error);
-    if (code_ == 0) code_ = error.code;
-    JobStatus failed = job;
-    failed.failed = secondsNow();
-    publish(failed, &job);
+    publishFailure(job, error.code);
   }
 
   const backup::Policy& policy_;
@@ -157,6 +266,7 @@ class BackupRun {
   const Folder work_;
   const std::chrono::nanoseconds start_;  // since 1970
   const std::chrono::steady_clock::time_point startedAt_ = std::chrono::steady_clock::now();
+  std::string fileSystem_;
   int code_ = 0;
 };
 
@@ -170,7 +280,48 @@ Repository openChosen(const backup::Policy& policy, const BackupScope& scope) {
   if (scope.destinations.size() > 1) throw Failure(EINVAL, "give --from only once");
   return {scope.destinations.empty() ? policy.destinations.front()
                                      : *policy.findDestination(scope.destinations[0]),
-          false};
+          fileSystemOf(policy), false};
+}
+
+std::string fileSystemOf(const backup::Policy& policy) {
+  const auto mounts = trainfsMounts();
+  const Mount* mount = mountOf(mounts, policy.source);
+  std::string uuid;
+  return mount == nullptr || askFileSystemUuid(*mount, uuid) ? "" : uuid;
+}
+
+Mount mountOfBackupSource(const backup::Policy& policy) {
+  const auto mounts = trainfsMounts();
+  const Mount* mount = mountOf(mounts, policy.source);
+  if (mount == nullptr) throw Failure(ENOTTY, policy.source + " is not on a trainfs mount");
+  return *mount;
+}
+
+Folder openBackupWork(const backup::Policy& policy) {
+  return openWorkDirectory(Folder(policy.source), kWorkName);
+}
+
+std::optional<Folder> findBackupWork(const backup::Policy& policy) {
+  const auto path = joinPath(joinPath(policy.source, ".snapshots"), kWorkName);
+  if (geteuid() != 0 || access(path.c_str(), F_OK) != 0) return std::nullopt;
+  return openBackupWork(policy);
+}
+
+std::vector<JobStatus> askStatus(const Mount& mount) {
+  return backup::statusIn(askClusterForBackup(mount).config);
+}
+
+void publishStatus(const Mount& mount, const JobStatus& job, const JobStatus& before) {
+  const auto parameters = backup::parametersOf(job);
+  const auto old = backup::parametersOf(before);
+  for (size_t i = 0; i < parameters.size(); ++i) {
+    const auto& [name, value] = parameters[i];
+    if (value == old[i].second || (backup::needsLevelBackups(name) &&
+                                   askClusterForBackup(mount).featureLevel < kLevelBackups))
+      continue;
+    if (const auto answer = setParameter(mount, name, value); answer.code != 0)
+      throw Failure(answer.code, "cannot record the status of the backup: " + answer.message);
+  }
 }
 
 int runBackups(const backup::Policy& policy, const BackupScope& scope, const BackupEvents& events) {

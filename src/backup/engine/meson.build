@@ -1,1 +1,4 @@
-calling_engine_sources += files('backup_restore.cc', 'backup_run.cc', 'checkpoint.cc', 'file_backup.cc', 'repository.cc')
+calling_engine_sources += files('backup_run.cc', 'checkpoint.cc', 'destination_notes.cc', 'local_repository.cc',
+  'repository.cc', 'restic.cc', 'restic_process.cc', 'saved_quotas.cc', 'upkeep.cc')
+subdir('capture')
+subdir('restore')

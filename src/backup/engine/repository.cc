@@ -1,102 +1,87 @@
 #include "backup/engine/repository.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <sstream>
+#include <thread>
 #include <utility>
 
-#include "trainfs/base/values.h"
-#include "trainfs/types.h"
-#include "tree/failure.h"
+#include "backup/engine/local_repository.h"
+#include "backup/expiry.h"
 
 namespace trainfs::tfs {
 namespace {
 
-// The exit statuses of restic.
-constexpr int kIncomplete = 3, kNoRepository = 10, kLocked = 11, kWrongPassword = 12;
-constexpr size_t kResticOutputBytesMax = 64 * kMiB, kReasonBytesMax = 600;
-constexpr std::string_view kClassTag = "trainfs-class=", kTimeTag = "trainfs-time=";
-constexpr std::string_view kOrderTag = "trainfs-order=";
-
-// Older versions need a password, and lack the exit statuses above.
-const std::string& resticProgram() {
-  static const std::string path = [] {
-    auto found = findProgram("restic");
-    unsigned major = 0;
-    unsigned minor = 0;
-    if (found.empty() ||
-        // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): no version overflows
-        std::sscanf(Subprocess(found, {"restic", "version"}).wait().output.c_str(), "restic %u.%u",
-                    &major, &minor) != 2 ||
-        (major == 0 && minor < 17))
-      throw Failure(ENOENT, "backups need restic 0.17 or later in PATH; see tfs-backup(1)");
-    return found;
-  }();
-  return path;
-}
+constexpr std::chrono::seconds kRepositoryLockPause{3};
 
 std::vector<nlohmann::json> jsonLinesOf(const std::string& output) {
   std::vector<nlohmann::json> lines;
   std::istringstream in(output);
   for (std::string line; std::getline(in, line);)
-    if (auto parsed = nlohmann::json::parse(line, nullptr, false); parsed.is_structured())
+    if (auto parsed = nlohmann::json::parse(line, nullptr, false); !parsed.is_discarded())
       lines.push_back(std::move(parsed));
   return lines;
 }
 
-// The first messages, on one line.
-std::string reasonIn(const std::string& output) {
-  std::string reason;
-  std::istringstream in(output);
-  for (std::string line; reason.size() < kReasonBytesMax && std::getline(in, line);) {
-    if (const auto json = nlohmann::json::parse(line, nullptr, false); json.is_object())
-      line = json.value("message", json.value(nlohmann::json::json_pointer("/error/message"), ""));
-    if (!line.empty() && reason.find(line) == std::string::npos)
-      reason += (reason.empty() ? "" : "; ") + line;
-  }
-  return reason.substr(0, kReasonBytesMax);
+backup::ResticSnapshot snapshotWithSummary(std::string id, std::vector<std::string> tags,
+                                           const nlohmann::json& summary) {
+  return {.id = std::move(id),
+          .tags = std::move(tags),
+          .files = summary.value("total_files_processed", uint64_t{0}),
+          .bytes = summary.value("total_bytes_processed", uint64_t{0}),
+          .addedBytes = summary.value("data_added_packed", uint64_t{0})};
 }
 
-void takeSummary(const nlohmann::json& summary, StoredBackup& backup) {
-  backup.files = summary.value("total_files_processed", uint64_t{0});
-  backup.bytes = summary.value("total_bytes_processed", uint64_t{0});
-  backup.addedBytes = summary.value("data_added_packed", uint64_t{0});
-}
-
-std::vector<StoredBackup> backupsIn(const std::string& output) {
-  std::vector<StoredBackup> backups;
+std::vector<StoredBackup> backupsInListing(const std::string& output) {
   for (const auto& line : jsonLinesOf(output)) {
-    for (const auto& snapshot : line.is_array() ? line : nlohmann::json::array()) {
-      StoredBackup backup{.id = snapshot.value("id", "")};
-      for (const auto& tag : snapshot.value("tags", std::vector<std::string>())) {
-        if (tag.starts_with(kClassTag)) backup.className = tag.substr(kClassTag.size());
-        if (tag.starts_with(kTimeTag))
-          backup.seconds = parseUnsigned(tag.substr(kTimeTag.size())).value_or(0);
-        if (tag.starts_with(kOrderTag))
-          backup.order = parseUnsigned(tag.substr(kOrderTag.size())).value_or(0);
-      }
-      backup.order = std::max(backup.order, backup.seconds);
-      takeSummary(snapshot.value("summary", nlohmann::json::object()), backup);
-      if (backup.seconds != 0) backups.push_back(std::move(backup));
-    }
+    if (!line.is_array() && !line.is_null()) continue;
+    std::vector<backup::ResticSnapshot> snapshots;
+    for (const auto& each : line)
+      snapshots.push_back(snapshotWithSummary(each.value("id", ""),
+                                              each.value("tags", std::vector<std::string>()),
+                                              each.value("summary", nlohmann::json::object())));
+    return backup::backupsAmong(snapshots);
   }
-  std::ranges::stable_sort(backups, {}, &StoredBackup::order);
-  return backups;
+  throw Failure(EIO, "restic has reported no list of snapshots");
 }
 
-std::string literalPattern(const std::string& path) {
-  std::string pattern;
-  for (const char byte : path) {
-    if (std::string_view("*?[]\\").find(byte) != std::string_view::npos) pattern += '\\';
-    pattern += byte;
+// The backup that `restic backup` has made, as a later listing will show it.
+std::optional<StoredBackup> backupInSummary(const std::string& output, const StoredBackup& planned,
+                                            uint64_t expectedFiles) {
+  for (const auto& line : jsonLinesOf(output)) {
+    if (!line.is_object() || line.value("message_type", "") != "summary") continue;
+    const auto found = backup::backupsAmong({snapshotWithSummary(
+        line.value("snapshot_id", ""), backup::tagsOf(planned, expectedFiles), line)});
+    if (!found.empty()) return found.front();
   }
-  return pattern;
+  return std::nullopt;
+}
+
+// Clones have new inodes and ctimes. The scan would only serve a display of progress.
+std::vector<std::string> storeArguments(const StoredBackup& planned, const NewBackup& made) {
+  std::vector<std::string> arguments = {
+      "backup",         "--json",
+      "--quiet",        "--no-scan",
+      "--ignore-inode", "--with-atime=false",
+      "--host=trainfs", made.parent.empty() ? "--force" : "--parent=" + made.parent};
+  for (const auto& tag : backup::tagsOf(planned, made.expectedFiles))
+    arguments.push_back("--tag=" + tag);
+  return arguments;
+}
+
+// Whether the error leaves restic with fewer files than expected.
+bool lowersFileCount(const std::string& directory, const MissingFile& file) {
+  struct stat status{};
+  return !file.reason.starts_with("incomplete metadata") &&
+         lstat((directory + "/" + file.path).c_str(), &status) == 0 && S_ISREG(status.st_mode);
 }
 
 }  // namespace
@@ -113,151 +98,227 @@ LocalScratch::~LocalScratch() {
   std::filesystem::remove_all(path_, ignored);
 }
 
-Repository::Repository(backup::Destination destination, bool mayCreate)
-    : destination_(std::move(destination)) {
+Repository::Repository(backup::Destination destination, std::string fileSystem, bool mayCreate)
+    : destination_(std::move(destination)),
+      restic_(destination_),
+      fileSystem_(std::move(fileSystem)) {
   // It is never created: a backup into the mount point of a missing disk would fill the wrong one.
   if (!destination_.isS3() && access(destination_.repository.c_str(), X_OK) != 0)
     failAt("use the directory", destination_.repository);
   for (const auto& file : {destination_.passwordFile, destination_.credentialsFile})
     if (!file.empty() && access(file.c_str(), R_OK) != 0) failAt("read", file);
-  const auto listed = run({"snapshots", "--json", "--no-lock"}, "/", true);
-  if (listed.status == kNoRepository && mayCreate) {
-    require("create the repository", run({"init"}, "/", true));
-    return;
-  }
-  backups_ = backupsIn(require("open the repository", listed));
+  const auto listed = restic_.run({"snapshots", "--json", "--no-lock"}, {.isProbe = true});
+  if (listed.status == Restic::kNoRepository && mayCreate)
+    create();
+  else
+    backups_ = backupsInListing(restic_.require("open the repository", listed));
 }
 
-// env(1) only changes the directory and the variables. No shell is involved.
-Subprocess::Ended Repository::run(std::vector<std::string> arguments, const std::string& directory,
-                                  bool isProbe) const {
-  const auto& to = destination_;
-  std::vector<std::string> words = {"env", "-C", directory};
-  for (const char* name : {"RESTIC_PASSWORD", "RESTIC_PASSWORD_FILE", "RESTIC_PASSWORD_COMMAND",
-                           "RESTIC_REPOSITORY_FILE"})
-    words.insert(words.end(), {"-u", name});
-  if (!to.credentialsFile.empty())
-    words.insert(words.end(), {"-u", "AWS_ACCESS_KEY_ID", "-u", "AWS_SECRET_ACCESS_KEY",
-                               "AWS_SHARED_CREDENTIALS_FILE=" + to.credentialsFile});
-  words.insert(words.end(), {resticProgram(), "--repo=" + to.repository});
-  words.push_back(to.passwordFile.empty() ? "--insecure-no-password"
-                                          : "--password-file=" + to.passwordFile);
-  if (!to.region.empty()) words.push_back("--option=s3.region=" + to.region);
-  if (!to.storageClass.empty()) words.push_back("--option=s3.storage-class=" + to.storageClass);
-  if (to.bytesPerSecond != 0)
-    words.push_back("--limit-upload=" + std::to_string(to.bytesPerSecond / kKiB));
-  words.insert(words.end(), arguments.begin(), arguments.end());
-  Subprocess restic(findProgram("env"), std::move(words),
-                    {.outputBytesMax = kResticOutputBytesMax});
-  if (!isProbe) return restic.wait();
-  // By itself restic would retry for 15 minutes.
-  if (auto ended = restic.finish(std::chrono::seconds(to.timeoutSeconds))) return *ended;
-  throw Failure(ETIMEDOUT, to.repository + " gave no usable reply within " +
-                               std::to_string(to.timeoutSeconds) +
-                               " s: " + reasonIn(restic.outputSoFar()));
+void Repository::create() {
+  if (!destination_.isS3()) removeUnfinishedRepository(destination_.repository);
+  auto ended = restic_.run({"init"}, {.isProbe = true});
+  if (ended.reason.find("already contains keys") != std::string::npos)
+    ended.reason += "; if it has nothing but keys/, its creation was interrupted: remove keys/";
+  restic_.require("create the repository", ended);
 }
 
-std::string Repository::require(const char* action, const Subprocess::Ended& ended) const {
-  if (ended.status == 0) return ended.output;
-  const int code = ended.status == kNoRepository    ? ENOENT
-                   : ended.status == kWrongPassword ? EACCES
-                                                    : EIO;
-  throw Failure(code, std::string("cannot ") + action + " at " + destination_.repository + ": " +
-                          reasonIn(ended.output));
+const StoredBackup* Repository::withId(const std::string& id) const {
+  const auto found = std::ranges::find(backups_, id, &StoredBackup::id);
+  return found == backups_.end() ? nullptr : &*found;
 }
 
-std::optional<StoredBackup> Repository::find(const std::string& className, int64_t seconds) const {
+bool Repository::refresh() {
+  const auto now = std::chrono::steady_clock::now();
+  if (now - listedAt_ < std::chrono::minutes(1)) return false;
+  const auto listed = restic_.run({"snapshots", "--json", "--no-lock"}, {.isProbe = true});
+  backups_ = backupsInListing(restic_.require("list the backups", listed));
+  listedAt_ = now;
+  return true;
+}
+
+std::optional<StoredBackup> Repository::last(const std::string& className) const {
   std::optional<StoredBackup> found;
   for (const auto& backup : backups_)
-    if (backup.className == className && backup.seconds <= seconds &&
-        (!found || seconds == INT64_MAX || backup.seconds >= found->seconds))
+    if (backup.className == className &&
+        (backup.fileSystem.empty() || backup.fileSystem == fileSystem_))
       found = backup;
   return found;
 }
 
-StoredBackup Repository::store(const std::string& directory, const std::vector<std::string>& names,
-                               const std::string& className, int64_t seconds,
-                               const std::string& parent) {
-  // Clones have new inodes and ctimes.
-  std::vector<std::string> arguments = {"backup",
-                                        "--json",
-                                        "--quiet",
-                                        "--retry-lock=1h",
-                                        "--ignore-inode",
-                                        "--with-atime=false",
-                                        "--host=trainfs",
-                                        parent.empty() ? "--force" : "--parent=" + parent,
-                                        "--tag=" + std::string(kClassTag) + className,
-                                        "--tag=" + std::string(kTimeTag) + std::to_string(seconds)};
-  const auto last = find(className);
-  const int64_t order = last && last->order > seconds ? last->order + 1 : seconds;
-  if (order != seconds)
-    arguments.push_back("--tag=" + std::string(kOrderTag) + std::to_string(order));
-  arguments.emplace_back("--");
-  arguments.insert(arguments.end(), names.begin(), names.end());
-  const auto ended = run(std::move(arguments), directory);
-  StoredBackup backup{.className = className, .seconds = seconds, .order = order};
-  for (const auto& line : jsonLinesOf(ended.output)) {
-    if (!line.is_object() || line.value("message_type", "") != "summary") continue;
-    backup.id = line.value("snapshot_id", "");
-    takeSummary(line, backup);
+std::vector<StoredBackup> Repository::chainOf(const StoredBackup& backup) const {
+  std::vector<StoredBackup> chain = {backup};
+  while (chain.back().form == BackupForm::kDelta) {
+    const auto* previous = withId(chain.back().previous);
+    if (previous == nullptr || chain.size() > backups_.size()) return {};
+    chain.push_back(*previous);
   }
-  if (ended.status == kIncomplete && !backup.id.empty()) forget(backup.id);
-  require("store the backup", ended);
-  if (backup.id.empty()) throw Failure(EIO, "restic has reported no snapshot");
-  backups_.push_back(backup);
-  return backup;
+  std::ranges::reverse(chain);
+  return chain;
 }
 
-void Repository::forget(const std::string& id) {
-  require("remove an incomplete backup", run({"forget", "--retry-lock=1h", "--quiet", id}));
-}
-
-void Repository::expire(const backup::BackupClass& of, int64_t now) {
-  constexpr int64_t kStepSecondsMax = int64_t{7} * 86400;
-  std::vector<std::string> ids;
-  std::vector<std::string> expired;
-  std::vector<int64_t> times;
-  for (const auto& backup : backups_) {
-    if (backup.className.empty() && std::abs(now - backup.seconds) > kStepSecondsMax)
-      expired.push_back(backup.id);
-    if (backup.className != of.name) continue;
-    ids.push_back(backup.id);
-    times.push_back(backup.seconds);
+Restic::Ended Repository::change(const std::vector<std::string>& arguments,
+                                 const Restic::Options& options) {
+  auto ended = restic_.run(arguments, options);
+  if (ended.status == Restic::kLocked) {
+    restic_.run({"unlock"}, {.isProbe = true});
+    ended = restic_.run(arguments, options);
   }
-  times = backup::withoutClockJumps(std::move(times), backup::countedGapSeconds(of), now);
-  for (const size_t i : backup::expiredAmong(times, of.keepSeconds, now)) expired.push_back(ids[i]);
-  if (expired.empty()) return;
-  run({"unlock"});  // only the locks of processes that have died
-  std::vector<std::string> arguments = {"forget", "--quiet", "--prune"};
-  // Repacking would read archived data.
-  if (!destination_.storageClass.empty()) arguments.emplace_back("--max-repack-size=0");
-  arguments.insert(arguments.end(), expired.begin(), expired.end());
-  if (const auto ended = run(std::move(arguments)); ended.status != kLocked)
-    require("remove expired backups", ended);
+  isFull_ = ended.isFull && ended.status != 0;
+  return ended;
 }
 
-void Repository::restore(const StoredBackup& backup, const std::vector<std::string>& paths,
-                         const std::string& target) const {
-  std::vector<std::string> arguments = {
-      "restore", "--quiet", "--sparse", "--no-lock", "--target=" + target, backup.id};
-  for (const auto& path : paths) arguments.push_back("--include=" + literalPattern(path));
-  require("restore from the repository", run(std::move(arguments)));
+Restic::Ended Repository::changeOrWait(const std::vector<std::string>& arguments,
+                                       const Restic::Options& options) {
+  const auto timeout = std::chrono::seconds(destination_.timeoutSeconds);
+  auto ended = change(arguments, options);
+  if (ended.status != Restic::kLocked) return ended;
+  if (context_.warn)
+    context_.warn(name() + ": waiting up to " + std::to_string(timeout.count()) +
+                  " s for another program: " + ended.reason);
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (ended.status == Restic::kLocked && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kRepositoryLockPause);
+    ended = change(arguments, options);
+  }
+  if (ended.status == Restic::kLocked)
+    ended.reason += "; if that program has died, the first run after 30 minutes removes its lock";
+  return ended;
+}
+
+StoredBackup Repository::describe(const NewBackup& made) const {
+  const bool isStep = made.className.empty();
+  StoredBackup planned{.className = made.className,
+                       .seconds = made.seconds,
+                       .order = made.seconds,
+                       .fileSystem = fileSystem_,
+                       .treeFiles = made.treeFiles};
+  if (isStep) return planned;
+  planned.form = made.form;
+  planned.previous = made.previous;
+  planned.holds = context_.holds;
+  backup::markLoss(backups_, planned);
+  if (const auto* newest = backup::newestUntil(backups_, made.className))
+    planned.order = std::max(made.seconds, newest->order + 1);
+  if (const auto before = last(made.className); before && context_.goodSeconds > before->seconds) {
+    planned.replaced = before->id;
+    planned.replacedSeconds = context_.goodSeconds;
+  }
+  return planned;
+}
+
+StoredBackup Repository::accept(const Restic::Ended& ended, const StoredBackup& planned,
+                                uint64_t expectedFiles) {
+  auto stored = backupInSummary(ended.output, planned, expectedFiles);
+  if (!stored || ended.status != Restic::kIncomplete) restic_.require("store the backup", ended);
+  if (!stored) throw Failure(EIO, "restic has reported no snapshot");
+  stored->isPartial = stored->isPartial || ended.status == Restic::kIncomplete;
+  backups_.insert(std::ranges::upper_bound(backups_, stored->order, {}, &StoredBackup::order),
+                  *stored);
+  return *stored;
+}
+
+// A snapshot must show by itself that it is partial, because this process can be killed at any
+// time. The count of files shows most errors. At any other, restic starts again with a tag.
+BackupResult Repository::store(const std::string& directory, const std::vector<std::string>& names,
+                               const NewBackup& made) {
+  auto planned = describe(made);
+  const auto isUnmarked = [&] { return !planned.className.empty() && !planned.isPartial; };
+  const auto stopsAt = [&](const MissingFile& file) {
+    return isUnmarked() && (made.expectedFiles == 0 || !lowersFileCount(directory, file));
+  };
+  const auto attempt = [&] {
+    auto arguments = storeArguments(planned, made);
+    arguments.emplace_back("--");
+    arguments.insert(arguments.end(), names.begin(), names.end());
+    return changeOrWait(arguments, {.directory = directory, .stopsAt = stopsAt});
+  };
+  auto ended = attempt();
+  const auto first = backupInSummary(ended.output, planned, made.expectedFiles);
+  const bool hidesErrors = first ? ended.status != 0 && !first->isPartial : ended.wasStopped;
+  if (isUnmarked() && hidesErrors && (first || !isFull_)) {
+    planned.isPartial = true;
+    auto unread = std::move(ended.unread);
+    ended = attempt();
+    if (ended.unread.empty()) ended.unread = std::move(unread);
+  }
+  auto stored = accept(ended, planned, made.expectedFiles);
+  return {.backup = std::move(stored), .missing = std::move(ended.unread)};
+}
+
+StoredBackup Repository::storeStream(const std::string& name, const NewBackup& made,
+                                     const std::function<void(const Sink&)>& produce) {
+  const auto planned = describe(made);
+  auto arguments = storeArguments(planned, made);
+  arguments.push_back("--stdin-filename=" + name);
+  const auto ended = changeOrWait(arguments, {.produce = produce});
+  restic_.require("store the backup", ended);
+  return accept(ended, planned, made.expectedFiles);
+}
+
+bool Repository::remove(const std::vector<std::string>& ids, Prune prune) {
+  if (ids.empty() && prune == Prune::kNo) return true;
+  std::vector<std::string> arguments = {ids.empty() ? "prune" : "forget", "--quiet"};
+  if (!ids.empty() && prune != Prune::kNo) arguments.emplace_back("--prune");
+  // Repacking needs space, and would read archived data.
+  if (prune == Prune::kWholePacks || (prune != Prune::kNo && !destination_.storageClass.empty()))
+    arguments.emplace_back("--max-repack-size=0");
+  arguments.insert(arguments.end(), ids.begin(), ids.end());
+  const auto ended = change(arguments, {});
+  if (ended.status == Restic::kLocked) return false;
+  restic_.require("remove expired backups", ended);
+  dropFromList(ids);
+  return true;
+}
+
+void Repository::removeWithoutLock(const std::vector<std::string>& ids) {
+  for (const auto& id : ids) removeSnapshotFile(destination_.repository, id);
+  dropFromList(ids);
+}
+
+void Repository::dropFromList(const std::vector<std::string>& ids) {
+  const std::set<std::string> gone(ids.begin(), ids.end());
+  std::erase_if(backups_, [&](const StoredBackup& backup) { return gone.contains(backup.id); });
 }
 
 void Repository::fetch(const StoredBackup& backup, const std::string& path,
                        const std::string& toFile) const {
-  require("read the repository", run({"dump", "--no-lock", "--target=" + toFile, backup.id, path}));
+  restic_.require("read the repository",
+                  restic_.run({"dump", "--no-lock", "--target=" + toFile, backup.id, path}));
 }
 
 void Repository::verify(bool readsData) const {
-  run({"unlock"});
-  std::vector<std::string> arguments = {"check", "--quiet", "--retry-lock=1h"};
+  // Only a prune removes index files.
+  const auto listIndexes = [&] { return restic_.run({"list", "index", "--no-lock"}).output; };
+  std::istringstream before(listIndexes());
+  std::vector<std::string> arguments = {"check", "--quiet", "--no-lock"};
   if (readsData) arguments.emplace_back("--read-data");
-  const auto ended = run(std::move(arguments));
-  if (ended.status != 0)
-    throw Failure(EUCLEAN,
-                  destination_.repository + " is damaged or unreadable: " + reasonIn(ended.output));
+  const auto ended = restic_.run(arguments);
+  if (ended.status == 0) return;
+  const auto after = listIndexes();
+  for (std::string index; !after.empty() && std::getline(before, index);)
+    if (after.find(index) == std::string::npos)
+      throw Failure(EAGAIN, "a run has removed expired data from " + destination_.repository +
+                                " during the check; repeat it as root on a node with the mount, "
+                                "where only a full destination interrupts it");
+  throw Failure(EUCLEAN, destination_.repository + " is damaged or unreadable: " + ended.reason);
+}
+
+Repository::RestoreErrors Repository::restoreMatching(const StoredBackup& backup,
+                                                      const std::vector<std::string>& patterns,
+                                                      const std::string& target) const {
+  std::vector<std::string> arguments = {
+      "restore", "--quiet", "--sparse", "--no-lock", "--target=" + target, backup.id};
+  for (const auto& pattern : patterns) arguments.push_back("--include=" + pattern);
+  const auto ended = restic_.run(arguments, {.keepsErrors = true});
+  RestoreErrors errors;
+  try {
+    restic_.require("restore from the repository", ended);
+  } catch (const Failure& failure) {
+    errors.paths = backup::parseRestoreErrors(ended.errors);
+    if (errors.paths.empty()) throw;
+    errors.message = failure.message;
+  }
+  return errors;
 }
 
 }  // namespace trainfs::tfs

@@ -5,6 +5,7 @@
 
 #include "admin/cluster/file_systems.h"
 #include "admin/health/replication.h"
+#include "backup/status.h"
 #include "base/escape.h"
 #include "trainfs/base/host_port.h"
 
@@ -91,6 +92,15 @@ void fillHealth(FileSystemMetrics& out, const HealthSnapshot& health) {
     out.gauge("trainfs_health_findings", "Current findings of tfs health.", labels, count);
   for (const auto& mdt : report.survey.mdts) fillReplicas(out, mdt);
   if (report.survey.status.error.empty()) fillTargets(out, report.survey.status);
+  for (const auto& job : backup::statusIn(report.survey.status.config)) {
+    const MetricsPage::Labels labels = {{"class", job.className}, {"destination", job.destination}};
+    out.gauge("trainfs_health_backup_good_timestamp_seconds",
+              "When the last good backup began, or 0.", labels, job.good);
+    out.gauge("trainfs_health_backup_proof_timestamp_seconds",
+              "When the last proof of a backup succeeded, or 0.", labels, job.proved);
+    out.gauge("trainfs_health_backups_held", "Backups that wait for tfs backup release.", labels,
+              job.held);
+  }
 }
 
 void fillLoad(FileSystemMetrics& out, const tfs::TopTable& table) {

@@ -1,8 +1,13 @@
+#include <sys/mman.h>
+
 #include <catch2/catch_test_macros.hpp>
 #include <sstream>
 
+#include "backup/class_state.h"
 #include "backup/manifest.h"
+#include "backup/sorted_index.h"
 #include "backup/store_dump.h"
+#include "base/small_file.h"
 
 namespace trainfs::formats_test {
 
@@ -24,6 +29,21 @@ std::vector<ManifestEntry> entriesIn(const std::string& manifest) {
   return entries;
 }
 
+TEST_CASE("the dump of an MDT is found among several") {
+  std::string dumps;
+  for (const uint16_t mdt : {0, 2})
+    dumps += encodeDumpHeader({"fs", mdt, {}}) + encodeDumpBlock({}) +
+             encodeDumpBlock({{"mdt", std::to_string(mdt)}}) + encodeDumpEnd(1);
+  for (const uint16_t mdt : {0, 1, 2}) {
+    std::istringstream in(dumps);
+    REQUIRE(findDump(in, mdt).has_value() == (mdt != 1));
+    if (mdt == 1) continue;
+    readDumpBlocks(in, [&](const DumpRecords& records) {
+      for (const auto& record : records) CHECK(record.second == std::to_string(mdt));
+    });
+  }
+}
+
 TEST_CASE("a dump of version 1 is read, unless it is truncated or has a wrong bit") {
   const auto dump =
       "\x54\x44\x4d\x50\x18\x00\x00\x00\xf8\x80\xcd\x72\xfe\xcf\x7f\x67\x01\x00\x00\x00\x02\x00"
@@ -42,18 +62,70 @@ TEST_CASE("a dump of version 1 is read, unless it is truncated or has a wrong bi
   }
 }
 
-TEST_CASE("a manifest of version 1 is read and written") {
+TEST_CASE("a manifest of version 1 is read") {
   const auto stored = "trainfs manifest 1\0s 7 8 -1 2 3 4\0a/\n\xe9\0generation=1\0"s;
   const ManifestEntry entry{
       ManifestEntry::Kind::kSparseFile, "a/\n\xe9", 7, 8, {-1, 2}, {3, 4}, "generation=1"};
   CHECK(entriesIn(stored) == std::vector{entry});
-  std::ostringstream out;
-  writeManifestHeader(out);
-  writeManifestEntry(out, entry);
-  CHECK(out.str() == stored);
   CHECK_THROWS(entriesIn(stored.substr(0, stored.size() - 1)));
   for (const auto& path : {"../x"s, "/x"s, "a//b"s, ""s})
     CHECK_THROWS(entriesIn("trainfs manifest 1\0f 1 1 1 1 1 1\0"s + path + "\0\0"s));
+}
+
+TEST_CASE("a manifest of version 2 is read and written") {
+  using enum ManifestEntry::Kind;
+  const auto stored =
+      "trainfs manifest 2\0"
+      "9 5\0f 7 8 -1 2 3 4 16 42\0a\0generation=1\0l 8 4 1 2 3 4 0 0\0b\0../c\0"s;
+  const std::vector<ManifestEntry> entries = {
+      {kFile, "a", 7, 8, {-1, 2}, {3, 4}, "generation=1", 16, 42},
+      {kSymlink, "b", 8, 4, {1, 2}, {3, 4}, "", 0, 0, "../c"}};
+  CHECK(entriesIn(stored) == entries);
+  std::ostringstream out;
+  writeManifestHeader(out, {9, 5});
+  for (const auto& entry : entries) writeManifestEntry(out, entry);
+  CHECK(out.str() == stored);
+}
+
+TEST_CASE("a class state of version 1 is read whole or not at all") {
+  const ClassState state{.run = 1,
+                         .baseRun = 2,
+                         .backupId = "b",
+                         .baseId = "a",
+                         .deltas = 3,
+                         .policyDigest = 4,
+                         .quotasDigest = 5,
+                         .treeFiles = 6,
+                         .cursors = {{"history", 7, 8}},
+                         .members = {{9, MemberKind::kOther}},
+                         .guests = {{10, 11}},
+                         .linked = {{"x/\xe9", LinkRole::kTarget}},
+                         .retries = {12},
+                         .substitutes = {"y"}};
+  const auto bytes =
+      "\x01\x01\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x62"
+      "\x01\x00\x00\x00\x61\x03\x00\x00\x00\x00\x00\x00\x00\x04\x00\x00\x00\x00\x00\x00\x00\x05"
+      "\x00\x00\x00\x00\x00\x00\x00\x06\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00"
+      "\x00\x07\x00\x00\x00\x68\x69\x73\x74\x6f\x72\x79\x07\x00\x00\x00\x08\x00\x00\x00\x00\x00"
+      "\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x09\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00\x00"
+      "\x00\x00\x00\x00\x00\x0a\x00\x00\x00\x00\x00\x00\x00\x0b\x00\x00\x00\x00\x00\x00\x00\x01"
+      "\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x78\x2f\xe9\x01\x01\x00\x00\x00\x00\x00\x00"
+      "\x00\x0c\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x79"s;
+  CHECK(encodeClassState(state) == bytes);
+  CHECK(decodeClassState(bytes) == state);
+  for (size_t i = 0; i < bytes.size(); ++i) CHECK(!decodeClassState(bytes.substr(0, i)));
+}
+
+TEST_CASE("a sorted index finds each of its keys and no other") {
+  constexpr uint64_t kKeys = 10'000;
+  std::vector<SortedIndex::Pair> pairs;
+  for (uint64_t i = 0; i < 2 * kKeys; ++i) pairs.push_back({2 * (i * 7 % kKeys), i * 7 % kKeys});
+  Descriptor file(memfd_create("index", MFD_CLOEXEC));
+  REQUIRE(writeAll(*file, SortedIndex::encode(pairs)));
+  SortedIndex index(std::move(file));
+  for (uint64_t key = 0; key < 2 * kKeys; ++key)
+    REQUIRE(index.find(key) == (key % 2 == 0 ? std::optional(key / 2) : std::nullopt));
+  CHECK(!SortedIndex().find(0));
 }
 
 }  // namespace trainfs::formats_test

@@ -28,6 +28,30 @@ TEST_CASE("the default classes need only a source and destinations") {
   CHECK(classOf(policy, "mydatasets/a.jpg") == "normal");
 }
 
+TEST_CASE("the default classes know the files of the usual training frameworks") {
+  const auto policy = parsePolicy(kLeastPolicy).policy;
+  for (const char* path :
+       {"out/pytorch_model-00001-of-00002.bin", "out/model.safetensors.index.json",
+        "out/adapter_config.json", "out/tokenizer.model", "out/training_args.bin",
+        "out/global_step10/bf16_zero_pp_rank_0_mp_rank_00_optim_states.pt", "out/latest",
+        "out/step-5/__0_0.distcp", "out/step-5/.metadata", "lightning_logs/version_0/hparams.yaml",
+        "lightning_logs/version_0/checkpoints/epoch=1.ckpt"}) {
+    INFO(path);
+    CHECK(classOf(policy, path) == "critical");
+  }
+  CHECK(classOf(policy, "lightning_logs/version_0/metrics.csv") == "important");
+  CHECK(classOf(policy, "corpus/train.bin") == "normal");
+}
+
+TEST_CASE("deltas are off unless the policy asks for them") {
+  CHECK(parsePolicy(kLeastPolicy).policy.deltas == 0);
+  CHECK(parsePolicy("deltas = true\n" + kLeastPolicy).policy.deltas == 23);
+  CHECK(parsePolicy("deltas = 5\n" + kLeastPolicy).policy.deltas == 5);
+  for (const std::string wrong :
+       {"deltas = -1\n", "deltas = 1001\n", "deltas = 'no'\n", "deltas = 1.5\n"})
+    CHECK(parsePolicy(wrong + kLeastPolicy).error.starts_with("line 1: "));
+}
+
 TEST_CASE("a policy's own classes match first, by a name or by a path from the source") {
   const auto [policy, error] = parsePolicy(
       "exclude = '**/tmp/**'\n" + kLeastPolicy +
@@ -54,29 +78,6 @@ TEST_CASE("a wrong policy is refused with its line") {
     CHECK(parsePolicy(kLeastPolicy + "[class.critical]\n" + wrong).error.starts_with("line 7: "));
   }
   CHECK_FALSE(parsePolicy("").error.empty());
-}
-
-TEST_CASE("the newest backup never expires") {
-  CHECK(expiredAmong({10, 30, 20}, 5, 1000) == std::vector<size_t>{0, 2});
-  CHECK(expiredAmong({10, 998, 999}, 5, 1000) == std::vector<size_t>{0});
-  CHECK(expiredAmong({}, 5, 1000).empty());
-}
-
-TEST_CASE("a clock jump ages a backup by at most one gap") {
-  using Times = std::vector<int64_t>;
-  CHECK(withoutClockJumps({100, 110, 120}, 20, 125) == Times{100, 110, 120});
-  CHECK(withoutClockJumps({100, 110, 9000}, 20, 9000) == Times{8970, 8980, 9000});
-  CHECK(withoutClockJumps({100, 9000, 120}, 20, 120) == Times{100, 120, 120});
-}
-
-TEST_CASE("a clock jump leaves most backups of a class that keeps them for a day") {
-  constexpr int64_t kHourSeconds = 3600, kNow = 10'000 * kHourSeconds;
-  const BackupClass hourly{.everySeconds = kHourSeconds, .keepSeconds = 24 * kHourSeconds};
-  std::vector<int64_t> times;
-  for (int64_t hour = 0; hour < 24; ++hour) times.push_back(hour * kHourSeconds);
-  times.push_back(kNow);
-  times = withoutClockJumps(times, countedGapSeconds(hourly), kNow);
-  CHECK(expiredAmong(times, hourly.keepSeconds, kNow).size() == 6);
 }
 
 TEST_CASE("the status of a backup is stored in parameters") {

@@ -11,7 +11,7 @@ test('mds',
     'joint_test.cc', 'layout_test.cc', 'lease_table_test.cc', 'lock_table_test.cc', 'model_test.cc', 'names_test.cc', 'orphan_test.cc',
     'quota_test.cc', 'records_test.cc', 'rename_test.cc', 'session_test.cc', 'store_check_test.cc',
     'unnamed_test.cc', 'xattr_test.cc', 'chain_supervisor_test.cc', 'move_test.cc', 'clock_steps_test.cc',
-    'trees/seal_test.cc', 'trees/tree_model_test.cc', 'trees/tree_rights_test.cc',
+    'trees/seal_test.cc', 'trees/tree_model_test.cc', 'trees/tree_rights_test.cc', 'trees/unlogged_trees_test.cc',
     'paged_scan_test.cc', 'reference_model.cc',
     dependencies: [mem_store_dep, catch2], override_options: busy_test_options),
   suite: ['unit', 'memory'], timeout: 300)

@@ -9,6 +9,8 @@
 #include "lib/cpp/seed.h"
 #include "lib/cpp/store_problems.h"
 #include "mds/state/accounting/changelog.h"
+#include "mds/state/model/keys.h"
+#include "mds/state/model/records.h"
 #include "mds/state/namespace/names.h"
 #include "reference_model.h"
 
@@ -298,6 +300,65 @@ TEST_CASE("who follows the changelog knows every name", "[mds][random][changelog
     REQUIRE(readChangelog(*fs.view(), 0, 1).empty());
   }
   CHECK(follower.seen() > 1000);
+}
+
+// All that a backup stores of each inode with a name, including the entries of directories.
+std::map<InodeId, std::string> savedStates(const View& view) {
+  std::map<InodeId, std::string> states;
+  view.forEach(kInodesPrefix, [&](std::string_view key, std::string_view value) {
+    auto record = decodeInode(inodeOfKey(key), value);
+    auto& attributes = record.attributes;
+    if (attributes.links == 0) return;
+    attributes.atime = attributes.ctime = {};
+    states[attributes.inode] = encodeInode(record);
+  });
+  for (auto& entry : states) {
+    const auto add = [&](auto key, auto value) { entry.second.append(key).append(value); };
+    view.forEach(xattrPrefix(entry.first), add);
+    view.forEach(linksPrefix(entry.first), add);
+    view.forEach(directoryPrefix(entry.first), add);
+  }
+  return states;
+}
+
+TEST_CASE("every change shows at the next position", "[mds][random][changelog]") {
+  const uint64_t seed = test::testSeed();
+  INFO("replay with TRAINFS_SEED=" << seed);
+  Fixture<MemStore> fs;
+  REQUIRE(fs.error(RaiseLevelOp{kLevelBackups, kLevelBackups}) == 0);
+  REQUIRE(fs.error(RegisterChangelogOp{"backup"}) == 0);
+  ReferenceModel model;
+  CommandSource source(seed, model);
+  auto before = savedStates(*fs.view());
+  uint64_t last = 0;
+  size_t changed = 0;
+  for (int i = 0; i < 1500; i++) {
+    const auto command = source.next();
+    INFO("command " << i << ", operation " << command.op.index());
+    // A writer can change the data on the OSTs at any time.
+    const auto writers = readWriters(*fs.view(), kNoInode).files;
+    model.apply(command.op, command.session);
+    fs.applyAll(command);
+
+    const auto view = fs.view();
+    const auto stillWriting = readWriters(*view, kNoInode).files;
+    std::set<InodeId> hints(stillWriting.begin(), stillWriting.end());
+    for (const auto& change : readChangelog(*view, last + 1, SIZE_MAX))
+      hints.insert({change.target, change.parent, change.source, change.sourceParent});
+    last = lastChange(*view);
+    auto after = savedStates(*view);
+    for (const InodeId file : writers)
+      if (after.contains(file)) REQUIRE(hints.contains(file));
+    for (const auto& [inode, state] : after) {
+      if (before[inode] == state) continue;
+      REQUIRE(hints.contains(inode));
+      ++changed;
+    }
+    for (const auto& [inode, state] : before)
+      if (!after.contains(inode)) REQUIRE(hints.contains(inode));
+    before = std::move(after);
+  }
+  CHECK(changed > 100);
 }
 
 TEMPLATE_TEST_CASE("random commands do what POSIX says", "[mds][random]", MemStore, LmdbStore) {

@@ -125,6 +125,45 @@ TEST_CASE("a hold needs its feature level") {
   CHECK(cluster.batch({holdEnd()}) == EOPNOTSUPP);
 }
 
+auto askingPosition(Connection& tool) {
+  auto request = tool.mds.changelogPositionRequest();
+  request.setRecallHolds(true);
+  return request.send();
+}
+
+TEST_CASE("a changelog position needs its feature level, and root") {
+  Cluster cluster(kLevelOwnedSnapshots);
+  Connection root(cluster.fixture, true), user(cluster.fixture);
+  CHECK(askingPosition(root).wait(cluster.fixture.io.waitScope).getError() == EOPNOTSUPP);
+  CHECK(askingPosition(user).wait(cluster.fixture.io.waitScope).getError() == EPERM);
+}
+
+TEST_CASE("a changelog position waits for held directories, but only for a second") {
+  Cluster cluster(kLevelBackups);
+  auto& fixture = cluster.fixture;
+  Connection tool(fixture, true);
+  REQUIRE(tool.mds.registerChangelogRequest().send().wait(fixture.io.waitScope).getError() == 0);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  std::vector<uint64_t> writers;
+  uint64_t last = 0;
+  kj::Promise<int> position = askingPosition(tool).then([&](auto reply) {
+    for (const uint64_t file : reply.getWriters()) writers.push_back(file);
+    last = reply.getLast();
+    return int{reply.getError()};
+  });
+  cluster.awaitRecall(position);
+  REQUIRE(cluster.batch({createOf(cluster.number(0), "f")}) == 0);
+  SECTION("the client returns the hold") {
+    REQUIRE(cluster.batch({holdEnd()}) == 0);
+  }
+  SECTION("the client keeps it") {
+    fixture.advance(2 * kj::SECONDS);
+  }
+  CHECK(position.wait(fixture.io.waitScope) == 0);
+  CHECK(writers == std::vector{cluster.number(0).value});
+  CHECK(last == 1);
+}
+
 TEST_CASE("a batch creates, reports and releases, and runs only once") {
   Cluster cluster;
   REQUIRE(cluster.hold(cluster.a) == 0);

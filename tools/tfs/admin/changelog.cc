@@ -194,7 +194,8 @@ int runClear(int argc, char** argv) {
     uint64_t upTo = 0;
     if (!parseIndex(words[2], upTo))
       return usageError(kChangelogClear.name, "END must be a record index or 0");
-    return reportError(kChangelogClear, clearChanges(mdt, user, upTo));
+    return reportError(kChangelogClear,
+                       upTo == 0 ? clearAllChanges(mdt, user) : clearChanges(mdt, user, upTo));
   };
   return forUser(kChangelogClear, argc, argv, "MDT USER END", 3, clear);
 }

@@ -1,4 +1,5 @@
 // tfs backup: plans, makes, lists, verifies and restores the backups of a policy.
+#include <algorithm>
 #include <cstdio>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -12,6 +13,8 @@
 #include "snapshot/entries.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
+#include "tfs/backup/restore_verbs.h"
+#include "tfs/backup/stored_backups.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -74,65 +77,56 @@ int runBackupPlan(const backup::Policy& policy, const BackupRequest& request) {
   return 0;
 }
 
-// A destination that fails does not keep the others from being used.
-int forEachRepository(const backup::Policy& policy, const BackupRequest& request,
-                      const std::function<void(const Repository&)>& use) {
-  int code = 0;
-  for (const auto& destination : policy.destinations) {
-    if (!isChosen(request.destinations, destination.name)) continue;
-    try {
-      use(Repository(destination, false));
-    } catch (const Failure& error) {
-      failure(kBackup.name, destination.name + ": " + error.what(), error.code);
-      if (code == 0) code = error.code;
-    }
-  }
-  return code;
+std::string describePartialBackup(const BackupResult& result) {
+  std::string text = "the backup is partial: it lacks files that could not be read";
+  if (result.missing.empty()) return text;
+  return text + ", such as " + printable(result.missing[0].path + ": " + result.missing[0].reason);
 }
 
-int runBackupList(const backup::Policy& policy, const BackupRequest& request) {
-  auto all = nlohmann::json::array();
-  std::vector<TableRow> rows = {{"DESTINATION", "CLASS", "TIME", "FILES", "SIZE", "ADDED", "ID"}};
-  const int code = forEachRepository(policy, request, [&](const Repository& repository) {
-    for (const auto& each : repository.backups()) {
-      if (each.className.empty() || !isChosen(request.classes, each.className)) continue;
-      all.push_back({{"destination", repository.name()},
-                     {"class", each.className},
-                     {"time", jsonTime({each.seconds, 0})},
-                     {"files", each.files},
-                     {"bytes", each.bytes},
-                     {"added_bytes", each.addedBytes},
-                     {"id", each.id}});
-      rows.push_back({repository.name(), each.className, formatMoment(each.seconds),
-                      std::to_string(each.files), formatBytes(each.bytes),
-                      formatBytes(each.addedBytes), each.id.substr(0, 8)});
-    }
-  });
-  printBackupResult(request, all, rows, "lllrrrl");
-  return code;
+nlohmann::json backupResultJson(const backup::JobStatus& job, const BackupResult& result) {
+  const auto& made = result.backup;
+  auto missing = nlohmann::json::array();
+  for (const auto& file : result.missing)
+    missing.push_back({{"path", file.path}, {"reason", file.reason}});
+  return {{"class", job.className},
+          {"destination", job.destination},
+          {"id", made.id},
+          {"files", made.files},
+          {"bytes", made.bytes},
+          {"added_bytes", result.isUnchanged ? 0 : made.addedBytes},
+          {"file_system", textOrNull(made.fileSystem)},
+          {"form", backup::formName(made.form)},
+          {"partial", made.isPartial},
+          {"unchanged", result.isUnchanged},
+          {"missing", missing},
+          {"error", textOrNull(made.isPartial ? describePartialBackup(result) : "")}};
 }
 
-int runBackupVerify(const backup::Policy& policy, const BackupRequest& request) {
-  return forEachRepository(policy, request, [&](const Repository& repository) {
-    repository.verify(!request.quick);
-    std::printf("%s: no errors%s\n", repository.name().c_str(),
-                request.quick ? " in the structure" : "");
-  });
+void warnOfMissingFiles(const std::string& subject, const BackupResult& result) {
+  constexpr size_t kMissingShownMax = 20;
+  const auto& missing = result.missing;
+  warning(kBackup.name, subject + describePartialBackup(result));
+  for (size_t i = 1; i < std::min(missing.size(), kMissingShownMax); ++i)
+    warning(kBackup.name,
+            subject + "also missing: " + printable(missing[i].path + ": " + missing[i].reason));
+  if (missing.size() > kMissingShownMax)
+    warning(kBackup.name, subject + "at least " +
+                              std::to_string(missing.size() - kMissingShownMax) +
+                              " more are missing; --json lists them");
 }
 
 int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
   auto all = nlohmann::json::array();
-  const auto stored = [&](const backup::JobStatus& job, const StoredBackup& made) {
-    all.push_back({{"class", job.className},
-                   {"destination", job.destination},
-                   {"id", made.id},
-                   {"files", made.files},
-                   {"bytes", made.bytes},
-                   {"added_bytes", made.addedBytes},
-                   {"error", nullptr}});
-    if (!request.json)
-      std::printf("%s to %s: %s files, %s; %s added\n", job.className.c_str(),
-                  job.destination.c_str(), std::to_string(made.files).c_str(),
+  const auto stored = [&](const backup::JobStatus& job, const BackupResult& result) {
+    const auto& made = result.backup;
+    const auto subject = job.className + " to " + job.destination + ": ";
+    all.push_back(backupResultJson(job, result));
+    if (made.isPartial) warnOfMissingFiles(subject, result);
+    if (request.json) return;
+    if (result.isUnchanged)
+      std::printf("%sunchanged since %s\n", subject.c_str(), formatMoment(made.seconds).c_str());
+    else
+      std::printf("%s%s files, %s; %s added\n", subject.c_str(), std::to_string(made.files).c_str(),
                   formatBytes(made.bytes).c_str(), formatBytes(made.addedBytes).c_str());
   };
   const auto failed = [&](const backup::JobStatus& job, const Failure& error) {
@@ -145,23 +139,6 @@ int runBackupRun(const backup::Policy& policy, const BackupRequest& request) {
   return code;
 }
 
-int runBackupRestore(const backup::Policy& policy, const BackupRequest& request) {
-  const auto done = [](const RestoreTotals& totals) {
-    for (const auto& used : totals.backups)
-      std::printf("used the backup of %s from %s\n", used.className.c_str(),
-                  formatMoment(used.seconds).c_str());
-    std::printf("restored %s files, %s\n", std::to_string(totals.files).c_str(),
-                formatBytes(totals.bytes).c_str());
-    if (totals.withoutLayout != 0)
-      warning(kBackup.name,
-              std::to_string(totals.withoutLayout) +
-                  " entries did not get their layouts; create the pools and nodes that they "
-                  "need, and use `tfs migrate`");
-  };
-  restoreBackup(policy, request, request.words, request.target, warningsOf(kBackup.name), done);
-  return 0;
-}
-
 struct BackupVerb {
   int (*run)(const backup::Policy& policy, const BackupRequest& request);
   std::vector<std::string> options;
@@ -169,19 +146,25 @@ struct BackupVerb {
 const std::map<std::string, BackupVerb> kBackupVerbs = {
     {"plan", {runBackupPlan, {"policy", "json"}}},
     {"run", {runBackupRun, {"policy", "class", "destination", "due", "json"}}},
+    {"adopt", {runBackupAdopt, {"policy", "destination"}}},
+    {"release", {runBackupRelease, {"policy", "class", "destination"}}},
     {"list", {runBackupList, {"policy", "class", "destination", "json"}}},
     {"verify", {runBackupVerify, {"policy", "destination", "quick"}}},
-    {"restore", {runBackupRestore, {"policy", "class", "destination", "time", "to"}}}};
+    {"prove", {runBackupProve, {"policy", "class", "destination", "due", "json"}}},
+    {"restore",
+     {runBackupRestore,
+      {"policy", "class", "destination", "time", "to", "partial", "settings", "file-system"}}}};
 
 int runBackup(int argc, char** argv) {
   BackupRequest request;
   if (const auto status = parseBackupRequest(kBackup, argc, argv, request)) return *status;
   if (!kBackupVerbs.contains(request.verb))
-    return usageError(kBackup.name, "expected plan, run, list, verify or restore");
+    return usageError(kBackup.name,
+                      "expected plan, run, list, verify, prove, restore, adopt or release");
   const BackupVerb& verb = kBackupVerbs.at(request.verb);
   if (const auto wrong = checkOptions(request, verb.options); !wrong.empty())
     return usageError(kBackup.name, wrong);
-  if (request.verb != "restore" && !request.words.empty())
+  if (request.verb != "restore" && request.verb != "adopt" && !request.words.empty())
     return usageError(kBackup.name, request.verb + " takes no path; the policy names the source");
   if (request.verb == "restore" && request.target.empty())
     return usageError(kBackup.name, "restore needs --to DIR, a new or empty directory");
@@ -191,15 +174,22 @@ int runBackup(int argc, char** argv) {
 constexpr const char* kBackupHelp = R"(Usage: tfs backup plan [--json]
        tfs backup run [--due] [--class NAME]... [--destination NAME]... [--json]
        tfs backup list [--class NAME]... [--destination NAME]... [--json]
+       tfs backup adopt [--from NAME]... [UUID]
+       tfs backup release [--class NAME]... [--destination NAME]...
        tfs backup verify [--quick] [--destination NAME]...
-       tfs backup restore --to DIR [--from NAME] [--time TIME] [--class NAME]... [PATH...]
-Backs up a file system by a policy, from snapshots, into restic repositories.
+       tfs backup restore --to DIR [--from NAME] [--time TIME] [--class NAME]...
+                          [--partial] [--settings] [--file-system UUID] [PATH...]
+       tfs backup prove [--due] [--class NAME]... [--destination NAME]... [--json]
+Backs up a file system by a policy, from clones, into restic repositories.
 
   plan      show how many files each class has, and how it is backed up
   run       back up now
-  list      show the stored backups
+  list      show the stored backups, and the age of the last good one and of the last proof
+  adopt     let the backups of another file system expire
+  release   let the held backups expire
   verify    read all stored data and check it
   restore   restore everything, or the PATHs, into a new or empty directory
+  prove     restore a random sample of files and compare it
 
   -p, --policy FILE        default: /etc/trainfs/backup.toml; see trainfs-backup(5)
   -c, --class NAME         only this class; `metadata` is the recovery checkpoint
@@ -207,9 +197,12 @@ Backs up a file system by a policy, from snapshots, into restic repositories.
                            only this destination; restore uses the first by default
   -t, --time TIME          the last backups until then: '2026-03-01 14:00', or 3d for so long ago
       --to DIR             where to restore
+      --partial            restore what is intact, list what is missing, and exit with 117
+      --settings           also restore projects, chattr flags and quota limits
+      --file-system UUID   restore the backups of this file system; a prefix is enough
       --due                run only what the schedule asks for
       --quick              verify only the structure
-      --json               print the result of plan, run or list as JSON
+      --json               print the result of plan, run, list or prove as JSON
 
 Example:
   tfs backup restore --time 2d --to /mnt/trainfs/restored runs/7/checkpoints/step-900.pt

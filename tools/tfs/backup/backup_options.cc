@@ -25,6 +25,9 @@ std::optional<int> parseBackupRequest(const Command& command, int argc, char** a
                              {"destination from", 'd', request.destinations},
                              {"time", 't', takeTime},
                              {"to", 0, request.target},
+                             {"partial", 0, request.partial},
+                             {"settings", 0, request.settings},
+                             {"file-system", 0, request.fileSystem},
                              {"due", 0, request.onlyDue},
                              {"quick", 0, request.quick},
                              {"json", 0, request.json}};

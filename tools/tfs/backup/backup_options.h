@@ -17,6 +17,7 @@ struct BackupRequest : BackupScope, ParsedOptions {
   std::vector<std::string> words;
   std::string policyFile = "/etc/trainfs/backup.toml", target;
   bool json = false, quick = false;
+  bool partial = false, settings = false;
 };
 
 // Returns the exit status if the command is over.

@@ -1,1 +1,2 @@
-tfs_sources += files('backup.cc', 'backup_options.cc', 'recover.cc')
+tfs_sources += files('backup.cc', 'backup_options.cc', 'checkpoint_choice.cc', 'recover.cc', 'restore_verbs.cc',
+  'stored_backups.cc')

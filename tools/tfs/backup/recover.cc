@@ -9,13 +9,51 @@
 #include "admin/output/json_text.h"
 #include "admin/output/plain_text.h"
 #include "backup/engine/backup_source.h"
+#include "process/subprocess.h"
 #include "tfs/access/sources.h"
 #include "tfs/backup/backup_commands.h"
 #include "tfs/backup/backup_options.h"
+#include "tfs/backup/checkpoint_choice.h"
 #include "trainfs/process/target.h"
 
 namespace trainfs::tfs {
 namespace {
+
+// Fetches the dumps of a checkpoint, which has one file for all MDTs or one for each.
+class FetchedDumps {
+ public:
+  FetchedDumps(const Repository& repository, const StoredBackup& checkpoint)
+      : repository_(repository), checkpoint_(checkpoint) {}
+
+  // A local file with that MDT's dump. It is valid until the next call.
+  const std::string& fileOf(uint32_t mdt) {
+    if (hasAll_) return file_;
+    const Failure ofOne = fetch(dumpNameOf(mdt));
+    if (!ofOne) return file_;
+    const Failure ofAll = fetch(kBackupDumps);
+    if (ofAll && ofAll.message == ofOne.message) throw Failure(ofOne);
+    if (ofAll) throw Failure(ofOne.code, ofOne.message + "; " + ofAll.message);
+    hasAll_ = true;
+    return file_;
+  }
+
+ private:
+  Failure fetch(const std::string& name) const {
+    std::remove(file_.c_str());
+    try {
+      repository_.fetch(checkpoint_, name, file_);
+      return {};
+    } catch (const Failure& error) {
+      return error;
+    }
+  }
+
+  const Repository& repository_;
+  const StoredBackup& checkpoint_;
+  const LocalScratch scratch_;
+  const std::string file_ = joinPath(scratch_.path(), "dump");
+  bool hasAll_ = false;
+};
 
 int restoreMdts(const BackupRequest& request) {
   const auto server = findProgram("trainfs-mds");
@@ -28,19 +66,17 @@ int restoreMdts(const BackupRequest& request) {
       throw Failure(EINVAL, (wrong.empty() ? request.words[i] + " is an OST" : wrong) +
                                 "; format a target with mkfs.trainfs --mdt --replica first");
   const Repository repository = openChosen(loadPolicy(request), request);
-  const auto checkpoint = repository.find(backup::kCheckpointClass, request.seconds);
-  if (!checkpoint)
-    throw Failure(ENOENT,
-                  repository.name() + " has no checkpoint from that time; see `tfs backup list`");
+  const auto [checkpoint, doubt] = chooseCheckpoint(repository.name(), repository.backups(),
+                                                    request.fileSystem, request.seconds);
+  if (!doubt.empty()) std::fprintf(stderr, "tfs recover: %s\n", doubt.c_str());
+  FetchedDumps dumps(repository, checkpoint);
   for (size_t i = 0; i < targets.size(); ++i) {
-    const LocalScratch scratch;
-    const auto file = joinPath(scratch.path(), dumpNameOf(targets[i].index));
-    repository.fetch(*checkpoint, dumpNameOf(targets[i].index), file);
+    const auto& file = dumps.fileOf(targets[i].index);
     const auto ended =
         Subprocess(server, {"trainfs-mds", "--restore=" + file, "--", request.words[i]}).wait();
     if (ended.status != 0) throw Failure(EIO, ended.output);
     std::printf("restored %s as of %s; start it with: trainfs-mds --force-new-cluster %s\n",
-                targetName(targets[i]).c_str(), formatMoment(checkpoint->seconds).c_str(),
+                targetName(targets[i]).c_str(), formatMoment(checkpoint.seconds).c_str(),
                 printable(shellWord(request.words[i])).c_str());
   }
   return 0;
@@ -117,7 +153,8 @@ int runRecover(int argc, char** argv) {
   if (!restores && request.verb != "report" && request.verb != "discard")
     return usageError(kRecover.name, "expected restore, report or discard");
   using Names = std::vector<std::string>;
-  const auto allowed = restores ? Names{"policy", "destination", "time"} : Names{"json"};
+  const auto allowed =
+      restores ? Names{"policy", "destination", "time", "file-system"} : Names{"json"};
   if (const auto wrong = checkOptions(request, allowed); !wrong.empty())
     return usageError(kRecover.name, wrong);
   if (request.words.empty() && request.verb != "report")
@@ -129,7 +166,8 @@ int runRecover(int argc, char** argv) {
 }
 
 constexpr const char* kRecoverHelp =
-    R"(Usage: tfs recover restore [--policy FILE] [--from NAME] [--time TIME] MDT_DIRECTORY...
+    R"(Usage: tfs recover restore [--policy FILE] [--from NAME] [--time TIME]
+                           [--file-system UUID] MDT_DIRECTORY...
        tfs recover report [--json] [PATH|SOURCE]
        tfs recover discard [--json] PATH|SOURCE
 Rebuilds the metadata servers from a recovery checkpoint, over the surviving OSTs.
@@ -145,6 +183,9 @@ Rebuilds the metadata servers from a recovery checkpoint, over the surviving OST
   --policy FILE  default: /etc/trainfs/backup.toml
   --from NAME    the destination to restore from; default: the first
   --time TIME    the last checkpoint until then; default: the newest
+  --file-system UUID
+                 whose checkpoint; required if the destination has those of several;
+                 a prefix is enough, and `untagged` means those of release 0.2.0
   --json         print the files as JSON
 
 Example:

@@ -4,10 +4,12 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <ctime>
 #include <nlohmann/json.hpp>
 #include <thread>
 
 #include "admin/cluster/key_choice.h"
+#include "admin/health/backup_health.h"
 #include "admin/health/health_report.h"
 #include "admin/health/replication.h"
 #include "admin/output/durations.h"
@@ -70,6 +72,8 @@ void printReport(const Mount& mount, const HealthReport& report) {
     std::printf(", healthy chains: %zu of %zu",
                 summarizeReplication(status).of(ChainHealth::kHealthy).count, status.chains.size());
   std::puts(")");
+  for (const auto& job : backup::statusIn(status.config))
+    std::puts(describeBackupAges(job, std::time(nullptr)).c_str());
   for (const auto& finding : report.findings)
     std::printf("\n%s: %s\n  cause:  %s\n  effect: %s\n  remedy: %s\n",
                 kSeverityNames[static_cast<int>(finding.severity)],

@@ -17,7 +17,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "keys, and reserved ports for sessions without a key",
                                               "clones, snapshots, backups and recovery checkpoints",
                                               "the recovery of file times from a wrong clock",
-                                              "protected snapshots, and faster work on trees"};
+                                              "protected snapshots, and faster work on trees",
+                                              "backups that follow the changelog"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

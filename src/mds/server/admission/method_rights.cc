@@ -55,6 +55,7 @@ constexpr std::array kMethodRules = std::to_array<MethodRule>({
 
     {"changelog", Callers::kAdmins},
     {"changelogUsers", Callers::kAdmins},
+    {"changelogPosition", Callers::kAdmins, kOnLeader},
     {"statistics", Callers::kAdmins, kOnLeader},
     {"authStatus", Callers::kAdmins},
     {"ostAdmin", Callers::kAdmins},

@@ -128,6 +128,12 @@ class MdsRpc final : public rpc::Mds::Server {
   }
   kj::Promise<void> changelog(ChangelogContext context) override;
   kj::Promise<void> changelogUsers(ChangelogUsersContext context) override;
+  kj::Promise<void> changelogPosition(ChangelogPositionContext context) override {
+    auto waiting = kj::heap<Waiting>(waiting_);
+    return serveChangelogPosition(servingCore(), keeper().own(), context.getParams(),
+                                  context.getResults())
+        .attach(kj::mv(waiting));
+  }
   kj::Promise<void> registerChangelog(RegisterChangelogContext context) override;
   kj::Promise<void> deregisterChangelog(DeregisterChangelogContext context) override;
   kj::Promise<void> clearChangelog(ClearChangelogContext context) override;

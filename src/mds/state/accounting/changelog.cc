@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "mds/state/accounting/unlogged_trees.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/record_codec.h"
 #include "mds/state/model/records.h"
@@ -35,7 +36,25 @@ void changelogUsersFields(auto& codec, auto& users) {
 
 // What of a session's command is told by no request of an application.
 bool hasOwner(const Operation& op) {
-  return !isOneOf<ReportOp, ReleaseOp>(op);
+  return !isOneOf<ReportOp, ReleaseOp, EndSessionOp>(op);
+}
+
+bool servesBackups(const View& view) {
+  return featureLevels(view).level >= kLevelBackups;
+}
+
+// A directory on another MDT may be anywhere. An inode on another MDT only gains or loses a name
+// in the directories of the record.
+bool staysInUnloggedTree(const View& view, const ChangeRecord& change) {
+  if (change.parent == kNoInode) return isInUnloggedTree(view, change.target);
+  const auto lacksMark = [&](InodeId inode) {
+    return view.get(inodeKey(inode)) && !hasUnchargedMark(view, inode);
+  };
+  const bool changesDirectory =
+      change.sourceParent != kNoInode && change.sourceParent != change.parent;
+  return isInUnloggedTree(view, change.parent) &&
+         (!changesDirectory || isInUnloggedTree(view, change.sourceParent)) &&
+         !lacksMark(change.target) && !lacksMark(change.source);
 }
 
 }  // namespace
@@ -72,6 +91,7 @@ ChangeType creationType(uint32_t mode) {
 
 void logChange(Txn& txn, const Command& command, ChangeRecord change) {
   if (!txn.get(kChangelogUsersKey)) return;
+  if (servesBackups(txn) && staysInUnloggedTree(txn, change)) return;
   change.index = lastChange(txn) + 1;
   change.time = command.now;
   if ((change.hasOwner = hasOwner(command.op))) {
@@ -82,8 +102,14 @@ void logChange(Txn& txn, const Command& command, ChangeRecord change) {
   txn.put(kLastChangeKey, encodeNumber(change.index));
 }
 
+void logForBackups(Txn& txn, const Command& command, ChangeRecord change) {
+  if (txn.get(kChangelogUsersKey) && servesBackups(txn)) logChange(txn, command, std::move(change));
+}
+
 void logRename(Txn& txn, const Command& command, const RenameOp& op, InodeId moved, InodeId other,
                bool lastLink) {
+  // The plan of a cross-MDT exchange sets it, although no inode loses a link.
+  if (op.exchange && lastLink && servesBackups(txn)) lastLink = false;
   logChange(txn, command,
             {.type = ChangeType::kRename,
              .lastLink = lastLink,
@@ -116,6 +142,36 @@ std::vector<ChangeRecord> readChangelog(const View& view, uint64_t first, size_t
 
 uint64_t lastChange(const View& view) {
   return findNumber(view, kLastChangeKey).value_or(0);
+}
+
+void countRepair(Txn& txn) {
+  if (servesBackups(txn))
+    txn.put(kRepairsKey, encodeNumber(findNumber(txn, kRepairsKey).value_or(0) + 1));
+}
+
+// Each restore of a checkpoint sets kLeastGenerationKey from the clock.
+std::string changelogHistory(const View& view) {
+  const auto number = [&](std::string_view key) {
+    return std::to_string(findNumber(view, key).value_or(0));
+  };
+  return number(kMetadataIdKey) + "/" + number(kLeastGenerationKey) + "/" + number(kRepairsKey);
+}
+
+WritersPage readWriters(const View& view, InodeId first) {
+  WritersPage page;
+  const auto prefix = allInodesPrefix(Relation::kWriter);
+  // One seek for each file, however many sessions write it.
+  for (size_t seen = 0;; ++seen) {
+    const auto file = view.first(byInodePrefix(Relation::kWriter, first), prefix,
+                                 [](auto key, auto) { return InodeId{relatingId(key)}; });
+    if (!file) return page;
+    if (seen == kWritersPerPage) {
+      page.next = *file;
+      return page;
+    }
+    if (!isInUnloggedTree(view, *file)) page.files.push_back(*file);
+    first.value = file->value + 1;
+  }
 }
 
 // Without users the key is not there, so that a change asks for one key only. The next id outlives

@@ -68,12 +68,16 @@ inline constexpr size_t kChangelogNameBytesMax = 255;
 inline constexpr size_t kTrimmedAtOnce = 1024;
 // Of one answer, whatever was asked for.
 inline constexpr size_t kChangesReadMax = 4096;
+// Files with a write mark that one page looks at.
+inline constexpr size_t kWritersPerPage = 1024;
 
 ChangeType creationType(uint32_t mode);
 
 // `change` without index, time and owner, which are the command's. Nothing happens while nobody is
-// registered.
+// registered, and for a change within the trees of unlogged_trees.h.
 void logChange(Txn& txn, const Command& command, ChangeRecord change);
+// The same for a record that is written only from kLevelBackups on.
+void logForBackups(Txn& txn, const Command& command, ChangeRecord change);
 // The same for the entry that `op` names by `parent` and `name`.
 void logEntryChange(Txn& txn, const Command& command, ChangeType type, const auto& op,
                     InodeId target, bool lastLink = false) {
@@ -89,6 +93,18 @@ void logRename(Txn& txn, const Command& command, const RenameOp& op, InodeId mov
 std::vector<ChangeRecord> readChangelog(const View& view, uint64_t first, size_t most);
 uint64_t lastChange(const View& view);  // the index of the newest record ever, 0: none
 ChangelogUsers changelogUsers(const View& view);
+
+// A repair writes no records. From kLevelBackups on it changes the history instead.
+void countRepair(Txn& txn);
+// The store's part of `history` in the reply to changelogPosition.
+std::string changelogHistory(const View& view);
+
+struct WritersPage {
+  std::vector<InodeId> files;  // can be empty before the end
+  InodeId next;                // where the next page begins; kNoInode: there is none
+};
+// The files from `first` on that have a write mark, except those of unlogged_trees.h.
+WritersPage readWriters(const View& view, InodeId first);
 
 // Whether there are records that no user waits for.
 bool hasClearedChanges(const View& view);

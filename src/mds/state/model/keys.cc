@@ -126,6 +126,9 @@ std::string bySessionPrefix(Relation relation, SessionId session) {
 std::string bySessionKey(Relation relation, SessionId session, InodeId inode) {
   return relationKey(relation, 's', session.value, inode.value);
 }
+std::string allInodesPrefix(Relation relation) {
+  return {static_cast<char>(relation), 'i'};
+}
 std::string byInodePrefix(Relation relation, InodeId inode) {
   return relationKey(relation, 'i', inode.value);
 }

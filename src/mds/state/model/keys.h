@@ -107,6 +107,7 @@ enum class Relation : char { kOrphan = 'O', kWriter = 'W' };
 std::string allSessionsPrefix(Relation relation);
 std::string bySessionPrefix(Relation relation, SessionId session);
 std::string bySessionKey(Relation relation, SessionId session, InodeId inode);
+std::string allInodesPrefix(Relation relation);
 std::string byInodePrefix(Relation relation, InodeId inode);
 std::string byInodeKey(Relation relation, InodeId inode, SessionId session);
 uint64_t relatingId(std::string_view key);  // the first number in either form
@@ -185,6 +186,7 @@ inline constexpr std::string_view kClockKey = "Cclock";
 inline constexpr std::string_view kChangelogUsersKey = "CchangelogUsers";
 inline constexpr std::string_view kNextChangelogUserKey = "CnextChangelogUser";
 inline constexpr std::string_view kLastChangeKey = "ClastChange";
+inline constexpr std::string_view kRepairsKey = "Crepairs";
 inline constexpr std::string_view kKeepReplacedKey = "CkeepReplaced";
 inline constexpr std::string_view kUnchargeKey = "Cuncharge";
 inline constexpr std::string_view kLeastGenerationKey = "CleastGeneration";

@@ -13,8 +13,9 @@
 namespace trainfs::mds {
 
 inline constexpr size_t kPoolsMax = 1024, kPoolMembersMax = 65536;  // members: of all together
-// Only snapshot schedules, from kLevelOwnedSnapshots on, lead to more than 1,024.
-inline constexpr size_t kParametersMax = 1536;
+// Only snapshot schedules, from kLevelOwnedSnapshots on, lead to more than 1,024. Only the status
+// of backups, from kLevelBackups on, leads to more than 1,536.
+inline constexpr size_t kParametersMax = 2048;
 inline constexpr size_t kLostTargetsMax = 4096;
 
 // One record has all of it (docs/formats/mdt.md).

@@ -8,6 +8,7 @@
 #include "mds.capnp.h"
 #include "mds/server/admission/peer.h"
 #include "mds/server/service/core.h"
+#include "protocol/identity.h"
 
 namespace trainfs::mds {
 
@@ -29,5 +30,8 @@ void encodeClusterStatus(Core& core, const Peer& peer, rpc::ClusterStatus::Build
 kj::Promise<void> runUpgradeStep(LevelService& levels, uint16_t mdt,
                                  rpc::Mds::UpgradeParams::Reader params,
                                  rpc::Mds::UpgradeResults::Builder results);
+kj::Promise<void> serveChangelogPosition(std::shared_ptr<Core> core, FileSystemId identity,
+                                         rpc::Mds::ChangelogPositionParams::Reader params,
+                                         rpc::Mds::ChangelogPositionResults::Builder results);
 
 }  // namespace trainfs::mds

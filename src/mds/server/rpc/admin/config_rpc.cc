@@ -23,6 +23,7 @@ PoolChange decodePoolChange(rpc::PoolChange in) {
 
 FeatureLevel levelOfParameter(const std::string& name) {
   if (backup::isScheduleParameter(name)) return kLevelOwnedSnapshots;
+  if (backup::needsLevelBackups(name)) return kLevelBackups;
   for (const auto& kind : {kAutoRebalance, kRebalanceThreshold, kMoveRate, kHeat, kHeatHour})
     if (name == kind.name) return kLevelRelocation;
   return kLevelReplication;
@@ -58,7 +59,7 @@ class ConfigRpc final : public LeaderRpc<rpc::ConfigKeeper> {
     std::optional<uint64_t> value;
     if (!params.getIsDefault()) value = params.getValue();
     const bool isSchedule = backup::isScheduleParameter(name);
-    if (value && (isSchedule || isReplicationParameter(name))) {
+    if (value && (isSchedule || backup::needsLevelBackups(name) || isReplicationParameter(name))) {
       auto tooLow = checkFeatureLevel(osts_, levelOfParameter(name), "parameter " + name);
       if (tooLow.error != 0) co_return encodeRefusal(tooLow, context.getResults());
     }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include "mds/state/accounting/changelog.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/acl.h"
 #include "mds/state/namespace/directory.h"
@@ -259,6 +260,7 @@ class Mender {
 
 Result<Outcome> run(const MendOp& op, const Command& command, Txn& txn) {
   Mender(op, command, txn).run();
+  countRepair(txn);
   return Outcome{};
 }
 

@@ -1,5 +1,6 @@
 // Sessions begin and end. Their numbers are counted, never reused; the epoch grows whenever one
 // ends, so that an OSS can tell a fenced session from a later one.
+#include "mds/state/accounting/changelog.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/model/records.h"
 #include "mds/state/namespace/held_directories.h"
@@ -52,7 +53,12 @@ Result<Outcome> run(const EndSessionOp& op, const Command& command, Txn& txn) {
   size_t most = kHoldsEndedAtOnce;
   for (auto relation : {Relation::kWriter, Relation::kOrphan}) {
     auto held = inodesOf(txn, relation, op.session, most);
-    for (InodeId inode : held) releaseHold(txn, op.session, inode, command.now);
+    for (InodeId inode : held) {
+      // If the MDS has taken the mark over, its size recovery writes the record.
+      if (relation == Relation::kWriter && !related(txn, relation, kMdsItself, inode))
+        logForBackups(txn, command, {.type = ChangeType::kClose, .target = inode});
+      releaseHold(txn, op.session, inode, command.now);
+    }
     most -= held.size();
   }
   bool more = !inodesOf(txn, Relation::kWriter, op.session, 1).empty() ||

@@ -38,7 +38,10 @@ Result<Outcome> run(const ReportOp& op, const Command& command, Txn& txn) {
   if (op.sizeBytes > kFileBytesMax || op.usedBytes > kFileBytesMax) return Errno(EFBIG);
   if (op.mtime.nanoseconds >= kNanosecondsPerSecond) return Errno(EINVAL);
   if (isSealEnforced(txn, record->attributes)) {
-    if (!op.stillWriting) unrelate(txn, Relation::kWriter, command.session, op.inode);
+    if (!op.stillWriting) {
+      unrelate(txn, Relation::kWriter, command.session, op.inode);
+      logForBackups(txn, command, {.type = ChangeType::kClose, .target = op.inode});
+    }
     return Outcome{.inode = op.inode};
   }
   auto before = encodeInode(*record);

@@ -15,6 +15,16 @@
 namespace trainfs::mds {
 namespace {
 
+void logDecidedRename(Txn& txn, const Command& asked, const RenameOp& rename, const DecideOp& op) {
+  logRename(txn, asked, rename, op.inode, op.replaced, op.lastLink);
+  if (!rename.whiteout) return;
+  logForBackups(txn, asked,
+                {.type = ChangeType::kMknod,
+                 .target = rename.newInode,
+                 .parent = rename.parent,
+                 .name = rename.name});
+}
+
 // What the changelog says of it; here only, where it was asked for.
 void logDecided(Txn& txn, const Command& asked, const DecideOp& op) {
   if (const auto* mkdir = std::get_if<CreateOp>(&asked.op))
@@ -26,7 +36,11 @@ void logDecided(Txn& txn, const Command& asked, const DecideOp& op) {
   else if (const auto* rmdir = std::get_if<RmdirOp>(&asked.op))
     logEntryChange(txn, asked, ChangeType::kRmdir, *rmdir, op.replaced, op.lastLink);
   else if (const auto* rename = std::get_if<RenameOp>(&asked.op))
-    logRename(txn, asked, *rename, op.inode, op.replaced, op.lastLink);
+    logDecidedRename(txn, asked, *rename, op);
+  else if (const auto* set = std::get_if<SetXattrOp>(&asked.op); set != nullptr && !op.runs)
+    logForBackups(txn, asked, {.type = ChangeType::kXattr, .target = op.inode, .xattr = set->name});
+  else if (std::holds_alternative<MendOp>(asked.op))
+    countRepair(txn);
 }
 
 std::string encodeMdts(const std::vector<uint16_t>& mdts) {
@@ -70,8 +84,8 @@ Result<Outcome> run(const DecideOp& op, const Command& command, Txn& txn) {
     if (auto done = runAny(asked, txn); !done) return done.error();
   }
 
+  logDecided(txn, asked, op);  // while the inode that goes still has its marks
   carryOut(op.parts, op.holders, txn, command.now);
-  logDecided(txn, asked, op);
   if (!op.others.empty()) txn.put(decisionKey(op.transaction), encodeMdts(op.others));
   Outcome outcome{.inode = op.inode};
   if (ofClient) txn.put(slot, encodeSlot({asked.sequence, outcome}));

@@ -1,0 +1,32 @@
+// Restores the backups of all classes as one tree. The function throws Failure.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "backup/engine/backup_run.h"
+
+namespace trainfs::tfs {
+
+struct RestoreOptions {
+  std::vector<std::string> paths;  // absolute, or relative to the source; none: everything
+  std::string into;                // a new or empty directory
+  bool allowsPartial = false;
+  bool withSettings = false;  // projects, chattr flags and quota limits
+};
+
+struct RestoreTotals {
+  std::vector<StoredBackup> backups;  // the last one of each class, oldest first
+  uint64_t files = 0, bytes = 0;
+  uint64_t withoutLayout = 0;        // entries whose layout the target has refused
+  std::vector<std::string> missing;  // only with `allowsPartial`
+};
+
+// `done` is called as soon as the files are there. A failure can still follow: EUCLEAN if some are
+// missing, or an error with the target's own attributes or with the settings.
+void restoreBackup(const backup::Policy& policy, const BackupScope& scope,
+                   const RestoreOptions& options, const Warn& warn,
+                   const std::function<void(const RestoreTotals&)>& done);
+
+}  // namespace trainfs::tfs
