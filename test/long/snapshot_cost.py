@@ -11,22 +11,16 @@ The cluster is made in DIR, an empty directory, and goes down afterwards.
 """
 
 import argparse
-import contextlib
-import http.client
 import json
 import multiprocessing.pool
 import os
-import re
 import shlex
 import subprocess
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib" / "harness"))
-from memory import ROOT, minicluster
+from costs import TFS, count_mds_requests, minicluster, require
 
-TFS = f"{os.environ.get('TRAINFS_BUILD') or f'{ROOT}/build'}/tools/tfs/tfs"
 CONTENT = b"x" * 100
 STAT_PAUSE_SECONDS = 0.01
 
@@ -34,15 +28,6 @@ STAT_PAUSE_SECONDS = 0.01
 def calls_of(mount, timer):
     lines = (line.split() for line in os.getxattr(mount, "system.trainfs.stats").decode().splitlines())
     return sum(int(line[2]) for line in lines if line[1:2] == [timer])
-
-
-def executed_by(address):
-    """The mutations and tree steps that an MDS has answered."""
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as connection:
-        connection.request("GET", "/metrics")
-        page = connection.getresponse().read().decode()
-    (count,) = re.findall(r'^trainfs_mds_request_seconds_count\{.*call="execute".*\} (\d+)$', page, re.MULTILINE)
-    return int(count)
 
 
 def write_files(top, numbers, directories):
@@ -81,8 +66,7 @@ class Bench:
 
     def count_requests(self):
         """Those of the measured mount. Its own statistics leave out tree steps, so the MDSs count what it executes."""
-        nodes = json.loads(minicluster("status", "--json", self.cluster))
-        executed = sum(executed_by(node["metrics"]) for node in nodes if node["name"].startswith("mds"))
+        executed = count_mds_requests(self.cluster, call="execute")
         return executed - calls_of(self.writer, "mds.changes") + calls_of(self.mount, "mds.questions")
 
     def time_stat(self):
@@ -130,11 +114,6 @@ def run_timed(command):
     started = time.monotonic()
     printed = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
     return printed, time.monotonic() - started
-
-
-def require(what, found, wanted):
-    if found != wanted:
-        sys.exit(f"FAILED: {what}: {found}, not {wanted}")
 
 
 def main():

@@ -5,13 +5,14 @@ plan            what a seed switches on
 run             one seed: the load, with threads for actions and faults
 final_checks    what must hold at the end
 
-steps, actions, home_actions, faults, disk_faults, clients    the kinds that a seed chooses from, one class each
-trees, slots, homes, worker, views, manifest                  the workloads and their models
-cluster, disks, network, machine                              the cluster, and what it runs on
+steps, actions, *_actions, faults, disk_faults, clients    the kinds that a seed chooses from, one class each
+trees, slots, homes, worker, views, manifest               the workloads and their models
+cluster, disks, network, machine                           the cluster, and what it runs on
 """
 
 import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / folder) for folder in ("test/lib/harness", "test/lib/model", "test/lib/preload", "python")]
+LIBRARIES = ("test/lib/harness", "test/lib/model", "test/lib/preload", "test/lib/backup", "python")
+sys.path[:0] = [str(ROOT / folder) for folder in LIBRARIES]

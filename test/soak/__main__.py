@@ -152,7 +152,7 @@ def print_kinds(describe):
 def run_seeds(options):
     machine.use_build(options.build.resolve())
     if any("restic" in kind.needs for kind in allowed_kinds(options)) and not machine.has_restic():
-        raise Failure("backups need restic 0.17 or later in PATH; install it, or add --without backup")
+        raise Failure("backups need restic 0.17 or later in PATH; install it, or add --without backup,kill-backup")
     seeds = [first + step for first in options.seed or [random.randrange(1 << 30)] for step in range(options.seeds)]
     results = {seed: run_seed(seed, options) for seed in seeds}
     counts = sum(filter(None, results.values()), Counter())

@@ -30,8 +30,6 @@ class Incomplete(Exception):
 class Event(Kind):
     """An action or a fault. Each occurrence is a new instance."""
 
-    repeats = True
-
     def __init__(self, run, random):
         self.run, self.cluster, self.random = run, run.cluster, random
 
@@ -119,20 +117,6 @@ class LiveSnapshot(FileAction):
     def read(self, path):
         execute("dd", f"if={path}", f"of={self.run.dir / self.name}", "bs=1M", "iflag=direct")
         return (self.run.dir / self.name).read_bytes()
-
-
-class Backup(FileAction):
-    """The final checks restore it."""
-
-    share = 0.25
-    needs = ("restic",)
-    repeats = False  # restic needs seconds of CPU time
-
-    def perform(self):
-        policy, destination = self.run.dir / f"{self.label}.toml", self.run.dir / self.label
-        destination.mkdir()
-        policy.write_text(f'source = "{self.mount / self.tree.name}"\n[destination.local]\npath = "{destination}"\n')
-        self.run.backups[policy] = self.copy_tree("backup", "run", "--policy", policy, "--class", "normal")
 
 
 class Migration(FileAction):

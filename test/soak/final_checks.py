@@ -35,10 +35,15 @@ def snapshots_and_clones_equal_the_model(run):
 
 
 def restored_backups_equal_the_model(run):
-    for policy, wanted in run.backups.items():
-        target = run.dir / FRESH_MOUNT / policy.stem
-        execute("tfs", "backup", "restore", "--policy", policy, "--class", "normal", "--to", target)
-        _compare(target, wanted)
+    """The last backup of the load, and one more that builds on it."""
+    if not (backups := run.backups):
+        return
+    if backups.wanted is not None:
+        backups.tfs("restore", "--to", target := run.dir / FRESH_MOUNT / "restored")
+        _compare(target, backups.wanted)
+    backups.tfs("run")
+    backups.tfs("restore", "--to", target := run.dir / FRESH_MOUNT / "restored-at-the-end")
+    _compare(target, manifest.describe(backups.tree.workload.model))
 
 
 def new_times_are_right(run):

@@ -13,7 +13,7 @@ from .base import Failure, execute
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 MNT_DETACH, PR_SET_PDEATHSIG = 2, 1
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
-RESTIC_CACHE = "/var/cache/trainfs/restic/bin"  # need_program in test/lib/harness/snapshots.sh fills it
+RESTIC_CACHE = "/var/cache/trainfs/restic/bin"  # tools/deps fills it
 SANITIZER_OPTIONS = {
     # The clock library is preloaded, and kj needs its exception callback on the real stack.
     "ASAN_OPTIONS": "abort_on_error=1:verify_asan_link_order=0:detect_stack_use_after_return=0",

@@ -33,7 +33,7 @@ class Run:
         self.mounts = [client for client in self.clients if isinstance(client, Mount)]
         self.workers, self.trees, self.dataset, self.versions = [], [], None, None
         self.copies = {}  # the manifests of snapshots and clones, by path in the file system
-        self.backups = {}  # the manifests of backups, by policy file
+        self.backups = None  # the seed's Backups, from the first one on
         self.counts, self.numbers = Counter(), itertools.count()
         self.events = (directory / "events").open("w", buffering=1)
         self.errors = []  # of threads
@@ -191,7 +191,7 @@ class Run:
                 time.sleep(max(0, min(rest, self.load_ends - time.monotonic())))
                 if self.errors:
                     return
-                if time.monotonic() < self.load_ends and (kind.repeats or not self.counts[kind.name]):
+                if time.monotonic() < self.load_ends:
                     yield kind
                 elif not self._is_due(kind):
                     kinds.remove(kind)

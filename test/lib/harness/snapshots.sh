@@ -36,17 +36,22 @@ fill_varied() {
   )
 }
 
-# need_program NAME PACKAGE: uses the one in PATH, or fetches conda-forge's build into a cache.
+# need_program NAME PACKAGE: uses the one in PATH or in a cache. tools/deps puts restic there; the others are conda-forge's.
 need_program() {
   local cache=/var/cache/trainfs/$2
-  ! command -v "$1" >/dev/null || return 0
-  command -v micromamba >/dev/null || skip "$1 is not installed, and neither is micromamba"
-  mkdir -p "${cache%/*}"
-  [ -x "$cache/bin/$1" ] || flock "$cache.lock" micromamba create -q -y -p "$cache" -c conda-forge "$2" >/dev/null ||
-    skip "cannot get $2"
+  ! is_usable "$1" || return 0
+  if [ ! -x "$cache/bin/$1" ]; then
+    command -v micromamba >/dev/null || skip "$1 is not installed, and neither is micromamba"
+    mkdir -p "${cache%/*}"
+    flock "$cache.lock" micromamba create -q -y -p "$cache" -c conda-forge "$2" >/dev/null || skip "cannot get $2"
+  fi
   mkdir -p "$WORK/bin"
   ln -s "$cache/bin/$1" "$WORK/bin/"
   PATH=$WORK/bin:$PATH
+}
+is_usable() { # PROGRAM
+  command -v "$1" >/dev/null || return
+  [ "$1" != restic ] || [[ ! $(restic version) =~ ^restic\ 0\.1[0-6]\. ]]
 }
 
 policy=$WORK/backup.toml

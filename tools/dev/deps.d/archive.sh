@@ -30,6 +30,20 @@ END
   update_lists
 }
 
+# Enters the directory, and gets the package lists of a release into it, which may be another than this machine's. apt uses
+# them when it is given RELEASE_OPTIONS. Call find_archive first.
+use_release() { # codename directory
+  RELEASE_OPTIONS=(
+    -o "Dir::Etc::SourceList=$2/sources.list" -o Dir::Etc::SourceParts=/dev/null -o "Dir::State::Lists=$2/lists"
+    -o Dir::State::Status=/dev/null -o Dir::Cache::PkgCache= -o Dir::Cache::SrcPkgCache=
+    -o Acquire::Languages=none -o APT::Sandbox::User=root)
+  mkdir -p "$2/lists/partial"
+  cd "$2" || return
+  echo "deb [arch=$(dpkg --print-architecture) signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" \
+    "$ARCHIVE_URI $1 main" >sources.list
+  run_apt "${RELEASE_OPTIONS[@]}" --error-on=any update
+}
+
 # Puts the tarball of a library (libraries.sh) into $WORK: the one of an earlier run, or the archive's, which has one
 # pool of files for all its releases.
 get_tarball() { # library

@@ -29,7 +29,7 @@ install_kernel() {
   local work=$KERNEL_CACHE/linux-$KERNEL.new
   find_archive
   rm -rf "$work"
-  mkdir -p "$work/lists/partial" "$work/ready/modules"
+  mkdir -p "$work/ready/modules"
   step "downloading Linux $KERNEL from Debian ${RELEASE_OF_KERNEL[$KERNEL]}" download_kernel "$work"
   step "unpacking Linux $KERNEL" unpack_kernel "$work"
   echo "${KERNEL_MODULES[*]}" >"$work/ready/module-names"
@@ -38,19 +38,12 @@ install_kernel() {
   rm -rf "$work"
 }
 
-# With package lists of its own, because the kernel may belong to another release than this machine.
 download_kernel() { # directory
-  local package options=(
-    -o "Dir::Etc::SourceList=$1/sources.list" -o Dir::Etc::SourceParts=/dev/null -o "Dir::State::Lists=$1/lists"
-    -o Dir::State::Status=/dev/null -o Dir::Cache::PkgCache= -o Dir::Cache::SrcPkgCache=
-    -o Acquire::Languages=none -o APT::Sandbox::User=root)
-  cd "$1" || return
-  echo "deb [arch=amd64 signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $ARCHIVE_URI" \
-    "${RELEASE_OF_KERNEL[$KERNEL]} main" >sources.list
-  run_apt "${options[@]}" --error-on=any update
-  package=$(apt-cache "${options[@]}" depends linux-image-amd64 | awk '$1 == "Depends:" && /linux-image-/ { print $2 }')
+  local package
+  use_release "${RELEASE_OF_KERNEL[$KERNEL]}" "$1"
+  package=$(apt-cache "${RELEASE_OPTIONS[@]}" depends linux-image-amd64 | awk '$1 == "Depends:" && /linux-image-/ { print $2 }')
   [[ $package == "linux-image-$KERNEL."* ]] || die "$ARCHIVE_URI offers '$package' instead of Linux $KERNEL"
-  run_apt "${options[@]}" download "$package"
+  run_apt "${RELEASE_OPTIONS[@]}" download "$package"
 }
 
 # Leaves vmlinuz in DIRECTORY/ready, and the modules that the guest needs, numbered in the order in which they load.

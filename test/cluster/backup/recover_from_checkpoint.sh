@@ -14,6 +14,7 @@ start_racks 6
 mkdir -p nas "$WORK/backup" "$mnt/single"
 printf 'source = "%s"\n[destination.nas]\npath = "%s"\n' "$mnt" "$WORK/nas" >"$policy"
 "$tfs" setstripe --copies 1 -o 2 "$mnt/single"
+indexer=$("$tfs" changelog_register -n -u indexer "$mnt")
 fill_varied "$mnt/varied"
 for number in {1..30}; do put 200K "files/$number"; done
 for number in 1 2 3; do put 200K "single/$number"; done
@@ -60,6 +61,13 @@ all_reads_back
 equals "$mnt/varied" varied
 diff -r "$mnt/files/.snapshots/pinned" model/files
 grep -qw 777 <("$tfs" quota -u 1234 "$mnt") || fail "the quota is lost"
+
+echo "-- the changelog goes on from the checkpoint, with its user"
+mkdir "$mnt/after-recovery"
+"$tfs" changelog "$mnt" >changes
+{ grep -qw removed changes && grep -qw after-recovery changes; } || fail "the changelog lacks records"
+! grep -qw new1 changes || fail "the changelog has records of lost changes"
+"$tfs" changelog_clear "$mnt" "$indexer" 0
 
 echo "-- a new layout does not find the objects of a lost one"
 : >"$mnt/files/11"

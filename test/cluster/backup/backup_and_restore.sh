@@ -4,21 +4,14 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without tmpfs # It removes the directory of the cluster.
-# shellcheck source=test/lib/harness/snapshots.sh
-. "$ROOT/test/lib/harness/snapshots.sh"
-. "$ROOT/test/lib/harness/upgrades.sh"
-need_program restic restic
-need_program weed seaweedfs
+# shellcheck source=test/lib/backup/backups.sh
+. "$ROOT/test/lib/backup/backups.sh"
+# shellcheck source=test/lib/backup/s3.sh
+. "$ROOT/test/lib/backup/s3.sh"
 in_own_network "$0" "$@"
-unset http_proxy HTTP_PROXY https_proxy HTTPS_PROXY
-echo '{"identities": [{"name": "t", "credentials": [{"accessKey": "id", "secretKey": "secret"}], "actions": ["Admin", "Read", "Write", "List"]}]}' >s3.json
-mkdir s3 nas
-weed server -dir=s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -s3 -s3.config=s3.json -volume.max=100 -master.volumeSizeLimitMB=256 \
-  -master.telemetry=false >weed.log 2>&1 &
-weed=$!
+mkdir nas
 start_cluster 2
-after_stop+=("kill -KILL $weed")
-printf '[default]\naws_access_key_id = id\naws_secret_access_key = %s\n' secret >credentials
+start_s3
 echo password >password
 cat >"$policy" <<END
 source = "$mnt"
@@ -26,7 +19,7 @@ exclude = ["/scratch"]
 [destination.nas]
 path = "$WORK/nas"
 [destination.cloud]
-url = "http://127.0.0.1:8333/bucket/trainfs"
+url = "$s3_bucket/trainfs"
 credentials-file = "$WORK/credentials"
 password-file = "$WORK/password"
 timeout = "15s"
@@ -45,9 +38,7 @@ echo temporary >"$mnt/scratch/file"
 quota=$("$tfs" quota -q -u 1234 "$mnt")
 backup plan | tee plan
 grep -Eq '^important +500 ' plan || fail "the plan is wrong"
-make_bucket() { grep -q "created bucket" <(timeout 10 weed shell -master=127.0.0.1:9333 <<<"s3.bucket.create -name bucket" 2>&1); }
-until_true 120 curl --silent --output /dev/null http://127.0.0.1:8333
-until_true 120 make_bucket
+await_s3
 backup run
 expect "$quota" "$tfs" quota -q -u 1234 "$mnt"
 expect "" backup run --due

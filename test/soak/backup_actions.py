@@ -1,0 +1,141 @@
+"""Backups of one tree during the load. The final checks restore them."""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import time
+
+import fast_repository
+
+from .actions import FileAction, Incomplete
+from .base import CommandFailed, Failure, execute, wait_until_none
+
+POLICY = """source = "{source}"
+{deltas}
+[destination.local]
+path = "{destination}"
+[class.critical]
+patterns = ["/none"]
+to = []
+[class.important]
+patterns = ["/none"]
+to = []
+"""
+
+
+class Backups:
+    """The policy and the repository of a seed. The class `normal` has all files."""
+
+    def __init__(self, run):
+        random = run.plan.random("backups")
+        self.tree = random.choice(run.trees)
+        mount = random.choice([mount for mount in run.mounts if mount.name != "user-mount"])
+        deltas = random.choice(("", "deltas = 2", "deltas = true"))
+        self.policy, destination = run.dir / "backup.toml", run.dir / "backups"
+        self.policy.write_text(
+            POLICY.format(source=mount.path / self.tree.name, deltas=deltas, destination=destination)
+        )
+        fast_repository.create(destination)
+        self.wanted = None  # what the last backup must have, if that is known
+        self.run_seconds = 1.5  # how long it took
+        run.say(f"backups are of {mount.name}/{self.tree.name}, with {deltas or 'no deltas'}")
+
+    def arguments(self, verb):
+        return "backup", verb, "--policy", self.policy, "--class", "normal"
+
+    def tfs(self, verb, *more):
+        return execute("tfs", *self.arguments(verb), *more)
+
+    def settle(self):
+        """The load may empty the tree. Health then reports a held backup, until an administrator releases it."""
+        if any(each["held"] for each in json.loads(self.tfs("list", "--json"))):
+            self.tfs("release")
+
+    def insist(self):
+        """Health reports a failed backup until one succeeds."""
+
+        def problem():
+            try:
+                self.tfs("run")
+                self.settle()
+            except CommandFailed as failure:
+                return str(failure)
+
+        self.wanted = None
+        wait_until_none(problem)
+
+
+class BackupAction(FileAction):
+    share = 0.25
+    needs = ("restic",)
+
+    def __init__(self, run, random):
+        super().__init__(run, random)
+        self.backups = run.backups = run.backups or Backups(run)
+        self.tree = self.backups.tree
+
+    @contextlib.contextmanager
+    def repeating_after_faults(self):
+        began = time.monotonic()
+        try:
+            yield
+        except CommandFailed:
+            if self.run.disturbed_since(began):
+                self.backups.insist()
+            raise
+
+    def back_up(self):
+        began = time.monotonic()
+        self.backups.wanted = self.copy_tree(*self.backups.arguments("run"))
+        self.backups.run_seconds = time.monotonic() - began
+        self.backups.settle()
+
+
+class Backup(BackupAction):
+    def perform(self):
+        with self.repeating_after_faults():
+            self.back_up()
+
+
+class KillBackup(BackupAction):
+    """Kills a backup of the changing tree. The next one must succeed, even beside a restic that has survived."""
+
+    def perform(self):
+        self.backups.wanted = None
+        words, log = ["tfs", *map(str, self.backups.arguments("run"))], self.run.dir / "killed-backup"
+        with log.open("w") as output:
+            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
+        with self.repeating_after_faults():
+            try:
+                ended = self.kill(process.pid)
+                if ended.si_code == os.CLD_EXITED and ended.si_status != 0:
+                    raise CommandFailed(words, ended.si_status, log.read_text())
+                if ended.si_code != os.CLD_EXITED and ended.si_status != signal.SIGKILL:
+                    raise Failure(f"{' '.join(words)} has crashed with signal {ended.si_status}: {log.read_text()}")
+                time.sleep(0.5)  # The mount releases the locks of a dead process in the background.
+                self.back_up_after_kill()
+            finally:
+                os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+        if ended.si_code == os.CLD_EXITED:
+            raise Incomplete
+
+    def kill(self, pid):
+        """Leaves a zombie, so that no other process can get the number of its group."""
+        seconds, kill = (
+            self.random.uniform(0, min(self.backups.run_seconds, 3)),
+            self.random.choice((os.kill, os.killpg)),
+        )
+        self.say(f"{'tfs alone' if kill is os.kill else 'the process group'} after {seconds:.2f} s")
+        time.sleep(seconds)
+        kill(pid, signal.SIGKILL)
+        return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+
+    def back_up_after_kill(self):
+        try:
+            self.back_up()
+        except Incomplete:  # The model of the tree is unknown for now.
+            self.backups.tfs("run")
+            self.backups.settle()
