@@ -30,7 +30,7 @@ class _Batch:
                 read.file = source.address()
             if length:
                 read.offset, read.length, read.buffer = offset, length, buffer
-        self._handle: Handle | None = Handle(library().trainfs_batch_free)
+        self._handle: Handle | None = Handle(library().trainfs_batch_free, (self._reads, self._buffers, ranges))
         check(library().trainfs_batch_start(volume, self._reads, len(ranges), self._handle.out()))
 
     def results(self) -> Iterator[tuple[Any, bytes]]:

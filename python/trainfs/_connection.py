@@ -6,10 +6,12 @@ import ctypes
 import errno
 import os
 import posixpath
+import warnings
 from collections.abc import Iterable, Sequence
 from typing import Any, TypeVar
 
 from ._attributes import Subject
+from ._keys import find_key_file, key_directory, path_below
 from ._native import (
     NOFOLLOW,
     AnyPath,
@@ -43,7 +45,20 @@ def _option(name: str, value: object) -> str:
     return f"{name}={text}"
 
 
+def choose_paths(paths: str | None) -> str | None:
+    chosen = paths or os.environ.get("TRAINFS_PATHS") or None
+    if chosen not in (None, "absolute", "relative"):
+        raise ValueError(f"{'paths' if paths else 'TRAINFS_PATHS'} must be 'absolute' or 'relative', not {chosen!r}")
+    return chosen
+
+
 class Connection:
+    _paths: str | None = None
+    _key_file: str | None = None
+    _mount_point: str | None = None
+    _hidden: Sequence[bytes] = ()  # the names from the directory of `fsname` to the key's directory
+    _has_warned = False
+
     def __init__(
         self,
         hosts: str | Sequence[str] | None = None,
@@ -55,12 +70,16 @@ class Connection:
         *,
         host: str | Sequence[str] | None = None,
         fsname: str | None = None,
+        paths: str | None = None,
         **options: object,
     ) -> None:
         """`host` names the metadata servers. `fsname` may end with a directory, which is then the root.
 
         The options are those of libtrainfs(3), such as `key="job.key"` or `soft=True`. `hosts` and `volname` are the
         names that gfapi has for `host` and `fsname`.
+
+        With a key for one directory, `paths="relative"` makes that directory the root, which is the default. With
+        `paths="absolute"`, a path names the same file as with any other key. $TRAINFS_PATHS changes the default.
         """
         hosts, fsname = host or hosts, fsname or volname
         if not hosts or not fsname:
@@ -71,7 +90,11 @@ class Connection:
         self.volname = self.fsname = fsname.strip("/")
         self.port = port
         self.log_file, self.log_level = log_file, log_level
-        self._options = ",".join(_option(name, value) for name, value in options.items() if value is not None)
+        self._paths = choose_paths(paths)
+        given = {name: value for name, value in options.items() if value is not None}
+        self._options = ",".join(_option(name, value) for name, value in given.items())
+        texts = {name.lower(): _option(name, value).partition("=")[2].strip() for name, value in given.items()}
+        self._key_file, self._mount_point = texts.get("key"), texts.get("mountpoint")
         self._handle: Handle | None = None
         self._mounts_at_first_use = False
         self._user: _User | None = None
@@ -90,11 +113,45 @@ class Connection:
         if self._handle is None:
             if self.log_file is not None:
                 self.set_logging(self.log_file, self.log_level)
-            handle = Handle(library().trainfs_disconnect)
-            if result := library().trainfs_connect(encode(self.source), encode(self._options), handle.out()):
-                raise TrainfsError(-result, last_error() or os.strerror(-result))
+            try:
+                self._hidden = self._find_hidden_names()
+            except (OSError, ValueError) as error:
+                if self._paths == "absolute":
+                    self._connect([])  # the library has the better message for a key that it refuses too
+                    raise TrainfsError(errno.EINVAL, f"cannot read the directory of the key: {error}") from None
+            handle = self._connect(self._hidden if self._paths == "absolute" else [])
             self._handle = handle if self._user is None else self._handle_for(handle, self._user)
         return self
+
+    def _find_hidden_names(self) -> list[bytes]:
+        fsname, *root = (name for name in self.fsname.split("/") if name != "." and name)
+        file = find_key_file(self._key_file, fsname)
+        return key_directory(file)[len(root) :] if file else []
+
+    def _connect(self, names: Sequence[bytes]) -> Handle:
+        """Makes the directory with these names the root. The library refuses one that the key does not allow."""
+        below, options = b"".join(b"/" + name for name in names), self._options
+        if below and self._mount_point:
+            options += "," + _option("mountpoint", encode(self._mount_point.rstrip("/")) + below)
+        handle = Handle(library().trainfs_disconnect)
+        if result := library().trainfs_connect(encode(self.source) + below, encode(options), handle.out()):
+            raise TrainfsError(-result, last_error() or os.strerror(-result))
+        return handle
+
+    def check_url_path(self, path: str) -> None:
+        """Warns once if the path of a URL repeats the key's directory, and `paths` was not chosen."""
+        if self._paths or not self._hidden or self._has_warned or path_below(self._hidden, encode(path)) is None:
+            return
+        directory = self._hidden_path()
+        warnings.warn(
+            f"the key is limited to {directory} and paths begin there, so {path} names {directory}{path}; pass "
+            'paths="absolute" or set TRAINFS_PATHS=absolute, or choose "relative" if you mean that file',
+            stacklevel=3,
+        )
+        self._has_warned = True
+
+    def _hidden_path(self) -> str:
+        return os.fsdecode(b"/" + b"/".join(self._hidden))
 
     def unmount(self) -> None:
         """The connection ends when the last of its files is closed too."""
@@ -153,8 +210,8 @@ class Connection:
 
     def chdir(self, path: AnyPath) -> None:
         """Relative paths begin there. The volume remembers the directory by its path."""
-        directory = b"/" + posixpath.normpath(self._path(path)).lstrip(b"/")
-        check(library().trainfs_access(self._volume(), directory + b"/", os.X_OK), path)
+        directory = b"/" + posixpath.normpath(self._from_root(path)).lstrip(b"/")
+        check(library().trainfs_access(self._volume(), self._path(directory + b"/"), os.X_OK), path)
         self._directory = directory
 
     @staticmethod
@@ -173,6 +230,15 @@ class Connection:
         return handle
 
     def _path(self, path: AnyPath) -> bytes:
+        """Returns the path for the library, whose root is the key's directory."""
+        whole = self._from_root(path)
+        if self._paths != "absolute" or not self._hidden or not whole:
+            return whole
+        if (below := path_below(self._hidden, whole)) is None:
+            raise OSError(errno.EACCES, f"the key is limited to {self._hidden_path()}", path)
+        return below
+
+    def _from_root(self, path: AnyPath) -> bytes:
         encoded = encode(path)
         return encoded if encoded[:1] in (b"", b"/") else posixpath.join(self._directory, encoded)
 

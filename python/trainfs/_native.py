@@ -7,10 +7,13 @@ import errno
 import functools
 import multiprocessing.util
 import os
+import shutil
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from ctypes import c_char, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 from typing import Any, Union
+
+from ._calls import CALLER
 
 AnyPath = Union[str, bytes, "os.PathLike[str]", "os.PathLike[bytes]"]
 
@@ -116,20 +119,73 @@ _ARGUMENTS: dict[str, tuple[Any, ...]] = {
 }
 
 
+_NEVER_WAITING = {"batch_free", "batch_wait", "closedir", "set_log_file", "set_log_handler", "umask"}
+_MUTATIONS = {
+    *("chmod", "chown", "fallocate", "link", "mkdir", "mknod", "pwrite", "removexattr", "rename", "rmdir"),
+    *("set_layout", "setxattr", "symlink", "truncate", "unlink", "utimens"),
+}
+_EXPLAINED = {"connect", "set_copies", "set_layout"}
+_of_thread = threading.local()
+
+
+def _interruptible(name: str, function: Callable[..., int], last_error: Callable[[], bytes]) -> Callable[..., int]:
+    """Wraps a function of the library, so that a signal can end the wait for it."""
+    caller, mutates, cancelled = CALLER, name in _MUTATIONS, -errno.ECANCELED
+
+    def call(*arguments: Any) -> Any:
+        return caller.call(function, arguments, mutates)
+
+    def call_open(*arguments: Any) -> Any:
+        return caller.call(function, arguments, bool(arguments[2] & (os.O_CREAT | os.O_TRUNC)))
+
+    def call_explained(*arguments: Any) -> Any:
+        # The library has the explanation only on the thread that made the call.
+        result, _of_thread.error = caller.call(lambda *given: (function(*given), last_error()), arguments, mutates)
+        return result
+
+    def call_closing(*arguments: Any) -> Any:
+        # The library's exit handler closes what is left, with a timeout.
+        return cancelled if caller.is_leaving_calls_behind() else caller.call(function, arguments)
+
+    if name in ("close", "disconnect", "flush"):
+        return call_closing
+    return call_open if name == "open" else call_explained if name in _EXPLAINED else call
+
+
+def _library_paths() -> Iterator[str]:
+    if chosen := os.environ.get("TRAINFS_LIBRARY"):
+        yield chosen
+        return
+    yield os.path.join(os.path.dirname(__file__), SONAME)
+    yield SONAME
+    # The dynamic linker does not know the directory of a tarball, but its `tfs` is linked into the PATH.
+    if tfs := shutil.which("tfs"):
+        yield os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(tfs))), "lib", SONAME)
+    yield from (f"{prefix}/lib/{SONAME}" for prefix in ("/opt/trainfs", "/usr/local"))
+
+
+def _load() -> ctypes.CDLL:
+    reasons = []
+    for path in _library_paths():
+        try:
+            return ctypes.CDLL(path)
+        except OSError as error:
+            reasons.append(str(error))
+    advice = "install the package libtrainfs1 or the tarball, or set TRAINFS_LIBRARY to the library's path"
+    raise TrainfsError(errno.ELIBACC, f"cannot load libtrainfs ({'; '.join(reasons)}); {advice}")
+
+
 @functools.cache
 def library() -> ctypes.CDLL:
     """Loads the library at its first use, so that datasets on a mount do not need it."""
-    bundled = os.path.join(os.path.dirname(__file__), SONAME)
-    path = os.environ.get("TRAINFS_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
-    try:
-        loaded = ctypes.CDLL(path)
-    except OSError as error:
-        advice = "install the package libtrainfs1, or set TRAINFS_LIBRARY to the library's path"
-        raise TrainfsError(errno.ELIBACC, f"cannot load libtrainfs ({error}); {advice}") from None
-    for name, arguments in _ARGUMENTS.items():
-        getattr(loaded, f"trainfs_{name}").argtypes = arguments
+    loaded = _load()
     loaded.trainfs_pread.restype = loaded.trainfs_pwrite.restype = c_int64
     loaded.trainfs_last_error.restype = c_char_p
+    for name, arguments in _ARGUMENTS.items():
+        function = getattr(loaded, f"trainfs_{name}")
+        function.argtypes = arguments
+        if name not in _NEVER_WAITING:
+            setattr(loaded, f"trainfs_{name}", _interruptible(name, function, loaded.trainfs_last_error))
     multiprocessing.util.register_after_fork(loaded, _shut_down_with_child)
     if multiprocessing.parent_process() is not None:
         _shut_down_with_child(loaded)
@@ -151,21 +207,32 @@ def _shut_down_with_child(loaded: ctypes.CDLL) -> None:
     multiprocessing.util.Finalize(None, shut_down, exitpriority=-100)
 
 
+class Pointer:
+    """An argument that keeps the owner of its memory alive, because a call can outlast its caller."""
+
+    def __init__(self, pointer: object, owner: object) -> None:
+        self._as_parameter_ = pointer
+        self._owner = owner
+
+
 class Handle:
     """Owns a handle of the library. A call in another thread keeps it alive."""
 
-    def __init__(self, release: Callable[[c_void_p], object]) -> None:
+    def __init__(self, release: Callable[[c_void_p], object], uses: object = None) -> None:
+        """`uses` stays alive until the handle is released."""
         self._as_parameter_ = c_void_p()
         self._release = release
+        self._uses = uses
 
-    def out(self) -> Any:
-        return ctypes.byref(self._as_parameter_)
+    def out(self) -> Pointer:
+        return Pointer(ctypes.byref(self._as_parameter_), self)
 
     def address(self) -> int | None:
         return self._as_parameter_.value
 
     def __del__(self) -> None:
-        self._release(self._as_parameter_)
+        if getattr(self, "_as_parameter_", None):  # Ctrl-C can end the constructor
+            self._release(self._as_parameter_)
 
 
 def error_for(result: int, path: AnyPath | None = None, other: AnyPath | None = None, reason: str = "") -> OSError:
@@ -186,7 +253,7 @@ def raise_if_outage(error: OSError) -> None:
 
 
 def last_error() -> str:
-    return os.fsdecode(library().trainfs_last_error())
+    return os.fsdecode(getattr(_of_thread, "error", b""))
 
 
 def encode(text: AnyPath) -> bytes:

@@ -109,4 +109,5 @@ def open_storage(path: str | os.PathLike[str], volume: Volume | None) -> tuple[S
     if text.startswith(SCHEME):
         host, fsname, text = split_url(text)
         volume = volume or _shared_volume(host, fsname)
+        volume.check_url_path(text)
     return (MountStorage() if volume is None else VolumeStorage(volume)), text

@@ -9,11 +9,21 @@ import os
 from typing import Any
 
 from ._attributes import Subject
-from ._native import AnyPath, Handle, check, library, new_bytes, unsigned
+from ._calls import CALLER, interruption
+from ._native import AnyPath, Handle, Pointer, check, library, new_bytes, unsigned
 from .records import Stat
 
 _KEEP_SIZE, _PUNCH_HOLE, _ZERO_RANGE = 0x01, 0x02, 0x10  # of fallocate(2)
 _BLIND_READ_MAX = 1 << 24  # before a larger read, it asks how much there is
+_PIECE_BYTES = 16 << 20  # what the library writes at once, and appends atomically
+
+
+def _piece(data: Any, view: memoryview, start: int, size: int) -> object:
+    """Returns the argument for a write. It is a copy if the caller could change or free the data during the call."""
+    if isinstance(data, bytes):
+        return Pointer(ctypes.c_void_p((ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p).value or 0) + start), data)
+    part = view.cast("B")[start : start + size]
+    return part.tobytes() if part.readonly or CALLER.is_interruptible() else (ctypes.c_char * size).from_buffer(part)
 
 
 class File(io.RawIOBase):
@@ -26,6 +36,7 @@ class File(io.RawIOBase):
         """Volume.open() and Volume.fopen() make files. File(volume.open(...)) takes one over, as in gfapi."""
         self._handle: Handle | None = None
         self._position = 0
+        self._has_interrupted_append = False
         if isinstance(fd, File):
             self._handle, self._position = fd.handle(), fd._position
             path, mode, flags = path or fd.name, mode or fd.mode, fd._flags
@@ -42,11 +53,20 @@ class File(io.RawIOBase):
             raise OSError(errno.EBADF, "the file is closed", self.name)
         return handle
 
+    def is_being_abandoned(self) -> bool:
+        """Whether the caller is handling Ctrl-C, while a call for this file still waits for a server."""
+        return interruption() is not None and CALLER.still_uses(self._handle)
+
     def close(self) -> None:
-        """Raises OSError if earlier writes were lost."""
+        """Raises OSError if earlier writes were lost. It does not wait for a call that Ctrl-C has just ended."""
         super().close()
+        is_abandoned = self.is_being_abandoned()
         handle, self._handle = self._handle, None
-        result = 0 if handle is None else library().trainfs_flush(handle)
+        if handle is None or is_abandoned:
+            return
+        if self.writable():
+            CALLER.await_mutation()
+        result = library().trainfs_flush(handle)
         del handle
         check(result, self.name)
 
@@ -83,7 +103,17 @@ class File(io.RawIOBase):
     def readinto(self, buffer: Any) -> int:
         view = memoryview(buffer).cast("B")
         memory = (ctypes.c_char * len(view)).from_buffer(view)
-        count = check(library().trainfs_pread(self.handle(), memory, len(view), self._position), self.name)
+        if CALLER.is_interruptible():
+            # An abandoned read must not fill the caller's buffer later.
+            count = 0
+            while wanted := min(len(view) - count, _PIECE_BYTES):
+                piece = self.pread(wanted, self._position + count)
+                view[count : count + len(piece)] = piece
+                count += len(piece)
+                if len(piece) < wanted:
+                    break
+        else:
+            count = check(library().trainfs_pread(self.handle(), memory, len(view), self._position), self.name)
         self._position += count
         return count
 
@@ -102,20 +132,28 @@ class File(io.RawIOBase):
         """Writes all of a bytes-like object, or of a string as UTF-8, or raises OSError."""
         data = data.encode() if isinstance(data, str) else data
         view = memoryview(data)
-        if view.readonly or not view.c_contiguous or view.nbytes == 0:
-            memory: Any = ctypes.c_char_p(data if isinstance(data, bytes) else view.tobytes())
-        else:
-            memory = (ctypes.c_char * view.nbytes).from_buffer(view)
-        address, done = ctypes.cast(memory, ctypes.c_void_p).value or 0, 0
+        if not view.c_contiguous or view.nbytes == 0:
+            view = memoryview(data := view.tobytes())
+        if self._has_interrupted_append or self.is_being_abandoned():
+            reason = "an interrupted append may have been written; check the file, and open it again"
+            raise interruption() or OSError(errno.ECANCELED, reason, self.name)
+        done = 0
         while done < view.nbytes:
-            at = unsigned(offset + done, "offset")
-            count = library().trainfs_pwrite(self.handle(), address + done, view.nbytes - done, at)
+            size, at = min(view.nbytes - done, _PIECE_BYTES), unsigned(offset + done, "offset")
+            count = library().trainfs_pwrite(self.handle(), _piece(data, view, done, size), size, at)
             done += check(count or -errno.EIO, self.name)
         return done
 
     def write(self, data: Any, flags: int = 0) -> int:
-        count = self.pwrite(data, self._position)
-        self._position = self.fgetsize() if self._flags & os.O_APPEND else self._position + count
+        appends = self._flags & os.O_APPEND
+        try:
+            count = self.pwrite(data, self._position)
+            self._position = self.fgetsize() if appends else self._position + count
+        except BaseException as error:
+            # io.BufferedWriter would write the same data again. A timer's handler often raises TimeoutError.
+            is_refusal = isinstance(error, (TypeError, ValueError)) or getattr(error, "errno", None)
+            self._has_interrupted_append |= bool(appends and not is_refusal)
+            raise
         return count
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
@@ -137,6 +175,7 @@ class File(io.RawIOBase):
         self.truncate(length)
 
     def fsync(self) -> None:
+        CALLER.await_mutation()
         check(library().trainfs_fsync(self.handle()), self.name)
 
     def fdatasync(self) -> None:

@@ -6,30 +6,38 @@ import datetime
 import errno
 import posixpath
 import stat
-import uuid
 from collections.abc import Sequence
 from typing import Any
 
-from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
+from fsspec.implementations.local import LocalFileSystem
+from fsspec.spec import AbstractFileSystem
 from fsspec.utils import stringify_path
 
+from ._connection import choose_paths
+from ._fsspec_file import TrainfsFile
+from ._moves import copy_file, is_same_file_system, move, real_directory
 from ._native import raise_if_outage
+from ._patterns import ends_with_slash, expand, is_list, is_pattern, pair_up, resembles_pattern
 from ._urls import SCHEME, split_url
 from .records import Stat
 from .volume import Volume
 
-_READ_BLOCK_BYTES = 64 << 10  # the library reads ahead by itself
-_WRITE_BLOCK_BYTES = 8 << 20
+__all__ = ["TrainfsFile", "TrainfsFileSystem"]
+
 _OF_FSSPEC = ("skip_instance_cache", "use_listings_cache", "listings_expiry_time", "max_paths")
+# fsspec.open() passes its keywords to the file system. These are defaults for its files.
+_OF_FILES = ("block_size", "cache_type", "cache_options")
+# Hugging Face's datasets passes these for a compressed file, whatever the protocol.
+_OF_HTTP = ("client_kwargs",)
 
 
-def _describe(name: str, status: Stat, is_link: bool) -> dict[str, Any]:
+def _describe(name: str, status: Stat, destination: str | None) -> dict[str, Any]:
     kind = {stat.S_IFDIR: "directory", stat.S_IFREG: "file"}.get(stat.S_IFMT(status.st_mode), "other")
     return {
         "name": name,
         "size": status.st_size,
         "type": kind,
-        "islink": is_link,
+        "islink": destination is not None,
         "created": status.st_birthtime,
         "mtime": status.st_mtime,
         "mode": status.st_mode,
@@ -37,25 +45,37 @@ def _describe(name: str, status: Stat, is_link: bool) -> dict[str, Any]:
         "gid": status.st_gid,
         "ino": status.st_ino,
         "nlink": status.st_nlink,
+        **({} if destination is None else {"destination": destination}),
     }
 
 
 class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
     """A path begins with the servers and the file system, as a path of S3 begins with its bucket.
 
-    With `host` and `fsname`, a path that begins with a slash is one of that file system. Further keywords are options
-    of libtrainfs(3).
+    With `host` and `fsname`, a path that begins with a slash is one of that file system. With `paths="absolute"`, a
+    path names the same file for every key. With `fsync=False`, closing a file does not wait until it is durable.
+    Further keywords are options of libtrainfs(3).
     """
 
     protocol = "trainfs"
 
     def __init__(
-        self, host: str | None = None, fsname: str | None = None, auto_mkdir: bool = True, **options: Any
+        self,
+        host: str | None = None,
+        fsname: str | None = None,
+        auto_mkdir: bool = True,
+        *,
+        paths: str | None = None,
+        fsync: bool | str = True,
+        **options: Any,
     ) -> None:
         super().__init__(**options)
         self.auto_mkdir = auto_mkdir
+        self.fsync = str(fsync).lower() not in ("false", "0", "no", "off")  # fsspec's configuration gives strings
         self._default = (host, fsname) if host and fsname else None
-        self._options = {name: value for name, value in options.items() if name not in _OF_FSSPEC}
+        self._file_options = {name: options.pop(name) for name in _OF_FILES if name in options}
+        self._options = {name: value for name, value in options.items() if name not in _OF_FSSPEC + _OF_HTTP}
+        self._options["paths"] = choose_paths(paths)
         self._volumes: dict[tuple[str, str], Volume] = {}
 
     @classmethod
@@ -78,6 +98,7 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             host, fsname, inside = split_url(inside)
         if (host, fsname) not in self._volumes:
             self._volumes.setdefault((host, fsname), Volume(host, fsname, **self._options).mount())
+        self._volumes[host, fsname].check_url_path(inside)
         return self._volumes[host, fsname], inside or "/"
 
     def info(self, path: Any, **kwargs: Any) -> dict[str, Any]:
@@ -86,8 +107,36 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             status = volume.lstat(inside)
         except NotADirectoryError:
             raise FileNotFoundError(errno.ENOENT, "No such file or directory", inside) from None
-        is_link = stat.S_ISLNK(status.st_mode)
-        return _describe(self._strip_protocol(path), volume.stat(inside) if is_link else status, is_link)
+        if stat.S_ISLNK(status.st_mode):
+            return _describe(self._strip_protocol(path), volume.stat(inside), volume.readlink(inside))
+        return _describe(self._strip_protocol(path), status, None)
+
+    def _isfilestore(self) -> bool:
+        return True
+
+    def islink(self, path: Any) -> bool:
+        volume, inside = self.resolve(path)
+        return volume.islink(inside)
+
+    def symlink(self, src: Any, dst: Any, **kwargs: Any) -> None:
+        """`src` is a path of this file system, like `dst`. The link is relative, so it also works on every mount."""
+        (source, existing), (target, new) = self._resolve_pair(src, dst)
+        if source is not target:
+            raise OSError(errno.EXDEV, "a link cannot lead to another file system", src, None, dst)
+        target.symlink(posixpath.relpath(existing, real_directory(target, posixpath.dirname(new))), new)
+
+    def link(self, src: Any, dst: Any, **kwargs: Any) -> None:
+        (source, existing), (target, new) = self._resolve_pair(src, dst)
+        if source is not target:
+            raise OSError(errno.EXDEV, "a link cannot lead to another file system", src, None, dst)
+        target.link(existing, new)
+
+    def _resolve_pair(self, path1: Any, path2: Any) -> tuple[tuple[Volume, str], tuple[Volume, str]]:
+        """Returns the same volume twice if the paths only spell the servers differently."""
+        (source, from_path), (target, to_path) = self.resolve(path1), self.resolve(path2)
+        if source is not target and source.fsname == target.fsname and is_same_file_system(source, target):
+            target = source
+        return (source, from_path), (target, to_path)
 
     # The inherited versions of these five would take a failure of the servers for a missing file.
 
@@ -117,9 +166,15 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         else:
             found, parent = [], self._strip_protocol(path).rstrip("/")
             for entry in sorted(volume.scandir(inside), key=lambda each: each.name):
-                # A link to a directory is not listed as one, so that a walk ends and rm() stays in its tree.
-                status = entry.stat(follow_symlinks=entry.is_symlink() and entry.is_file(follow_symlinks=True))
-                found.append(_describe(f"{parent}/{entry.name}", status, entry.is_symlink()))
+                status, destination = entry.stat(), None
+                if detail and entry.is_symlink():
+                    try:
+                        # A link to a directory is not listed as one, so that a walk ends and rm() stays in its tree.
+                        status = entry.stat(follow_symlinks=entry.is_file(follow_symlinks=True))
+                        destination = volume.readlink(entry.path)
+                    except FileNotFoundError:
+                        continue
+                found.append(_describe(f"{parent}/{entry.name}", status, destination))
         return found if detail else [each["name"] for each in found]
 
     def created(self, path: Any) -> datetime.datetime:
@@ -130,7 +185,7 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     def mkdir(self, path: Any, create_parents: bool = True, **kwargs: Any) -> None:
         volume, inside = self.resolve(path)
-        (volume.makedirs if create_parents else volume.mkdir)(inside)
+        (volume.makedirs if create_parents else volume.mkdir)(inside, kwargs.get("mode", 0o777))
 
     def makedirs(self, path: Any, exist_ok: bool = False) -> None:
         volume, inside = self.resolve(path)
@@ -144,8 +199,14 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         volume, inside = self.resolve(path)
         (volume.rmdir if stat.S_ISDIR(volume.lstat(inside).st_mode) else volume.unlink)(inside)
 
+    def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> list[str]:
+        """A name that exists is literal. Any other name with `*`, `?` or `[` is a pattern."""
+        return expand(self, path, recursive, maxdepth)
+
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
-        for each in reversed(self.expand_path(path, recursive=recursive and maxdepth is not None, maxdepth=maxdepth)):
+        if is_list(path) and not (path := list(path)):
+            return
+        for each in reversed(expand(self, path, recursive and maxdepth is not None, maxdepth, follow_links=False)):
             volume, inside = self.resolve(each)
             if recursive and maxdepth is None and stat.S_ISDIR(volume.lstat(inside).st_mode):
                 volume.rmtree(inside)
@@ -157,31 +218,76 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
         volume.chmod(inside, mode)
 
     def touch(self, path: Any, truncate: bool = True, **kwargs: Any) -> None:
-        self.open(path, "wb" if truncate else "ab").close()
         volume, inside = self.resolve(path)
-        volume.utime(inside)
+        if truncate or not volume.exists(inside):
+            self.open(path, "wb" if truncate else "ab").close()
+        if not (truncate and self._intrans):
+            volume.utime(inside)
+
+    def pipe_file(self, path: Any, value: Any, mode: str = "overwrite", **kwargs: Any) -> None:
+        with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:
+            file.write(value)
 
     def cp_file(self, path1: Any, path2: Any, **kwargs: Any) -> None:
-        (source, from_path), (target, to_path) = self.resolve(path1), self.resolve(path2)
+        (source, from_path), (target, to_path) = self._resolve_pair(path1, path2)
         if stat.S_ISDIR(source.stat(from_path).st_mode):
             target.makedirs(to_path, exist_ok=True)
             return
         self._make_parent(target, to_path)
-        if source is target:
-            source.copyfile(from_path, to_path)
-            return
-        with source.fopen(from_path) as original, target.fopen(to_path, "w") as copy:
-            source.copyfileobj(original, copy)
+        copy_file(source, from_path, target, to_path, self.fsync)
+
+    # fsspec decides by the text of a source whether it is a pattern. It takes two lists as they are.
+
+    def copy(self, path1: Any, path2: Any, recursive: bool = False, *arguments: Any, **kwargs: Any) -> None:
+        if resembles_pattern(self, path1):
+            maxdepth = arguments[0] if arguments else kwargs.get("maxdepth")
+            path1, path2 = pair_up(self, path1, self, path2, recursive, maxdepth)
+        super().copy(path1, path2, recursive, *arguments, **kwargs)
+
+    def get(self, rpath: Any, lpath: Any, recursive: bool = False, *arguments: Any, **kwargs: Any) -> None:
+        if resembles_pattern(self, rpath):
+            maxdepth = arguments[1] if arguments[1:] else kwargs.get("maxdepth")
+            rpath, lpath = pair_up(self, rpath, LocalFileSystem(), lpath, recursive, maxdepth)
+        super().get(rpath, lpath, recursive, *arguments, **kwargs)
+
+    def put(self, lpath: Any, rpath: Any, recursive: bool = False, *arguments: Any, **kwargs: Any) -> None:
+        if resembles_pattern(local := LocalFileSystem(), lpath):
+            maxdepth = arguments[1] if arguments[1:] else kwargs.get("maxdepth")
+            lpath, rpath = pair_up(local, lpath, self, rpath, recursive, maxdepth)
+        super().put(lpath, rpath, recursive, *arguments, **kwargs)
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
-        """One path is moved by an atomic rename."""
-        if not isinstance(path1, list) and not isinstance(path2, list) and maxdepth is None and self.exists(path1):
-            (source, from_path), (target, to_path) = self.resolve(path1), self.resolve(path2)
-            if source is target and not target.isdir(to_path) and not str(path2).endswith("/"):
-                self._make_parent(target, to_path)
-                source.rename(from_path, to_path)
+        """Renames, so modes and links stay. One path is moved atomically, into `path2` if that is a directory."""
+        if is_list(path1) or is_list(path2) or maxdepth is not None or is_pattern(self, self._strip_protocol(path1)):
+            whole_trees = maxdepth is None and not is_list(path1)
+            sources, targets = pair_up(self, path1, self, path2, not is_list(path1), maxdepth, follow_links=False)
+            self._move_many(sources, targets, merges=whole_trees)
+            return
+        (source, from_path), (target, to_path) = self._resolve_pair(path1, path2)
+        inode = source.lstat(from_path).st_ino
+        if target.isdir(to_path):
+            if source is target and inode in (target.stat(to_path).st_ino, target.lstat(to_path).st_ino):
                 return
-        super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **kwargs)
+            to_path = posixpath.join(to_path, posixpath.basename(from_path))
+        elif ends_with_slash(path2) and not ends_with_slash(path1):
+            to_path = posixpath.join(to_path, posixpath.basename(from_path))
+        self._make_parent(target, to_path)
+        move(source, from_path, target, to_path)
+
+    def _move_many(self, sources: list[str], targets: list[str], merges: bool) -> None:
+        """With `merges`, the entries of each directory are among the sources, and its target may exist."""
+        directories = []
+        for path1, path2 in zip(sources, targets):
+            (source, from_path), (target, to_path) = self._resolve_pair(path1, path2)
+            status = source.lstat(from_path)
+            if not (merges and stat.S_ISDIR(status.st_mode)):
+                self._make_parent(target, to_path)
+                move(source, from_path, target, to_path)
+            elif (source, from_path) != (target, to_path):
+                target.makedirs(to_path, stat.S_IMODE(status.st_mode) | stat.S_IRWXU, exist_ok=True)
+                directories.append((source, from_path))
+        for source, from_path in reversed(directories):
+            source.rmdir(from_path)
 
     def cat_file(self, path: Any, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
         volume, inside = self.resolve(path)
@@ -231,54 +337,7 @@ class TrainfsFileSystem(AbstractFileSystem):  # type: ignore[misc]
             volume.makedirs(parent, exist_ok=True)
 
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None, **kwargs: Any) -> TrainfsFile:
-        if mode not in ("rb", "wb", "ab", "xb"):
-            raise NotImplementedError(f"the mode {mode!r} is not supported; use trainfs.Volume.fopen()")
-        if mode != "rb":
+        if "r" not in mode:
             self._make_parent(*self.resolve(path))
-        return TrainfsFile(self, path, mode, block_size, **kwargs)
-
-
-class TrainfsFile(AbstractBufferedFile):  # type: ignore[misc]
-    """In a transaction it is written under another name until the commit."""
-
-    def __init__(
-        self,
-        fs: TrainfsFileSystem,
-        path: str,
-        mode: str = "rb",
-        block_size: int | None = None,
-        autocommit: bool = True,
-        **kwargs: Any,
-    ) -> None:
-        self._volume, self._final = fs.resolve(path)
-        self._written = self._final
-        if not autocommit and mode in ("wb", "xb"):
-            self._written = posixpath.join(posixpath.dirname(self._final), f".partial.{uuid.uuid4().hex}")
-        self._file = self._volume.fopen(self._written, mode)
-        kwargs["size"] = self._file.fgetsize() if mode == "rb" else None
-        block_size = block_size or (_READ_BLOCK_BYTES if mode == "rb" else _WRITE_BLOCK_BYTES)
-        super().__init__(fs, path, mode, block_size, autocommit, **kwargs)
-
-    def _fetch_range(self, start: int, end: int) -> bytes:
-        return self._file.pread(max(end - start, 0), start)
-
-    def _upload_chunk(self, final: bool = False) -> bool:
-        self._file.write(self.buffer.getvalue())
-        if final and self._written != self._final:
-            self._file.fsync()
-        return True
-
-    def close(self) -> None:
-        try:
-            super().close()
-        finally:
-            if self.closed and hasattr(self, "_file"):
-                self._file.close()
-
-    def commit(self) -> None:
-        if self._written != self._final:
-            self._volume.rename(self._written, self._final, flags=int(self.mode == "xb"))
-
-    def discard(self) -> None:
-        if self._written != self._final:
-            self._volume.unlink(self._written)
+        given = {name: value for name, value in {"block_size": block_size, **kwargs}.items() if value is not None}
+        return TrainfsFile(self, path, mode, **{**self._file_options, **given})

@@ -60,7 +60,7 @@ class Volume(Operations):
 
     def makedirs(self, path: AnyPath, mode: int = 0o777, exist_ok: bool = False) -> None:
         parent = posixpath.dirname(os.fsdecode(path).rstrip("/"))
-        if parent and not self.exists(parent):
+        if parent and not self.exists(parent) and not self.exists(path):  # a key may hide the parent
             self.makedirs(parent, mode | stat.S_IRWXU, exist_ok=True)
         try:
             self.mkdir(path, mode)
