@@ -29,6 +29,7 @@ man_pages = [
   'tfs-get_param.1',
   'tfs-health.1',
   'tfs-heat_get.1',
+  'tfs-index.1',
   'tfs-key.1',
   'tfs-ladvise.1',
   'tfs-locate.1',

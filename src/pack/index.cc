@@ -21,19 +21,6 @@ constexpr uint64_t kShardFormatVersion = 1;
   throw Failure(EBADMSG, what);
 }
 
-// JSON cannot hold every byte that a file name can.
-std::string encodeName(std::string_view name) {
-  std::string text;
-  while (!name.empty()) {
-    const size_t plain = std::min(safePrefixBytes(name), name.find('%'));
-    text += name.substr(0, plain);
-    if (plain == name.size()) break;
-    text += fmt::format("%{:02X}", static_cast<unsigned char>(name[plain]));
-    name.remove_prefix(plain + 1);
-  }
-  return text;
-}
-
 std::string decodeName(const json& value) {
   const auto& text = value.get_ref<const std::string&>();
   const auto bytes = kj::decodeBinaryUriComponent(kj::arrayPtr(text.data(), text.size()));
@@ -171,6 +158,18 @@ std::string headerBlock(std::string_view name, char kind, uint64_t sizeBytes,
 }
 
 }  // namespace
+
+std::string encodeName(std::string_view name) {
+  std::string text;
+  while (!name.empty()) {
+    const size_t plain = std::min(safePrefixBytes(name), name.find('%'));
+    text += name.substr(0, plain);
+    if (plain == name.size()) break;
+    text += fmt::format("%{:02X}", static_cast<unsigned char>(name[plain]));
+    name.remove_prefix(plain + 1);
+  }
+  return text;
+}
 
 std::vector<ListedShard> Manifest::all() const {
   auto both = shards;

@@ -57,6 +57,8 @@ struct Manifest {
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 
+// JSON cannot hold every byte that a file name can.
+std::string encodeName(std::string_view name);
 std::string encodeIndex(const ShardIndex& index);
 std::string encodeManifest(const Manifest& manifest);
 // Both throw Failure. No name in the result leads out of its directory.

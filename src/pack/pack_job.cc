@@ -10,6 +10,7 @@
 #include <set>
 
 #include "admin/output/plain_text.h"
+#include "pack/binary_index.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
 #include "pack/spread.h"
@@ -114,11 +115,13 @@ void removeLeftovers(const std::string& target, const Plan& plan,
   for (const PlannedShard& shard : plan.shards) {
     if (std::ranges::binary_search(unfinished, &shard)) continue;
     valid.insert(shard.listed.index);
+    valid.insert(binaryIndexName(shard.listed));
     valid.insert(shard.listed.tars.begin(), shard.listed.tars.end());
   }
   for (const std::string& name : namesIn(target)) {
-    const bool isOfShard = (name.starts_with("shard-") || name.starts_with("extra-")) &&
-                           (name.ends_with(".tar") || name.ends_with(".idx"));
+    const bool isOfShard =
+        (name.starts_with("shard-") || name.starts_with("extra-")) &&
+        (name.ends_with(".tar") || name.ends_with(".idx") || name.ends_with(kBinaryIndexSuffix));
     const bool isOurs = isOfShard || name.starts_with(kPartialPrefix) || name == kReportName;
     const std::string path = fs::path(target) / name;
     if (isOurs && !valid.contains(name) && unlink(path.c_str()) != 0) failOn(path);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "pack/binary_index.h"
 #include "pack/files.h"
 
 namespace trainfs::tfs::pack {
@@ -141,6 +142,7 @@ uint64_t writeShard(const std::string& source, const std::string& target, const 
     index.tars.push_back({shard.tars[tar].name, tars[tar].size()});
     storedBytes += tars[tar].size();
   }
+  if (!shard.isExtra) publishFile(target, binaryIndexName(shard.listed), encodeBinaryIndex(index));
   publishFile(target, shard.listed.index, encodeIndex(index));
   return storedBytes;
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "pack/index_job.h"
 #include "pack/pack_job.h"
 #include "pack/shard_reader.h"
 
@@ -64,6 +65,7 @@ PackTotals verifyDataset(const PackJob& job, Workers& workers) {
     const ShardReader reader(job.target, shards[number]);
     if (samplesOf(reader.index()) != shards[number].samples)
       workers.fail(EBADMSG, shards[number].index + ": index.json has another number of samples");
+    workers.attempt([&] { verifyBinaryIndex(job.target, shards[number], reader.index()); });
     uint64_t sourceBytes = 0;
     for (const Member& member : reader.index().members) {
       sourceBytes += member.sizeBytes;

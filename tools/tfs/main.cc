@@ -31,7 +31,7 @@ const CommandGroup kGroups[] = {
      {&kSetstripe, &kGetstripe, &kMkdir, &kSetdirstripe, &kGetdirstripe, &kMigrate, &kMirror}},
     {"Finding and identifying files",
      {&kFind, &kLocate, &kPath2fid, &kFid2path, &kDataVersion, &kGetname}},
-    {"Datasets and caches", {&kPack, &kUnpack, &kWarmup, &kLadvise, &kCache}},
+    {"Datasets and caches", {&kPack, &kUnpack, &kIndex, &kWarmup, &kLadvise, &kCache}},
     {"Snapshots and backups", {&kClone, &kSnapshot, &kRemove, &kBackup, &kRecover}},
     {"Space, quotas and limits", {&kDf, &kQuota, &kSetquota, &kProject, &kQos}},
     {"Health and performance",

@@ -1,1 +1,1 @@
-tfs_sources += files('pack.cc')
+tfs_sources += files('index_command.cc', 'pack.cc')

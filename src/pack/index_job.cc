@@ -1,0 +1,323 @@
+#include "pack/index_job.h"
+
+#include <fcntl.h>
+#include <spdlog/fmt/fmt.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "pack/corpus_scan.h"
+#include "pack/shard_reader.h"
+#include "trainfs/base/values.h"
+
+namespace trainfs::tfs::pack {
+namespace {
+
+constexpr const char* kCorpusManifestName = "corpus.json";
+constexpr const char* kCorpusLockName = "index.lock";
+constexpr uint64_t kCorpusFormatVersion = 1;
+
+struct CorpusFile {
+  std::string name, path;
+  IndexKind kind = IndexKind::kLines;
+  uint64_t sizeBytes = 0;
+  int64_t mtimeNanoseconds = 0;
+  uint64_t samples = 0, fingerprint = 0;
+  std::vector<std::string> warnings;
+
+  const char* kindName() const { return kind == IndexKind::kLines ? "jsonl" : "tar"; }
+  std::string indexName() const {
+    return fmt::format("{:016x}{}", fingerprint, kBinaryIndexSuffix);
+  }
+  std::string header() const { return binaryHeader(kind, samples, fingerprint); }
+};
+
+bool indexPathExists(const std::string& path) {
+  return access(path.c_str(), F_OK) == 0 || errno != ENOENT;
+}
+
+bool indexFileEquals(const std::string& path, std::string_view content) {
+  const File file(path, O_RDONLY);
+  return file.size() == content.size() && file.read(0, content.size()) == content;
+}
+
+std::string readCorpusDocument(const std::string& path) {
+  const File file(path, O_RDONLY);
+  return file.read(0, std::min<uint64_t>(file.size(), kIndexBytesMax));
+}
+
+// Other formats have a file named index.json too.
+bool isPackedDataset(const std::string& directory) {
+  const std::string manifest = directory + "/" + kManifestName;
+  return indexPathExists(directory + "/" + kUnfinishedName) ||
+         (indexPathExists(manifest) &&
+          readCorpusDocument(manifest).find("\"extras\"") != std::string::npos);
+}
+
+File lockIndexDirectory(const std::string& directory) {
+  try {
+    makeDirectories(directory);
+    File lock(directory + "/" + kCorpusLockName, O_WRONLY | O_CREAT);
+    // A mount without locks has no protection from a second command.
+    if (flock(lock.descriptor(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+      throw Failure(EBUSY, directory + ": another tfs index is writing it");
+    return lock;
+  } catch (const Failure& failure) {
+    if (failure.code != EROFS && failure.code != EACCES && failure.code != EPERM) throw;
+    throw Failure(failure.code, failure.message + "; choose another place with --output");
+  }
+}
+
+IndexTotals indexPackedShards(const IndexJob& job, Workers& workers) {
+  const auto shards = readManifest(job.source).shards;
+  IndexTotals totals{.files = shards.size(),
+                     .directory = job.output.empty() ? job.source : job.output};
+  const File lock = lockIndexDirectory(totals.directory);
+  std::atomic<uint64_t> unchanged{0};
+  workers.run("indexing shards", shards.size(), 0, [&](size_t number) {
+    const ListedShard& shard = shards[number];
+    const std::string content = encodeBinaryIndex(ShardReader(job.source, shard).index());
+    if (!content.starts_with(binaryHeader(IndexKind::kMembers, shard.samples, shard.fingerprint)))
+      throw Failure(EBADMSG, shard.index + ": index.json has another number of samples");
+    const std::string name = binaryIndexName(shard), path = totals.directory + "/" + name;
+    if (indexPathExists(path) && indexFileEquals(path, content))
+      ++unchanged;
+    else
+      publishFile(totals.directory, name, content);
+  });
+  if (workers.code() != 0) throw Failure(workers.code(), "some shards have no new index");
+  for (const ListedShard& shard : shards) totals.samples += shard.samples;
+  totals.unchangedFiles = unchanged;
+  return totals;
+}
+
+CorpusFile describeCorpusFile(const std::string& path, const std::string& name) {
+  struct stat status{};
+  if (stat(path.c_str(), &status) != 0) failOn(path);
+  if (!S_ISREG(status.st_mode)) throw Failure(EINVAL, path + ": it is not a regular file");
+  const uint64_t mtime =
+      (static_cast<uint64_t>(status.st_mtim.tv_sec) * 1'000'000'000) + status.st_mtim.tv_nsec;
+  return {.name = name,
+          .path = path,
+          .kind = lowerCase(name).ends_with(".tar") ? IndexKind::kMembers : IndexKind::kLines,
+          .sizeBytes = static_cast<uint64_t>(status.st_size),
+          .mtimeNanoseconds = static_cast<int64_t>(mtime)};
+}
+
+bool hasCorpusSuffix(const IndexJob& job, std::string_view lowerName) {
+  return lowerName.ends_with(".tar") ||
+         std::ranges::any_of(job.jsonlSuffixes,
+                             [&](const std::string& each) { return lowerName.ends_with(each); });
+}
+
+bool isCompressedCorpus(const IndexJob& job, std::string_view lowerName) {
+  for (const std::string_view suffix : {".gz", ".zst", ".zstd", ".bz2", ".xz", ".lz4"}) {
+    if (!lowerName.ends_with(suffix)) continue;
+    lowerName.remove_suffix(suffix.size());
+    return lowerName.ends_with(".json") || hasCorpusSuffix(job, lowerName);
+  }
+  return lowerName.ends_with(".tgz");
+}
+
+constexpr const char* kCompressedCorpusAdvice =
+    "it is compressed, which allows no random access; decompress it, or see tfs pack";
+
+// The Python package lists by the same rules, to notice new files.
+std::vector<CorpusFile> listCorpus(const IndexJob& job, IndexTotals& totals) {
+  std::vector<CorpusFile> files;
+  for (std::filesystem::recursive_directory_iterator entry(job.source), end; entry != end;
+       ++entry) {
+    const std::string path = entry->path(), name = lowerCase(entry->path().filename().string());
+    std::error_code brokenLink;
+    if (name.starts_with('.') || (!job.output.empty() && entry->is_directory(brokenLink) &&
+                                  std::filesystem::equivalent(path, job.output, brokenLink))) {
+      entry.disable_recursion_pending();
+    } else if (entry->is_directory(brokenLink)) {
+      if (entry->is_symlink())
+        totals.warnings.push_back(path + ": skipped: it is a link to a directory");
+    } else if (hasCorpusSuffix(job, name)) {
+      files.push_back(describeCorpusFile(path, entry->path().lexically_relative(job.source)));
+    } else if (isCompressedCorpus(job, name)) {
+      totals.warnings.push_back(path + ": skipped: " + kCompressedCorpusAdvice);
+    }
+  }
+  std::ranges::sort(files, {}, &CorpusFile::name);
+  std::ranges::sort(totals.warnings);
+  return files;
+}
+
+// Returns the rows by name. Without a usable manifest, all files are indexed again.
+std::map<std::string, nlohmann::json> readIndexedFiles(const std::string& directory) {
+  const std::string path = directory + "/" + kCorpusManifestName;
+  std::map<std::string, nlohmann::json> rows;
+  if (!indexPathExists(path)) return rows;
+  try {
+    const auto document = nlohmann::json::parse(readCorpusDocument(path));
+    if (document.at("version") != kCorpusFormatVersion)
+      throw Failure(EBADMSG, path + ": it has another format version; use a newer tfs");
+    for (const auto& row : document.at("files")) rows[row.at("name").get<std::string>()] = row;
+  } catch (const nlohmann::json::exception&) {
+    rows.clear();
+  }
+  return rows;
+}
+
+bool takeEarlierIndex(const std::string& directory, const nlohmann::json& row, CorpusFile& file) {
+  try {
+    if (row.at("size") != file.sizeBytes || row.at("mtime") != file.mtimeNanoseconds) return false;
+    file.samples = row.at("samples").get<uint64_t>();
+    file.fingerprint = std::stoull(row.at("fingerprint").get<std::string>(), nullptr, 16);
+    const File index(directory + "/" + file.indexName(), O_RDONLY);
+    return index.read(0, kBinaryHeaderBytes) == file.header();
+  } catch (const std::exception&) {
+    return false;
+  }
+}
+
+void writeCorpusIndex(const std::string& directory, size_t number, CorpusFile& file,
+                      Workers& workers) {
+  const File source(file.path, O_RDONLY);
+  std::string buffer;
+  uint64_t bufferOffset = 0;
+  const auto read = [&](uint64_t offset, size_t length) {
+    if (const uint64_t end = bufferOffset + buffer.size(); offset + length > end) {
+      buffer = source.read(offset, std::min<uint64_t>(kPieceBytes, file.sizeBytes - offset));
+      bufferOffset = offset;
+      workers.advance(offset + buffer.size() - end);
+    }
+    return std::string_view(buffer).substr(offset - bufferOffset, length);
+  };
+  const File index(fmt::format("{}/{}{}{}", directory, kPartialPrefix, number, kBinaryIndexSuffix),
+                   O_WRONLY | O_CREAT | O_TRUNC);
+  index.write(std::string(kBinaryHeaderBytes, '\0'));
+  Checksum checksum;
+  const auto write = [&](std::string_view piece) {
+    checksum.add(piece);
+    index.write(piece);
+  };
+  try {
+    const auto scan = file.kind == IndexKind::kLines ? scanJsonLines : scanTar;
+    ScannedCorpus scanned = scan({file.sizeBytes, read}, write);
+    file.samples = scanned.samples;
+    file.warnings = std::move(scanned.warnings);
+  } catch (const Failure& failure) {
+    if (failure.code != EBADMSG && failure.code != EFBIG) throw;
+    throw Failure(failure.code, file.path + ": " + failure.message);
+  }
+  const CorpusFile now = describeCorpusFile(file.path, file.name);
+  if (now.sizeBytes != file.sizeBytes || now.mtimeNanoseconds != file.mtimeNanoseconds)
+    throw Failure(EAGAIN, file.path + ": it has changed since the command began; run it again");
+  file.fingerprint = checksum.value();
+  if (lseek(index.descriptor(), 0, SEEK_SET) != 0) failOn(index.path());
+  index.write(file.header());
+  index.sync();
+  renameFile(index.path(), directory + "/" + file.indexName());
+}
+
+std::string encodeCorpusManifest(const IndexJob& job, const std::vector<CorpusFile>& files) {
+  nlohmann::json rows = nlohmann::json::array(), suffixes = nlohmann::json::array();
+  for (const std::string& suffix : job.jsonlSuffixes) suffixes.push_back(encodeName(suffix));
+  for (const CorpusFile& file : files) {
+    rows.push_back({{"name", encodeName(file.name)},
+                    {"kind", file.kindName()},
+                    {"size", file.sizeBytes},
+                    {"mtime", file.mtimeNanoseconds},
+                    {"samples", file.samples},
+                    {"fingerprint", fmt::format("{:016x}", file.fingerprint)}});
+  }
+  const nlohmann::json document = {{"version", kCorpusFormatVersion},
+                                   {"jsonl_suffixes", std::move(suffixes)},
+                                   {"files", std::move(rows)}};
+  std::string text = document.dump() + "\n";
+  if (text.size() > kIndexBytesMax)
+    throw Failure(EFBIG, job.source + ": it has too many files; index its folders one by one");
+  return text;
+}
+
+// It removes only names that this command gives, since --output may name any directory.
+void removeUnusedIndexes(const std::string& directory, const std::vector<CorpusFile>& files) {
+  std::set<std::string> used;
+  for (const CorpusFile& file : files) used.insert(file.indexName());
+  for (const auto& entry : std::filesystem::directory_iterator(directory)) {
+    const std::string name = entry.path().filename();
+    const bool isOurs =
+        name.ends_with(kBinaryIndexSuffix) &&
+        (name.starts_with(kPartialPrefix) || name.find_first_not_of("0123456789abcdef") == 16);
+    if (isOurs && !used.contains(name)) std::filesystem::remove(entry.path());
+  }
+}
+
+void indexCorpusFiles(const IndexJob& job, std::vector<CorpusFile>& files, Workers& workers,
+                      IndexTotals& totals) {
+  const File lock = lockIndexDirectory(totals.directory);
+  const auto earlier = readIndexedFiles(totals.directory);
+  uint64_t totalBytes = 0;
+  for (const CorpusFile& file : files) totalBytes += file.sizeBytes;
+  std::atomic<uint64_t> unchanged{0};
+  workers.run("indexing files", files.size(), totalBytes, [&](size_t number) {
+    CorpusFile& file = files[number];
+    const auto row = job.rereadsAll ? earlier.end() : earlier.find(encodeName(file.name));
+    if (row != earlier.end() && takeEarlierIndex(totals.directory, row->second, file)) {
+      ++unchanged;
+      workers.advance(file.sizeBytes);
+    } else {
+      writeCorpusIndex(totals.directory, number, file, workers);
+    }
+  });
+  if (workers.code() != 0) throw Failure(workers.code(), "the index was not updated");
+  for (const CorpusFile& file : files) {
+    totals.samples += file.samples;
+    for (const auto& warning : file.warnings) totals.warnings.push_back(file.path + ": " + warning);
+  }
+  if (totals.samples == 0) throw Failure(ENODATA, job.source + ": it has no samples");
+  publishFile(totals.directory, kCorpusManifestName, encodeCorpusManifest(job, files));
+  removeUnusedIndexes(totals.directory, files);
+  totals.files = files.size();
+  totals.unchangedFiles = unchanged;
+}
+
+IndexTotals indexCorpus(const IndexJob& job, bool isDirectory, Workers& workers) {
+  const std::filesystem::path source = job.source;
+  const std::string name = source.filename();
+  IndexTotals totals{.directory = job.output};
+  if (job.output.empty()) {
+    totals.directory =
+        isDirectory ? source / ".tfs-index" : source.parent_path() / ("." + name + ".tfs-index");
+  }
+  if (!isDirectory && isCompressedCorpus(job, lowerCase(name)))
+    throw Failure(EINVAL, job.source + ": " + kCompressedCorpusAdvice);
+  auto files = isDirectory ? listCorpus(job, totals)
+                           : std::vector<CorpusFile>{describeCorpusFile(job.source, name)};
+  if (files.empty()) {
+    throw Failure(ENODATA, job.source + ": it has no .jsonl, .ndjson or .tar file; " +
+                               (totals.warnings.empty() ? "see --suffix" : totals.warnings[0]));
+  }
+  indexCorpusFiles(job, files, workers, totals);
+  return totals;
+}
+
+}  // namespace
+
+IndexTotals indexDataset(const IndexJob& job, Workers& workers) {
+  try {
+    const bool isDirectory = std::filesystem::is_directory(job.source);
+    return isDirectory && isPackedDataset(job.source) ? indexPackedShards(job, workers)
+                                                      : indexCorpus(job, isDirectory, workers);
+  } catch (const std::filesystem::filesystem_error& error) {
+    failOn(error.path1().empty() ? job.source : error.path1().string(), error.code().value());
+  }
+}
+
+void verifyBinaryIndex(const std::string& directory, const ListedShard& listed,
+                       const ShardIndex& index) {
+  const std::string path = directory + "/" + binaryIndexName(listed);
+  if (indexPathExists(path) && !indexFileEquals(path, encodeBinaryIndex(index)))
+    throw Failure(EBADMSG, path + ": it differs from " + listed.index + "; run tfs index");
+}
+
+}  // namespace trainfs::tfs::pack
