@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import functools
 import io
 import json
+import mmap
 import os
 import subprocess
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,6 +15,9 @@ from typing import Any, Protocol
 
 from ._urls import SCHEME, split_url
 from .volume import Volume
+
+# POSIX_FADV_WILLNEED reads no more than the mount's read-ahead size. The small steps get what the large ones have left.
+_ADVICE_STEPS = (1 << 20, 128 << 10)
 
 
 class Storage(Protocol):
@@ -22,6 +27,15 @@ class Storage(Protocol):
         """Returns a file for read_ranges(). It is closed when the last reference goes."""
 
     def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]: ...
+
+    def status(self, subject: Any) -> Any:
+        """Takes a path or an open file, and returns what os.stat() does."""
+
+    def map(self, file: Any) -> Any:
+        """Returns the content as memory that processes share, or None."""
+
+    def read_ahead(self, file: Any, offset: int, length: int) -> None:
+        """Starts to bring the range into the page cache, if there is one."""
 
     def scandir(self, path: str) -> Iterable[Any]: ...
 
@@ -41,6 +55,15 @@ class VolumeStorage:
 
     def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]:
         return self._volume.read_ranges(ranges)
+
+    def status(self, subject: Any) -> Any:
+        return self._volume.stat(subject) if isinstance(subject, str) else subject.fstat()
+
+    def map(self, file: Any) -> Any:
+        return None
+
+    def read_ahead(self, file: Any, offset: int, length: int) -> None:
+        pass
 
     def scandir(self, path: str) -> Iterable[Any]:
         return self._volume.scandir(path)
@@ -68,7 +91,28 @@ class MountStorage:
         return _LocalFile(path)
 
     def read_ranges(self, ranges: Sequence[tuple[Any, int, int]]) -> list[bytes]:
-        return [b"".join(self._pieces(*each)) for each in ranges]
+        return [
+            data if len(data := os.pread(file.fileno(), length, offset)) == length else self._rest(file, offset, length)
+            for file, offset, length in ranges
+        ]
+
+    def _rest(self, file: io.FileIO, offset: int, length: int) -> bytes:
+        return b"".join(self._pieces(file, offset, length))
+
+    def status(self, subject: Any) -> Any:
+        return os.stat(subject if isinstance(subject, str) else subject.fileno())
+
+    def map(self, file: Any) -> Any:
+        try:
+            return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
+        except OSError:  # not every file system can
+            return None
+
+    def read_ahead(self, file: Any, offset: int, length: int) -> None:
+        with contextlib.suppress(OSError):
+            for step in _ADVICE_STEPS:
+                for at in range(offset, offset + length, step):
+                    os.posix_fadvise(file.fileno(), at, min(step, offset + length - at), os.POSIX_FADV_WILLNEED)
 
     @staticmethod
     def _pieces(file: io.FileIO, offset: int, length: int) -> Iterator[bytes]:

@@ -1,57 +1,46 @@
-"""Datasets with random access, over packed shards and over plain files. They need no PyTorch.
+"""Datasets with random access: packed shards, plain files, JSONL, tar files and tokens. They need no PyTorch.
 
 A path is a trainfs:// URL, a path of `volume`, or a path of this machine. Threads can share a dataset.
 """
 
 from __future__ import annotations
 
-import bisect
 import collections
+import contextlib
 import errno
-import itertools
+import functools
+import hashlib
 import json
 import os
-import urllib.parse
+import shlex
+import struct
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
+from ._binary_index import MEMBERS, SUFFIX, Index, convert_json_index, decode_name, members_header
+from ._corpora import JsonlDataset, TarDataset
+from ._dataset import Dataset, OpenShard, ShardedDataset, digest, read_members, unchanged, wanted_types
 from ._native import raise_if_outage
+from ._shard_writer import ShardWriter
 from ._storage import open_storage
+from ._tokens import TokenDataset
 from .volume import Volume
 
+__all__ = ["FileDataset", "JsonlDataset", "ShardDataset", "ShardWriter", "TarDataset", "TokenDataset"]
+
+_Dataset = Dataset
 _FORMAT_VERSION = 1
-_OPEN_FILES_MAX = 256  # in each process
-_OPEN_SHARDS_MIN, _OPEN_SHARDS_MAX = 32, 128
+# Each process keeps this much of the JSON indexes that it has converted, and at least the sampler's largest window.
+_CONVERTED_BYTES_MAX, _CONVERTED_SHARDS_MIN = 128 << 20, 32
 
 
-def _unchanged(sample: Any) -> Any:
-    return sample
-
-
-def _name(text: str) -> str:
-    return urllib.parse.unquote(text, errors="surrogateescape") if "%" in text else text
-
-
-def _decompress(codec: str, frame: bytes) -> bytes:
-    try:
-        if codec == "lz4":
-            import lz4.frame
-
-            return bytes(lz4.frame.decompress(frame))
-        import zstandard
-
-        return bytes(zstandard.ZstdDecompressor().decompress(frame))
-    except ImportError as error:
-        raise ImportError(f"these shards are compressed with {codec}: pip install lz4 zstandard") from error
-
-
-def _checksum(data: bytes) -> str:
+def _checksum(data: bytes) -> int:
     try:
         import xxhash
     except ImportError as error:
         raise ImportError("verify=True needs the package xxhash: pip install xxhash") from error
-    return str(xxhash.xxh3_64_hexdigest(data))
+    return int(xxhash.xxh3_64_intdigest(data))
 
 
 def _leads_to_file(entry: Any) -> bool:
@@ -60,20 +49,6 @@ def _leads_to_file(entry: Any) -> bool:
     except OSError as error:
         raise_if_outage(error)
         return False
-
-
-class _Dataset:
-    transform: Callable[[Any], Any]
-
-    def fetch(self, indices: Sequence[int]) -> list[Any]:
-        """Reads samples concurrently, and does not transform them."""
-        raise NotImplementedError
-
-    def __getitems__(self, indices: Sequence[int]) -> list[Any]:
-        return [self.transform(sample) for sample in self.fetch(indices)]
-
-    def __getitem__(self, index: int) -> Any:
-        return self.__getitems__([index])[0]
 
 
 class FileDataset(_Dataset):
@@ -96,7 +71,15 @@ class FileDataset(_Dataset):
         if skipped:
             what = f"{len(skipped)} special files and links that lead to no file, such as {skipped[0]!r}"
             warnings.warn(f"{root}: skipped {what}", stacklevel=2)
-        self.transform = transform or _unchanged
+        self.transform = transform or unchanged
+
+    @functools.cached_property
+    def identity(self) -> str:
+        """A digest of the relative paths, in their order."""
+        names = hashlib.sha256()
+        for name in self.files:
+            names.update(os.fspath(name).encode("utf-8", "surrogateescape") + b"\0")
+        return digest("files", names.hexdigest())
 
     def _list(self, prefix: str, skipped: list[str]) -> Iterator[str]:
         for entry in self._storage.scandir(os.path.join(self._root, prefix)):
@@ -116,17 +99,11 @@ class FileDataset(_Dataset):
         return [{"__key__": name, "data": data} for name, data in zip(names, contents)]
 
 
-class _Shard(NamedTuple):
-    members: list[list[Any]]  # rows of docs/formats/shards.md
-    starts: list[int]  # of each sample in `members`, and the end
-    tars: list[str]
-    files: dict[int, Any]  # those that are open
-
-
-class ShardDataset(_Dataset):
+class ShardDataset(ShardedDataset):
     """The samples that `tfs pack` has stored in a directory: {"__key__": key, "jpg": bytes, "txt": bytes}.
 
-    `types` limits what is read. `verify` compares each part with the checksum in the index.
+    `types` limits what is read. `verify` compares each part with the checksum in the index. `index` is the directory
+    that was given to `tfs index --output`. With `read_ahead`, a shard that is much in use goes into the page cache.
     """
 
     def __init__(
@@ -137,86 +114,63 @@ class ShardDataset(_Dataset):
         types: Iterable[str] | None = None,
         verify: bool = False,
         transform: Callable[[Any], Any] | None = None,
+        index: str | os.PathLike[str] | None = None,
+        read_ahead: bool = True,
     ) -> None:
         self._storage, self._directory = open_storage(directory, volume)
-        self._verifies = verify
-        self._listed: list[dict[str, Any]] = self._document("index.json")["shards"]
-        self.shard_sizes: list[int] = [shard["samples"] for shard in self._listed]
-        self._starts = [0, *itertools.accumulate(self.shard_sizes)]
-        types = [types] if isinstance(types, str) else types
-        self._types = None if types is None else {each.lower().lstrip(".") for each in types}
-        self.transform = transform or _unchanged
-        self._open: collections.OrderedDict[int, _Shard] = collections.OrderedDict()
+        self._binary = (self._storage, self._directory) if index is None else open_storage(index, volume)
+        self._verifies, self._types = verify, wanted_types(types)
+        self._listed: list[dict[str, Any]] = self._document("index.json", lambda text: [json.loads(text)])[0]["shards"]
+        self._converted: collections.OrderedDict[int, Index] = collections.OrderedDict()
+        super().__init__(self._storage, [shard["samples"] for shard in self._listed], read_ahead, transform)
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_open": collections.OrderedDict()}
+        return {**super().__getstate__(), "_converted": collections.OrderedDict()}
 
-    def __len__(self) -> int:
-        return self._starts[-1]
+    @functools.cached_property
+    def identity(self) -> str:
+        """A digest of the fingerprints of the shards."""
+        return digest("shards", [(shard["samples"], shard["fingerprint"]) for shard in self._listed])
 
-    def _document(self, name: str) -> Any:
+    def _document(self, name: str, parse: Callable[[str], Any]) -> Any:
+        """`parse` returns a sequence that begins with the document."""
         path = f"{self._directory}/{name}"
         try:
-            document = json.loads(self._storage.read_files([path])[0])
-            version = document["version"]
+            parsed = parse(self._storage.read_files([path])[0].decode())
+            version = parsed[0]["version"]
         except FileNotFoundError:
-            raise FileNotFoundError(errno.ENOENT, "not found; has `tfs pack` finished this directory?", path) from None
-        except (ValueError, KeyError, TypeError) as error:
+            advice = "not found; has `tfs pack` or ShardWriter.finish() finished this directory?"
+            raise FileNotFoundError(errno.ENOENT, advice, path) from None
+        except (ValueError, LookupError, TypeError, AttributeError, struct.error) as error:
             raise ValueError(f"{path} is not an index of `tfs pack`: {error!r}") from None
         if version != _FORMAT_VERSION:
             raise ValueError(f"{path} has format version {version}; use a newer trainfs package")
-        return document
+        return parsed
 
-    def _shard(self, number: int) -> _Shard:
-        """Takes no lock, which a forked worker could inherit in the locked state. Two threads may load one shard."""
-        if (shard := self._open.get(number)) is not None:
-            return shard
-        listed = self._listed[number]
-        index = self._document(_name(listed["index"]))
-        members = index["members"]
-        starts = [at for at, row in enumerate(members) if at == 0 or row[0] != members[at - 1][0]]
-        if index["fingerprint"] != listed["fingerprint"] or len(starts) != listed["samples"]:
-            raise ValueError(f"{self._directory}/{listed['index']} does not match index.json; see `tfs pack --verify`")
-        tars = [f"{self._directory}/{_name(tar['name'])}" for tar in index["tars"]]
-        shard = self._open.setdefault(number, _Shard(members, [*starts, len(members)], tars, {}))
-        if len(self._open) > min(max(_OPEN_FILES_MAX // len(tars), _OPEN_SHARDS_MIN), _OPEN_SHARDS_MAX):
-            self._open.popitem(last=False)
+    def _paths(self, number: int) -> list[str]:
+        return [f"{self._directory}/{decode_name(tar)}" for tar in self._listed[number]["tars"]]
+
+    def _open_shard(self, number: int) -> OpenShard:
+        samples = self._listed[number]["samples"]
+        shard = OpenShard(self._paths(number), range(samples), samples)
+        shard.index = self._converted.get(number) or self._open_index(number)
         return shard
 
-    def fetch(self, indices: Sequence[int]) -> list[Any]:
-        samples, parts, ranges = [], [], []
-        for given in indices:
-            index = range(len(self))[given]
-            number = bisect.bisect_right(self._starts, index) - 1
-            shard, position = self._shard(number), index - self._starts[number]
-            rows = shard.members[shard.starts[position] : shard.starts[position + 1]]
-            sample: dict[str, Any] = {"__key__": _name(rows[0][0])}
-            samples.append(sample)
-            for _, stored_type, tar, offset, length, _, codec, checksum, *_ in rows:
-                kind = _name(stored_type).lower()
-                if self._types is None or kind in self._types:
-                    if tar not in shard.files:
-                        shard.files.setdefault(tar, self._storage.open(shard.tars[tar]))
-                    parts.append((sample, kind, codec, checksum, length, shard.tars[tar]))
-                    ranges.append((shard.files[tar], offset, length))
-        for (sample, kind, codec, checksum, length, path), data in zip(parts, self._storage.read_ranges(ranges)):
-            if len(data) != length:
-                raise OSError(errno.EIO, "the shard is shorter than its index says", path)
-            sample[kind] = data if codec == "none" else _decompress(codec, data)
-            if self._verifies and _checksum(sample[kind]) != checksum:
-                raise OSError(errno.EBADMSG, f"checksum mismatch in {sample['__key__']}.{kind}", path)
-        return samples
+    def _open_index(self, number: int) -> Index:
+        listed, (storage, directory) = self._listed[number], self._binary
+        name, repair = decode_name(listed["index"]), f"tfs index {shlex.quote(self._directory)}"
+        with contextlib.suppress(FileNotFoundError):
+            path = f"{directory}/{os.path.splitext(name)[0]}{SUFFIX}"
+            return Index.open(storage, path, repair, MEMBERS, listed["samples"], listed["fingerprint"])
+        document, samples, body = self._document(name, convert_json_index)
+        if document.get("fingerprint") != listed["fingerprint"] or samples != listed["samples"]:
+            raise ValueError(f"{self._directory}/{listed['index']} does not match index.json; see `tfs pack --verify`")
+        data = members_header(samples, listed["fingerprint"]) + body
+        index = self._converted[number] = Index(storage, f"{self._directory}/{name}", repair, len(data), data)
+        excess = sum(each.size for each in list(self._converted.values())) - _CONVERTED_BYTES_MAX
+        while excess > 0 and len(self._converted) > _CONVERTED_SHARDS_MIN:
+            excess -= self._converted.popitem(last=False)[1].size
+        return index
 
-    def shard_nodes(self) -> list[list[str]]:
-        """Returns for each shard the nodes that store more than half of it."""
-        paths = [f"{self._directory}/{_name(tar)}" for shard in self._listed for tar in shard["tars"]]
-        located = iter(self._storage.bytes_by_node(paths))
-        homes = []
-        for shard in self._listed:
-            total = 0
-            stored: collections.Counter[str] = collections.Counter()
-            for size, by_node in itertools.islice(located, len(shard["tars"])):
-                total += size
-                stored.update(by_node)
-            homes.append(sorted(node for node, size in stored.items() if node and 2 * size > total))
-        return homes
+    def _read(self, places: list[tuple[OpenShard, int]]) -> list[Any]:
+        return read_members(self._storage, places, self._types, _checksum if self._verifies else None)

@@ -1,0 +1,234 @@
+"""What the datasets have in common: PyTorch's conventions, and samples that are stored in large shards."""
+
+from __future__ import annotations
+
+import bisect
+import collections
+import contextlib
+import errno
+import hashlib
+import itertools
+import json
+import operator
+import os
+import threading
+import zlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
+
+from ._binary_index import CODECS, MEMBER, RECORD, Index, read_records
+from ._read_ahead import ReadAhead
+from ._storage import Storage
+
+SHARD_BYTES = 256 << 20  # larger files of a corpus count as several shards
+_OPEN_FILES_MAX = 256  # in each process, besides the indexes
+_OPEN_SHARDS_MIN, _OPEN_SHARDS_MAX = 32, 128
+
+_calls = threading.local()
+
+
+def unchanged(sample: Any) -> Any:
+    return sample
+
+
+def digest(*parts: Any) -> str:
+    return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:32]
+
+
+class Dataset:
+    keyed_shuffle = False  # whether the sampler uses the keyed shuffle by default
+    transform: Callable[[Any], Any]
+
+    def fetch(self, indices: Sequence[int]) -> list[Any]:
+        """Reads samples concurrently, and does not transform them."""
+        raise NotImplementedError
+
+    def __getitems__(self, indices: Sequence[int]) -> list[Any]:
+        """PyTorch prefers this method, so it must not bypass the __getitem__ of a subclass."""
+        own = type(self)
+        has_only_getitem = own.__getitem__ is not Dataset.__getitem__ and own.__getitems__ is Dataset.__getitems__
+        outer = getattr(_calls, "dataset", None)
+        if not has_only_getitem or outer is self:  # that __getitem__ may call this method
+            return [self.transform(sample) for sample in self.fetch(indices)]
+        _calls.dataset = self
+        try:
+            return [self[index] for index in indices]
+        finally:
+            _calls.dataset = outer
+
+    def __getitem__(self, index: int) -> Any:
+        if type(self).__getitem__ is Dataset.__getitem__:
+            return self.__getitems__([index])[0]
+        return self.transform(self.fetch([index])[0])
+
+
+def list_files(storage: Storage, root: str, suffixes: tuple[str, ...], prefix: str = "") -> Iterator[str]:
+    """As `tfs index` does, it leaves out hidden names and links to directories."""
+    for entry in storage.scandir(os.path.join(root, prefix)):
+        if entry.name.startswith("."):
+            continue
+        if entry.is_dir(follow_symlinks=False):
+            yield from list_files(storage, root, suffixes, f"{prefix}{entry.name}/")
+        elif entry.name.lower().endswith(suffixes) and not entry.is_dir(follow_symlinks=True):
+            yield prefix + entry.name
+
+
+def split_evenly(samples: int, size: int) -> list[range]:
+    """Returns the samples of each shard of a file with `size` bytes."""
+    count = min(max(-(-size // SHARD_BYTES), 1), samples)
+    return [range(samples * at // count, samples * (at + 1) // count) for at in range(count)]
+
+
+class OpenShard:
+    """The samples `numbers` of files that have `total` samples."""
+
+    index: Index  # token files have none
+
+    def __init__(self, paths: list[str], numbers: range, total: int) -> None:
+        self.paths, self.numbers = paths, numbers
+        self.files: dict[int, Any] = {}  # those that are open
+        self.ahead = ReadAhead(len(numbers), total)
+
+
+class ShardedDataset(Dataset):
+    def __init__(
+        self, storage: Storage, sizes: list[int], read_ahead: bool, transform: Callable[[Any], Any] | None
+    ) -> None:
+        self._storage, self._reads_ahead = storage, read_ahead
+        self.shard_sizes: list[int] = sizes
+        self._starts = [0, *itertools.accumulate(sizes)]
+        self.transform = transform or unchanged
+        self._open: collections.OrderedDict[int, OpenShard] = collections.OrderedDict()
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_open": collections.OrderedDict()}
+
+    def __len__(self) -> int:
+        return self._starts[-1]
+
+    def _open_shard(self, number: int) -> OpenShard:
+        raise NotImplementedError
+
+    def _paths(self, number: int) -> list[str]:
+        raise NotImplementedError
+
+    def _read(self, places: list[tuple[OpenShard, int]]) -> list[Any]:
+        """Each place has the number of a sample in the files of its shard."""
+        raise NotImplementedError
+
+    def _shard(self, number: int) -> OpenShard:
+        """Takes no lock, which a forked worker could inherit in the locked state. Two threads may open one shard."""
+        if (shard := self._open.get(number)) is not None:
+            return shard
+        shard = self._open.setdefault(number, self._open_shard(number))
+        if len(self._open) > min(max(_OPEN_FILES_MAX // len(shard.paths), _OPEN_SHARDS_MIN), _OPEN_SHARDS_MAX):
+            with contextlib.suppress(KeyError):
+                self._open.popitem(last=False)
+        return shard
+
+    def fetch(self, indices: Sequence[int]) -> list[Any]:
+        starts, total = self._starts, self._starts[-1]
+        samples: list[Any] = []
+        places: list[tuple[OpenShard, int]] = []
+        wanted: dict[int, tuple[OpenShard, int, list[int]]] = {}  # shard, shift of its indices, samples
+        begin = end = 0  # of the shard of the previous sample
+        for index in map(operator.index, indices):
+            if not begin <= index < end:
+                if not -total <= index < total:
+                    raise IndexError(f"there is no sample {index} in a dataset of {total} samples")
+                index %= total
+                number = bisect.bisect_right(starts, index) - 1
+                begin, end = starts[number], starts[number + 1]
+                if number not in wanted:
+                    if len(wanted) == _OPEN_SHARDS_MIN:  # this bounds the files that one call holds open
+                        samples += self._read_and_prepare(places, wanted.values())
+                        places, wanted = [], {}
+                    shard = self._shard(number)
+                    wanted[number] = shard, shard.numbers.start - begin, []
+                shard, shift, numbers = wanted[number]
+            index += shift
+            numbers.append(index)
+            places.append((shard, index))
+        return samples + self._read_and_prepare(places, wanted.values())
+
+    def _read_and_prepare(
+        self, places: list[tuple[OpenShard, int]], wanted: Iterable[tuple[OpenShard, int, list[int]]]
+    ) -> list[Any]:
+        for shard, _, numbers in wanted:
+            if shard.ahead.is_busy_after(numbers):
+                if hasattr(shard, "index"):
+                    shard.index.copy_if_small()
+                if self._reads_ahead:
+                    shard.ahead.advance(self._storage, shard.files, len(numbers))
+        return self._read(places)
+
+    def shard_nodes(self) -> list[list[str]]:
+        """Returns for each shard the nodes that store more than half of its files."""
+        groups = [self._paths(number) for number in range(len(self.shard_sizes))]
+        paths = list(dict.fromkeys(itertools.chain.from_iterable(groups)))
+        located = dict(zip(paths, self._storage.bytes_by_node(paths)))
+        homes = []
+        for group in groups:
+            total = 0
+            stored: collections.Counter[str] = collections.Counter()
+            for size, by_node in map(located.__getitem__, group):
+                total += size
+                stored.update(by_node)
+            homes.append(sorted(node for node, size in stored.items() if node and 2 * size > total))
+        return homes
+
+
+def wanted_types(types: Iterable[str] | None) -> set[str] | None:
+    types = [types] if isinstance(types, str) else types
+    return None if types is None else {each.lower().lstrip(".") for each in types}
+
+
+def _decompress(codec: str, frame: bytes) -> bytes:
+    try:
+        if codec == "lz4":
+            import lz4.frame
+
+            return bytes(lz4.frame.decompress(frame))
+        import zstandard
+
+        return bytes(zstandard.ZstdDecompressor().decompress(frame))
+    except ImportError as error:
+        raise ImportError(f"these shards are compressed with {codec}: pip install lz4 zstandard") from error
+
+
+def read_members(
+    storage: Storage,
+    places: list[tuple[OpenShard, int]],
+    types: set[str] | None,
+    checksum_of: Callable[[bytes], int] | None,
+    advice: str = "",
+) -> list[Any]:
+    """Reads samples that consist of the members of tar files. Its loops set the speed for small samples."""
+    samples, parts, ranges = [], [], []
+    record_at, member_at, key_at, member_bytes = RECORD.unpack_from, MEMBER.unpack_from, RECORD.size, MEMBER.size
+    kinds: dict[bytes, str] = {}
+    for (shard, number), record in zip(places, read_records([(shard.index, number) for shard, number in places])):
+        checksum, count, at = record_at(record)
+        if zlib.crc32(record[4:], number) != checksum:
+            raise shard.index.corrupt()
+        at += key_at
+        sample: dict[str, Any] = {"__key__": record[key_at:at].decode("utf-8", "surrogateescape")}
+        samples.append(sample)
+        while count:
+            count -= 1
+            offset, length, checksum, tar, codec, type_length = member_at(record, at)
+            at += member_bytes + type_length
+            if (kind := kinds.get(stored := record[at - type_length : at])) is None:
+                kind = kinds[stored] = stored.decode("utf-8", "surrogateescape").lower()
+            if types is None or kind in types:
+                if (file := shard.files.get(tar)) is None:
+                    file = shard.files.setdefault(tar, storage.open(shard.paths[tar]))
+                parts.append((sample, kind, codec, checksum, length, file))
+                ranges.append((file, offset, length))
+    for (sample, kind, codec, checksum, length, file), data in zip(parts, storage.read_ranges(ranges)):
+        if len(data) != length:
+            raise OSError(errno.EIO, f"the shard is shorter than its index says{advice}", file.name)
+        sample[kind] = _decompress(CODECS[codec], data) if codec else data
+        if checksum_of and checksum_of(sample[kind]) != checksum:
+            raise OSError(errno.EBADMSG, f"checksum mismatch in {sample['__key__']}.{kind}{advice}", file.name)
+    return samples

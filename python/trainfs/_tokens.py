@@ -1,0 +1,208 @@
+"""Windows of a fixed length over files of tokens."""
+
+from __future__ import annotations
+
+import errno
+import functools
+import hashlib
+import io
+import math
+import operator
+import os
+import stat
+import struct
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from ._dataset import OpenShard, ShardedDataset, digest, list_files, split_evenly
+from ._storage import MountStorage, open_storage
+from .volume import Volume
+
+_MEGATRON_HEADER = struct.Struct("<9sQBQQ")  # magic, version, type, sequences, documents
+_MEGATRON_TYPES = {1: "u1", 2: "i1", 3: "<i2", 4: "<i4", 5: "<i8", 8: "<u2"}
+_NPY_MAGIC, _NPY_HEADER_BYTES_MAX = b"\x93NUMPY", 16 << 10
+_LLM_C_MAGICS = tuple(number.to_bytes(4, "little") for number in (20240520, 20240801))
+_PROBED_FILES_MAX, _PROBES, _PROBE_BYTES = 64, 4, 4096  # for the identity
+_RECHECK_SECONDS = 5  # through the library, where each check is a request
+
+
+class _TokenFile(NamedTuple):
+    path: str
+    size: int
+    mtime: int
+    dtype: Any
+    offset: int  # of the first token
+
+    @property
+    def tokens(self) -> int:
+        return int((self.size - self.offset) // self.dtype.itemsize)
+
+
+class TokenDataset(ShardedDataset):
+    """A sample is a NumPy array of `length` consecutive tokens. A window starts every `stride` tokens of each file.
+
+    `path` is a file, the prefix of Megatron's .bin and .idx, or a directory with .bin and .npy files. Raw files need
+    `dtype`, and `offset` if they have a header of that many bytes. The arrays have the type int64, as PyTorch's
+    embeddings and losses need. No window spans two files, and the rest of a file that fills no window is left out.
+    """
+
+    keyed_shuffle = True
+
+    def __init__(
+        self,
+        path: str | os.PathLike[str],
+        length: int,
+        *,
+        dtype: Any = None,
+        stride: int | None = None,
+        offset: int | None = None,
+        volume: Volume | None = None,
+        read_ahead: bool = True,
+        transform: Callable[[Any], Any] | None = None,
+    ) -> None:
+        import numpy
+
+        self.length, self.stride = operator.index(length), operator.index(length if stride is None else stride)
+        if self.length < 1 or self.stride < 1 or (offset or 0) < 0:
+            raise ValueError("length and stride must be at least 1, and offset at least 0")
+        self._storage, path = open_storage(path, volume)
+        given = None if dtype is None else numpy.dtype(dtype)
+        self._files = [self._describe(each, given, offset) for each in self._list(path)]
+        self._shards = [(file, part) for file in self._files for part in split_evenly(self._windows(file), file.size)]
+        if not self._shards:
+            raise ValueError(f"{path} has no .bin or .npy file with at least {length} tokens")
+        super().__init__(self._storage, [len(part) for _, part in self._shards], read_ahead, transform)
+
+    @functools.cached_property
+    def identity(self) -> str:
+        """A digest of the windows, the sizes of the files, and pieces of up to 64 files."""
+        probes = hashlib.sha256()
+        for file in self._files[:: -(-len(self._files) // _PROBED_FILES_MAX)]:
+            opened, last = self._storage.open(file.path), max(file.size - file.offset - _PROBE_BYTES, 0)
+            ranges = [(opened, file.offset + last * at // (_PROBES - 1), _PROBE_BYTES) for at in range(_PROBES)]
+            probes.update(b"".join(self._storage.read_ranges(ranges)))
+        sizes = [(file.dtype.str, file.tokens) for file in self._files]
+        return digest("tokens", self.length, self.stride, sizes, probes.hexdigest())
+
+    def _windows(self, file: _TokenFile) -> int:
+        return max((file.tokens - self.length) // self.stride + 1, 0)
+
+    def _list(self, path: str) -> list[str]:
+        try:
+            if stat.S_ISDIR(self._storage.status(path).st_mode):
+                names = sorted(list_files(self._storage, path, (".bin", ".npy")))
+                return [os.path.join(path, name) for name in names]
+        except FileNotFoundError as error:
+            try:
+                self._storage.status(path + ".bin")
+            except FileNotFoundError:
+                raise error from None
+            return [path + ".bin"]
+        return [path.removesuffix(".idx") + ".bin" if path.endswith(".idx") else path]
+
+    def _bytes(self, file: Any, offset: int, length: int) -> bytes:
+        return self._storage.read_ranges([(file, offset, length)])[0]
+
+    def _describe(self, path: str, given: Any, offset: int | None) -> _TokenFile:
+        file = self._storage.open(path)
+        status, head = self._storage.status(file), self._bytes(file, 0, _NPY_HEADER_BYTES_MAX)
+        size = status.st_size
+        if head.startswith(_NPY_MAGIC):
+            dtype, start, end = _npy_layout(path, head)
+        elif layout := self._megatron_layout(path):
+            dtype, start, end = layout
+        elif given is None:
+            raise ValueError(f'{path} has no .npy header and no .idx file; give its type, such as dtype="uint16"')
+        elif offset is None and head.startswith(_LLM_C_MAGICS):
+            raise ValueError(f"{path} begins with the header of llm.c; give offset=1024")
+        else:
+            dtype, start, end = given, offset or 0, size
+        if given is not None and given != dtype:
+            raise ValueError(f"{path} has tokens of the type {dtype}, not {given}; leave out dtype")
+        if offset is not None and offset != start:
+            raise ValueError(f"the tokens of {path} begin at byte {start}, not {offset}; leave out offset")
+        if dtype.kind not in "iu":
+            raise ValueError(f"{path} has the type {dtype}, but tokens are integers")
+        if end != size:
+            raise ValueError(f"{path} has {size} bytes, but its header or its .idx file says {end}")
+        if size < start or (size - start) % dtype.itemsize:
+            raise ValueError(f"{path} does not hold a whole number of {dtype} tokens; check dtype and offset")
+        return _TokenFile(path, size, status.st_mtime_ns, dtype, start)
+
+    def _megatron_layout(self, path: str) -> tuple[Any, int, int] | None:
+        """Returns the type, and where the tokens begin and end."""
+        import numpy
+
+        if not path.endswith(".bin"):
+            return None
+        path = path.removesuffix(".bin") + ".idx"
+        try:
+            index = self._storage.open(path)
+        except FileNotFoundError:
+            return None
+        size, start = self._storage.status(index).st_size, _MEGATRON_HEADER.size
+        magic, version, code, sequences, _ = _MEGATRON_HEADER.unpack(self._bytes(index, 0, start).ljust(start, b"\0"))
+        if (magic, version) != (b"MMIDIDX\0\0", 1) or code not in _MEGATRON_TYPES or size < start + 12 * sequences:
+            raise ValueError(f"{path} is not a complete Megatron index of version 1 for integer tokens")
+        dtype = numpy.dtype(_MEGATRON_TYPES[code])
+        if not sequences:
+            return dtype, 0, 0
+        # The lengths of all sequences come first, and then their offsets.
+        length = int.from_bytes(self._bytes(index, start + 4 * sequences - 4, 4), "little")
+        last = int.from_bytes(self._bytes(index, start + 12 * sequences - 8, 8), "little")
+        return dtype, 0, last + length * dtype.itemsize
+
+    def _paths(self, number: int) -> list[str]:
+        return [self._shards[number][0].path]
+
+    def _open_shard(self, number: int) -> OpenShard:
+        file, part = self._shards[number]
+        shard = _TokenShard([file.path], part, self._windows(file))
+        shard.source, shard.files[0] = file, self._storage.open(file.path)
+        return shard
+
+    def _read(self, places: list[tuple[Any, int]]) -> list[Any]:
+        import numpy
+
+        ranges = []
+        for shard, number in places:
+            width = shard.source.dtype.itemsize
+            ranges.append((shard.files[0], shard.source.offset + number * self.stride * width, self.length * width))
+        contents = self._storage.read_ranges(ranges)
+        for shard in {shard for shard, _ in places}:
+            self._compare(shard)
+        samples = []
+        for (shard, _), (_, _, length), data in zip(places, ranges, contents):
+            if len(data) != length:
+                raise OSError(errno.EIO, "the file has become shorter since the dataset was opened", shard.source.path)
+            samples.append(numpy.frombuffer(data, shard.source.dtype).astype(numpy.int64))
+        return samples
+
+    def _compare(self, shard: _TokenShard) -> None:
+        now = time.monotonic()
+        if isinstance(self._storage, MountStorage) or now >= shard.checked + _RECHECK_SECONDS:
+            status = self._storage.status(shard.files[0])
+            if (status.st_size, status.st_mtime_ns) != (shard.source.size, shard.source.mtime):
+                raise ValueError(f"{shard.source.path} has changed since the dataset was opened; open it again")
+            shard.checked = now
+
+
+class _TokenShard(OpenShard):
+    source: _TokenFile
+    checked = -math.inf  # when the file was last compared with `source`
+
+
+def _npy_layout(path: str, head: bytes) -> tuple[Any, int, int]:
+    """Returns the type, and where the tokens begin and end."""
+    from numpy.lib import format as npy
+
+    stream = io.BytesIO(head)
+    try:
+        read_header = npy.read_array_header_1_0 if npy.read_magic(stream) == (1, 0) else npy.read_array_header_2_0
+        shape, is_fortran, dtype = read_header(stream)
+    except Exception as error:  # NumPy passes on the errors of Python's tokenizer and parser
+        raise ValueError(f"{path} has an invalid .npy header: {error}") from None
+    if is_fortran and sum(size > 1 for size in shape) > 1:
+        raise ValueError(f"{path} is stored in Fortran order; save numpy.ascontiguousarray() of it")
+    return dtype, stream.tell(), stream.tell() + math.prod(shape) * dtype.itemsize
