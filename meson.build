@@ -41,6 +41,7 @@ needed = {
   'yaml-0.1': '>= 0.2.2',
   'liblz4': '>= 1.9',
   'libzstd': '>= 1.4',
+  'zlib': '>= 1.2.11',
 }
 # Sanitizers bring their own allocator.
 use_jemalloc = get_option('b_sanitize') == 'none'

@@ -93,7 +93,8 @@ calling_engine_sources = [] # These only wait for the servers or for restic.
 foreach folder : ['tree', 'snapshot', 'pack', 'backup/engine']
   subdir(folder)
 endforeach
-engine_needs = [admin, subprocess, dependencies['libxxhash'], dependencies['liblz4'], dependencies['libzstd']]
+engine_needs = [admin, subprocess, dependencies['libxxhash'], dependencies['liblz4'], dependencies['libzstd'],
+  dependencies['zlib']]
 engines = declare_dependency(dependencies: engine_needs,
   link_with: [
     static_library('calling_engines', calling_engine_sources, dependencies: engine_needs, override_options: unoptimized),

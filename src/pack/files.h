@@ -59,4 +59,8 @@ class Checksum {
   std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_;
 };
 
+inline uint64_t checksumOf(std::string_view data) {
+  return XXH3_64bits(data.data(), data.size());
+}
+
 }  // namespace trainfs::tfs::pack

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -11,6 +12,7 @@
 
 #include "admin/output/plain_text.h"
 #include "pack/binary_index.h"
+#include "pack/row_shards.h"
 #include "pack/shard_reader.h"
 #include "pack/shard_writer.h"
 #include "pack/spread.h"
@@ -47,14 +49,15 @@ std::string announceAll(const PackJob& job, const SourceTree& tree, const Plan& 
     throw Failure(ENODATA, "some samples are incomplete; see --parts and --incomplete");
   announce(plan.extras, "not a sample", "they go to extra-*.tar; see report.txt", workers, report);
   announce(tree.skipped, "skipped", "see report.txt", workers, report);
-  if (plan.samples == 0)
-    throw Failure(ENODATA, "there is no complete sample, so nothing is packed; see --parts");
-  if (!plan.dottedKey.empty()) {
-    workers.warn("the sample " + printable(plan.dottedKey) +
-                 " has several files with one extension, since a key ends at the first "
-                 "dot of a name; if they are different samples, rename them");
-  }
   return report;
+}
+
+void announceWarnings(const PackJob& job, const std::vector<SourceWarning>& warnings,
+                      const Workers& workers, PackTotals& totals) {
+  for (const SourceWarning& warning : warnings) workers.warn(warning.message);
+  if (job.isStrict && !warnings.empty())
+    throw Failure(EINVAL, "nothing is packed, because --strict makes a warning an error");
+  totals.warnings.insert(totals.warnings.end(), warnings.begin(), warnings.end());
 }
 
 std::vector<std::string> namesIn(const std::string& directory) {
@@ -122,7 +125,8 @@ void removeLeftovers(const std::string& target, const Plan& plan,
     const bool isOfShard =
         (name.starts_with("shard-") || name.starts_with("extra-")) &&
         (name.ends_with(".tar") || name.ends_with(".idx") || name.ends_with(kBinaryIndexSuffix));
-    const bool isOurs = isOfShard || name.starts_with(kPartialPrefix) || name == kReportName;
+    const bool isOurs = isOfShard || name.starts_with(kPartialPrefix) || name == kReportName ||
+                        name == kClassesName;
     const std::string path = fs::path(target) / name;
     if (isOurs && !valid.contains(name) && unlink(path.c_str()) != 0) failOn(path);
   }
@@ -145,41 +149,118 @@ void writeShards(const PackJob& job, const std::vector<const PlannedShard*>& sha
   totals.storedBytes += storedBytes;
 }
 
-}  // namespace
+[[noreturn]] void failAsOtherDataset(const std::string& target) {
+  throw Failure(EEXIST, target +
+                            ": it was packed from other files or with other options; pack into a "
+                            "new directory");
+}
 
-PackTotals packDataset(const PackJob& job, Workers& workers) {
-  const bool isFinished = checkTarget(job.target);
-  const SourceTree tree = scanSource(job.source, job.target, workers);
+[[noreturn]] void failAsDamagedDataset(const std::string& target) {
+  throw Failure(EBADMSG, target + ": some shards are missing or corrupt; see --verify");
+}
+
+void checkShardsWritten(const Workers& workers) {
   if (workers.code() != 0)
-    throw Failure(workers.code(), "cannot list all files; nothing is packed");
-  if (tree.files.empty()) throw Failure(ENOENT, job.source + ": it has no files");
+    throw Failure(workers.code(), "some shards have failed; run the command again to continue");
+}
+
+void packFiles(const PackJob& job, SourceTree& tree, bool isFinished, Workers& workers,
+               PackTotals& totals) {
+  const auto classes = applyNaming(tree.files, job.options);
   const Plan plan =
       makePlan(tree.files, job.plan, estimateSizes(job.source, tree.files, job.plan.codec));
   const Manifest manifest = plan.manifest();
-  if (isFinished && readManifest(job.target) != manifest)
-    throw Failure(EEXIST, job.target +
-                              ": it was packed from other files or with other options; pack into "
-                              "a new directory");
+  if (isFinished && readManifest(job.target) != manifest) failAsOtherDataset(job.target);
   const std::string report = announceAll(job, tree, plan, workers);
-  PackTotals totals{.files = tree.files.size(),
-                    .samples = plan.samples,
-                    .shards = manifest.shards.size(),
-                    .incomplete = plan.incomplete.size(),
-                    .extras = plan.extras.size(),
-                    .skipped = tree.skipped.size()};
-  for (const SourceFile& file : tree.files) totals.sourceBytes += file.sizeBytes;
+  if (plan.samples == 0)
+    throw Failure(ENODATA, "there is no complete sample, so nothing is packed; see --parts");
+  if (job.warnsIfIncomplete && !plan.incomplete.empty())
+    announceWarnings(job, {incompleteWarning(plan.incomplete)}, workers, totals);
+  totals.samples = plan.samples;
+  totals.shards = manifest.shards.size();
+  totals.incomplete = plan.incomplete.size();
+  totals.extras = plan.extras.size();
+  totals.classes = classes.size();
   const auto marker = isFinished ? std::nullopt : std::optional(lockTarget(job.target));
   const auto unfinished = unfinishedShards(job, plan, workers, totals);
-  if (isFinished && !unfinished.empty())
-    throw Failure(EBADMSG, job.target + ": some shards are missing or corrupt; see --verify");
+  if (isFinished && !unfinished.empty()) failAsDamagedDataset(job.target);
+  if (isFinished) return;
+  removeLeftovers(job.target, plan, unfinished);
+  if (!report.empty()) publishFile(job.target, kReportName, report);
+  std::string classList;
+  for (const std::string& name : classes) classList += printable(name) + "\n";
+  if (!classList.empty()) publishFile(job.target, kClassesName, classList);
+  writeShards(job, unfinished, workers, totals);
+  checkShardsWritten(workers);
+  publishFile(job.target, kManifestName, encodeManifest(manifest));
+}
+
+// Only the extra files have a plan. The shards of the rows are known when they are written.
+void packRows(const PackJob& job, SourceTree& tree, bool isFinished, Workers& workers,
+              PackTotals& totals) {
+  applyNaming(tree.files, job.options);
+  std::vector<SourceFile> corpus, others;
+  for (SourceFile& file : tree.files)
+    (file.extraReason == nullptr ? corpus : others).push_back(std::move(file));
+  if (corpus.empty())
+    throw Failure(ENODATA, "the source has no .jsonl, .jsonl.gz or .jsonl.zst file");
+  const Plan extras = makePlan(others, job.plan, &SourceFile::sizeBytes);
+  const std::string report = announceAll(job, tree, extras, workers);
+  const auto marker = isFinished ? std::nullopt : std::optional(lockTarget(job.target));
+  const auto unfinished = unfinishedShards(job, extras, workers, totals);
+  RowShards rows(job, corpus, workers);
+  rows.findFinished();
+  totals.resumedShards = rows.shards().size();
   if (!isFinished) {
-    removeLeftovers(job.target, plan, unfinished);
+    Plan kept;
+    for (const ListedShard& listed : rows.shards()) kept.shards.push_back({.listed = listed});
+    for (const PlannedShard& shard : extras.shards)
+      if (!std::ranges::binary_search(unfinished, &shard)) kept.shards.push_back(shard);
+    removeLeftovers(job.target, kept, {});
     if (!report.empty()) publishFile(job.target, kReportName, report);
+    rows.writeRest();
     writeShards(job, unfinished, workers, totals);
-    if (workers.code() != 0)
-      throw Failure(workers.code(), "some shards have failed; run the command again to continue");
-    publishFile(job.target, kManifestName, encodeManifest(manifest));
+    checkShardsWritten(workers);
   }
+  const Manifest manifest{rows.shards(), extras.manifest().extras};
+  if (isFinished && (readManifest(job.target) != manifest || rows.hasRowsLeft()))
+    throw Failure(EEXIST, job.target +
+                              ": it was packed from other files or with other options, or a shard "
+                              "is corrupt; see --verify, or pack into a new directory");
+  if (isFinished && !unfinished.empty()) failAsDamagedDataset(job.target);
+  if (manifest.shards.empty()) throw Failure(ENODATA, "the JSONL files have no rows");
+  if (!isFinished) publishFile(job.target, kManifestName, encodeManifest(manifest));
+  for (const ListedShard& shard : manifest.shards) totals.samples += shard.samples;
+  totals.shards = manifest.shards.size();
+  totals.extras = others.size();
+  totals.storedBytes += rows.storedBytes();
+}
+
+}  // namespace
+
+SourceTree listSource(PackJob& job, Workers& workers) {
+  struct stat status{};
+  if (job.options.takesRows != true || stat(job.source.c_str(), &status) != 0 ||
+      !S_ISREG(status.st_mode))
+    return scanSource(job.source, job.target, workers, job.options.scan());
+  const fs::path path = job.source;
+  job.source = path.has_parent_path() ? path.parent_path().string() : ".";
+  SourceTree tree;
+  tree.files.push_back({path.filename().string(), static_cast<uint64_t>(status.st_size),
+                        nanosecondsOf(status.st_mtim), status.st_mode & ACCESSPERMS});
+  return tree;
+}
+
+PackTotals packDataset(PackJob job, Workers& workers) {
+  const bool isFinished = checkTarget(job.target);
+  SourceTree tree = listSource(job, workers);
+  if (workers.code() != 0)
+    throw Failure(workers.code(), "cannot list all files; nothing is packed");
+  PackTotals totals{.files = tree.files.size(), .skipped = tree.skipped.size()};
+  for (const SourceFile& file : tree.files) totals.sourceBytes += file.sizeBytes;
+  announceWarnings(job, findWarnings(tree, job.options), workers, totals);
+  if (tree.files.empty()) throw Failure(ENOENT, job.source + ": it has no files");
+  (job.options.takesRows == true ? packRows : packFiles)(job, tree, isFinished, workers, totals);
   unlink((job.target + "/" + kUnfinishedName).c_str());
   return totals;
 }

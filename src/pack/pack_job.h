@@ -3,24 +3,32 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "pack/plan.h"
+#include "pack/source/warnings.h"
 #include "pack/workers.h"
 
 namespace trainfs::tfs::pack {
 
 inline constexpr const char* kReportName = "report.txt";
+inline constexpr const char* kClassesName = "classes.txt";
 
 struct PackJob {
   std::string source, target;
   PlanOptions plan;
+  SourceOptions options;
   bool failsIfIncomplete = false;
+  bool warnsIfIncomplete = true;
+  bool isStrict = false;  // a warning is an error
 };
 
 struct PackTotals {
   uint64_t files = 0, samples = 0, shards = 0, resumedShards = 0;
   uint64_t incomplete = 0, extras = 0, skipped = 0;
   uint64_t sourceBytes = 0, storedBytes = 0;
+  uint64_t classes = 0;
+  std::vector<SourceWarning> warnings;
 };
 
 struct UnpackJob {
@@ -29,9 +37,14 @@ struct UnpackJob {
   std::atomic<uint64_t> files{0}, bytes{0}, present{0};  // the result
 };
 
-PackTotals packDataset(const PackJob& job, Workers& workers);
+// If the job takes rows and its source is a single file, the source becomes that file's directory.
+SourceTree listSource(PackJob& job, Workers& workers);
+
+PackTotals packDataset(PackJob job, Workers& workers);
 // Without a source, it checks the shards only against their indexes.
 PackTotals verifyDataset(const PackJob& job, Workers& workers);
+// Compares the indexes with what the job's options make of the source.
+void compareWithSource(PackJob job, Workers& workers);
 void unpackDataset(UnpackJob& job, Workers& workers);
 
 }  // namespace trainfs::tfs::pack

@@ -15,8 +15,6 @@ namespace trainfs::tfs::pack {
 namespace {
 
 constexpr size_t kSplitTypesMax = 64, kSplitTypeBytesMax = 64;
-// Bounds the index of a shard: 200 bytes for a member without its name.
-constexpr uint64_t kPlannedIndexBytesMax = kIndexBytesMax / 2, kMemberIndexBytes = 200;
 
 // The files of one key, sorted by name.
 using Sample = std::span<const SourceFile* const>;
@@ -41,6 +39,11 @@ std::vector<const SourceFile*> sampleFiles(const std::vector<SourceFile>& files,
   std::set<std::string> types;  // of the present sample
   for (const auto& each : byKey) {
     const SourceFile& file = *each.second;
+    if (file.extraReason != nullptr) {
+      extras.push_back(&file);
+      plan.extras.push_back({file.name, file.extraReason});
+      continue;
+    }
     const SampleName name = splitName(file.name);
     if (!name.type.empty() && (parts.empty() || splitName(parts.back()->name).key != name.key))
       types.clear();
@@ -96,13 +99,6 @@ std::string missingParts(Sample sample, const Parts& parts) {
   return missing;
 }
 
-bool repeatsExtension(Sample sample) {
-  std::set<std::string_view> extensions;
-  return std::ranges::any_of(sample, [&](const SourceFile* file) {
-    return !extensions.insert(std::string_view(file->name).substr(file->name.rfind('.'))).second;
-  });
-}
-
 void shuffleByKey(std::vector<Sample>& samples, uint64_t seed) {
   std::vector<std::pair<uint64_t, Sample>> hashed;
   hashed.reserve(samples.size());
@@ -148,9 +144,8 @@ class ShardCutter {
     for (const SourceFile* file : sample) {
       shard.members.push_back({file, tarOf(*file)});
       shard.sourceBytes += file->sizeBytes;
-      indexBytes_ += kMemberIndexBytes + (3 * file->name.size());
-      mix(fmt::format("{} {} {} {}", file->sizeBytes, file->mtimeNanoseconds, file->mode,
-                      file->name));
+      indexBytes_ += plannedIndexBytes(file->name.size());
+      mix(file->fingerprintText());
     }
   }
 
@@ -242,8 +237,6 @@ Plan makePlan(const std::vector<SourceFile>& files, const PlanOptions& options,
     return !options.keepsIncomplete;
   });
   plan.samples = samples.size();
-  if (const auto dotted = std::ranges::find_if(samples, repeatsExtension); dotted != samples.end())
-    plan.dottedKey = keyOf(*dotted);
   if (options.shuffles) shuffleByKey(samples, options.seed);
   ShardCutter cutter(plan, options,
                      options.splitsByType ? splitTypes(samples) : std::vector<std::string>(),

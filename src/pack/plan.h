@@ -31,6 +31,12 @@ struct PlanOptions {
   Parts parts;  // empty: the types that at least half of the samples have
 };
 
+// A shard ends when the estimate of its index reaches this.
+inline constexpr uint64_t kPlannedIndexBytesMax = kIndexBytesMax / 2;
+constexpr uint64_t plannedIndexBytes(size_t nameBytes) {
+  return 200 + (3 * nameBytes);
+}
+
 struct PlannedTar {
   std::string name;
   // While it is written. It ends like the names of its files, so the rules of the tiers apply.
@@ -54,7 +60,6 @@ struct Plan {
   std::vector<PlannedShard> shards;  // the extra ones last
   std::vector<Notice> incomplete, extras;
   uint64_t samples = 0;
-  std::string dottedKey;  // of the first sample with files such as a.1.jpg and a.2.jpg
 
   Manifest manifest() const;
 };

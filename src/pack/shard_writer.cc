@@ -12,36 +12,9 @@ namespace trainfs::tfs::pack {
 namespace {
 
 bool mayCompress(const SourceFile& file, Codec codec) {
-  return codec != Codec::kNone && file.sizeBytes <= kCompressedFileBytesMax &&
+  return codec != Codec::kNone && file.label < 0 && file.sizeBytes <= kCompressedFileBytesMax &&
          isWorthCompressing(file.name);
 }
-
-class TarWriter {
- public:
-  explicit TarWriter(const std::string& path) : file_(path, O_WRONLY) {}
-
-  uint64_t size() const { return sizeBytes_; }
-  const std::string& path() const { return file_.path(); }
-
-  void append(std::string_view data) {
-    buffer_ += data;
-    sizeBytes_ += data.size();
-    if (buffer_.size() < kPieceBytes) return;
-    file_.write(buffer_);
-    buffer_.clear();
-  }
-  void pad() { append(std::string(paddedSize(sizeBytes_) - sizeBytes_, '\0')); }
-  void finish() {
-    append(std::string(kTarEndBytes, '\0'));
-    file_.write(buffer_);
-    file_.sync();
-  }
-
- private:
-  File file_;
-  std::string buffer_;
-  uint64_t sizeBytes_ = 0;
-};
 
 // A compressed "a.txt" is stored as "a.txt.zst", which another file may be called already.
 bool isNameTaken(const PlannedShard& shard, size_t position, Codec codec) {
@@ -55,36 +28,57 @@ bool isNameTaken(const PlannedShard& shard, size_t position, Codec codec) {
 
 Member writeMember(const std::string& source, const SourceFile& listed, Member member,
                    TarWriter& tar) {
-  const File file(source + "/" + listed.name, O_RDONLY);
+  if (listed.label >= 0) return appendMember(std::move(member), std::to_string(listed.label), tar);
+  const File file(source + "/" + listed.path(), O_RDONLY);
   if (file.size() != listed.sizeBytes)
     throw Failure(EAGAIN, file.path() + ": it has changed since the command began; run it again");
+  if (mayCompress(listed, member.codec))
+    return appendMember(std::move(member), file.read(0, listed.sizeBytes), tar);
+  member.codec = Codec::kNone;
+  tar.append(tarHeader(member));
+  member.offsetBytes = tar.size();
   Checksum checksum;
-  const auto beginData = [&] {
-    tar.append(tarHeader(member));
-    member.offsetBytes = tar.size();
-  };
-  if (mayCompress(listed, member.codec)) {
-    const std::string content = file.read(0, listed.sizeBytes);
-    checksum.add(content);
-    const auto frame = compress(member.codec, content);
-    if (frame) member.storedBytes = frame->size();
-    if (!frame) member.codec = Codec::kNone;
-    beginData();
-    tar.append(frame ? *frame : content);
-  } else {
-    member.codec = Codec::kNone;
-    beginData();
-    file.readPieces(0, listed.sizeBytes, [&](std::string_view piece) {
-      checksum.add(piece);
-      tar.append(piece);
-    });
-  }
+  file.readPieces(0, listed.sizeBytes, [&](std::string_view piece) {
+    checksum.add(piece);
+    tar.append(piece);
+  });
   tar.pad();
   member.checksum = checksum.value();
   return member;
 }
 
 }  // namespace
+
+TarWriter::TarWriter(const std::string& path) : file_(path, O_WRONLY) {}
+
+void TarWriter::append(std::string_view data) {
+  buffer_ += data;
+  sizeBytes_ += data.size();
+  if (buffer_.size() < kPieceBytes) return;
+  file_.write(buffer_);
+  buffer_.clear();
+}
+
+void TarWriter::finish() {
+  append(std::string(kTarEndBytes, '\0'));
+  file_.write(buffer_);
+  file_.sync();
+}
+
+Member appendMember(Member member, std::string_view content, TarWriter& tar) {
+  const auto frame =
+      content.size() <= kCompressedFileBytesMax ? compress(member.codec, content) : std::nullopt;
+  const std::string_view stored = frame ? std::string_view(*frame) : content;
+  if (!frame) member.codec = Codec::kNone;
+  member.sizeBytes = content.size();
+  member.storedBytes = stored.size();
+  member.checksum = checksumOf(content);
+  tar.append(tarHeader(member));
+  member.offsetBytes = tar.size();
+  tar.append(stored);
+  tar.pad();
+  return member;
+}
 
 SizeEstimate estimateSizes(const std::string& source, const std::vector<SourceFile>& files,
                            Codec codec) {
@@ -101,7 +95,7 @@ SizeEstimate estimateSizes(const std::string& source, const std::vector<SourceFi
     // The odd step keeps it from always meeting the same part of a sample.
     const SourceFile& file =
         *candidates[probe * ((candidates.size() / probes) | 1) % candidates.size()];
-    const std::string data = File(source + "/" + file.name, O_RDONLY)
+    const std::string data = File(source + "/" + file.path(), O_RDONLY)
                                  .read(0, std::min<uint64_t>(file.sizeBytes, kProbeBytes));
     auto& [stored, original] = probed[extensionOf(file)];
     stored += compress(codec, data).value_or(data).size();
@@ -135,6 +129,11 @@ uint64_t writeShard(const std::string& source, const std::string& target, const 
                                         tars[tar]));
     workers.advance(file->sizeBytes);
   }
+  return finishShard(target, shard, tars, index);
+}
+
+uint64_t finishShard(const std::string& target, const PlannedShard& shard,
+                     std::vector<TarWriter>& tars, ShardIndex& index) {
   uint64_t storedBytes = 0;
   for (size_t tar = 0; tar < tars.size(); ++tar) {
     tars[tar].finish();

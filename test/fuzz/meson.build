@@ -14,6 +14,7 @@ fuzz_targets = {
   'layout_record': striping,
   'layout_text': striping,
   'layout_yaml': tfs_dep,
+  'jsonl': tfs_dep,
   'config': base,
   'values': base,
   'target_file': base,

@@ -5,7 +5,7 @@ test('library',
   suite: ['unit', 'plain'])
 
 test('gateway_and_shards',
-  executable('test_gateway_and_shards', 'test_gateway_rules.cc', 'test_shard_plan.cc',
+  executable('test_gateway_and_shards', 'test_gateway_rules.cc', 'test_jsonl_rows.cc', 'test_shard_plan.cc',
     include_directories: include_directories('../..'), dependencies: [gateway_rules_dep, tfs_dep, catch2],
     override_options: test_options),
   suite: ['unit', 'memory'])

@@ -6,11 +6,11 @@ readonly BUILD_PACKAGES=(
   meson ninja-build ccache pkg-config make patch python3
   liburing-dev libnuma-dev liblmdb-dev libraft-dev libxxhash-dev libsodium-dev libjemalloc-dev libssl-dev
   libcli11-dev libtomlplusplus-dev libspdlog-dev libfmt-dev nlohmann-json3-dev prometheus-cpp-dev
-  libcivetweb-dev libyaml-dev liblz4-dev libzstd-dev catch2 libbenchmark-dev
+  libcivetweb-dev libyaml-dev liblz4-dev libzstd-dev zlib1g-dev catch2 libbenchmark-dev
 )
 readonly RUN_AND_TEST_PACKAGES=(
   fuse3 systemd iproute2 attr acl e2fsprogs xfsprogs git rsync tar sqlite3 fio util-linux-extra procps gcc libc6-dev groff-base zsh python3-venv
-  python3-numpy python3-torch python3-tqdm python3-pygal python3-h5py python3-zarr python3-lmdb tcpdump curl strace
+  python3-numpy python3-torch python3-tqdm python3-pygal python3-h5py python3-zarr python3-lmdb tcpdump curl strace zstd
 )
 # This clang-tidy skips system headers, which saves two thirds of its time. Debian 12 has it in its security suite.
 readonly LINT_PACKAGES=(clang-tidy-22 clang-tools-19 shellcheck) # tools/lint installs ruff and mypy from PyPI

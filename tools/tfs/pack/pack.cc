@@ -1,8 +1,10 @@
 // tfs pack and tfs unpack: the command lines and the results. docs/formats/shards.md.
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <optional>
 
 #include "admin/output/json_text.h"
 #include "admin/output/sizes.h"
@@ -32,6 +34,45 @@ struct PackArguments {
   bool verifies = false, quiet = false, json = false;
 };
 
+// An option with two values. `on` sets the choice to true.
+CommandOption packChoiceOption(const char* name, const char* on, const char* off,
+                               std::optional<bool>& choice) {
+  const auto take = [=, &choice](const std::string& value) -> std::string {
+    const std::string word = lowerCase(value);
+    choice = word == on;
+    if (word == on || word == off) return {};
+    return fmt::format("--{} must be {} or {}, not '{}'", name, on, off, value);
+  };
+  return {name, 0, take};
+}
+
+OptionTable packSourceOptions(pack::SourceOptions& options) {
+  const auto takePair = [&](const std::string& value) {
+    return pack::parsePairedFolders(value, options.pairedFolders.emplace());
+  };
+  const auto takeClasses = [&](const std::string& value) -> std::string {
+    const std::string word = lowerCase(value);
+    options.classes = word == "top" ? pack::ClassFolder::kTop : pack::ClassFolder::kParent;
+    if (word == "top" || word == "parent") return {};
+    return "--classes must be top or parent, not '" + value + "'";
+  };
+  return {packChoiceOption("key-end", "last-dot", "first-dot", options.keyEndsAtLastDot),
+          packChoiceOption("linked-dirs", "follow", "skip", options.followsLinks),
+          packChoiceOption("hidden-dirs", "skip", "keep", options.skipsHidden),
+          packChoiceOption("jsonl", "rows", "files", options.takesRows),
+          {"pair", 0, takePair},
+          {"classes", 0, takeClasses}};
+}
+
+// Returns an option that would have no effect on the rows of JSONL files, or null.
+const char* optionNotForRows(const pack::PackJob& job) {
+  if (job.options.classes != pack::ClassFolder::kNone) return "--classes";
+  if (job.options.pairedFolders && !job.options.pairedFolders->empty()) return "--pair";
+  if (job.plan.splitsByType) return "--split-by-type";
+  if (!job.plan.parts.empty()) return "--parts";
+  return job.plan.seed != 0 ? "--seed" : nullptr;
+}
+
 OptionTable packOptions(PackArguments& arguments) {
   pack::PlanOptions& plan = arguments.job.plan;
   const auto takeShardSize = [&](const std::string& value) -> std::string {
@@ -52,22 +93,45 @@ OptionTable packOptions(PackArguments& arguments) {
   };
   const auto takeIncomplete = [&](const std::string& value) -> std::string {
     const std::string word = lowerCase(value);
+    arguments.job.warnsIfIncomplete = false;
     plan.keepsIncomplete = word != "aside";
     arguments.job.failsIfIncomplete = word == "fail";
     if (word == "keep" || word == "aside" || word == "fail") return {};
     return "--incomplete must be keep, aside or fail, not '" + value + "'";
   };
-  return {{"shard-size", 's', takeShardSize},
-          {"compress", 'c', takeCodec},
-          {"split-by-type", 0, plan.splitsByType},
-          {"parts", 0, [&](const char* types) { return pack::parseParts(types, plan.parts); }},
-          {"incomplete", 0, takeIncomplete},
-          {"no-shuffle", 0, [&] { plan.shuffles = false; }},
-          {"seed", 0, takeSeed},
-          {"verify", 0, arguments.verifies},
-          packThreadsOption(arguments.threads),
-          {"quiet", 'q', arguments.quiet},
-          {"json", 0, arguments.json}};
+  OptionTable table = {
+      {"shard-size", 's', takeShardSize},
+      {"compress", 'c', takeCodec},
+      {"split-by-type", 0, plan.splitsByType},
+      {"parts", 0, [&](const char* types) { return pack::parseParts(types, plan.parts); }},
+      {"incomplete", 0, takeIncomplete},
+      {"no-shuffle", 0, [&] { plan.shuffles = false; }},
+      {"seed", 0, takeSeed},
+      {"strict", 0, arguments.job.isStrict},
+      {"verify", 0, arguments.verifies},
+      packThreadsOption(arguments.threads),
+      {"quiet", 'q', arguments.quiet},
+      {"json", 0, arguments.json}};
+  std::ranges::move(packSourceOptions(arguments.job.options), std::back_inserter(table));
+  return table;
+}
+
+nlohmann::json packWarningsJson(const std::vector<pack::SourceWarning>& warnings) {
+  nlohmann::json list = nlohmann::json::array();
+  for (const pack::SourceWarning& each : warnings)
+    list.push_back({{"kind", each.kind},
+                    {"count", each.count},
+                    {"example", each.example},
+                    {"option", each.option},
+                    {"message", each.message}});
+  return list;
+}
+
+pack::PackTotals verifyPacked(const pack::PackJob& job, pack::Workers& workers) {
+  if (job.source.empty() || !job.options.changesFiles()) return verifyDataset(job, workers);
+  const auto totals = verifyDataset({.target = job.target}, workers);
+  if (workers.code() == 0) compareWithSource(job, workers);
+  return totals;
 }
 
 void printPackTotals(const PackArguments& arguments, const pack::PackTotals& totals,
@@ -83,13 +147,16 @@ void printPackTotals(const PackArguments& arguments, const pack::PackTotals& tot
       result.update({{"resumed_shards", totals.resumedShards},
                      {"incomplete_samples", totals.incomplete},
                      {"extra_files", totals.extras},
-                     {"skipped_files", totals.skipped}});
+                     {"skipped_files", totals.skipped},
+                     {"classes", totals.classes},
+                     {"warnings", packWarningsJson(totals.warnings)}});
     }
     printJsonLine(result);
   } else if (!arguments.quiet) {
     fmt::print("{} {} samples ({} files, {}) in {} shards ({})",
                arguments.verifies ? "checked" : "packed", totals.samples, totals.files,
                formatBytes(totals.sourceBytes), totals.shards, formatBytes(totals.storedBytes));
+    if (totals.classes != 0) fmt::print(", with {} classes", totals.classes);
     if (totals.resumedShards != 0) fmt::print("; {} were there already", totals.resumedShards);
     if (arguments.verifies) fmt::print(": {} problems", failures);
     std::puts("");
@@ -104,13 +171,20 @@ int runPack(int argc, char** argv) {
       std::ranges::any_of(paths, &std::string::empty))
     return usageError(kPack.name, arguments.verifies ? "expected [SOURCE] TARGET"
                                                      : "expected two directories: SOURCE TARGET");
+  if (const char* option = optionNotForRows(arguments.job);
+      option != nullptr && arguments.job.options.takesRows == true)
+    return usageError(kPack.name, fmt::format("{} does not apply to --jsonl rows", option));
   if (paths.size() == 2) arguments.job.source = paths.front();
   arguments.job.target = paths.back();
   pack::Workers workers(warningsOf(kPack.name), arguments.threads, arguments.quiet);
   return reportingFailures(kPack.name, [&] {
     std::ranges::for_each(paths, pack::refuseUrl);
-    const auto totals = arguments.verifies ? verifyDataset(arguments.job, workers)
+    const auto totals = arguments.verifies ? verifyPacked(arguments.job, workers)
                                            : packDataset(arguments.job, workers);
+    if (arguments.verifies && paths.size() == 2 && workers.code() == EBADMSG)
+      workers.warn(
+          "a comparison needs the same --key-end, --linked-dirs, --hidden-dirs, --pair, --classes "
+          "and --jsonl as the packing");
     printPackTotals(arguments, totals, workers.failures());
     return workers.code();
   });
@@ -155,6 +229,14 @@ Packs the files below SOURCE into tar shards with an index, in the new directory
 differ only after the first dot of their name, such as 0001.jpg and 0001.txt, are one sample. If
 the command is interrupted, run it again to continue.
 
+      --strict           pack nothing if there is a warning; each names the option that handles it
+      --key-end WHERE    first-dot (default), or last-dot: cat.1.jpg and cat.2.jpg are two samples
+      --linked-dirs HOW  skip (default) or follow symbolic links to directories
+      --hidden-dirs HOW  keep (default) or skip directories whose names begin with a dot
+      --pair FOLDERS     make one sample of images/1.jpg and labels/1.txt, with 'images,labels'
+      --classes WHICH    add a class number (cls) from each sample's top or parent folder
+      --jsonl WHAT       files (default), or rows: each row of .jsonl, .jsonl.gz and .jsonl.zst
+                         files is a sample; SOURCE may then be one file
   -s, --shard-size SIZE  aim at shards of this size (default: 256M)
   -c, --compress CODEC   lz4, zstd or none (default), for each file that is not compressed media
       --split-by-type    write aligned shards for each type, on the tiers that the rules name
@@ -169,7 +251,9 @@ the command is interrupted, run it again to continue.
       --json             print the result as JSON
 
 Examples:
-  tfs pack /mnt/trainfs/raw/coco /mnt/trainfs/datasets/coco
+  tfs pack --strict /mnt/trainfs/raw/coco /mnt/trainfs/datasets/coco
+  tfs pack --strict --classes top imagenet/train imagenet-train
+  tfs pack --strict --jsonl rows corpus corpus-packed
   tfs pack --compress zstd --split-by-type --parts txt,jpg,mp4 clips clips-packed
   tfs pack --verify clips clips-packed
 )",

@@ -1,4 +1,4 @@
-#include "pack/index_job.h"
+#include "pack/corpus/index_job.h"
 
 #include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
@@ -11,7 +11,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "pack/corpus_scan.h"
+#include "pack/corpus/corpus_scan.h"
 #include "pack/shard_reader.h"
 #include "trainfs/base/values.h"
 

@@ -7,7 +7,7 @@
 #include <set>
 #include <unordered_set>
 
-#include "pack/corpus_scan.h"
+#include "pack/corpus/corpus_scan.h"
 #include "pack/plan.h"
 #include "trainfs/base/values.h"
 

@@ -1,0 +1,32 @@
+// The samples of a JSONL file.
+#include <algorithm>
+
+#include "pack/corpus/corpus_scan.h"
+#include "pack/jsonl_rows.h"
+
+namespace trainfs::tfs::pack {
+
+ScannedCorpus scanJsonLines(const CorpusInput& input, const PieceSink& body) {
+  JsonlSplitter splitter;
+  uint64_t samples = 0;
+  const auto takeRows = [&] {
+    std::string rows;
+    while (const auto row = splitter.next()) {
+      if (!isJsonRow(row->text))
+        throw Failure(EBADMSG,
+                      "line " + std::to_string(row->line) +
+                          ": it is not one JSON value in UTF-8; correct or remove the line");
+      appendLineRow(rows, samples++, row->line, row->offsetBytes, row->text);
+    }
+    body(rows);
+  };
+  for (uint64_t done = 0; done < input.sizeBytes; done += kPieceBytes) {
+    splitter.add(input.read(done, std::min<uint64_t>(kPieceBytes, input.sizeBytes - done)));
+    takeRows();
+  }
+  splitter.finish();
+  takeRows();
+  return {.samples = samples};
+}
+
+}  // namespace trainfs::tfs::pack

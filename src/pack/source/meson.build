@@ -1,0 +1,1 @@
+engine_sources += files('compare.cc', 'naming.cc', 'row_reader.cc', 'warnings.cc')

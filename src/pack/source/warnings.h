@@ -1,0 +1,24 @@
+// Finds what in a source is likely to give other samples than the user expects. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "pack/source/naming.h"
+
+namespace trainfs::tfs::pack {
+
+struct SourceWarning {
+  std::string kind;     // stable, for scripts
+  uint64_t count = 0;   // of files, folders or samples
+  std::string example;  // the first of them
+  std::string option;   // that handles it
+  std::string message;
+};
+
+// `tree` has the names of the source. An option that was given prevents its warning.
+std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOptions& options);
+
+SourceWarning incompleteWarning(const std::vector<Notice>& incomplete);
+
+}  // namespace trainfs::tfs::pack
