@@ -1,11 +1,13 @@
 """Which samples a rank reads in an epoch, and in which order. Pure.
 
 It uses NumPy's RandomState, whose numbers stay the same in every version, so that a checkpoint can resume anywhere.
+Saved states depend on these orders, so they must never change.
 """
 
 from __future__ import annotations
 
 import dataclasses
+import functools
 import itertools
 from collections.abc import Sequence
 from typing import Any
@@ -20,8 +22,35 @@ def short_name(node: str) -> str:
     return node if node.replace(".", "").isdigit() else node.partition(".")[0].lower()
 
 
+def deal(spans: Sequence[Span], local: Sequence[Sequence[int]], room: list[int]) -> list[list[Span]]:
+    """Deals the spans to the ranks: first to each span's `local` ranks, then to those with `room` left."""
+    dealt: list[list[Span]] = [[] for _ in room]
+
+    def give(rank: int, span: Span) -> Span:
+        end = min(span[1], span[0] + room[rank])
+        dealt[rank].append((span[0], end))
+        room[rank] -= end - span[0]
+        return end, span[1]
+
+    remote = []
+    # Spans with few choices come first.
+    for span, ranks in sorted(zip(spans, local), key=lambda each: len(each[1])):
+        while span[0] < span[1] and ranks and room[best := max(ranks, key=room.__getitem__)]:
+            span = give(best, span)
+        remote.append(span)
+    waiting = [rank for rank in reversed(range(len(room))) if room[rank]]
+    for span in remote:
+        while span[0] < span[1] and waiting:
+            span = give(waiting[-1], span)
+            if not room[waiting[-1]]:
+                waiting.pop()
+    return dealt
+
+
 @dataclasses.dataclass(frozen=True)
 class Order:
+    """All that determines the order of an epoch. A saved state has these fields."""
+
     samples: int
     world_size: int
     seed: int
@@ -32,6 +61,7 @@ class Order:
     shard_sizes: Sequence[int] | None = None  # None: plain files
     shard_nodes: Sequence[Sequence[str]] | None = None
     rank_nodes: Sequence[str] | None = None
+    sources: Sequence[int] | None = None  # the number of shards of each dataset in a mix; None: no keyed shuffle
 
     @property
     def per_rank(self) -> int:
@@ -39,58 +69,85 @@ class Order:
 
     def indices(self, rank: int, epoch: int) -> Any:
         """Returns an array of exactly `per_rank` samples."""
-        split_epoch = 0 if self.sticky else epoch
-        if self.shard_sizes is None:
-            own = self._permutation(self.samples, 0, split_epoch)[rank :: self.world_size][: self.per_rank]
-            windows = [own]
-        else:
-            spans = self.spans(split_epoch)[rank]
-            spans = [spans[at] for at in self._permutation(len(spans), 1, epoch, rank)]
-            groups = (spans[at : at + self.window] for at in range(0, len(spans), self.window))
-            windows = [numpy.concatenate([numpy.arange(*span) for span in group]) for group in groups]
-        shuffled = [each[self._permutation(len(each), 2, epoch, rank, at)] for at, each in enumerate(windows)]
-        # A rank that is short of samples repeats its first ones.
-        order = numpy.concatenate([numpy.zeros(0, dtype=numpy.int64), *shuffled])
-        return numpy.resize(order if len(order) else numpy.array([rank % max(self.samples, 1)]), self.per_rank)
+        return ArrayPlan(self, epoch).take(rank, numpy.arange(self.per_rank))
 
-    def spans(self, epoch: int) -> list[list[Span]]:
-        """Deals the shards to the ranks: first to ranks on a node that has the shard, then to those with room left."""
-        assert self.shard_sizes is not None
-        starts = [0, *itertools.accumulate(self.shard_sizes)]
-        room = [self.per_rank] * self.world_size
-        dealt: list[list[Span]] = [[] for _ in room]
-
-        def give(rank: int, span: Span) -> Span:
-            end = min(span[1], span[0] + room[rank])
-            dealt[rank].append((span[0], end))
-            room[rank] -= end - span[0]
-            return end, span[1]
-
-        local, remote = self._local_ranks(), []
-        # Shards with few choices come first.
-        for shard in sorted(self._permutation(len(local), 0, epoch), key=lambda each: len(local[each])):
-            span = (starts[shard], starts[shard + 1])
-            while span[0] < span[1] and local[shard] and room[best := max(local[shard], key=room.__getitem__)]:
-                span = give(best, span)
-            remote.append(span)
-        waiting = [rank for rank in reversed(range(self.world_size)) if room[rank]]
-        for span in remote:
-            while span[0] < span[1] and waiting:
-                span = give(waiting[-1], span)
-                if not room[waiting[-1]]:
-                    waiting.pop()
+    def deal_shards(self, shards: Sequence[int], room: list[int]) -> list[list[Span]]:
+        starts, local = self._starts, self._local_ranks
+        dealt = deal([(starts[each], starts[each + 1]) for each in shards], [local[each] for each in shards], room)
         return dealt if self.shuffle else [sorted(spans) for spans in dealt]
 
+    @functools.cached_property
+    def _starts(self) -> list[int]:
+        return [0, *itertools.accumulate(self.shard_sizes or ())]
+
+    @functools.cached_property
     def _local_ranks(self) -> list[list[int]]:
-        assert self.shard_sizes is not None
         ranks: dict[str, list[int]] = {}
         for rank, node in enumerate(self.rank_nodes or ()):
             ranks.setdefault(short_name(node), []).append(rank)
-        homes = self.shard_nodes or [()] * len(self.shard_sizes)
-        return [[rank for node in nodes for rank in ranks.get(short_name(node), ())] for nodes in homes]
+        homes = [tuple(nodes) for nodes in self.shard_nodes or [()] * len(self.shard_sizes or ())]
+        local = {nodes: [rank for node in nodes for rank in ranks.get(short_name(node), ())] for nodes in set(homes)}
+        return [local[nodes] for nodes in homes]
 
-    def _permutation(self, count: int, *purpose: int) -> Any:
+    def permutation(self, count: int, *purpose: int) -> Any:
         if not self.shuffle:
             return numpy.arange(count)
         words = [word for each in (self.seed, *purpose) for word in divmod(each % (1 << 64), 1 << 32)]
         return numpy.random.RandomState(words).permutation(count)
+
+
+class Plan:
+    """The order of one epoch, with access by rank and position. A rank has its own samples first, then padding."""
+
+    def __init__(self, order: Order, epoch: int) -> None:
+        self.order, self.epoch = order, epoch
+        self.split_epoch = 0 if order.sticky else epoch
+
+    def own_count(self, rank: int) -> int:
+        """Returns how many of the rank's samples are not padding."""
+        return min(len(range(rank, self.order.samples, self.order.world_size)), self.order.per_rank)
+
+    def own_samples(self, rank: int, positions: Any) -> Any:
+        raise NotImplementedError
+
+    def take(self, rank: int, positions: Any) -> Any:
+        """A rank that is short of samples repeats its first ones."""
+        if count := self.own_count(rank):
+            return self.own_samples(rank, positions % count)
+        return numpy.full(len(positions), rank % max(self.order.samples, 1))
+
+
+class ArrayPlan(Plan):
+    """Shuffles arrays of samples. It keeps the array of one rank, and for plain files also that of all samples."""
+
+    _last: tuple[int, Any] = (-1, None)
+
+    @functools.cached_property
+    def _spans(self) -> list[list[Span]]:
+        shards = self.order.permutation(len(self.order.shard_sizes or ()), 0, self.split_epoch).tolist()
+        return self.order.deal_shards(shards, [self.order.per_rank] * self.order.world_size)
+
+    @functools.cached_property
+    def _files(self) -> Any:
+        return self.order.permutation(self.order.samples, 0, self.split_epoch)
+
+    def own_count(self, rank: int) -> int:
+        if self.order.shard_sizes is None:
+            return super().own_count(rank)
+        return sum(end - start for start, end in self._spans[rank])
+
+    def own_samples(self, rank: int, positions: Any) -> Any:
+        if self._last[0] != rank:
+            self._last = rank, self._shuffled(rank)
+        return self._last[1][positions]
+
+    def _shuffled(self, rank: int) -> Any:
+        order, epoch = self.order, self.epoch
+        if order.shard_sizes is None:
+            windows = [self._files[rank :: order.world_size][: order.per_rank]]
+        else:
+            spans = [self._spans[rank][at] for at in order.permutation(len(self._spans[rank]), 1, epoch, rank)]
+            groups = (spans[at : at + order.window] for at in range(0, len(spans), order.window))
+            windows = [numpy.concatenate([numpy.arange(*span) for span in group]) for group in groups]
+        shuffled = [each[order.permutation(len(each), 2, epoch, rank, at)] for at, each in enumerate(windows)]
+        return numpy.concatenate(shuffled)

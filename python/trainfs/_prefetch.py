@@ -1,15 +1,19 @@
-"""Reads the coming batches of one DataLoader worker in the background."""
+"""Tells each DataLoader worker its coming batches, and reads them there in the background."""
 
 from __future__ import annotations
 
+import collections
+import functools
 import itertools
 import os
 import queue
 import threading
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from typing import Any, NamedTuple, Optional
+
+from ._mixing import READ_METHODS, is_composite, locate, read_grouped, read_samples
 
 Fetch = Callable[[Sequence[int]], list[Any]]
 _Job = Optional[tuple["Future[list[Any]]", Sequence[int]]]
@@ -74,8 +78,78 @@ class Prefetcher:
 
     def _start(self, indices: Sequence[int]) -> list[Future[list[Any]]]:
         """All streams share each batch. With a batch each, the next one would be as late as the fourth."""
-        size = -(-len(indices) // self._streams)
+        size = max(-(-len(indices) // self._streams), 1)
         jobs = [(Future[list[Any]](), indices[at : at + size]) for at in range(0, len(indices), size)]
         for job in jobs:
             self._jobs.put(job)
         return [future for future, _ in jobs]
+
+
+class Tasks:
+    """Runs in the main process. PyTorch deals the tasks to the workers in turn, so it knows what each will get."""
+
+    def __init__(self) -> None:
+        self._run = -1
+        self._pass: tuple[Iterable[Any], int, int] = ((), 1, 0)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_pass": ((), 1, 0)}
+
+    def begin(self, batches: Iterable[Any], workers: int, prefetch: int) -> None:
+        self._run += 1
+        self._pass = batches, max(workers, 1), prefetch
+
+    def __iter__(self) -> Iterator[Task]:
+        return self._tasks(self._run, *self._pass)
+
+    @staticmethod
+    def _tasks(run: int, batches: Iterable[Any], workers: int, prefetch: int) -> Iterator[Task]:
+        source = map(list, batches)
+        coming = collections.deque(itertools.islice(source, workers * prefetch + 1))
+        for number in itertools.count():
+            if not coming:
+                return
+            turns = range(prefetch + 1) if number < workers else (0, prefetch)
+            wanted = [turn * workers for turn in turns if turn * workers < len(coming)]
+            yield Task(run, number, {number + ahead: coming[ahead] for ahead in wanted})
+            coming.popleft()
+            coming.extend(itertools.islice(source, 1))
+
+
+def _can_prefetch(dataset: Any) -> bool:
+    """Whether a sample is transform(fetch()). A `__getitem__` from outside this package may do anything else."""
+    methods = [getattr(type(dataset), name) for name in READ_METHODS if hasattr(type(dataset), name)]
+    is_own = all(str(getattr(method, "__module__", "")).startswith(f"{__package__}.") for method in methods)
+    return is_own and hasattr(dataset, "fetch") and hasattr(dataset, "transform")
+
+
+def _fetch_inner(dataset: Any, indices: Sequence[int]) -> list[Any]:
+    """Returns the innermost dataset of each sample, with the fetched sample or else with its index there."""
+    places = [locate(dataset, index) for index in indices]
+    found = read_grouped(places, lambda inner, wanted: inner.fetch(wanted) if _can_prefetch(inner) else wanted)
+    return [(inner, each) for (inner, _), each in zip(places, found)]
+
+
+def _complete(dataset: Any, fetched: list[Any]) -> list[Any]:
+    return [dataset.transform(each) for each in fetched] if _can_prefetch(dataset) else read_samples(dataset, fetched)
+
+
+class Batches:
+    """Runs in each worker. The user's code runs on its main thread, which keeps random numbers reproducible."""
+
+    def __init__(self, dataset: Any, streams: int) -> None:
+        self.dataset, self._streams = dataset, streams
+        self._prefetcher: Prefetcher | None = None
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_prefetcher": None}
+
+    def __getitem__(self, task: Task) -> Any:
+        dataset, has_parts = self.dataset, is_composite(self.dataset)
+        if not has_parts and not _can_prefetch(dataset):
+            return read_samples(dataset, list(task.batches[task.number]))
+        if self._prefetcher is None or self._prefetcher.pid != os.getpid():
+            fetch = functools.partial(_fetch_inner, dataset) if has_parts else dataset.fetch
+            self._prefetcher = Prefetcher(fetch, self._streams)
+        fetched = self._prefetcher.take(task)
+        return read_grouped(fetched, _complete) if has_parts else _complete(dataset, fetched)

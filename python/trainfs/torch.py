@@ -1,4 +1,4 @@
-"""A sampler and a data loader for PyTorch. See docs/users/datasets.md.
+"""A sampler and a data loader for PyTorch. See docs/users/datasets.md and docs/users/frameworks.md.
 
 loader = DataLoader(ShardDataset("trainfs://mds1/trainfs/coco", transform=decode), batch_size=256, num_workers=4)
 for epoch in range(10):
@@ -8,170 +8,61 @@ for epoch in range(10):
 
 from __future__ import annotations
 
-import dataclasses
+import functools
+import inspect
 import itertools
-import os
-import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-import torch.distributed
 import torch.utils.data
 
-from ._ordering import Order
-from ._prefetch import Prefetcher, Task
+from . import datasets
+from ._mixing import MixedDataset
+from ._prefetch import Batches, Tasks
+from ._sampler import Pass, Sampler
+from ._schedule import STATE_VERSION
 from .datasets import FileDataset, ShardDataset
 
-__all__ = ["DataLoader", "FileDataset", "Sampler", "ShardDataset"]
+__all__ = ["DataLoader", "FileDataset", "MixedDataset", "Sampler", "ShardDataset"]
 
-_STATE_VERSION = 1
-_PLACES = ("shard_nodes", "rank_nodes")
-
-
-def _is_distributed() -> bool:
-    return bool(torch.distributed.is_available() and torch.distributed.is_initialized())
+_CORPORA = ("JsonlDataset", "TarDataset", "TokenDataset")
+_BATCHING = ("dataset", "batch_size", "shuffle", "sampler", "batch_sampler", "drop_last")
+_WORKER_OPTIONS = [name for name in inspect.signature(torch.utils.data.DataLoader).parameters if name not in _BATCHING]
 
 
-def _gather_places(dataset: ShardDataset) -> tuple[list[list[str]], list[str]]:
-    """Only rank 0 looks the shards up, because ranks that each did could get different answers."""
-    nodes = [""] * torch.distributed.get_world_size()
-    torch.distributed.all_gather_object(nodes, socket.gethostname())
-    homes = [dataset.shard_nodes() if torch.distributed.get_rank() == 0 else []]
-    torch.distributed.broadcast_object_list(homes, src=0)
-    return homes[0], nodes
+def __getattr__(name: str) -> Any:
+    if name in _CORPORA:
+        return getattr(datasets, name)
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
-class Sampler(torch.utils.data.Sampler):  # type: ignore[misc]
-    """Gives each rank the same number of samples, in an order that depends only on the seed and the epoch.
-
-    Without `rank` and `world_size`, they come from torch.distributed, and all ranks must then create the sampler
-    together. A rank gets whole shards, those of its own node first, and shuffles within `window` shards at a time.
-    `nodes` names the node of each rank if torch.distributed is not used. With `sticky`, a rank keeps its samples in
-    every epoch, which suits a cache on its node. `drop_last` evens the ranks by dropping samples, not repeating them.
-    """
-
-    def __init__(
-        self,
-        dataset: FileDataset | ShardDataset,
-        *,
-        rank: int | None = None,
-        world_size: int | None = None,
-        nodes: Sequence[str] | None = None,
-        shuffle: bool = True,
-        seed: int = 0,
-        drop_last: bool = False,
-        window: int = 16,
-        sticky: bool = False,
-    ) -> None:
-        is_collective = rank is None and world_size is None and _is_distributed()
-        if is_collective:
-            rank, world_size = torch.distributed.get_rank(), torch.distributed.get_world_size()
-        elif rank is None and world_size is None:
-            rank, world_size = 0, 1
-        if rank is None or world_size is None or not 0 <= rank < world_size:
-            raise ValueError(f"give both rank and world_size, with 0 <= rank < world_size; got {rank} and {world_size}")
-        if nodes is not None and (isinstance(nodes, str) or len(nodes) != world_size):
-            raise ValueError(f"nodes must name the node of each of the {world_size} ranks")
-        if not 1 <= window <= 32:
-            raise ValueError(f"window must be from 1 to 32 shards, not {window}")
-        sizes = homes = None
-        if isinstance(dataset, ShardDataset):
-            sizes = dataset.shard_sizes
-            if is_collective and world_size > 1:
-                homes, found = _gather_places(dataset)
-                nodes = nodes or found
-            elif nodes is not None:
-                homes = dataset.shard_nodes()
-        places = (homes, None if nodes is None else list(nodes))
-        self._own = Order(len(dataset), world_size, seed, shuffle, drop_last, window, sticky, sizes, *places)
-        self._order = self._own  # of this epoch; a checkpoint may have other places
-        self.rank, self.epoch = rank, 0
-        self.start = 0  # the samples that the next pass skips
-
-    def set_epoch(self, epoch: int) -> None:
-        """The epoch of a loaded state keeps its position."""
-        if epoch != self.epoch:
-            self._order, self.epoch, self.start = self._own, epoch, 0
-
-    def __len__(self) -> int:
-        return self._order.per_rank - self.start
-
-    def __iter__(self) -> Iterator[int]:
-        yield from map(int, self.remaining())
-        self.start = 0
-
-    def remaining(self) -> Any:
-        """Returns the indices of the next pass as an array."""
-        return self._order.indices(self.rank, self.epoch)[self.start :]
-
-    def state_dict(self, consumed: int = 0) -> dict[str, Any]:
-        """`consumed` counts the samples of this rank in this epoch. The state is the same on every rank."""
-        order = dict(vars(self._order))
-        return {"version": _STATE_VERSION, "epoch": self.epoch, "consumed": consumed, "order": order}
-
-    def load_state_dict(self, state: dict[str, Any]) -> None:
-        """In the middle of an epoch, the dataset, the number of ranks and the settings must be as they were."""
-        if state.get("version") != _STATE_VERSION:
-            raise ValueError(f"the sampler's state has version {state.get('version')}; use a newer trainfs package")
-        saved, consumed = Order(**state["order"]), state["consumed"]
-        self._order, self.epoch, self.start = self._own, state["epoch"], 0
-        if consumed >= saved.per_rank:
-            self.start = self._own.per_rank
-        elif consumed:
-            names = [field.name for field in dataclasses.fields(Order) if field.name not in _PLACES]
-            if changed := [name for name in names if getattr(saved, name) != getattr(self._own, name)]:
-                what = "dataset" if {"samples", "shard_sizes"} & set(changed) else ", ".join(changed)
-                raise ValueError(f"cannot resume in mid-epoch with another {what}; begin the next epoch")
-            self._order, self.start = saved, consumed
+def _start_worker(worker_init_fn: Callable[[int], None] | None, worker: int) -> None:
+    """Makes get_worker_info().dataset the user's dataset."""
+    info = torch.utils.data.get_worker_info()
+    object.__setattr__(info, "dataset", info.dataset.dataset)
+    if worker_init_fn is not None:
+        worker_init_fn(worker)
 
 
-class _Tasks:
-    """Runs in the main process. PyTorch deals the tasks to the workers in turn, so it knows what each will get."""
-
-    def __init__(self, sampler: Sampler, batch_size: int, drop_last: bool, workers: int, prefetch: int) -> None:
-        self._sampler, self._batch_size, self._drop_last = sampler, batch_size, drop_last
-        self._workers, self._prefetch = max(workers, 1), prefetch
-        self._runs = itertools.count()
-
-    def __len__(self) -> int:
-        return (len(self._sampler) + (0 if self._drop_last else self._batch_size - 1)) // self._batch_size
-
-    def __iter__(self) -> Iterator[Task]:
-        run, count, indices, size = next(self._runs), len(self), self._sampler.remaining(), self._batch_size
-        for number in range(count):
-            turns = range(self._prefetch + 1) if number < self._workers else (0, self._prefetch)
-            wanted = [each for each in (number + turn * self._workers for turn in turns) if each < count]
-            yield Task(run, number, {each: indices[each * size : (each + 1) * size].tolist() for each in wanted})
-
-
-class _Batches:
-    """Runs in each worker. It transforms on the worker's main thread, which keeps random numbers reproducible."""
-
-    def __init__(self, dataset: FileDataset | ShardDataset, streams: int) -> None:
-        self._dataset, self._streams = dataset, streams
-        self._prefetcher: Prefetcher | None = None
-
-    def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_prefetcher": None}
-
-    def __getitem__(self, task: Task) -> list[Any]:
-        if self._prefetcher is None or self._prefetcher.pid != os.getpid():
-            self._prefetcher = Prefetcher(self._dataset.fetch, self._streams)
-        return [self._dataset.transform(sample) for sample in self._prefetcher.take(task)]
+def _batched(samples: Iterator[int], size: int, drop_last: bool) -> Iterator[list[int]]:
+    while len(batch := list(itertools.islice(samples, size))) >= (size if drop_last else 1):
+        yield batch
 
 
 class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
     """Each worker reads its next `prefetch` batches on `streams` threads. The batches do not depend on `num_workers`.
 
-    `shuffle` and `seed` are for the default sampler. Further keywords go to PyTorch's DataLoader.
+    `shuffle` and `seed` are for the default sampler. Further keywords go to PyTorch's DataLoader. The attributes are
+    those of PyTorch's loader, because frameworks rebuild a loader from them; a second, inner loader does the work.
     """
 
     def __init__(
         self,
-        dataset: FileDataset | ShardDataset,
+        dataset: Any,
         batch_size: int = 1,
         *,
-        sampler: Sampler | None = None,
+        sampler: Iterable[Any] | None = None,
+        batch_sampler: Iterable[Any] | None = None,
         shuffle: bool | None = None,
         seed: int | None = None,
         drop_last: bool = False,
@@ -181,40 +72,99 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
         collate_fn: Callable[[list[Any]], Any] | None = None,
         **options: Any,
     ) -> None:
+        if batch_size is None or isinstance(dataset, torch.utils.data.IterableDataset):
+            raise TypeError("use torch.utils.data.DataLoader for an IterableDataset or for batch_size=None")
         if batch_size < 1 or prefetch < 0 or not 1 <= streams <= 64:
             raise ValueError("batch_size must be at least 1, prefetch at least 0, and streams from 1 to 64")
-        if sampler is None:
+        if sampler is None and batch_sampler is None:
             sampler = Sampler(dataset, shuffle=shuffle is None or shuffle, seed=seed or 0)
-        elif shuffle or seed is not None:
+        elif shuffle or (seed is not None and sampler is not None):  # Lightning adds a batch sampler to the arguments
             raise ValueError("with a sampler, give shuffle and seed to the sampler")
-        self.epoch_sampler = sampler
-        self._samples_per_batch = batch_size
-        self._consumed: int | None = None  # in this epoch; None before its first pass
         super().__init__(
-            _Batches(dataset, streams),
-            batch_size=None,
-            sampler=_Tasks(self.epoch_sampler, batch_size, drop_last, num_workers, prefetch),
+            dataset,
+            batch_size,
+            sampler=sampler,
+            batch_sampler=batch_sampler,
+            drop_last=drop_last,
             num_workers=num_workers,
-            collate_fn=collate_fn or torch.utils.data.default_collate,
+            collate_fn=collate_fn,
             **options,
         )
+        self.prefetch, self.streams = prefetch, streams
+        self.epoch_sampler: Any = getattr(self.batch_sampler, "sampler", self.batch_sampler)
+        self._tasks = Tasks()
+        self._persistent: Any = None  # the inner loader, if it keeps its workers
+        self._is_in_mid_epoch = False
+
+    @property
+    def _has_own_order(self) -> bool:
+        """Whether the batches are consecutive samples of trainfs's Sampler."""
+        is_plain = type(self.batch_sampler) is torch.utils.data.BatchSampler
+        return is_plain and getattr(type(self.epoch_sampler), "__iter__", None) is Sampler.__iter__
 
     def set_epoch(self, epoch: int) -> None:
-        self.epoch_sampler.set_epoch(epoch)
-        self._consumed = None
+        for sampler in {id(each): each for each in (self.batch_sampler, self.epoch_sampler)}.values():
+            if hasattr(sampler, "set_epoch"):
+                sampler.set_epoch(epoch)
+        self._is_in_mid_epoch = False
+        if self._has_own_order:
+            self.epoch_sampler.returned = None
+
+    def _read(self, batches: Iterable[Any]) -> Iterator[Any]:
+        self._tasks.begin(batches, self.num_workers, self.prefetch)
+        inner = self._persistent
+        if inner is None:
+            options = {name: getattr(self, name) for name in _WORKER_OPTIONS}
+            options["worker_init_fn"] = functools.partial(_start_worker, self.worker_init_fn)
+            reader = Batches(self.dataset, self.streams)
+            inner = torch.utils.data.DataLoader(reader, batch_size=None, sampler=self._tasks, **options)
+            self._persistent = inner if self.persistent_workers else None
+        yield from inner
 
     def __iter__(self) -> Iterator[Any]:
-        self._consumed = consumed = self.epoch_sampler.start
-        end = consumed + len(self.epoch_sampler)
-        for batch in super().__iter__():
-            self._consumed = consumed = min(consumed + self._samples_per_batch, end)
+        """A generator, so that it takes the epoch at the first batch: Lightning sets the epoch after iter()."""
+        if not self._has_own_order:
+            count = len(self) if hasattr(self.epoch_sampler, "__len__") else None
+            for number, batch in enumerate(self._read(self.batch_sampler), 1):
+                self._is_in_mid_epoch = number != count
+                yield batch
+            self._is_in_mid_epoch = False
+            return
+        size, drop_last = self.batch_sampler.batch_size, self.batch_sampler.drop_last
+        current = Pass(self.epoch_sampler)
+        current.report(position := current.position)
+        for batch in self._read(_batched(current.samples, size, drop_last)):
+            position += size
+            self._is_in_mid_epoch = current.end - position >= (size if drop_last else 1)
+            current.report(position if self._is_in_mid_epoch else current.end)
             yield batch
-        self._consumed, self.epoch_sampler.start = end, 0
+        current.finish()
 
     def state_dict(self) -> dict[str, Any]:
-        """Counts the batches that the loader has returned, not those that it has prefetched."""
-        return self.epoch_sampler.state_dict(self.epoch_sampler.start if self._consumed is None else self._consumed)
+        """Counts the batches that the loader has returned, not those that it has prefetched.
+
+        Lightning saves the state of every loader, so a state that cannot be resumed is refused only when it is loaded.
+        """
+        if not self._has_own_order or (self._is_in_mid_epoch and not getattr(self, "in_order", True)):
+            reason = "in_order=False" if self._has_own_order else type(self.epoch_sampler).__name__
+            return {"version": STATE_VERSION, "untracked": reason, "mid_epoch": self._is_in_mid_epoch}
+        sampler: Sampler = self.epoch_sampler
+        if sampler.is_prepared:
+            raise RuntimeError(
+                "accelerator.prepare() has replaced this loader, so it does not know the position; resume with "
+                "accelerator.skip_first_batches(), or do not pass the loader to prepare()"
+            )
+        return sampler.state_dict(sampler.position)
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
-        self.epoch_sampler.load_state_dict(state)
-        self._consumed = None
+        if "untracked" in state:
+            if state["mid_epoch"]:
+                raise ValueError(
+                    f"cannot resume in mid-epoch with {state['untracked']}; use trainfs's Sampler and batches in "
+                    "order, with a MixedDataset for weights, or resume from the end of an epoch"
+                )
+        elif self._has_own_order:
+            self.epoch_sampler.load_state_dict(state)
+        else:
+            raise ValueError(f"this state needs trainfs's Sampler, not {type(self.epoch_sampler).__name__}")
+        self._is_in_mid_epoch = False

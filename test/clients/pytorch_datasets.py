@@ -9,13 +9,14 @@ import socket
 import subprocess
 import threading
 import unittest
+import unittest.mock
 from pathlib import Path
 
 import torch
 import torch.distributed
 
 from trainfs._ordering import Order
-from trainfs.torch import DataLoader, FileDataset, Sampler, ShardDataset
+from trainfs.torch import DataLoader, FileDataset, MixedDataset, Sampler, ShardDataset
 
 MNT, URL = Path(os.environ["MNT"]), f"trainfs://{os.environ['MDS']}/trainfs"
 SAMPLES = 150
@@ -136,6 +137,86 @@ class Loaders(unittest.TestCase):
                 self.assertEqual(FileDataset(f"{root}/links").files, ["file"])
         missing = DataLoader(FileDataset(f"{URL}/loose", ["gone.jpg"]), num_workers=1)
         self.assertRaisesRegex(FileNotFoundError, "gone.jpg", list, missing)
+
+
+class Relabelled(ShardDataset):
+    def __getitem__(self, index):
+        return super().__getitem__(index) + 1000
+
+
+class Counting(FileDataset):
+    """A sample is its index."""
+
+    keyed_shuffle, identity = True, "counting"
+
+    def __init__(self, shard_sizes):
+        self.shard_sizes, self.transform, self.threads = shard_sizes, int, set()
+
+    def __len__(self):
+        return sum(self.shard_sizes)
+
+    def fetch(self, indices):
+        self.threads.add(threading.current_thread())
+        return list(indices)
+
+    def shard_nodes(self):
+        return [[] for _ in self.shard_sizes]
+
+
+def mark_dataset(_):
+    torch.utils.data.get_worker_info().dataset.transform = lambda _: -1
+
+
+class Conventions(unittest.TestCase):
+    def test_subclasses_subsets_and_concatenations(self):
+        data, relabelled, counting = (
+            torch.utils.data,
+            Relabelled(MNT / "packed", transform=checked_number),
+            Counting([9]),
+        )
+        both = data.ConcatDataset([data.Subset(counting, [7, 2]), relabelled])
+        for kind in DataLoader, data.DataLoader:
+            self.assertEqual(sorted(numbers(kind(relabelled, 16))), list(range(1000, 1000 + SAMPLES)))
+            self.assertEqual(sorted(numbers(kind(both, 16))), [2, 7, *range(1000, 1000 + SAMPLES)])
+            if kind is DataLoader:  # it has prefetched
+                self.assertNotIn(threading.current_thread(), counting.threads)
+        first, second = DataLoader(data.Subset(counting, [1, 2, 3])), DataLoader(data.Subset(counting, [1, 2, 4]))
+        next(iter(first))
+        self.assertRaisesRegex(ValueError, "another dataset", second.load_state_dict, first.state_dict())
+
+    def test_attributes_and_other_samplers(self):
+        dataset = Counting([20])
+        loader = DataLoader(dataset, 8, num_workers=1, worker_init_fn=mark_dataset, drop_last=True)
+        self.assertEqual((loader.dataset, loader.batch_size, len(loader), numbers(loader)), (dataset, 8, 2, [-1] * 16))
+        loader.sampler.set_epoch(1)
+        self.assertEqual((loader.state_dict()["epoch"], loader.state_dict()["consumed"]), (1, 0))
+        self.assertEqual([each.tolist() for each in DataLoader(dataset, batch_sampler=[[3], [1, 2]])], [[3], [1, 2]])
+        other = DataLoader(dataset, 2, sampler=[5, 5, 4])
+        self.assertEqual(numbers(other), [5, 5, 4])
+        other.load_state_dict(other.state_dict())
+        next(iter(other))
+        self.assertRaisesRegex(ValueError, "use trainfs's Sampler", other.load_state_dict, other.state_dict())
+
+    def test_ranks_without_a_process_group_are_refused(self):
+        with unittest.mock.patch.dict(os.environ, RANK="1", WORLD_SIZE="2"):
+            loader = DataLoader(Counting([20]), 5)
+            self.assertEqual(len(loader), 2)
+            self.assertRaisesRegex(RuntimeError, "init_process_group", list, loader)
+
+    def test_a_mix_resumes_with_other_ranks(self):
+        mix = MixedDataset(
+            [Counting([30, 30]), Relabelled(MNT / "packed", transform=checked_number)], [1, 3], samples=96
+        )
+        seen, state = [], None
+        for ranks, batches in (4, 2), (2, 1), (3, None):
+            for rank in range(ranks):
+                loader = DataLoader(mix, 3, sampler=Sampler(mix, rank=rank, world_size=ranks))
+                if state:
+                    loader.load_state_dict(state)
+                seen += numbers(itertools.islice(loader, batches))
+            state = json.loads(json.dumps(loader.state_dict()))
+        self.assertEqual(sorted(seen), sorted(mix.__getitems__(range(96))))
+        self.assertEqual(len(numbers(loader)), 32)  # a further pass is a whole epoch
 
 
 class Splits(unittest.TestCase):
