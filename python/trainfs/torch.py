@@ -16,24 +16,25 @@ from typing import Any
 
 import torch.utils.data
 
-from . import datasets
 from ._mixing import MixedDataset
 from ._prefetch import Batches, Tasks
 from ._sampler import Pass, Sampler
 from ._schedule import STATE_VERSION
-from .datasets import FileDataset, ShardDataset
+from .datasets import FileDataset, JsonlDataset, ShardDataset, TarDataset, TokenDataset
 
-__all__ = ["DataLoader", "FileDataset", "MixedDataset", "Sampler", "ShardDataset"]
+__all__ = [
+    "DataLoader",
+    "FileDataset",
+    "JsonlDataset",
+    "MixedDataset",
+    "Sampler",
+    "ShardDataset",
+    "TarDataset",
+    "TokenDataset",
+]
 
-_CORPORA = ("JsonlDataset", "TarDataset", "TokenDataset")
 _BATCHING = ("dataset", "batch_size", "shuffle", "sampler", "batch_sampler", "drop_last")
 _WORKER_OPTIONS = [name for name in inspect.signature(torch.utils.data.DataLoader).parameters if name not in _BATCHING]
-
-
-def __getattr__(name: str) -> Any:
-    if name in _CORPORA:
-        return getattr(datasets, name)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 def _start_worker(worker_init_fn: Callable[[int], None] | None, worker: int) -> None:
