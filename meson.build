@@ -38,6 +38,7 @@ needed = {
   'tomlplusplus': '>= 3.3',
   'nlohmann_json': '>= 3.11',
   'prometheus-cpp-pull': '>= 1.0',
+  'libmicrohttpd': '>= 0.9.75',
   'yaml-0.1': '>= 0.2.2',
   'liblz4': '>= 1.9',
   'libzstd': '>= 1.4',

@@ -7,7 +7,6 @@
 #include <nlohmann/json.hpp>
 
 #include "gateway/operations.h"
-#include "trainfs/base/values.h"
 #include "trainfs/types.h"
 
 namespace trainfs::gateway {
@@ -63,10 +62,9 @@ void renamePath(const Context& context) {
   const auto destination = context.request.text("destination");
   if (!destination) throw invalidArgument("RENAME needs the parameter \"destination\"");
   std::string to = normalPath(*destination);
-  if (const auto options = context.request.text("renameoptions")) {
-    const bool overwrites = lowerCase(*options) == "overwrite";
-    if (!overwrites && lowerCase(*options) != "none")
-      throw invalidArgument("The parameter \"renameoptions\" must be NONE or OVERWRITE");
+  const auto options = context.request.words("renameoptions", {"none", "overwrite", "to_trash"});
+  if (!options.empty()) {
+    const bool overwrites = options.contains("overwrite");
     const int result =
         trainfs_rename(volume.get(), from.c_str(), to.c_str(), overwrites ? 0 : RENAME_NOREPLACE);
     volume.check(result, result == -EEXIST || result == -ENOTEMPTY ? to : from);

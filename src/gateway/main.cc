@@ -19,9 +19,9 @@ constexpr uint16_t kWebHdfsPort = 9870;
 struct Config {
   std::string source, key, clientOptions, metricsListen;
   std::string listen = "127.0.0.1", defaultUser = "nobody";
-  std::vector<std::string> trusted;
-  bool allowsRoot = false, isReadOnly = false;
-  uint32_t threads = 64;
+  std::vector<std::string> trusted, proxyUsers;
+  bool checksLocalUsers = false, allowsRoot = false, isReadOnly = false;
+  uint32_t threads = 64, clientTimeoutSeconds = 24 * 3600;
 
   // Requests that wait for a server for ever would take all threads.
   std::string libraryOptions() const {
@@ -35,6 +35,10 @@ std::string checkConfig(const Config& config) {
   if (auto wrong = library::parseOptions(config.source, config.libraryOptions(), parsed);
       !wrong.empty())
     return wrong;
+  if (!config.proxyUsers.empty() && !config.checksLocalUsers)
+    return "proxy-user needs check-local-users";
+  for (const auto& name : config.proxyUsers)
+    if (!findAccount(name)) return "proxy-user: there is no user '" + name + "'";
   const auto account = findAccount(config.defaultUser);
   if (!account) return "default-user: there is no user '" + config.defaultUser + "'";
   return account->uid == 0 && !config.allowsRoot ? "default-user root needs allow-root" : "";
@@ -51,6 +55,10 @@ void declare(ProgramOptions& options, Config& config) {
               [](const std::string& text) {
                 return Network::parse(text) ? "" : "must be an address or network: 10.1.0.0/16";
               });
+  options.add("check-local-users", config.checksLocalUsers,
+              "let a process on this node act only as the user that owns its socket");
+  options.add("proxy-user", config.proxyUsers,
+              "let this local user, like root, name other users; may be repeated");
   options.add("default-user", config.defaultUser, "user for requests without a believed user.name");
   options.add("allow-root", config.allowsRoot, "let requests act as root");
   options.add("read-only", config.isReadOnly, "refuse all changes");
@@ -59,6 +67,9 @@ void declare(ProgramOptions& options, Config& config) {
               "comma-separated options of libtrainfs(3), such as soft_timeout=120");
   options.add("threads", config.threads, "number of requests that are served at the same time", 1,
               1024);
+  options.add("client-timeout", config.clientTimeoutSeconds,
+              "seconds for which a client may pause an upload or a download", 1, 30 * 24 * 3600,
+              ValueUnit::kSeconds);
   options.add("metrics-listen", config.metricsListen,
               "serve Prometheus metrics over HTTP on HOST:PORT (default: off)",
               checkMetricsAddress);
@@ -88,13 +99,19 @@ int serve(ServerProcess& process, const Config& config) {
   UserPolicy users{.defaultUser = config.defaultUser,
                    .allowsRoot = config.allowsRoot,
                    .listensOnLoopbackOnly = isLoopbackHost(at.host),
-                   .hostName = ownHostName()};
+                   .hostName = ownHostName(),
+                   .checksLocalUsers = config.checksLocalUsers};
   for (const auto& network : config.trusted) users.trusted.push_back(*Network::parse(network));
-  const Server server({hostPortText(at), config.threads, users}, connected);
+  for (const auto& name : config.proxyUsers)
+    if (const auto account = findAccount(name)) users.proxyUids.push_back(account->uid);
+  const Server server(
+      {at, config.threads, std::chrono::seconds(config.clientTimeoutSeconds), users}, connected);
   const auto metrics = serveMetrics(
       config.metricsListen, [&](MetricsPage& page) { fillMetrics(page, server.counters()); });
   if (!users.listensOnLoopbackOnly)
     spdlog::warn("any host that reaches this port can act as user {}", config.defaultUser);
+  if (!users.checksLocalUsers)
+    spdlog::warn("every user of this node can act as any other user; set --check-local-users");
 
   at.port = server.port();
   const std::string status = "serving " + config.source + " at http://" + hostPortText(at);
@@ -114,7 +131,7 @@ int main(int argc, char** argv) {
                                   "Serves a trainfs file system over WebHDFS. It needs no mount.");
   trainfs::gateway::declare(options, config);
   options.addExamples(
-      "  trainfs-gateway --source=mds1,mds2,mds3:/trainfs\n"
+      "  trainfs-gateway --source=mds1,mds2,mds3:/trainfs --check-local-users\n"
       "  trainfs-gateway --source=mds1:/trainfs/datasets --listen='*' --read-only\n");
   return trainfs::runServer(options, argc, argv, [&](trainfs::ServerProcess& process) {
     return trainfs::gateway::serve(process, config);

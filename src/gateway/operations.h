@@ -1,5 +1,5 @@
-// The operations of WebHDFS. Each sends its response or throws RemoteError. trainfs-gateway(8) says
-// where they differ from HDFS.
+// The operations of WebHDFS. Each sets its response or a sink for the body, or throws RemoteError.
+// trainfs-gateway(8) says where they differ from HDFS.
 #pragma once
 
 #include <mutex>
@@ -17,6 +17,7 @@ struct Appends {
   std::set<uint64_t> inodes;
 };
 
+// A copy is valid until the request ends.
 struct Context {
   HttpExchange& http;
   const Request& request;
@@ -32,8 +33,14 @@ void appendToFile(const Context& context);
 // status_operations.cc
 void getFileStatus(const Context& context);
 void listStatus(const Context& context);
+void listStatusBatch(const Context& context);
+void getQuotaUsage(const Context& context);
 void getContentSummary(const Context& context);
 void getBlockLocations(const Context& context);
+void getLocatedBlocks(const Context& context);
+void getSpace(const Context& context);
+void getServerDefaults(const Context& context);
+void getTrashRoot(const Context& context);
 void getHomeDirectory(const Context& context);
 void checkAccess(const Context& context);
 

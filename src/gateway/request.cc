@@ -51,6 +51,10 @@ RemoteError accessDenied(const std::string& message) {
   return {403, "org.apache.hadoop.security.AccessControlException", message};
 }
 
+RemoteError connectionLost(const std::string& message) {
+  return {400, "java.io.EOFException", message};
+}
+
 std::string normalPath(std::string_view path) {
   const auto invalid = [path](const char* reason) {
     return invalidArgument("Invalid path name '" + std::string(path) + "': " + reason);
@@ -100,11 +104,22 @@ std::optional<std::string> Request::text(const std::string& name) const {
   return found == parameters_.end() ? std::nullopt : std::optional(found->second);
 }
 
-bool Request::flag(const std::string& name) const {
-  const std::string given = text(name).value_or("false");
+bool Request::flag(const std::string& name, bool fallback) const {
+  const std::string given = text(name).value_or(fallback ? "true" : "false");
   const auto value = parseBoolean(given);
   if (!value) throw invalidValue(name, given, "true or false");
   return *value;
+}
+
+std::set<std::string> Request::words(const std::string& name,
+                                     const std::set<std::string>& known) const {
+  const std::string given = lowerCase(text(name).value_or(""));
+  std::set<std::string> result;
+  for (std::string_view rest = given; !rest.empty();) result.emplace(takeUntil(rest, ','));
+  if (std::ranges::includes(known, result)) return result;
+  std::string expected = "a list of:";
+  for (const std::string& word : known) expected += " " + word;
+  throw invalidValue(name, given, expected);
 }
 
 std::optional<int64_t> Request::number(const std::string& name, int64_t least) const {

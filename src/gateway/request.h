@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -22,6 +23,7 @@ class RemoteError : public std::runtime_error {
 };
 RemoteError invalidArgument(const std::string& message);
 RemoteError accessDenied(const std::string& message);
+RemoteError connectionLost(const std::string& message);
 
 // An absolute path without empty names. It refuses "." and "..", as HDFS does.
 std::string normalPath(std::string_view path);
@@ -39,7 +41,9 @@ class Request {
 
   // Names are in lower case. An empty value counts as none.
   std::optional<std::string> text(const std::string& name) const;
-  bool flag(const std::string& name) const;
+  bool flag(const std::string& name, bool fallback = false) const;
+  // A comma-separated list, in lower case. Only the words in `known` are valid.
+  std::set<std::string> words(const std::string& name, const std::set<std::string>& known) const;
   std::optional<int64_t> number(const std::string& name, int64_t least) const;
   std::optional<uint32_t> permission() const;
 

@@ -5,15 +5,16 @@
 #include <cstdint>
 #include <string>
 
+#include "gateway/listener.h"
 #include "gateway/operations.h"
 #include "gateway/users.h"
-#include "process/http_listener.h"
 
 namespace trainfs::gateway {
 
 struct ServerConfig {
-  std::string listen;  // HOST:PORT
+  HostPort listen;
   uint32_t threads = 0;
+  std::chrono::seconds clientTimeout{};
   UserPolicy users;
 };
 
@@ -30,15 +31,14 @@ class Server {
   const Counters& counters() const { return counters_; }
 
  private:
-  static mg_callbacks callbacks();
-  int answer(mg_connection* connection);
   void perform(HttpExchange& http);
+  void count(const HttpExchange& http);
 
   const ServerConfig config_;
   trainfs_volume* const volume_;
   Appends appends_;
   Counters counters_;
-  HttpListener listener_;  // last, because its threads use the other members
+  Listener listener_;  // last, because its threads use the other members
 };
 
 }  // namespace trainfs::gateway

@@ -47,30 +47,36 @@ json statusJson(const FileStatus& status, const std::string& name, IdNames& name
           {"type", S_ISDIR(status.mode) ? "DIRECTORY" : type}};
 }
 
-// Sends the entries of a directory while they are read.
-class ListingResponse {
+// Makes the text of a listing while the directory is read.
+class ListingSource {
  public:
-  explicit ListingResponse(const Context& context) : context_(context) {}
-
-  void add(const std::string& name, const FileStatus& status) {
-    entries_.emplace(name, status);
-    if (entries_.size() == kSortedEntriesMax) sendEntries();
+  // Of a directory, it has only the names that sort after `after`.
+  ListingSource(const Context& context, std::string after)
+      : context_(context), after_(std::move(after)) {
+    const std::string& path = context.request.path();
+    if (const FileStatus status = context.volume.stat(path); S_ISDIR(status.mode)) {
+      directory_.emplace(context.volume, path, TRAINFS_WITH_STAT);
+    } else {
+      entries_.emplace("", status);
+    }
   }
 
-  void finish() {
-    sendEntries();
-    context_.http.sendChunk(text_ + "]}}");
-    context_.http.sendChunk({});
+  // Appends the next entry. False at the end.
+  bool appendNext(std::string& text) {
+    if (entries_.empty()) readRun();
+    if (entries_.empty()) return false;
+    const auto entry = entries_.extract(entries_.begin());
+    text += std::exchange(separator_, ",") + jsonText(describe(entry.key(), entry.mapped()));
+    return true;
   }
 
  private:
-  void sendEntries() {
-    if (context_.http.status() == 0) context_.http.beginChunkedJson();
-    for (const auto& [name, status] : entries_) {
-      text_ += std::exchange(separator_, ",") + jsonText(describe(name, status));
-      if (text_.size() >= kChunkBytes) context_.http.sendChunk(std::exchange(text_, {}));
+  void readRun() {
+    while (directory_ && entries_.size() < kSortedEntriesMax) {
+      const trainfs_dirent* entry = directory_->next();
+      if (entry == nullptr) return;
+      if (entry->name > after_) entries_.emplace(entry->name, entry->stat);
     }
-    entries_.clear();
   }
 
   // Few clients know symbolic links, so a link appears as its target if it has one.
@@ -87,12 +93,35 @@ class ListingResponse {
     return result;
   }
 
-  const Context& context_;
+  const Context context_;
+  const std::string after_;
+  std::optional<DirectoryReader> directory_;
   IdNames names_;
   std::map<std::string, FileStatus> entries_;
-  std::string text_ = R"({"FileStatuses":{"FileStatus":[)";
   const char* separator_ = "";
 };
+
+// Responds with `opening`, all that `appendNext` adds until it returns false, and `closing`.
+void streamArray(const Context& context, std::string opening,
+                 std::function<bool(std::string&)> appendNext, std::string closing) {
+  context.http.streamJson([opening = std::move(opening), appendNext = std::move(appendNext),
+                           closing = std::move(closing), text = std::string(),
+                           hasMore = true]() mutable {
+    text = std::exchange(opening, {});
+    while (hasMore && text.size() < kChunkBytes) hasMore = appendNext(text);
+    if (!hasMore) text += std::exchange(closing, {});
+    return std::string_view(text);
+  });
+}
+
+// `opening` and `closing` are the JSON around the object with the entries.
+void streamListing(const Context& context, const std::string& after, const std::string& opening,
+                   const std::string& closing) {
+  const auto listing = std::make_shared<ListingSource>(context, after);
+  streamArray(
+      context, opening + R"({"FileStatuses":{"FileStatus":[)",
+      [listing](std::string& text) { return listing->appendNext(text); }, "]}}" + closing);
+}
 
 struct Summary {
   uint64_t directories = 0, files = 0, lengthBytes = 0, consumedBytes = 0;
@@ -109,8 +138,16 @@ void summarize(const UserVolume& volume, const std::string& path, const FileStat
   });
 }
 
+struct ReportedBlock {
+  uint64_t begin = 0, end = 0;
+  struct Node {
+    std::string name, rackPath;
+  };
+  std::vector<Node> nodes;
+};
+
 // The nodes that have the most bytes of a block, as many as one stripe has copies.
-json blockJson(const Context& context, uint64_t begin, uint64_t end) {
+ReportedBlock locateBlock(const Context& context, uint64_t begin, uint64_t end) {
   const std::string& path = context.request.path();
   std::map<std::pair<std::string, std::string>, uint64_t> bytesByNode;
   std::vector<trainfs_block> stripes(32);
@@ -132,16 +169,74 @@ json blockJson(const Context& context, uint64_t begin, uint64_t end) {
     return std::tie(other.second, one.first) < std::tie(one.second, other.first);
   });
   best.resize(std::min(best.size(), copies));
-  json hosts = json::array(), topology = json::array(), types = json::array();
+  ReportedBlock block{begin, end};
   for (const auto& [place, bytes] : best) {
     const auto& [node, rack] = place;
-    hosts.push_back(node);
-    topology.push_back("/" + (rack.empty() ? "default-rack" : rack) + "/" + node);
+    block.nodes.push_back({node, "/" + (rack.empty() ? "default-rack" : rack)});
+  }
+  return block;
+}
+
+json blockLocationJson(const FileStatus&, const ReportedBlock& block) {
+  json hosts = json::array(), topology = json::array(), types = json::array();
+  for (const auto& node : block.nodes) {
+    hosts.push_back(node.name);
+    topology.push_back(node.rackPath + "/" + node.name);
     types.push_back("DISK");
   }
-  return {{"cachedHosts", json::array()}, {"corrupt", false},         {"hosts", hosts},
-          {"length", end - begin},        {"names", hosts},           {"offset", begin},
-          {"storageTypes", types},        {"topologyPaths", topology}};
+  return {{"cachedHosts", json::array()},
+          {"corrupt", false},
+          {"hosts", hosts},
+          {"length", block.end - block.begin},
+          {"names", hosts},
+          {"offset", block.begin},
+          {"storageTypes", types},
+          {"topologyPaths", topology}};
+}
+
+// Clients require the ports and the IDs of HDFS, but use only the names of the nodes.
+json locatedBlockJson(const FileStatus& status, const ReportedBlock& block) {
+  json locations = json::array(), types = json::array();
+  for (const auto& node : block.nodes) {
+    locations.push_back({{"hostName", node.name},
+                         {"infoPort", 0},
+                         {"ipAddr", node.name},
+                         {"ipcPort", 0},
+                         {"networkLocation", node.rackPath},
+                         {"storageID", node.name},
+                         {"xferPort", 0}});
+    types.push_back("DISK");
+  }
+  const json identity = {{"blockId", block.begin / kReportedBlockBytes},
+                         {"blockPoolId", std::to_string(status.inode)},
+                         {"generationStamp", 0},
+                         {"numBytes", block.end - block.begin}};
+  return {{"block", identity},      {"cachedLocations", json::array()}, {"isCorrupt", false},
+          {"locations", locations}, {"startOffset", block.begin},       {"storageTypes", types}};
+}
+
+// Sends the blocks in the requested range as an array in two objects, which `opening` begins.
+void sendBlocks(const Context& context, const FileStatus& status, const std::string& opening,
+                json (*describe)(const FileStatus&, const ReportedBlock&)) {
+  const std::string& path = context.request.path();
+  const uint64_t offset = context.request.number("offset", 0).value_or(0);
+  const uint64_t length = context.request.number("length", 0).value_or(INT64_MAX);
+  if (!S_ISREG(status.mode)) context.volume.check(-EISDIR, path);
+  context.volume.check(trainfs_access(context.volume.get(), path.c_str(), R_OK), path);
+  const uint64_t end = std::min(offset + length, status.size);
+  const auto appendNext = [=, at = offset - (offset % kReportedBlockBytes),
+                           separator = ""](std::string& text) mutable {
+    if (offset >= end || at >= end) return false;
+    const auto block = locateBlock(context, at, std::min(at + kReportedBlockBytes, status.size));
+    text += std::exchange(separator, ",") + jsonText(describe(status, block));
+    at += kReportedBlockBytes;
+    return true;
+  };
+  streamArray(context, opening + "[", appendNext, "]}}");
+}
+
+std::string homeDirectory(const Context& context) {
+  return "/user/" + context.volume.account().name;
 }
 
 }  // namespace
@@ -153,17 +248,25 @@ void getFileStatus(const Context& context) {
 }
 
 void listStatus(const Context& context) {
+  streamListing(context, "", "", "");
+}
+
+// One batch has all entries. Directories are in hash order, so each further batch would have to
+// read the whole directory again.
+void listStatusBatch(const Context& context) {
+  streamListing(context, context.request.text("startafter").value_or(""),
+                R"({"DirectoryListing":{"partialListing":)", R"(,"remainingEntries":0}})");
+}
+
+void getQuotaUsage(const Context& context) {
   const std::string& path = context.request.path();
-  const FileStatus status = context.volume.stat(path);
-  ListingResponse response(context);
-  if (S_ISDIR(status.mode)) {
-    context.volume.forEachEntry(path, TRAINFS_WITH_STAT, [&](const trainfs_dirent& entry) {
-      response.add(entry.name, entry.stat);
-    });
-  } else {
-    response.add("", status);
-  }
-  response.finish();
+  Summary summary;
+  summarize(context.volume, path, context.volume.stat(path), summary);
+  const json fields = {{"fileAndDirectoryCount", summary.directories + summary.files},
+                       {"quota", -1},
+                       {"spaceConsumed", summary.consumedBytes},
+                       {"spaceQuota", -1}};
+  context.http.respondJson({{"QuotaUsage", fields}});
 }
 
 void getContentSummary(const Context& context) {
@@ -177,27 +280,48 @@ void getContentSummary(const Context& context) {
 }
 
 void getBlockLocations(const Context& context) {
+  sendBlocks(context, context.volume.stat(context.request.path()),
+             R"({"BlockLocations":{"BlockLocation":)", blockLocationJson);
+}
+
+void getLocatedBlocks(const Context& context) {
+  const FileStatus status = context.volume.stat(context.request.path());
+  sendBlocks(context, status,
+             R"({"LocatedBlocks":{"fileLength":)" + std::to_string(status.size) +
+                 R"(,"isLastBlockComplete":true,"isUnderConstruction":false,"locatedBlocks":)",
+             locatedBlockJson);
+}
+
+void getSpace(const Context& context) {
   const std::string& path = context.request.path();
-  const uint64_t offset = context.request.number("offset", 0).value_or(0);
-  const uint64_t length = context.request.number("length", 0).value_or(INT64_MAX);
-  const FileStatus status = context.volume.stat(path);
-  if (!S_ISREG(status.mode)) context.volume.check(-EISDIR, path);
-  context.volume.check(trainfs_access(context.volume.get(), path.c_str(), R_OK), path);
-  const uint64_t end = std::min(offset + length, status.size);
-  context.http.beginChunkedJson();
-  context.http.sendChunk(R"({"BlockLocations":{"BlockLocation":[)");
-  const char* separator = "";
-  for (uint64_t at = offset - (offset % kReportedBlockBytes); offset < end && at < end;
-       at += kReportedBlockBytes) {
-    const json block = blockJson(context, at, std::min(at + kReportedBlockBytes, status.size));
-    context.http.sendChunk(std::exchange(separator, ",") + jsonText(block));
-  }
-  context.http.sendChunk("]}}");
-  context.http.sendChunk({});
+  struct trainfs_statfs space{};
+  context.volume.check(trainfs_statfs(context.volume.get(), path.c_str(), &space), path);
+  const json fields = {{"capacity", space.total_bytes},
+                       {"remaining", space.available_bytes},
+                       {"used", space.total_bytes - space.free_bytes}};
+  context.http.respondJson({{"FsStatus", fields}});
+}
+
+// Those of HDFS. A "trashInterval" of 0 leaves the trash to the client's configuration.
+void getServerDefaults(const Context& context) {
+  const json fields = {{"blockSize", kReportedBlockBytes},
+                       {"bytesPerChecksum", 512},
+                       {"checksumType", 2},
+                       {"encryptDataTransfer", false},
+                       {"fileBufferSize", 4096},
+                       {"keyProviderUri", ""},
+                       {"replication", 3},
+                       {"trashInterval", 0},
+                       {"writePacketSize", 65536}};
+  context.http.respondJson({{"FsServerDefaults", fields}});
+}
+
+void getTrashRoot(const Context& context) {
+  context.http.respondJson({{"Path", homeDirectory(context) + "/.Trash"}});
 }
 
 void getHomeDirectory(const Context& context) {
-  context.http.respondJson({{"Path", "/user/" + context.volume.account().name}});
+  context.http.respondJson({{"Path", homeDirectory(context)}});
 }
 
 void checkAccess(const Context& context) {

@@ -71,16 +71,27 @@ FileHandle UserVolume::open(const std::string& path, int flags, uint32_t mode) c
 
 void UserVolume::forEachEntry(const std::string& path, int flags,
                               const std::function<void(const trainfs_dirent&)>& visit) const {
-  constexpr size_t kEntriesAtOnce = 64;
+  DirectoryReader reader(*this, path, flags);
+  while (const trainfs_dirent* entry = reader.next()) visit(*entry);
+}
+
+DirectoryReader::DirectoryReader(const UserVolume& volume, std::string path, int flags)
+    : volume_(volume), path_(std::move(path)), entries_(kEntriesAtOnce) {
   trainfs_dir* opened = nullptr;
-  const int result = trainfs_opendir(get(), path.c_str(), flags, &opened);
+  const int result = trainfs_opendir(volume.get(), path_.c_str(), flags, &opened);
   if (result == -ENOENT) return;
-  check(result, path);
-  const std::unique_ptr<trainfs_dir, decltype(&trainfs_closedir)> directory(opened,
-                                                                            trainfs_closedir);
-  std::vector<trainfs_dirent> entries(kEntriesAtOnce);
-  while (const int64_t count = check(trainfs_readdir(opened, entries.data(), entries.size()), path))
-    for (int64_t i = 0; i < count; ++i) visit(entries[i]);
+  volume.check(result, path_);
+  directory_.reset(opened);
+}
+
+const trainfs_dirent* DirectoryReader::next() {
+  if (used_ == count_ && directory_) {
+    count_ =
+        volume_.check(trainfs_readdir(directory_.get(), entries_.data(), entries_.size()), path_);
+    used_ = 0;
+    if (count_ == 0) directory_.reset();
+  }
+  return used_ == count_ ? nullptr : &entries_[used_++];
 }
 
 }  // namespace trainfs::gateway

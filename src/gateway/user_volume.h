@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "gateway/users.h"
 #include "trainfs.h"
@@ -34,8 +35,24 @@ class UserVolume {
                     const std::function<void(const trainfs_dirent&)>& visit) const;
 
  private:
-  const Account account_;
+  Account account_;
   VolumeHandle volume_{nullptr, trainfs_disconnect};
+};
+
+// Reads a directory like UserVolume::forEachEntry(), one entry at a time. `volume` must outlive it.
+class DirectoryReader {
+ public:
+  DirectoryReader(const UserVolume& volume, std::string path, int flags);
+  const trainfs_dirent* next();  // valid until the next call; null at the end
+
+ private:
+  static constexpr size_t kEntriesAtOnce = 64;
+
+  const UserVolume& volume_;
+  const std::string path_;
+  std::unique_ptr<trainfs_dir, decltype(&trainfs_closedir)> directory_{nullptr, trainfs_closedir};
+  std::vector<trainfs_dirent> entries_;
+  size_t count_ = 0, used_ = 0;
 };
 
 }  // namespace trainfs::gateway

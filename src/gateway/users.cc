@@ -56,23 +56,39 @@ bool isTrusted(const UserPolicy& policy, const Claim& claim) {
       "--trust-users-from 127.0.0.1");
 }
 
+Account accountOfRecord(const passwd& record) {
+  Account account{record.pw_name, record.pw_uid, record.pw_gid};
+  int count = 64;
+  do {
+    account.groups.resize(count);
+  } while (getgrouplist(record.pw_name, record.pw_gid, account.groups.data(), &count) < 0 &&
+           static_cast<size_t>(count) > account.groups.size());
+  account.groups.resize(count);
+  return account;
+}
+
+Account accountOfUid(uint32_t uid) {
+  std::vector<char> buffer;
+  const auto record = askNss(getpwuid_r, uid, buffer);
+  return record ? accountOfRecord(*record) : Account{std::to_string(uid), uid, kNobodyId};
+}
+
+Account ownAccount(uint32_t uid, const std::optional<std::string>& claimed) {
+  Account own = accountOfUid(uid);
+  if (!claimed) return own;
+  if (const auto named = findAccount(*claimed); named && named->uid == uid) return own;
+  throw accessDenied("Permission denied: user " + own.name + " may not act as '" + *claimed +
+                     "'; give user.name=" + own.name +
+                     ", or start the gateway with --proxy-user=" + own.name);
+}
+
 }  // namespace
 
 std::optional<Account> findAccount(const std::string& name) {
   std::vector<char> buffer;
-  auto record = askNss(getpwnam_r, name.c_str(), buffer);
+  if (const auto record = askNss(getpwnam_r, name.c_str(), buffer)) return accountOfRecord(*record);
   const auto number = numericId(name);
-  if (!record && number) record = askNss(getpwuid_r, *number, buffer);
-  if (!record && number) return Account{name, *number, kNobodyId};
-  if (!record) return std::nullopt;
-  Account account{record->pw_name, record->pw_uid, record->pw_gid};
-  int count = 64;
-  do {
-    account.groups.resize(count);
-  } while (getgrouplist(record->pw_name, record->pw_gid, account.groups.data(), &count) < 0 &&
-           static_cast<size_t>(count) > account.groups.size());
-  account.groups.resize(count);
-  return account;
+  return number ? std::optional(accountOfUid(*number)) : std::nullopt;
 }
 
 std::optional<uint32_t> findGroup(const std::string& name) {
@@ -119,8 +135,11 @@ bool Network::contains(const Network& address) const {
 }
 
 Account chooseAccount(const UserPolicy& policy, const Claim& claim) {
-  const bool isBelieved = isTrusted(policy, claim) && claim.user;
-  const std::string& name = isBelieved ? *claim.user : policy.defaultUser;
+  const bool isBelieved = isTrusted(policy, claim);
+  const auto uid = isBelieved && policy.checksLocalUsers ? claim.localUid() : std::nullopt;
+  if (uid && *uid != 0 && std::ranges::count(policy.proxyUids, *uid) == 0)
+    return ownAccount(*uid, claim.user);
+  const std::string& name = isBelieved && claim.user ? *claim.user : policy.defaultUser;
   auto account = findAccount(name);
   if (!account)
     throw accessDenied("Permission denied: the gateway's node knows no user '" + name +

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -47,12 +48,17 @@ struct UserPolicy {
   bool allowsRoot = false;
   bool listensOnLoopbackOnly = true;
   std::string hostName;  // of this node
+  // A process on this node acts as its own user, unless that is root or one of `proxyUids`.
+  bool checksLocalUsers = false;
+  std::vector<uint32_t> proxyUids;
 };
 
 struct Claim {
   std::string peer;  // its address
   std::string host;  // the Host header
   std::optional<std::string> user;
+  // The owner of the client's socket, or nothing for another host. It may throw RemoteError.
+  std::function<std::optional<uint32_t>()> localUid;
 };
 
 // Throws RemoteError.

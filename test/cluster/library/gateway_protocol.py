@@ -47,6 +47,34 @@ def eventually(condition):
         time.sleep(0.05)
 
 
+CHECKING_PORT = 9874  # of the gateway with --check-local-users and a short timeout
+
+
+def connect(host="127.0.0.1", port=CHECKING_PORT, uid=0):
+    """Returns a connection whose socket belongs to that user."""
+    os.seteuid(uid)
+    try:
+        connection = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
+    finally:
+        os.seteuid(0)
+    connection.settimeout(120)
+    connection.connect((host, port))
+    return connection
+
+
+def head_of(method, target, headers=""):
+    return f"{method} /webhdfs/v1{target} HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n".encode()
+
+
+def response_on(connection, request):
+    """Returns the status and the body, and closes the connection."""
+    with connection:
+        connection.sendall(request)
+        response = http.client.HTTPResponse(connection)
+        response.begin()
+        return response.status, response.read()
+
+
 DENIED, MISSING = (403, "AccessControlException"), (404, "FileNotFoundException")
 INVALID, EXISTS = (400, "IllegalArgumentException"), (403, "FileAlreadyExistsException")
 TRUE, FALSE = {"boolean": True}, {"boolean": False}
@@ -90,6 +118,43 @@ class Gateway(unittest.TestCase):
                 eventually(lambda: len(os.listdir(SERVED / "broken")) == 2)
             eventually(lambda: os.listdir(SERVED / "broken") == ["f"])
             self.assertEqual((SERVED / "broken/f").read_bytes(), b"precious")
+
+    def test_malformed_uploads_are_refused(self):
+        call("PUT", "MKDIRS", "/malformed")
+        chunked = "Transfer-Encoding: chunked\r\n"
+        for headers, body in (
+            ("Content-Length: -1\r\n", b""),
+            ("Content-Length: 1\r\nContent-Length: 2\r\n", b"12"),
+            ("Transfer-Encoding: gzip\r\n", b""),
+            (f"A: {'a' * 65536}\r\n", b""),
+            (chunked, b"1\r\n12\r\n0\r\n\r\n"),
+            (chunked, b"10000000000000000\r\n\r\n"),
+        ):
+            head = head_of("PUT", "/malformed/f?op=CREATE&data=true&user.name=2001", headers)
+            self.assertIn(response_on(connect(port=9870), head + body)[0], (400, 413, 501), headers[:50])
+            eventually(lambda: not os.listdir(SERVED / "malformed"))
+
+    def test_a_refused_upload_gets_its_error(self):
+        call("PUT", "CREATE", "/refused", b"")
+        target, length = "/refused?op=CREATE&data=true", f"Content-Length: {8 * MIB}\r\n"
+        waiting = head_of("PUT", target, length + "Expect: 100-continue\r\n")
+        for request in waiting, head_of("PUT", target, length) + bytes(8 * MIB):
+            self.assertEqual(response_on(connect(port=9870), request)[0], 403)
+
+    def test_a_download_that_fails_is_incomplete(self):
+        call("PUT", "CREATE", "/shrinks", bytes(32 * MIB), replication=1)
+        response = send("GET", url_of("OPEN", "/shrinks", data="true"))
+        call("POST", "TRUNCATE", "/shrinks", newlength=0)
+        self.assertRaises(http.client.IncompleteRead, response.read)
+
+    def test_a_listing_in_several_chunks(self):
+        (SERVED / "many").mkdir()
+        names = [f"{number:0200}" for number in range(200)]
+        for name in names:
+            os.mknod(SERVED / "many" / name)
+        response = send("GET", url_of("LISTSTATUS", "/many"))
+        self.assertTrue(response.chunked)
+        self.assertEqual([each["pathSuffix"] for each in json.load(response)["FileStatuses"]["FileStatus"]], names)
 
     def test_curl_uploads_in_one_command(self):
         Path("upload").write_bytes(data := os.urandom(3 * MIB))
@@ -172,6 +237,90 @@ class Gateway(unittest.TestCase):
         self.assertEqual(call("PUT", "MKDIRS", "/new", at="127.0.0.1:9873"), DENIED)
         self.assertEqual(call("GET", "CHECKACCESS", "/", fsaction="rwx"), b"")
         self.assertEqual(call("GET", "CHECKACCESS", "/", fsaction="-w-", at="127.0.0.1:9873"), DENIED)
+
+    def test_local_users_are_checked(self):
+        def user(uid, query, host="127.0.0.1"):
+            status, body = response_on(connect(host, uid=uid), head_of("GET", f"/?op=GETHOMEDIRECTORY&{query}"))
+            return json.loads(body)["Path"].removeprefix("/user/") if status == 200 else status
+
+        has_v6 = Path("/proc/net/if_inet6").exists() and Path("/proc/net/if_inet6").read_text()
+        for host in ["127.0.0.1", "127.0.0.2", "10.98.0.1"] + (["::1", "::ffff:127.0.0.1"] if has_v6 else []):
+            for uid, query, wanted in (
+                (2001, "user.name=2001", USER),
+                (2001, "", USER),
+                (2001, "user.name=2002", 403),
+                (2001, "user.name=2001&doas=2002", 403),
+                (2001, "user.name=2003&doas=2002", 403),
+                (1, "user.name=daemon", "daemon"),
+                (2003, "user.name=2003&doas=2002", OTHER),
+                (2003, "user.name=2002", OTHER),
+                (2003, "doas=root", 403),
+                (0, "user.name=2002", OTHER),
+                (0, "", "nobody"),
+            ):
+                self.assertEqual(user(uid, query, host), wanted, (host, uid, query))
+        self.assertEqual(user(2001, "user.name=2002", "10.99.0.1"), "nobody")
+
+    def test_a_closed_socket_does_not_count_as_root(self):
+        def gateway_has_closed(port):
+            return not subprocess.check_output(["ss", "-Htn", f"sport = {CHECKING_PORT} and dport = {port}"])
+
+        with connect(uid=2001) as connection:
+            port = connection.getsockname()[1]
+            # The request leaves only with the close.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+            connection.sendall(head_of("PUT", f"/closed?op=MKDIRS&user.name={OTHER}"))
+        eventually(lambda: gateway_has_closed(port))
+        self.assertFalse((SERVED / "closed").exists())
+
+    def test_paused_writers_block_no_request_and_time_out(self):
+        call("PUT", "MKDIRS", "/paused")
+        writers = [connect(), connect(port=9871), connect(port=9871)]  # that gateway has one thread
+        query = f"op=CREATE&data=true&user.name={USER}"
+        for number, writer in enumerate(writers):
+            head = head_of("PUT", f"/paused/{number}?{query}", "Transfer-Encoding: chunked\r\n")
+            writer.sendall(head + b"1\r\na\r\n")
+        for writer in reversed(writers[1:]):
+            self.assertEqual(response_on(writer, b"1\r\nb\r\n0\r\n\r\n")[0], 201)
+        status, body = response_on(writers[0], b"")
+        self.assertEqual((status, b"Timed out" in body), (400, True))
+        files = {each.name: each.read_text() for each in (SERVED / "paused").iterdir()}
+        self.assertEqual(files, {"1": "ab", "2": "ab"})
+
+    def test_a_paused_reader_times_out(self):
+        call("PUT", "CREATE", "/unread", bytes(16 * MIB), replication=1)
+        response = send("GET", url_of("OPEN", "/unread", at=f"127.0.0.1:{CHECKING_PORT}", data="true"))
+        established = ["ss", "-Htn", "state", "established", f"sport = {CHECKING_PORT}"]
+        eventually(lambda: not subprocess.check_output(established))
+        self.assertRaises(http.client.IncompleteRead, response.read)
+
+    def test_requests_of_hadoops_client(self):
+        for name in "b", "a", "é":
+            call("PUT", "CREATE", f"/hadoop/{name}", b"12345", replication=1)
+        self.assertEqual(response_on(connect(), head_of("GET", "/hadoop/é?op=OPEN&data=true")), (200, b"12345"))
+        self.assertIn(b"UTF-8", response_on(connect(), head_of("GET", "/hadoop/??op=OPEN"))[1])
+        for accept, wanted in ("*/*", None), ("application/json", "application/json"):
+            response = send("GET", url_of("GETFILESTATUS", "/"), headers={"User-Agent": "Java/17", "Accept": accept})
+            self.assertEqual(response.headers["Content-Type"], wanted)
+        for after, wanted in ("", ["a", "b", "é"]), ("b", ["é"]), ("é", []):
+            listing = call("GET", "LISTSTATUS_BATCH", "/hadoop", startAfter=after)["DirectoryListing"]
+            names = [each["pathSuffix"] for each in listing["partialListing"]["FileStatuses"]["FileStatus"]]
+            self.assertEqual((names, listing["remainingEntries"]), (wanted, 0))
+        self.assertEqual(call("GET", "LISTSTATUS_BATCH", "/gone"), MISSING)
+        self.assertEqual(call("GET", "GETFILELINKSTATUS", "/hadoop/a")["FileStatus"]["length"], 5)
+        self.assertEqual(call("GET", "GETSERVERDEFAULTS", "/")["FsServerDefaults"]["trashInterval"], 0)
+        self.assertEqual(call("GET", "GETTRASHROOT", "/hadoop"), {"Path": f"/user/{USER}/.Trash"})
+        self.assertEqual(call("GET", "GETQUOTAUSAGE", "/hadoop")["QuotaUsage"]["fileAndDirectoryCount"], 4)
+        space = call("GET", "GETSTATUS", "/")["FsStatus"]
+        self.assertTrue(0 < space["remaining"] <= space["capacity"] - space["used"], space)
+        (block,) = call("GET", "GET_BLOCK_LOCATIONS", "/hadoop/a")["LocatedBlocks"]["locatedBlocks"]
+        self.assertEqual(block["block"]["numBytes"], 5)
+        self.assertRegex(block["locations"][0]["hostName"], "^node")
+        self.assertEqual(call("PUT", "RENAME", "/hadoop/a", destination="/hadoop/b", renameoptions="TO_TRASH"), EXISTS)
+        self.assertEqual(call("PUT", "RENAME", "/hadoop/a", destination="/hadoop/c", renameoptions="TO_TRASH"), b"")
+        self.assertEqual(call("PUT", "RENAME", "/hadoop/c", destination="/hadoop/d", renameoptions="SWAP"), INVALID)
+        self.assertEqual(call("PUT", "CREATE", "/hadoop/no/f", b"", createparent="false"), MISSING)
+        self.assertEqual(call("PUT", "CREATE", "/hadoop/b", b"", createflag="CREATE,OVERWRITE"), b"")
 
     def test_bad_requests_and_paths_that_try_to_leave(self):
         (SERVED.parent / "secret").write_text("outside")

@@ -19,6 +19,17 @@ TEST_CASE("a plus is a space only in the query", "[gateway]") {
   CHECK_THROWS_AS(Request("/webhdfs/v1/", "permission=648").permission(), RemoteError);
 }
 
+TEST_CASE("the check of local users leaves other hosts to the trusted networks", "[gateway]") {
+  const UserPolicy policy{
+      .trusted = {*Network::parse("10.1.0.0/16")}, .defaultUser = "2000", .checksLocalUsers = true};
+  const auto uidFor = [&](const char* peer, std::optional<uint32_t> owner) {
+    return chooseAccount(policy, {peer, "localhost", "2002", [owner] { return owner; }}).uid;
+  };
+  CHECK(uidFor("10.1.0.1", std::nullopt) == 2002);
+  CHECK(uidFor("10.2.0.1", std::nullopt) == 2000);
+  CHECK_THROWS_AS(uidFor("10.1.0.1", 2001), RemoteError);
+}
+
 TEST_CASE("networks contain their addresses in both notations", "[gateway]") {
   const auto contains = [](const char* network, const char* address) {
     return Network::parse(network)->contains(*Network::parse(address));
