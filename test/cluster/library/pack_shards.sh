@@ -4,6 +4,8 @@
 . "$ROOT/test/cluster/lib.sh"
 start_cluster 6
 "$tfs" set_param copies=1 "$mnt" >/dev/null
+# The MDS expects 64 MiB for each new object. On OSTs this small, the index files would make it choose by free space.
+"$tfs" set_param qos-threshold-rr=100 "$mnt" >/dev/null
 
 field() { python3 -c 'import json, sys; print(*map(json.load(sys.stdin).get, sys.argv[1:]))' "$@"; }
 pack() { "$tfs" pack --json "${@:2}" 2>said | { read -ra names <<<"$1" && field "${names[@]}"; }; } # "FIELD..." ARGUMENT...
