@@ -22,10 +22,7 @@ constexpr uint64_t kShardFormatVersion = 1;
 }
 
 std::string decodeName(const json& value) {
-  const auto& text = value.get_ref<const std::string&>();
-  const auto bytes = kj::decodeBinaryUriComponent(kj::arrayPtr(text.data(), text.size()));
-  if (bytes.hadErrors) failAsCorrupt("a name has an invalid escape");
-  return {bytes.begin(), bytes.end()};
+  return decodeNameText(value.get_ref<const std::string&>());
 }
 
 void checkRelativePath(const std::string& path) {
@@ -169,6 +166,12 @@ std::string encodeName(std::string_view name) {
     name.remove_prefix(plain + 1);
   }
   return text;
+}
+
+std::string decodeNameText(std::string_view text) {
+  const auto bytes = kj::decodeBinaryUriComponent(kj::arrayPtr(text.data(), text.size()));
+  if (bytes.hadErrors) failAsCorrupt("a name has an invalid escape");
+  return {bytes.begin(), bytes.end()};
 }
 
 std::vector<ListedShard> Manifest::all() const {

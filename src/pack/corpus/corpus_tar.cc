@@ -83,6 +83,13 @@ class TarScan {
                                 "' are not adjacent, so they are several samples; see tar "
                                 "--sort=name");
     }
+    if (merged_ != 0) {
+      result.warnings.push_back(fmt::format(
+          "{} samples, such as '{}', have several files with one extension, since a key ends at "
+          "the first dot of a name; if they are different samples, extract the files and use tfs "
+          "pack --key-end last-dot",
+          merged_, firstMerged_));
+    }
     return result;
   }
 
@@ -159,11 +166,18 @@ class TarScan {
     sample_.push_back(std::move(member));
   }
 
+  bool repeatsExtension() const {
+    std::set<std::string_view> extensions;
+    for (const std::string_view type : types_) extensions.insert(type.substr(type.rfind('.') + 1));
+    return extensions.size() < types_.size();
+  }
+
   void endSample() {
     if (sample_.empty()) return;
     table_.add(sample_);
     const bool isNew = keyHashes_.insert(std::hash<std::string>()(sample_[0].key)).second;
     if (!isNew && repeatedKey_.empty()) repeatedKey_ = sample_[0].key;
+    if (repeatsExtension() && merged_++ == 0) firstMerged_ = sample_[0].key;
     sample_.clear();
     types_.clear();
   }
@@ -177,8 +191,8 @@ class TarScan {
   std::set<std::string> types_;  // of `sample_`
   MemberTable table_;
   std::unordered_set<size_t> keyHashes_;
-  uint64_t skipped_ = 0;
-  std::string firstSkipped_, repeatedKey_;
+  uint64_t skipped_ = 0, merged_ = 0;
+  std::string firstSkipped_, firstMerged_, repeatedKey_;
 };
 
 }  // namespace

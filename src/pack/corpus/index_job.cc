@@ -172,6 +172,8 @@ bool takeEarlierIndex(const std::string& directory, const nlohmann::json& row, C
     if (row.at("size") != file.sizeBytes || row.at("mtime") != file.mtimeNanoseconds) return false;
     file.samples = row.at("samples").get<uint64_t>();
     file.fingerprint = std::stoull(row.at("fingerprint").get<std::string>(), nullptr, 16);
+    for (const auto& warning : row.value("warnings", nlohmann::json::array()))
+      file.warnings.push_back(decodeNameText(warning.get<std::string>()));
     const File index(directory + "/" + file.indexName(), O_RDONLY);
     return index.read(0, kBinaryHeaderBytes) == file.header();
   } catch (const std::exception&) {
@@ -229,6 +231,8 @@ std::string encodeCorpusManifest(const IndexJob& job, const std::vector<CorpusFi
                     {"mtime", file.mtimeNanoseconds},
                     {"samples", file.samples},
                     {"fingerprint", fmt::format("{:016x}", file.fingerprint)}});
+    for (const auto& warning : file.warnings)
+      rows.back()["warnings"].push_back(encodeName(warning));
   }
   const nlohmann::json document = {{"version", kCorpusFormatVersion},
                                    {"jsonl_suffixes", std::move(suffixes)},

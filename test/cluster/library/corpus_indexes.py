@@ -165,6 +165,14 @@ class Tars(Case):
         self.assertEqual(TarDataset(self.top, types=".A.B")[0], {"__key__": "a", "a.b": b""})
         self.assertRaisesRegex(ValueError, "no such jsonl file", JsonlDataset, self.top)
 
+    def test_merged_samples_are_reported_in_every_run(self):
+        names = [f"{key}.{number}.jpg" for key in ("c%41t", "d\udcffg") for number in range(3)]
+        write_tar(self.top / "a.tar", [(name, b"x") for name in [*names, "e.jpg", "e.seg.png"]])
+        for unchanged in 0, 1, 1:
+            result = self.tfs("index", self.top, says="a.tar: 2 samples, such as 'c%41t', .*--key-end last-dot")
+            self.assertEqual((result["samples"], result["unchanged_files"], result["warnings"]), (3, unchanged, 1))
+        self.assertEqual(len(TarDataset(self.top)), 3)
+
     def test_sizes_in_base_256_and_in_pax_headers(self):
         info = tarfile.TarInfo("a.txt")
         block = bytearray(info.tobuf(tarfile.GNU_FORMAT))
