@@ -55,8 +55,7 @@ std::string announceAll(const PackJob& job, const SourceTree& tree, const Plan& 
 void announceWarnings(const PackJob& job, const std::vector<SourceWarning>& warnings,
                       const Workers& workers, PackTotals& totals) {
   for (const SourceWarning& warning : warnings) workers.warn(warning.message);
-  if (job.isStrict && !warnings.empty())
-    throw Failure(EINVAL, "nothing is packed, because --strict makes a warning an error");
+  if (job.isStrict && !warnings.empty()) throw StrictRefusal(warnings);
   totals.warnings.insert(totals.warnings.end(), warnings.begin(), warnings.end());
 }
 
@@ -166,7 +165,7 @@ void checkShardsWritten(const Workers& workers) {
 
 void packFiles(const PackJob& job, SourceTree& tree, bool isFinished, Workers& workers,
                PackTotals& totals) {
-  const auto classes = applyNaming(tree.files, job.options);
+  const auto classes = applyNaming(tree.files, job.options, job.plan);
   const Plan plan =
       makePlan(tree.files, job.plan, estimateSizes(job.source, tree.files, job.plan.codec));
   const Manifest manifest = plan.manifest();
@@ -198,7 +197,7 @@ void packFiles(const PackJob& job, SourceTree& tree, bool isFinished, Workers& w
 // Only the extra files have a plan. The shards of the rows are known when they are written.
 void packRows(const PackJob& job, SourceTree& tree, bool isFinished, Workers& workers,
               PackTotals& totals) {
-  applyNaming(tree.files, job.options);
+  applyNaming(tree.files, job.options, job.plan);
   std::vector<SourceFile> corpus, others;
   for (SourceFile& file : tree.files)
     (file.extraReason == nullptr ? corpus : others).push_back(std::move(file));

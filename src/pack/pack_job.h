@@ -3,11 +3,13 @@
 #pragma once
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "pack/plan.h"
 #include "pack/source/warnings.h"
 #include "pack/workers.h"
+#include "tree/failure.h"
 
 namespace trainfs::tfs::pack {
 
@@ -28,6 +30,15 @@ struct PackTotals {
   uint64_t incomplete = 0, extras = 0, skipped = 0;
   uint64_t sourceBytes = 0, storedBytes = 0;
   uint64_t classes = 0;
+  std::vector<SourceWarning> warnings;
+};
+
+// A strict job has found warnings.
+struct StrictRefusal : Failure {
+  explicit StrictRefusal(std::vector<SourceWarning> found)
+      : Failure(EINVAL, "nothing is packed, because --strict makes a warning an error"),
+        warnings(std::move(found)) {}
+
   std::vector<SourceWarning> warnings;
 };
 

@@ -57,8 +57,8 @@ struct PlannedShard {
 };
 
 struct Plan {
-  std::vector<PlannedShard> shards;  // the extra ones last
-  std::vector<Notice> incomplete, extras;
+  std::vector<PlannedShard> shards;        // the extra ones last
+  std::vector<Notice> incomplete, extras;  // by key
   uint64_t samples = 0;
 
   Manifest manifest() const;

@@ -32,7 +32,7 @@ class SourceScan {
     const bool isBroken = isLink && fstatat(found.directory, found.relative(), &status, 0) != 0;
     const MutexLock lock(mutex_);
     if (isBroken)
-      tree_.skipped.push_back({std::move(name), "its link cannot be followed"});
+      tree_.skipped.push_back({std::move(name), std::string(kBrokenLinkReason)});
     else if (S_ISREG(status.st_mode))
       tree_.files.push_back({std::move(name), static_cast<uint64_t>(status.st_size),
                              nanosecondsOf(status.st_mtim), status.st_mode & ACCESSPERMS});
@@ -88,7 +88,7 @@ class SourceScan {
   bool isFirstVisit(const struct stat& status, const std::string& name) REQUIRES(mutex_) {
     if (!options_.followsLinkedDirectories || visited_.emplace(status.st_dev, status.st_ino).second)
       return true;
-    tree_.skipped.push_back({name, "the directory is packed under another name"});
+    tree_.skipped.push_back({name, std::string(kRepeatedDirectoryReason)});
     return false;
   }
 

@@ -39,6 +39,9 @@ struct SourceTree {
 };
 
 inline constexpr std::string_view kLinkedDirectoryReason = "it is a link to a directory";
+inline constexpr std::string_view kBrokenLinkReason = "its link cannot be followed";
+inline constexpr std::string_view kRepeatedDirectoryReason =
+    "the directory is packed under another name";
 
 struct ScanOptions {
   bool followsLinkedDirectories = false, skipsHiddenDirectories = false;

@@ -4,9 +4,8 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
+#include <tuple>
 
-#include "pack/plan.h"
 #include "pack/source/row_reader.h"
 #include "trainfs/base/values.h"
 
@@ -65,22 +64,44 @@ std::optional<PairedPlace> pairedPlaceOf(const SourceFile& file,
   return place;
 }
 
+// What precedes the types of each folder: its name, if some sample has one type both there and in
+// an earlier folder.
+std::vector<std::string> pairedTypePrefixes(const std::vector<SourceFile>& files,
+                                            const std::vector<std::string>& folders) {
+  std::vector<std::tuple<std::string, std::string, size_t>> parts;  // joined key, type and folder
+  std::vector<bool> hasFile(folders.size()), hasPartner(folders.size());
+  for (const SourceFile& file : files) {
+    const auto place = pairedPlaceOf(file, folders);
+    if (!place) continue;
+    const SampleName name = splitName(file.name);
+    std::string key(name.key);
+    key.replace(place->position, folders[place->folder].size(), folders.front());
+    parts.emplace_back(std::move(key), lowerCase(name.type), place->folder);
+    hasFile[place->folder] = true;
+  }
+  std::ranges::sort(parts);
+  std::vector<std::string> prefixes(folders.size());
+  for (size_t i = 1; i < parts.size(); ++i) {
+    const auto& [key, type, folder] = parts[i];
+    const auto& [lastKey, lastType, lastFolder] = parts[i - 1];
+    if (key != lastKey || folder == lastFolder) continue;
+    hasPartner[folder] = hasPartner[lastFolder] = true;
+    if (type == lastType) prefixes[folder] = folders[folder] + ".";
+  }
+  for (size_t folder = 0; folder < folders.size(); ++folder)
+    if (!hasFile[folder])
+      throw Failure(ENOENT, "--pair: no sample has a file in a folder called " + folders[folder]);
+  // Otherwise masks/1_mask.png would pass for an image.
+  for (size_t folder = 0; folder < folders.size(); ++folder)
+    if (!hasPartner[folder])
+      throw Failure(ENOENT, "--pair: no file in " + folders[folder] +
+                                " has a partner; the names must be equal up to the type");
+  return prefixes;
+}
+
 // Moves the files of all folders into the first one.
 void pairFolders(std::vector<SourceFile>& files, const std::vector<std::string>& folders) {
-  std::vector<std::set<std::string>> types(folders.size());
-  for (const SourceFile& file : files)
-    if (const auto place = pairedPlaceOf(file, folders))
-      types[place->folder].insert(lowerCase(splitName(file.name).type));
-  std::set<std::string> taken;
-  std::vector<std::string> typePrefixes;
-  for (size_t folder = 0; folder < folders.size(); ++folder) {
-    if (types[folder].empty())
-      throw Failure(ENOENT, "--pair: no sample has a file in a folder called " + folders[folder]);
-    const bool sharesType =
-        std::ranges::any_of(types[folder], [&](const auto& type) { return taken.contains(type); });
-    typePrefixes.push_back(sharesType ? folders[folder] + "." : "");
-    taken.merge(types[folder]);
-  }
+  const auto typePrefixes = pairedTypePrefixes(files, folders);
   for (SourceFile& file : files) {
     const auto place = pairedPlaceOf(file, folders);
     if (!place) continue;
@@ -99,8 +120,8 @@ std::string_view classFolderOf(std::string_view name, ClassFolder which) {
   return name.substr(name.rfind('/') + 1);
 }
 
-std::vector<std::string> addClassLabels(std::vector<SourceFile>& files, ClassFolder which) {
-  std::map<std::string_view, int32_t> numbers;
+// The labels have no numbers yet.
+void addClassLabels(std::vector<SourceFile>& files, ClassFolder which) {
   std::map<std::string_view, const SourceFile*> samples;  // the first file of each key
   for (SourceFile& file : files) {
     const SampleName name = splitName(file.name);
@@ -112,28 +133,52 @@ std::vector<std::string> addClassLabels(std::vector<SourceFile>& files, ClassFol
     }
     if (lowerCase(name.type) == kClassLabelType)
       throw Failure(EINVAL, file.path() + ": it is a class label already; omit --classes");
-    numbers.emplace(folder, 0);
     samples.emplace(name.key, &file);
   }
+  std::vector<SourceFile> labels;
+  labels.reserve(samples.size());
+  for (const auto& [key, file] : samples) {
+    labels.push_back({.name = fmt::format("{}.{}", key, kClassLabelType),
+                      .mtimeNanoseconds = file->mtimeNanoseconds,
+                      .mode = file->mode,
+                      .label = 0});
+  }
+  std::ranges::move(labels, std::back_inserter(files));
+}
+
+// Numbers the folders that keep a sample, and removes the labels of the others.
+std::vector<std::string> numberClasses(std::vector<SourceFile>& files, ClassFolder which,
+                                       const PlanOptions& plan) {
+  std::vector<Notice> aside;
+  if (!plan.keepsIncomplete)
+    aside = makePlan(files, {.shuffles = false, .parts = plan.parts}, &SourceFile::sizeBytes)
+                .incomplete;
+  std::map<std::string, int32_t, std::less<>> numbers;
+  for (const SourceFile& file : files) {
+    if (file.label < 0) continue;
+    const std::string key(splitName(file.name).key);
+    if (!std::ranges::binary_search(aside, key, {}, &Notice::name))
+      numbers.emplace(classFolderOf(file.name, which), 0);
+  }
   if (numbers.size() < 2)
-    throw Failure(EINVAL, fmt::format("--classes needs two class folders or more, and found {}; "
-                                      "pack the directory that has one folder for each class",
-                                      numbers.size()));
+    throw Failure(
+        EINVAL,
+        fmt::format("--classes needs two class folders or more, and found {}; {}", numbers.size(),
+                    aside.empty() ? "pack the directory that has one folder for each class"
+                                  : "incomplete samples do not count, see --parts"));
   std::vector<std::string> classes;
   for (auto& [folder, number] : numbers) {
     number = static_cast<int32_t>(classes.size());
-    classes.emplace_back(folder);
+    classes.push_back(folder);
   }
-  std::vector<SourceFile> labels;
-  for (const auto& [key, file] : samples) {
-    const int32_t label = numbers.at(classFolderOf(file->name, which));
-    labels.push_back({.name = fmt::format("{}.{}", key, kClassLabelType),
-                      .sizeBytes = std::to_string(label).size(),
-                      .mtimeNanoseconds = file->mtimeNanoseconds,
-                      .mode = file->mode,
-                      .label = label});
+  std::erase_if(files, [&](const SourceFile& file) {
+    return file.label >= 0 && !numbers.contains(classFolderOf(file.name, which));
+  });
+  for (SourceFile& file : files) {
+    if (file.label < 0) continue;
+    file.label = numbers.find(classFolderOf(file.name, which))->second;
+    file.sizeBytes = std::to_string(file.label).size();
   }
-  std::ranges::move(labels, std::back_inserter(files));
   return classes;
 }
 
@@ -182,20 +227,21 @@ size_t findFolder(std::string_view name, std::string_view folder) {
   return found;
 }
 
-std::vector<std::string> applyNaming(std::vector<SourceFile>& files, const SourceOptions& options) {
-  std::vector<std::string> classes;
-  if (!options.changesFiles()) return classes;
+std::vector<std::string> applyNaming(std::vector<SourceFile>& files, const SourceOptions& options,
+                                     const PlanOptions& plan) {
+  if (!options.changesFiles()) return {};
   if (options.takesRows == true) {
     nameJsonlFiles(files);
   } else {
     if (options.keyEndsAtLastDot == true) endKeysAtLastDot(files);
     if (options.pairedFolders) pairFolders(files, *options.pairedFolders);
-    if (options.classes != ClassFolder::kNone) classes = addClassLabels(files, options.classes);
+    if (options.classes != ClassFolder::kNone) addClassLabels(files, options.classes);
   }
   std::ranges::sort(files, {}, &SourceFile::name);
   const auto twice = std::ranges::adjacent_find(files, {}, &SourceFile::name);
   if (twice != files.end()) failAsOneName(twice[0], twice[1], twice->name);
-  return classes;
+  if (options.classes == ClassFolder::kNone) return {};
+  return numberClasses(files, options.classes, plan);
 }
 
 }  // namespace trainfs::tfs::pack

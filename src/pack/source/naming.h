@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "pack/plan.h"
 #include "pack/scan.h"
 
 namespace trainfs::tfs::pack {
@@ -30,8 +31,9 @@ std::string parsePairedFolders(std::string_view text, std::vector<std::string>& 
 size_t findFolder(std::string_view name, std::string_view folder);
 
 // Renames files, adds the class labels, and sorts by name. With `takesRows`, all but the JSONL
-// files become extra files. Returns the classes in the order of their numbers. Throws Failure, also
-// if different samples would become one.
-std::vector<std::string> applyNaming(std::vector<SourceFile>& files, const SourceOptions& options);
+// files become extra files. Returns the classes in the order of their numbers; a folder is no class
+// if `plan` sets all its samples aside. Throws Failure, also if different samples would become one.
+std::vector<std::string> applyNaming(std::vector<SourceFile>& files, const SourceOptions& options,
+                                     const PlanOptions& plan);
 
 }  // namespace trainfs::tfs::pack

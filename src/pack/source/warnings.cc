@@ -70,13 +70,30 @@ SourceWarning dotsWarning(const std::vector<SourceFile>& files) {
       "--key-end last-dot if the type is the extension, or else --key-end first-dot");
 }
 
-SourceWarning linkedFoldersWarning(const std::vector<Notice>& skipped) {
-  WarnedNames links;
+WarnedNames namesSkippedFor(const std::vector<Notice>& skipped, std::string_view reason) {
+  WarnedNames names;
   for (const Notice& notice : skipped)
-    if (notice.reason == kLinkedDirectoryReason) links.add(notice.name);
-  return warningAbout(links, "linked_dirs", "--linked-dirs",
+    if (notice.reason == reason) names.add(notice.name);
+  return names;
+}
+
+SourceWarning linkedFoldersWarning(const std::vector<Notice>& skipped) {
+  return warningAbout(namesSkippedFor(skipped, kLinkedDirectoryReason), "linked_dirs",
+                      "--linked-dirs",
                       "{} is a link to a directory, whose files are not packed; use "
                       "--linked-dirs follow to pack them, or else --linked-dirs skip");
+}
+
+SourceWarning repeatedFoldersWarning(const std::vector<Notice>& skipped) {
+  return warningAbout(namesSkippedFor(skipped, kRepeatedDirectoryReason), "repeated_dirs", "",
+                      "{} gives no samples, since the directory is packed under another name; "
+                      "remove the link that leads to it, or replace the link with a copy");
+}
+
+SourceWarning brokenLinksWarning(const std::vector<Notice>& skipped) {
+  return warningAbout(namesSkippedFor(skipped, kBrokenLinkReason), "broken_links", "",
+                      "{} gives no samples, since its link cannot be followed; repair or remove "
+                      "the link");
 }
 
 SourceWarning hiddenFoldersWarning(const std::vector<SourceFile>& files, bool takesRows) {
@@ -105,13 +122,19 @@ SourceWarning wholeJsonlWarning(const std::vector<SourceFile>& files) {
                       "or else --jsonl files");
 }
 
+bool mayHaveJsonRows(std::string_view lowerName) {
+  for (const std::string_view suffix : {".gz", ".zst", ".zstd", ".xz", ".bz2", ".lz4", ".zip"})
+    if (lowerName.ends_with(suffix)) lowerName.remove_suffix(suffix.size());
+  return lowerName.ends_with(".json") || lowerName.ends_with(".jsonl") ||
+         lowerName.ends_with(".ndjson");
+}
+
 SourceWarning unreadRowsWarning(const std::vector<SourceFile>& files) {
   WarnedNames names;
   for (const SourceFile& file : files) {
-    const std::string name = lowerCase(file.name);
-    for (const char* suffix :
-         {".json.gz", ".json.zst", ".jsonl.xz", ".jsonl.bz2", ".jsonl.lz4", ".jsonl.zip"})
-      if (name.ends_with(suffix)) names.add(file.name);
+    // Programs keep their own JSON files under hidden names, such as .tfs-index/corpus.json.
+    if (file.name.starts_with('.') || file.name.find("/.") != std::string::npos) continue;
+    if (jsonlName(file.name).empty() && mayHaveJsonRows(lowerCase(file.name))) names.add(file.name);
   }
   return warningAbout(names, "unread_rows", "--jsonl",
                       "{} gives no samples, since --jsonl rows reads only .jsonl, .jsonl.gz and "
@@ -151,6 +174,8 @@ std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOpti
   if (!takesRows && !options.keyEndsAtLastDot.has_value())
     warnings.push_back(dotsWarning(tree.files));
   if (!options.followsLinks.has_value()) warnings.push_back(linkedFoldersWarning(tree.skipped));
+  warnings.push_back(repeatedFoldersWarning(tree.skipped));
+  warnings.push_back(brokenLinksWarning(tree.skipped));
   if (!options.skipsHidden.has_value())
     warnings.push_back(hiddenFoldersWarning(tree.files, takesRows));
   if (!takesRows && !options.pairedFolders.has_value())

@@ -12,11 +12,12 @@ struct SourceWarning {
   std::string kind;     // stable, for scripts
   uint64_t count = 0;   // of files, folders or samples
   std::string example;  // the first of them
-  std::string option;   // that handles it
+  std::string option;   // that handles it, or empty
   std::string message;
 };
 
-// `tree` has the names of the source. An option that was given prevents its warning.
+// `tree` has the names of the source. An option that was given prevents the warning about its
+// default.
 std::vector<SourceWarning> findWarnings(const SourceTree& tree, const SourceOptions& options);
 
 SourceWarning incompleteWarning(const std::vector<Notice>& incomplete);

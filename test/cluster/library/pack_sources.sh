@@ -4,7 +4,7 @@
 
 refused() { # STATUS WORDS ARGUMENT...
   local status=0
-  "$tfs" pack "${@:3}" >/dev/null 2>said || status=$?
+  "$tfs" pack "${@:3}" >result 2>said || status=$?
   { [ $status = "$1" ] && grep -q -- "$2" said; } || fail "${*:3}: status $status: $(cat said)"
 }
 make_files() { # each contains its path
@@ -12,6 +12,7 @@ make_files() { # each contains its path
   for path; do mkdir -p "${path%/*}" && echo "$path" >"$path"; done
 }
 number() { grep -oP "\"$1\": ?\K[0-9]+" result; }
+kinds() { grep -oP '"kind": ?"\K\w+' result | xargs; }
 members() { cat out/shard-*.tar | tar -tif - | xargs; }
 packs() { # SAMPLES OPTION... SOURCE: into `out`, without a warning
   rm -rf out
@@ -21,7 +22,8 @@ packs() { # SAMPLES OPTION... SOURCE: into `out`, without a warning
 }
 warns() { # SAMPLES KIND OPTION SOURCE
   rm -rf out
-  refused 22 "$3" --strict "$4" out
+  refused 22 "$3" --strict --json "$4" out
+  grep -q "\"$2\"" result || fail "$4: --strict has printed: $(cat result)"
   [ ! -e out ] || fail "$4: --strict has left a directory"
   "$tfs" pack --json "$4" out >result 2>said
   expect "$1" number samples
@@ -57,9 +59,14 @@ ln -s .. linked/up
 ln -s . elsewhere/loop
 warns 1 linked_dirs --linked-dirs linked
 packs 1 --linked-dirs skip linked
-packs 3 --linked-dirs follow linked
+refused 22 "alias (and 1 more) gives no samples" --strict --json --linked-dirs follow linked never
+expect repeated_dirs kinds
+rm -r out
+"$tfs" pack --json --no-shuffle --linked-dirs follow linked out >result 2>said
 expect "cat/1.jpg dog/1.jpg dog/2.jpg" members
 expect 3 number skipped_files
+rm linked/alias elsewhere/loop
+packs 3 --linked-dirs follow linked
 warns 2 hidden_dirs --hidden-dirs hidden
 packs 2 --hidden-dirs keep hidden
 packs 1 --hidden-dirs skip hidden
@@ -72,6 +79,10 @@ expect "train val 0 0 1" sh -c "{ cat out/classes.txt; tar -xf out/shard-000000.
 packs 3 --classes parent -c zstd pets
 expect "cat dog 0 1 0" sh -c "{ cat out/classes.txt; tar -xf out/shard-000000.tar -O --wildcards '*.cls' | fold -w1; } | xargs"
 refused 22 "two class folders" --classes top pets/val never
+make_files listed/{cat,dog}/1.jpg listed/annotations/list.csv
+packs 2 --classes top --incomplete aside listed
+expect "cat dog 0 1" sh -c "{ cat out/classes.txt; tar -xf out/shard-000000.tar -O --wildcards '*.cls' | fold -w1; } | xargs"
+expect annotations/list.csv tar -tf out/extra-000000.tar
 
 echo "-- pairs"
 make_files yolo/images/train/{1,2}.png yolo/labels/train/{1,2}.txt yolo/masks/train/{1,2}.png
@@ -81,6 +92,11 @@ expect "$(echo images/train/{1,2}.{masks.png,png,txt})" members
 expect yolo/masks/train/2.png tar -xf out/shard-000000.tar -O images/train/2.masks.png
 refused 2 "folder called label" --pair images,label yolo never
 refused 4 "--pair must" --pair images yolo never
+make_files noted/images/{{1,2}.jpg,README.txt} noted/labels/{1,2}.txt noted/masks/1_mask.jpg
+refused 2 "no file in masks has a partner" --pair images,labels,masks noted never
+rm -r noted/masks
+packs 2 --pair images,labels --incomplete aside noted
+expect "$(echo images/{1,2}.{jpg,txt})" members
 
 echo "-- rows"
 rows() { seq -f '{"n": %g}' "$@"; }
@@ -133,6 +149,11 @@ for name in b.jsonl.gz c.jsonl.zst; do
   refused 74 "$name: cannot decompress" --jsonl rows broken/$name failed
 done
 [ ! -e failed/index.json ] || fail "a failed command has written a manifest"
+mkdir -p mixed/.tfs-index
+rows 1 2 | tee mixed/{a.jsonl,.tfs-index/corpus.json} >mixed/b.json
+ln -s missing mixed/c.jsonl
+refused 22 "b.json gives no samples" --strict --json --jsonl rows mixed never
+expect "unread_rows broken_links" kinds
 touch corpus/e.jsonl.xz
 refused 22 "e.jsonl.xz gives no samples" --strict --jsonl rows corpus never
 gzip -k corpus/a.jsonl

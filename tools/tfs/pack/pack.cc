@@ -127,6 +127,15 @@ nlohmann::json packWarningsJson(const std::vector<pack::SourceWarning>& warnings
   return list;
 }
 
+pack::PackTotals packOrPrintRefusal(const PackArguments& arguments, pack::Workers& workers) {
+  try {
+    return packDataset(arguments.job, workers);
+  } catch (const pack::StrictRefusal& refusal) {
+    if (arguments.json) printJsonLine({{"warnings", packWarningsJson(refusal.warnings)}});
+    throw;
+  }
+}
+
 pack::PackTotals verifyPacked(const pack::PackJob& job, pack::Workers& workers) {
   if (job.source.empty() || !job.options.changesFiles()) return verifyDataset(job, workers);
   const auto totals = verifyDataset({.target = job.target}, workers);
@@ -180,11 +189,11 @@ int runPack(int argc, char** argv) {
   return reportingFailures(kPack.name, [&] {
     std::ranges::for_each(paths, pack::refuseUrl);
     const auto totals = arguments.verifies ? verifyPacked(arguments.job, workers)
-                                           : packDataset(arguments.job, workers);
+                                           : packOrPrintRefusal(arguments, workers);
     if (arguments.verifies && paths.size() == 2 && workers.code() == EBADMSG)
       workers.warn(
-          "a comparison needs the same --key-end, --linked-dirs, --hidden-dirs, --pair, --classes "
-          "and --jsonl as the packing");
+          "a comparison needs the same --key-end, --linked-dirs, --hidden-dirs, --pair, "
+          "--classes, --jsonl, --parts and --incomplete as the packing");
     printPackTotals(arguments, totals, workers.failures());
     return workers.code();
   });
@@ -229,7 +238,7 @@ Packs the files below SOURCE into tar shards with an index, in the new directory
 differ only after the first dot of their name, such as 0001.jpg and 0001.txt, are one sample. If
 the command is interrupted, run it again to continue.
 
-      --strict           pack nothing if there is a warning; each names the option that handles it
+      --strict           pack nothing if there is a warning; each says what to do
       --key-end WHERE    first-dot (default), or last-dot: cat.1.jpg and cat.2.jpg are two samples
       --linked-dirs HOW  skip (default) or follow symbolic links to directories
       --hidden-dirs HOW  keep (default) or skip directories whose names begin with a dot
