@@ -11,7 +11,9 @@ import itertools
 import json
 import operator
 import os
+import resource
 import threading
+import weakref
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
@@ -21,10 +23,28 @@ from ._read_ahead import ReadAhead
 from ._storage import Storage
 
 SHARD_BYTES = 256 << 20  # larger files of a corpus count as several shards
-_OPEN_FILES_MAX = 256  # in each process, besides the indexes
-_OPEN_SHARDS_MIN, _OPEN_SHARDS_MAX = 32, 128
+_OPEN_FILES_MAX = 4096  # of all datasets in a process, however high its limit is
+_OPEN_SHARDS_MAX = 128  # of one dataset; this bounds the memory for its indexes
+_CALL_SHARE = 8  # one call of fetch() holds this fraction of the process's budget, even if those shards are evicted
+_PAGE_BYTES = 4096
 
 _calls = threading.local()
+# An entry for each file of the shards that the process has opened last: its dataset's open shards, and its number.
+_open_files: collections.deque[tuple[weakref.ref[Any], int]] = collections.deque()
+
+
+def _file_budget() -> int:
+    return min(resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2, _OPEN_FILES_MAX)
+
+
+def _charge_files(shards: dict[int, OpenShard], number: int, files: int) -> None:
+    """Closes the oldest shards of any dataset, until the process is within its budget."""
+    _open_files.extend([(weakref.ref(shards), number)] * files)
+    budget = _file_budget()
+    with contextlib.suppress(IndexError):  # other threads have emptied it
+        while len(_open_files) > budget:
+            owner, oldest = _open_files.popleft()
+            (owner() or {}).pop(oldest, None)
 
 
 def unchanged(sample: Any) -> Any:
@@ -88,9 +108,18 @@ class OpenShard:
         self.paths, self.numbers = paths, numbers
         self.files: dict[int, Any] = {}  # those that are open
         self.ahead = ReadAhead(len(numbers), total)
+        # With `types`, for each file: the bytes of the pages that were read, minus those of the skipped members.
+        self.surplus: collections.Counter[int] = collections.Counter()
+
+    @property
+    def files_max(self) -> int:
+        """A mapped index also takes a file descriptor."""
+        return len(self.paths) + hasattr(self, "index")
 
 
 class ShardedDataset(Dataset):
+    _types: set[str] | None = None
+
     def __init__(
         self, storage: Storage, sizes: list[int], read_ahead: bool, transform: Callable[[Any], Any] | None
     ) -> None:
@@ -121,7 +150,8 @@ class ShardedDataset(Dataset):
         if (shard := self._open.get(number)) is not None:
             return shard
         shard = self._open.setdefault(number, self._open_shard(number))
-        if len(self._open) > min(max(_OPEN_FILES_MAX // len(shard.paths), _OPEN_SHARDS_MIN), _OPEN_SHARDS_MAX):
+        _charge_files(self._open, number, shard.files_max)
+        if len(self._open) > _OPEN_SHARDS_MAX:
             with contextlib.suppress(KeyError):
                 self._open.popitem(last=False)
         return shard
@@ -132,6 +162,7 @@ class ShardedDataset(Dataset):
         places: list[tuple[OpenShard, int]] = []
         wanted: dict[int, tuple[OpenShard, int, list[int]]] = {}  # shard, shift of its indices, samples
         begin = end = 0  # of the shard of the previous sample
+        held, held_max = 0, max(_file_budget() // _CALL_SHARE, 1)  # files
         for index in map(operator.index, indices):
             if not begin <= index < end:
                 if not -total <= index < total:
@@ -140,10 +171,11 @@ class ShardedDataset(Dataset):
                 number = bisect.bisect_right(starts, index) - 1
                 begin, end = starts[number], starts[number + 1]
                 if number not in wanted:
-                    if len(wanted) == _OPEN_SHARDS_MIN:  # this bounds the files that one call holds open
+                    if held >= held_max:
                         samples += self._read_and_prepare(places, wanted.values())
-                        places, wanted = [], {}
+                        places, wanted, held = [], {}, 0
                     shard = self._shard(number)
+                    held += shard.files_max
                     wanted[number] = shard, shard.numbers.start - begin, []
                 shard, shift, numbers = wanted[number]
             index += shift
@@ -159,7 +191,10 @@ class ShardedDataset(Dataset):
                 if hasattr(shard, "index"):
                     shard.index.copy_if_small()
                 if self._reads_ahead:
-                    shard.ahead.advance(self._storage, shard.files, len(numbers))
+                    files = shard.files
+                    if self._types is not None:  # only the files that consist mostly of the wanted types
+                        files = {tar: file for tar, file in list(files.items()) if shard.surplus[tar] > 0}
+                    shard.ahead.advance(self._storage, files, len(numbers))
         return self._read(places)
 
     def shard_nodes(self) -> list[list[str]]:
@@ -220,6 +255,8 @@ def read_members(
             at += member_bytes + type_length
             if (kind := kinds.get(stored := record[at - type_length : at])) is None:
                 kind = kinds[stored] = stored.decode("utf-8", "surrogateescape").lower()
+            if types is not None:
+                shard.surplus[tar] += length + _PAGE_BYTES if kind in types else -length
             if types is None or kind in types:
                 if (file := shard.files.get(tar)) is None:
                     file = shard.files.setdefault(tar, storage.open(shard.paths[tar]))

@@ -21,6 +21,17 @@ class Prepared(NamedTuple):
     epoch: int  # `skip_first_batches` hides the sampler from `set_epoch`
 
 
+class Batching(NamedTuple):
+    """The loader of the epoch that Lightning resumes."""
+
+    size: int
+    drop_last: bool
+    finished: int  # batches, of whatever size they had
+
+    def count_for(self, samples: int) -> int:
+        return samples // self.size if self.drop_last else -(-samples // self.size)
+
+
 def _callers(*modules: str, method: str | None = None) -> Iterator[Any]:
     """Yields `self` of each method on the stack that belongs to one of the modules."""
     frame = inspect.currentframe() if any(module in sys.modules for module in modules) else None
@@ -42,6 +53,20 @@ def accelerate_caller() -> Prepared | None:
 
 def is_called_by_lightning() -> bool:
     return any(True for _ in _callers(*_FIT_LOOPS))
+
+
+def lightning_batches(sampler: Any) -> Batching | None:
+    """Returns None unless the sampler's position has to agree with the batches that Lightning has counted."""
+    for loop in _callers(*_FIT_LOOPS, method="setup_data"):
+        combined = loop._combined_loader
+        for loader, limit in zip(combined.flattened, combined.limits):
+            batches: Any = getattr(loader, "batch_sampler", None)
+            is_own = getattr(batches, "sampler", None) is sampler and hasattr(batches, "batch_size")
+            # Lightning repeats the shorter ones of several loaders, and torchdata replays from an older snapshot.
+            if is_own and limit == max(combined.limits) and getattr(loader, "snapshot_every_n_steps", 1) == 1:
+                finished = loop.epoch_loop.batch_progress.current.processed
+                return Batching(batches.batch_size, getattr(batches, "drop_last", False), finished)
+    return None
 
 
 def lightning_epoch() -> int:

@@ -44,11 +44,20 @@ def _reads_like(dataset: Any, kind: type) -> bool:
     return all(getattr(type(dataset), each, None) is getattr(kind, each, None) for each in READ_METHODS)
 
 
-def is_keyed(dataset: Any) -> bool:
+def _wrapped(dataset: Any) -> list[Any]:
     if _is_torch(dataset, "Subset"):
-        return is_keyed(dataset.dataset)
-    if _is_torch(dataset, "ConcatDataset"):
-        return any(map(is_keyed, dataset.datasets))
+        return [dataset.dataset]
+    return list(dataset.datasets) if _is_torch(dataset, "ConcatDataset") else []
+
+
+def _has_mix(dataset: Any) -> bool:
+    return isinstance(dataset, MixedDataset) or any(map(_has_mix, _wrapped(dataset)))
+
+
+def is_keyed(dataset: Any) -> bool:
+    """The keyed shuffle deals ranges of samples. In a wrapped mix, a range would have samples of only one source."""
+    if parts := _wrapped(dataset):
+        return any(map(is_keyed, parts)) and not _has_mix(dataset)
     return bool(getattr(dataset, "keyed_shuffle", False))
 
 
@@ -168,6 +177,8 @@ class MixedDataset:
             raise ValueError(f"give one weight for each of the {len(self.datasets)} datasets, not {len(self.weights)}")
         if not all(0 <= weight < math.inf for weight in self.weights) or not any(self.weights):
             raise ValueError(f"the weights must be finite, at least 0, and not all 0; got {self.weights}")
+        if any(map(_has_mix, self.datasets)):
+            raise ValueError("a mix cannot contain a mix; list all datasets in one, and multiply their weights")
         self._lengths = [len(dataset) for dataset in self.datasets]
         for number, (length, weight) in enumerate(zip(self._lengths, self.weights)):
             if weight and not length:

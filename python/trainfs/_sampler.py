@@ -14,7 +14,7 @@ import numpy
 import torch.distributed
 import torch.utils.data
 
-from ._frameworks import accelerate_caller, is_called_by_lightning, lightning_epoch
+from ._frameworks import accelerate_caller, is_called_by_lightning, lightning_batches, lightning_epoch
 from ._mixing import identity_of, is_keyed, own_shards, sources_of
 from ._ordering import Order
 from ._schedule import Schedule, resume
@@ -167,14 +167,25 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
 
     def __len__(self) -> int:
         end = self._bind().end
-        return self._own.per_rank if self._reports_whole_epoch else end - self.start
+        return self._own.per_rank if self._reports_whole_epoch or not self.start else end - self.start
 
     def __iter__(self) -> Iterator[int]:
         return Pass(self)
 
     def remaining(self) -> Any:
-        """Returns the indices of the next pass as an array."""
-        return numpy.fromiter(Pass(self).samples, dtype=numpy.int64)
+        """Returns the indices of the next pass as an array. A subclass can override it to change the order."""
+        return numpy.fromiter(self._next_schedule().samples(self._rank, self.start), dtype=numpy.int64)
+
+    def _next_schedule(self) -> Schedule:
+        """A resized schedule has only the rest of an epoch, so a pass from position 0 needs a new one."""
+        schedule = self._bind()
+        if self._is_automatic and self._group is None and schedule.world_size > 1:
+            raise RuntimeError(
+                f"WORLD_SIZE is {schedule.world_size}, but there is no process group; call "
+                "torch.distributed.init_process_group() before the first batch, or pass "
+                "sampler=Sampler(dataset, rank=..., world_size=...)"
+            )
+        return Schedule(self._own, self.epoch) if schedule.resizes and not self.start else schedule
 
     def state_dict(self, consumed: int = 0) -> dict[str, Any]:
         """`consumed` counts the samples of this rank in this epoch, including `start`. All ranks get the same state."""
@@ -185,15 +196,25 @@ class Sampler(torch.utils.data.DistributedSampler):  # type: ignore[misc]
         self._bind()
         schedule, start = resume(state, self._own, lambda: self._identity)
         if is_called_by_lightning():
-            # Lightning takes the length once for all epochs, and subtracts the finished batches itself.
-            if schedule.end > self._own.per_rank:
-                raise ValueError(
-                    f"Lightning would end the resumed epoch early on {schedule.world_size} ranks, and skip samples; "
-                    "resume with as many ranks as before or fewer, or from a checkpoint at the end of an epoch"
-                )
+            self._check_lightning_finishes(schedule, start)
             self._reports_whole_epoch = True
         self._epoch_before_load = self.epoch
         self._schedule, self.start, self.returned = schedule, start, None
+
+    def _check_lightning_finishes(self, schedule: Schedule, start: int) -> None:
+        """Lightning takes the length once for all epochs, and subtracts the finished batches itself."""
+        if schedule.end > self._own.per_rank:
+            raise ValueError(
+                f"Lightning would end the resumed epoch early on {schedule.world_size} ranks, and skip samples; "
+                "resume with as many ranks as before or fewer, or from a checkpoint at the end of an epoch"
+            )
+        if start and (batches := lightning_batches(self)):
+            needed = batches.count_for(schedule.end - start)
+            if needed and batches.finished + needed > batches.count_for(self._own.per_rank):
+                raise ValueError(
+                    f"Lightning would end the resumed epoch early with batches of {batches.size}, and skip samples; "
+                    "resume with the same batch size or a smaller one, or from a checkpoint at the end of an epoch"
+                )
 
 
 class Pass:
@@ -208,16 +229,19 @@ class Pass:
 
     def _begin(self) -> None:
         sampler = self._sampler
-        self._schedule = sampler._bind()
-        if sampler._is_automatic and sampler._group is None and self._schedule.world_size > 1:
-            raise RuntimeError(
-                f"WORLD_SIZE is {self._schedule.world_size}, but there is no process group; call "
-                "torch.distributed.init_process_group() before the first batch, or pass "
-                "sampler=Sampler(dataset, rank=..., world_size=...)"
-            )
+        self._schedule = sampler._next_schedule()
+        if self._schedule is not sampler._schedule:
+            sampler._schedule, sampler.returned = self._schedule, None
         self.position, self.end = sampler.start, self._schedule.end
         self._has_begun = False
-        self.samples = self._schedule.samples(sampler._rank, sampler.start)
+        is_overridden = getattr(sampler.remaining, "__func__", None) is not Sampler.remaining
+        self.samples = self._overridden() if is_overridden else self._schedule.samples(sampler._rank, sampler.start)
+
+    def _overridden(self) -> Iterator[int]:
+        """It calls the subclass only at the first sample, because PyTorch also creates passes that it never uses."""
+        indices = self._sampler.remaining()
+        self.end = self.position + len(indices)
+        yield from map(int, indices)
 
     def __iter__(self) -> Pass:
         return self
@@ -241,11 +265,12 @@ class Pass:
             self._sampler.returned = position
 
     def finish(self) -> None:
-        """Makes the next pass a whole epoch, unless the sampler has moved on."""
+        """Makes the next pass a whole epoch, unless the sampler has moved on.
+
+        The schedule stays, because a loader with workers gets here while its last batches can still be checkpointed.
+        """
         sampler = self._sampler
         if sampler._schedule is self._schedule:
-            if self._schedule.resizes:
-                sampler._schedule = Schedule(sampler._own, sampler.epoch)
             sampler.start, sampler.returned = 0, sampler._schedule.end
 
     def state_dict(self) -> dict[str, Any]:

@@ -9,6 +9,7 @@ import io
 import math
 import operator
 import os
+import re
 import stat
 import struct
 import time
@@ -21,6 +22,11 @@ from .volume import Volume
 
 _MEGATRON_HEADER = struct.Struct("<9sQBQQ")  # magic, version, type, sequences, documents
 _MEGATRON_TYPES = {1: "u1", 2: "i1", 3: "<i2", 4: "<i4", 5: "<i8", 8: "<u2"}
+# Megatron stores its sample orders beside the tokens. The second line has the names of its older versions.
+_MEGATRON_CACHE = re.compile(
+    r"(^|/)cache/\w+_indices/|-(document|sample|shuffle|dataset|dataset_sample)_index\.npy$"
+    r"|_(doc|sample|shuffle)_idx\.npy$|_indexmap_[^/]*\.npy$"
+)
 _NPY_MAGIC, _NPY_HEADER_BYTES_MAX = b"\x93NUMPY", 16 << 10
 _LLM_C_MAGICS = tuple(number.to_bytes(4, "little") for number in (20240520, 20240801))
 _PROBED_FILES_MAX, _PROBES, _PROBE_BYTES = 64, 4, 4096  # for the identity
@@ -29,6 +35,7 @@ _RECHECK_SECONDS = 5  # through the library, where each check is a request
 
 class _TokenFile(NamedTuple):
     path: str
+    kind: str
     size: int
     mtime: int
     dtype: Any
@@ -42,7 +49,7 @@ class _TokenFile(NamedTuple):
 class TokenDataset(ShardedDataset):
     """A sample is a NumPy array of `length` consecutive tokens. A window starts every `stride` tokens of each file.
 
-    `path` is a file, the prefix of Megatron's .bin and .idx, or a directory with .bin and .npy files. Raw files need
+    `path` is a file, the prefix of Megatron's .bin and .idx, or a directory with files of one kind. Raw files need
     `dtype`, and `offset` if they have a header of that many bytes. The arrays have the type int64, as PyTorch's
     embeddings and losses need. No window spans two files, and the rest of a file that fills no window is left out.
     """
@@ -69,6 +76,9 @@ class TokenDataset(ShardedDataset):
         self._storage, path = open_storage(path, volume)
         given = None if dtype is None else numpy.dtype(dtype)
         self._files = [self._describe(each, given, offset) for each in self._list(path)]
+        if len(kinds := {file.kind: file.path for file in self._files}) > 1:
+            found = " and ".join(f"{kind} files such as {each}" for kind, each in kinds.items())
+            raise ValueError(f"{path} has {found}; give one file, or keep each kind in its own directory")
         self._shards = [(file, part) for file in self._files for part in split_evenly(self._windows(file), file.size)]
         if not self._shards:
             raise ValueError(f"{path} has no .bin or .npy file with at least {length} tokens")
@@ -89,17 +99,21 @@ class TokenDataset(ShardedDataset):
         return max((file.tokens - self.length) // self.stride + 1, 0)
 
     def _list(self, path: str) -> list[str]:
-        try:
-            if stat.S_ISDIR(self._storage.status(path).st_mode):
-                names = sorted(list_files(self._storage, path, (".bin", ".npy")))
-                return [os.path.join(path, name) for name in names]
-        except FileNotFoundError as error:
-            try:
-                self._storage.status(path + ".bin")
-            except FileNotFoundError:
-                raise error from None
+        if not self._exists(path) and self._exists(path + ".bin"):
             return [path + ".bin"]
-        return [path.removesuffix(".idx") + ".bin" if path.endswith(".idx") else path]
+        if not stat.S_ISDIR(self._storage.status(path).st_mode):
+            return [path.removesuffix(".idx") + ".bin" if path.endswith(".idx") else path]
+        if self._exists(path + ".bin") and self._exists(path + ".idx"):  # Megatron makes a directory of the prefix
+            return [path + ".bin"]
+        names = sorted(list_files(self._storage, path, (".bin", ".npy")))
+        return [os.path.join(path, name) for name in names if not _MEGATRON_CACHE.search(name)]
+
+    def _exists(self, path: str) -> bool:
+        try:
+            self._storage.status(path)
+        except FileNotFoundError:
+            return False
+        return True
 
     def _bytes(self, file: Any, offset: int, length: int) -> bytes:
         return self._storage.read_ranges([(file, offset, length)])[0]
@@ -109,15 +123,15 @@ class TokenDataset(ShardedDataset):
         status, head = self._storage.status(file), self._bytes(file, 0, _NPY_HEADER_BYTES_MAX)
         size = status.st_size
         if head.startswith(_NPY_MAGIC):
-            dtype, start, end = _npy_layout(path, head)
+            kind, (dtype, start, end) = "NumPy", _npy_layout(path, head)
         elif layout := self._megatron_layout(path):
-            dtype, start, end = layout
+            kind, (dtype, start, end) = "Megatron", layout
         elif given is None:
             raise ValueError(f'{path} has no .npy header and no .idx file; give its type, such as dtype="uint16"')
         elif offset is None and head.startswith(_LLM_C_MAGICS):
             raise ValueError(f"{path} begins with the header of llm.c; give offset=1024")
         else:
-            dtype, start, end = given, offset or 0, size
+            kind, dtype, start, end = "raw", given, offset or 0, size
         if given is not None and given != dtype:
             raise ValueError(f"{path} has tokens of the type {dtype}, not {given}; leave out dtype")
         if offset is not None and offset != start:
@@ -128,7 +142,7 @@ class TokenDataset(ShardedDataset):
             raise ValueError(f"{path} has {size} bytes, but its header or its .idx file says {end}")
         if size < start or (size - start) % dtype.itemsize:
             raise ValueError(f"{path} does not hold a whole number of {dtype} tokens; check dtype and offset")
-        return _TokenFile(path, size, status.st_mtime_ns, dtype, start)
+        return _TokenFile(path, kind, size, status.st_mtime_ns, dtype, start)
 
     def _megatron_layout(self, path: str) -> tuple[Any, int, int] | None:
         """Returns the type, and where the tokens begin and end."""

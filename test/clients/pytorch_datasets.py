@@ -197,6 +197,24 @@ class Conventions(unittest.TestCase):
         next(iter(other))
         self.assertRaisesRegex(ValueError, "use trainfs's Sampler", other.load_state_dict, other.state_dict())
 
+    def test_a_subclass_of_the_sampler_gives_the_order(self):
+        class Backwards(Sampler):
+            def remaining(self):
+                return super().remaining()[::-1]
+
+        dataset = Counting([10])
+        for kind in DataLoader, torch.utils.data.DataLoader:
+            loader = kind(dataset, 4, sampler=Backwards(dataset, shuffle=False))
+            self.assertEqual(numbers(loader), list(range(9, -1, -1)))
+
+    def test_a_wrapped_mix_keeps_its_proportions_on_average(self):
+        mix = MixedDataset([Counting([500]), Counting([500])], [1, 1])
+        for wrapped in torch.utils.data.Subset(mix, range(1000)), torch.utils.data.ConcatDataset([mix]):
+            for rank in range(4):
+                first = sum(index < 500 for index in Sampler(wrapped, rank=rank, world_size=4))
+                self.assertAlmostEqual(first, 125, delta=30)
+            self.assertRaisesRegex(ValueError, "cannot contain a mix", MixedDataset, [wrapped], [1])
+
     def test_ranks_without_a_process_group_are_refused(self):
         with unittest.mock.patch.dict(os.environ, RANK="1", WORLD_SIZE="2"):
             loader = DataLoader(Counting([20]), 5)

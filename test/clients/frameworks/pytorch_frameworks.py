@@ -32,8 +32,8 @@ logging.disable(logging.WARNING)
 refused = unittest.TestCase().assertRaisesRegex
 
 
-def own(job, workers=0):
-    return DataLoader(job.dataset, BATCH, num_workers=workers, seed=3)
+def own(job, workers=0, resumed_batch=BATCH):
+    return DataLoader(job.dataset, resumed_batch if job.is_resumed else BATCH, num_workers=workers, seed=3)
 
 
 def plain(job):
@@ -45,6 +45,7 @@ def stateful(job, workers=0):
 
 
 stateful_workers = functools.partial(stateful, workers=2)
+larger = functools.partial(own, resumed_batch=2 * BATCH)
 
 
 class Module(lightning.LightningModule):
@@ -197,6 +198,8 @@ JOBS = {
     "torchrun": (torchrun, 2, [1, 1]),
     "lightning": (forked(with_lightning, functools.partial(own, workers=2)), 2, [1, 1]),
     "lightning-fewer-ranks": (forked(with_lightning, own), 1, [1, 0]),
+    "lightning-smaller-batches": (forked(with_lightning, functools.partial(own, resumed_batch=BATCH - 1)), 2, [1, 1]),
+    "lightning-larger-batches-between-epochs": (forked(with_lightning_between_epochs, larger), 2, [1, 1]),
     "lightning-torchdata": (forked(with_lightning, stateful), 2, [1, 1]),
     "lightning-between-epochs": (forked(with_lightning_between_epochs, own), 3, [1, 1]),
     "lightning-plain-loader": (forked(with_lightning_between_epochs, plain), 2, [1, 1]),
@@ -227,14 +230,14 @@ def check(name, run, resumed_ranks, padding):
     assert epochs[0][: 2 * BATCH] != epochs[1][: 2 * BATCH], "both epochs have the same order"
 
 
-def check_lightning_refuses_more_ranks():
+def check_lightning_refuses(make_loader, resumed_ranks, advice):
     def resume(job):
-        with refused(ValueError, "as many ranks as before or fewer"):
-            with_lightning(own, job)
+        with refused(ValueError, advice):
+            with_lightning(make_loader, job)
 
-    (directory := TOP / "refused").mkdir()
-    forked(with_lightning, own)(2, directory, False)
-    forked(resume)(3, directory, True)
+    (directory := TOP / advice).mkdir()
+    forked(with_lightning, make_loader)(2, directory, False)
+    forked(resume)(resumed_ranks, directory, True)
 
 
 (TOP / "raw").mkdir()
@@ -242,7 +245,8 @@ for number in range(SAMPLES):
     (TOP / f"raw/{number:03}.txt").write_text(f"{number:<5000}")
 subprocess.run(["tfs", "pack", "-q", "-s", "66K", TOP / "raw", TOP / "packed"], check=True)
 checks = {name: functools.partial(check, name, *row) for name, row in JOBS.items()}
-checks["lightning-more-ranks"] = check_lightning_refuses_more_ranks
+checks["lightning-more-ranks"] = functools.partial(check_lightning_refuses, own, 3, "as many ranks as before or fewer")
+checks["lightning-larger-batches"] = functools.partial(check_lightning_refuses, larger, 2, "the same batch size")
 failed = []
 for name in sys.argv[2:] or checks:
     try:

@@ -7,6 +7,7 @@ import multiprocessing
 import os
 import pickle
 import random
+import resource
 import shutil
 import struct
 import subprocess
@@ -143,6 +144,19 @@ class Jsonl(Case):
         self.assertEqual(everything(JsonlDataset(self.top)), [1, 7])
         self.assertEqual(len(list(self.top.glob(".tfs-index/*.bidx"))), 1)
 
+    def test_all_datasets_share_the_limit_of_open_files(self):
+        Path("many").mkdir()
+        for number in range(40):
+            Path(f"many/{number:02}.jsonl").write_text(str(number))
+        self.tfs("index", "many")
+        limits, before = resource.getrlimit(resource.RLIMIT_NOFILE), len(os.listdir("/proc/self/fd"))
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (2 * before + 64, limits[1]))
+        datasets = [JsonlDataset("many") for _ in range(5)]
+        self.assertEqual([everything(each) for each in datasets * 2], [list(range(40))] * 10)
+        del datasets
+        self.assertLessEqual(len(os.listdir("/proc/self/fd")), before)
+
     def test_an_index_elsewhere_and_its_corruption(self):
         (self.top / "a.jsonl").write_bytes(b"\n".join(LINES[:5]))
         self.tfs("index", "--output", "elsewhere", self.top)
@@ -184,6 +198,22 @@ class Tars(Case):
         self.tfs("index", self.top)
         self.assertEqual([each["txt"] for each in everything(TarDataset(self.top))], [b"one", b"two"])
 
+    def test_it_reads_ahead_only_files_that_are_mostly_of_the_wanted_types(self):
+        Path("parts").mkdir()
+        members = [(f"{key}.{kind}", bytes(size)) for key in range(40) for kind, size in (("jpg", 20000), ("txt", 2))]
+        for name, data in members:
+            Path("parts", name).write_bytes(data)
+        write_tar("all.tar", members)
+        self.tfs("index", "all.tar")
+        self.tfs("pack", "parts", "joined")
+        self.tfs("pack", "--split-by-type", "parts", "split")
+        for kind, path in (TarDataset, "all.tar"), (ShardDataset, "joined"), (ShardDataset, "split"):
+            for types in "jpg", "txt":
+                dataset = kind(path, types=types)
+                with mock.patch("trainfs._storage.MountStorage.read_ahead") as advised:
+                    self.assertEqual(everything(dataset), everything(dataset))
+                self.assertEqual(advised.call_count, types == "jpg" or path == "split", (path, types))
+
     def test_bad_files(self):
         path = Path("a.tar")
         write_tar(path, [("a.txt", b"1"), ("a.TXT", b"2")])
@@ -221,10 +251,24 @@ class Tokens(Case):
             for name, options in [*((each, {}) for each in ("m", "m.bin", "m.idx", "n.npy")), ("raw", {"offset": 4})]:
                 dataset = TokenDataset(f"{root}/{name}", 11, stride=10, dtype="uint16" if options else None, **options)
                 self.assertEqual([each.tolist() for each in everything(dataset)], windows)
+            self.assertRaisesRegex(ValueError, "Megatron files such as .*m.bin and NumPy", TokenDataset, root, 50)
+        (self.top / "n.npy").unlink()
+        self.write_megatron(self.top / "n")
+        for root in self.top, self.url:
             dataset = TokenDataset(root, 50)
             self.assertEqual((len(dataset), dataset[3].dtype, dataset[3][0]), (4, numpy.int64, 60050))
             self.assertEqual(dataset.identity, TokenDataset(self.top, 50).identity)
         self.assertNotEqual(dataset.identity, TokenDataset(self.top, 51).identity)
+
+    def test_the_caches_of_megatron_are_not_tokens(self):
+        self.write_megatron(self.top / "web")
+        (self.top / "web/cache/GPTDataset_indices").mkdir(parents=True)
+        for name in "web/cache/GPTDataset_indices/0a-GPTDataset-train-sample_index", "web_train_indexmap_9ns_doc_idx":
+            numpy.save(self.top / name, numpy.arange(500))
+        for path in self.top, self.top / "web", self.url, f"{self.url}/web":
+            self.assertEqual([each[0] for each in everything(TokenDataset(path, 50))], [60000, 60050])
+        self.tokens.tofile(self.top / "raw.bin")
+        self.assertRaisesRegex(ValueError, "raw files .* and Megatron", TokenDataset, self.top, 50, dtype="uint16")
 
     def test_it_reads_ahead_only_the_span_that_is_in_use(self):
         Path("zeros").write_bytes(bytes(1 << 20))

@@ -10,6 +10,7 @@ import sys
 import tracemalloc
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import numpy
 
@@ -17,6 +18,11 @@ from trainfs._keyed import permute
 from trainfs._mixing import MixedDataset, sources_of
 from trainfs._ordering import Order
 from trainfs._schedule import Schedule, resume
+
+# With given ranks, the sampler needs only its base class from PyTorch.
+torch = mock.Mock(**{"utils.data.DistributedSampler": object})
+with mock.patch.dict(sys.modules, {f"torch{name}": torch for name in ("", ".distributed", ".utils", ".utils.data")}):
+    from trainfs._sampler import Sampler
 
 ROUNDS = int(os.environ.get("ROUNDS", 25))
 STORED = Path(__file__).parents[2] / "samples/loader/states2.jsonl"
@@ -92,12 +98,32 @@ class Orders(unittest.TestCase):
                 state = json.loads(json.dumps(schedule.state(start + steps, "name")))
                 if start + steps:
                     self.assertEqual(by_rank(*resume(state, own, lambda: "name")), [each[steps:] for each in rest])
-                own = with_ranks(self.rng, own)
+                # In an epoch without samples for any rank, a position cannot tell the end from the beginning.
+                own = other if (other := with_ranks(self.rng, own)).per_rank else own
                 schedule, start = resume(state, own, lambda: "name")
             self.assertLessEqual(set(seen), set(range(own.samples)))
             missing, repeated = own.samples - len(set(seen)), len(seen) - len(set(seen))
             self.assertEqual(repeated if own.drop_last else missing, 0, state)
             self.assertLessEqual(missing + repeated, slack, state)
+
+    def test_each_sample_comes_once_however_far_the_loader_is_ahead(self):
+        for _ in range(ROUNDS // 4):
+            dataset = Numbers("a", [self.rng.randrange(1, 40) for _ in range(4)])
+            keyed, state, seen, slack = self.rng.random() < 0.5, None, [], 0
+            for is_last in False, False, False, True:
+                ranks, share, ahead = self.rng.randrange(1, 5), self.rng.random(), self.rng.choice([0, 3, 200])
+                for rank in range(ranks):
+                    sampler = Sampler(dataset, rank=rank, world_size=ranks, keyed=keyed)
+                    if state:
+                        sampler.load_state_dict(state)
+                    start, steps = sampler.start, len(sampler) if is_last else int(share * len(sampler))
+                    seen += list(itertools.islice(sampler, steps + ahead))[:steps]
+                    sampler.remaining()  # this begins no pass
+                state, slack = json.loads(json.dumps(sampler.state_dict(start + steps))), slack + ranks - 1
+            self.assertEqual(set(seen), set(range(len(dataset))), state)
+            self.assertLessEqual(len(seen), len(dataset) + slack, state)
+            list(sampler)
+            self.assertEqual((len(sampler), len(list(sampler))), (sampler.num_samples,) * 2)
 
     def test_other_settings_and_foreign_states_are_refused(self):
         order = keyed_order(Numbers("a", [50, 50]), 2)
@@ -163,6 +189,7 @@ class Orders(unittest.TestCase):
         self.assertNotEqual(mix.identity, MixedDataset(sources, mix.weights, samples=1200, seed=-1).identity)
         for weights in [1], [1, 1, 1, 1], [0, 0, 0, 0], [1, -1, 0, 1], [1, float("nan"), 0, 1]:
             self.assertRaises(ValueError, MixedDataset, sources, weights)
+        self.assertRaisesRegex(ValueError, "cannot contain a mix", MixedDataset, [mix, sources[0]], [1, 1])
 
 
 if sys.argv[1:] == ["--write"]:
