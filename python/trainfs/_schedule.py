@@ -127,6 +127,10 @@ def _differences(saved: Order, own: Order) -> list[str]:
 def resume(state: Mapping[str, Any], own: Order, identity: Callable[[], str | None]) -> tuple[Schedule, int]:
     """Returns the schedule and the position with which the ranks of `own` continue from a state."""
     saved, consumed = _parse(state)
+    if consumed and not own.per_rank:  # a later state could not tell the end of the epoch from its beginning
+        raise ValueError(
+            f"with drop_last, {own.world_size} ranks get none of the {own.samples} samples; resume on fewer ranks"
+        )
     if consumed == 0 or consumed >= saved.end:
         return Schedule(own, saved.epoch), own.per_rank if consumed else 0
     is_other_dataset = state.get("dataset") is not None and state["dataset"] != identity()

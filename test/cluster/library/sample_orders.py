@@ -98,8 +98,11 @@ class Orders(unittest.TestCase):
                 state = json.loads(json.dumps(schedule.state(start + steps, "name")))
                 if start + steps:
                     self.assertEqual(by_rank(*resume(state, own, lambda: "name")), [each[steps:] for each in rest])
-                # In an epoch without samples for any rank, a position cannot tell the end from the beginning.
-                own = other if (other := with_ranks(self.rng, own)).per_rank else own
+                other = with_ranks(self.rng, own)
+                if start + steps and not other.per_rank:
+                    self.assertRaisesRegex(ValueError, "on fewer ranks", resume, state, other, lambda: "name")
+                else:
+                    own = other
                 schedule, start = resume(state, own, lambda: "name")
             self.assertLessEqual(set(seen), set(range(own.samples)))
             missing, repeated = own.samples - len(set(seen)), len(seen) - len(set(seen))
