@@ -15,7 +15,8 @@ the excluded directory in every state from then until the end, however it or its
 4. Each restored file is whole: it has one version that it had before the end. It may be empty only if it was created
    during a run.
 5. Each component of a restored path is a name that the entry has had in that directory. An older entry moves with its
-   renamed directory, and has the suffix .older-INODE if a newer one has taken its name.
+   renamed directory, and has the suffix .older-INODE if a newer one has taken its name. An entry has the suffix
+   .newer-INODE if it got its name during a run that had already saved another one under it.
 6. A file is restored as one inode, with no more names than it has had at once. Only each link or rename of the file
    itself during a run may add a name or a copy.
 7. Nothing is restored in the excluded directory.
@@ -106,7 +107,7 @@ class History:
     def owners_of(self, path, end):
         """The identities that may be restored at the path."""
         owners = {ROOT}
-        for name in re.sub(r"\.older-\d+", "", path).split("/"):
+        for name in re.sub(r"\.(?:older|newer)-\d+", "", path).split("/"):
             owners = {each for owner in owners for each, first in self.names[owner, name].items() if first <= end}
         return owners
 
