@@ -9,6 +9,7 @@ for epoch in range(10):
 from __future__ import annotations
 
 import functools
+import gc
 import inspect
 import itertools
 from collections.abc import Callable, Iterable, Iterator
@@ -39,6 +40,7 @@ _WORKER_OPTIONS = [name for name in inspect.signature(torch.utils.data.DataLoade
 
 def _start_worker(worker_init_fn: Callable[[int], None] | None, worker: int) -> None:
     """Makes get_worker_info().dataset the user's dataset."""
+    gc.freeze()  # a full collection would write to every inherited object, and so copy the parent's memory
     info = torch.utils.data.get_worker_info()
     object.__setattr__(info, "dataset", info.dataset.dataset)
     if worker_init_fn is not None:

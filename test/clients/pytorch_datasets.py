@@ -1,4 +1,5 @@
 import collections
+import gc
 import itertools
 import json
 import multiprocessing
@@ -120,6 +121,15 @@ class Loaders(unittest.TestCase):
         self.assertEqual(next(batches), 4)
         self.assertTrue(all(fetched.acquire(timeout=60) for _ in range(11 * 4)))
         self.assertEqual(next(calls), 11 * 4)
+
+    def test_workers_do_not_collect_inherited_objects(self):
+        dataset = FileDataset(MNT / "loose")
+
+        def is_collected(_):
+            return any(each is dataset.files for each in gc.get_objects())
+
+        self.assertEqual(list(DataLoader(dataset, SAMPLES, num_workers=1, collate_fn=is_collected)), [False])
+        self.assertEqual(list(DataLoader(dataset, SAMPLES, collate_fn=is_collected)), [True])
 
     def test_it_works_with_the_plain_loader_and_reports_errors(self):
         dataset = ShardDataset(f"{URL}/split", types=["JPG"], transform=checked_number)
