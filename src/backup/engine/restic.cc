@@ -25,7 +25,8 @@ constexpr const char* kResticTooOld =
     "backups need restic 0.17 or later in PATH; see tfs-backup(1). On Debian 12, run as root: "
     "printf 'Package: *\\nPin: release n=trixie\\nPin-Priority: 1\\n' "
     ">/etc/apt/preferences.d/trixie && "
-    "echo 'deb http://deb.debian.org/debian trixie main' >/etc/apt/sources.list.d/trixie.list && "
+    "mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' 'Origin: Debian' "
+    "| head -n 1) && echo \"deb $mirror trixie main\" >/etc/apt/sources.list.d/trixie.list && "
     "apt-get update && apt-get install --no-install-recommends restic/trixie";
 
 // Older versions need a password, and lack the exit statuses.
