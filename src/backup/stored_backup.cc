@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view kTagPrefix = "trainfs-";
 constexpr const char* kPartialTag = "trainfs-partial";
 
-// The limit keeps sums of times from overflowing.
+// With this limit, adding two times cannot overflow.
 int64_t secondsInTag(const std::string& text) {
   constexpr uint64_t kTagSecondsMax = uint64_t{1} << 40;
   return static_cast<int64_t>(std::min(parseUnsigned(text).value_or(0), kTagSecondsMax));

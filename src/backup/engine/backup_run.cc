@@ -11,6 +11,7 @@
 #include "backup/engine/upkeep.h"
 #include "backup/status.h"
 #include "snapshot/work_directory.h"
+#include "trainfs/protocol/changes.h"
 
 namespace trainfs::tfs {
 namespace {
@@ -302,7 +303,7 @@ Folder openBackupWork(const backup::Policy& policy) {
 }
 
 std::optional<Folder> findBackupWork(const backup::Policy& policy) {
-  const auto path = joinPath(joinPath(policy.source, ".snapshots"), kWorkName);
+  const auto path = joinPath(joinPath(policy.source, kSnapshotsName), kWorkName);
   if (geteuid() != 0 || access(path.c_str(), F_OK) != 0) return std::nullopt;
   return openBackupWork(policy);
 }

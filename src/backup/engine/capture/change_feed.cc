@@ -43,9 +43,8 @@ ChangelogUser ensureUser(const ChangelogMdt& mdt, const std::string& name,
                 "cannot register the changelog user " + name + ": " + error.message);
 }
 
-// The MDS takes an index of 0 for its newest record.
+// The MDS may have dropped the user.
 void clearUpTo(const ChangelogMdt& mdt, uint32_t user, uint64_t index) {
-  if (index == 0) return;
   if (Failure error = clearChanges(mdt, user, index); error && error.code != ENOENT)
     throw Failure(std::move(error));
 }

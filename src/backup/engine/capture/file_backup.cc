@@ -1,10 +1,7 @@
 // The backup of a class's files: chooses between no backup, a delta and a full one, has an image of
 // the files made, and stores it.
-#include <fcntl.h>
 #include <xxhash.h>
 
-#include <array>
-#include <fstream>
 #include <random>
 #include <unordered_set>
 
