@@ -1,6 +1,6 @@
 #include "pack/binary_index.h"
 
-#include <array>
+#include <zlib.h>
 
 #include "tree/failure.h"
 
@@ -9,19 +9,6 @@ namespace {
 
 constexpr uint32_t kBinaryIndexVersion = 1;
 constexpr size_t kMemberRecordsBytesMax = size_t{1} << 30;
-
-// Table N has the effect of a byte that N further bytes follow.
-constexpr auto kIndexCrcTables = [] {
-  std::array<std::array<uint32_t, 256>, 8> tables{};
-  for (uint32_t byte = 0; byte < 256; ++byte) {
-    uint32_t crc = byte;
-    for (auto& table : tables) {
-      for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1) * 0xEDB88320);
-      table[byte] = crc;
-    }
-  }
-  return tables;
-}();
 
 void appendIndexNumber(std::string& out, uint64_t value, size_t bytes) {
   for (size_t i = 0; i < bytes; ++i) out += static_cast<char>(value >> (8 * i));
@@ -38,16 +25,8 @@ void appendIndexCount(std::string& out, size_t count, const Member& member) {
 }  // namespace
 
 uint32_t indexCrc32(std::string_view data, uint32_t start) {
-  uint32_t crc = ~start;
-  for (; data.size() >= 8; data.remove_prefix(8)) {
-    const uint64_t before = crc;
-    crc = 0;
-#pragma GCC unroll 8
-    for (size_t i = 0; i < 8; ++i)
-      crc ^= kIndexCrcTables[7 - i][(static_cast<uint8_t>(data[i]) ^ (before >> (8 * i))) & 0xFF];
-  }
-  for (const unsigned char byte : data) crc = (crc >> 8) ^ kIndexCrcTables[0][(crc ^ byte) & 0xFF];
-  return ~crc;
+  if (data.empty()) return start;  // zlib returns 0 for a null pointer
+  return crc32_z(start, reinterpret_cast<const Bytef*>(data.data()), data.size());
 }
 
 std::string binaryHeader(IndexKind kind, uint64_t samples, uint64_t fingerprint) {
