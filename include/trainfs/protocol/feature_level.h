@@ -39,7 +39,10 @@ inline constexpr FeatureLevel kLevelOwnedSnapshots = 9;
 // The changelog can stand in for a walk, and backups have more status parameters.
 inline constexpr FeatureLevel kLevelBackups = 10;
 
-inline constexpr FeatureLevel kFeatureLevelMax = kLevelBackups;
+// The parameter write-behind, and more kinds of changes in a batch.
+inline constexpr FeatureLevel kLevelWriteBehind = 11;
+
+inline constexpr FeatureLevel kFeatureLevelMax = kLevelWriteBehind;
 
 // What each MDT stores. Neither value ever decreases, and `level` never exceeds `floor`.
 struct FeatureLevels {

@@ -318,7 +318,10 @@ class MdsClient {
   // does not wait for local changes. The default fails it with EOPNOTSUPP.
   virtual void call(std::unique_ptr<MdsCall> call);
 
-  // Null without the option.
+  // The file system's parameter write-behind is set, and this mount has not opted out. It can
+  // change at any time. Any thread; takes no lock.
+  virtual bool writesBehind() const { return false; }
+  // Null if the mount can make no local changes.
   virtual AsyncDirops* asyncDirops() { return nullptr; }
   // Runs `next` when this client's local changes of the inode or its entries are durable, or have
   // failed. Every request below waits for those that it depends on.
