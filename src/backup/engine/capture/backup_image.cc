@@ -16,6 +16,7 @@ namespace {
 using backup::ManifestEntry;
 
 constexpr size_t kOpenImageFoldersMax = 64, kListedMissingMax = 1000;
+constexpr const char* kUnknownEntriesName = ".tfs-unknown-entries";
 
 std::string substituteNameOf(const std::string& name, uint64_t inode) {
   const auto suffix = ".newer-" + std::to_string(inode);
@@ -136,15 +137,25 @@ BackupImage::Target BackupImage::folderOf(const LiveDirectory& directory) {
 }
 
 void BackupImage::noteDirectory(const LiveDirectory& directory, const std::string& path) {
-  const auto status = directory.folder.find(".").value_or(directory.status);
-  auto attributes = readAttributes(directory.folder, ".", status);
-  auto entry = manifestEntryOf(status);
+  EntryAttributes attributes{.status = directory.status};
+  auto entry = manifestEntryOf(directory.status);
+  std::string failure;
+  try {
+    const auto status = directory.folder.find(".").value_or(directory.status);
+    attributes = readAttributes(directory.folder, ".", status);
+    entry = manifestEntryOf(status);
+    readFlagsInto(entry, directory.folder.fd(), directory.folder.path());
+  } catch (const Failure& error) {
+    // Without its ACL, the mode could give access to more users.
+    attributes.status.st_mode &= ~mode_t{S_IRWXG | S_IRWXO};
+    failure = error.message;
+  }
   entry.kind = ManifestEntry::Kind::kDirectory;
   entry.path = path;
   entry.layout = attributes.layout;
-  readFlagsInto(entry, directory.folder.fd(), directory.folder.path());
   record(entry);
-  directories_[status.st_ino] = {path, std::move(attributes)};
+  directories_[entry.inode] = {path, std::move(attributes)};
+  if (!failure.empty()) recordUnknown(joinPath(path, kUnknownEntriesName), entry.inode, failure);
 }
 
 void BackupImage::addFile(std::vector<LiveEntry> names, bool isOptional) {
@@ -203,7 +214,12 @@ bool BackupImage::cloneName(const LiveEntry& from, const Target& to, const std::
                  : copyEntry(in, from.name, from.status, *to.folder, name, false)))
     return false;
   entry.path = joinPath(to.path, name);
-  describeClone(entry, *to.folder, name);
+  try {
+    describeClone(entry, *to.folder, name);
+  } catch (const Failure&) {
+    unlinkat(to.folder->fd(), name.c_str(), 0);  // or restic would count the missing file
+    throw;
+  }
   record(entry);
   return true;
 }
@@ -213,12 +229,23 @@ void BackupImage::addMissing(const LiveDirectory& in, const std::string& name, u
   if (files_.insert(inode).second) recordMissing(joinPath(folderOf(in).path, name), inode, reason);
 }
 
-// No inode has the complement of another one's number.
 void BackupImage::addUnknown(const LiveDirectory& in, const std::string& reason) {
-  addMissing(in, ".tfs-unknown-entries", ~uint64_t{in.status.st_ino}, reason);
+  recordUnknown(joinPath(folderOf(in).path, kUnknownEntriesName), in.status.st_ino, reason);
+}
+
+void BackupImage::addUnknownTarget(const LiveEntry& link, const std::string& reason) {
+  const uint64_t inode = link.status.st_ino;
+  recordUnknown(joinPath(folderOf(*link.in).path, ".tfs-unknown-target-" + std::to_string(inode)),
+                inode, reason);
+}
+
+// No inode has the complement of another one's number.
+void BackupImage::recordUnknown(const std::string& path, uint64_t retried,
+                                const std::string& reason) {
+  if (files_.insert(~retried).second) recordMissing(path, ~retried, reason);
   const MutexLock lock(mutex_);
-  retries_.erase(~uint64_t{in.status.st_ino});
-  retries_.insert(in.status.st_ino);
+  retries_.erase(~retried);
+  retries_.insert(retried);
 }
 
 void BackupImage::record(const ManifestEntry& entry) {

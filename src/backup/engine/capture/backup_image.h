@@ -38,6 +38,8 @@ class BackupImage {
                   const std::string& reason);
   // Entries of the directory may be missing, but their names are not known.
   void addUnknown(const LiveDirectory& in, const std::string& reason);
+  // What the symlink leads to may be missing. The next run follows it again.
+  void addUnknownTarget(const LiveEntry& link, const std::string& reason);
   void addRemoved(const std::string& path) { removed_.insert(path); }
 
   // A file that had left its name when its turn came.
@@ -78,6 +80,8 @@ class BackupImage {
                  backup::ManifestEntry entry);
   void record(const backup::ManifestEntry& entry);
   void recordMissing(const std::string& path, uint64_t inode, const std::string& reason);
+  // `path` stands for what is missing, and the next run visits the inode `retried`.
+  void recordUnknown(const std::string& path, uint64_t retried, const std::string& reason);
   void recordSubstitute(const std::string& path, uint64_t inode);
 
   const Folder& work_;

@@ -46,7 +46,7 @@ bool ClassRules::keepsAsGuest(uint64_t inode, const std::string& path, const For
   int64_t since = former.movedSeconds;
   if (guest != last_.guests.end())
     since = std::max(since, guest->second);
-  else if (!isMember(inode) &&
+  else if (!isMember(inode) && !former.isIncomplete &&
            std::ranges::none_of(former.paths, [&](const auto& each) { return wants(each); }))
     return false;
   if (since == 0) since = nowSeconds_;

@@ -25,7 +25,8 @@ class ClassRules {
   bool isExcluded(const std::string& path) const;
   // Whether the path alone makes an entry belong.
   bool wants(const std::string& path) const;
-  // Whether a file stays although wants() is false for its path.
+  // Whether a file stays although wants() is false for its path. If its former paths are
+  // incomplete, it counts as a former file of the class: a later run could not find them out.
   bool keepsAsGuest(uint64_t inode, const std::string& path, const FormerPaths& former);
   void noteAtHome(uint64_t inode) { next_.guests.erase(inode); }
 

@@ -154,7 +154,12 @@ void ClassScan::visitPath(const std::string& path, bool walks) {
 
 // What is below a new directory has records of its own, and a moved one is walked by its inode.
 void ClassScan::visitChangedNames(uint64_t directory, const std::map<std::string, bool>& names) {
-  const auto paths = isOver() ? std::nullopt : tree_.pathsOf(directory);
+  std::optional<std::vector<std::string>> paths;
+  try {
+    if (!isOver()) paths = tree_.pathsOf(directory);
+  } catch (const Failure&) {
+    needsWalk_ = true;  // a later run would not know which names to remove
+  }
   if (!paths || paths->empty()) return;
   LiveDirectoryPtr in;
   for (const auto& [name, wasInBackup] : names) {
@@ -181,7 +186,16 @@ void ClassScan::visitChangedNames(uint64_t directory, const std::map<std::string
 void ClassScan::visitInode(const Hint& hint) {
   if (isOver() || image_.hasFile(hint.inode)) return;
   look();
-  if (auto paths = tree_.pathsOf(hint.inode)) return visitPaths(hint, *std::move(paths));
+  std::optional<std::vector<std::string>> paths;
+  try {
+    paths = tree_.pathsOf(hint.inode);
+  } catch (const Failure& error) {
+    // The directory may have left the source, and a walk does not need its names.
+    if (isDelta_ && rules_.memberKind(hint.inode) == MemberKind::kDirectory) needsWalk_ = true;
+    return image_.addMissing(*tree_.top(), unknownNameOf(hint.inode), hint.inode,
+                             (hint.path.empty() ? "" : hint.path + ": ") + error.message);
+  }
+  if (paths) return visitPaths(hint, *std::move(paths));
   if (!hint.path.empty() && gone_.insert(hint.inode).second) visitPath(hint.path, false);
 }
 
@@ -285,7 +299,8 @@ void ClassScan::followLink(const LiveEntry& link) {
     if (rules_.addLinked(way.target, LinkRole::kTarget, isDirectory)) linked_.push_back(way.target);
   } catch (const Failure& error) {
     // Any user can make a link that leads nowhere, or into another mount.
-    if (error.code != EXDEV && error.code != ENAMETOOLONG) throw;
+    if (error.code != EXDEV && error.code != ENAMETOOLONG)
+      image_.addUnknownTarget(link, "cannot follow " + link.path() + ": " + error.message);
   }
 }
 

@@ -1,6 +1,7 @@
 // Finds the entries of a class, by a walk or by the changelog, and adds them to an image. Entries
-// that move meanwhile are followed by their inodes (docs/design/recovery.md). The functions throw
-// Failure.
+// that move meanwhile are followed by their inodes (docs/design/recovery.md). An entry that
+// cannot be read makes the image partial. The functions throw Failure only if the changelog, the
+// top of the source or the work directory fails.
 #pragma once
 
 #include <deque>

@@ -24,7 +24,10 @@ constexpr int kNameRetriesMax = 8;
 // Empty: it is no symlink.
 std::string liveLinkText(const Folder& in, const std::string& name) {
   std::array<char, PATH_MAX + 1> text{};
-  return readlinkat(in.fd(), name.c_str(), text.data(), PATH_MAX) < 0 ? "" : text.data();
+  if (readlinkat(in.fd(), name.c_str(), text.data(), PATH_MAX) >= 0) return text.data();
+  if (const int error = errno; error != EINVAL && error != ENOENT && error != ESTALE)
+    failAt("read", in.pathOf(name), error);
+  return "";
 }
 
 }  // namespace
@@ -131,33 +134,37 @@ std::optional<std::vector<std::string>> SourceTree::pathsOf(uint64_t inode) cons
 FormerPaths SourceTree::formerPathsOf(const LiveDirectory& in, const std::string& name,
                                       uint64_t inode) {
   FormerPaths former{.movedSeconds = in.former.movedSeconds};
-  const auto add = [&](const std::set<std::string>& directories, const std::string& last) {
-    for (const auto& path : directories)
+  const auto add = [&](const FormerPaths& directory, const std::string& last) {
+    former.isIncomplete |= directory.isIncomplete;
+    for (const auto& path : directory.paths)
       if (former.paths.size() < kFormerPathsMax) former.paths.insert(joinPath(path, last));
   };
   if (const auto* move = hints_.moveOf(inode)) {
     former.movedSeconds = std::max(former.movedSeconds, move->seconds);
     for (const auto& [directory, last] : move->formerNames) add(everyPathOf(directory), last);
   }
-  add(in.former.paths, name);
+  add(in.former, name);
   return former;
 }
 
 // Two directories can each have been below the other. The entry is made first, to end that cycle.
-std::set<std::string> SourceTree::everyPathOf(uint64_t directory) {
+FormerPaths SourceTree::everyPathOf(uint64_t directory) {
   if (everyPath_.size() >= kKnownDirectoriesMax) everyPath_.clear();
   if (const auto [known, isNew] = everyPath_.try_emplace(directory); !isNew) return known->second;
-  std::set<std::string> all;
-  for (const auto& path : pathsOf(directory).value_or(std::vector<std::string>())) {
-    everyPath_[directory] = all = {path};
-    try {
-      if (const auto live = open(path))
-        all.insert(live->former.paths.begin(), live->former.paths.end());
-    } catch (const Failure&) {
-      continue;  // the scan reports that directory when it meets it
+  FormerPaths all;
+  try {
+    for (const auto& path : pathsOf(directory).value_or(std::vector<std::string>())) {
+      all.paths = {path};
+      everyPath_[directory] = all;
+      if (const auto live = open(path)) {
+        all.paths.insert(live->former.paths.begin(), live->former.paths.end());
+        all.isIncomplete |= live->former.isIncomplete;
+      }
     }
+    if (all.paths.empty()) all = formerPathsOf(*top_, "", directory);
+  } catch (const Failure&) {
+    all.isIncomplete = true;
   }
-  if (all.empty()) all = formerPathsOf(*top_, "", directory).paths;
   return everyPath_[directory] = all;
 }
 

@@ -18,7 +18,8 @@ namespace trainfs::tfs {
 // The paths that an entry may have had, as far as the changelog goes back.
 struct FormerPaths {
   std::set<std::string> paths;
-  int64_t movedSeconds = 0;  // when it or a directory above it last moved; 0: never
+  int64_t movedSeconds = 0;   // when it or a directory above it last moved; 0: never
+  bool isIncomplete = false;  // an error has hidden some of the paths
 };
 
 struct LiveDirectory;
@@ -75,7 +76,7 @@ class SourceTree {
   std::string pathInMount() const;
   bool isHidden(const std::string& path) const;
   // The present path of a directory, and its former ones.
-  std::set<std::string> everyPathOf(uint64_t directory);
+  FormerPaths everyPathOf(uint64_t directory);
   std::optional<std::string> belowSource(const std::string& absolute) const;
 
   const std::string source_, point_;
@@ -83,7 +84,7 @@ class SourceTree {
   const bool isWholeFileSystem_;  // otherwise most inodes rightly have no name in the mount
   LiveDirectoryPtr top_;
   std::string prefix_;  // of the source in the mount, with a slash at each end
-  std::map<uint64_t, std::set<std::string>> everyPath_;
+  std::map<uint64_t, FormerPaths> everyPath_;
 };
 
 }  // namespace trainfs::tfs
