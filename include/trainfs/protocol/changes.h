@@ -12,6 +12,24 @@
 
 namespace trainfs {
 
+// The type of a changelog record. The numbers are stored and shown: Lustre's enum changelog_rec_type.
+enum class ChangeType : uint8_t {
+  kCreate = 1,
+  kMkdir = 2,
+  kHardlink = 3,
+  kSymlink = 4,
+  kMknod = 5,
+  kUnlink = 6,
+  kRmdir = 7,
+  kRename = 8,
+  kClose = 11,  // of a file that had been open for writing
+  kLayout = 12,
+  kTruncate = 13,
+  kSetattr = 14,
+  kXattr = 15,
+  kMtime = 17,
+};
+
 struct LinkOp {
   InodeId inode, parent;
   std::string name;

@@ -315,11 +315,14 @@ std::vector<JobStatus> askStatus(const Mount& mount) {
 void publishStatus(const Mount& mount, const JobStatus& job, const JobStatus& before) {
   const auto parameters = backup::parametersOf(job);
   const auto old = backup::parametersOf(before);
+  std::optional<bool> hasLevel;
   for (size_t i = 0; i < parameters.size(); ++i) {
     const auto& [name, value] = parameters[i];
-    if (value == old[i].second || (backup::needsLevelBackups(name) &&
-                                   askClusterForBackup(mount).featureLevel < kLevelBackups))
-      continue;
+    if (value == old[i].second) continue;
+    if (backup::needsLevelBackups(name)) {
+      if (!hasLevel) hasLevel = askClusterForBackup(mount).featureLevel >= kLevelBackups;
+      if (!*hasLevel) continue;
+    }
     if (const auto answer = setParameter(mount, name, value); answer.code != 0)
       throw Failure(answer.code, "cannot record the status of the backup: " + answer.message);
   }

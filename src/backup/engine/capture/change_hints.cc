@@ -1,38 +1,29 @@
 #include "backup/engine/capture/change_hints.h"
 
+#include "trainfs/protocol/changes.h"
+
 namespace trainfs::tfs {
 namespace {
 
-// Lustre's numbers, as in Change::type.
-enum HintType : uint8_t {
-  kHintCreate = 1,
-  kHintMkdir = 2,
-  kHintHardlink = 3,
-  kHintSymlink = 4,
-  kHintMknod = 5,
-  kHintUnlink = 6,
-  kHintRmdir = 7,
-  kHintRename = 8,
-};
 constexpr size_t kFormerNamesMax = 16;
 
 }  // namespace
 
 void ChangeHints::add(const Change& change, bool isOfRun) {
-  switch (change.type) {
-    case kHintCreate:
-    case kHintMkdir:
-    case kHintSymlink:
-    case kHintMknod:
+  switch (static_cast<ChangeType>(change.type)) {
+    case ChangeType::kCreate:
+    case ChangeType::kMkdir:
+    case ChangeType::kSymlink:
+    case ChangeType::kMknod:
       return noteMade(change, isOfRun);
-    case kHintHardlink:
+    case ChangeType::kHardlink:
       return noteMoved(change.target, change, isOfRun);
-    case kHintUnlink:
+    case ChangeType::kUnlink:
       return noteUnlinked(change, change.lastLink, isOfRun);
-    case kHintRmdir:  // the files that have left a directory need its former names
+    case ChangeType::kRmdir:  // the files that have left a directory need its former names
       noteUnnamed(change.target, change.parent, change.name, isOfRun);
       return noteUnlinked(change, true, isOfRun);
-    case kHintRename:
+    case ChangeType::kRename:
       if (change.target != kNoInode) noteUnlinked(change, change.lastLink, isOfRun);
       noteUnnamed(change.source, change.sourceParent, change.sourceName, isOfRun);
       if (!isOfRun) noteName(change.parent, change.name, change.source);
