@@ -61,6 +61,12 @@ std::optional<Codec> codecNamed(std::string_view name) {
   return static_cast<Codec>(found - kCodecNames.begin());
 }
 
+std::string_view withoutCompressedSuffix(std::string_view lowerName) {
+  for (const std::string_view suffix : {".gz", ".zst", ".zstd", ".xz", ".bz2", ".lz4", ".zip"})
+    if (lowerName.ends_with(suffix)) lowerName.remove_suffix(suffix.size());
+  return lowerName;
+}
+
 std::string_view codecSuffix(Codec codec) {
   return kCodecSuffixes.at(static_cast<size_t>(codec));
 }

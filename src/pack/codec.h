@@ -16,6 +16,8 @@ inline constexpr uint64_t kCompressedFileBytesMax = 64 << 20;
 std::string_view codecName(Codec codec);
 std::optional<Codec> codecNamed(std::string_view name);
 std::string_view codecSuffix(Codec codec);  // "", ".lz4" or ".zst"
+// Removes the suffix of any common compressed format, also of one that tfs cannot read.
+std::string_view withoutCompressedSuffix(std::string_view lowerName);
 
 // False for media and archives that are compressed already.
 bool isWorthCompressing(std::string_view fileName);

@@ -53,6 +53,10 @@ void File::sync() const {
   if (fsync(*descriptor_) != 0) failOn(path_);
 }
 
+bool isPresent(const std::string& path) {
+  return access(path.c_str(), F_OK) == 0 || errno != ENOENT;
+}
+
 void renameFile(const std::string& from, const std::string& to) {
   if (std::rename(from.c_str(), to.c_str()) != 0) failOn(to);
 }

@@ -40,6 +40,8 @@ class File {
 // The name of a file while it is being written.
 inline constexpr std::string_view kPartialPrefix = ".partial.";
 
+// Also true if an error hides the answer, so that the next call on the path reports it.
+bool isPresent(const std::string& path);
 void renameFile(const std::string& from, const std::string& to);
 // Durably, and all or nothing.
 void publishFile(const std::string& directory, const std::string& name, std::string_view content);

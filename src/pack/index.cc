@@ -39,16 +39,8 @@ std::string decodeFileName(const json& value) {
   return name;
 }
 
-std::string hexText(uint64_t value) {
-  return fmt::format("{:016x}", value);
-}
-
 uint64_t decodeHex(const json& value) {
-  const auto& text = value.get_ref<const std::string&>();
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
-  if (error != std::errc{} || end != text.data() + text.size()) failAsCorrupt("invalid checksum");
-  return number;
+  return decodeHexText(value.get_ref<const std::string&>());
 }
 
 uint64_t decodeCount(const json& value, uint64_t most = INT64_MAX) {
@@ -178,6 +170,17 @@ std::vector<ListedShard> Manifest::all() const {
   auto both = shards;
   both.insert(both.end(), extras.begin(), extras.end());
   return both;
+}
+
+std::string hexText(uint64_t value) {
+  return fmt::format("{:016x}", value);
+}
+
+uint64_t decodeHexText(std::string_view text) {
+  uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
+  if (error != std::errc{} || end != text.data() + text.size()) failAsCorrupt("invalid checksum");
+  return number;
 }
 
 std::string encodeIndex(const ShardIndex& index) {

@@ -60,6 +60,9 @@ struct Manifest {
 // JSON cannot hold every byte that a file name can.
 std::string encodeName(std::string_view name);
 std::string decodeNameText(std::string_view text);  // throws Failure
+// Checksums and fingerprints, as 16 digits.
+std::string hexText(uint64_t value);
+uint64_t decodeHexText(std::string_view text);  // throws Failure
 std::string encodeIndex(const ShardIndex& index);
 std::string encodeManifest(const Manifest& manifest);
 // Both throw Failure. No name in the result leads out of its directory.

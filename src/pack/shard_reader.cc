@@ -18,10 +18,6 @@ auto readDocument(const std::string& path, const Decode& decode) {
   }
 }
 
-bool isPresent(const std::string& path) {
-  return access(path.c_str(), F_OK) == 0 || errno != ENOENT;
-}
-
 }  // namespace
 
 Manifest readManifest(const std::string& directory) {

@@ -11,7 +11,9 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "pack/codec.h"
 #include "pack/corpus/corpus_scan.h"
+#include "pack/scan.h"
 #include "pack/shard_reader.h"
 #include "trainfs/base/values.h"
 
@@ -31,15 +33,9 @@ struct CorpusFile {
   std::vector<std::string> warnings;
 
   const char* kindName() const { return kind == IndexKind::kLines ? "jsonl" : "tar"; }
-  std::string indexName() const {
-    return fmt::format("{:016x}{}", fingerprint, kBinaryIndexSuffix);
-  }
+  std::string indexName() const { return hexText(fingerprint).append(kBinaryIndexSuffix); }
   std::string header() const { return binaryHeader(kind, samples, fingerprint); }
 };
-
-bool indexPathExists(const std::string& path) {
-  return access(path.c_str(), F_OK) == 0 || errno != ENOENT;
-}
 
 bool indexFileEquals(const std::string& path, std::string_view content) {
   const File file(path, O_RDONLY);
@@ -54,8 +50,8 @@ std::string readCorpusDocument(const std::string& path) {
 // Other formats have a file named index.json too.
 bool isPackedDataset(const std::string& directory) {
   const std::string manifest = directory + "/" + kManifestName;
-  return indexPathExists(directory + "/" + kUnfinishedName) ||
-         (indexPathExists(manifest) &&
+  return isPresent(directory + "/" + kUnfinishedName) ||
+         (isPresent(manifest) &&
           readCorpusDocument(manifest).find("\"extras\"") != std::string::npos);
 }
 
@@ -85,7 +81,7 @@ IndexTotals indexPackedShards(const IndexJob& job, Workers& workers) {
     if (!content.starts_with(binaryHeader(IndexKind::kMembers, shard.samples, shard.fingerprint)))
       throw Failure(EBADMSG, shard.index + ": index.json has another number of samples");
     const std::string name = binaryIndexName(shard), path = totals.directory + "/" + name;
-    if (indexPathExists(path) && indexFileEquals(path, content))
+    if (isPresent(path) && indexFileEquals(path, content))
       ++unchanged;
     else
       publishFile(totals.directory, name, content);
@@ -100,13 +96,11 @@ CorpusFile describeCorpusFile(const std::string& path, const std::string& name) 
   struct stat status{};
   if (stat(path.c_str(), &status) != 0) failOn(path);
   if (!S_ISREG(status.st_mode)) throw Failure(EINVAL, path + ": it is not a regular file");
-  const uint64_t mtime =
-      (static_cast<uint64_t>(status.st_mtim.tv_sec) * 1'000'000'000) + status.st_mtim.tv_nsec;
   return {.name = name,
           .path = path,
           .kind = lowerCase(name).ends_with(".tar") ? IndexKind::kMembers : IndexKind::kLines,
           .sizeBytes = static_cast<uint64_t>(status.st_size),
-          .mtimeNanoseconds = static_cast<int64_t>(mtime)};
+          .mtimeNanoseconds = nanosecondsOf(status.st_mtim)};
 }
 
 bool hasCorpusSuffix(const IndexJob& job, std::string_view lowerName) {
@@ -116,12 +110,9 @@ bool hasCorpusSuffix(const IndexJob& job, std::string_view lowerName) {
 }
 
 bool isCompressedCorpus(const IndexJob& job, std::string_view lowerName) {
-  for (const std::string_view suffix : {".gz", ".zst", ".zstd", ".bz2", ".xz", ".lz4"}) {
-    if (!lowerName.ends_with(suffix)) continue;
-    lowerName.remove_suffix(suffix.size());
-    return lowerName.ends_with(".json") || hasCorpusSuffix(job, lowerName);
-  }
-  return lowerName.ends_with(".tgz");
+  const auto plain = withoutCompressedSuffix(lowerName);
+  if (plain == lowerName) return lowerName.ends_with(".tgz");
+  return plain.ends_with(".json") || hasCorpusSuffix(job, plain);
 }
 
 constexpr const char* kCompressedCorpusAdvice =
@@ -155,7 +146,7 @@ std::vector<CorpusFile> listCorpus(const IndexJob& job, IndexTotals& totals) {
 std::map<std::string, nlohmann::json> readIndexedFiles(const std::string& directory) {
   const std::string path = directory + "/" + kCorpusManifestName;
   std::map<std::string, nlohmann::json> rows;
-  if (!indexPathExists(path)) return rows;
+  if (!isPresent(path)) return rows;
   try {
     const auto document = nlohmann::json::parse(readCorpusDocument(path));
     if (document.at("version") != kCorpusFormatVersion)
@@ -171,7 +162,7 @@ bool takeEarlierIndex(const std::string& directory, const nlohmann::json& row, C
   try {
     if (row.at("size") != file.sizeBytes || row.at("mtime") != file.mtimeNanoseconds) return false;
     file.samples = row.at("samples").get<uint64_t>();
-    file.fingerprint = std::stoull(row.at("fingerprint").get<std::string>(), nullptr, 16);
+    file.fingerprint = decodeHexText(row.at("fingerprint").get<std::string>());
     for (const auto& warning : row.value("warnings", nlohmann::json::array()))
       file.warnings.push_back(decodeNameText(warning.get<std::string>()));
     const File index(directory + "/" + file.indexName(), O_RDONLY);
@@ -230,7 +221,7 @@ std::string encodeCorpusManifest(const IndexJob& job, const std::vector<CorpusFi
                     {"size", file.sizeBytes},
                     {"mtime", file.mtimeNanoseconds},
                     {"samples", file.samples},
-                    {"fingerprint", fmt::format("{:016x}", file.fingerprint)}});
+                    {"fingerprint", hexText(file.fingerprint)}});
     for (const auto& warning : file.warnings)
       rows.back()["warnings"].push_back(encodeName(warning));
   }
@@ -320,7 +311,7 @@ IndexTotals indexDataset(const IndexJob& job, Workers& workers) {
 void verifyBinaryIndex(const std::string& directory, const ListedShard& listed,
                        const ShardIndex& index) {
   const std::string path = directory + "/" + binaryIndexName(listed);
-  if (indexPathExists(path) && !indexFileEquals(path, encodeBinaryIndex(index)))
+  if (isPresent(path) && !indexFileEquals(path, encodeBinaryIndex(index)))
     throw Failure(EBADMSG, path + ": it differs from " + listed.index + "; run tfs index");
 }
 

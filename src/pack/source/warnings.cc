@@ -7,6 +7,7 @@
 #include <set>
 
 #include "admin/output/plain_text.h"
+#include "pack/codec.h"
 #include "pack/plan.h"
 #include "pack/source/row_reader.h"
 #include "trainfs/base/values.h"
@@ -123,8 +124,7 @@ SourceWarning wholeJsonlWarning(const std::vector<SourceFile>& files) {
 }
 
 bool mayHaveJsonRows(std::string_view lowerName) {
-  for (const std::string_view suffix : {".gz", ".zst", ".zstd", ".xz", ".bz2", ".lz4", ".zip"})
-    if (lowerName.ends_with(suffix)) lowerName.remove_suffix(suffix.size());
+  lowerName = withoutCompressedSuffix(lowerName);
   return lowerName.ends_with(".json") || lowerName.ends_with(".jsonl") ||
          lowerName.ends_with(".ndjson");
 }
