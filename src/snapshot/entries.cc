@@ -136,10 +136,10 @@ void Folder::mark(const std::string& name, uint32_t mark, bool remove) const {
   const auto change = [&] { return ioctl(fd(), client::kChangeMarks, &request) == 0; };
   if (change() || (errno == EIO && change())) return;  // EIO: the client has crashed
   if (errno == EOPNOTSUPP || errno == ENOTTY)
-    throw Failure(EOPNOTSUPP, "snapshots need feature level 7; run `tfs upgrade`");
+    throw LevelTooLow(EOPNOTSUPP, "snapshots need feature level 7; run `tfs upgrade`");
   if (errno == EINVAL)
-    throw Failure(EACCES,
-                  "snapshots with a restricted key need feature level 9; run `tfs upgrade`");
+    throw LevelTooLow(EACCES,
+                      "snapshots with a restricted key need feature level 9; run `tfs upgrade`");
   if (errno == EPERM)
     throw Failure(
         EPERM,

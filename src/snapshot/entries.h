@@ -16,6 +16,11 @@ namespace trainfs::tfs {
 
 std::string joinPath(const std::string& directory, const std::string& name);
 
+// The file system's feature level is too low. The message says how to raise it.
+struct LevelTooLow : Failure {
+  using Failure::Failure;
+};
+
 // An open directory. The name "." means itself.
 class Folder {
  public:

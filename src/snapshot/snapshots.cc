@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "backup/manifest.h"
+#include "snapshot/refusals.h"
 #include "snapshot/snapshot_directory.h"
 #include "snapshot/tree_remove.h"
 #include "snapshot/tree_restore.h"
@@ -66,10 +67,14 @@ std::string unsealAndTakeNameAway(const Folder& snapshots, const Folder& top,
 }
 
 CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool perFile,
-                         const std::string& prefix) {
+                         const std::string& prefix, CreateStep& step) {
   const Folder snapshots = ensureSnapshots(directory);
-  if (snapshots.find(name)) throw Failure(EEXIST, "the snapshot '" + name + "' exists already");
+  if (snapshots.find(name))
+    throw Failure(EEXIST,
+                  "the name exists already; choose another one, or free it with "
+                  "`tfs snapshot delete`");
   const Staging staging(snapshots, prefix, directory.stat().st_ino);
+  step = CreateStep::kClone;
   const Folder& top = staging.folder();
   exemptFromQuotas(top);
   const auto hasItsName = [&] {
@@ -87,7 +92,7 @@ CloneTotals fillSnapshot(const Folder& directory, const std::string& name, bool 
         cloneTree(directory, top, {.seal = true, .beforeLastSeal = giveName, .perFile = perFile});
     // The owner of the directory could rename it until it was sealed.
     if (hasItsName() && top.isImmutable()) return totals;
-    throw Failure(EBUSY, "the snapshot '" + name + "' was renamed while it was being made");
+    throw Failure(EBUSY, "it was renamed while it was being made; try again");
   } catch (const Failure&) {
     if (hasItsName() && !top.isImmutable())
       discardTree(snapshots, takeNameAway(snapshots, name, prefix));
@@ -102,11 +107,12 @@ CloneTotals createSnapshot(const Folder& directory, const std::string& name, boo
   if (!isSnapshotName(name))
     throw Failure(EINVAL, "the name of a snapshot has 1 to 255 bytes, no '/', and no '.' in front");
   requireNotSnapshots(directory);
+  auto step = CreateStep::kPrepare;
   try {
-    return fillSnapshot(directory, name, perFile, workPrefix);
+    return fillSnapshot(directory, name, perFile, workPrefix, step);
   } catch (const Failure& error) {
     if (error.code != EEXIST) dropSnapshotsIfEmpty(directory);
-    throw;
+    throw explainFailedCreate(directory, name, step, error);
   }
 }
 
@@ -131,8 +137,8 @@ Folder openSnapshot(const Folder& directory, const std::string& name) {
   const auto snapshots = isSnapshotName(name) ? findSnapshots(directory) : std::nullopt;
   auto snapshot = snapshots ? snapshots->tryOpen(name) : std::nullopt;
   if (!snapshot)
-    throw Failure(ENOENT,
-                  directory.path() + " has no snapshot '" + name + "'; see `tfs snapshot list`");
+    throw Failure(ENOENT, directory.path() + " has no snapshot '" + name +
+                              "'; see `tfs snapshot list " + directory.path() + "`");
   return *std::move(snapshot);
 }
 
@@ -140,11 +146,19 @@ void deleteSnapshots(const Folder& directory, const std::vector<std::string>& na
                      const std::string& workPrefix) {
   for (const auto& name : names) {
     const bool isUnfinished = name.starts_with(kUnfinishedPrefix) && name.find('/') == name.npos;
-    const auto top = isUnfinished ? std::nullopt : std::optional(openSnapshot(directory, name));
-    const auto snapshots = findSnapshots(directory);
-    if (!snapshots) failAt("delete", joinPath(directory.pathOf(kSnapshotsName), name), ENOENT);
-    discardTree(*snapshots, top ? unsealAndTakeNameAway(*snapshots, *top, name, workPrefix)
-                                : takeNameAway(*snapshots, name, workPrefix));
+    std::optional<Folder> top;
+    try {
+      if (!isUnfinished) top = openSnapshot(directory, name);
+      const auto snapshots = findSnapshots(directory);
+      if (!snapshots) failAt("delete", joinPath(directory.pathOf(kSnapshotsName), name), ENOENT);
+      const auto doomed = top ? unsealAndTakeNameAway(*snapshots, *top, name, workPrefix)
+                              : takeNameAway(*snapshots, name, workPrefix);
+      top.reset();
+      discardTree(*snapshots, doomed);
+    } catch (const Failure& error) {
+      if (error.code == ENOENT) throw;
+      throw explainFailedDelete(directory, name, top, error);
+    }
   }
   dropSnapshotsIfEmpty(directory);
 }

@@ -94,7 +94,7 @@ refused 39 "has snapshots" "$tfs" rm -r "$data"
 expect "" ls -A "$data"
 refused 30 "Read-only" "$tfs" rm -r "$data/.snapshots"
 chattr +a "$data/.snapshots"
-refused 1 "not permitted" "$tfs" snapshot delete "$data" one
+refused 1 "not permitted; .*chattr -ai" "$tfs" snapshot delete "$data" one
 chattr -a "$data/.snapshots"
 grep -q '^one .* complete$' <("$tfs" snapshot list "$data") || fail "the snapshot has lost its seal"
 equals "$other/data/.snapshots/one" before

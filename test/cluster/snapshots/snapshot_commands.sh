@@ -13,7 +13,8 @@ equals "$one" before
 equals "$data" before
 expect "" "$tfs" snapshot diff "$data" one
 grep -q '^one .* complete$' <("$tfs" snapshot list "$data") || fail "it is not listed"
-refused 17 "exists already" "$tfs" snapshot create "$data" one
+refused 17 "'one' of $data: the name exists already; choose another" "$tfs" snapshot create "$data" one
+refused 30 "part of a snapshot; use" "$tfs" snapshot create "$one/deep" inner
 refused 22 "name of a snapshot" "$tfs" snapshot create "$data" ../x
 refused 2 "no snapshot 'two'" "$tfs" snapshot delete "$data" two
 for command in "touch $one/new" "rm $one/wide" "chmod 0 $one/mixed" "truncate -s 0 $one/wide" "mv $one $one.moved" \
@@ -49,10 +50,13 @@ install -d -o 2001 -g 3001 "$mnt/home"
 as_user dd if=/dev/urandom of="$mnt/home/file" bs=1M count=1 conv=fsync status=none
 as_user ./tfs snapshot create "$mnt/home" own >/dev/null
 "$tfs" snapshot create "$mnt/home" protected >/dev/null
-refused 1 "root made" as_user ./tfs snapshot delete "$mnt/home" protected
-refused 1 "another user" as_user ./tfs snapshot create "$mnt" all
+refused 1 "'protected' of $mnt/home: root made it; ask an administrator" as_user ./tfs snapshot delete "$mnt/home" protected
+refused 1 "another user (uid 0); ask" as_user ./tfs snapshot create "$mnt" all
+as_stranger() { setpriv --reuid 2002 --regid 3001 --clear-groups "$@"; }
+refused 13 "another user (uid 2001); ask" as_stranger ./tfs snapshot create "$mnt/home" other
+refused 1 "another user (uid 2001); ask" as_stranger ./tfs snapshot delete "$mnt/home" own
 "$tfs" setquota -u 2001 -B 2500K "$mnt" # The file and the user's own snapshot count.
-refused 122 "quota exceeded" as_user ./tfs snapshot create "$mnt/home" third
+refused 122 "'third' of $mnt/home: disk quota exceeded.*tfs quota" as_user ./tfs snapshot create "$mnt/home" third
 as_user ./tfs snapshot delete "$mnt/home" own
 install -m 600 /dev/null "$mnt/home/secret"
 refused 13 "cannot read $mnt/home/secret" as_user ./tfs snapshot create "$mnt/home" own

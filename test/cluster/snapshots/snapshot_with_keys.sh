@@ -25,6 +25,10 @@ as_user() { env -u TRAINFS_KEY setpriv --reuid 1234 --regid 1234 --clear-groups 
 minicluster mount "$WORK/squashed" -o "key=$(make_key squashed --root-squash)" >/dev/null
 minicluster mount "$WORK/tenant" -o "key=$(make_key tenant --path /team)" >/dev/null
 "$tfs" snapshot create "$mnt/team" administrators >/dev/null
+for top in "$WORK/limited" "$WORK/squashed/team"; do
+  ! "$tfs" snapshot create "$top" roots 2>said || fail "root has made a snapshot of $top"
+  grep -q "'roots' of $top: the mount's key does not let you" said || fail "$(cat said)"
+done
 
 use_snapshots() { # DIRECTORY COMMAND_OF_TFS...
   local top=$1
