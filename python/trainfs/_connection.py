@@ -38,11 +38,11 @@ def _address(host: str, port: int | None) -> str:
     return f"[{host}]:{port}" if host.count(":") > 1 and not host.startswith("[") else f"{host}:{port}"
 
 
-def _option(name: str, value: object) -> str:
+def _option_text(name: str, value: object) -> str:
     text = os.fsdecode(value) if isinstance(value, (os.PathLike, bytes)) else str(value)
     if "," in text:
         raise ValueError(f"the value of {name} must not contain a comma: {text!r}")
-    return f"{name}={text}"
+    return text
 
 
 def choose_paths(paths: str | None) -> str | None:
@@ -91,9 +91,9 @@ class Connection:
         self.port = port
         self.log_file, self.log_level = log_file, log_level
         self._paths = choose_paths(paths)
-        given = {name: value for name, value in options.items() if value is not None}
-        self._options = ",".join(_option(name, value) for name, value in given.items())
-        texts = {name.lower(): _option(name, value).partition("=")[2].strip() for name, value in given.items()}
+        given = {name: _option_text(name, value) for name, value in options.items() if value is not None}
+        self._options = ",".join(f"{name}={text}" for name, text in given.items())
+        texts = {name.lower(): text.strip() for name, text in given.items()}
         self._key_file, self._mount_point = texts.get("key"), texts.get("mountpoint")
         self._handle: Handle | None = None
         self._mounts_at_first_use = False
@@ -132,7 +132,7 @@ class Connection:
         """Makes the directory with these names the root. The library refuses one that the key does not allow."""
         below, options = b"".join(b"/" + name for name in names), self._options
         if below and self._mount_point:
-            options += "," + _option("mountpoint", encode(self._mount_point.rstrip("/")) + below)
+            options += ",mountpoint=" + _option_text("mountpoint", encode(self._mount_point.rstrip("/")) + below)
         handle = Handle(library().trainfs_disconnect)
         if result := library().trainfs_connect(encode(self.source) + below, encode(options), handle.out()):
             raise TrainfsError(-result, last_error() or os.strerror(-result))
