@@ -8,6 +8,7 @@ import itertools
 import os
 import queue
 import threading
+import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
@@ -16,8 +17,12 @@ from typing import Any, NamedTuple, Optional
 from ._mixing import READ_METHODS, is_composite, locate, read_grouped, read_samples
 
 Fetch = Callable[[Sequence[int]], list[Any]]
-_Job = Optional[tuple["Future[list[Any]]", Sequence[int]]]
-_Futures = dict[int, list["Future[list[Any]]"]]  # by the number of their batch
+_Timed = tuple[list[Any], float]  # samples, and the seconds that it took to read them
+_Job = Optional[tuple["Future[_Timed]", Sequence[int]]]
+_Futures = dict[int, list["Future[_Timed]"]]  # by the number of their batch
+
+_QUICK_SECONDS = 20e-6  # for a sample; a request to a server takes longer
+_CREDIT_SECONDS_MIN, _CREDIT_SECONDS_MAX = -0.02, 0.05  # the upper limit lets a worker be preempted
 
 
 class Task(NamedTuple):
@@ -28,12 +33,17 @@ class Task(NamedTuple):
     batches: dict[int, Sequence[int]]  # that one, and those that this worker will be asked for later
 
 
+def _timed(fetch: Fetch, indices: Sequence[int]) -> _Timed:
+    begun = time.monotonic()
+    return fetch(indices), time.monotonic() - begun
+
+
 def _serve(jobs: queue.SimpleQueue[_Job], fetch: Fetch) -> None:
     while (job := jobs.get()) is not None:
         future, indices = job
         try:
             if future.set_running_or_notify_cancel():
-                future.set_result(fetch(indices))
+                future.set_result(_timed(fetch, indices))
         except Exception as error:
             future.set_exception(error)
         del job, future
@@ -53,12 +63,19 @@ def _stop(pid: int, jobs: queue.SimpleQueue[_Job], futures: _Futures, threads: l
 
 
 class Prefetcher:
-    """Belongs to one process. Its threads are daemons, so that they never keep a worker alive."""
+    """Belongs to one process. Its threads are daemons, so that they never keep a worker alive.
 
-    def __init__(self, fetch: Fetch, streams: int) -> None:
+    Threads help while reads wait. On cached data they only contend for the GIL, around each system call. So a batch
+    earns credit if it is read in less than _QUICK_SECONDS a sample, and loses credit if it takes longer. With credit,
+    a worker reads each batch itself when it is due. The main process never does, because it has the training to do.
+    """
+
+    def __init__(self, fetch: Fetch, streams: int, is_worker: bool) -> None:
         self.pid = os.getpid()
-        self._streams = streams
+        self._fetch, self._streams, self._is_worker = fetch, streams, is_worker
         self._run = -1
+        self._credit = _CREDIT_SECONDS_MIN
+        self._unstarted: dict[int, Sequence[int]] = {}  # the announced batches that have no futures
         self._jobs: queue.SimpleQueue[_Job] = queue.SimpleQueue()
         self._futures: _Futures = {}
         threads = [threading.Thread(target=_serve, args=(self._jobs, fetch), daemon=True) for _ in range(streams)]
@@ -67,19 +84,34 @@ class Prefetcher:
         weakref.finalize(self, _stop, self.pid, self._jobs, self._futures, threads)
 
     def take(self, task: Task) -> list[Any]:
-        for number in [each for each in self._futures if each < task.number or task.run != self._run]:
-            for future in self._futures.pop(number):
-                future.cancel()
-        self._run = task.run
-        for number, indices in task.batches.items():
-            if number not in self._futures:
-                self._futures[number] = self._start(indices)
-        return [sample for future in self._futures.pop(task.number) for sample in future.result()]
+        self._announce(task)
+        if self._credit <= 0 or not self._is_worker:
+            for number in sorted(self._unstarted):
+                self._futures[number] = self._start(self._unstarted.pop(number))
+        if task.number in self._unstarted:
+            samples, seconds = _timed(self._fetch, self._unstarted.pop(task.number))
+        else:
+            parts = [future.result() for future in self._futures.pop(task.number)]
+            samples = list(itertools.chain.from_iterable(part for part, _ in parts))
+            seconds = max((each for _, each in parts), default=0)
+        credit = self._credit + _QUICK_SECONDS * len(samples) - seconds
+        self._credit = min(max(credit, _CREDIT_SECONDS_MIN), _CREDIT_SECONDS_MAX)
+        return samples
 
-    def _start(self, indices: Sequence[int]) -> list[Future[list[Any]]]:
+    def _announce(self, task: Task) -> None:
+        """Drops the batches that will not be wanted any more, and takes note of the new ones."""
+        for number in (*self._futures, *self._unstarted):
+            if number < task.number or task.run != self._run:
+                self._unstarted.pop(number, None)
+                for future in self._futures.pop(number, ()):
+                    future.cancel()
+        self._run = task.run
+        self._unstarted.update(each for each in task.batches.items() if each[0] not in self._futures)
+
+    def _start(self, indices: Sequence[int]) -> list[Future[_Timed]]:
         """All streams share each batch. With a batch each, the next one would be as late as the fourth."""
         size = max(-(-len(indices) // self._streams), 1)
-        jobs = [(Future[list[Any]](), indices[at : at + size]) for at in range(0, len(indices), size)]
+        jobs = [(Future[_Timed](), indices[at : at + size]) for at in range(0, len(indices), size)]
         for job in jobs:
             self._jobs.put(job)
         return [future for future, _ in jobs]
@@ -137,8 +169,8 @@ def _complete(dataset: Any, fetched: list[Any]) -> list[Any]:
 class Batches:
     """Runs in each worker. The user's code runs on its main thread, which keeps random numbers reproducible."""
 
-    def __init__(self, dataset: Any, streams: int) -> None:
-        self.dataset, self._streams = dataset, streams
+    def __init__(self, dataset: Any, streams: int, has_workers: bool) -> None:
+        self.dataset, self._streams, self._has_workers = dataset, streams, has_workers
         self._prefetcher: Prefetcher | None = None
 
     def __getstate__(self) -> dict[str, Any]:
@@ -150,6 +182,6 @@ class Batches:
             return read_samples(dataset, list(task.batches[task.number]))
         if self._prefetcher is None or self._prefetcher.pid != os.getpid():
             fetch = functools.partial(_fetch_inner, dataset) if has_parts else dataset.fetch
-            self._prefetcher = Prefetcher(fetch, self._streams)
+            self._prefetcher = Prefetcher(fetch, self._streams, self._has_workers)
         fetched = self._prefetcher.take(task)
         return read_grouped(fetched, _complete) if has_parts else _complete(dataset, fetched)

@@ -55,6 +55,8 @@ def _batched(samples: Iterator[int], size: int, drop_last: bool) -> Iterator[lis
 class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
     """Each worker reads its next `prefetch` batches on `streams` threads. The batches do not depend on `num_workers`.
 
+    While the data is cached, a worker reads each batch when it is due, which is faster.
+
     `shuffle` and `seed` are for the default sampler. Further keywords go to PyTorch's DataLoader. The attributes are
     those of PyTorch's loader, because frameworks rebuild a loader from them; a second, inner loader does the work.
     """
@@ -119,7 +121,7 @@ class DataLoader(torch.utils.data.DataLoader):  # type: ignore[misc]
         if inner is None:
             options = {name: getattr(self, name) for name in _WORKER_OPTIONS}
             options["worker_init_fn"] = functools.partial(_start_worker, self.worker_init_fn)
-            reader = Batches(self.dataset, self.streams)
+            reader = Batches(self.dataset, self.streams, self.num_workers > 0)
             inner = torch.utils.data.DataLoader(reader, batch_size=None, sampler=self._tasks, **options)
             self._persistent = inner if self.persistent_workers else None
         yield from inner

@@ -17,6 +17,7 @@ import torch
 import torch.distributed
 
 from trainfs._ordering import Order
+from trainfs._prefetch import Prefetcher, Tasks
 from trainfs.torch import DataLoader, FileDataset, MixedDataset, Sampler, ShardDataset
 
 MNT, URL = Path(os.environ["MNT"]), f"trainfs://{os.environ['MDS']}/trainfs"
@@ -121,6 +122,26 @@ class Loaders(unittest.TestCase):
         self.assertEqual(next(batches), 4)
         self.assertTrue(all(fetched.acquire(timeout=60) for _ in range(11 * 4)))
         self.assertEqual(next(calls), 11 * 4)
+
+    def test_a_worker_needs_no_threads_while_reads_are_quick(self):
+        clock, own_thread, size = threading.local(), threading.current_thread(), 256
+        slow = range(100 * size, 150 * size)
+
+        def fetch(indices):
+            clock.now = getattr(clock, "now", 0) + sum(1e-3 if index in slow else 1e-6 for index in indices)
+            return [(index, threading.current_thread() is own_thread) for index in indices]
+
+        def batches_without_threads(is_worker):
+            prefetcher, tasks = Prefetcher(fetch, 4, is_worker), Tasks()
+            for count in 50, 200:  # the first pass is abandoned
+                tasks.begin((range(at, at + size) for at in range(0, 200 * size, size)), 1, 10)
+                batches = [prefetcher.take(task) for task in itertools.islice(tasks, count)]
+                self.assertEqual([index for batch in batches for index, _ in batch], list(range(count * size)))
+            return [number for number, batch in enumerate(batches) if batch[0][1]]
+
+        with unittest.mock.patch("trainfs._prefetch.time", monotonic=lambda: getattr(clock, "now", 0)):
+            self.assertEqual(batches_without_threads(is_worker=True), [*range(101), *range(164, 200)])
+            self.assertEqual(batches_without_threads(is_worker=False), [])
 
     def test_workers_do_not_collect_inherited_objects(self):
         dataset = FileDataset(MNT / "loose")
