@@ -13,6 +13,8 @@ namespace trainfs::library {
 inline constexpr size_t kOptionsBytesMax = 64 * 1024;  // of the source, and of the list
 
 struct Options : client::ClientOptions {
+  Options() { memoryCache = {.value = 0, .isPercent = false}; }
+
   MountSource source;
   std::string mountPoint;  // without a slash at its end; absolute symlinks to it lead to the root
   bool updatesAtime = true;

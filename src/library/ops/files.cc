@@ -137,7 +137,8 @@ Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
             {.offsetBytes = read.offsetBytes,
              .buffer = read.buffer,
              .flags = file.flags() | (read.readsAhead ? 0 : O_DIRECT),
-             .transfer = std::move(read.transfer)},
+             .transfer = std::move(read.transfer),
+             .retain = call.client().readAhead().hasMemoryCache()},
             [buffer = read.buffer,
              callback = replied.callback()](Result<client::ReadAhead::Parts> parts) {
               callback(parts ? Result<size_t>(gather(*parts, buffer)) : parts.error());
@@ -150,11 +151,12 @@ Task<size_t> readOnce(Call& call, const OpenedFile& file, FileRead read) {
 
 Task<size_t> readFile(Call& call, const OpenedFile& file, uint64_t offsetBytes,
                       std::span<std::byte> buffer) {
+  const bool usesMemory =
+      buffer.size() < kLargeReadBytes || call.client().readAhead().hasMemoryCache();
   size_t done = 0;
   while (done < buffer.size()) {
     const auto part = buffer.subspan(done, std::min(buffer.size() - done, kReadBytesMax));
-    const auto bytes =
-        co_await readOnce(call, file, {offsetBytes + done, part, buffer.size() < kLargeReadBytes});
+    const auto bytes = co_await readOnce(call, file, {offsetBytes + done, part, usesMemory});
     if (!bytes) co_return bytes;  // a short count would look like the end of the file
     done += *bytes;
     if (*bytes < part.size()) break;

@@ -13,6 +13,8 @@
 #include <set>
 
 #include "auth/keyring.h"
+#include "client/disk_cache/cache_directory.h"
+#include "client/memory_cache/usable_memory.h"
 #include "library/base/process.h"
 #include "trainfs/base/host_name.h"
 
@@ -120,7 +122,10 @@ Result<SessionPtr> Session::open(const Options& options, const std::string& uuid
     message = std::string("cannot start the client: ") + error.what();
     return Errno(EAGAIN);
   }
-  if (const auto connected = session->connect(message); !connected) return connected.error();
+  // Only a child of fork(2) knows the UUID already. Its parent has locked the cache's directory.
+  const bool withDiskCache = !options.cacheDirectory.empty() && uuid.empty();
+  if (const auto connected = session->connect(withDiskCache, message); !connected)
+    return connected.error();
   return session;
 }
 
@@ -135,10 +140,14 @@ Session::Session(const Options& options, const std::string& uuid,
   const bool updatesAtime = options.updatesAtime && !isReadOnly_;
   client_.accessTimes().setPolicy({.files = updatesAtime, .directories = updatesAtime});
   client_.readAhead().setWindow(options.readaheadKib * kKiB);
+  if (const auto [size, isPercent] = options.memoryCache; size != 0) {
+    const uint64_t spareBytes = client::uncommittedBytes() ? 0 : client::usableMemoryBytes();
+    client_.readAhead().setMemoryCache(isPercent ? spareBytes / 100 * size : size);
+  }
   client_.inodes().entries().setLimit(options.entryCache);
 }
 
-Status Session::connect(std::string& message) {
+Status Session::connect(bool withDiskCache, std::string& message) {
   const std::chrono::seconds timeout(options_.connectTimeoutSeconds);
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   while (const auto failure = client_.mds().waitForSession(std::chrono::milliseconds(100))) {
@@ -161,6 +170,12 @@ Status Session::connect(std::string& message) {
     co_return co_await reply;
   }(client_, loop));
   if (uuid) uuid_ = *uuid;
+  if (withDiskCache) {
+    message = client_.openDiskCache(
+        {.directory = options_.cacheDirectory, .capacityBytes = options_.cacheBytes},
+        options_.source.fsname);
+    if (!message.empty()) return Errno(EINVAL);
+  }
 
   // OpenSSL's own exit handler must run after this one, so it has to be registered earlier.
   static std::array<std::atomic_flag, 2> hasExitHandler;

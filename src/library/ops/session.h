@@ -71,7 +71,7 @@ class Session {
  private:
   static constexpr size_t kDirectoriesMax = 64 * 1024;
 
-  Status connect(std::string& message);
+  Status connect(bool withDiskCache, std::string& message);
   Detached stopBackground();
 
   const Options options_;

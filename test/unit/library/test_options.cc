@@ -20,6 +20,15 @@ TEST_CASE("options of the library take ordinary spellings", "[library]") {
   CHECK(options.keyFile == "/K");
 }
 
+TEST_CASE("the data caches of the library are off unless options turn them on", "[library]") {
+  Options options;
+  REQUIRE(parseOptions("a:/fs", "", options).empty());
+  CHECK((options.memoryCache.value == 0 && options.cacheDirectory.empty()));
+  REQUIRE(parseOptions("a:/fs", "memory_cache=1G,cache_dir=/nvme,cache_size=2G", options).empty());
+  CHECK((options.memoryCache.value == 1U << 30 && !options.memoryCache.isPercent));
+  CHECK((options.cacheDirectory == "/nvme" && options.cacheBytes == 2U << 30));
+}
+
 TEST_CASE("an invalid option of the library is named", "[library]") {
   for (const std::string option :
        {"writeback", "soft=maybe", "data_workers=0", "data_workers", "key=", "mountpoint=mnt"}) {
