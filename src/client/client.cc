@@ -65,6 +65,7 @@ Client::Client(const MdsClientOptions& mds, const DataClientOptions& data)
       locks_(*mds_, heldLocks_, statistics_, [this](InodeId inode, std::function<void()> next) {
         afterAbandoned(inode, std::move(next));
       }) {
+  readAhead_.setSource(smallFiles_);
   inodes_.onUnkept([this](InodeId inode) { upper_->invalidatePagesLater(inode); });
   data_->onStaleSession([this] { mds_->checkSession(); });
 }
@@ -103,7 +104,7 @@ std::string Client::openDiskCache(disk::CacheOptions options, const std::string&
   options.fileSystem = disk::fileSystemHash(fsname, waitForUuid());
   diskCache_ =
       std::make_unique<DiskCache>(files_, coherence_, dataTags_, alarms_, std::move(options));
-  readAhead_.setDiskCache(diskCache_.get());
+  smallFiles_.setSource(*diskCache_);
   activity_->setDiskCache(diskCache_.get());
   return diskCache_->start();
 }
@@ -425,6 +426,8 @@ void Client::tick() {
   inodes_.entries().tick();
   if (onTick_) onTick_();
   namesAhead_.dropIdle();
+  smallFiles_.tick();
+  importAhead_.tick();
   openAhead_.dropIdle();
   readAhead_.dropOld();
   inodes_.dropIdle();

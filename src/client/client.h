@@ -25,6 +25,7 @@
 #include "client/file/mapped_writes.h"
 #include "client/mds/mds_client.h"
 #include "client/oss/data_client.h"
+#include "client/prefetch/import_ahead.h"
 #include "client/prefetch/names_ahead.h"
 #include "client/prefetch/open_ahead.h"
 #include "client/prefetch/read_ahead.h"
@@ -68,6 +69,7 @@ class Client final : private MdsEvents {
   ActivityMeter& activity() { return *activity_; }
   ReadHeat& heat() { return *heat_; }
   NamesAhead& namesAhead() { return namesAhead_; }
+  ImportAhead& importAhead() { return importAhead_; }
   // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
   OpenAhead& openAhead() { return openAhead_; }
@@ -177,9 +179,11 @@ class Client final : private MdsEvents {
   MappedWrites mappedWrites_{files_.writes(), alarms_};
   FileLocks locks_;
   std::unique_ptr<DiskCache> diskCache_;
+  SmallFileCache smallFiles_{files_.reads(), inodes_, coherence_, statistics_};
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_.reads(), coherence_, statistics_};
-  OpenAhead openAhead_{*mds_, inodes_, readAhead_, files_.reads(), statistics_};
+  OpenAhead openAhead_{*mds_, inodes_, readAhead_, smallFiles_};
+  ImportAhead importAhead_{*mds_, inodes_, coherence_, readAhead_, smallFiles_};
 
   bool isRunning_ = false;
   Alarms reporter_{nullptr, [this] { tick(); }};  // not alarms_, because a tick can take long

@@ -3,23 +3,38 @@
 #include <sys/mman.h>
 
 #include <new>
+#include <utility>
 
 namespace trainfs::client {
 
-BufferPool::BufferPool(size_t bufferBytes) : bufferBytes_(bufferBytes) {
-  unused_.reserve(kUnusedMax);
-}
+BufferPool::BufferPool(size_t bufferBytes) : bufferBytes_(bufferBytes) {}
 
 BufferPool::~BufferPool() {
-  for (auto* memory : unused_) munmap(memory, bufferBytes_);
+  trim();
 }
 
-std::byte* BufferPool::unused() {
-  std::lock_guard lock(mutex_);
-  if (unused_.empty()) return nullptr;
-  auto* memory = unused_.back();
-  unused_.pop_back();
-  return memory;
+void BufferPool::trim() {
+  unused_.forEach([this](List& list) {
+    MutexLock lock(list.mutex);
+    const auto buffers = std::exchange(list.buffers, {});
+    unusedCount_ -= buffers.size();
+    lock.unlock();
+    for (auto* memory : buffers) munmap(memory, bufferBytes_);
+  });
+}
+
+// The lists of other threads come before new memory, which is slow to fill.
+std::byte* BufferPool::unused(size_t first) {
+  for (size_t i = 0; i < Stripes<List>::kCount && unusedCount_ != 0; ++i) {
+    List& list = unused_.at(first + i);
+    const MutexLock lock(list.mutex);
+    if (list.buffers.empty()) continue;
+    auto* memory = list.buffers.back();
+    list.buffers.pop_back();
+    --unusedCount_;
+    return memory;
+  }
+  return nullptr;
 }
 
 std::byte* BufferPool::map() {
@@ -30,9 +45,12 @@ std::byte* BufferPool::map() {
 }
 
 BufferPool::Buffer BufferPool::take() {
-  auto* memory = unused();
+  const size_t index = Stripes<List>::indexOfThread();
+  auto* memory = unused(index);
   if (memory == nullptr) memory = map();
-  return Buffer(memory, [pool = shared_from_this()](std::byte* returned) { pool->give(returned); });
+  return Buffer(memory, [pool = shared_from_this(), index](std::byte* returned) {
+    pool->give(returned, index);
+  });
 }
 
 BufferPool::Buffer BufferPool::takeShifted() {
@@ -41,11 +59,13 @@ BufferPool::Buffer BufferPool::takeShifted() {
   return {std::move(buffer), memory};
 }
 
-void BufferPool::give(std::byte* memory) {
-  {
-    std::lock_guard lock(mutex_);
-    if (unused_.size() < kUnusedMax) return unused_.push_back(memory);
+void BufferPool::give(std::byte* memory, size_t index) {
+  if (++unusedCount_ <= kUnusedMax) {
+    List& list = unused_.at(index);
+    const MutexLock lock(list.mutex);
+    return list.buffers.push_back(memory);
   }
+  --unusedCount_;
   munmap(memory, bufferBytes_);
 }
 

@@ -4,10 +4,13 @@
 // are in the cache.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
-#include <mutex>
 #include <vector>
+
+#include "client/base/striped_mutex.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -27,15 +30,22 @@ class BufferPool : public std::enable_shared_from_this<BufferPool> {
   // is, and large blocks of malloc(3) begin 16 bytes into theirs.
   static constexpr size_t kShiftBytes = 2048;
   Buffer takeShifted();
+  void trim();  // unmaps the unused buffers
 
  private:
-  std::byte* unused();
+  // A buffer returns to the list of the thread that took it.
+  struct List {
+    Mutex mutex;
+    std::vector<std::byte*> buffers GUARDED_BY(mutex);
+  };
+
+  std::byte* unused(size_t first);
   std::byte* map();
-  void give(std::byte* memory);
+  void give(std::byte* memory, size_t index);
 
   const size_t bufferBytes_;
-  std::mutex mutex_;
-  std::vector<std::byte*> unused_;
+  Stripes<List> unused_;
+  std::atomic<size_t> unusedCount_{0};
 };
 
 }  // namespace trainfs::client

@@ -3,6 +3,7 @@
 // ends, because what holds them waits for a server that is away, it is refused. Any thread.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -25,13 +26,14 @@ class Places : public std::enable_shared_from_this<Places> {
 
  private:
   Place makePlace();
+  bool takeBelow(uint32_t limit, uint32_t& taken);
   void giveBack();
 
   const uint32_t most_;
   const std::chrono::milliseconds patience_;
-  std::mutex mutex_;
+  std::mutex mutex_;  // only for the last place, and for callers that wait
   std::condition_variable givenBack_;
-  uint32_t taken_ = 0;
+  std::atomic<uint32_t> taken_{0}, waiting_{0};
   bool refusing_ = false;                          // one log line per outage
   std::chrono::steady_clock::time_point movedAt_;  // last one given back; or when they ran out
 };

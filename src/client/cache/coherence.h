@@ -4,9 +4,9 @@
 
 #include <atomic>
 #include <mutex>
-#include <shared_mutex>
 
 #include "client/base/boot_clock.h"
+#include "client/base/striped_mutex.h"
 
 namespace trainfs::client {
 
@@ -20,11 +20,11 @@ class Coherence {
   class Answering {
    public:
     explicit Answering(Coherence& coherence)
-        : lock_(coherence.mutex_), mayCache_(coherence.mayCache()) {}
+        : lock_(coherence.answers_.share()), mayCache_(coherence.mayCache()) {}
     bool mayCache() const { return mayCache_; }
 
    private:
-    std::shared_lock<std::shared_mutex> lock_;
+    StripedMutex::SharedLock lock_;
     bool mayCache_;
   };
 
@@ -40,11 +40,14 @@ class Coherence {
     trustedUntil_.store(until, std::memory_order_release);
   }
   void forbid() {
-    std::unique_lock lock(mutex_);
-    allowed_.store(false, std::memory_order_release);
-    version_.fetch_add(1);
+    {
+      std::unique_lock lock(mutex_);
+      allowed_.store(false, std::memory_order_release);
+      version_.fetch_add(1);
+    }
+    settle();
   }
-  void settle() { std::unique_lock lock(mutex_); }
+  void settle() { answers_.awaitReaders(); }
   // Allows it, unless it was forbidden again since `version` was read.
   void allow(uint64_t version) {
     std::unique_lock lock(mutex_);
@@ -53,7 +56,8 @@ class Coherence {
   uint64_t version() const { return version_.load(); }
 
  private:
-  std::shared_mutex mutex_;
+  StripedMutex answers_;
+  std::mutex mutex_;  // orders forbid() and allow()
   std::atomic<bool> allowed_{false};
   std::atomic<BootClock::time_point> trustedUntil_{BootClock::time_point::min()};
   std::atomic<uint64_t> version_{0};

@@ -35,7 +35,7 @@ bool DataTags::take(uint32_t chain, State now) {
 }
 
 std::optional<uint64_t> DataTags::ofFile(InodeId file, const Layout& layout) const {
-  const std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   const auto generation = generations_.find(file.birthMdt());
   if (level_ == 0 || generation == generations_.end()) return std::nullopt;
   uint64_t hash = 0;
@@ -53,7 +53,7 @@ std::optional<uint64_t> DataTags::ofFile(InodeId file, const Layout& layout) con
 }
 
 DataTags::Chains DataTags::unavailable() const {
-  const std::shared_lock lock(mutex_);
+  const auto lock = mutex_.share();
   Chains chains;
   for (const auto& [chain, state] : chains_)
     if (!state.serves && !state.lost) chains.insert(chain);

@@ -6,10 +6,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <shared_mutex>
 #include <unordered_map>
 #include <unordered_set>
 
+#include "client/base/striped_mutex.h"
 #include "trainfs/protocol/cluster_map.h"
 #include "trainfs/types.h"
 
@@ -37,7 +37,7 @@ class DataTags {
   };
   bool take(uint32_t chain, State now);
 
-  mutable std::shared_mutex mutex_;
+  mutable StripedMutex mutex_;
   FeatureLevel level_ = 0;
   std::map<uint16_t, uint64_t> generations_;    // by MDT
   std::unordered_map<uint32_t, State> chains_;  // one for each OST and chain in MDT0's map

@@ -28,14 +28,21 @@ void EntryTable::setLimit(size_t limit) {
   limit_ = std::max(limit, kLimitMin);
 }
 
+// Only the first use of a directory in each tick changes the table.
 std::optional<EntryTable::Found> EntryTable::find(EntryName entry) {
+  {
+    const auto lock = mutex_.share();
+    const auto* directory = directoryOf(entry.directory);
+    if (directory == nullptr) return std::nullopt;
+    if (directory->usedAt == ticks_ && !directory->released) return findIn(*directory, entry);
+  }
   std::lock_guard lock(mutex_);
-  auto indexed = index_.find(entry.directory);
-  if (indexed == index_.end()) return std::nullopt;
-  directories_.splice(directories_.begin(), directories_, indexed->second);
-  auto& directory = *indexed->second;
-  directory.usedAt = ticks_;
-  directory.released = false;
+  if (!index_.contains(entry.directory)) return std::nullopt;
+  return findIn(use(entry.directory), entry);
+}
+
+std::optional<EntryTable::Found> EntryTable::findIn(const Directory& directory,
+                                                    EntryName entry) const {
   if (auto found = directory.entries.find(entry.name); found != directory.entries.end())
     return Found{found->second, directory.quietSince};
   if (!directory.complete || !isAlwaysListed(entry.name) || isChanging(entry)) return std::nullopt;
@@ -79,14 +86,14 @@ void EntryTable::putComplete(InodeId id, const std::vector<std::string_view>& na
 }
 
 size_t EntryTable::countOf(InodeId id) {
-  std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   const auto* directory = directoryOf(id);
   return directory == nullptr ? 0 : directory->entries.size() - directory->negative;
 }
 
 std::vector<InodeId> EntryTable::inodesOf(InodeId id, size_t most) {
   std::vector<InodeId> inodes;
-  std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   const auto* directory = directoryOf(id);
   if (directory == nullptr) return inodes;
   for (const auto& [name, target] : directory->entries) {
@@ -163,7 +170,7 @@ bool EntryTable::endChange(EntryName entry, std::optional<InodeId> result, Insta
 }
 
 bool EntryTable::hasRoomFor(size_t entries) const {
-  std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   return size_ + entries < limit_ || (!directories_.empty() && isIdle(directories_.back()));
 }
 
@@ -193,7 +200,7 @@ void EntryTable::tick() {
 }
 
 size_t EntryTable::size() const {
-  std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   return size_;
 }
 

@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/base/striped_mutex.h"
 #include "client/cache/inode.h"
 #include "trainfs/types.h"
 
@@ -119,6 +120,7 @@ class EntryTable {
   void report(const Dropped& dropped) const;
   void report(const Directories& gone) const;
   // These need mutex_.
+  std::optional<Found> findIn(const Directory& directory, EntryName entry) const;
   void moveOut(InodeId id, Directories& gone);
   bool isRecalledSince(EntryName entry, Instant askedAt) const;
   bool isChanging(EntryName entry) const;
@@ -131,8 +133,8 @@ class EntryTable {
   void shrinkTo(size_t size, Dropped& dropped);
 
   const std::function<void(InodeId)> onDropped_;
-  mutable std::mutex mutex_;
-  Directories directories_;  // the most recently used one first
+  mutable StripedMutex mutex_;
+  Directories directories_;  // the most recently used one first, to within a tick
   std::unordered_map<InodeId, Directories::iterator> index_;
   std::unordered_set<InodeId> released_;  // may also name directories that were used since
   size_t size_ = 0;

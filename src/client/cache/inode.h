@@ -77,6 +77,8 @@ struct ReadHints {
   std::shared_ptr<RetainedData> retained;  // in the memory cache; under the mutex of ReadAhead
   std::atomic<uint64_t> streamedBytes{0};
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
+  // Of a directory: no other client had a delegation of it when it was last listed.
+  std::atomic<bool> isSoleClient{false};
   // These two are under the inode's mutex.
   uint32_t readBytes = 0;   // of a small file, see OpenAhead
   bool wantsPages = false;  // it, or the files in it: see Streaming

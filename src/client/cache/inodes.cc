@@ -219,6 +219,7 @@ void Inodes::leaveTable(InodeId id) {
 }
 
 std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, Instant askedAt) {
+  if (const auto listed = find(directory)) listed->hints.isSoleClient = page.isSoleClient;
   std::vector<InodePtr> taken;
   taken.reserve(page.entries.size());
   for (auto& entry : page.entries) {
@@ -236,6 +237,14 @@ std::shared_ptr<void> Inodes::takeAhead(InodeId directory, const DirPage& page, 
               dropIfUnused(id);
             }
           }};
+}
+
+void Inodes::takeWhole(InodeId directory, const DirPage& page, Instant askedAt) {
+  if (!page.keepNames || !page.whole) return;
+  std::vector<std::string_view> names;
+  names.reserve(page.entries.size());
+  for (const auto& entry : page.entries) names.emplace_back(entry.name);
+  entries_.putComplete(directory, names, askedAt);
 }
 
 // Reads and writes in flight go on with the size and layout that they know.
@@ -348,11 +357,13 @@ void Inodes::forgetTold(InodeId id, bool data) {
 
 std::vector<InodeId> Inodes::openUnnoticed() {
   std::vector<InodeId> ids;
-  std::lock_guard lock(openMutex_);
-  for (auto& [id, inode] : open_) {
-    const MutexLock inner(inode->mutex);
-    if (inode->open.told() == OpenState::Told::kClosed && !inode->isLent()) ids.push_back(id);
-  }
+  open_.forEach([&](OpenShard& shard) {
+    const MutexLock lock(shard.mutex);
+    for (auto& [id, inode] : shard.inodes) {
+      const MutexLock inner(inode->mutex);
+      if (inode->open.told() == OpenState::Told::kClosed && !inode->isLent()) ids.push_back(id);
+    }
+  });
   return ids;
 }
 
@@ -459,8 +470,9 @@ void Inodes::setParent(Inode& inode, InodeId parent) {
 }
 
 bool Inodes::isOpen(InodeId id) {
-  std::lock_guard lock(openMutex_);
-  return open_.contains(id);
+  OpenShard& shard = open_.of(id);
+  const MutexLock lock(shard.mutex);
+  return shard.inodes.contains(id);
 }
 
 bool Inodes::isKept(InodeId id) {
@@ -584,9 +596,10 @@ void Inodes::dropData() {
 
 void Inodes::addHandle(const InodePtr& inode, bool writing) {
   // Both locks, in this order, so that an inode is in open_ exactly while it has handles.
-  std::lock_guard openLock(openMutex_);
+  OpenShard& shard = open_.of(inode->id);
+  const MutexLock openLock(shard.mutex);
   const MutexLock lock(inode->mutex);
-  if (inode->open.addHandle(writing)) open_[inode->id] = inode;
+  if (inode->open.addHandle(writing)) shard.inodes[inode->id] = inode;
   pinGrant(*inode);
 }
 
@@ -600,25 +613,26 @@ void Inodes::pinGrant(Inode& inode) {
 void Inodes::renewGrants(uint16_t mdt) {
   if (!key_.needsGrants()) return;
   std::vector<InodeId> missing;
-  {
-    std::lock_guard openLock(openMutex_);
-    for (auto& [id, inode] : open_) {
+  open_.forEach([&](OpenShard& shard) {
+    const MutexLock openLock(shard.mutex);
+    for (auto& [id, inode] : shard.inodes) {
       const MutexLock lock(inode->mutex);
       if (id.birthMdt() != mdt || !S_ISREG(inode->attributes.mode)) continue;
       pinGrant(*inode);
       if (grants_->find(id) == 0) missing.push_back(id);
     }
-  }
+  });
   for (auto id : missing) grants_->fetch(id, [](Status) {});
 }
 
 OpenState::Left Inodes::dropHandle(const InodePtr& inode, bool writing) {
   OpenState::Left left;
   {
-    std::lock_guard openLock(openMutex_);
+    OpenShard& shard = open_.of(inode->id);
+    const MutexLock openLock(shard.mutex);
     const MutexLock lock(inode->mutex);
     left = inode->open.dropHandle(writing);
-    if (left.last) open_.erase(inode->id);
+    if (left.last) shard.inodes.erase(inode->id);
   }
   if (left.last) dropIfUnused(inode->id);
   return left;
@@ -647,11 +661,15 @@ std::vector<OpenFile> Inodes::openAmong(const std::vector<InodeId>& ids) {
 }
 
 std::optional<std::vector<InodeId>> Inodes::openInodes(size_t most) {
-  std::lock_guard lock(openMutex_);
-  if (open_.size() > most) return std::nullopt;
   std::vector<InodeId> ids;
-  ids.reserve(open_.size());
-  for (auto& [id, inode] : open_) ids.push_back(id);
+  size_t count = 0;
+  open_.forEach([&](OpenShard& shard) {
+    const MutexLock lock(shard.mutex);
+    count += shard.inodes.size();
+    if (count > most) return;
+    for (auto& [id, inode] : shard.inodes) ids.push_back(id);
+  });
+  if (count > most) return std::nullopt;
   return ids;
 }
 
@@ -670,10 +688,10 @@ Inodes::Figures Inodes::figures() {
     std::lock_guard lock(shard.mutex);
     figures.known += shard.inodes.size() + shard.resting.size();
   }
-  {
-    std::lock_guard lock(openMutex_);
-    figures.open = open_.size();
-  }
+  open_.forEach([&](OpenShard& shard) {
+    const MutexLock lock(shard.mutex);
+    figures.open += shard.inodes.size();
+  });
   std::lock_guard lock(unreportedMutex_);
   figures.unreported = unreported_.size();
   return figures;

@@ -21,6 +21,7 @@
 
 #include "client/base/grant_table.h"
 #include "client/base/mount_key.h"
+#include "client/base/striped_mutex.h"
 #include "client/cache/compact_inode.h"
 #include "client/cache/delegations.h"
 #include "client/cache/entry_names.h"
@@ -86,6 +87,8 @@ class Inodes {
   // inode is over then. The entries go into the table. Inodes that the kernel was not told of
   // shrink when the result is released.
   std::shared_ptr<void> takeAhead(InodeId directory, const DirPage& page, Instant askedAt);
+  // After takeAhead(): if the page is the whole directory, other names are known to be absent.
+  void takeWhole(InodeId directory, const DirPage& page, Instant askedAt);
   // The answer to a change that this client made. Not kept if it was recalled since `askedAt`: the
   // two may be met in another order than they were sent in.
   Taken takeChange(Inode& inode, const Node& node, Instant askedAt);
@@ -228,8 +231,11 @@ class Inodes {
   std::function<void(InodeId)> unkept_ = [](InodeId) {};
   std::mutex idleSoonMutex_;
   std::unordered_set<InodeId> idleSoon_;
-  std::mutex openMutex_;
-  std::unordered_map<InodeId, InodePtr> open_;
+  struct OpenShard {
+    Mutex mutex;  // before an inode's
+    std::unordered_map<InodeId, InodePtr> inodes GUARDED_BY(mutex);
+  };
+  Stripes<OpenShard> open_;
   std::mutex hardLinkedMutex_;
   std::unordered_set<InodeId> hardLinked_;  // with more than one link, among those known
   std::mutex unreportedMutex_;

@@ -53,7 +53,7 @@ void DiskCache::stop() {
 }
 
 DiskCache::StorePtr DiskCache::usableStore() const {
-  const std::lock_guard lock(mutex_);
+  const auto lock = mutex_.share();
   return trouble_.empty() ? store_ : nullptr;
 }
 

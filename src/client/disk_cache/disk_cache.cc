@@ -5,6 +5,8 @@
 #include <random>
 #include <utility>
 
+#include "client/cache/data_validity.h"
+#include "client/file/read_batch.h"
 #include "striping/layout.h"
 
 namespace trainfs::client {
@@ -15,6 +17,9 @@ constexpr TimedQueue::Limits kReaderLimits{16, 4096, std::chrono::seconds(2)};
 // The kernel throttles buffered writes, and no reader waits for them.
 constexpr TimedQueue::Limits kWriterLimits{4, 8192, std::chrono::seconds(30)};
 constexpr TimedQueue::Limits kUpkeepLimits{1, 4, std::chrono::seconds(60)};
+
+// One thread looks up so many files of a batch, and their misses go to the OSTs together.
+constexpr size_t kLookupsTogetherMax = 16;
 
 constexpr uint64_t kChargedBytesMax = 32 * kMiB;
 constexpr uint64_t kPooledBytes = kMiB + (2 * disk::kCacheBlockBytes);
@@ -89,15 +94,12 @@ DiskCache::Charge DiskCache::charge(uint64_t bytes) {
   return fits ? taken : nullptr;
 }
 
-// A file that this client has open for writing is excluded as well: its stamp changes only when the
-// writes are reported.
+// The stamp of an entry outlives the version. It changes only when writes are reported, so a file
+// that this client writes has none.
 std::optional<DiskCache::Snapshot> DiskCache::snapshotOf(Inode& inode) const {
-  // First: an exclusive operation has changed the inode by the time that it ends.
-  if (!inode.access->admitsShared()) return std::nullopt;
   const MutexLock lock(inode.mutex);
-  const bool delegated = inode.isCached() && inode.isLent() && coherence_.mayCache();
-  const bool written = inode.isWrittenHere() || inode.cutUnknown;
-  if (!delegated || written || !inode.layout) return std::nullopt;
+  const bool hasStamp = inode.isLent() && !inode.isWrittenHere() && inode.layout;
+  if (!hasStamp || !cacheableVersion(inode, coherence_)) return std::nullopt;
   const uint64_t onMdt = striping::bytesOnMdt(*inode.layout, {0, inode.attributes.sizeBytes});
   // Without the servers' tags, an entry lasts only as long as this process holds the delegation.
   const uint64_t tag =
@@ -126,29 +128,69 @@ void DiskCache::bypass(const ReadPtr& read) {
                       read->transfer);
 }
 
-void DiskCache::lookUp(const ReadPtr& read) {
+DiskCache::BlocksPtr DiskCache::blocksFor(Read& read) const {
   auto store = usableStore();
-  const auto snapshot = store ? snapshotOf(*read->inode) : std::nullopt;
-  if (!snapshot) return bypass(read);
+  const auto snapshot = store ? snapshotOf(*read.inode) : std::nullopt;
+  if (!snapshot) return nullptr;
   const uint64_t size = snapshot->file.sizeBytes;
-  const uint64_t end = std::min(read->offset + read->into.size(), size);
-  if (end <= std::max(read->offset, snapshot->firstByte)) return bypass(read);
-  read->bytes = end - read->offset;
-  const uint64_t first = read->offset / disk::kCacheBlockBytes * disk::kCacheBlockBytes;
+  const uint64_t end = std::min(read.offset + read.into.size(), size);
+  if (end <= std::max(read.offset, snapshot->firstByte)) return nullptr;
+  read.bytes = end - read.offset;
+  const uint64_t first = read.offset / disk::kCacheBlockBytes * disk::kCacheBlockBytes;
   const FileRange range{first,
                         std::min(disk::blocksIn(end) * disk::kCacheBlockBytes, size) - first};
-  const auto blocks = std::make_shared<Blocks>(Blocks{std::move(store), *snapshot, range});
+  return std::make_shared<Blocks>(Blocks{std::move(store), *snapshot, range});
+}
+
+void DiskCache::lookUp(const ReadPtr& read) {
+  const auto blocks = blocksFor(*read);
+  if (!blocks) return bypass(read);
   readers_.submit(
       [blocks, pool = buffers_] { blocks->load(*pool, disk::EntryStore::Purpose::kRead); },
-      [this, read, blocks](End how) {
-        if (hasFinished(how)) return lookedUp(read, blocks);
-        counters_->missBytes += read->bytes;
-        bypass(read);
-      });
+      [this, read, blocks](End how) { lookedUp(read, blocks, how); });
+}
+
+void DiskCache::readBatch(std::vector<Request> requests) {
+  ReadBatch bypassing;
+  std::vector<ReadPtr> reads;
+  std::vector<BlocksPtr> blocks;
+  for (auto& request : requests) {
+    auto read =
+        std::make_shared<Read>(Read{std::move(request.inode), request.offsetBytes, request.into,
+                                    std::move(request.answer), std::move(request.transfer)});
+    if (auto found = blocksFor(*read)) {
+      reads.push_back(std::move(read));
+      blocks.push_back(std::move(found));
+    } else {
+      bypassing.admit(read->transfer);
+      bypass(read);
+    }
+    if (reads.size() == kLookupsTogetherMax)
+      lookUpTogether(std::exchange(reads, {}), std::exchange(blocks, {}));
+  }
+  if (!reads.empty()) lookUpTogether(std::move(reads), std::move(blocks));
+}
+
+void DiskCache::lookUpTogether(std::vector<ReadPtr> reads, std::vector<BlocksPtr> blocks) {
+  auto load = [blocks, pool = buffers_] {
+    for (const auto& each : blocks) each->load(*pool, disk::EntryStore::Purpose::kRead);
+  };
+  auto loaded = [this, reads = std::move(reads), blocks = std::move(blocks)](End how) {
+    ReadBatch misses;
+    for (size_t i = 0; i < reads.size(); ++i) {
+      misses.admit(reads[i]->transfer);
+      lookedUp(reads[i], blocks[i], how);
+    }
+  };
+  readers_.submit(std::move(load), std::move(loaded));
 }
 
 // The caller's memory is first touched here, because its transfer can be withdrawn until it begins.
-void DiskCache::lookedUp(const ReadPtr& read, const BlocksPtr& blocks) {
+void DiskCache::lookedUp(const ReadPtr& read, const BlocksPtr& blocks, End how) {
+  if (!hasFinished(how)) {
+    counters_->missBytes += read->bytes;
+    return bypass(read);
+  }
   if (snapshotOf(*read->inode) != blocks->snapshot) return bypass(read);
   const FileRange missing = blocks->loaded.missing;
   if (missing.lengthBytes == 0) {

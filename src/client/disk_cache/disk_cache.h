@@ -1,6 +1,7 @@
-// The cache of file data on a local disk, between ReadAhead and FileIo. It serves and stores data
-// only while the client holds the file's delegation and no client has the file open for writing.
-// Any failure of the disk sends reads to the OSTs. docs/design/disk-cache.md has the reasoning.
+// The cache of file data on a local disk, between SmallFileCache and FileReads. It serves and
+// stores data only while the client holds the file's delegation and no client has it open for
+// writing. Any failure of the disk sends reads to the OSTs. docs/design/disk-cache.md has the
+// reasoning.
 //
 // Client owns it. Thread-safe; only start() and stop() block. Answers may run on its own threads.
 #pragma once
@@ -13,7 +14,9 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
+#include "client/base/striped_mutex.h"
 #include "client/base/timed_queue.h"
 #include "client/cache/data_tags.h"
 #include "client/disk_cache/entry_store.h"
@@ -22,12 +25,12 @@
 
 namespace trainfs::client {
 
-class DiskCache {
+class DiskCache final : public DataSource {
  public:
   // `alarms` must be stopped before this object is destroyed.
   DiskCache(FileIo& files, Coherence& coherence, const DataTags& tags, Alarms& alarms,
             disk::CacheOptions options);
-  ~DiskCache() { stop(); }
+  ~DiskCache() override { stop(); }
   DiskCache(const DiskCache&) = delete;
   DiskCache& operator=(const DiskCache&) = delete;
 
@@ -39,9 +42,9 @@ class DiskCache {
   // most. Later reads go to the OSTs.
   void stop();
 
-  // As FileReads::read.
   void read(InodePtr inode, uint64_t offset, std::span<std::byte> into, Answer<size_t> answer,
-            TransferPtr transfer = {});
+            TransferPtr transfer = {}) override;
+  void readBatch(std::vector<Request> requests) override;
 
   // One step of an operation of `tfs`; the caller has checked the rights. `privileged` allows kDrop
   // to remove pinned data. `transfer` needs no buffer, and serves to withdraw a fetch.
@@ -94,7 +97,9 @@ class DiskCache {
   Charge charge(uint64_t bytes);                           // null: the memory is used up
   static BufferPool::Buffer takeBuffer(BufferPool& pool, uint64_t bytes);
   void lookUp(const ReadPtr& read);
-  void lookedUp(const ReadPtr& read, const BlocksPtr& blocks);
+  void lookUpTogether(std::vector<ReadPtr> reads, std::vector<BlocksPtr> blocks);
+  BlocksPtr blocksFor(Read& read) const;  // null: the read bypasses the cache
+  void lookedUp(const ReadPtr& read, const BlocksPtr& blocks, End how);
   void bypass(const ReadPtr& read);
   void fetchInPlace(const ReadPtr& read, const BlocksPtr& blocks);
   void fetchMissing(const ReadPtr& read, const BlocksPtr& blocks, bool stores);
@@ -130,7 +135,7 @@ class DiskCache {
       std::make_shared<std::atomic<uint64_t>>(0);
   const std::shared_ptr<BufferPool> buffers_;
 
-  mutable std::mutex mutex_;
+  mutable StripedMutex mutex_;
   StorePtr store_;  // null until the directory is open
   std::string trouble_ = "the directory is being opened";
   std::chrono::steady_clock::time_point retryAt_;

@@ -25,6 +25,7 @@ std::vector<InheritedLocks> HeldLocks::inherit() {
     }
     const Owner owner{earlier.all.inode, earlier.all.kind, earlier.number};
     auto [at, isNew] = held_.try_emplace(owner);
+    count_ = held_.size();
     auto& name = nameOf(owner);
     name = {earlier.all.owner, name.files + (isNew ? 1 : 0)};
     auto& held = at->second;
@@ -41,6 +42,7 @@ std::vector<InheritedLocks> HeldLocks::inherit() {
 }
 
 std::shared_ptr<void> HeldLocks::pin(const Owner& owner) {
+  if (count_ == 0) return nullptr;
   std::lock_guard guard(mutex_);
   auto held = held_.find(owner);
   return held == held_.end() ? nullptr : held->second.records.pin();
@@ -52,6 +54,7 @@ std::optional<FileLock> HeldLocks::ask(const FileLock& lock, Handle through) {
   std::lock_guard guard(mutex_);
   auto owner = ownerOf(lock);
   auto [held, isNew] = held_.try_emplace(owner);
+  count_ = held_.size();
   if (held->second.lost) return std::nullopt;
   auto& name = nameOf(owner);
   if (isNew && name.files++ == 0) name.name = ++lastName_;
@@ -105,6 +108,7 @@ void HeldLocks::released(const Owner& owner, const FileLock& named) {
 }
 
 std::optional<FileLock> HeldLocks::close(const Owner& owner) {
+  if (count_ == 0) return std::nullopt;
   std::lock_guard guard(mutex_);
   auto held = held_.find(owner);
   if (held == held_.end()) return std::nullopt;
@@ -141,6 +145,7 @@ bool HeldLocks::lost(const Owner& owner) {
 }
 
 std::vector<HeldLocks::Owner> HeldLocks::ended(InodeId inode, Handle handle) {
+  if (count_ == 0) return {};
   std::lock_guard guard(mutex_);
   std::vector<Owner> owners;
   for (auto at = held_.lower_bound({inode, LockKind::kRecord, 0}); at != held_.end(); ++at) {
@@ -191,6 +196,7 @@ void HeldLocks::forgetIfIdle(Map::iterator held) {
   auto name = names_.find({held->first.kind, held->first.number});
   if (--name->second.files == 0) names_.erase(name);
   held_.erase(held);
+  count_ = held_.size();
 }
 
 }  // namespace trainfs::client

@@ -6,6 +6,7 @@
 // the MDS is told names instead, each for one owner only.
 #pragma once
 
+#include <atomic>
 #include <compare>
 #include <map>
 #include <mutex>
@@ -84,6 +85,7 @@ class HeldLocks {
   RecordFile* const records_;
   std::mutex mutex_;
   Map held_;
+  std::atomic<size_t> count_{0};  // of held_, so that a close needs no mutex while it is empty
   // Over all files: the MDS looks for circles of owners. As long as there is one in held_.
   std::map<std::pair<LockKind, uint64_t>, Name> names_;
   uint64_t lastName_;

@@ -10,23 +10,23 @@ thread_local ReadBatch* currentReadBatch = nullptr;
 
 }  // namespace
 
-ReadBatch::ReadBatch(std::shared_ptr<void> inFlight)
-    : inFlight_(std::move(inFlight)), outer_(std::exchange(currentReadBatch, this)) {}
+ReadBatch::ReadBatch() : outer_(std::exchange(currentReadBatch, this)) {}
 
 ReadBatch::~ReadBatch() {
   currentReadBatch = outer_;
   for (auto& merged : merged_) {
-    auto done = [completions = std::move(merged.completions), inFlight = inFlight_](Status status) {
+    auto done = [completions = std::move(merged.completions)](Status status) {
       for (const auto& completion : completions) completion(status);
     };
     merged.data->read(std::move(merged.pieces), std::move(done), std::move(merged.unwanted));
   }
 }
 
-void ReadBatch::read(DataClient& data, InodeId file, std::vector<ReadPiece> pieces,
-                     DataClient::Completion done, Unwanted unwanted) {
+void ReadBatch::read(DataClient& data, std::vector<ReadPiece> pieces, DataClient::Completion done,
+                     const TransferPtr& transfer) {
+  Unwanted unwanted = unwantedOf(transfer);
   ReadBatch* batch = currentReadBatch;
-  if (batch == nullptr || pieces.size() != 1 || file != batch->admitted_)
+  if (batch == nullptr || pieces.size() != 1 || !transfer || transfer != batch->admitted_)
     return data.read(std::move(pieces), std::move(done), std::move(unwanted));
   auto& merged = batch->mergedFor(data, pieces[0], unwanted);
   merged.bytes += pieces[0].data.size();

@@ -7,28 +7,28 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
+#include <utility>
 #include <vector>
 
 #include "client/oss/data_client.h"
+#include "client/oss/transfer.h"
 #include "trainfs/types.h"
 
 namespace trainfs::client {
 
 class ReadBatch {
  public:
-  // `inFlight` is released when all reads have completed.
-  explicit ReadBatch(std::shared_ptr<void> inFlight);
+  ReadBatch();
   ~ReadBatch();
   ReadBatch(const ReadBatch&) = delete;
   ReadBatch& operator=(const ReadBatch&) = delete;
 
-  // Replaces the file whose reads may join.
-  void admit(InodeId file) { admitted_ = file; }
+  // Replaces the transfer whose read may join.
+  void admit(TransferPtr transfer) { admitted_ = std::move(transfer); }
 
   // As DataClient::read(), or as a part of this thread's batch.
-  static void read(DataClient& data, InodeId file, std::vector<ReadPiece> pieces,
-                   DataClient::Completion done, Unwanted unwanted);
+  static void read(DataClient& data, std::vector<ReadPiece> pieces, DataClient::Completion done,
+                   const TransferPtr& transfer);
 
  private:
   static constexpr uint64_t kOperationBytes = kMiB;
@@ -43,9 +43,8 @@ class ReadBatch {
 
   Merged& mergedFor(DataClient& data, const ReadPiece& piece, const Unwanted& unwanted);
 
-  const std::shared_ptr<void> inFlight_;
   ReadBatch* const outer_;
-  InodeId admitted_ = kNoInode;
+  TransferPtr admitted_;
   std::vector<Merged> merged_;
 };
 

@@ -100,6 +100,7 @@ struct DirPage {
   InodeId directory = {};
   bool whole = false;  // this one reply has all entries of the directory, apart from its snapshots
   bool omitsSnapshots = false;  // false: the MDS is too old to leave them out
+  bool isSoleClient = false;    // no other client has a delegation of the directory
 
   bool isEmpty() const { return entries.empty() && names.empty(); }
 };

@@ -245,7 +245,8 @@ DirPage decodePage(rpc::Session::ReaddirResults::Reader reader, uint32_t entries
                .end = reader.getEnd(),
                .keepNames = reader.getKeepNames(),
                .next = reader.getNext(),
-               .omitsSnapshots = reader.getOmitsSnapshots()};
+               .omitsSnapshots = reader.getOmitsSnapshots(),
+               .isSoleClient = reader.getIsSoleClient()};
   page.entries.reserve(entries.size());
   for (auto entry : entries) {
     auto& added = page.entries.emplace_back(

@@ -66,6 +66,7 @@ MemoryCache::Block MemoryCache::pinned(Slot& slot, FileRange range, std::byte* m
   slot.usedAt = clock_;
   if (slot.list == &main_) moveTo(main_, slot);
   if (!std::exchange(slot.dirty, true)) dirty_.push_back(&slot);
+  if (dirty_.size() > kDirtyMax) needsTrim_ = true;
   return {range, {memory, [segment = slot.segment](std::byte*) { segment->unpin(); }}, &slot};
 }
 
@@ -214,6 +215,7 @@ void MemoryCache::updateUsedBytes() {
 
 // If a reader pins the segment in between, that reader puts it into dirty_ again.
 void MemoryCache::trim() {
+  if (!needsTrim_) return;
   std::unique_lock lock(mutex_);
   while (dirty_.size() > kDirtyMax) {
     const auto idle =
@@ -226,6 +228,7 @@ void MemoryCache::trim() {
     slot.segment->makeLazy();
     lock.lock();
   }
+  needsTrim_ = false;
 }
 
 void MemoryCache::tick() {

@@ -135,7 +135,8 @@ class MemoryCache {
   Slots free_;    // without entries, but still with memory
   Slots empty_, discarding_;
   std::deque<Slot*> dirty_;
-  Slot* open_ = nullptr;  // is being filled, and has a pin for that
+  std::atomic<bool> needsTrim_{false};  // false: dirty_ is within its limit
+  Slot* open_ = nullptr;                // is being filled, and has a pin for that
   size_t openUsedBytes_ = 0;
   uint64_t entries_ = 0;
   uint64_t clock_ = 1;  // counts the bytes of hits and misses

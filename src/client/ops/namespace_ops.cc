@@ -121,6 +121,7 @@ void startLookup(const LookupPtr& lookup) {
       finishLookup(lookup, LookedUp{.node = *std::move(node)}, askedAt);
     });
   }
+  client.importAhead().missed(directory, name);
   client.mds().lookup(directory, name, [lookup, askedAt](const Result<LookedUp>& reply) {
     finishLookup(lookup, reply, askedAt);
   });

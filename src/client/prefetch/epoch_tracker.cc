@@ -21,7 +21,10 @@ bool EpochTracker::note(const Read& read) {
   ++dataset.readsInTick;
   dataset.readBytes += std::max<uint64_t>(read.bytes, kFileBytesLeast);
   const size_t entries = std::max({directory.entries, read.entries, directory.files.size()});
+  if (directory.isShared) dataset.sharedEntries -= directory.entries;
   dataset.entries += entries - std::exchange(directory.entries, entries);
+  directory.isShared = !read.isSoleClient;
+  if (directory.isShared) dataset.sharedEntries += directory.entries;
   return isEpoch(dataset) && hasRoom(dataset) &&
          (!directory.candidates.empty() || needsListing(directory));
 }
@@ -71,12 +74,19 @@ void EpochTracker::tick() {
   });
 }
 
+// A directory counts as shared until it has been listed, so a few such entries prove nothing.
+bool EpochTracker::isReadAlone(const Dataset& dataset) {
+  constexpr size_t kSharedShare = 16;
+  return dataset.sharedEntries <= dataset.entries / kSharedShare;
+}
+
 // The margin above one half allows for directories whose entries are not all known yet.
 bool EpochTracker::isEpoch(const Dataset& dataset) {
-  constexpr size_t kMarginShare = 32;
-  if (dataset.reads < kReadsMin ||
-      dataset.reads <= dataset.entries / 2 + dataset.entries / kMarginShare)
-    return false;
+  constexpr size_t kMarginShare = 32, kAloneShare = 8;
+  const size_t readsBefore = isReadAlone(dataset)
+                                 ? dataset.entries / kAloneShare
+                                 : dataset.entries / 2 + dataset.entries / kMarginShare;
+  if (dataset.reads < kReadsMin || dataset.reads <= readsBefore) return false;
   const size_t rest = dataset.entries - dataset.reads;
   return rest * (dataset.readBytes / dataset.reads) <= kRestBytesMax &&
          rest <= kRestTicksMax * std::max(dataset.readsInTick, dataset.readsInLastTick);
@@ -90,7 +100,7 @@ bool EpochTracker::needsListing(const Directory& directory) {
 
 // Prefetched files that are never read keep their share, so prefetching stops by itself.
 bool EpochTracker::hasRoom(const Dataset& dataset) const {
-  return dataset.unreadBytes < dataset.readBytes / 2 &&
+  return dataset.unreadBytes < dataset.readBytes / (isReadAlone(dataset) ? 1 : 2) &&
          unreadBytes_ + 2 * kBatchBytes <= kUnreadBytesMax;
 }
 

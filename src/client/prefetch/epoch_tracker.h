@@ -2,7 +2,8 @@
 // a directory together with its siblings, which are usually the classes of one dataset.
 //
 // A shuffled epoch looks like one rank's share of it until more than half of the files have been
-// read, so nothing is prefetched earlier. The unread rest is then smaller than what was read.
+// read. Prefetching starts earlier only if no other client uses the directories. Either way, unread
+// data stays below what was read.
 // Pure: no clock and no lock.
 #pragma once
 
@@ -31,7 +32,8 @@ class EpochTracker {
     InodeId directory;
     InodeId file;
     uint64_t bytes = 0;
-    size_t entries = 0;  // that the directory is known to have
+    size_t entries = 0;         // that the directory is known to have
+    bool isSoleClient = false;  // no other client uses the directory
   };
   struct Source {
     std::function<std::vector<InodeId>(InodeId directory)> list;
@@ -54,17 +56,20 @@ class EpochTracker {
 
   struct Directory {
     size_t entries = 0, listedEntries = 0;
+    bool isShared = false;                        // with other clients
     std::unordered_map<InodeId, uint32_t> files;  // kWasRead, or the bytes that were prefetched
     std::vector<InodeId> candidates;
   };
   struct Dataset {
     size_t entries = 0, reads = 0;
+    size_t sharedEntries = 0;  // in directories that other clients may use
     size_t readsInTick = 0, readsInLastTick = 0;
     uint64_t readBytes = 0, unreadBytes = 0;
     uint32_t idleTicks = 0;
     std::unordered_map<InodeId, Directory> directories;
   };
 
+  static bool isReadAlone(const Dataset& dataset);
   static bool isEpoch(const Dataset& dataset);
   static bool needsListing(const Directory& directory);
   bool hasRoom(const Dataset& dataset) const;

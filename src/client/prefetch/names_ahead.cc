@@ -63,9 +63,7 @@ void NamesAhead::lookedUpAbsent(InodeId id) {
 void NamesAhead::fetchedWhole(InodeId id, Instant askedAt, const Result<DirPage>& page) {
   if (!page || !page->keepNames || !page->whole) return;
   inodes_.takeAhead(id, *page, askedAt);
-  std::vector<std::string_view> names;
-  for (const auto& entry : page->entries) names.emplace_back(entry.name);
-  inodes_.entries().putComplete(id, names, askedAt);
+  inodes_.takeWhole(id, *page, askedAt);
 }
 
 // Counts a miss.

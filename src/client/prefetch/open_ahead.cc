@@ -41,8 +41,7 @@ void OpenAhead::read(Inode& inode, size_t bytes) {
     sizeBytes = inode.attributes.sizeBytes;
   }
   if (id == kNoInode || !data_.isOn()) return;
-  // Its batches go straight to the OSTs, also for files that the disk cache has.
-  if (!data_.hasDiskCache()) epoch_.read(id, inode.id, sizeBytes);
+  epoch_.read(id, inode.id, sizeBytes);
   std::unique_lock lock(mutex_);
   auto* directory = use(id);
   if (directory == nullptr) return;
@@ -74,13 +73,16 @@ void OpenAhead::listed(InodeId id, uint64_t after, const Result<DirPage>& page) 
 
 // The MDS is not asked for single files: NamesAhead has fetched them after a few lookups.
 void OpenAhead::open(InodeId file) {
-  if (epoch_.has(file)) return;
   auto inode = inodes_.findCached(file);
   if (!inode) return;
   MutexLock lock(inode->mutex);
   bool small = isSmall(*inode);
+  const bool isOneRead = inode->attributes.sizeBytes <= ReadAhead::kKernelWindowBytes;
   lock.unlock();
-  if (small) data_.fetch(inode, {{0, kSmallBytesMax}});
+  if (small && isOneRead)
+    smallFiles_.prefetch({&file, 1});
+  else if (small && !smallFiles_.contains(file))
+    data_.fetch(inode, {{0, kSmallBytesMax}});
   inodes_.dropIfUnused(inode->id);  // later, if the kernel never comes to look it up
 }
 

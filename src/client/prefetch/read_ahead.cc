@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/base/file_ranges.h"
-#include "client/disk_cache/disk_cache.h"
+#include "client/cache/data_validity.h"
 #include "client/memory_cache/memory_cache.h"
 #include "striping/layout.h"
 
@@ -108,14 +108,10 @@ void ReadAhead::reportMemoryCache() {
 
 std::optional<DataVersion> ReadAhead::versionOf(Inode& inode) const {
   const MutexLock lock(inode.mutex);
-  if (!inode.isCached() || inode.overtaken() || inode.cutUnknown || !coherence_.mayCache())
-    return std::nullopt;
-  return inode.dataVersion();
+  return cacheableVersion(inode, coherence_);
 }
 
 ReadAhead::File* ReadAhead::fileOf(const InodePtr& inode) {
-  // First: what was in the way has changed the version by the time that it is not.
-  if (!inode->access->admitsShared()) return nullptr;
   const auto version = versionOf(*inode);
   if (!version || (known_.size() >= kFilesMax && !known_.contains(inode->id))) return nullptr;
   if (inode->hints.retained && inode->hints.retained->version != *version)
@@ -252,8 +248,7 @@ bool ReadAhead::give(const Sources& sources, const Answer<Parts>& answer) {
 
 void ReadAhead::readBelow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                           Answer<size_t> answer, const TransferPtr& transfer) {
-  if (diskCache_ == nullptr) return reads_.read(inode, offset, into, std::move(answer), transfer);
-  diskCache_->read(inode, offset, into, std::move(answer), transfer);
+  below_->read(inode, offset, into, std::move(answer), transfer);
 }
 
 void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,

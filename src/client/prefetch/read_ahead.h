@@ -22,7 +22,6 @@
 
 namespace trainfs::client {
 
-class DiskCache;
 class MemoryCache;
 
 class ReadAhead {
@@ -38,8 +37,7 @@ class ReadAhead {
   bool isOn() const { return piecesMax() != 0; }
   void setMemoryCache(uint64_t limitBytes);
   bool hasMemoryCache() const;
-  void setDiskCache(DiskCache* cache) { diskCache_ = cache; }  // before any read
-  bool hasDiskCache() const { return diskCache_ != nullptr; }
+  void setSource(DataSource& source) { below_ = &source; }  // before any read
 
   enum class Reader : uint8_t {
     kCached,    // it fills the kernel's page cache
@@ -94,7 +92,7 @@ class ReadAhead {
   void reportMemoryCache();
 
   FileReads& reads_;
-  DiskCache* diskCache_ = nullptr;
+  DataSource* below_ = &reads_;
   Coherence& coherence_;
   Statistics& statistics_;
   std::atomic<uint64_t> windowBytes_{0};

@@ -83,6 +83,8 @@ def make_dataset(mount, choice):
 def check_epoch(reader, other, choice):
     files = make_dataset(other, choice)
     order = choice.sample(sorted(files), FILES)
+    for number in range(CLASSES):  # as another rank would
+        os.listdir(f"{other}/set/{number}")
     # The files may be cached once the MDS has the writer's last size reports.
     deadline = time.monotonic() + 60
     while cost(reader, lambda: [os.stat(f"{reader}/{name}") for name in order])["mds.questions"] != 0:

@@ -28,8 +28,8 @@ struct Job {
     return inodes;
   }
   void read(uint64_t n) {
-    const EpochTracker::Read file{
-        {1}, {n % directories + 1}, {n + 1}, fileBytes, files / directories};
+    const EpochTracker::Read file{{1},       {n % directories + 1}, {n + 1},
+                                  fileBytes, files / directories,   isSoleClient};
     hits += unread.erase(file.file);
     if (!tracker.note(file)) return;
     const auto batch = tracker.take(
@@ -41,6 +41,7 @@ struct Job {
 
   size_t files = 4000, directories = 40;
   uint64_t fileBytes = 20 * kKiB;
+  bool isSoleClient = false;
   EpochTracker tracker = {};
   std::unordered_set<InodeId> unread = {};
   size_t hits = 0, fetched = 0, unreadMax = 0;
@@ -60,6 +61,27 @@ TEST_CASE("nothing is prefetched for a rank that reads its share again and again
       for (const auto n : job.shuffled(job.files / ranks)) job.read(n);
     CHECK(job.fetched == 0);
   }
+}
+
+TEST_CASE("the only client of a dataset prefetches most of a shuffled epoch", "[client]") {
+  Job job{.isSoleClient = true};
+  for (const auto n : job.shuffled(job.files)) job.read(n);
+  CHECK(job.hits > job.files * 3 / 5);
+  CHECK(job.fetched == job.hits);
+}
+
+TEST_CASE("the only client of a dataset does not fetch the rest after a sample", "[client]") {
+  Job small{.isSoleClient = true};
+  for (const auto n : small.shuffled(small.files / 10)) small.read(n);
+  CHECK(small.fetched == 0);
+
+  Job quarter{.isSoleClient = true};
+  for (const auto n : quarter.shuffled(quarter.files / 4)) quarter.read(n);
+  CHECK(quarter.unread.size() <= quarter.files / 4 + EpochTracker::kBatchFiles);
+
+  Job huge{.fileBytes = kMiB, .isSoleClient = true};
+  for (const auto n : huge.shuffled(huge.files / 2)) huge.read(n);
+  CHECK(huge.fetched == 0);
 }
 
 TEST_CASE("unread files stay within the limit, and free it when the job has ended", "[client]") {

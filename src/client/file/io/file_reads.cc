@@ -4,6 +4,7 @@
 #include <cstring>
 #include <thread>
 
+#include "client/cache/data_validity.h"
 #include "client/file/read_batch.h"
 #include "striping/layout.h"
 #include "striping/seek.h"
@@ -48,7 +49,6 @@ void FileReads::readNow(const ReadPtr& read) {
   if (!read->layout) return read->answer(Errno(EIO));
   if (read->offset >= size) return read->answer(size_t{0});
   read->into = read->into.first(std::min<uint64_t>(read->into.size(), size - read->offset));
-  if (!prefetched_.isEmpty() && readPrefetched(read)) return;
   io_.writeBack.flush(read->inode, [this, read] {
     size_t onMdt = striping::bytesOnMdt(*read->layout, {read->offset, read->into.size()});
     if (onMdt == 0) return readParts(read, 0, {});
@@ -59,22 +59,14 @@ void FileReads::readNow(const ReadPtr& read) {
   });
 }
 
-bool FileReads::readPrefetched(const ReadPtr& read) {
-  const auto found = prefetched_.read(*read->inode, read->offset, read->into,
-                                      {.transfer = read->transfer.get(),
-                                       .claim = [&read] { return beginTransfer(read->transfer); },
-                                       .retry = [this, read] { readNow(read); }});
-  if (found == PrefetchedFiles::Found::kYes) read->answer(read->into.size());
-  return found != PrefetchedFiles::Found::kNo;
-}
-
 // Data that came with the lookup is returned once: the kernel has it afterwards.
 void FileReads::readOnMdt(const InodePtr& inode, FileRange range, Answer<std::string_view> answer) {
   std::shared_ptr<const std::string> told;
   {
-    const MutexLock lock(inode->mutex);
-    if (inode->isCached() && io_.coherence.mayCache()) told = inode->data;
-    if (told && range.endBytes() >= told->size()) inode->data.reset();
+    Inode& state = *inode;
+    const MutexLock lock(state.mutex);
+    if (cacheableVersion(state, io_.coherence)) told = state.data;
+    if (told && range.endBytes() >= told->size()) state.data.reset();
   }
   if (told) return answer(partOf(*told, range));
   io_.mds.read(inode->id, [range, answer = std::move(answer)](Result<std::string> data) {
@@ -104,8 +96,7 @@ void FileReads::readParts(const ReadPtr& read, size_t onMdt, std::string_view th
                           readNow(read);
                         });
   };
-  ReadBatch::read(io_.data, read->inode->id, std::move(pieces), std::move(done),
-                  unwantedOf(read->transfer));
+  ReadBatch::read(io_.data, std::move(pieces), std::move(done), read->transfer);
 }
 
 std::vector<ReadPiece> FileReads::planRead(const InodePtr& inode, const Layout& layout,

@@ -75,6 +75,12 @@ std::vector<SessionId> DelegationIndex::sessionsOf(InodeId directory) const {
   return sessions;
 }
 
+size_t DelegationIndex::holdersOf(InodeId directory) const {
+  const auto found = directories_.find(directory);
+  if (found == directories_.end()) return 0;
+  return found->second.withNames.size() + found->second.withoutNames.size();
+}
+
 std::vector<InodeId> DelegationIndex::directoriesOf(SessionId session, size_t most) const {
   std::vector<InodeId> directories;
   auto own = sessions_.find(session);

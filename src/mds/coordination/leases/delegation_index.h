@@ -73,6 +73,7 @@ class DelegationIndex {
   void clearNames(SessionId session, InodeId directory);
 
   std::vector<SessionId> sessionsOf(InodeId directory) const;
+  size_t holdersOf(InodeId directory) const;  // the number of those sessions
   std::vector<InodeId> directoriesOf(SessionId session, size_t most) const;
 
   size_t delegations() const { return delegations_; }

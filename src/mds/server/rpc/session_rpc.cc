@@ -356,6 +356,7 @@ kj::Promise<void> SessionRpc::readdir(ReaddirContext context) {
   results.setEnd(page->end);
   results.setNext(page->next);
   results.setKeepNames(page->keepNames);
+  results.setIsSoleClient(page->isSoleClient);
   results.setOmitsSnapshots(params.getMayOmitSnapshots());
   if (params.getNamesOnly())
     results.setNames(bytes(page->names));

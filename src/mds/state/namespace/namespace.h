@@ -55,6 +55,7 @@ struct DirPage {
   bool end = false;
   uint64_t next = 0;       // what follows, from the place after this cookie on, another MDT has
   bool keepNames = false;  // who asked may
+  bool isSoleClient = false;  // no other session has a delegation of the directory
 };
 
 // ESTALE: no such inode; so for all below.
