@@ -21,6 +21,7 @@
 #include <thread>
 
 #include "base/small_file.h"
+#include "base/usable_cpus.h"
 #include "fuse_client/handlers/fuse_ops.h"
 #include "fuse_client/kernel/thread_progress.h"
 #include "fuse_client/mount/abort_watch.h"
@@ -37,7 +38,7 @@ namespace {
 
 constexpr int kUringLooks = 50;
 constexpr std::chrono::milliseconds kUringLookEvery{10};
-constexpr uint32_t kThreadsMin = 4, kThreadsMax = 16;
+constexpr uint32_t kThreadsMin = 4, kThreadsOfSmallNodes = 16, kThreadsMax = 64;
 // Requests of one processor over io_uring, each with 1 MiB of address space. Deep where processors
 // are few, so that callers who wait for a server leave room for others there, too.
 constexpr uint32_t kDepthMin = 256, kDepthMax = 1024, kDepthOfAll = 8192;
@@ -152,9 +153,12 @@ void KernelMount::attach(int device) {
 }
 
 void KernelMount::serve(std::vector<RequestRecord> repeated) {
-  uint32_t threads = options_.threads != 0 ? options_.threads
-                                           : std::clamp(2 * std::thread::hardware_concurrency(),
-                                                        kThreadsMin, kThreadsMax);
+  uint32_t threads = options_.threads;
+  if (threads == 0) {
+    const uint32_t cpus = usableCpus();
+    threads = std::clamp(2 * cpus, kThreadsMin,
+                         std::clamp(cpus / 2, kThreadsOfSmallNodes, kThreadsMax));
+  }
   loop_ = std::make_unique<ReceiveLoop>(
       session_, mount_.buffers(), mount_.journal(), threads, options_.spinMicroseconds,
       std::move(repeated), [this] { mount_.interrupts().interrupted(); }, ended_);

@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "base/usable_cpus.h"
 #include "client/disk_cache/disk_cache.h"
 #include "fuse_client/handlers/fuse_cache.h"
 #include "fuse_client/metrics.h"
@@ -119,7 +120,10 @@ void ServingProcess::makeMount(std::shared_ptr<auth::Keyring> keyring) {
                         .softTimeout = std::chrono::seconds(options_.softTimeoutSeconds),
                         .node = node,
                         .rack = options_.rack,
-                        .encrypt = options_.encrypt},
+                        .encrypt = options_.encrypt,
+                        .threads = options_.dataWorkers == DataClientOptions().workers
+                                       ? usableCpus() / 2
+                                       : options_.dataWorkers},
       options_, *records_, *control_, std::bind_front(&ServingProcess::askForRestart, this));
 }
 

@@ -180,7 +180,8 @@ constexpr auto kOptions = std::to_array<Option>({
      .help = "how data workers wait for OSTs: io_uring if it is allowed (default), or always epoll"},
     {.name = "data_workers", .value = kNumber<&O::dataWorkers, 1, 16>,
      .flags = kLibrary | kVolume, .argument = "N",
-     .help = "threads that transfer data to and from OSTs (default: 2)"},
+     .help = "threads that transfer data to and from each OSS data port (default: 2, out of up to "
+             "16 by CPU count)"},
     {.name = "lanes", .value = kNumber<&O::lanes, 1, 8>,
      .flags = kVolume, .argument = "N",
      .help = "connections per data worker and OSS data port (default: 1)"},

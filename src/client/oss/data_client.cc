@@ -270,6 +270,7 @@ class RoutedDataClient final : public DataClient {
 std::unique_ptr<DataClient> DataClient::create(const DataClientOptions& options) {
   DataClientOptions checked = options;
   checked.workers = std::clamp(options.workers, 1u, 16u);
+  checked.threads = std::min(options.threads, 16u);
   checked.lanesPerWorker = std::clamp(options.lanesPerWorker, 1u, 8u);
   checked.inFlightPerConnection = std::clamp(options.inFlightPerConnection, 1u, 1024u);
   // The other half of the descriptors is for short-circuit reads, the MDSs and FUSE.

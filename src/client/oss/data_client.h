@@ -58,6 +58,11 @@ struct DataClientOptions {
   std::shared_ptr<auth::Keyring> keyring = {};  // null: no key, ever
   std::shared_ptr<GrantTable> grants = {};      // may be null if the key needs none
   bool encrypt = false;  // data crosses the network only encrypted, whatever the policy says
+  // If this is more than `workers`, the ports spread over so many threads, at most 16. Each port
+  // still has `workers` of them, so the connections and lanes stay the same.
+  uint32_t threads = 0;
+
+  uint32_t threadCount() const { return threads > workers ? threads : workers; }
 };
 
 // One extent and the memory it is read into or written from (data.size() == extent.lengthBytes).

@@ -78,7 +78,7 @@ void DataWorker::wakeAt(OssConnection& connection, TimePoint when) {
 
 bool DataWorker::claimSocket(OssConnection& connection) {
   constexpr size_t kCandidatesMax = 32;  // per call
-  if (sockets_.size() < std::max(1u, options_.connectionsMax / options_.workers)) {
+  if (sockets_.size() < std::max(1u, options_.connectionsMax / options_.threadCount())) {
     socketOf_[&connection] = sockets_.insert(sockets_.end(), &connection);
     if (options_.statistics != nullptr) ++options_.statistics->dataConnections;
     return true;

@@ -23,7 +23,7 @@ RequestRouter::RequestRouter(const DataClientOptions& options)
     : options_(options),
       replicas_(options),
       keys_(options.keyring, options.grants, options.encrypt) {
-  for (uint32_t i = 0; i < options_.workers; ++i)
+  for (uint32_t i = 0; i < options_.threadCount(); ++i)
     workers_.push_back(std::make_unique<DataWorker>(*this, options_));
 }
 
@@ -150,7 +150,7 @@ std::shared_ptr<OssConnection> RequestRouter::connectionTo(const OssAddress& add
     std::erase_if(shared_, [](const auto& entry) { return entry.second.expired(); });
     sweepAt_ = 2 * shared_.size() + 1;
   }
-  auto& entry = shared_[{address, key.lane}];
+  auto& entry = shared_[{address, key.lane, &worker}];
   auto connection = entry.lock();
   if (!connection) entry = connection = create("OSS", std::min(window, kBulkChannelRequestsMax));
   return connection;
@@ -326,14 +326,14 @@ uint32_t RequestRouter::leastBusyWorker(const Request& request) {
   return best;
 }
 
-// The least busy lane of that worker, or of the best link if there are several. Null if the OST's
-// ports have changed.
+// The least busy lane of that worker, or of the best link if there are several. If the ports spread
+// over more threads, the least busy of all lanes. Null if the OST's ports have changed.
 OssChannel* RequestRouter::choose(const Request& request) {
-  uint32_t first = leastBusyWorker(request) * options_.lanesPerWorker;
+  uint32_t first = spreadsPorts() ? 0 : leastBusyWorker(request) * options_.lanesPerWorker;
   std::shared_lock lock(endpointsMutex_);
   const Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   if (endpoint.ports.size() != request.portCount) return nullptr;
-  uint32_t end = first + options_.lanesPerWorker;
+  uint32_t end = spreadsPorts() ? lanes() : first + options_.lanesPerWorker;
   if (endpoint.links) {
     const TimePoint now = std::chrono::steady_clock::now();
     probeLinks(targetOf(endpoint, request.port).address, now);
@@ -356,16 +356,26 @@ OssChannel* RequestRouter::choose(const Request& request) {
   return best;
 }
 
+// The caller holds endpointsMutex_ exclusively.
+DataWorker& RequestRouter::workerOfLane(const OssAddress& address, uint32_t lane) {
+  size_t first = 0;
+  if (spreadsPorts()) {
+    auto port = portNumbers_.try_emplace({address.host, address.tcpPort}, portNumbers_.size());
+    first = port.first->second * options_.workers;
+  }
+  return anyWorker(first + (lane < lanes() ? lane / options_.lanesPerWorker : lane));
+}
+
 OssChannel* RequestRouter::createChannel(const Request& request, uint32_t lane) {
   std::unique_lock lock(endpointsMutex_);
   Endpoint& endpoint = endpoints_.at({request.mdt, request.ost});
   size_t at = request.port * lanesMax() + lane;
   if (at >= endpoint.channels.size()) endpoint.channels.resize(at + 1);
   auto& channel = endpoint.channels[at];
-  if (!channel)
-    channel = std::make_unique<OssChannel>(*this, workerOfLane(lane),
-                                           ChannelKey{request.mdt, request.ost, lane},
-                                           targetOf(endpoint, request.port));
+  if (channel) return channel.get();
+  const OssTarget target = targetOf(endpoint, request.port);
+  channel = std::make_unique<OssChannel>(*this, workerOfLane(target.address, lane),
+                                         ChannelKey{request.mdt, request.ost, lane}, target);
   return channel.get();
 }
 

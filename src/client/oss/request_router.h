@@ -11,6 +11,7 @@
 #include <set>
 #include <shared_mutex>
 #include <string>
+#include <tuple>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -128,9 +129,8 @@ class RequestRouter {
   uint32_t lanes() const { return options_.workers * options_.lanesPerWorker; }
   // An OSS gets further lanes if the client reaches it over more links than lanes().
   uint32_t lanesMax() const { return std::max<uint32_t>(lanes(), kOstAddressesMax); }
-  DataWorker& workerOfLane(uint32_t lane) {
-    return anyWorker(lane < lanes() ? lane / options_.lanesPerWorker : lane);
-  }
+  bool spreadsPorts() const { return options_.threads > options_.workers; }
+  DataWorker& workerOfLane(const OssAddress& address, uint32_t lane);
 
   const DataClientOptions options_;
   RequestPool pool_;
@@ -150,11 +150,15 @@ class RequestRouter {
   // By hosts and ports, so the OSTs of one OSS share an entry.
   std::map<std::pair<std::vector<std::string>, std::vector<uint16_t>>, std::weak_ptr<OssLinks>>
       links_;
+  // By host and port, in the order of first use. Only if spreadsPorts().
+  std::map<std::pair<std::string, uint16_t>, size_t> portNumbers_;
   std::atomic<bool> anyLost_{false};
   bool shareConnections_ = false;              // a map has had the feature level for it
 
   std::mutex connectionsMutex_;
-  std::map<std::pair<OssAddress, uint32_t>, std::weak_ptr<OssConnection>> shared_;  // and lane
+  // By address, lane and worker: a channel keeps its worker when its OST moves to another port.
+  std::map<std::tuple<OssAddress, uint32_t, const DataWorker*>, std::weak_ptr<OssConnection>>
+      shared_;
   size_t sweepAt_ = 0;  // size of shared_ at which expired entries are removed
   TimePoint nextRefusalReport_;
 

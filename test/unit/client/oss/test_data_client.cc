@@ -5,6 +5,7 @@
 #include <mutex>
 #include <set>
 #include <span>
+#include <thread>
 
 #include "unit/client/fakes/data_client_fixture.h"
 
@@ -23,6 +24,28 @@ TEST_CASE("what is written is read back", "[data_client]") {
   CHECK(back == data);
   CHECK(oss.requests() == 2);
   CHECK(oss.hellos() <= 2);
+}
+
+TEST_CASE("more threads share the ports without more connections", "[data_client]") {
+  Random random(1);
+  FakeOss oss(0, 4);
+  Client client({.workers = 1, .threads = 4});
+  client.client->setMap(mapOf({&oss}));
+  client.client->setSession({1}, 1);
+  auto data = randomBytes(random, 100);
+  std::set<std::thread::id> threads;
+  for (uint32_t stripe = 0; stripe < 64; ++stripe) {
+    std::vector<WritePiece> writes{{extentOf(stripe, 0, data.size()), data}};
+    auto write = [&](auto done) {
+      client.client->write(writes, [&threads, done](auto result) mutable {
+        threads.insert(std::this_thread::get_id());
+        done(std::move(result));
+      });
+    };
+    REQUIRE(client.wait(write) == 0);
+  }
+  CHECK(threads.size() == 4);
+  CHECK(oss.hellos() == 4);
 }
 
 TEST_CASE("big and scattered pieces travel in several frames and arrive where they belong",
