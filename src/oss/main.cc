@@ -6,10 +6,10 @@
 #include <filesystem>
 #include <set>
 #include <stdexcept>
-#include <thread>
 
 #include "auth/audit.h"
 #include "auth/keyring.h"
+#include "base/usable_cpus.h"
 #include "oss/control/addresses.h"
 #include "oss/control/control.h"
 #include "oss/control/disk_watch.h"
@@ -36,7 +36,10 @@ struct Config {
   std::string advertise, metricsListen;
   std::string node, rack;
   std::string keyFile, auditLog;
-  uint32_t workers = std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u);
+  uint32_t workers = 0;  // 0: by the CPUs
+  // Each worker takes a port. Firewalls and other servers of the node may allow for only four.
+  uint32_t workersMax = 4;
+  uint32_t directWriteMibPerSecond = ObjectStoreLimits().directBytesPerSecond / kMiB;
   uint32_t connectionsMax = 0;
   uint32_t idleSeconds = WorkerConfig().idleTimeout.count();
   uint32_t diskTimeoutSeconds = 10;
@@ -82,7 +85,16 @@ void declare(ProgramOptions& options, Config& config) {
               "/etc/trainfs, as soon as one exists)");
   options.add("audit-log", config.auditLog,
               "append refused access to this file (default: the ordinary log)");
-  options.add("workers", config.workers, "number of data worker threads", 1, kOstPortsMax);
+  options.add("workers", config.workers,
+              "number of data worker threads (0: half the usable CPUs, up to max-workers)", 0,
+              kOstPortsMax);
+  options.add("max-workers", config.workersMax,
+              "most data workers, and so data ports, that the server chooses by itself", 1,
+              kOstPortsMax);
+  options.add("direct-write-rate", config.directWriteMibPerSecond,
+              "large writes to replicas bypass the page cache while the disk takes this many MiB/s "
+              "(0: never)",
+              0, 1 << 20);
   options.add("max-connections", config.connectionsMax,
               "maximum number of client connections (0: half the limit on open files)", 0, 1 << 20);
   options.add("idle-timeout", config.idleSeconds,
@@ -282,6 +294,7 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
     worker.spinMicroseconds = config.spinMicroseconds;
     worker.keyring = keyring;
     worker.diskThreads = config.diskTimeoutSeconds != 0;
+    worker.limits.directBytesPerSecond = config.directWriteMibPerSecond * kMiB;
     // A sixteenth of the descriptors for handshakes.
     worker.handshakesMax =
         std::clamp<size_t>(process.descriptorsMax() / 16 / config.workers, 8, 1024);
@@ -328,7 +341,8 @@ std::optional<int> serve(ServerProcess& process, const Config& config, TargetDev
   return asked ? 0 : 1;
 }
 
-int run(ServerProcess& process, const Config& config) {
+int run(ServerProcess& process, Config config) {
+  if (config.workers == 0) config.workers = std::clamp(usableCpus() / 2, 1u, config.workersMax);
   TargetDevices devices(config.directories, TargetDevices::AtExit::kUnmount);
   devices.mountAll(config.directories.size() > 1 ? TargetDevices::Wait::kUntilTimeout
                                                  : TargetDevices::Wait::kUntilDone);

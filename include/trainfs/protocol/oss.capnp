@@ -131,8 +131,10 @@ struct ConnectionStats {
 interface OstLease {
   # Implemented by the MDS, held by an OSS for one OST. Lost with the connection: register again.
 
-  renew @0 (stats :OstStats, policyVersion :UInt64) -> (chainVersion :UInt32, mdts :List(Mdt), policy :Data);
+  renew @0 (stats :OstStats, policyVersion :UInt64) -> (chainVersion :UInt32, mdts :List(Mdt), policy :Data,
+                                                       featureLevel :UInt32);
   # policy: as in Mds.hello.
+  # featureLevel: of MDT0 only, the level in use. Programs that do not support level 11 send 0.
   # mdts: of MDT0 only, all that there are. The OST is to be registered with each.
 
   checkSession @1 (session :UInt64, epoch :UInt32) -> (valid :Bool, key :SessionKey);

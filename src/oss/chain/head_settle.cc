@@ -11,7 +11,7 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr uint32_t kSettlingPerChainMax = 32;
+constexpr uint32_t kSettlingPerChainMax = 128;
 constexpr std::chrono::seconds kPostponeFor{1};
 
 // Whether most of the serving members agree on a digest that the head does not have.

@@ -94,13 +94,14 @@ Task<Status> ChainMarks::open(ChainId chain, ObjectId object) {
   const auto isOpen = has(Mark::kOpen, chain, object);
   if (!isOpen) co_return isOpen.error();
   if (*isOpen) co_return Done{};
-  IndexChange change{.object = object};
+  IndexChange change{.object = object, .mayBeLogged = true};
   change.addKeys = {markKey(Mark::kObject, chain, object), markKey(Mark::kOpen, chain, object)};
   co_return co_await commit(std::move(change));
 }
 
-Task<Status> ChainMarks::settle(ChainId chain, ObjectId object, bool exists, bool owed) {
-  IndexChange change{.object = object};
+Task<Status> ChainMarks::settle(ChainId chain, ObjectId object, bool exists, bool owed,
+                                std::chrono::milliseconds mayWait) {
+  IndexChange change{.object = object, .mayWait = mayWait};
   change.eraseKeys.push_back(markKey(Mark::kOpen, chain, object));
   (exists ? change.addKeys : change.eraseKeys).push_back(markKey(Mark::kObject, chain, object));
   if (owed) change.addKeys.push_back(markKey(Mark::kOwed, chain, object));

@@ -2,6 +2,7 @@
 // (docs/formats/ost.md). Belongs to one data worker.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -42,9 +43,10 @@ class ChainMarks {
   // Looks at up to kPageKeys marks after `after`. ObjectId{} is before all objects.
   Result<Page> list(Mark mark, ChainId chain, const ObjectId& after, WorkerShare share = {});
 
-  // All three are durable when they return.
+  // All three are durable when they return. `mayWait`: see IndexChange.
   Task<Status> open(ChainId chain, ObjectId object);
-  Task<Status> settle(ChainId chain, ObjectId object, bool exists, bool owed);
+  Task<Status> settle(ChainId chain, ObjectId object, bool exists, bool owed,
+                      std::chrono::milliseconds mayWait);
   Task<Status> erase(Mark mark, ChainId chain, std::span<const ObjectId> objects);
 
   // Records that the OST serves the chain, with its present verifier and this one of the chain.

@@ -15,7 +15,9 @@ namespace trainfs::oss {
 
 namespace {
 
-constexpr uint32_t kSettlingMax = 64, kResyncingMax = 16, kCopyBuffersMax = 8;
+constexpr uint32_t kSettlingMax = 128, kResyncingMax = 16, kCopyBuffersMax = 8;
+// Objects settle in groups, whose marks should share a commit.
+constexpr std::chrono::milliseconds kSettleCommitWait{20};
 // A peer that refuses connections for this long is reported.
 constexpr std::chrono::seconds kUnreachableAfter{3};
 // So is one that keeps answering EAGAIN, which a hung disk causes.
@@ -229,7 +231,7 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
   const ObjectId object = request.object;
   if (request.op == PeerOp::kFinish) co_return co_await finish(epoch, request);
   if (request.op == PeerOp::kDiscard) co_return Errno(EBADMSG);
-  if (request.op == PeerOp::kSettle) co_return co_await settle(epoch, object);
+  if (request.op == PeerOp::kSettle) co_return co_await settle(epoch, object, kSettleCommitWait);
   if ((request.flags & kPeerResyncs) != 0 && request.data.size() > roomBytes())
     co_return Errno(ENOSPC);
   // A member that reports kPeerServedEarlier must have acknowledged nothing under this verifier.
@@ -246,7 +248,8 @@ Task<Status> Member::change(ChainEpoch& epoch, const PeerRequest& request, PeerR
     case PeerOp::kWrite:
       writtenSinceRoom_ += request.data.size();
       co_return co_await store.write(object, request.offsetBytes, request.data,
-                                     request.words.data(), admission);
+                                     request.words.data(), admission,
+                                     ObjectStore::Writing::kStreamed);
     case PeerOp::kPunch: {
       const auto existed =
           co_await store.punch(object, {request.offsetBytes, request.lengthBytes}, untilFinished());
@@ -309,28 +312,32 @@ Task<Status> Member::finish(ChainEpoch& epoch, const PeerRequest& request) {
     status = co_await store.discard(object);
     if (status && lost) status = co_await store.markLost(object);
   }
-  if (status && settles) status = co_await settle(epoch, object);
+  if (status && settles) status = co_await settle(epoch, object, std::chrono::milliseconds(0));
   co_return status;
 }
 
-Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object) {
+Task<Status> Member::settle(ChainEpoch& epoch, ObjectId object, std::chrono::milliseconds mayWait) {
   const auto figures = co_await store.stat(object);
   if (!figures) co_return figures.error();
   if (auto status = co_await store.setProven(object); !status) co_return status;
-  co_return co_await marks.settle(epoch.row.id, object, figures->exists, !epoch.row.allServe());
+  co_return co_await marks.settle(epoch.row.id, object, figures->exists, !epoch.row.allServe(),
+                                  mayWait);
+}
+
+Task<Status> Member::sync(ObjectId object, ObjectStore::Urgency urgency, PeerReply& reply) {
+  const auto existed = co_await store.sync(object, urgency);
+  reply.flags = presenceFlags(existed && *existed);
+  if (existed) co_return Done{};
+  const auto figures = co_await store.stat(object);
+  if (!figures || !figures->lost) co_return existed.error();
+  reply.flags = presenceFlags(true, true);
+  co_return Done{};
 }
 
 Task<Status> Member::inspect(const PeerRequest& request, PeerReply& reply) {
   switch (request.op) {
-    case PeerOp::kSync: {
-      const auto existed = co_await store.sync(request.object);
-      reply.flags = presenceFlags(existed && *existed);
-      if (existed) co_return Done{};
-      const auto figures = co_await store.stat(request.object);
-      if (!figures || !figures->lost) co_return existed.error();
-      reply.flags = presenceFlags(true, true);
-      co_return Done{};
-    }
+    case PeerOp::kSync:
+      co_return co_await sync(request.object, ObjectStore::Urgency::kNow, reply);
     case PeerOp::kDigest:
       co_return co_await digest(request.object, reply);
     case PeerOp::kChecksums:
@@ -369,8 +376,8 @@ Task<Status> Member::checksums(const PeerRequest& request, PeerReply& reply) {
 
 // Blocks of zeros are left out, so holes and written zeros give the same digest.
 Task<Status> Member::digest(ObjectId object, PeerReply& reply) {
-  const PeerRequest sync{.op = PeerOp::kSync, .object = object};
-  if (auto status = co_await inspect(sync, reply); !status) co_return status;
+  if (auto status = co_await sync(object, ObjectStore::Urgency::kBackground, reply); !status)
+    co_return status;
   std::vector<uint64_t> words{reply.flags};
   for (uint64_t block = 0; block != ObjectStore::kNoBlock;) {
     const auto found = co_await store.checksums(object, {block, block + kChunkBlocks});

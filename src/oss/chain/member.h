@@ -114,7 +114,8 @@ class Member : public MemberContext {
   Task<Status> clone(ChainEpoch& epoch, const PeerRequest& request, PeerReply& reply);
   Task<Status> putCorrupt(const PeerRequest& request, Admission admission);
   Task<Status> finish(ChainEpoch& epoch, const PeerRequest& request);
-  Task<Status> settle(ChainEpoch& epoch, ObjectId object);
+  Task<Status> settle(ChainEpoch& epoch, ObjectId object, std::chrono::milliseconds mayWait);
+  Task<Status> sync(ObjectId object, ObjectStore::Urgency urgency, PeerReply& reply);
   Task<Status> inspect(const PeerRequest& request, PeerReply& reply);
   Task<Status> checksums(const PeerRequest& request, PeerReply& reply);
   Task<Status> digest(ObjectId object, PeerReply& reply);

@@ -16,6 +16,7 @@
 #include "trainfs/base/name_resolver.h"
 #include "trainfs/base/space.h"
 #include "trainfs/protocol/connect.h"
+#include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::oss {
 
@@ -498,6 +499,7 @@ kj::Promise<void> Control::renew(Link& link, Registration& own) {
   if (own.mdt != 0) co_return;
   warnIfUnprotected();
   osts_[own.number]->chainVersion = response.getChainVersion();
+  osts_[own.number]->index->allowLog(response.getFeatureLevel() >= kLevelWriteBehind);
   learnMdts(own.number, response.getMdts());
 }
 

@@ -1,7 +1,10 @@
 #include "oss/disk/threaded_disk_queue.h"
 
 #include <fcntl.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <utility>
 
 #include "process/disk_monitor.h"
@@ -14,6 +17,28 @@ ThreadedDiskQueue::ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing)
 
 Task<int> ThreadedDiskQueue::call(std::function<int()> function) {
   return runIn(writers_, std::move(function));
+}
+
+// Unlike readahead(2), this waits for the data, and the kernel reads ahead as for any other read.
+Task<bool> ThreadedDiskQueue::loadIntoCache(int fd, FileRange range) {
+  const std::function<int()> load = [sink = *nullDevice_, fd, range] {
+    auto at = static_cast<off_t>(range.offsetBytes);
+    return std::cmp_equal(sendfile(sink, fd, &at, range.lengthBytes), range.lengthBytes) ? 0 : EIO;
+  };
+  co_return co_await runIn(readers_, load) == 0;
+}
+
+// Not on the ring: a direct write there can outlive a killed process, and overtake those of the
+// next.
+Task<bool> ThreadedDiskQueue::writeDirectly(std::string path, uint64_t offsetBytes,
+                                            std::span<const std::byte> data) {
+  const std::function<int()> store = [name = path.c_str(), offsetBytes, data] {
+    const Descriptor file(open(name, O_WRONLY | O_DIRECT | O_CLOEXEC));
+    if (!file) return EIO;
+    const ssize_t bytes = pwrite(*file, data.data(), data.size(), static_cast<off_t>(offsetBytes));
+    return std::cmp_equal(bytes, data.size()) ? 0 : EIO;
+  };
+  co_return co_await runIn(writers_, store) == 0;
 }
 
 Task<bool> ThreadedDiskQueue::isReadable() {
@@ -32,11 +57,12 @@ Task<int> ThreadedDiskQueue::submit(io_uring_sqe entry) {
   co_return result;
 }
 
-// Null: the ring. An io_uring needs no thread to read.
+// Null: the ring. An io_uring needs no thread to read. It has only four threads for each CPU, so
+// writes would queue behind a group of flushes there.
 WorkerPool* ThreadedDiskQueue::poolFor(const io_uring_sqe& entry) {
+  if (entry.opcode == IORING_OP_FSYNC) return &flushers_;
   if (ownsRing_) return nullptr;
   if (entry.opcode == IORING_OP_READ) return hasIoUring_ ? nullptr : &readers_;
-  if (entry.opcode == IORING_OP_FSYNC) return &flushers_;
   const bool opens = entry.opcode == IORING_OP_OPENAT && (entry.open_flags & O_CREAT) == 0;
   return opens ? &readers_ : &writers_;
 }

@@ -9,15 +9,19 @@
 #include "base/worker_pool.h"
 #include "oss/loop/disk_queue.h"
 #include "oss/store/ost.h"
+#include "trainfs/base/descriptor.h"
 
 namespace trainfs::oss {
 
 class ThreadedDiskQueue final : public DiskQueue {
  public:
-  // `ownsRing`: the worker has no other disk, so only call() needs a thread.
+  // `ownsRing`: the worker has no other disk, so reads and writes need no thread.
   ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing);
 
   Task<int> call(std::function<int()> function) override;
+  Task<bool> loadIntoCache(int fd, FileRange range) override;
+  Task<bool> writeDirectly(std::string path, uint64_t offsetBytes,
+                           std::span<const std::byte> data) override;
   Task<bool> isReadable() override;
 
  private:
@@ -27,6 +31,7 @@ class ThreadedDiskQueue final : public DiskQueue {
 
   Ost& ost_;
   const bool ownsRing_, hasIoUring_;
+  const Descriptor nullDevice_{open("/dev/null", O_WRONLY | O_CLOEXEC)};
   // Apart, so that slow flushes do not delay writes, and hung writes do not delay readers.
   WorkerPool readers_{kDiskThreadsMax, kDiskThreadName};
   WorkerPool writers_{kDiskThreadsMax, kDiskThreadName};

@@ -22,6 +22,8 @@ BufferPool::BufferPool(Reactor& reactor, uint32_t osts) : reactor_(reactor) {
   for (size_t i = 0; i < kClasses.size(); ++i)
     for (uint32_t n = 0; n < kClasses[i].count; ++n, next += kClasses[i].bytes)
       shelves_[i].free.push_back(next);
+  // A direct write from huge pages reaches the disk as one request instead of hundreds of segments.
+  madvise(shelves_[1].free.front(), kClasses[1].bytes * kClasses[1].count, MADV_HUGEPAGE);
 }
 
 BufferPool::~BufferPool() {

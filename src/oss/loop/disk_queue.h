@@ -5,9 +5,11 @@
 #include <fcntl.h>
 
 #include <functional>
+#include <span>
 #include <string>
 
 #include "oss/loop/reactor.h"
+#include "trainfs/types.h"
 
 namespace trainfs::oss {
 
@@ -32,6 +34,14 @@ class DiskQueue {
   }
   // For system calls that a ring does not offer. `function` may run on another thread.
   virtual Task<int> call(std::function<int()> function) { co_return function(); }
+  // Waits until the range is in the page cache, without copying it. False: it may not be there, and
+  // an ordinary read reports the reason.
+  virtual Task<bool> loadIntoCache(int /*fd*/, FileRange /*range*/) { co_return false; }
+  // Writes aligned data past the page cache. False: some or all of it has not been written.
+  virtual Task<bool> writeDirectly(std::string /*path*/, uint64_t /*offsetBytes*/,
+                                   std::span<const std::byte> /*data*/) {
+    co_return false;
+  }
   // After a read error: false if the whole disk fails, so the data may well be intact.
   virtual Task<bool> isReadable() { co_return true; }
 

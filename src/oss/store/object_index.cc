@@ -9,6 +9,7 @@
 #include <iterator>
 #include <random>
 #include <stdexcept>
+#include <utility>
 
 #include "base/file_extents.h"
 #include "base/small_file.h"
@@ -27,6 +28,7 @@ constexpr uint32_t kIndexVersion = 1;
 constexpr const char* kVersionKey = "format";
 constexpr const char* kRunKey = "run";
 constexpr const char* kStartKey = "start";
+constexpr const char* kLogKey = "log";
 constexpr unsigned kReadersMax = 64;
 
 MDB_val valueOf(const std::string& bytes) {
@@ -127,12 +129,15 @@ void ObjectIndex::open(uint64_t boot, bool olderCopy) {
     verifier_ = kept ? run.verifier : randomNumber();
     check(storeRun(transaction, {boot, verifier_, true}), "write the run record");
     loadStarts(transaction);
+    openLog(transaction);
+    check(applyLog(transaction), "apply the mark log");
     lostUnsynced_ = !kept;
   } catch (...) {
     mdb_txn_abort(transaction);
     throw;
   }
   check(commitLmdb(transaction), "commit the run record");
+  log_->setApplied();
   note_.write(verifier_);
 }
 
@@ -274,30 +279,85 @@ void ObjectIndex::noteOrderlyStop() {
 }
 
 void ObjectIndex::change(IndexChange change, Done done) {
+  const auto due = std::chrono::steady_clock::now() + change.mayWait;
   {
     std::lock_guard lock(mutex_);
-    waiting_.push_back({std::move(change), std::move(done)});
+    if (change.mayBeLogged && logAllowed_) {
+      waitingForLog_.push_back({std::move(change), std::move(done)});
+    } else {
+      waiting_.push_back({std::move(change), std::move(done)});
+      if (waiting_.size() == 1 || due < commitAt_)
+        commitAt_ = due;
+      else if (waiting_.size() < kBatchWorthCommitting)
+        return;
+    }
   }
   wake_.notify_one();
 }
 
+// Empty: the index is being closed. A commit that is due takes the changes for the log along.
+std::vector<ObjectIndex::Waiting> ObjectIndex::nextBatch(bool& forLog) {
+  std::unique_lock lock(mutex_);
+  auto commitIsDue = [&] {
+    return stopping_ || waiting_.size() >= kBatchWorthCommitting ||
+           (!waiting_.empty() && std::chrono::steady_clock::now() >= commitAt_);
+  };
+  while ((forLog = !commitIsDue()) && waitingForLog_.empty()) {
+    if (waiting_.empty())
+      wake_.wait(lock);
+    else
+      wake_.wait_until(lock, std::chrono::steady_clock::time_point(commitAt_));
+  }
+  if (!forLog && !waitingForLog_.empty()) {
+    std::ranges::move(waitingForLog_, std::back_inserter(waiting_));
+    waitingForLog_.clear();
+    commitAt_ = {};
+  }
+  auto& queue = forLog ? waitingForLog_ : waiting_;
+  if (queue.size() <= kBatchMax) return std::exchange(queue, {});
+  auto end = queue.begin() + kBatchMax;
+  std::vector<Waiting> batch(std::move_iterator(queue.begin()), std::move_iterator(end));
+  queue.erase(queue.begin(), end);
+  return batch;
+}
+
 void ObjectIndex::writeLoop() {
   while (true) {
-    std::vector<Waiting> batch;
-    {
-      std::unique_lock lock(mutex_);
-      wake_.wait(lock, [&] { return stopping_ || !waiting_.empty(); });
-      if (waiting_.empty()) return;
-      if (waiting_.size() <= kBatchMax) {
-        batch.swap(waiting_);
-      } else {
-        auto end = waiting_.begin() + kBatchMax;
-        batch.assign(std::move_iterator(waiting_.begin()), std::move_iterator(end));
-        waiting_.erase(waiting_.begin(), end);
-      }
-    }
-    write(std::move(batch));
+    bool forLog = false;
+    auto batch = nextBatch(forLog);
+    if (batch.empty()) return;
+    if (!forLog || !appendToLog(batch)) write(std::move(batch));
   }
+}
+
+bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
+  std::vector<std::string> keys;
+  for (auto& entry : batch) std::ranges::copy(entry.change.addKeys, std::back_inserter(keys));
+  if (!log_->append(std::move(keys))) return false;
+  for (auto& entry : batch) entry.done(0);
+  return true;
+}
+
+void ObjectIndex::openLog(MDB_txn* transaction) {
+  std::string key = kLogKey;
+  MDB_val keyValue = valueOf(key), value;
+  int code = mdb_get(transaction, table_, &keyValue, &value);
+  if (code != MDB_SUCCESS && code != MDB_NOTFOUND)
+    throw std::runtime_error("object index " + directory_ +
+                             ": cannot read the position in the mark log: " + mdb_strerror(code));
+  uint64_t applied = code == MDB_SUCCESS ? trainfs::Reader(bytesOf(value)).get<uint64_t>() : 0;
+  log_ = std::make_unique<MarkLog>(directory_ + "/marks", applied);
+}
+
+// Every transaction begins with this, so a replay never brings back a key that was erased.
+int ObjectIndex::applyLog(MDB_txn* transaction) {
+  auto last = log_->unapplied();
+  if (!last) return MDB_SUCCESS;
+  IndexChange logged{.kind = IndexChange::Kind::kKeys, .addKeys = log_->pending()};
+  if (int code = applyKeys(transaction, logged); code != MDB_SUCCESS) return code;
+  std::string key = kLogKey, bytes = Writer().put(*last).take();
+  MDB_val keyValue = valueOf(key), value = valueOf(bytes);
+  return mdb_put(transaction, table_, &keyValue, &value, 0);
 }
 
 void ObjectIndex::sortByKey(std::vector<Waiting>& batch) {
@@ -333,6 +393,7 @@ int ObjectIndex::commit(std::vector<Waiting>& batch, std::vector<Waiting>::itera
     return errnoOf(code, "begin");
   bool disown = disown_;
   int code = disown ? applyRun(transaction, {.kind = IndexChange::Kind::kDisown}) : MDB_SUCCESS;
+  if (code == MDB_SUCCESS) code = applyLog(transaction);
   for (auto entry = batch.begin(); entry != batch.end() && code == MDB_SUCCESS; ++entry) {
     code = apply(transaction, entry->change);
     if (code != MDB_SUCCESS) culprit = entry;
@@ -343,6 +404,8 @@ int ObjectIndex::commit(std::vector<Waiting>& batch, std::vector<Waiting>::itera
   }
   code = commitLmdb(transaction);
   if (code != MDB_SUCCESS) return errnoOf(code, "commit");
+  ++commits_;
+  log_->setApplied();
   if (disown) disown_ = false;
   keepReserve();
   return 0;
@@ -457,6 +520,7 @@ ObjectIndex::Reader::~Reader() {
 }
 
 Result<std::string> ObjectIndex::Reader::get(const std::string& key) {
+  if (index_.log_->contains(key)) return std::string();
   if (int code = mdb_txn_renew(transaction_); code != MDB_SUCCESS)
     return Errno(index_.errnoOf(code, "renew"));
   MDB_val keyValue = valueOf(key), value;
@@ -471,6 +535,7 @@ Result<std::string> ObjectIndex::Reader::get(const std::string& key) {
 
 Result<std::vector<std::string>> ObjectIndex::Reader::keys(const std::string& prefix,
                                                            const std::string& from, size_t most) {
+  auto logged = index_.log_->pending(prefix, from, most);
   if (int code = mdb_txn_renew(transaction_); code != MDB_SUCCESS)
     return Errno(index_.errnoOf(code, "renew"));
   std::vector<std::string> found;
@@ -487,7 +552,11 @@ Result<std::vector<std::string>> ObjectIndex::Reader::keys(const std::string& pr
   }
   mdb_txn_reset(transaction_);
   if (code != MDB_SUCCESS && code != MDB_NOTFOUND) return Errno(index_.errnoOf(code, "list"));
-  return found;
+  if (logged.empty()) return found;
+  std::vector<std::string> both;
+  std::ranges::set_union(found, logged, std::back_inserter(both));
+  both.resize(std::min(both.size(), most));
+  return both;
 }
 
 Result<uint64_t> ObjectIndex::Reader::nextChunk(const ObjectId& object, uint64_t chunk) {

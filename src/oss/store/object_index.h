@@ -6,10 +6,12 @@
 // in the order of their keys: changes of different objects commute, and LMDB takes neighbours
 // cheaply. Those of one object stay in the order in which they came, and what is of no object stays
 // between what came before and after it.
+// Changes that only add keys may go to the MarkLog instead, and then overtake those that may wait.
 // Each data worker reads through a Reader of its own.
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -20,6 +22,7 @@
 #include <thread>
 #include <vector>
 
+#include "oss/store/log/mark_log.h"
 #include "oss/store/object_record.h"
 #include "oss/store/verifier_note.h"
 #include "trainfs/result.h"
@@ -51,6 +54,8 @@ struct IndexChange {
   uint64_t dropFirst = 0, dropEnd = 0;
   std::map<uint64_t, std::vector<uint64_t>> chunks;
   std::vector<std::string> addKeys, eraseKeys;
+  bool mayBeLogged = false;              // it is a kKeys without `eraseKeys`
+  std::chrono::milliseconds mayWait{0};  // for other changes that can share its commit
 };
 
 // Names this run of the machine; another after each start of it.
@@ -69,6 +74,10 @@ class ObjectIndex {
   // of what went wrong: then nothing was changed.
   using Done = std::function<void(int error)>;
   void change(IndexChange change, Done done);
+  // Any thread. Programs below kLevelWriteBehind would miss what is only in the log after a crash.
+  void allowLog(bool allowed) { logAllowed_ = allowed; }
+  // Transactions since the index was opened.
+  uint64_t commits() const { return commits_; }
 
   // Stands for the memory that unsynced writes are in. A write that was made under another one may
   // be lost. It outlives this process, as the page cache does, but the machine's run only if it was
@@ -131,6 +140,7 @@ class ObjectIndex {
   };
   static void sortByKey(std::vector<Waiting>& batch);
   static constexpr size_t kBatchMax = 1024;
+  static constexpr size_t kBatchWorthCommitting = 128;  // so many changes wait for no others
   static constexpr uint64_t kMapBytes = 64 * kGiB;  // address space, not memory or disk
   // Kept free for the index, so that a full disk can still be told what was deleted.
   static constexpr uint64_t kReserveBytes = 8 * kMiB;
@@ -144,6 +154,10 @@ class ObjectIndex {
   int storeStart(MDB_txn* transaction, uint16_t mdt, const StoredStart& start);
   void storeNext(uint16_t mdt, const StoredStart& next, Done done);
   void keepReserve();
+  void openLog(MDB_txn* transaction);
+  int applyLog(MDB_txn* transaction);
+  bool appendToLog(std::vector<Waiting>& batch);
+  std::vector<Waiting> nextBatch(bool& forLog);
   void writeLoop();
   void write(std::vector<Waiting> batch);
   // `culprit`: the one that could not be applied, if it was that.
@@ -159,11 +173,14 @@ class ObjectIndex {
   unsigned table_ = 0;
   uint64_t verifier_ = 0;
   bool foundUnclean_ = false, lostUnsynced_ = false;
-  std::atomic<bool> givenUp_{false}, disown_{false};
+  std::atomic<bool> givenUp_{false}, disown_{false}, logAllowed_{false};
+  std::atomic<uint64_t> commits_{0};
+  std::unique_ptr<MarkLog> log_;
   uint64_t reservedEnd_ = 0;  // of the index's file
   std::mutex mutex_;          // guards what follows, but for wake_ and writer_
   std::condition_variable wake_;
-  std::vector<Waiting> waiting_;
+  std::vector<Waiting> waiting_, waitingForLog_;
+  std::chrono::steady_clock::time_point commitAt_;  // at the latest, if `waiting_` is not empty
   bool stopping_ = false;
   struct Start {
     StoredStart stored;

@@ -81,8 +81,15 @@ Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
   BlockRange blocks = blocksIn(wanted);
   if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
     co_return status.error();
-  if (reading == Reading::kInPlace)
+  if (reading == Reading::kInPlace && maySendInPlace(*object, wanted)) {
     if (auto slice = inPlace(*object, wanted)) co_return std::move(*slice);
+    const bool loaded = co_await disk_->loadIntoCache(object->fd, wanted);
+    // A sync may have let go of the checksums meanwhile.
+    if (auto status = ensureChunks(*object, blocks.first, blocks.end); !status)
+      co_return status.error();
+    if (loaded)
+      if (auto slice = inPlace(*object, wanted)) co_return std::move(*slice);
+  }
 
   // A block that is wanted in part can be verified only as a whole.
   uint64_t from = wanted.offsetBytes;
@@ -104,10 +111,14 @@ Task<Result<ObjectStore::Slice>> ObjectStore::read(ObjectId id, FileRange range,
 
 // Not of what is being written, which would often be asked for twice; nor of little, whose copy
 // costs less than finding out.
-std::optional<ObjectStore::Slice> ObjectStore::inPlace(Object& object, FileRange wanted) {
+bool ObjectStore::maySendInPlace(const Object& object, FileRange wanted) {
   bool whole = wanted.offsetBytes % kBlockBytes == 0 &&
                (wanted.endBytes() % kBlockBytes == 0 || wanted.endBytes() == object.sizeBytes);
-  if (object.dirty || !whole || wanted.lengthBytes < kInPlaceBytesLeast) return std::nullopt;
+  return !object.dirty && whole && wanted.lengthBytes >= kInPlaceBytesLeast;
+}
+
+std::optional<ObjectStore::Slice> ObjectStore::inPlace(Object& object, FileRange wanted) {
+  if (!maySendInPlace(object, wanted)) return std::nullopt;
   auto [first, end] = blocksIn(wanted);
   Slice slice;
   slice.sums.reserve(end - first);
@@ -160,7 +171,7 @@ Task<Status> ObjectStore::waitForRoom() {
 }
 
 Task<Status> ObjectStore::write(ObjectId id, uint64_t offsetBytes, std::span<const std::byte> data,
-                                const uint64_t* pieceSums, Admission admission) {
+                                const uint64_t* pieceSums, Admission admission, Writing writing) {
   FileRange range{offsetBytes, data.size()};
   if (auto status = co_await waitForRoom(); !status) co_return status;
   Pin object(*this, stateOf(id));
@@ -171,16 +182,20 @@ Task<Status> ObjectStore::write(ObjectId id, uint64_t offsetBytes, std::span<con
     bool grows = object->missing() || range.endBytes() > object->sizeBytes;
     BlockRange blocks = blocksIn(range);
     if (grows) blocks = {std::min(blocks.first, lastBlock(object->sizeBytes))};
+    object->pipelined |= object->writes++ > 0;
     auto hold = co_await object->locks.take(Mode::kChange, blocks);
     bool growsNow = object->missing() || range.endBytes() > object->sizeBytes;
-    if (growsNow && !grows) continue;  // somebody before us cut it off
-    co_return co_await writeHeld(*object, range, data, pieceSums, admission);
+    bool wasCut = growsNow && !grows;  // by an earlier request, so more must be locked
+    Status status = Done{};
+    if (!wasCut) status = co_await writeHeld(*object, range, data, pieceSums, admission, writing);
+    --object->writes;
+    if (!wasCut) co_return status;
   }
 }
 
 Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
                                     std::span<const std::byte> data, const uint64_t* pieceSums,
-                                    Admission admission) {
+                                    Admission admission, Writing writing) {
   if (object.missing()) {
     if (auto status = mayChange(object, admission); !status) co_return status;
     if (auto status = co_await create(object); !status) co_return status;
@@ -198,7 +213,10 @@ Task<Status> ObjectStore::writeHeld(Object& object, FileRange range,
   };
   if (auto status = ensureSums(); !status) co_return status;
 
-  Status status = co_await writeFully(object.fd, range.offsetBytes, data);
+  auto storing = writing == Writing::kStreamed && writesDirectly(object, range.offsetBytes, data)
+                     ? writeDirectly(object, range.offsetBytes, data)
+                     : writeFully(object.fd, range.offsetBytes, data);
+  Status status = co_await storing;
   // Only now: writes to other blocks, and one that grows the object, may have run meanwhile.
   Status sums = ensureSums();
   uint64_t oldSize = object.sizeBytes, newSize = std::max(oldSize, range.endBytes());

@@ -42,6 +42,9 @@ struct ObjectStoreLimits {
   size_t failedObjects = 1024;           // whose flush failed; with more the OST gives up
   std::chrono::milliseconds idle{5000};  // unchanged for so long: cleaned in the background
   uint64_t streamedBytes = 32 * kMiB;    // into one object: then it is flushed behind the writer
+  // Streams into replicas bypass the page cache while the disk takes them this fast; 0: never.
+  uint64_t directBytesPerSecond = 200 * kMiB;
+  uint64_t cachedBytes = 16 * kMiB;  // at the start of each object, even so
 };
 
 class ObjectStore {
@@ -75,9 +78,14 @@ class ObjectStore {
                            Reading reading);
   static size_t roomFor(FileRange range);
 
+  enum class Writing : uint8_t {
+    kCached,
+    kStreamed,  // large writes may bypass the page cache
+  };
   // Makes the object if need be. pieceSums: of the data's pieces, verified by the caller.
   Task<Status> write(ObjectId id, uint64_t offsetBytes, std::span<const std::byte> data,
-                     const uint64_t* pieceSums, Admission admission);
+                     const uint64_t* pieceSums, Admission admission,
+                     Writing writing = Writing::kCached);
 
   struct Figures {
     bool exists = false;
@@ -89,7 +97,11 @@ class ObjectStore {
   using Existed = Result<bool>;
   Task<Existed> punch(ObjectId id, FileRange range, Admission admission);
   Task<Existed> truncate(ObjectId id, uint64_t sizeBytes, Admission admission);
-  Task<Existed> sync(ObjectId id);
+  enum class Urgency : uint8_t {
+    kNow,
+    kBackground,  // a small object may wait for others that are being flushed, to share a commit
+  };
+  Task<Existed> sync(ObjectId id, Urgency urgency = Urgency::kNow);
   Task<Result<Figures>> stat(ObjectId id);
   struct Place {
     bool exists = false;
@@ -207,6 +219,8 @@ class ObjectStore {
     bool changedHere = false;    // since its last flush, by this process
     bool entryUnsynced = false;  // the file's name may not survive a power cut yet
     bool cleaning = false;       // by the background cleaner
+    bool pipelined = false;      // a write has arrived while another was in flight
+    uint32_t writes = 0;         // in flight
     int fd = -1;
     uint64_t sizeBytes = 0;
     uint64_t version = 0;
@@ -264,8 +278,9 @@ class ObjectStore {
 
   // -- object_store.cc: requests --
   Task<Status> writeHeld(Object& object, FileRange range, std::span<const std::byte> data,
-                         const uint64_t* pieceSums, Admission admission);
+                         const uint64_t* pieceSums, Admission admission, Writing writing);
   Task<Status> waitForRoom();
+  static bool maySendInPlace(const Object& object, FileRange wanted);
   std::optional<Slice> inPlace(Object& object, FileRange wanted);
   Result<Slice> sumSlice(Object& object, FileRange wanted, FileRange read,
                          std::span<const std::byte> data, bool verify);
@@ -289,8 +304,8 @@ class ObjectStore {
   void setClean(Object& object);
   void setFailed(Object& object);
   void putInto(std::list<Object*>* queue, Object& object);
-  Task<Status> syncRound(Object& object);
-  Task<Status> makeClean(Object& object);
+  Task<Status> syncRound(Object& object, Urgency urgency);
+  Task<Status> makeClean(Object& object, Urgency urgency = Urgency::kNow);
   Task<Status> flush(Object& object);
   Task<Status> flushData(Object& object);
   void noteStreamed(Object& object, uint64_t bytes);
@@ -313,6 +328,11 @@ class ObjectStore {
   // -- clone/object_store_clone.cc --
   Task<Status> cloneData(Object& target, const CloneStep& step, const MayCopy& mayCopy);
   Task<Status> copyData(Object& target, int source, FileRange range, const MayCopy& mayCopy);
+
+  // -- stream/object_store_stream.cc --
+  bool writesDirectly(const Object& object, uint64_t offsetBytes,
+                      std::span<const std::byte> data) const;
+  Task<Status> writeDirectly(Object& object, uint64_t offsetBytes, std::span<const std::byte> data);
 
   // -- object_store_replica.cc --
   Task<int> applyMtime(Object& object, timespec mtime);
@@ -338,6 +358,10 @@ class ObjectStore {
     std::shared_ptr<Round> next;
   };
   static constexpr uint32_t kCleaningMax = 16;
+  // Objects up to this size cost less to flush than to commit, so more are cleaned together.
+  static constexpr uint64_t kSmallObjectBytes = kMiB;
+  static constexpr uint32_t kCleaningSmallMax = 128;
+  static constexpr std::chrono::milliseconds kSharedCommitWait{50};
   // An object that cannot be made clean is tried again after a second, then two, up to 64.
   static constexpr uint32_t kRetryDoublingsMax = 6;
   static constexpr uint32_t kScratchMax = 4;
@@ -365,6 +389,7 @@ class ObjectStore {
   size_t dirtyCount_ = 0;     // with those being cleaned, without those that failed
   size_t failedCount_ = 0;
   uint32_t cleaning_ = 0;
+  uint32_t flushingSmall_ = 0;     // objects, in the background
   bool urgent_ = false;            // clean without waiting for idleness
   Status cleaningError_ = Done{};  // the last one
   Event cleaned_;                  // pulses when an object was, or could not be
@@ -375,6 +400,12 @@ class ObjectStore {
   std::vector<std::unique_ptr<std::byte[]>> scratch_;
 
   uint32_t cloning_ = 0;  // slots taken
+
+  struct DirectWrites {
+    uint64_t bytes = 0;  // since the disk's rate was last judged
+    double seconds = 0;  // that they took
+    Instant pausedUntil = {};
+  } direct_;
 
   std::map<uint16_t, DirectorySync> directorySyncs_;
   std::bitset<65536> durableDirectories_;

@@ -162,16 +162,16 @@ void ObjectStore::setFailed(Object& object) {
   index_.giveUp();
 }
 
-Task<ObjectStore::Existed> ObjectStore::sync(ObjectId id) {
+Task<ObjectStore::Existed> ObjectStore::sync(ObjectId id, Urgency urgency) {
   Pin object(*this, stateOf(id));
   if (auto status = co_await ensureLoaded(*object); !status) co_return status.error();
   if (object->missing()) co_return false;
-  if (auto status = co_await syncRound(*object); !status) co_return status.error();
+  if (auto status = co_await syncRound(*object, urgency); !status) co_return status.error();
   co_return true;
 }
 
 // All that ask before a round has begun share it.
-Task<Status> ObjectStore::syncRound(Object& object) {
+Task<Status> ObjectStore::syncRound(Object& object, Urgency urgency) {
   if (auto round = object.nextSync) {
     co_await round->done;
     co_return round->status;
@@ -181,7 +181,7 @@ Task<Status> ObjectStore::syncRound(Object& object) {
   if (object.dirty && !object.failed) (void)co_await sumAhead(object);
   auto hold = co_await object.locks.take(Mode::kSync, {});
   object.nextSync = nullptr;
-  round->status = co_await makeClean(object);
+  round->status = co_await makeClean(object, urgency);
   round->done.set();
   co_return round->status;
 }
@@ -230,19 +230,25 @@ Task<Status> ObjectStore::flush(Object& object) {
   co_return status;
 }
 
-Task<Status> ObjectStore::makeClean(Object& object) {
+Task<Status> ObjectStore::makeClean(Object& object, Urgency urgency) {
   if (!object.dirty || object.missing()) co_return Done{};
   if (object.failed || index_.givenUp()) {
     spdlog::error("{}: object {}: sync refused because {} lost writes", name_,
                   objectIdHex(object.id), object.failed ? "it" : "this OST");
     co_return Errno(EIO);
   }
-  if (auto status = co_await flush(object); !status) co_return status;
+  const bool shares = urgency == Urgency::kBackground && object.sizeBytes <= kSmallObjectBytes;
+  if (shares) ++flushingSmall_;
+  const Status flushed = co_await flush(object);
+  if (shares) --flushingSmall_;
+  if (!flushed) co_return flushed;
   if (auto status = co_await sumUnknown(object); !status) co_return status;
 
   IndexChange change{.kind = IndexChange::Kind::kClean,
                      .object = object.id,
                      .record = {false, object.version + 1, object.sizeBytes}};
+  // The last object of a group does not wait, and so starts the commit for all.
+  if (shares && flushingSmall_ > 0) change.mayWait = kSharedCommitWait;
   if (object.sums.inDoubt()) {
     change.dropFirst = chunksOf(object.sizeBytes);
     change.dropEnd = ~uint64_t{0};
@@ -328,8 +334,12 @@ void ObjectStore::startCleaning() {
   if (index_.givenUp()) return;  // nothing can be made clean any more
   auto now = std::chrono::steady_clock::now();
   if (dirtyCount_ < limits_.dirtyObjects / 2) urgent_ = false;
-  while (cleaning_ < kCleaningMax && !dirty_.empty()) {
+  // Each may open its directory.
+  const size_t smallMax =
+      std::clamp<size_t>(limits_.descriptors / 8, kCleaningMax, kCleaningSmallMax);
+  while (!dirty_.empty()) {
     Object& object = *dirty_.front();
+    if (cleaning_ >= (object.sizeBytes <= kSmallObjectBytes ? smallMax : kCleaningMax)) break;
     bool due = urgent_ || now - object.changed >= limits_.idle;
     if (!due) break;
     spawn(cleanInBackground(object));
@@ -343,7 +353,7 @@ Task<> ObjectStore::cleanInBackground(Object& object) {
   {
     Pin pin(*this, object);
     Status status = co_await ensureLoaded(object);
-    if (status) status = co_await syncRound(object);
+    if (status) status = co_await syncRound(object, Urgency::kBackground);
     object.cleaning = false;
     if (!status && object.dirty && !object.failed) {
       cleaningError_ = status;

@@ -88,6 +88,7 @@ class OstLeaseRpc final : public LeaderRpc<rpc::OstLease> {
     results.setPolicy(
         bytes(policyFor(*leader_->options.keyring, peer_, context.getParams().getPolicyVersion())));
     if (leader_->mdtIndex == 0) {
+      results.setFeatureLevel(featureLevels(*leader_->store.snapshot()).level);
       auto mdts = cluster_.mdts.addresses();
       encode(mdts, results.initMdts(mdts.size()));
       cluster_.chains.renewed(index_, context.getParams().getStats());

@@ -1,0 +1,65 @@
+// Makes new keys of the object index durable with one write of 4 KiB, where a commit of the index
+// takes several pages and two flushes. The index takes the keys over with its next commit, and its
+// readers find them here until then. Format: docs/formats/ost.md.
+//
+// Only the index's writer changes the log. Any thread may look keys up.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "trainfs/base/descriptor.h"
+#include "trainfs/base/mutex.h"
+
+namespace trainfs::oss {
+
+inline constexpr size_t kMarkRecordBytes = 4096, kMarkRecords = 256;
+
+struct MarkRecord {
+  uint64_t number = 0;
+  std::vector<std::string> keys;
+};
+// Returns kMarkRecordBytes bytes, or nothing if the keys do not fit.
+std::optional<std::string> encodeMarkRecord(const MarkRecord& record);
+// Returns nothing for a slot that is unused, torn or of another version.
+std::optional<MarkRecord> decodeMarkRecord(std::string_view bytes);
+
+class MarkLog {
+ public:
+  // Reads the records after number `applied`, the last one that the index has taken over. Throws
+  // std::runtime_error if the file exists but cannot be read.
+  MarkLog(std::string path, uint64_t applied);
+
+  // False: the keys need a commit, because they do not fit, the log is full or it has failed.
+  bool append(std::vector<std::string> keys);
+
+  // The next commit stores pending() and this number. Nothing: the index is up to date.
+  std::optional<uint64_t> unapplied() const;
+  // Call this when that commit is durable.
+  void setApplied();
+
+  // A key moves from here to the index, so readers must look here first.
+  bool contains(const std::string& key) const;
+  // Up to `most` keys that start with `prefix`, ascending from `from`.
+  std::vector<std::string> pending(const std::string& prefix = {}, const std::string& from = {},
+                                   size_t most = SIZE_MAX) const;
+
+ private:
+  bool openFile();
+  void add(std::vector<std::string> keys);
+
+  const std::string path_;
+  Descriptor file_;
+  bool failed_ = false;
+  uint64_t applied_, last_;  // record numbers
+  std::atomic<bool> anyPending_{false};
+  mutable Mutex mutex_;
+  std::set<std::string> pending_ GUARDED_BY(mutex_);  // of at most kMarkRecords records
+};
+
+}  // namespace trainfs::oss

@@ -1,0 +1,50 @@
+// Large writes that bypass the page cache. Allocating, filling and writing back its pages is most
+// of what such a write costs, and a chain would cache the data on every member.
+#include <chrono>
+#include <cstdint>
+
+#include "oss/store/object_store.h"
+
+namespace trainfs::oss {
+
+namespace {
+
+constexpr uint64_t kDirectAlignmentBytes = 4 * kKiB, kDirectWriteBytesLeast = 256 * kKiB;
+// The disk's rate is judged over this many bytes, so that a single flush does not decide.
+constexpr uint64_t kDirectWindowBytes = 64 * kMiB;
+constexpr std::chrono::seconds kDirectPause{10};
+
+}  // namespace
+
+// A writer that waits for each write would wait for the disk too. Blocks that have been clean are
+// left out, because sendfile may still be using their pages.
+bool ObjectStore::writesDirectly(const Object& object, uint64_t offsetBytes,
+                                 std::span<const std::byte> data) const {
+  const auto address = reinterpret_cast<uintptr_t>(data.data());
+  return limits_.directBytesPerSecond != 0 && object.pipelined &&
+         offsetBytes >= limits_.cachedBytes && data.size() >= kDirectWriteBytesLeast &&
+         (offsetBytes | data.size() | address) % kDirectAlignmentBytes == 0 &&
+         (!object.hasRecord || offsetBytes >= object.sizeBytes) &&
+         std::chrono::steady_clock::now() >= direct_.pausedUntil;
+}
+
+// After any failure the page cache gets the data, so errors are reported as for other writes.
+Task<Status> ObjectStore::writeDirectly(Object& object, uint64_t offsetBytes,
+                                        std::span<const std::byte> data) {
+  const Instant began = std::chrono::steady_clock::now();
+  const bool written = co_await disk_->writeDirectly(pathOf(object.id), offsetBytes, data);
+  const Instant now = std::chrono::steady_clock::now();
+  if (!written) {
+    direct_ = {.pausedUntil = now + kDirectPause};
+    co_return co_await writeFully(object.fd, offsetBytes, data);
+  }
+  direct_.bytes += data.size();
+  direct_.seconds += std::chrono::duration<double>(now - began).count();
+  if (direct_.bytes < kDirectWindowBytes) co_return Done{};
+  const bool isSlow = static_cast<double>(direct_.bytes) <
+                      direct_.seconds * static_cast<double>(limits_.directBytesPerSecond);
+  direct_ = {.pausedUntil = isSlow ? now + kDirectPause : direct_.pausedUntil};
+  co_return Done{};
+}
+
+}  // namespace trainfs::oss

@@ -1,0 +1,140 @@
+// New keys of the index that go through its log, and changes that wait to share a commit.
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <filesystem>
+#include <future>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/cpp/disk_recorder.h"
+#include "store_fixture.h"
+#include "trainfs/base/codec.h"
+
+namespace trainfs::mark_log_test {
+
+using namespace trainfs::oss;
+using Keys = std::vector<std::string>;
+
+struct LoggingIndex {
+  LoggingIndex() { reopen(); }
+  void reopen() {
+    index.reset();
+    index = std::make_unique<ObjectIndex>(disk / "index", memory / "note");
+    index->allowLog(true);
+  }
+  void change(IndexChange change) const {
+    std::promise<int> done;
+    change.kind = IndexChange::Kind::kKeys;
+    index->change(std::move(change), [&](int error) { done.set_value(error); });
+    REQUIRE(done.get_future().get() == 0);
+  }
+  void add(Keys keys) const { change({.addKeys = std::move(keys), .mayBeLogged = true}); }
+  Keys list(const std::string& from = "k", size_t most = 1000) const {
+    return *ObjectIndex::Reader(*index).keys("k", from, most);
+  }
+
+  test::TempDir disk, memory;
+  std::unique_ptr<ObjectIndex> index;
+};
+
+TEST_CASE("logged keys need no commit, and readers see them among the others") {
+  LoggingIndex f;
+  f.change({.addKeys = {"k1", "k3"}});
+  f.add({"k2", "k3"});
+  f.add({"k4", "other"});
+  CHECK(f.index->commits() == 1);
+  CHECK(ObjectIndex::Reader(*f.index).get("k2").ok());
+  CHECK(f.list() == Keys{"k1", "k2", "k3", "k4"});
+  CHECK(f.list("k2", 2) == Keys{"k2", "k3"});
+  f.reopen();
+  CHECK(f.list() == Keys{"k1", "k2", "k3", "k4"});
+}
+
+TEST_CASE("the log does not bring back a key that was erased") {
+  LoggingIndex f;
+  f.add({"k1", "k2"});
+  f.change({.eraseKeys = {"k1"}});
+  CHECK(f.list() == Keys{"k2"});
+  f.add({"k3"});
+  f.reopen();
+  f.change({.eraseKeys = {"k3"}});
+  f.reopen();
+  CHECK(f.list() == Keys{"k2"});
+}
+
+TEST_CASE("a full log costs one commit, and is then used again") {
+  LoggingIndex f;
+  constexpr size_t kKeys = kMarkRecords + 10;
+  for (size_t i = 0; i < kKeys; ++i) f.add({"k" + std::to_string(i)});
+  CHECK(f.index->commits() == 1);
+  f.reopen();
+  CHECK(f.list().size() == kKeys);
+}
+
+TEST_CASE("keys are committed if the log cannot take them") {
+  LoggingIndex f;
+  Keys keys{"k1"};
+  SECTION("below its feature level") {
+    f.index->allowLog(false);
+  }
+  SECTION("when it cannot be written") {
+    std::filesystem::create_directory(f.disk / "index/marks.new");
+  }
+  SECTION("when they are too many for a record") {
+    for (int i = 2; i < 900; ++i) keys.push_back("k" + std::to_string(i));
+  }
+  f.add(keys);
+  CHECK(f.index->commits() == 1);
+  CHECK_FALSE(std::filesystem::exists(f.disk / "index/marks"));
+  f.reopen();
+  CHECK(f.list().size() == keys.size());
+}
+
+TEST_CASE("a corrupt record of the log does not hide later ones") {
+  LoggingIndex f;
+  f.add({"k1"});
+  f.add({"k2"});
+  flipByte(f.disk / "index/marks", kMarkRecordBytes + 16);
+  f.reopen();
+  CHECK(f.list() == Keys{"k2"});
+}
+
+TEST_CASE("logged keys survive a power cut") {
+  SEEDED(random);
+  const LoggingIndex f;
+  std::optional<test::DiskRecorder> recorder(std::in_place, f.disk.path());
+  f.add({"k1", "k2"});
+  f.change({.eraseKeys = {"k1"}});
+  f.add({"k3"});
+  const test::TempDir after;
+  recorder->replay(recorder->operations(), random, after.path());
+  recorder.reset();
+  ObjectIndex index(after / "index", f.memory / "other note");
+  CHECK(*ObjectIndex::Reader(index).keys("k", "k", 10) == Keys{"k2", "k3"});
+}
+
+TEST_CASE("a stored record of the mark log, version 1, is read") {
+  using namespace std::string_literals;
+  std::string stored = "\1\7\0\0\0\0\0\0\0\2\0\3\0\0\0one\3\0\0\0two"s;
+  stored.resize(4088);
+  stored += Writer().put(uint64_t{0xfda37ad11b62bd8c}).take();
+  const MarkRecord record = decodeMarkRecord(stored).value_or(MarkRecord());
+  CHECK(record.number == 7);
+  CHECK(record.keys == Keys{"one", "two"});
+}
+
+TEST_CASE("changes that may wait share the next commit, and do not delay the log") {
+  const LoggingIndex f;
+  for (const char* key : {"k1", "k2"})
+    f.index->change(
+        {.kind = IndexChange::Kind::kKeys, .addKeys = {key}, .mayWait = std::chrono::hours(1)},
+        [](int) {});
+  f.add({"k3"});
+  CHECK(f.list() == Keys{"k3"});
+  f.change({.addKeys = {"k4"}});
+  CHECK(f.list().size() == 4);
+  CHECK(f.index->commits() == 1);
+}
+
+}  // namespace trainfs::mark_log_test
