@@ -74,7 +74,7 @@ struct RetainedData;
 
 // How the file is being read. Prefetching and streaming go by this; correctness does not.
 struct ReadHints {
-  std::shared_ptr<RetainedData> retained;  // in the memory cache; under the mutex of ReadAhead
+  std::shared_ptr<RetainedData> retained;  // in the memory cache; under ReadAhead's shard mutex
   std::atomic<uint64_t> streamedBytes{0};
   std::atomic<uint32_t> readsAtHand{0};  // the last ones in a row, for which no OSS was needed
   // Of a directory: no other client had a delegation of it when it was last listed.

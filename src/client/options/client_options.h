@@ -59,9 +59,9 @@ struct ClientOptions {
   IoBackend ioBackend = IoBackend::kAuto;
   uint32_t readaheadKib = 4096;
   MemoryCacheSize memoryCache;
-  uint64_t streamMinBytes = uint64_t{512} << 20;  // smaller remote files use the page cache
-  std::string cacheDirectory;                     // of the disk cache; empty: there is none
-  uint64_t cacheBytes = 0;                        // its size; 0: most of its disk
+  uint64_t streamMinBytes = 0;  // smaller remote files use the page cache; 0: by the memory's size
+  std::string cacheDirectory;   // of the disk cache; empty: there is none
+  uint64_t cacheBytes = 0;      // its size; 0: most of its disk
 };
 
 }  // namespace trainfs::client

@@ -206,16 +206,17 @@ constexpr auto kOptions = std::to_array<Option>({
      .help = "apply quotas on space to writes by root too"},
     {.name = "stream", .value = kChoice<&O::streamed, kStreamed>,
      .flags = kRemount | kVolume, .argument = "auto|local|all|none",
-     .help = "which large files bypass the page cache when read (default: auto, which means all; "
-             "those on other machines go into the memory cache)"},
+     .help = "which large files bypass the page cache when read (default: auto, which means "
+             "those on this machine, and others from stream_min on)"},
     {.name = "stream_min", .value = kSize<&O::streamMinBytes, streamMin>,
      .flags = kRemount | kVolume, .argument = "SIZE",
      .help = "smallest file that goes into the memory cache; smaller ones use the page cache "
-             "(default: 512M)"},
+             "(default: half of the memory, at least 512M)"},
     {.name = "readahead_kb", .value = kNumber<&O::readaheadKib, 0, 1 << 20, kKibibytes>,
      .parseInLibrary = kNumber<&O::readaheadKib, 0, 1 << 18, kKibibytes>.parse,
      .flags = kRemount | kLibrary | kVolume, .argument = "N",
-     .help = "read-ahead per stripe, in KiB (default: 4096; 0 disables it)"},
+     .help = "read-ahead per stripe, in KiB; from 4096 on it grows to fit the network (default: "
+             "4096; 0 disables it)"},
     {.name = "memory_cache", .value = kMemoryCache,
      .flags = kRemount | kLibrary | kVolume, .argument = "SIZE|N%",
      .help = "memory for caching large files; the kernel reclaims it when it is needed (default: "

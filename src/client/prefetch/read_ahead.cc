@@ -21,12 +21,13 @@ struct RetainedData {
   MemoryCache::File cached;
 };
 
-// What changes is under mutex_.
+// What changes is under the mutex of its file's shard.
 struct ReadAhead::Piece {
   MemoryCache::Block block;                // its `memory` is null if the pool has provided it
   std::shared_ptr<RetainedData> retained;  // where it goes when it has arrived, or null
   std::byte* memory = nullptr;             // of the transfer
   TransferPtr transfer;
+  ReadWindow::Request request;
   uint64_t round = 0;
   bool ahead = false;
   uint64_t wantedBytes = 0;  // it goes when so many more were read
@@ -39,11 +40,14 @@ struct ReadAhead::Piece {
 };
 
 struct ReadAhead::File {
+  Shard& shard;
   InodePtr inode;
   DataVersion version;
   bool hasRetainingReader = false;
   bool retains = false;  // what is fetched for the present read
+  bool fillsPages = false;  // the present read does
   ReadPattern pattern = {};
+  ReadWindow window = {};
   std::map<uint64_t, PiecePtr> pieces = {};  // by their ends; they do not overlap
 
   // Random page faults stay in the page cache alone: a second copy would only cost new memory.
@@ -57,6 +61,18 @@ struct ReadAhead::File {
     const uint64_t end = std::min((range.endBytes() + unit - 1) / unit * unit, version.sizeBytes);
     const uint64_t begin = std::min(range.offsetBytes / unit * unit, end);
     return {begin, end - begin};
+  }
+
+  // A reader that skips gaps leaves pieces behind that it has not read completely.
+  void dropPassed(uint64_t offset) {
+    const auto before = [this, offset](uint64_t pieceCount) {
+      return pieces.upper_bound(offset - std::min(offset, pieceCount * kPieceBytes));
+    };
+    for (auto at = before(4), end = before(2); at != end;) {
+      const Piece& piece = *at->second;
+      const bool passed = piece.arrived && piece.wantedBytes < piece.range().lengthBytes;
+      at = passed ? pieces.erase(at) : std::next(at);
+    }
   }
 };
 
@@ -91,6 +107,19 @@ ReadAhead::ReadAhead(FileReads& reads, Coherence& coherence, Statistics& statist
 
 ReadAhead::~ReadAhead() = default;
 
+void ReadAhead::setWindow(uint64_t bytes, uint64_t memoryBytes) {
+  const bool grows = bytes >= kGrowingWindowBytes;
+  const uint64_t limitBytes = std::max(kWindows * bytes, grows ? memoryBytes / kMemoryShare : 0);
+  windowBytes_ = bytes;
+  piecesMax_ = std::min(limitBytes / kPieceBytes, kPiecesMax);
+  grownWindowBytesMax_ = grows ? piecesMax_ * kPieceBytes / kGrownWindows : 0;
+}
+
+// Inode numbers come in runs and strides, which the multiplication spreads evenly.
+ReadAhead::Shard& ReadAhead::shardOf(InodeId inode) {
+  return shards_[(inode.value * 0x9e3779b97f4a7c15 >> 32) % kShards];
+}
+
 void ReadAhead::setMemoryCache(uint64_t limitBytes) {
   cache_->setLimit(limitBytes);
   reportMemoryCache();
@@ -111,13 +140,15 @@ std::optional<DataVersion> ReadAhead::versionOf(Inode& inode) const {
   return cacheableVersion(inode, coherence_);
 }
 
-ReadAhead::File* ReadAhead::fileOf(const InodePtr& inode) {
+ReadAhead::File* ReadAhead::fileOf(Shard& shard, const InodePtr& inode) {
   const auto version = versionOf(*inode);
-  if (!version || (known_.size() >= kFilesMax && !known_.contains(inode->id))) return nullptr;
+  if (!version || (shard.known.size() >= kShardFilesMax && !shard.known.contains(inode->id)))
+    return nullptr;
   if (inode->hints.retained && inode->hints.retained->version != *version)
     inode->hints.retained.reset();
-  auto& file = known_[inode->id];
-  if (!file || file->version != *version) file = std::make_unique<File>(File{inode, *version});
+  auto& file = shard.known[inode->id];
+  if (!file || file->version != *version)
+    file = std::make_unique<File>(File{shard, inode, *version});
   return file.get();
 }
 
@@ -150,9 +181,11 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
   if (reader != Reader::kDirect && (isOn() || cache_->isOn())) {
     const auto reach = reachOf(*inode, range, reader);
     const bool whole = isWholeFile(*inode, range);  // most files are read once, like that
-    const std::lock_guard lock(mutex_);
-    File* file = !whole || known_.contains(inode->id) ? fileOf(inode) : nullptr;
+    Shard& shard = shardOf(inode->id);
+    const MutexLock lock(shard.mutex);
+    File* file = !whole || shard.known.contains(inode->id) ? fileOf(shard, inode) : nullptr;
     if (file != nullptr) {
+      file->fillsPages = reader == Reader::kCached;
       file->hasRetainingReader |= retain;
       file->retains = file->shouldRetain(range, reader) && cache_->isOn();
     }
@@ -181,7 +214,12 @@ std::optional<ReadAhead::Sources> ReadAhead::plan(File& file, FileRange range,
   const bool complete = std::ranges::all_of(
       gaps, [&](FileRange gap) { return completeSources(file, gap, sources, fresh); });
   reach.again = file.retains && !gaps.empty();
+  reach.fileBytes = sizeBytes;
+  if (reach.sequentialBytes != 0)
+    reach.sequentialBytes =
+        std::max(reach.sequentialBytes, std::min(file.window.bytes(), grownWindowBytesMax_.load()));
   auto next = file.pattern.note(sources.range, reach);
+  if (file.pattern.isEndFirst()) file.dropPassed(range.offsetBytes);
   // A program that begins a short file with a large read wants all of it.
   if (reach.readerCaches && range.offsetBytes == 0 && range.lengthBytes >= kKernelWindowBytes &&
       sizeBytes <= reach.sequentialBytes && sizeBytes <= windowBytes_)
@@ -267,8 +305,9 @@ void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
   if (!reads_.mayRead(inode->id)) return;
   Pieces fresh;
   {
-    const std::lock_guard lock(mutex_);
-    if (File* file = fileOf(inode)) prefetch(*file, expected, fresh);
+    Shard& shard = shardOf(inode->id);
+    const MutexLock lock(shard.mutex);
+    if (File* file = fileOf(shard, inode)) prefetch(*file, expected, fresh);
   }
   for (const auto& piece : fresh) ask(inode, piece);
 }
@@ -295,6 +334,7 @@ void ReadAhead::prefetch(File& file, Expected expected, Pieces& fresh) {
 
 // For a first part of the range. Null: there is no memory.
 ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUsePool, bool ahead) {
+  file.shard.mutex.assertHeld();
   range.lengthBytes = std::min(range.lengthBytes, kPieceBytes);
   auto& retained = file.inode->hints.retained;
   if (file.retains && !retained) retained = std::make_shared<RetainedData>(file.version, cache_);
@@ -308,37 +348,43 @@ ReadAhead::PiecePtr ReadAhead::newPiece(File& file, FileRange range, bool mayUse
   auto piece = std::make_shared<Piece>();
   piece->block = block.value_or(MemoryCache::Block{.range = range});
   if (block) piece->retained = retained;
+  // The kernel fills a page of its cache with one copy if the source is aligned too.
+  auto takeBuffer = [&] { return file.fillsPages ? buffers_->take() : buffers_->takeShifted(); };
   piece->transfer =
-      std::make_shared<Transfer>(block ? block->memory : buffers_->takeShifted(), std::move(place));
+      std::make_shared<Transfer>(block ? block->memory : takeBuffer(), std::move(place));
   piece->memory = piece->transfer->memory();
-  piece->round = rounds_;
+  piece->request = file.window.send(ReadWindow::Clock::now());
+  piece->round = file.shard.rounds;
   piece->ahead = ahead;
   if (ahead || block) file.pieces[piece->range().endBytes()] = piece;
-  underWay_[piece] = file.inode;
+  file.shard.underWay[piece] = file.inode;
   return piece;
 }
 
 void ReadAhead::ask(const InodePtr& inode, const PiecePtr& piece) {
   const FileRange range = piece->range();
-  auto done = [this, piece, range](Result<size_t> bytes) {
-    arrived(piece, bytes && *bytes == range.lengthBytes);
+  auto done = [this, id = inode->id, piece, range](Result<size_t> bytes) {
+    arrived(id, piece, bytes && *bytes == range.lengthBytes);
   };
   readBelow(inode, range.offsetBytes, {piece->memory, range.lengthBytes}, done, piece->transfer);
 }
 
-void ReadAhead::arrived(const PiecePtr& piece, bool good) {
+void ReadAhead::arrived(InodeId inode, const PiecePtr& piece, bool good) {
   std::vector<std::shared_ptr<void>> waiters;  // go on without the lock
-  const std::lock_guard lock(mutex_);
-  const auto request = underWay_.extract(piece);
+  Shard& shard = shardOf(inode);
+  const MutexLock lock(shard.mutex);
+  const auto request = shard.underWay.extract(piece);
   if (!request) return;
   piece->arrived = true;
   piece->good = good;
   waiters.swap(piece->awaitedBy);
+  const auto file = shard.known.find(inode);
+  if (file != shard.known.end() && good && piece->range().lengthBytes == kPieceBytes)
+    file->second->window.arrive(piece->request, kPieceBytes, ReadWindow::Clock::now());
   if (!piece->retained) return;
   if (good) cache_->insert(piece->retained->cached, piece->block);
   reportMemoryCache();
-  const auto file = known_.find(request.mapped()->id);
-  if (file == known_.end() || (good && !piece->isSpent())) return;
+  if (file == shard.known.end() || (good && !piece->isSpent())) return;
   auto& pieces = file->second->pieces;
   if (auto at = pieces.find(piece->range().endBytes()); at != pieces.end() && at->second == piece)
     pieces.erase(at);
@@ -347,30 +393,38 @@ void ReadAhead::arrived(const PiecePtr& piece, bool good) {
 // ---- letting go ----
 
 void ReadAhead::drop(InodeId inode) {
-  const std::lock_guard lock(mutex_);
-  known_.erase(inode);
+  Shard& shard = shardOf(inode);
+  const MutexLock lock(shard.mutex);
+  shard.known.erase(inode);
+}
+
+void ReadAhead::dropOld() {
+  for (auto& shard : shards_) dropOld(shard);
+  cache_->tick();
+  reportMemoryCache();
 }
 
 // An OST that is away must not keep the room from others, nor writers from its files.
-void ReadAhead::dropOld() {
+void ReadAhead::dropOld(Shard& shard) {
   std::vector<std::pair<PiecePtr, InodePtr>> late;
   {
-    const std::lock_guard lock(mutex_);
-    auto isOld = [now = rounds_++](const PiecePtr& piece) { return piece->round < now; };
-    for (const auto& [piece, inode] : underWay_)
+    const MutexLock lock(shard.mutex);
+    auto isOld = [now = shard.rounds++](const PiecePtr& piece) { return piece->round < now; };
+    for (const auto& [piece, inode] : shard.underWay)
       if (isOld(piece)) late.emplace_back(piece, inode);
-    for (const auto& [id, file] : known_) {
-      file->pattern = {};
-      std::erase_if(file->pieces, [&](auto& entry) { return isOld(entry.second); });
+    for (auto at = shard.known.begin(); at != shard.known.end();) {
+      File& file = *at->second;
+      // A reader that is too slow for its window starts again without one.
+      if (std::erase_if(file.pieces, [&](auto& entry) { return isOld(entry.second); }) != 0)
+        file.pattern = {};
+      const bool isRead = file.pattern.dropIdle();
+      at = isRead || !file.pieces.empty() ? std::next(at) : shard.known.erase(at);
     }
-    std::erase_if(known_, [](auto& entry) { return entry.second->pieces.empty(); });
   }
   for (const auto& [piece, inode] : late) {
-    arrived(piece, false);
+    arrived(inode->id, piece, false);
     reads_.withdraw(inode, *piece->transfer);
   }
-  cache_->tick();
-  reportMemoryCache();
 }
 
 }  // namespace trainfs::client

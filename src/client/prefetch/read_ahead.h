@@ -9,9 +9,9 @@
 
 #include <sys/uio.h>
 
+#include <array>
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <unordered_map>
@@ -19,6 +19,8 @@
 
 #include "client/file/io/file_reads.h"
 #include "client/prefetch/read_pattern.h"
+#include "client/prefetch/read_window.h"
+#include "trainfs/base/mutex.h"
 
 namespace trainfs::client {
 
@@ -32,9 +34,12 @@ class ReadAhead {
   ReadAhead(FileReads& reads, Coherence& coherence, Statistics& statistics);
   ~ReadAhead();
 
-  // How far to read ahead of one reader. Unread pieces take at most kWindows times as much.
-  void setWindow(uint64_t bytes) { windowBytes_ = bytes; }
+  // How far to read ahead of one reader. Unread pieces take at most kWindows times as much. From
+  // kGrowingWindowBytes on, a window grows to fit the link, and the pieces may also take a share
+  // of `memoryBytes`.
+  void setWindow(uint64_t bytes, uint64_t memoryBytes = 0);
   bool isOn() const { return piecesMax() != 0; }
+  bool isHalfFull() const { return 2 * *pieces_ >= piecesMax(); }
   void setMemoryCache(uint64_t limitBytes);
   bool hasMemoryCache() const;
   void setSource(DataSource& source) { below_ = &source; }  // before any read
@@ -53,14 +58,17 @@ class ReadAhead {
   void fetch(const InodePtr& inode, Expected expected);
 
   void drop(InodeId inode);  // it has been closed; the memory cache keeps its data
-  // Drops all patterns, and the pieces that existed at the last call. Call it every 5 s.
+  // Drops the patterns of idle readers, and the pieces that existed at the last call. Call it every 5 s.
   void dropOld();
 
  private:
   static constexpr uint64_t kPieceBytes = kMiB;
   static constexpr uint64_t kWindows = 16, kPiecesMax = 4096;
+  static constexpr uint64_t kGrowingWindowBytes = 4 * kMiB;
+  static constexpr uint64_t kMemoryShare = 64;
+  static constexpr uint64_t kGrownWindows = 4;   // that fit into the limit of pieces
   static constexpr uint64_t kGapPiecesMax = 64;  // in addition, to complete partial hits
-  static constexpr size_t kFilesMax = 8192;
+  static constexpr size_t kShards = 64, kShardFilesMax = 256;
   // After so many the file is taken to be in this machine's memory, where no wait is to be saved.
   static constexpr uint32_t kReadsAtHand = 32;
 
@@ -70,12 +78,22 @@ class ReadAhead {
   using PiecePtr = std::shared_ptr<Piece>;
   using Pieces = std::vector<PiecePtr>;
 
-  uint64_t piecesMax() const { return std::min(kWindows * windowBytes_ / kPieceBytes, kPiecesMax); }
+  // Files are divided among the shards, so that reads of different files rarely share a mutex.
+  struct Shard {
+    Mutex mutex;  // before an inode's and the cache's
+    std::unordered_map<InodeId, std::unique_ptr<File>> known GUARDED_BY(mutex);
+    std::unordered_map<PiecePtr, InodePtr> underWay GUARDED_BY(mutex);
+    uint64_t rounds GUARDED_BY(mutex) = 0;  // of dropOld()
+  };
+
+  Shard& shardOf(InodeId inode);
+  uint64_t piecesMax() const { return piecesMax_; }
   ReadPattern::Reach reachOf(Inode& inode, FileRange range, Reader reader) const;
   std::optional<DataVersion> versionOf(Inode& inode) const;  // nothing: others may change it
 
-  // These need the mutex. They append the pieces that must be requested to `fresh`.
-  File* fileOf(const InodePtr& inode);  // null: nothing may be cached
+  // These need the shard's mutex. They append the pieces that must be requested to `fresh`.
+  // Null: nothing may be cached.
+  File* fileOf(Shard& shard, const InodePtr& inode) REQUIRES(shard.mutex);
   std::optional<Sources> plan(File& file, FileRange range, ReadPattern::Reach reach, Pieces& fresh);
   std::vector<FileRange> take(File& file, Sources& sources);  // returns what is missing
   bool completeSources(File& file, FileRange gap, Sources& sources, Pieces& fresh);
@@ -88,23 +106,21 @@ class ReadAhead {
   void readBelow(const InodePtr& inode, uint64_t offset, std::span<std::byte> into,
                  Answer<size_t> answer, const TransferPtr& transfer);
   void ask(const InodePtr& inode, const PiecePtr& piece);
-  void arrived(const PiecePtr& piece, bool good);
+  void arrived(InodeId inode, const PiecePtr& piece, bool good);
+  void dropOld(Shard& shard);
   void reportMemoryCache();
 
   FileReads& reads_;
   DataSource* below_ = &reads_;
   Coherence& coherence_;
   Statistics& statistics_;
-  std::atomic<uint64_t> windowBytes_{0};
+  std::atomic<uint64_t> windowBytes_{0}, grownWindowBytesMax_{0}, piecesMax_{0};
   const std::shared_ptr<MemoryCache> cache_;
   const std::shared_ptr<BufferPool> buffers_ =
       std::make_shared<BufferPool>(kPieceBytes + BufferPool::kShiftBytes);
   // Pieces that count towards piecesMax() and still have their memory, wherever they are.
   const std::shared_ptr<std::atomic<uint64_t>> pieces_ = std::make_shared<std::atomic<uint64_t>>(0);
-  std::mutex mutex_;  // before an inode's and the cache's
-  std::unordered_map<InodeId, std::unique_ptr<File>> known_;
-  std::unordered_map<PiecePtr, InodePtr> underWay_;
-  uint64_t rounds_ = 0;  // of dropOld()
+  std::array<Shard, kShards> shards_;
 };
 
 }  // namespace trainfs::client

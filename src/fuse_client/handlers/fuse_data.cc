@@ -1,4 +1,5 @@
 // FUSE handlers for reads and writes.
+#include <elf.h>
 #include <fcntl.h>
 
 #include <algorithm>
@@ -110,6 +111,22 @@ bool refreshesSizeFirst(KernelRead& started, size_t bytes,
   return true;
 }
 
+// The loader maps a program or a shared library, and faults most of a small one in, in no order.
+// Each fault would wait for an OST. What stays unread must leave memory for other read-ahead.
+void prefetchIfProgram(Client& client, const InodePtr& inode, ReadAhead::Parts start,
+                       size_t bytes) {
+  constexpr uint64_t kProgramBytesMax = 8 * kMiB;
+  if (start.empty() || start.front().iov_len < SELFMAG ||
+      std::memcmp(start.front().iov_base, ELFMAG, SELFMAG) != 0)
+    return;
+  MutexLock lock(inode->mutex);
+  const uint64_t sizeBytes = inode->present().sizeBytes;
+  lock.unlock();
+  if (bytes < sizeBytes && sizeBytes <= kProgramBytesMax && inode->hints.readsAtHand == 0 &&
+      !client.readAhead().isHalfFull())
+    client.readAhead().fetch(inode, {{bytes, sizeBytes - bytes}});
+}
+
 void startRead(KernelRead&& started) {
   const auto request = started.request;
   const auto file = started.file;
@@ -130,6 +147,8 @@ void startRead(KernelRead&& started) {
     for (const auto& part : *parts) bytes += part.iov_len;
     if (fill && (failsForStaleSize(started, bytes) || refreshesSizeFirst(started, bytes, transfer)))
       return;
+    if (fill && started.read.offsetBytes == 0)
+      prefetchIfProgram(request.client(), started.file.inode, *parts, bytes);
     const bool current = !fill || started.pages->finishFill(*fill, PageUse::Clock::now());
     fill.reset();
     if (current) return request.read(*parts);

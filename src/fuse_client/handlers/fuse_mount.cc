@@ -99,13 +99,15 @@ void FuseMount::follow(const MountOptions& options) {
   readOnly_ = options.readOnly;
   client_.activity().callers().setVariables(options.jobVariables);
   client_.accessTimes().setPolicy(accessTimePolicyOf(options));
-  client_.readAhead().setWindow(options.readaheadKib * kKiB);
+  const uint64_t memoryBytes = usableMemoryBytes();
+  client_.readAhead().setWindow(options.readaheadKib * kKiB, memoryBytes);
   const auto [size, isPercent] = options.memoryCache;
   // Under strict overcommit, no memory is spare: what the cache has, jobs cannot allocate.
-  const uint64_t spareBytes = uncommittedBytes() ? 0 : usableMemoryBytes();
+  const uint64_t spareBytes = uncommittedBytes() ? 0 : memoryBytes;
   client_.readAhead().setMemoryCache(isPercent ? spareBytes / 100 * size : size);
-  streaming_.configure(options.streamed, client_.readAhead().hasMemoryCache(),
-                       options.streamMinBytes);
+  streaming_.configure(
+      options.streamed, client_.readAhead().hasMemoryCache(),
+      options.streamMinBytes != 0 ? options.streamMinBytes : Streaming::tooLargeFor(memoryBytes));
 }
 
 }  // namespace trainfs::client

@@ -1,9 +1,11 @@
 // Which readers bypass the kernel's page cache, and which of them use the client's memory cache.
-// Filling the page cache costs several times as much as the read, but only it makes small reads
-// cheap, and mappings need it. The choice is made at open, before any read. So large files are
-// streamed until they are seen to be read in other ways. Thread-safe.
+// Only the page cache makes small reads cheap, and mappings need it. The choice is made at open,
+// before any read. So by default a file is streamed only if the page cache would not help: it is
+// in a local OST's page cache already, or it is too large to stay. That ends when it is seen to be
+// mapped or read in small pieces. Thread-safe.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 
 #include "client/cache/inodes.h"
@@ -17,6 +19,10 @@ class Streaming {
  public:
   Streaming(Inodes& inodes, DataClient& data) : inodes_(inodes), data_(data) {}
 
+  // The size from which a file is not expected to stay in the page cache until its next pass.
+  static uint64_t tooLargeFor(uint64_t memoryBytes) {
+    return std::max<uint64_t>(memoryBytes / 2, 512 * kMiB);
+  }
   void configure(Streamed which, bool hasMemoryCache, uint64_t retainedBytesLeast) {
     retainedBytesLeast_ = retainedBytesLeast;
     which_ = which;

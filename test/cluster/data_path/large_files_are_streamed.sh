@@ -106,6 +106,8 @@ body() {
   ways 'assert not is_streamed("one/next")'
   change_options stream=auto,memory_cache=256M "$WORK/a"
   ways 'assert not is_streamed("two/large")'
+  # A file that cannot stay in the page cache.
+  ways 'make("three/huge", data[:MIB]); os.truncate("a/three/huge", os.sysconf("SC_PHYS_PAGES") * mmap.PAGESIZE); assert is_streamed("three/huge")'
   change_options stream_min=64M "$WORK/a"
   ways 'assert is_streamed("two/large")'
   change_options stream=all "$WORK/a"

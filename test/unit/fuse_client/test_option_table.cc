@@ -36,7 +36,7 @@ TEST_CASE("the list of default options has the order that older clients use", "[
         "hard,soft_timeout=60,connect_timeout=10,allow_other,flock,lookupcache=lease,"
         "entry_cache=2097152,uring=off,io_backend=auto,data_workers=2,lanes=1,spin_us=200,"
         "local_reads,nopassthrough,nowriteback,noasync_dirops,noroot_quota,stream=auto,"
-        "stream_min=536870912,readahead_kb=4096,memory_cache=50%,log_level=info");
+        "readahead_kb=4096,memory_cache=50%,log_level=info");
 }
 
 TEST_CASE("a volume cannot set options that concern the node", "[client]") {

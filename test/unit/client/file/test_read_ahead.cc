@@ -236,4 +236,17 @@ TEST_CASE("what is read ahead has its bound, also when nobody wants it any more"
   CHECK(f.asks(ReadAhead::Reader::kDirect));
 }
 
+TEST_CASE("the limit of read-ahead grows with the memory, unless the window was lowered") {
+  Ahead f;
+  f.script.answerAll();
+  f.write(90 * kMiB, "end");
+  f.ahead.drop(kFile);
+  auto [windowBytes, memoryBytes, pieces] = GENERATE(table<uint64_t, uint64_t, size_t>(
+      {{4 * kMiB, kGiB, 64}, {4 * kMiB, 5 * kGiB, 80}, {kMiB, 8 * kGiB, 16}}));
+  f.ahead.setWindow(windowBytes, memoryBytes);
+  f.ahead.fetch(f.inode, {{kMiB, kGiB}});
+  CHECK(f.statistics.bytesReadAhead == 3 + pieces * kMiB);
+  f.data.error = EIO;  // saves copying them
+}
+
 }  // namespace trainfs::read_ahead_test
