@@ -3,7 +3,7 @@
 # (default: build/). `upgraded` formats at level 0 and runs `tfs upgrade` last, so that the log ends with it. Needs root.
 #
 # A sample is a minicluster directory with two MDTs and two OSTs, and `tree`, the output of list_tree.py.
-# Unless it is `upgraded`, it requires keys. They and their authority belong to the sample alone, and protect nothing.
+# Unless it is `upgraded`, it has write-behind and keys. They and their authority belong to the sample alone, and protect nothing.
 # Never replace a sample: it stands for the targets that users have. Add new ones for each feature level.
 ROOT=$(realpath "$(dirname "$0")/../..")
 export WORK=${WORK:-$(mktemp -d -p /var/tmp)} ROOT
@@ -52,6 +52,7 @@ fill_tree() {
 replace_ost1() {
   "$tfs" setstripe -i 1 -c 1 "$mnt/lost"
   echo lost >"$mnt/lost"
+  sync "$mnt/lost"
   minicluster kill ost1
   "$build/tools/mkfs.trainfs" --fsname=trainfs --ost --replace --reformat --index=1 --mgsnode="$(mds_address)" "$cluster/ost1"
   minicluster start ost1
@@ -131,7 +132,7 @@ provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 mkdir -p "$cluster/ost0"
 mount -t tmpfs -o size=64m small "$cluster/ost0"
 trap 'minicluster down' EXIT
-if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth); fi
+if [ -n "$upgraded" ]; then up_options=(--feature-level 0); else up_options=(--auth --write-behind); fi
 minicluster up --mdts 2 --osts 2 --mount "$mnt" -o async_dirops "${up_options[@]}" >/dev/null
 until_true 60 "$tfs" mkdir -i 1 "$mnt/tree"
 "$tfs" changelog_register -u indexer "$mnt" >/dev/null
@@ -152,6 +153,7 @@ if [ "$ending" = crashed ]; then
   exec 8>"$mnt/being_written" 9>"$mnt/unlinked"
   echo orphan >&9
   rm "$mnt/unlinked"
+  sync "$mnt"
   echo synced >&8
   sync "$mnt/being_written"
   # It also holds a directory, and has reserved inode numbers.

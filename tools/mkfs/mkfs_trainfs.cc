@@ -53,6 +53,7 @@ struct Request {
   bool createsFileSystem = false;
   FeatureLevel featureLevel = 0;
   bool progressive = false;  // the root directory gets a default layout
+  bool writeBehind = false;
   bool auth = false;
   std::string keyDirectory;
   std::string rescueKey;  // the file to write; nothing is formatted
@@ -126,6 +127,15 @@ void checkAuth(Request& request) {
   if (request.keyDirectory.empty()) request.keyDirectory = auth::keyDirectory();
 }
 
+void checkWriteBehind(const Request& request) {
+  if (!request.writeBehind) return;
+  if (!request.createsFileSystem)
+    usage("--write-behind applies only to the first MDT; other targets follow the file system");
+  if (request.featureLevel < kLevelWriteBehind)
+    usage("--write-behind requires feature level " + std::to_string(kLevelWriteBehind) +
+          "; omit --feature-level");
+}
+
 Request parse(int argc, char** argv) {
   bool mdt = false, ost = false;
   std::optional<uint32_t> index, featureLevel;
@@ -154,6 +164,9 @@ Request parse(int argc, char** argv) {
               "with --mdt --mgs: progressive (default; more stripes beyond 1 GiB) or plain (one "
               "stripe)",
               checkDefaultLayout);
+  options.add("write-behind", request.writeBehind,
+              "with --mdt --mgs: let writes and directory operations return before the servers "
+              "reply");
   options.add("auth", request.auth,
               "with --mdt --mgs: require keys, and write an admin, a server and a client key");
   options.add("key-dir", request.keyDirectory,
@@ -174,7 +187,7 @@ Request parse(int argc, char** argv) {
   options.addPositional("directory", directories, "directory or block device to format", 1);
   options.addExamples(
       "  mkfs.trainfs --fsname=trainfs --mdt --mgs /srv/trainfs/mdt0\n"
-      "  mkfs.trainfs --fsname=trainfs --mdt --mgs --auth /srv/trainfs/mdt0\n"
+      "  mkfs.trainfs --fsname=trainfs --mdt --mgs --auth --write-behind /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --mdt --replica /srv/trainfs/mdt0\n"
       "  mkfs.trainfs --fsname=trainfs --ost --index=0 --mgsnode=mds1 /srv/trainfs/ost0\n"
       "  mkfs.trainfs --fsname=trainfs --ost --replace --index=0 --mgsnode=mds1 /srv/trainfs/ost0\n"
@@ -192,6 +205,7 @@ Request parse(int argc, char** argv) {
   if (!request.rescueKey.empty()) {
     if (mdt || ost || index || featureLevel || request.target.mgs || request.replica ||
         request.replace || request.auth || request.reformat || request.dryRun ||
+        request.writeBehind ||
         !(request.target.fsname + request.keyDirectory + defaultLayout).empty() ||
         !mgsNodes.empty() || hasDeviceOptions)
       usage("--rescue-key takes only a file and the directory of MDT0");
@@ -221,6 +235,7 @@ Request parse(int argc, char** argv) {
   if (request.replica && request.target.index == 0) request.target.mgs = true;
   if (auto wrong = checkTarget(request.target); !wrong.empty()) usage(wrong);
   checkAuth(request);
+  checkWriteBehind(request);
   return request;
 }
 
@@ -397,8 +412,9 @@ void makeMetadata(const Request& request) {
          {.seconds = now.tv_sec, .nanoseconds = static_cast<uint32_t>(now.tv_nsec)});
   mds::setFeatureLevels(*txn, {.floor = request.featureLevel, .level = request.featureLevel});
   if (request.createsFileSystem && request.featureLevel >= kLevelReplication) {
-    const ClusterConfig config{
+    ClusterConfig config{
         .version = 1, .pools = {}, .parameters = {{std::string(kDefaultCopies.name), kCopiesMax}}};
+    if (request.writeBehind) mds::storeParameter(config, kWriteBehind.name, 1);
     txn->put(mds::kClusterConfigKey, mds::encodeClusterConfig(config));
   }
   if (request.progressive) {
@@ -431,6 +447,7 @@ void printTarget(const Request& request, const std::string& fileSystem) {
               target.mgs ? " MGS" : "", request.replace ? " replace" : "");
   std::printf("UUID:        %s\n", target.uuid.c_str());
   if (request.createsFileSystem) std::printf("Level:       %u\n", request.featureLevel);
+  if (request.writeBehind) nodes += nodes.empty() ? "write-behind=1" : " write-behind=1";
   std::printf("Parameters:  %s\n\n", nodes.c_str());
 }
 

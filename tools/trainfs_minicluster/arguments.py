@@ -17,6 +17,7 @@ OSTS_MAX = 1000
 MDSS_MAX = 7
 MDTS_MAX = 16
 KEYS_LEVEL = 6  # the feature level that keys need
+WRITE_BEHIND_LEVEL = 11
 
 DESCRIPTION = f"""\
 Runs a complete trainfs cluster in one directory on this machine, as root. The servers listen on the loopback address.
@@ -31,7 +32,7 @@ a node exited unexpectedly since it was started. A client that exits after an un
 """
 EPILOG = f"""\
 Examples:
-  {NAME} up --auth --mount /mnt/trainfs
+  {NAME} up --auth --write-behind --mount /mnt/trainfs
   {NAME} up /var/tmp/tour --osts 6 --racks 3 --mount /mnt/tour
   {NAME} kill /var/tmp/tour ost2
   {NAME} down && {NAME} export --host node1
@@ -98,6 +99,7 @@ def add_up_options(up: argparse.ArgumentParser) -> None:
         help="run trainfs-manager, which drains, rebalances and tiers (default: yes for a new cluster)",
     )
     add("--auth", action="store_true", help="require keys in a new cluster, and write them to DIR/keys")
+    add("--write-behind", action="store_true", help="set the parameter write-behind of a new cluster")
     add("--mount", action="append", default=[], metavar="PATH", help="mount a client at PATH; can be repeated")
     add("-o", dest="options", default="", metavar="MOUNT_OPTIONS", help="mount options for the new mounts")
     add(
@@ -125,6 +127,8 @@ def check_up(args: argparse.Namespace) -> None:
             raise Failure(f"--{option} must be from 1 to {maximum}")
     if args.auth and args.feature_level is not None and args.feature_level < KEYS_LEVEL:
         raise Failure(f"--auth requires feature level {KEYS_LEVEL}; omit --feature-level")
+    if args.write_behind and args.feature_level is not None and args.feature_level < WRITE_BEHIND_LEVEL:
+        raise Failure(f"--write-behind requires feature level {WRITE_BEHIND_LEVEL}; omit --feature-level")
 
 
 def parse() -> argparse.Namespace:

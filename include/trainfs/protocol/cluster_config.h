@@ -49,10 +49,14 @@ inline constexpr uint64_t kRebalanceThresholdDefault = 10, kMoveRateDefault = 10
 // Whether a session without a key needs a port below 1024. It can be set at any level, and counts
 // from kLevelKeys on. The default is 1.
 inline constexpr ParameterKind kReservedPort = {"reserved-port", 0, 1};
+// Whether mounts return from writes and directory operations before the servers have replied. From
+// kLevelWriteBehind on. The default is 0.
+inline constexpr ParameterKind kWriteBehind = {"write-behind", 0, 1};
 inline constexpr ParameterKind kParameterKinds[] = {
     kAutoRebalance, kChainsPerOst, kDefaultCopies, kCopiesInTwoRacks, kCopiesShareNodes,
     kEvictAfter,    kHeat,         kHeatHour,      kMoveRate,         kQosThreshold,
-    kRebalanceThreshold, kRebuildAfter, kRebuildRate, kReservedPort, kScrubInterval, kScrubRate};
+    kRebalanceThreshold, kRebuildAfter, kRebuildRate, kReservedPort, kScrubInterval, kScrubRate,
+    kWriteBehind};
 
 // From fastest to slowest. The values are stored and sent.
 enum class Tier : uint8_t { kHot = 1, kWarm = 2, kCold = 3 };

@@ -46,7 +46,7 @@ struct ClusterMap {
   std::string fsname;
   std::vector<OstAddress> osts;  // by index, ascending
   std::vector<MdtAddress> mdts;  // likewise; of MDT0's map only
-  ClusterConfig config;          // servers and tools only: clients have no use for it
+  ClusterConfig config;          // in an update: version 0 unless it has changed
   FeatureLevel featureLevel = 0;  // in use, as this MDT knows it; it never decreases
   std::vector<ChainRow> chains = {};  // publicRow()s, by ascending ID
   uint64_t generation = 0;            // clients only: FileSystemId::generation of that MDT

@@ -84,6 +84,10 @@ class KjMdsClient final : public MdsClient {
                                  });
   }
 
+  bool writesBehind() const override {
+    return options_.allowsWriteBehind && thread_.hasWriteBehind();
+  }
+
   void call(std::unique_ptr<MdsCall> call) override { inbox_.put(std::move(call)); }
 
   AsyncDirops* asyncDirops() override { return dirops_ ? &*dirops_ : nullptr; }

@@ -248,6 +248,7 @@ struct MdsClientOptions {
   // client, and may be null.
   RecordFile* records = nullptr;
   std::string uuid = {};  // that the file system must have; empty: any
+  bool allowsWriteBehind = false;  // see MdsClient::writesBehind(); not with `soft`
 };
 
 // Why there is no session yet.

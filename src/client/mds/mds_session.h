@@ -29,7 +29,7 @@ class MdsSession final {
   // Resumes the session of an earlier process. Call it right after the constructor.
   void inherit(Recorded<MdsSessionRecord> record);
   CallRunner& calls() { return calls_; }
-  void onMdts(MapFeed::OnMdts call) { maps_.onMdts(std::move(call)); }
+  void onMap(MapFeed::OnMap call) { maps_.onMap(std::move(call)); }
   void setServers(std::vector<HostPort> servers) { servers_.setGiven(std::move(servers)); }
   MdsServers& servers() { return servers_; }
   void submit(std::unique_ptr<MdsCall> call) { calls_.submit(std::move(call)); }

@@ -36,12 +36,16 @@ std::vector<HostPort> parseAddresses(const std::vector<std::string>& addresses) 
 }  // namespace
 
 MdsSessions::MdsSessions(const MdsClientOptions& options, MdsEvents& events, MdsInbox& inbox,
-                         kj::AsyncIoContext& io, MdsSession::FirstSession onFirst)
+                         kj::AsyncIoContext& io, MdsSession::FirstSession onFirst,
+                         MapFeed::OnMap onMapOfMdt0)
     : options_(options), events_(events), inbox_(inbox), io_(io) {
   sessions_[0] = std::make_unique<MdsSession>(0, options.servers, options, events, inbox,
                                               io.provider->getNetwork(), io.provider->getTimer(),
                                               std::move(onFirst), connector());
-  sessions_[0]->onMdts([this](auto& mdts) { learn(mdts); });
+  sessions_[0]->onMap([this, onMap = std::move(onMapOfMdt0)](const ClusterMap& map) {
+    learn(map.mdts);
+    onMap(map);
+  });
   sessions_[0]->servers().expectUuid(options.uuid);
   if (options.records != nullptr) inheritSessions();
 }

@@ -13,7 +13,8 @@ namespace trainfs::client {
 class MdsSessions {
  public:
   MdsSessions(const MdsClientOptions& options, MdsEvents& events, MdsInbox& inbox,
-              kj::AsyncIoContext& io, MdsSession::FirstSession onFirst);
+              kj::AsyncIoContext& io, MdsSession::FirstSession onFirst,
+              MapFeed::OnMap onMapOfMdt0);
 
   void submit(std::unique_ptr<MdsCall> call) { of(call->mdt).submit(std::move(call)); }
   CallRunner& calls(uint16_t mdt) { return of(mdt).calls(); }

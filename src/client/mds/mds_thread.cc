@@ -65,6 +65,14 @@ void MdsThread::taskFailed(kj::Exception&& exception) {
   spdlog::error("internal error in asynchronous directory operations: {}", words(exception));
 }
 
+void MdsThread::noteParameters(const ClusterMap& map) {
+  if (map.config.version == 0) return;  // The configuration has not changed.
+  const bool isOn =
+      map.featureLevel >= kLevelWriteBehind && map.config.valueOf(kWriteBehind, 0) != 0;
+  if (hasWriteBehind_.exchange(isOn) != isOn && options_.allowsWriteBehind)
+    spdlog::info("write-behind is {}", isOn ? "on" : "off");
+}
+
 void MdsThread::noteEnded() {
   MutexLock lock(mutex_);
   ended_ = true;
@@ -86,8 +94,9 @@ void MdsThread::run(BatchQueue* batches) {
   auto paf = kj::newPromiseAndFulfiller<void>();
   stop_ = kj::mv(paf.fulfiller);
   {
-    MdsSessions sessions(options_, events_, inbox_, io,
-                         [this](auto failure) { noteFirst(std::move(failure)); });
+    MdsSessions sessions(
+        options_, events_, inbox_, io, [this](auto failure) { noteFirst(std::move(failure)); },
+        [this](const ClusterMap& map) { noteParameters(map); });
     sessions_ = &sessions;
     timer_ = &io.provider->getTimer();
     kj::TaskSet alarms(*this);

@@ -5,6 +5,7 @@
 
 #include <kj/async-unix.h>
 
+#include <atomic>
 #include <condition_variable>
 #include <thread>
 
@@ -29,6 +30,8 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   void query(ToolQuery query, Answer<std::string> answer);
   void soon(std::function<void()> calls);
   void hurry() { gathering_.hurry(); }
+  // The file system's parameter write-behind. False until MDT0 has sent its cluster map.
+  bool hasWriteBehind() const { return hasWriteBehind_.load(std::memory_order_relaxed); }
 
   // These run a function on the MDS thread.
   void post(std::function<void(MdsSessions&)> function) {
@@ -44,6 +47,7 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   kj::Promise<void> pumpInbox(kj::UnixEventPort& port);
   kj::Promise<void> tick();
   void noteFirst(std::optional<NoSession> failure);
+  void noteParameters(const ClusterMap& map);
   void noteEnded();
   void taskFailed(kj::Exception&& exception) override;
 
@@ -51,6 +55,7 @@ class MdsThread final : private kj::TaskSet::ErrorHandler {
   MdsEvents& events_;
   MdsInbox& inbox_;
   Gathering gathering_;
+  std::atomic<bool> hasWriteBehind_{false};
 
   // Only the MDS thread uses these.
   MdsSessions* sessions_ = nullptr;

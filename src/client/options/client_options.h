@@ -55,6 +55,7 @@ struct ClientOptions {
   bool writesBack = false;                // small writes return before the OSTs have them
   bool rootQuota = false;                 // limits on space apply to root's writes too
   bool asyncDirops = false;               // creates and unlinks return before the MDS has them
+  bool allowsWriteBehind = true;          // the file system's parameter write-behind applies
   uint32_t spinMicroseconds = kSpinMicroseconds;
   IoBackend ioBackend = IoBackend::kAuto;
   uint32_t readaheadKib = 4096;

@@ -140,6 +140,13 @@ constexpr Option::Value kEncrypt{
     [](const Option&, const O& from) -> std::string { return from.encrypt ? "encrypt" : ""; },
     copyField<&O::encrypt>};
 
+// A list leaves out write_behind for the same reason.
+constexpr Option::Value kAllowsWriteBehind{kSwitch<&O::allowsWriteBehind>.parse,
+                                           [](const Option&, const O& from) -> std::string {
+                                             return from.allowsWriteBehind ? "" : "nowrite_behind";
+                                           },
+                                           copyField<&O::allowsWriteBehind>};
+
 constexpr unsigned kRemount = Option::kRemount, kLibrary = Option::kLibrary;
 constexpr unsigned kVolume = Option::kVolume;
 
@@ -201,6 +208,9 @@ constexpr auto kOptions = std::to_array<Option>({
      .flags = kVolume,
      .help = "create and unlink files without waiting for the MDS; the latest ones are lost if "
              "the whole node fails before fsync"},
+    {.name = "write_behind", .opposite = "nowrite_behind", .value = kAllowsWriteBehind,
+     .flags = kVolume,
+     .help = "follow the file system's parameter write-behind (default), or ignore it"},
     {.name = "root_quota", .opposite = "noroot_quota", .value = kSwitch<&O::rootQuota>,
      .flags = kVolume,
      .help = "apply quotas on space to writes by root too"},

@@ -13,6 +13,7 @@
 #include "fuse_client/restart/restart_reply.h"
 #include "striping/layout_text.h"
 #include "trainfs/base/io_backend.h"
+#include "trainfs/base/timer.h"
 
 namespace trainfs::client {
 
@@ -109,6 +110,9 @@ std::string features(FuseMount& mount) {
     line(text, name, "no", "not supported by the kernel or libfuse");
   describeProtocol(text, kernel);
   describeProcess(text, mount);
+  feature(text, "write_behind", client.mds().writesBehind(),
+          "writes and directory operations return before the servers reply",
+          "the parameter write-behind is off, or the mount has -o nowrite_behind or -o soft");
   feature(text, "writeback", client.writesBack(),
           "small writes are buffered while no other client uses the file",
           "write() returns once the OSTs have the data (see -o writeback)");
@@ -134,6 +138,12 @@ std::string features(FuseMount& mount) {
   feature(text, "caching", client.coherence().mayCache(),
           "cached data is valid until another client modifies it",
           "MDS lease not renewed; caching is disabled until the MDS responds");
+  return text;
+}
+
+std::string mountStatistics(Client& client) {
+  std::string text = client.statistics().text() + diskCacheStatistics(client);
+  appendCounter(text, "write_behind.enabled", client.mds().writesBehind() ? 1 : 0);
   return text;
 }
 
@@ -194,8 +204,7 @@ void mountAttribute(const RequestPtr& request, std::string_view name, size_t siz
     return request->mount().kernelFeatures().probes.afterAll(
         [request, size] { tell(*request, features(request->mount()), size); });
   auto& client = request->client();
-  if (name == "stats")
-    return tell(*request, client.statistics().text() + diskCacheStatistics(client), size);
+  if (name == "stats") return tell(*request, mountStatistics(client), size);
   if (name == "cache") return tell(*request, diskCacheStatus(client), size);
   if (name == "servers") return client.mds().servers(tellAs(request, size, serverListText));
   if (name == "key") return keyFile(request, size);

@@ -18,7 +18,8 @@ rebuild-after=10m
 rebuild-rate=200M
 reserved-port=1
 scrub-interval=30d
-scrub-rate=50M" "$tfs" get_param "$mnt"
+scrub-rate=50M
+write-behind=0" "$tfs" get_param "$mnt"
 "$tfs" set_param rebuild-after=90 rebuild-rate=1G "$mnt"
 expect "rebuild-after=1m30s
 rebuild-rate=1024M" "$tfs" get_param rebuild-after rebuild-rate "$mnt"
@@ -26,7 +27,7 @@ rebuild-rate=1024M" "$tfs" get_param rebuild-after rebuild-rate "$mnt"
 expect "auto-rebalance=1
 heat=0
 rebalance-threshold=5" "$tfs" get_param auto-rebalance heat rebalance-threshold "$mnt"
-for wrong in "evict-after=0" "evict-after=x" "nothing=1" "copies=2" "scrub-rate=1K" "evict-after"; do
+for wrong in "evict-after=0" "evict-after=x" "nothing=1" "copies=2" "scrub-rate=1K" "write-behind=2" "evict-after"; do
   "$tfs" set_param "$wrong" "$mnt" 2>/dev/null && fail "$wrong was taken"
 done
 "$tfs" set_param -P evict-after=12 qos-threshold-rr=100 "$mnt"

@@ -25,7 +25,7 @@ if [ $# = 0 ]; then
     jobs+=($!)
   done
   clean=("$ROOT"/test/samples/*-clean.tar.gz)
-  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level10}-clean.tar.gz)
+  [ "$TRAINFS_FORM" = full ] || clean=("$ROOT"/test/samples/{896d7b4,level7,level11}-clean.tar.gz)
   for ((first = 0; first < ${#clean[@]}; first += 2)); do
     run_samples "${clean[@]:first:2}" &
     jobs+=($!)
@@ -56,6 +56,7 @@ has_its_contents() {
     expect "" "$tfs" snapshot diff "$mnt/paged" last
     expect linked cat "$mnt/paged/.snapshots/last/below/link"
   fi
+  expect "write-behind=$((level >= 11))" "$tfs" get_param write-behind "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
 
@@ -88,7 +89,7 @@ has_its_contents
 [ -z "${TRAINFS_KEY:-}" ] || keys_keep_their_rights
 
 "$tfs" upgrade "$mnt" >/dev/null
-until_true 60 levels_are "10/10 10/10"
+until_true 60 levels_are "11/11 11/11"
 echo written >"$mnt/new/file"
 minicluster remount "$mnt"
 has_its_contents

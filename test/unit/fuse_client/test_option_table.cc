@@ -39,9 +39,18 @@ TEST_CASE("the list of default options has the order that older clients use", "[
         "readahead_kb=4096,memory_cache=50%,log_level=info");
 }
 
+TEST_CASE("a list of options has nowrite_behind, and leaves out the default", "[client]") {
+  ClientOptions options;
+  REQUIRE(setOption(OptionsOf::kMount, "nowrite_behind", std::nullopt, options) == "");
+  CHECK(optionList(options).find(",nowrite_behind,") != std::string::npos);
+  REQUIRE(setOption(OptionsOf::kMount, "write_behind", std::nullopt, options) == "");
+  CHECK(optionList(options) == optionList({}));
+  CHECK(!setOption(OptionsOf::kLibrary, "write_behind", std::nullopt, options).has_value());
+}
+
 TEST_CASE("a volume cannot set options that concern the node", "[client]") {
   const std::string names = "\n" + volumeOptionNames();
-  for (const std::string name : {"job_var", "soft", "nowriteback", "cache_size"})
+  for (const std::string name : {"job_var", "soft", "nowriteback", "nowrite_behind", "cache_size"})
     CHECK(names.find("\n" + name + "\n") != std::string::npos);
   for (const std::string name :
        {"key", "log_file", "cache_dir", "metrics_listen", "noallow_other", "uring", "node", "rack"})

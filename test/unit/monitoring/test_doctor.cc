@@ -107,6 +107,23 @@ TEST_CASE("uneven fill and copies in one rack are found") {
   CHECK(problemsOf(seen) == "unbalanced fs, copies_in_one_rack fs, copies_on_one_node fs");
 }
 
+TEST_CASE("write-behind is suggested until the parameter is set, and is never a problem") {
+  auto seen = busyCluster();
+  const auto remedy = [&seen]() -> std::string {
+    for (const auto& finding : examine(seen).findings)
+      if (finding.kind == "no_write_behind") return finding.remedy;
+    return {};
+  };
+  CHECK(problemsOf(seen).empty());
+  CHECK(remedy().find("tfs upgrade, then tfs set_param write-behind=on") != std::string::npos);
+  seen.survey.status.featureLevel = kLevelWriteBehind;
+  CHECK(remedy().find(": tfs set_param write-behind=on") != std::string::npos);
+  for (const uint64_t value : {0U, 1U}) {
+    seen.survey.status.config.parameters = {{.name = kWriteBehind.name, .value = value}};
+    CHECK(remedy().empty());
+  }
+}
+
 TEST_CASE("a fault of a thousand mounts is listed a few times") {
   auto seen = busyCluster();
   for (int i = 0; i < 1000; ++i)

@@ -38,7 +38,8 @@ constexpr ParameterForm kForms[] = {{kAutoRebalance, ValueUnit::kNone, 0},
                                     {kRebuildRate, ValueUnit::kMebibytes, kRebuildRateDefault},
                                     {kReservedPort, ValueUnit::kNone, 1},
                                     {kScrubInterval, ValueUnit::kSeconds, kScrubIntervalDefault},
-                                    {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault}};
+                                    {kScrubRate, ValueUnit::kMebibytes, kScrubRateDefault},
+                                    {kWriteBehind, ValueUnit::kNone, 0}};
 static_assert(std::size(kForms) == std::size(kParameterKinds));
 
 bool hasSlash(const std::string& word) {
@@ -120,7 +121,8 @@ bool parseAssignment(const std::string& word, ParameterValue& assignment) {
   const auto& name = assignment.name;
   if ((name == kQosThreshold.name || name == kRebalanceThreshold.name) && value.ends_with('%'))
     value.pop_back();
-  if (name == kAutoRebalance.name || name == kHeat.name || name == kReservedPort.name) {
+  if (name == kAutoRebalance.name || name == kHeat.name || name == kReservedPort.name ||
+      name == kWriteBehind.name) {
     value = lowerCase(value);
     if (value == "on" || value == "yes" || value == "true") value = "1";
     if (value == "off" || value == "no" || value == "false") value = "0";
@@ -214,6 +216,10 @@ Rebalancing, draining and tiers (feature level 5):
 Access without a key (feature level 6):
   reserved-port=on|off   accept a mount that has no key only from a port below 1024, which only
                          root can use (default: on)
+
+Mounts (feature level 11):
+  write-behind=on|off    let writes and directory operations return before the servers reply; a
+                         node's crash or an eviction can lose what was never synced (default: off)
 
   -P                     accepted for compatibility; all changes are persistent
 

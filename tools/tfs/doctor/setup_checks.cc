@@ -144,6 +144,23 @@ void checkFailover(Examination& exam) {
        fmt::format("replicas of MDT0000: {}; default copies of data: {}", replicas, copies)});
 }
 
+// An administrator who has turned the parameter off needs no advice.
+void checkWriteBehind(Examination& exam) {
+  const auto& status = exam.status;
+  const bool isOn = status.config.valueOf(kWriteBehind, 0) != 0;
+  const bool isDeclined = status.config.valueOf(kWriteBehind, 1) == 0;
+  const bool isKnown = status.error.empty();
+  if (isKnown && !isOn && !isDeclined)
+    advise(exam, "write-behind", "no_write_behind", status.fsname, "write-behind is off",
+           "each small write and each directory operation waits for the servers",
+           fmt::format("if a node's crash may lose what was never synced: {}tfs set_param "
+                       "write-behind=on {}",
+                       status.featureLevel < kLevelWriteBehind ? "tfs upgrade, then " : "",
+                       exam.place));
+  const char* state = isOn ? "the parameter is on" : "the parameter is off";
+  exam.checks.push_back({"write-behind", isKnown ? state : status.error, isKnown});
+}
+
 void checkClocks(Examination& exam) {
   std::map<std::string, int64_t> aheadMs;  // of MDT0's leader
   const auto* leader = exam.seen.survey.mdts.front().leader();
@@ -214,6 +231,7 @@ void checkSetup(Examination& exam) {
   checkBalance(exam);
   checkPlacement(exam);
   checkFailover(exam);
+  checkWriteBehind(exam);
   checkClocks(exam);
   checkKernels(exam);
 }

@@ -18,7 +18,8 @@ inline const char* featuresOfLevel(FeatureLevel level) {
                                               "clones, snapshots, backups and recovery checkpoints",
                                               "the recovery of file times from a wrong clock",
                                               "protected snapshots, and faster work on trees",
-                                              "backups that follow the changelog"};
+                                              "backups that follow the changelog",
+                                              "write-behind"};
   static_assert(std::size(kFeatures) == kFeatureLevelMax);
   return kFeatures[level - 1];
 }

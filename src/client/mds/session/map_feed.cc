@@ -49,7 +49,7 @@ void MapFeed::deliver(MdsConnection& connection, ClusterMap map) {
   for (auto& ost : map.osts)
     if (!ost.host.empty() && isAnyHost(ost.host)) ost.host = wildcardHost_ = connection.host;
   map.generation = connection.identity.generation;
-  onMdts_(map.mdts);
+  onMap_(map);
   events_.mapChanged(std::move(map));
 }
 

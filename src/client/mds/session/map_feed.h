@@ -17,9 +17,9 @@ class MapFeed {
  public:
   MapFeed(const SessionLink& link, MdsEvents& events) : link_(link), events_(events) {}
 
-  // Gets the MDTs of each map, before the client gets the map.
-  using OnMdts = std::function<void(const std::vector<MdtAddress>& mdts)>;
-  void onMdts(OnMdts call) { onMdts_ = std::move(call); }
+  // Gets each map before the client does.
+  using OnMap = std::function<void(const ClusterMap& map)>;
+  void onMap(OnMap call) { onMap_ = std::move(call); }
 
   // For the request that opens a session on this connection.
   uint64_t digestFor(const MdsConnection& connection) const;
@@ -36,7 +36,7 @@ class MapFeed {
 
   const SessionLink& link_;
   MdsEvents& events_;
-  OnMdts onMdts_ = [](auto&) {};
+  OnMap onMap_ = [](auto&) {};
   MapReceiver receiver_{link_.mdt};
   std::string wildcardHost_;  // what replaced wildcard hosts of OSTs; empty: there were none
 };

@@ -24,6 +24,7 @@ PoolChange decodePoolChange(rpc::PoolChange in) {
 FeatureLevel levelOfParameter(const std::string& name) {
   if (backup::isScheduleParameter(name)) return kLevelOwnedSnapshots;
   if (backup::needsLevelBackups(name)) return kLevelBackups;
+  if (name == kWriteBehind.name) return kLevelWriteBehind;
   for (const auto& kind : {kAutoRebalance, kRebalanceThreshold, kMoveRate, kHeat, kHeatHour})
     if (name == kind.name) return kLevelRelocation;
   return kLevelReplication;
