@@ -1,5 +1,7 @@
 """The names of the systems, and which of them a command line selects on this machine."""
 
+import dataclasses
+import os
 import shutil
 import subprocess
 import sys
@@ -7,7 +9,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from commands import PATH, BenchError, program
+from commands import PATH, ROOT, BenchError, program
+from site_systems import DistantTrainfs, Site, SiteLocal, SitePeer, SiteTrainfs
 from systems import (
     AsyncTrainfs,
     AuthenticatedTrainfs,
@@ -21,6 +24,9 @@ from systems import (
     Trainfs,
 )
 
+SITE, SYNCHRONOUS, DISTANT = "trainfs", "trainfs-sync", "trainfs-2ms"
+DISTANT_RTT_MS = 2
+RELEASE_MARK = "@"  # SYSTEM@RELEASE is that system with the programs of the release.
 NETWORK = "trainfs-network"
 ASYNC = "trainfs-async"
 OVER_NETWORK = (NETWORK, ASYNC)
@@ -48,6 +54,10 @@ def is_peer(system: str) -> bool:
     return not is_ours(system) and system not in BASELINES
 
 
+def is_release(system: str) -> bool:
+    return RELEASE_MARK in system
+
+
 def notice(text: str) -> None:
     print(f"bench: {text}", file=sys.stderr, flush=True)
 
@@ -62,17 +72,63 @@ def client_accepts(options: str) -> bool:
     return "unknown mount option" not in done.stderr
 
 
+def variant_options(variants: list[str]) -> dict[str, str]:
+    """Returns the mount options of each variant, by the name of its system."""
+    options = {}
+    for variant in variants:
+        name, equals, its_options = variant.partition("=")
+        if not name or not equals:
+            raise BenchError(f"--variant {variant}: expected NAME=MOUNT_OPTIONS")
+        options[f"trainfs-{name}"] = its_options
+    return options
+
+
+def at_site(site: Site, variants: list[str]) -> dict[str, Factory]:
+    return {
+        SITE: partial(SiteTrainfs, site=site),
+        SYNCHRONOUS: partial(SiteTrainfs, site=site, write_behind=False),
+        DISTANT: partial(DistantTrainfs, site=dataclasses.replace(site, rtt_ms=DISTANT_RTT_MS)),
+        **{name: partial(SiteTrainfs, site=site, options=each) for name, each in variant_options(variants).items()},
+        **{peer: partial(SitePeer, site=site) for peer in ("glusterfs", "moosefs") if is_installed(peer)},
+        "local": partial(SiteLocal, site=site),
+    }
+
+
+def with_release(systems: dict[str, Factory], release: str, site: Site | None) -> dict[str, Factory]:
+    """Adds the release's counterparts, each right after its system. `release` is a commit or a build directory."""
+    twins: dict[str, Callable[..., System]] = {"trainfs": Trainfs, NETWORK: partial(Trainfs, options="nolocal_reads")}
+    if site:
+        twins = dict.fromkeys((SITE, SYNCHRONOUS), partial(SiteTrainfs, site=site, write_behind=False))
+        if SITE in systems:
+            del twins[SYNCHRONOUS]
+    if not twins.keys() & systems.keys():
+        raise BenchError(f"--release needs one of these systems: {', '.join(twins)}")
+    label, build = ("build", os.path.abspath(release)) if "/" in release else (release, build_release(release))
+    if not os.access(f"{build}/src/mds/trainfs-mds", os.X_OK):
+        raise BenchError(f"--release {release}: {build} is not a build directory of trainfs")
+    both = {}
+    for name, make in systems.items():
+        both[name] = make
+        if name in twins:
+            both[f"{name}{RELEASE_MARK}{label}"] = partial(twins[name], build=build)
+    return both
+
+
+def build_release(commit: str) -> str:
+    command = [str(ROOT / "tools/dev/build_release"), "--optimized", commit]
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode:
+        raise BenchError(f"cannot build release {commit}")
+    return done.stdout.strip()
+
+
 def unreplicated(variants: list[str]) -> dict[str, Factory]:
     systems: dict[str, Factory] = {
         "trainfs": Trainfs,
         NETWORK: partial(CountedTrainfs, options="nolocal_reads"),
         ASYNC: partial(AsyncTrainfs, options=f"nolocal_reads,{ASYNC_OPTIONS}"),
     }
-    for variant in variants:
-        name, equals, options = variant.partition("=")
-        if not name or not equals:
-            raise BenchError(f"--variant {variant}: expected NAME=MOUNT_OPTIONS")
-        systems[f"trainfs-{name}"] = partial(CountedTrainfs, options=options)
+    systems |= {name: partial(CountedTrainfs, options=each) for name, each in variant_options(variants).items()}
     systems |= dict.fromkeys(filter(is_installed, PEERS), System)
     return systems | {"local": Local, "bare": Bare}
 

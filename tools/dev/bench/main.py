@@ -1,6 +1,10 @@
 """Benchmarks trainfs and other file systems on this machine, and compares them by ratio.
 
-  bench                               measure all rows on all systems that are installed
+  bench --site                        measure the cluster that sites run; the default if no option selects anything
+  bench --site --quick --rows ROW,... one run of trainfs that is not saved, for tuning
+  bench ... --release 7139e2c         also measure that release, and compare the runs of each turn
+  bench --loopback                    measure systems with one copy and without a round-trip time; any other option
+                                      that selects systems, rows or files implies this
   bench --floors                      three runs of the clients on the network, GlusterFS, MooseFS and JuiceFS
   bench --quick --rows ROW,...        one run of trainfs-network that is not saved, for tuning
   bench --replication                 compare replicated systems instead
@@ -14,6 +18,18 @@ The systems run in alternation. A run starts a system empty, measures the rows, 
 the median of the runs. The output ends with the floor of each row and whether it is met. docs/users/performance.md
 defines the rows and the output. Run it as root on an idle machine. One run of one system takes a few minutes.
 
+With --site, each system stores three copies, and its client is in a network namespace of its own, --rtt-ms away from
+the servers. A cold row first drops the page cache of the whole machine. The rows are `everyday`, `costs` and
+`training`. The default is --results bench-site.json.
+
+trainfs      3 MDSs, 3 OSTs in 3 racks, keys and write-behind, with -o nolocal_reads
+trainfs-sync the same without write-behind
+trainfs-2ms  trainfs at a round-trip time of 2 ms; only write_8k_fsync and read_1m_cold are measured
+glusterfs, moosefs
+             3 bricks with `replica 3`; 3 chunkservers with goal 3
+local        the underlying file system, with one copy
+
+On loopback, the rows are `basic` and `training`.
 The `basic` rows use fio and plain system calls. The `training` rows use numpy, Pillow, WebDataset, safetensors and
 PyTorch. Their first use installs 1.5 GB of packages from PyPI into /var/cache/trainfs-test-python.
 
@@ -67,18 +83,31 @@ import lineup
 import report
 import rows
 from commands import BenchError
-from saved import Results, machine
+from saved import ROUND_TRIP, Results, machine
+from site_systems import Site
 from workloads import Plan, Run, training_python
+
+
+def site_of(args: argparse.Namespace) -> Site | None:
+    return Site(args.rtt_ms, drops_caches=not args.keep_caches) if args.site else None
+
+
+def setup_of(args: argparse.Namespace) -> dict[str, str]:
+    site = {ROUND_TRIP: f"{args.rtt_ms:g} ms", "caches": "kept" if args.keep_caches else "dropped"}
+    return machine(args.dir) | (site if args.site else {})
 
 
 def chosen_systems(args: argparse.Namespace) -> dict[str, lineup.Factory]:
     only = args.only.split(",") if args.only else []
+    variants = [*lineup.variant_options(args.variant)]
+    if site := site_of(args):
+        return lineup.choose(lineup.at_site(site, args.variant), only, [lineup.SITE, *variants] if args.quick else [])
     if args.keys:
         return lineup.choose(lineup.with_and_without_keys(), only, [*lineup.FOR_KEYS])
     available = lineup.replicated() if args.replication else lineup.unreplicated(args.variant)
     preset = [*lineup.FOR_FLOORS] if args.floors else [lineup.NETWORK] if args.quick and not args.replication else []
     if preset:
-        preset += [f"trainfs-{variant.partition('=')[0]}" for variant in args.variant]
+        preset += variants
     return lineup.choose(available, only, preset)
 
 
@@ -96,8 +125,8 @@ def chosen_rows(args: argparse.Namespace, systems: dict[str, lineup.Factory]) ->
     except BenchError as error:
         if args.rows or args.floors:
             raise
-        lineup.notice(f"measuring only the basic rows: {error}")
-        return [row for row in selected if row in rows.BASIC], ""
+        lineup.notice(f"leaving out the training rows: {error}")
+        return [row for row in selected if row not in rows.TRAINING], ""
 
 
 def turns(args: argparse.Namespace) -> Iterator[str]:
@@ -117,13 +146,16 @@ def measure_all(args: argparse.Namespace) -> Results:
     directory = Path(args.dir).resolve()
     directory.mkdir(parents=True, exist_ok=True)
     systems = chosen_systems(args)
-    results = Results.begin(None if args.quick else args.results, machine(args.dir), args.scale)
+    if args.release:
+        systems = lineup.with_release(systems, args.release, site_of(args))
+    results = Results.begin(None if args.quick else args.results, setup_of(args), args.scale)
     selected, python = chosen_rows(args, systems)
     log_path = directory / f"quick-{os.getpid()}.log" if args.quick else Path(args.results + ".log")
     with open(log_path, "a") as log, tempfile.TemporaryDirectory(prefix="data.", dir=directory) as data:
         plan = Plan(selected, args.scale, python, Path(args.data or data).resolve(), log)
         for number, turn in enumerate(turns(args)):
-            for name, make in reversed(systems.items()) if args.keys and number % 2 else systems.items():
+            is_reversed = (args.keys or args.release) and number % 2
+            for name, make in reversed(systems.items()) if is_reversed else systems.items():
                 with tempfile.TemporaryDirectory(prefix=f"{name}.", dir=directory, ignore_cleanup_errors=True) as place:
                     run = Run(make(name, Path(place, "fs")), plan)
                     if not run.wanted:
@@ -143,11 +175,18 @@ def parse_arguments() -> argparse.Namespace:
         prog="bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
+    add("--site", action="store_true", help="measure three copies over a link with a round-trip time, with cold disks")
+    add("--loopback", action="store_true", help="measure one copy over loopback, with warm servers")
+    add("--rtt-ms", type=float, default=0.5, metavar="MS", help="with --site: the round-trip time (default: 0.5)")
+    add("--keep-caches", action="store_true", help="with --site: never drop the page cache, so the disks are not cold")
+    add("--release", metavar="COMMIT|DIR/", help="also measure this release, or the programs in this build directory")
     add("--turns", type=int, default=5, metavar="N", help="number of runs of each system (default: 5)")
     add("--minutes", type=float, metavar="M", help="instead of --turns, make as many runs as fit into M minutes")
     add("--scale", type=float, default=1.0, metavar="F", help="multiply all sizes and counts by F (default: 1)")
     add("--only", default="", metavar="NAME,...", help="measure only these systems (default: all that are installed)")
-    add("--rows", metavar="ROW,...", help="measure only these rows: names, shell patterns, `basic` or `training`")
+    add(
+        "--rows", metavar="ROW,...", help="measure only these rows: names, shell patterns, or groups such as `training`"
+    )
     add(
         "--variant",
         action="append",
@@ -159,13 +198,17 @@ def parse_arguments() -> argparse.Namespace:
     add("--quick", action="store_true", help="use no results file; the defaults are --turns 1 --only trainfs-network")
     add("--dir", default="/var/tmp/trainfs-bench", help="directory for the data of the systems (default: %(default)s)")
     add("--data", metavar="DIR", help="keep the generated data sets (4 GB at scale 1) in DIR, and reuse them")
-    add("--results", default="bench.json", metavar="FILE", help="file to save the results in (default: %(default)s)")
+    add("--results", metavar="FILE", help="file to save the results in (default on loopback: bench.json)")
     add("--show", metavar="FILE", help="print the results saved in FILE instead of measuring")
     add("--docs", metavar="DIR", help="write DIR/speed.md and DIR/speed.svg")
     add("--page", metavar="FILE", help="replace the generated tables in this Markdown file, and keep its other text")
     add("--replication", action="store_true", help="compare systems that store three copies")
     add("--keys", action="store_true", help="measure the cost of authentication and encryption")
     modes = parser.parse_args()
+    others = (modes.loopback, modes.replication, modes.keys, modes.floors)
+    selections = (modes.only, modes.rows, modes.variant, modes.quick, modes.results, modes.page, modes.docs)
+    at_site = modes.site or not any((*others, *selections))
+    parser.set_defaults(site=at_site, results="bench-site.json" if at_site else "bench.json")
     if modes.replication:
         parser.set_defaults(turns=3, scale=0.5, results="bench-replication.json")
     if modes.keys:
@@ -173,6 +216,12 @@ def parse_arguments() -> argparse.Namespace:
     if modes.floors or modes.quick:
         parser.set_defaults(turns=1 if modes.quick else 3)
     args = parser.parse_args()
+    if args.site and any(others):
+        parser.error("--site cannot be combined with --loopback, --replication, --keys or --floors")
+    if not args.site and (args.keep_caches or args.rtt_ms != parser.get_default("rtt_ms")):
+        parser.error("--rtt-ms and --keep-caches require --site")
+    if not 0 <= args.rtt_ms <= 100:
+        parser.error("--rtt-ms must be from 0 to 100")
     if args.replication and (args.variant or args.floors or args.page or args.docs):
         parser.error("--replication cannot be combined with --variant, --floors, --page or --docs")
     if args.keys and (args.replication or args.variant or args.floors or args.page or args.docs):
@@ -188,8 +237,8 @@ def main() -> None:
     args = parse_arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # The exception unmounts the system on its way out.
     try:
-        if args.page:
-            report.read_page(args.page)  # Reject a wrong file before the long measurement.
+        if args.page and not args.show:
+            report.read_page(args.page, args.site)  # Reject a wrong file before the long measurement.
         results = Results.read(args.show) if args.show else measure_all(args)
         print(report.terminal(results))
         if args.docs:

@@ -6,10 +6,12 @@ from pathlib import Path
 
 import floors
 import key_cost
+import release_report
 import rows
+import site_report
 import tables
 from lineup import ASYNC, BASELINES, NETWORK, OVER_NETWORK, is_ours
-from saved import Results
+from saved import ROUND_TRIP, Results
 from tables import BEST, comparison, merit, paragraphs, peers
 
 NOT_MEASURED = "Not measured."
@@ -17,6 +19,9 @@ NOT_MEASURED = "Not measured."
 
 def terminal(results: Results) -> str:
     """The verdicts come last, where they stay on the screen."""
+    if results.is_of_site():
+        measured = (site_report.everyday, site_report.training, site_report.costs, site_report.distance)
+        return paragraphs(*(table(results) for table in (*measured, release_report.tables, site_report.floors)))
     return paragraphs(
         tables.values(results),
         tables.ratios(results),
@@ -27,6 +32,7 @@ def terminal(results: Results) -> str:
         floors.async_floors(results),
         floors.fetch_limits(results),
         key_cost.tables(results),
+        release_report.tables(results),
     )
 
 
@@ -95,6 +101,8 @@ def setup_list(results: Results) -> str:
         "system": "Operating system",
         "trainfs": "trainfs commit",
         "others": "Peers",
+        ROUND_TRIP: "Round-trip time",
+        "caches": "Page cache before a cold row",
         "TRAINFS_MOUNT_OPTIONS": "Additional mount options",
     }
     turns = [turn["system"] for turn in document["turns"]]
@@ -109,14 +117,21 @@ def setup_list(results: Results) -> str:
 
 # The generated parts of a page. Each stands between the lines <!-- begin bench:NAME --> and <!-- end bench:NAME -->.
 Generator = Callable[[Results], str]
-REQUIRED_BLOCKS: dict[str, Generator] = {
+SITE_BLOCKS: dict[str, Generator] = {
+    "site-everyday": site_report.everyday,
+    "site-training": site_report.training,
+    "site-costs": site_report.costs,
+    "site-distance": site_report.distance,
+    "site-setup": setup_list,
+}
+LOOPBACK_BLOCKS: dict[str, Generator] = {
     "network": network_table,
     "local": local_table,
     "baselines": baseline_table,
     "setup": setup_list,
 }
-# These have their own headings, and stay empty if their rows were not measured. A page need not have them.
-OPTIONAL_BLOCKS: dict[str, Generator] = {
+# These have their own headings, and stay empty if their rows were not measured.
+LOOPBACK_SECTIONS: dict[str, Generator] = {
     "training": training_section,
     "async": async_section,
     "floors": floors_section,
@@ -128,14 +143,16 @@ def block_pattern(name: str) -> re.Pattern[str]:
     return re.compile(f"(?<=<!-- begin bench:{name} -->\n).*?(?=<!-- end bench:{name} -->)", re.DOTALL)
 
 
-def blocks_of(text: str) -> dict[str, Generator]:
-    return REQUIRED_BLOCKS | {name: each for name, each in OPTIONAL_BLOCKS.items() if f" bench:{name} -->" in text}
+def blocks_of(text: str, at_site: bool) -> dict[str, Generator]:
+    """Returns the blocks that the page has. If it has none, it lacks them all."""
+    blocks = SITE_BLOCKS if at_site else LOOPBACK_BLOCKS | LOOPBACK_SECTIONS
+    return {name: each for name, each in blocks.items() if f" bench:{name} -->" in text} or blocks
 
 
-def read_page(path: str) -> str:
+def read_page(path: str, at_site: bool) -> str:
     """Returns the text of the page. Raises ValueError unless each pair of markers occurs once, and is not nested."""
     text = Path(path).read_text(encoding="utf-8")
-    for name in blocks_of(text):
+    for name in blocks_of(text, at_site):
         blocks = block_pattern(name).findall(text)
         if len(blocks) != 1 or re.search("<!-- (begin|end) bench:", blocks[0]):
             raise ValueError(
@@ -147,8 +164,8 @@ def read_page(path: str) -> str:
 
 def update_page(results: Results, path: str) -> None:
     """Replaces the text between the markers, and nothing else."""
-    text = read_page(path)
-    for name, generate in blocks_of(text).items():
+    text = read_page(path, results.is_of_site())
+    for name, generate in blocks_of(text, results.is_of_site()).items():
         before, after = block_pattern(name).split(text)
         block = generate(results)
         text = f"{before}\n{block}\n\n{after}" if block else before + after
@@ -175,15 +192,26 @@ def chart(results: Results) -> str:
     return str(bars.render(is_unicode=True))
 
 
-def write(results: Results, directory: str) -> None:
-    text = paragraphs(
+def site_text(results: Results) -> str:
+    return paragraphs(
+        "# Benchmark results",
+        "`tools/bench --site` measured these results. A ratio above 1 means that trainfs is better.\n"
+        "`docs/users/performance.md` in the trainfs source defines the rows and the systems.",
+        terminal(results),
+        "![Performance relative to the best system, by row](speed.svg)",
+        setup_list(results),
+    )
+
+
+def loopback_text(results: Results) -> str:
+    return paragraphs(
         "# Benchmark results",
         "`tools/bench` measured these results with the client and all servers on one machine. "
         "Each result is the median of the runs.\n"
         "A ratio above 1 means that trainfs is better. "
         "The best peer is the best other distributed file system in that row.\n"
         "`docs/users/performance.md` in the trainfs source defines the rows and the systems.",
-        *(generate(results) for generate in OPTIONAL_BLOCKS.values()),
+        *(generate(results) for generate in LOOPBACK_SECTIONS.values()),
         "## Client that reads over the network",
         "The client reads all data from the servers over loopback TCP (`-o nolocal_reads`).",
         network_table(results),
@@ -198,5 +226,9 @@ def write(results: Results, directory: str) -> None:
         setup_list(results),
         introduced("## Targets", floors.targets(results)),
     )
+
+
+def write(results: Results, directory: str) -> None:
+    text = site_text(results) if results.is_of_site() else loopback_text(results)
     Path(directory, "speed.svg").write_text(chart(results), encoding="utf-8")
     Path(directory, "speed.md").write_text(text + "\n", encoding="utf-8")

@@ -33,8 +33,33 @@ TRAINING = (
     "untar_small_files",
 )
 BASIC = (*FSBENCH, *ACCESS_PATTERNS, SHARED_FILE)
-ALL = (*BASIC, *TRAINING)
-GROUPS = {"basic": BASIC, "training": TRAINING}
+# Measured by test/bench/everyday.py.
+EVERYDAY = (
+    "write_8m_fsync",
+    "write_128k_fsync",
+    "write_8k_fsync",
+    "read_1m_cold",
+    "read_8k_cold",
+    "read_8k_again",
+    "read_mapped_cold",
+    "write_samples_x4",
+    "epoch_cold_x4",
+    "epoch_again_x4",
+    "untar_environment",
+    "import_cold",
+    "du_cold",
+    "copy_tree_out_cold",
+    "remove_tree",
+)
+DISTANCE = ("write_8k_fsync", "read_1m_cold")  # also measured over a longer link
+# Measured by workloads.py.
+CPU_COSTS = ("cpu_per_gb_write", "cpu_per_gb_cold_read")
+DISK_COST = "disk_bytes_per_tiny_file"
+COSTS = (*CPU_COSTS, DISK_COST)
+ON_LOOPBACK = (*BASIC, *TRAINING)
+AT_SITE = (*EVERYDAY, *COSTS, *TRAINING)
+ALL = (*BASIC, *AT_SITE)
+GROUPS = {"basic": BASIC, "training": TRAINING, "everyday": EVERYDAY, "costs": COSTS}
 # The rows that create or remove many files.
 DIRECTORY_OPERATIONS = ("small_create_write_100k", "create_empty_x4", "unlink_x4", "untar_small_files")
 

@@ -15,6 +15,7 @@ from commands import ROOT, output, proc_field
 PACKAGES = ("glusterfs-server", "moosefs-master", "ceph-mds")
 # These variables change every trainfs mount, so results with different values must not be mixed.
 VARIABLES = ("TRAINFS_MOUNT_OPTIONS",)
+ROUND_TRIP = "round trip"  # Only the machine of a run with --site has this key.
 
 
 class Row(TypedDict, total=False):
@@ -76,6 +77,9 @@ class Results:
             with open(self.path + ".new", "w") as file:
                 json.dump(self.document, file, indent=1)
             os.rename(self.path + ".new", self.path)
+
+    def is_of_site(self) -> bool:
+        return ROUND_TRIP in self.document["machine"]
 
     def systems(self) -> list[str]:
         return list(dict.fromkeys(turn["system"] for turn in self.document["turns"]))

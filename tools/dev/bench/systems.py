@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TextIO
 
 from commands import BENCH, MINICLUSTER, BenchError, program, run
-from rows import ACCESS_PATTERNS, ALL, BASIC, DIRECTORY_OPERATIONS, SEQUENTIAL, SMALL_FILES
+from rows import ACCESS_PATTERNS, BASIC, DIRECTORY_OPERATIONS, ON_LOOPBACK, SEQUENTIAL, SMALL_FILES
 
 MARK = "TRAINFS_BENCH"  # This environment variable identifies the processes whose CPU time counts.
 DEPS = os.environ.get("TRAINFS_DEPS", "/opt/trainfs-deps")
@@ -21,7 +21,7 @@ READAHEAD_KB = 4096  # the same as trainfs
 class System:
     """A peer, run by its script in test/bench/peers. All its files are in `directory`."""
 
-    rows: tuple[str, ...] = ALL  # those that it can run
+    rows: tuple[str, ...] = ON_LOOPBACK  # those that it can run
 
     def __init__(self, name: str, directory: Path) -> None:
         self.name, self.directory = name, directory
@@ -68,8 +68,11 @@ class System:
 
 
 class Trainfs(System):
-    def __init__(self, name: str, directory: Path, options: str = "") -> None:
+    def __init__(self, name: str, directory: Path, options: str = "", build: str = "") -> None:
+        """`build` has the programs, if they are not those of this checkout."""
         super().__init__(name, directory)
+        if build:
+            self.environment["TRAINFS_BUILD"] = build
         self.options = ["-o", options] if options else []
 
     def command(self, verb: str) -> list[str]:
@@ -107,7 +110,7 @@ class Local(System):
     def down(self, log: TextIO) -> None:
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def remount_command(self) -> None:
+    def remount_command(self) -> str | None:
         return None
 
 
@@ -141,7 +144,7 @@ class Bare(System):
 class Replicated(System):
     """A peer that stores `copies` copies of all data."""
 
-    rows = (*SEQUENTIAL, *SMALL_FILES)
+    rows: tuple[str, ...] = (*SEQUENTIAL, *SMALL_FILES)
 
     def __init__(self, name: str, directory: Path, copies: int = 3) -> None:
         super().__init__(name, directory)

@@ -6,6 +6,7 @@ import runpy
 import subprocess
 import sys
 import tempfile
+import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TextIO
@@ -17,6 +18,8 @@ from systems import System
 
 MIB = 1 << 20
 GIB = 1 << 30
+TINY_FILES, TINY_FILE_BYTES = 10_000, 100
+SERVERS_SYNC_SECONDS = 12  # By then an OSS has synced its idle objects, and an MDS has written a checkpoint.
 fio = runpy.run_path(str(BENCH / "fsbench"))["fio"]
 
 
@@ -58,7 +61,8 @@ class Run:
     def measure(self) -> dict[str, Row]:
         try:
             self.system.up(self.plan.log)
-            results = self.fsbench() | self.access_patterns() | self.shared_file() | self.training()
+            results = self.fsbench() | self.access_patterns() | self.shared_file()
+            results |= self.everyday() | self.cpu_costs() | self.disk_cost() | self.training()
         finally:
             self.system.down(self.plan.log)
         return {row: results[row] for row in self.wanted if row in results}
@@ -66,12 +70,15 @@ class Run:
     def fsbench(self) -> dict[str, Row]:
         return self.external("fsbench", rows.FSBENCH, [sys.executable, str(BENCH / "fsbench")])
 
+    def everyday(self) -> dict[str, Row]:
+        return self.external("everyday", rows.EVERYDAY, [sys.executable, str(BENCH / "everyday.py")])
+
     def training(self) -> dict[str, Row]:
         command = [self.plan.python, str(BENCH / "training/main.py"), "--data", str(self.plan.data)]
         return self.external("training", rows.TRAINING, command)
 
     def external(self, folder: str, its_rows: tuple[str, ...], command: list[str]) -> dict[str, Row]:
-        """Runs one of the two workload programs. They have the same options."""
+        """Runs one of the workload programs. They have the same options."""
         selected = ",".join(row for row in its_rows if row in self.wanted)
         if not selected:
             return {}
@@ -109,6 +116,43 @@ class Run:
         part = max(1, int(GIB * self.plan.scale) // 8 // MIB) * MIB
         options = {"rw": "write", "bs": "1M", "numjobs": 4, "size": part, "offset_increment": part, "end_fsync": 1}
         return {rows.SHARED_FILE: self.bandwidth("checkpoint", "write", options)}
+
+    def cpu_costs(self) -> dict[str, Row]:
+        if not set(rows.CPU_COSTS) & set(self.wanted):
+            return {}
+        size = max(4, int(GIB * self.plan.scale) // MIB) * MIB
+
+        def cost(direction: str, **options: int) -> Row:
+            self.bandwidth("costs", direction, {"rw": direction, "bs": "1M", "size": size, **options})
+            return {"value": round(self.cpu_seconds / (size / 1e9), 3), "unit": "CPU s/GB"}
+
+        self.system.remount(self.plan.log)
+        writing = cost("write", end_fsync=1)
+        self.system.remount(self.plan.log)
+        return dict(zip(rows.CPU_COSTS, (writing, cost("read", fadvise_hint=0)), strict=True))
+
+    def disk_cost(self) -> dict[str, Row]:
+        """Counts all writes to the disk, including the journal of its file system and those of other programs."""
+        if rows.DISK_COST not in self.wanted:
+            return {}
+        device = self.system.directory.stat().st_dev
+        statistics = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+        if not statistics.exists():
+            raise BenchError(f"{rows.DISK_COST} needs a --dir on a block device")
+
+        def settled_bytes() -> int:
+            self.system.remount(self.plan.log)
+            time.sleep(SERVERS_SYNC_SECONDS)
+            os.sync()
+            return int(statistics.read_text().split()[6]) * 512
+
+        folder = Path(self.system.mount, "tiny")
+        folder.mkdir()
+        count = max(1, int(TINY_FILES * self.plan.scale))
+        before = settled_bytes()
+        for number in range(count):
+            (folder / str(number)).write_bytes(os.urandom(TINY_FILE_BYTES))
+        return {rows.DISK_COST: {"value": round((settled_bytes() - before) / count), "unit": "B/file"}}
 
     def cold_read(self, rw: str = "read", **options: str | int) -> Row:
         self.system.remount(self.plan.log)

@@ -1,0 +1,39 @@
+"""The tables of `bench --release`: whether this checkout is slower than a release, and what it costs beside it."""
+
+import statistics
+
+from floors import verdict
+from key_cost import paired_ratios
+from lineup import RELEASE_MARK, is_release
+from saved import Results
+from tables import format_ratio, markdown, paragraphs
+
+SPEED_FLOOR = 0.9  # A row misses it only if it is below in every turn.
+# The highest acceptable median, as a share of the release's cost.
+COST_LIMITS = {"cpu_per_gb_write": 0.7, "cpu_per_gb_cold_read": 0.7, "disk_bytes_per_tiny_file": 1 / 3}
+
+
+def comparison(results: Results, release: str) -> str:
+    system = release.partition(RELEASE_MARK)[0]
+
+    def line(row: str, ratios: list[float], bound: float, is_met: bool) -> list[str]:
+        spread = map(format_ratio, (min(ratios), statistics.median(ratios), max(ratios)))
+        return [row, str(len(ratios)), *spread, f"{bound:.2g}", verdict(is_met)]
+
+    speeds, costs = [], []
+    for row in results.units():
+        ratios = paired_ratios(results, row, system, release)
+        if ratios and row in COST_LIMITS:
+            shares = [1 / each for each in ratios]
+            costs.append(line(row, shares, COST_LIMITS[row], statistics.median(shares) <= COST_LIMITS[row]))
+        elif ratios:
+            speeds.append(line(row, ratios, SPEED_FLOOR, max(ratios) >= SPEED_FLOOR))
+    columns = ["runs", "lowest", "median", "highest"]
+    return paragraphs(
+        markdown([f"{system} : {release}", *columns, "floor", ""], speeds),
+        markdown([f"cost, {system} : {release}", *columns, "limit", ""], costs),
+    )
+
+
+def tables(results: Results) -> str:
+    return paragraphs(*(comparison(results, system) for system in results.systems() if is_release(system)))

@@ -1,0 +1,96 @@
+"""The systems as sites run them: three copies, a network between the client and the servers, and cold disks."""
+
+import shlex
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TextIO
+
+from commands import MINICLUSTER, program, run
+from link import Link
+from rows import AT_SITE, DISTANCE, EVERYDAY, TRAINING
+from systems import Local, Replicated
+
+DROP_CACHES = "sync && echo 1 >/proc/sys/vm/drop_caches"
+SETTLE_SECONDS = 1  # for a new client to connect to all servers
+
+
+@dataclass(frozen=True)
+class Site:
+    rtt_ms: float
+    drops_caches: bool
+
+
+class SitePeer(Replicated):
+    """It starts and mounts on the servers' side of the link. Each remount is on the other side."""
+
+    rows: tuple[str, ...] = AT_SITE
+    listens_on_loopback = False
+
+    def __init__(self, name: str, directory: Path, site: Site) -> None:
+        super().__init__(name, directory)
+        self.site, self.link = site, Link(site.rtt_ms)
+        self.environment["IN_PEER_NET"] = "1"  # The script of a peer then stays in its caller's namespace.
+
+    def local_command(self, verb: str) -> list[str]:
+        return super().command(verb)
+
+    def command(self, verb: str) -> list[str]:
+        return [*(self.link.on_node if verb == "remount" else self.link.on_servers), *self.local_command(verb)]
+
+    def up(self, log: TextIO) -> None:
+        self.directory.mkdir(parents=True)
+        self.link.up(self.directory, log, self.listens_on_loopback)
+        super().up(log)
+        self.remount(log)
+
+    def down(self, log: TextIO) -> None:
+        try:
+            super().down(log)
+        finally:
+            self.link.down()
+
+    def remount_command(self) -> str:
+        steps = [DROP_CACHES] if self.site.drops_caches else []
+        steps += [str(super().remount_command()), f"sleep {SETTLE_SECONDS}", f"mountpoint -q {shlex.quote(self.mount)}"]
+        return " && ".join(steps)
+
+
+class SiteTrainfs(SitePeer):
+    listens_on_loopback = True
+
+    def __init__(
+        self, name: str, directory: Path, site: Site, write_behind: bool = True, options: str = "", build: str = ""
+    ) -> None:
+        """`build` has the programs, if they are not those of this checkout."""
+        super().__init__(name, directory, site)
+        self.build = build
+        self.shape = ["--mds", "3", "--osts", "3", "--racks", "3", "--auth", "--manager"]
+        self.shape += ["--default-layout", "progressive", *(["--write-behind"] if write_behind else [])]
+        self.options = ",".join(filter(None, ["nolocal_reads", options]))
+        if build:
+            self.environment["TRAINFS_BUILD"] = build
+
+    def local_command(self, verb: str) -> list[str]:
+        arguments = {"up": [*self.shape, "--mount", self.mount, "-o", self.options], "remount": [self.mount]}
+        return [MINICLUSTER, verb, self.state, *arguments.get(verb, [])]
+
+    def request_copies(self, log: TextIO) -> None:
+        """Three copies are the default, once all OSTs have registered."""
+        tfs = f"{self.build}/tools/tfs/tfs" if self.build else program("tfs")
+        command = [*self.link.on_servers, tfs, "health", "--wait", "60", self.mount]
+        run(command, log, TRAINFS_KEY=f"{self.state}/keys/admin.key")
+
+
+class DistantTrainfs(SiteTrainfs):
+    rows = DISTANCE
+
+
+class SiteLocal(Local):
+    rows = (*EVERYDAY, *TRAINING)
+
+    def __init__(self, name: str, directory: Path, site: Site) -> None:
+        super().__init__(name, directory)
+        self.site = site
+
+    def remount_command(self) -> str | None:
+        return DROP_CACHES if self.site.drops_caches else None
