@@ -25,18 +25,23 @@ export TRAINFS_KEY_DIR=$WORK/default-keys
 #   mds-replicas  three replicas of MDT0                   manager  trainfs-manager runs
 #   copies        three racks, and at least three OSTs     network  mounts have nolocal_reads
 #   keys          required; every program finds its own    tmpfs    $cluster is a tmpfs, unless it exists already
-#   layout        the progressive default layout
+#   layout        the progressive default layout           write-behind  that parameter is on
 # cluster_without PROPERTY...|all: for a script that needs another shape. Give the reason in the same line.
 cluster_without() {
   local property
   for property in "$@"; do
-    [[ $property =~ ^(all|mds-replicas|copies|keys|layout|manager|network|tmpfs)$ ]] || fail "clusters have no '$property'"
+    [[ $property =~ ^(all|mds-replicas|copies|keys|layout|manager|network|tmpfs|write-behind)$ ]] || fail "clusters have no '$property'"
   done
   export TRAINFS_TEST_WITHOUT="${TRAINFS_TEST_WITHOUT:-} $*"
 }
 # The same for the short form alone. Replicas and copies double the CPU time of a script that sends many requests.
 short_form_without() { [ "$TRAINFS_FORM" = full ] || cluster_without "$@"; }
-cluster_has() { [[ ! " ${TRAINFS_TEST_WITHOUT:-} " =~ \ (all|$1)\  ]]; } # PROPERTY
+# cluster_keeps PROPERTY: `all` does not include it.
+cluster_keeps() { export TRAINFS_TEST_WITH="${TRAINFS_TEST_WITH:-} $1"; }
+cluster_has() { # PROPERTY
+  local without=" ${TRAINFS_TEST_WITHOUT:-} "
+  [[ $without != *" $1 "* && ($without != *" all "* || " ${TRAINFS_TEST_WITH:-} " == *" $1 "*) ]]
+}
 
 # After `up --auth`, tfs has the admin key. The names `mds` and `ost` stand for all nodes of that kind, and `start mds`
 # waits for a leader.
@@ -90,6 +95,7 @@ start_cluster() {
   if cluster_has keys; then shape+=(--auth) TRAINFS_KEY_DIR=$cluster/keys; fi
   if cluster_has layout; then TRAINFS_DEFAULT_LAYOUT=; fi
   if cluster_has manager; then shape+=(--manager); fi
+  if cluster_has write-behind && formats_newest_level; then shape+=(--write-behind); fi
   if cluster_has network; then export TRAINFS_MOUNT_OPTIONS=nolocal_reads${TRAINFS_MOUNT_OPTIONS:+,$TRAINFS_MOUNT_OPTIONS}; fi
   [ -e "$cluster" ] || keep_in_memory "$cluster"
   minicluster up --osts "$osts" "${mounts[@]}" -o "$mount_options" "${shape[@]}" "${up_options[@]}" >/dev/null
@@ -98,6 +104,11 @@ start_cluster() {
   # A further MDT is ready before it has registered with MDT0.
   local further=("$cluster"/mdt[0-9]*)
   [ ! -e "${further[0]}" ] || until_true 60 active_mdts "${1:-$mnt}" $((${#further[@]} + 1))
+}
+# False for a stored sample, a lower feature level and an older release.
+formats_newest_level() {
+  [[ ! -e $cluster/mds0/trainfs-target.toml && " ${up_options[*]} " != *" --feature-level "* ]] &&
+    grep -q -e --write-behind <("${TRAINFS_BUILD:-$build}/tools/mkfs.trainfs" --help)
 }
 active_mdts() { [ "$("$tfs" mdts "$1" | grep -c ' ACTIVE')" -ge "$2" ]; } # MOUNT AT_LEAST
 
@@ -269,6 +280,13 @@ counter() {
   getfattr --only-values -n system.trainfs.stats "$1" 2>/dev/null |
     awk -v name="$2" '$2 == name {print $3; found = 1} END {exit !found}' ||
     { echo "$1 has no counter $2" >&2; return 1; }
+}
+
+# set_write_behind 0|1 MOUNT...: sets the parameter, and waits until these mounts follow it.
+set_write_behind() {
+  local mount
+  "$tfs" set_param "write-behind=$1" "$2"
+  for mount in "${@:2}"; do expect_soon "$1" counter "$mount" write_behind.enabled; done
 }
 
 # mount_detail MOUNT NAME: the text of a line of `tfs features`, such as client_pid or supervisor_pid. Unlike getfattr,

@@ -244,6 +244,12 @@ class Rounds:
         if left := processes_with(f"TRAINFS_MINICLUSTER={self.dir}"):
             raise Wrong(f"down left processes: {left}")
 
+    def set_write_behind(self, on):
+        subprocess.run([f"{os.environ['TRAINFS_BUILD']}/tools/tfs/tfs", "set_param", f"write-behind={on:d}", self.mount],
+                       check=True)
+        while f"write_behind.enabled {on:d}".encode() not in os.getxattr(self.mount, "system.trainfs.stats"):
+            time.sleep(0.05)  # The alarm of the round limits this.
+
     def round(self, number):
         started = time.monotonic()
         # The first rounds take one kind each, so that a short run has all of them.
@@ -256,6 +262,8 @@ class Rounds:
         after, down = self.random.uniform(*KILL_AFTER_SECONDS), self.random.uniform(*DOWN_SECONDS)
         print(f"round {number}: kill {victim} after {after:.2f} s for {down:.2f} s; {' '.join(programs)}", flush=True)
         top, out = f"{self.mount}/round{number}", f"{self.args.dir}/round{number}"
+        if shapes.has("write-behind"):  # With it, a killed client may lose what the ledgers have not synced.
+            self.set_write_behind(not victim.startswith("client"))
         os.makedirs(out)
         os.mkdir(top)
         for name in programs:

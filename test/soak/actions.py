@@ -235,6 +235,13 @@ class Scrub(ClusterAction):
         self.cluster.tfs("scrub", "start", "--wait")
 
 
+class SwitchWriteBehind(ClusterAction):
+    def perform(self):
+        self.cluster.tfs("set_param", "write-behind=off")
+        time.sleep(self.random.uniform(0, 2))
+        self.cluster.tfs("set_param", "write-behind=on")
+
+
 class RotateKey(ClusterAction):
     def perform(self):
         name = self.random.choice(

@@ -21,6 +21,7 @@ class Client(Kind):
 
 class Mount(Client):
     options = "nolocal_reads"
+    buffers = True
 
     def __init__(self, cluster, name=None):
         super().__init__(cluster)
@@ -39,9 +40,13 @@ class DefaultMount(Mount):
     share = 1
 
 
+class SynchronousMount(Mount):
+    options = "nolocal_reads,nowrite_behind"
+    buffers = False
+
+
 class WritebackMount(Mount):
     options = "nolocal_reads,async_dirops,writeback"
-    buffers = True
 
 
 class DiskCacheMount(Mount):

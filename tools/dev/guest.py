@@ -15,7 +15,7 @@ TIME_FACTOR = 5  # Multiplies the time limits of a script, and those of its wait
 MEMORY_MIB = 3072
 CPUS = 2
 CONSOLE_LINES = 25  # Shown if the guest did not finish the script.
-PASSED_VARIABLES = ("TRAINFS_SEED", "TRAINFS_MOUNT_OPTIONS")
+PASSED_VARIABLES = ("TRAINFS_SEED", "TRAINFS_MOUNT_OPTIONS", "TRAINFS_TEST_WITH")
 
 JOB = """\
 export PATH=/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 PYTHONDONTWRITEBYTECODE=1 WORK=/var/tmp/work
@@ -43,7 +43,8 @@ def prepare(kernel: str, root: Path, script: Path, work: Path) -> list[str]:
         "ROOT": str(root),
         "TRAINFS_BUILD": str(build),
         "TRAINFS_FORM": "short",
-        "TRAINFS_TEST_WITHOUT": "mds-replicas copies tmpfs",  # Emulation is too slow for their timeouts.
+        # Emulation is too slow for the timeouts of replicas and copies.
+        "TRAINFS_TEST_WITHOUT": f"mds-replicas copies tmpfs {os.environ.get('TRAINFS_TEST_WITHOUT', '')}".rstrip(),
         "TRAINFS_TIME_FACTOR": str(TIME_FACTOR),
     }
     job = JOB.format(

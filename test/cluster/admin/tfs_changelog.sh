@@ -2,6 +2,7 @@
 # restarts and kills of the MDS; users come and go.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # The deployed shape would slow the fast run down.
+cluster_without write-behind # It expects each record when its call returns.
 start_cluster 2
 log() { "$tfs" changelog "$mnt" "$@"; }
 kinds() { log "$@" | awk '{printf "%s ", $2}'; }

@@ -3,6 +3,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without mds-replicas # Its workload stops the only MDS.
+cluster_without write-behind # It checks the guarantees of the mount options alone.
 evicted=$WORK/evicted killed=$WORK/killed other=$WORK/other
 mount_options=async_dirops,writeback
 start_cluster 1 "$evicted" "$killed" "$other"

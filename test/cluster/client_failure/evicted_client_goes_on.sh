@@ -1,6 +1,7 @@
 # A client that may cache is stopped (SIGSTOP) past its term while another one mounts and changes things. Woken, it says
 # EIO where its own changes were lost, shows what the other did, and goes on.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without write-behind # The OSTs must have an unsynced write.
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync -f "$a"

@@ -4,6 +4,7 @@
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a" "$b"
 echo old | tee "$a/written" >"$a/read"
+sync "$a"/{written,read}
 client=$(minicluster pid client0)
 at_exit+=("kill -CONT $client")
 python3 - "$a" "$b" "$client" "$cluster/log/client0.log" <<'PYTHON'

@@ -4,7 +4,7 @@
 . "$ROOT/test/cluster/lib.sh"
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
-echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync -f "$a"
+echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync "$a"/{.,shared,dir,dir/gone}
 cat "$a/shared" "$a/dir/gone" >/dev/null; stat "$a/dir/made" 2>/dev/null && fail "made is there already"
 client=$(minicluster pid client0)
 kill -STOP "$client"

@@ -2,6 +2,7 @@
 # once the server is back. With FUSE over io_uring and without.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_without write-behind # Each caller must wait for its server.
 
 waiters=()
 waiter() { "$@" >/dev/null 2>&1 & waiters+=($!); }

@@ -2,6 +2,7 @@
 # Nobody gets another one's data, and nothing of it is written.
 . "$ROOT/test/cluster/lib.sh"
 cluster_without copies # Callers must wait for one OST, and not for the other.
+cluster_without write-behind # Each write must wait with its caller's buffer.
 
 megabytes_of() { head -c "$2M" /dev/zero | tr '\0' "$1"; }
 only() { tr -d "$1" <"$2" >rest; [ ! -s rest ] || fail "$2 has more than '$1'"; }

@@ -1,5 +1,6 @@
 # Bytes of a writer that was killed while their OST was away do not come over what others wrote, and synced, later.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without write-behind # The writers must wait in write().
 
 writer=$WORK/write.py
 cat >"$writer" <<'PYTHON'

@@ -32,7 +32,7 @@ at_exit=("umount -q $a" "${at_exit[@]}")
 caches() { grep -q "^caching.yes" <(getfattr -h --only-values -n system.trainfs.features "$a"); }
 until_true 20 caches
 
-echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync -f "$a"
+echo old >"$a/shared"; mkdir "$a/dir"; echo x >"$a/dir/gone"; sync "$a"/{.,shared,dir,dir/gone}
 exec 3<"$a/shared"
 cat "$a/shared" "$a/dir/gone" >/dev/null; stat "$a/dir/made" 2>/dev/null && fail "made is there already"
 [ "$(stat -c %s "$a/shared")" = 4 ] || fail "not written"

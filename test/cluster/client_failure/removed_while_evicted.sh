@@ -1,6 +1,7 @@
 # A client is stopped (SIGSTOP) past its term with a file open, a write under way; another one unlinks the file. Woken, it
 # says EIO for that file, and no object of it comes to life again.
 . "$ROOT/test/cluster/lib.sh"
+cluster_without write-behind # It checks which write() reports the error.
 a=$WORK/a b=$WORK/b
 start_cluster 2 "$a"
 

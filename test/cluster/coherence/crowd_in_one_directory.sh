@@ -2,6 +2,7 @@
 # other's changes, none is evicted, and the number of recalls per mount does not grow with the number of mounts.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_keeps write-behind
 nodes=$(by_form 12 128)
 up_options=(--mdts 2 --metrics)
 start_cluster 1

@@ -22,6 +22,6 @@ fi
 histories replicas $((seconds * 3 / 5)) --kill mds,client --pause mds --clock mds,client "${cut[@]}"
 histories mdts $((seconds * 2 / 5)) --mdts 3 --kill mds,mdt
 if [ "$TRAINFS_FORM" = full ]; then
-  histories async $((seconds / 5)) --mdts 2 --kill mds,mdt -o async_dirops,writeback
+  histories async $((seconds / 5)) --mdts 2 --kill mds,mdt -o async_dirops,writeback,nowrite_behind
   histories none $((seconds / 5)) --mdts 2 --kill mds,mdt -o lookupcache=none
 fi

@@ -2,6 +2,7 @@
 # (A recall that was delivered before the answer to the mount was forgotten when that answer came.)
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_keeps write-behind
 a=$WORK/a b=$WORK/b
 start_cluster 1 "$a" "$b"
 for round in $(seq "$(by_form 3 12)"); do

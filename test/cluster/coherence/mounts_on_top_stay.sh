@@ -2,6 +2,7 @@
 # changed, and no others. With lookupcache=none it keeps none.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_keeps write-behind
 
 tops=()
 put_on_top() { # DIRECTORY

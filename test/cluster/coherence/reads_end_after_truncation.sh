@@ -3,6 +3,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # The race is between one client and its kernel.
+cluster_keeps write-behind
 start_cluster 1 "$WORK/a" "$WORK/b"
 python3 - "$WORK" "$(by_form 5 50)" <<'PYTHON'
 import collections, itertools, os, sys

@@ -2,6 +2,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # The race is between one client and its kernel.
+cluster_keeps write-behind
 start_cluster 1 "$WORK/a" "$WORK/b"
 python3 - "$WORK" "$(by_form 300 3000)" <<'PYTHON'
 import os, sys, threading

@@ -3,6 +3,7 @@
 # Old kernel: leases stand in for FUSE epochs.
 . "$ROOT/test/cluster/lib.sh"
 cluster_without copies # Replicas refer the reads of new files to their heads, one by one.
+cluster_without write-behind # It counts the requests of synchronous creates.
 seeded
 
 body() {

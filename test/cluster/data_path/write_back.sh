@@ -2,6 +2,7 @@
 # stands still, or the MDS has forgotten it. What an evicted client had held is lost, with an error, and does not come later.
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without write-behind # It checks the guarantees of the mount option alone.
 a=$WORK/a b=$WORK/b
 mount_options=writeback
 start_cluster 2 "$a" "$b"

@@ -2,6 +2,7 @@
 # one whose OST stands still.
 . "$ROOT/test/cluster/lib.sh"
 cluster_without copies # Only one writer may depend on the OST that hangs.
+cluster_without write-behind # One writer must wait in write().
 
 is_sent() { [ "$(counter a ost.requests)" -gt "$1" ]; }
 

@@ -2,6 +2,7 @@
 # with names of all of them: no call fails, no file is lost that any MDT knows, and what data newer metadata may know of stays.
 # Duration: 40 s
 . "$ROOT/test/cluster/lib.sh"
+cluster_without write-behind # The copy of an MDT must have every completed call.
 short_form_without all # It needs much CPU time.
 cluster_without mds-replicas # Other replicas would bring the older copy of MDT0 up to date.
 . "$ROOT/test/lib/harness/side_by_side.sh"

@@ -1,6 +1,7 @@
 # chattr(1) and lsattr(1): `i` and `a` forbid on a mount what they forbid on a local file system, and on every mount.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_keeps write-behind
 for program in chattr lsattr; do command -v $program >/dev/null || skip "$program is not installed"; done
 a=$WORK/a b=$WORK/b local=$WORK/local
 start_cluster 2 "$a" "$b"

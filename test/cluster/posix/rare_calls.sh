@@ -1,6 +1,7 @@
 # Calls that programs seldom make, and limits, alone and while another client is at work.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_keeps write-behind
 a=$WORK/a b=$WORK/b
 start_cluster 3 "$a" "$b"
 "$tfs" setstripe -c 3 -S 64K "$a"

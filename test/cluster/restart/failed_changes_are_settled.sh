@@ -2,6 +2,7 @@
 # check its outcome, and it overtakes no later write.
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
+cluster_without write-behind # Each change must wait for the MDS.
 # shellcheck source=test/lib/harness/restart.sh
 . "$ROOT/test/lib/harness/restart.sh"
 a=$WORK/a b=$WORK/b

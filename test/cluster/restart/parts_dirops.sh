@@ -3,6 +3,7 @@
 # shellcheck source=test/cluster/lib.sh
 . "$ROOT/test/cluster/lib.sh"
 cluster_without mds-replicas # The MDS that hangs must execute or lose the batch in its socket.
+cluster_without write-behind # It checks the guarantees of the mount option alone.
 other=$WORK/other
 mount_options=async_dirops,uring=off
 start_cluster 1 "$mnt" "$other"

@@ -14,6 +14,7 @@ mount_options=nolocal_reads
 
 without_ost() {
   local reader writer
+  cluster_without write-behind # The writer must wait in write().
   start_cluster 2 "$mnt" "$WORK/other"
   mkdir "$mnt/directory"
   "$tfs" setstripe -c 1 -o 0 "$mnt/down" "$mnt/written"

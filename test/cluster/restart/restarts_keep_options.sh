@@ -93,7 +93,7 @@ remount_and_metrics() {
 }
 
 write_back() {
-  mount_options=writeback
+  mount_options=writeback,nowrite_behind
   start_cluster 1
   python3 - "$mnt" <<'PYTHON'
 import errno, itertools, os, sys

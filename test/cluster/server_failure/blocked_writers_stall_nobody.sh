@@ -4,6 +4,7 @@
 # Duration: 25 s
 . "$ROOT/test/cluster/lib.sh"
 short_form_without all # It needs much CPU time.
+cluster_without write-behind # The writers must wait in write().
 cluster_without copies # Callers must wait for one OST, and not for the other.
 
 top=$WORK writers=640

@@ -6,7 +6,8 @@ cluster_without copies # Callers must wait for one OST, and not for the other.
 a=$WORK/a b=$WORK/b dead=$WORK/dead
 count=300
 mount_options=nolocal_reads
-start_cluster 2 "$a" "$b" "$dead"
+start_cluster 2 "$a" "$b"
+minicluster mount "$dead" -o nolocal_reads,nowrite_behind >/dev/null # The OST must have its unsynced write.
 mkdir "$b/down" "$b/up"
 "$tfs" setstripe -o 1 "$b/down"
 "$tfs" setstripe -o 0 "$b/up"

@@ -20,7 +20,8 @@ until_true 60 none
 # The client dies with an unlinked file open: that goes with the session, which ends as soon as others need what it keeps.
 python3 -c "
 import os, time
-file = open('$mnt/second', 'wb', buffering=0); file.write(b'x' * 100000); os.unlink('$mnt/second')
+file = open('$mnt/second', 'wb', buffering=0); file.write(b'x' * 100000); os.fsync(file); os.unlink('$mnt/second')
+os.fsync(os.open('$mnt', os.O_RDONLY))
 print('ready', flush=True); time.sleep(600)" >"$WORK/ready" &
 holder=$!
 ready() { [ -s "$WORK/ready" ]; }

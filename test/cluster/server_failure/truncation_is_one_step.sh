@@ -13,7 +13,7 @@ is_cut() { timeout 5 cmp -s "$b/$1" "$WORK/cut"; }
 # truncate_without_ost NAME: leaves a truncation of it waiting for ost1, and its process in $truncating.
 truncate_without_ost() {
   cp "$WORK/content" "$a/$1"
-  sync -f "$a/$1"
+  sync "$a/$1"
   freeze ost1 # a client does not begin a truncation while it knows that the OST is down
   truncate -s 100000 "$a/$1" &
   truncating=$!

@@ -34,8 +34,10 @@ class Cluster:
         self.shell = subprocess.Popen(["/bin/sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd="/")
         self.turn = threading.Lock()
         self.networks = Networks(self.dir, args.mds, args.mdts, args.osts, self.do) if args.cut else None
+        # The models keep every completed call of a killed client, which write-behind does not promise.
+        shape = shapes.up_options(args.options, allow_write_behind="client" not in args.kill)
         self.minicluster("up", "--mds", str(args.mds), "--mdts", str(args.mdts), "--osts", str(args.osts),
-                         *shapes.up_options(args.options), *(word for mount in self.mounts for word in ("--mount", mount)))
+                         *shape, *(word for mount in self.mounts for word in ("--mount", mount)))
         if args.clock:
             self.minicluster("down")
             self.clocks = SteppedClocks(self.dir)

@@ -7,18 +7,20 @@ from pathlib import Path
 
 
 def has(name):
-    return not {"all", name} & set(os.environ.get("TRAINFS_TEST_WITHOUT", "").split())
+    without, kept = (os.environ.get(variable, "").split() for variable in ("TRAINFS_TEST_WITHOUT", "TRAINFS_TEST_WITH"))
+    return name not in without and ("all" not in without or name in kept)
 
 
 MDSS = 3 if has("mds-replicas") else 1
 OSTS = 3 if has("copies") else 2
 
 
-def up_options(mount_options):
+def up_options(mount_options, allow_write_behind=True):
     """Returns the options of `minicluster up`, except for the numbers of servers."""
     return [
         *(["--racks", "3"] if has("copies") else []),
         *(["--auth"] if has("keys") else []),
+        *(["--write-behind"] if allow_write_behind and has("write-behind") else []),
         f"--default-layout={'progressive' if has('layout') else 'plain'}",
         "--manager" if has("manager") else "--no-manager",
         "-o",
