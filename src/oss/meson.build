@@ -14,6 +14,7 @@ oss_core_lib = static_library('oss_core',
   'data/access.cc', 'data/authenticator.cc', 'loop/socket_writer_tls.cc', 'loop/stream.cc',
   'disk/threaded_disk_queue.cc',
   'store/log/mark_log.cc', 'store/stream/object_store_stream.cc',
+  'store/grants/space_grants.cc',
   'store/clone/clone_step.cc', 'store/clone/object_store_clone.cc',
   include_directories: includes,
   dependencies: [base, auth, dependencies['lmdb'], lmdb_file, dependency('threads')])

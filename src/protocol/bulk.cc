@@ -75,7 +75,7 @@ bool isChangeOrSync(BulkOp op) {
 
 std::string checkRequestExtent(BulkOp op, const BulkExtent& extent) {
   uint32_t known = op == BulkOp::kRead ? kExtentMustExist | kExtentVerify : kExtentMustExist;
-  if (op == BulkOp::kWrite) known |= kExtentKeepReserve;
+  if (op == BulkOp::kWrite) known |= kExtentKeepReserve | kExtentWantsSpace | kExtentSpaceGranted;
   if (op == BulkOp::kClone) known = kExtentSource;
   if (extent.flags & ~known) return "unknown flags " + number(extent.flags);
   switch (op) {
@@ -110,7 +110,8 @@ std::string checkExtent(const BulkHeader& header, const BulkExtent& extent) {
     return "offset " + number(extent.offsetBytes) + " + length " + number(extent.lengthBytes) +
            " overflows";
   if (!reply) return checkRequestExtent(header.op, extent);
-  if (extent.flags & ~(kExtentMustExist | kExtentMissing))
+  const uint32_t grantBits = header.op == BulkOp::kWrite ? ~uint32_t{0} << kSpaceGrantShift : 0;
+  if (extent.flags & ~(kExtentMustExist | kExtentMissing | grantBits))
     return "unknown flags " + number(extent.flags);
   return "";
 }

@@ -100,6 +100,21 @@ inline constexpr uint32_t kExtentVerify = 4;     // read request: the server che
 inline constexpr uint32_t kExtentKeepReserve = 8;
 // Clone request: the object is only read, and may belong to another worker.
 inline constexpr uint32_t kExtentSource = 16;
+// Write request, feature level 11: the reply's flags are to have a space grant for the chain.
+inline constexpr uint32_t kExtentWantsSpace = 32;
+// Write request, feature level 11: the client has acknowledged the write under its space grant.
+inline constexpr uint32_t kExtentSpaceGranted = 64;
+
+// In a reply to kExtentWantsSpace, the flags from this bit on count the grant in units.
+inline constexpr unsigned kSpaceGrantShift = 8;
+inline constexpr uint64_t kSpaceGrantUnitBytes = 4 * kKiB;
+// A client relies on a grant for this long after it has sent the request.
+inline constexpr std::chrono::seconds kSpaceGrantValidFor{5};
+// What a write takes of a grant.
+constexpr uint64_t spaceGrantCost(uint64_t offsetBytes, uint64_t lengthBytes) {
+  const uint64_t bytes = (offsetBytes % kSpaceGrantUnitBytes) + lengthBytes;
+  return (bytes + kSpaceGrantUnitBytes - 1) / kSpaceGrantUnitBytes * kSpaceGrantUnitBytes;
+}
 
 // What can be wrong with a request. Errno-like outcomes of I/O travel in BulkHeader::errorCode.
 enum class BulkStatus : uint8_t {

@@ -224,7 +224,7 @@ Task<Result<bool>> Head::change(PeerRequest request, Admission caller) {
     if (auto active = co_await activate(); !active) co_return active.error();
     withoutVotes = co_await excludeVotes(object);
   }
-  if (writes)
+  if (writes && !request.hasSpace)
     if (auto status = co_await checkRoom(request); !status) co_return status.error();
   const auto order = co_await lock(
       object, request.op == PeerOp::kSync ? Mode::kSync : Mode::kChange, orderedBlocks(request));

@@ -55,6 +55,9 @@ class Head : public std::enable_shared_from_this<Head> {
   // of the next step, or kBulkNowhere. EOPNOTSUPP: some member cannot clone the source now.
   Task<Result<uint64_t>> clone(ObjectId source, PeerRequest request, Admission caller);
 
+  // Above the reserve of the fullest member, as of the last write.
+  uint64_t spareBytes() { return std::min(followersSpareBytes_, member_.spareBytes()); }
+
   enum class Comparison : uint8_t { kEqual, kRepairing, kUndecided };
   // For the scrubber: compares the checksums of the serving members. The majority wins.
   Task<Result<Comparison>> compare(ObjectId object);

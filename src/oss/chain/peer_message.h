@@ -74,6 +74,7 @@ struct PeerRequest {
   std::span<const uint64_t> words;
   std::span<const std::byte> data;
   bool keepReserve = false;  // see kExtentKeepReserve; only for the head, and not sent
+  bool hasSpace = false;     // a space grant covers it; likewise
   // It has arrived unencrypted, so it may be forwarded unencrypted. Not sent.
   bool inClear = false;
 };

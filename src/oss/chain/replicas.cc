@@ -177,6 +177,11 @@ Task<Result<Replicas::Changed>> Replicas::change(ChainRef ref, PeerRequest reque
   co_return Changed{*exists, found->epoch->row.verifier};
 }
 
+uint64_t Replicas::spareBytes(ChainId chain) {
+  const auto found = findServed(chain);
+  return found && found->head ? found->head->spareBytes() : 0;
+}
+
 Task<Result<Replicas::CloneProgress>> Replicas::clone(ChainRef ref, ObjectId source,
                                                       PeerRequest request, Admission caller) {
   const auto found = findServed(ref.chain);

@@ -69,6 +69,9 @@ class Replicas {
   // words and data. `caller` is checked right before the change.
   Task<Result<Changed>> change(ChainRef ref, PeerRequest request, Admission caller);
 
+  // See Head::spareBytes(). 0 if this OST is not the head.
+  uint64_t spareBytes(ChainId chain);
+
   struct CloneProgress {
     uint64_t nextBytes = 0;
     uint64_t verifier = 0;  // of the chain

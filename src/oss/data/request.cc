@@ -65,6 +65,7 @@ class ExtentRun {
         op_(request.header.op),
         admission_(request.admission),
         encrypted_(request.encrypted),
+        hasSpace_(request.hasSpace),
         extent_(extent),
         object_(decodeObjectId(extent.object)),
         memory_(memory),
@@ -149,6 +150,7 @@ class ExtentRun {
       request.words = {sums_, blockPieces(extent_.offsetBytes, extent_.lengthBytes)};
       request.data = memory_;
       request.keepReserve = (extent_.flags & kExtentKeepReserve) != 0;
+      request.hasSpace = hasSpace_;
     }
     auto changed = co_await replicas_->change(chain_, request, admission_);
     outcome_.error = changed.errnoOrZero();
@@ -198,6 +200,7 @@ class ExtentRun {
   const BulkOp op_;
   const Admission admission_;
   const bool encrypted_;
+  const bool hasSpace_;
   const BulkExtent extent_;
   const ObjectId object_;
   const std::span<std::byte> memory_;
@@ -274,13 +277,41 @@ Task<> runClone(ObjectStore& store, Replicas& replicas, SpaceGauge& space, const
 }
 
 // For a write to an OST that has no space above its reserve.
-Task<bool> mustBeRefused(ObjectStore& store, const Request& write) {
+Task<bool> mustBeRefused(ObjectStore& store, SpaceGauge& space, const Request& write) {
+  const bool endangersGrants = space.endangersGrants(write.received);
   for (const auto& extent : write.extents) {
-    if ((extent.flags & kExtentKeepReserve) == 0) continue;
+    if ((extent.flags & kExtentKeepReserve) == 0 && !endangersGrants) continue;
     const FileRange range{extent.offsetBytes, extent.lengthBytes};
     if (co_await store.wouldAllocate(decodeObjectId(extent.object), range)) co_return true;
   }
   co_return false;
+}
+
+bool spendSpaceGrant(SpaceGauge& space, const Request& write) {
+  uint64_t bytes = 0;
+  for (const auto& extent : write.extents) {
+    if ((extent.flags & kExtentSpaceGranted) == 0) return false;
+    bytes += spaceGrantCost(extent.offsetBytes, extent.lengthBytes);
+  }
+  return space.grants.spend({write.header.session, write.header.chain}, bytes);
+}
+
+// For a write that has succeeded.
+void renewSpaceGrant(SpaceGauge& space, Replicas& replicas, const Request& write,
+                     std::vector<Outcome>& outcomes) {
+  const auto wants = [](const BulkExtent& extent) {
+    return (extent.flags & kExtentWantsSpace) != 0;
+  };
+  if (std::ranges::none_of(write.extents, wants)) return;
+  const BulkHeader& header = write.header;
+  const uint64_t spareBytes =
+      isForReplica(header) ? replicas.spareBytes({header.chain}) : space.spareBytes();
+  const uint64_t bytes = space.grants.renew({header.session, header.chain},
+                                            SpaceGrants::poolBytes(spareBytes, space.totalBytes()),
+                                            std::chrono::steady_clock::now());
+  const auto units = static_cast<uint32_t>(bytes / kSpaceGrantUnitBytes);
+  for (size_t i = 0; i < outcomes.size(); ++i)
+    if (wants(write.extents[i])) outcomes[i].extent.flags |= units << kSpaceGrantShift;
 }
 
 }  // namespace
@@ -318,10 +349,11 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
   // What the network did to it must not become durable.
   if (op == BulkOp::kWrite && !payloadIsWhole(request))
     co_return refuse(request.header, BulkStatus::kBadSum);
+  request.hasSpace = op == BulkOp::kWrite && spendSpaceGrant(space, request);
   std::optional<SpaceGauge::Claim> claim;  // a chain's head checks the space of all members
   if (op == BulkOp::kWrite && !isForReplica(request.header)) {
     claim.emplace(space, request.header.payloadBytes, request.received);
-    if (!claim->fits() && co_await mustBeRefused(store, request)) {
+    if (!claim->fits() && !request.hasSpace && co_await mustBeRefused(store, space, request)) {
       claim->cancel();
       co_return refuse(request.header, BulkStatus::kIoError, ENOSPC);
     }
@@ -358,6 +390,7 @@ Task<Reply> perform(Reactor& reactor, ObjectStore& store, Replicas& replicas, Sp
     BulkStatus status = statusOfError(outcome.error, isForReplica(request.header));
     co_return refuse(request.header, status, status == BulkStatus::kIoError ? outcome.error : 0);
   }
+  if (op == BulkOp::kWrite) renewSpaceGrant(space, replicas, request, outcomes);
   Reply reply{.head = encodeHead(replyHeader(request.header), outcomes)};
   if (op != BulkOp::kRead) co_return reply;
   for (auto& outcome : outcomes) {

@@ -39,6 +39,7 @@ struct Request {
   bool encrypted = false;                          // its connection is
   std::chrono::steady_clock::time_point received;  // less what it waited for its buffer
   std::chrono::nanoseconds stored{0};              // in the object store
+  bool hasSpace = false;                           // a space grant covers this write
 
   bool keepsReserve() const;  // some extent has kExtentKeepReserve
   bool isChange() const {

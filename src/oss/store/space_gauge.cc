@@ -39,6 +39,15 @@ Result<Space> SpaceGauge::measure() {
   return space;
 }
 
+bool SpaceGauge::endangersGrants(Instant now) {
+  constexpr uint64_t kMetadataBytes = kMiB;  // of the local file system, for the granted writes
+  const uint64_t grantedBytes = grants.grantedBytes(now);
+  if (grantedBytes == 0) return false;
+  const auto writingBytes = static_cast<uint64_t>(inFlightBytes_.load());
+  const auto space = measure();
+  return space && space->availableBytes < grantedBytes + writingBytes + kMetadataBytes;
+}
+
 int64_t SpaceGauge::measureSpareBytes() {
   const std::scoped_lock lock(mutex_);
   return update(source_());
@@ -47,10 +56,15 @@ int64_t SpaceGauge::measureSpareBytes() {
 // Returns the space above the reserve. If the disk has failed, the write finds that out.
 int64_t SpaceGauge::update(const Result<Space>& space) {
   constexpr int64_t kUnlimited = std::numeric_limits<int64_t>::max() / 2;
-  if (!space || space->totalBytes == 0) return kUnlimited;
+  totalBytes_ = space ? space->totalBytes : 0;
+  if (!space || space->totalBytes == 0) {
+    spareBytes_ = 0;
+    return kUnlimited;
+  }
   const auto reserveBytes = static_cast<int64_t>(spillReserveBytes(space->totalBytes));
   const int64_t spareBytes =
       static_cast<int64_t>(std::min<uint64_t>(space->availableBytes, kUnlimited)) - reserveBytes;
+  spareBytes_ = static_cast<uint64_t>(std::max<int64_t>(spareBytes, 0));
   const bool isNear = spareBytes < reserveBytes;
   creditBytes_ = isNear ? 0 : (spareBytes - inFlightBytes_) / kCreditDivisor;
   expiry_ = std::chrono::steady_clock::now() + kMeasurementMaxAge;

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <utility>
 
+#include "oss/store/grants/space_grants.h"
 #include "oss/store/listeners.h"
 #include "trainfs/base/space.h"
 
@@ -43,6 +44,13 @@ class SpaceGauge {
   // Asks the file system, and updates the estimate.
   Result<Space> measure();
 
+  // Above the reserve and in all, at the last measurement. Both are 0 if that has failed.
+  uint64_t spareBytes() const { return spareBytes_; }
+  uint64_t totalBytes() const { return totalBytes_; }
+  // The writes in flight could take space that was granted to others.
+  bool endangersGrants(Instant now);
+
+  SpaceGrants grants;
   // Notified a few times while the OST gets close to its reserve, and when it reaches it.
   Listeners filling;
 
@@ -55,6 +63,7 @@ class SpaceGauge {
   // What may be written until `expiry_` without another measurement.
   std::atomic<int64_t> creditBytes_{0};
   std::atomic<Instant> expiry_{};
+  std::atomic<uint64_t> spareBytes_{0}, totalBytes_{0};
 
   std::mutex mutex_;  // orders the measurements
   // Between the last measurement and the reserve.
