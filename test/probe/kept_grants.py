@@ -85,6 +85,8 @@ def main() -> None:
     scene = Scene(*sys.argv[1:])
     reader = scene.client("reader")
     assert error_of(reader.sessions[0].call("revokeWriteGrants")) == errno.EROFS
+    assert error_of(reader.sessions[0].call("bufferWrites")) == errno.EROFS
+    assert error_of(scene.session.call("bufferWrites")) == 0
     kept_grant_ends(scene)
     clone_hides_its_source(scene)
     for client in (reader, scene.tenant, scene.admin):

@@ -301,7 +301,7 @@ def probes_across(mdt: int) -> list[Probe]:
 PROBES = [*read_probes(), *content_probes(), *attribute_probes(), *name_probes()]
 # These name no inode. Every session may call them; `end` is called when a probe's client closes.
 UNRESTRICTED = {"statfs": {}, "renew": {}, "map": {}, "reportActivity": {}}
-ELSEWHERE = {"revokeWriteGrants"}  # kept_grants.py
+ELSEWHERE = {"revokeWriteGrants", "bufferWrites"}  # kept_grants.py
 
 
 def covered() -> set[str]:

@@ -586,6 +586,10 @@ interface Session {
   revokeWriteGrants @35 () -> (error :UInt16);
   # Replies when no OST accepts a write grant of this MDT from before the call. It can be repeated.
   # EOPNOTSUPP: the feature level is below 9. EROFS: the key is read-only.
+
+  bufferWrites @36 () -> (error :UInt16);
+  # Gives the session the effect of SessionRequest.writesBack until it ends. It can be repeated.
+  # EOPNOTSUPP: the feature level is below 11. EROFS: the key is read-only.
 }
 
 struct MoveRequest {

@@ -95,7 +95,8 @@ inline std::vector<Operation> oneOfEachOperation() {
           TreeOp{{{TreeAction::kRemove, {1}, "n", {2}, {3}, {4, 5}, {{6}, {7}}}}, true},
           UnchargeOp{{{1}, {2}}, "key"},
           InterruptMoveOp{{1}, {2}, 3},
-          RaiseGrantEraOp{2}};
+          RaiseGrantEraOp{2},
+          BufferWritesOp{{1}}};
 }
 
 }  // namespace trainfs::mds

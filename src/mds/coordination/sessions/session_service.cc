@@ -131,6 +131,14 @@ kj::Promise<void> SessionService::bind(std::shared_ptr<Session> session, uint64_
   session->secret = std::move(record.secret);
 }
 
+kj::Promise<int> SessionService::bufferWrites(std::shared_ptr<Session> session) {
+  if (session->writesBack) co_return 0;
+  if (featureLevels(*parts_.store.snapshot()).level < kLevelWriteBehind) co_return EOPNOTSUPP;
+  const auto outcome = co_await parts_.commands.run(BufferWritesOp{session->id});
+  if (outcome.error == 0) session->writesBack = true;
+  co_return outcome.error;
+}
+
 // What was removed after the session before this one had ended: nobody kept it for this client, so
 // its objects are gone, or will be when those who did keep it have closed it. What is removed from
 // now on is kept, for the session is known to have it open; what was decided before is waited for.

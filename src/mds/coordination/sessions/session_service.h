@@ -61,6 +61,8 @@ class SessionService {
                                   rpc::ClientCallback::Client callback, SessionOrigin origin = {});
   // Durably gives a key to a session that has none.
   kj::Promise<void> bind(std::shared_ptr<Session> session, uint64_t keyId);
+  // Durably notes that the client acknowledges writes before the OSTs have them. Returns an errno.
+  kj::Promise<int> bufferWrites(std::shared_ptr<Session> session);
   struct Resumption {
     SessionId id;
     uint32_t epoch = 0;

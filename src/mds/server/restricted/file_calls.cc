@@ -122,6 +122,13 @@ kj::Promise<void> RestrictedSession::grew(GrewContext context) {
   return check({"grew", inode, dataAllows(inode, auth::kGrantWrite), [](int /*error*/) {}});
 }
 
+kj::Promise<void> RestrictedSession::bufferWrites(BufferWritesContext context) {
+  const auto rule = [](Inquiry& inquiry) {
+    return inquiry.principal().key().readOnly ? kReadOnlyKey : Verdict{};
+  };
+  return check({"bufferWrites", kNoInode, rule, setError(context)});
+}
+
 kj::Promise<void> RestrictedSession::grant(GrantContext context) {
   return check(
       {.serve = [this, context](Inquiry& inquiry) { return serveGrants(inquiry, context); }});

@@ -54,6 +54,7 @@ class RestrictedSession final : public rpc::Session::Server {
   kj::Promise<void> instantiate(InstantiateContext context) override;
   kj::Promise<void> wrote(WroteContext context) override;
   kj::Promise<void> grew(GrewContext context) override;
+  kj::Promise<void> bufferWrites(BufferWritesContext context) override;
   kj::Promise<void> lock(LockContext context) override;
   kj::Promise<void> testLock(TestLockContext context) override;
   kj::Promise<void> grant(GrantContext context) override;

@@ -345,7 +345,7 @@ kj::Promise<void> MdsRpc::runOpenSession(OpenSessionContext context) {
   out.setSession(makeSessionRpc(core, opened.session, opened.attachment));
   out.setId(session.id.value);
   out.setEpoch(session.epoch);
-  out.setWritesBack(session.writesBack);
+  out.setWritesBack(session.writesBack && request.getWritesBack());
   out.setTerm(endpoint_->leadingTerm());
   out.setTermMilliseconds(core->leader.options.clientTerm / kj::MILLISECONDS);
   auto removed = out.initRemoved(opened.removed.size());

@@ -70,6 +70,7 @@ class SessionRpc final : public rpc::Session::Server {
   kj::Promise<void> testLock(TestLockContext context) override;
   kj::Promise<void> wrote(WroteContext context) override;
   kj::Promise<void> grew(GrewContext context) override;
+  kj::Promise<void> bufferWrites(BufferWritesContext context) override;
   kj::Promise<void> unlock(UnlockContext context) override;
   kj::Promise<void> readlink(ReadlinkContext context) override;
   kj::Promise<void> read(ReadContext context) override;
@@ -196,6 +197,7 @@ class SessionRpc final : public rpc::Session::Server {
   MdtTable& mdts_;
   Choices& choices_;
   ActivityState& activity_;
+  bool isAnnouncingBuffers_ = false;
   std::shared_ptr<Session> session_;
   const uint64_t attachment_;
   uint32_t revocations_ = 0;  // pending; they take no slot
@@ -415,6 +417,15 @@ kj::Promise<void> SessionRpc::grew(GrewContext context) {
   const bool goOn = co_await clients_.leases.openers().announceWrite(
       session_->id, {params.getInode()}, params.getSizeBytes());
   context.getResults(kAnswerSize).setGoOn(goOn);
+}
+
+kj::Promise<void> SessionRpc::bufferWrites(BufferWritesContext context) {
+  requireLive();
+  if (std::exchange(isAnnouncingBuffers_, true))
+    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the same request is pending"));
+  KJ_DEFER(isAnnouncingBuffers_ = false);
+  const int error = co_await service_.bufferWrites(session_);
+  context.getResults(kAnswerSize).setError(error);
 }
 
 // What waits is not among the requests in flight, of which there are few: it may do so for days.

@@ -316,6 +316,11 @@ struct HeatOp {
   std::string updates;  // see state/ops/files/op_heat.cc
 };
 
+// From kLevelWriteBehind on: sets SessionRecord::writesBack for the rest of the session.
+struct BufferWritesOp {
+  SessionId session;
+};
+
 // ---- keys, from kLevelKeys on ----
 
 struct BindSessionOp {  // a session without a key gets one; any other stays as it is
@@ -403,7 +408,8 @@ using Operation =
                  WriteOp, LapseOp, RaiseLevelOp, StoreChainsOp, HoldDirectoryOp, BatchOp,
                  BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp,
                  BindSessionOp, StoreKeysOp, CloneOp, UnshareOp, SwapSharedOp, KeepReplacedOp,
-                 ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>;
+                 ReleaseReplacedOp, TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp,
+                 BufferWritesOp>;
 
 template <typename... Ops>
 bool isOneOf(const Operation& op) {

@@ -28,6 +28,7 @@ uint8_t commandVersionOf(const Operation& op) {
   if (isOneOf<BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp>(op) ||
       (configure != nullptr && configure->config.starts_with('\4')))
     return kCommandVersion + kLevelRelocation;
+  if (isOneOf<BufferWritesOp>(op)) return kCommandVersion + kLevelWriteBehind;
   if (isOneOf<BindSessionOp, StoreKeysOp>(op)) return kCommandVersion + kLevelKeys;
   if (isOneOf<TreeOp, UnchargeOp, InterruptMoveOp, RaiseGrantEraOp>(op))
     return kCommandVersion + kLevelOwnedSnapshots;
@@ -95,7 +96,7 @@ void fields(auto& codec, T& op) {
     codec(op.inode, op.component, op.chains);
   else if constexpr (OneOf<T, OpenSessionOp>)
     codec(op.clientName), codec.since(9, op.writesBack);
-  else if constexpr (OneOf<T, EndSessionOp>)
+  else if constexpr (OneOf<T, EndSessionOp, BufferWritesOp>)
     codec(op.session);
   else if constexpr (OneOf<T, LapseOp>)
     codec(op.session, op.lapsed);

@@ -57,6 +57,7 @@ Result<Outcome> run(const InterruptMoveOp& op, const Command& command, Txn& txn)
 Result<Outcome> run(const EndMoveOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const SplitComponentOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const HeatOp& op, const Command& command, Txn& txn);
+Result<Outcome> run(const BufferWritesOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const BindSessionOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const StoreKeysOp& op, const Command& command, Txn& txn);
 Result<Outcome> run(const CloneOp& op, const Command& command, Txn& txn);

@@ -38,6 +38,15 @@ Result<Outcome> run(const LapseOp& op, const Command&, Txn& txn) {
   return Outcome{};
 }
 
+Result<Outcome> run(const BufferWritesOp& op, const Command& /*command*/, Txn& txn) {
+  const auto bytes = txn.get(sessionKey(op.session));
+  if (!bytes) return Errno(ESTALE);
+  auto record = decodeSession(op.session, *bytes);
+  record.writesBack = true;
+  txn.put(sessionKey(op.session), encodeSession(record));
+  return Outcome{};
+}
+
 // The first command takes the session away, and with it every way back; what it held goes in steps,
 // this one and, as long as the outcome's value is 1, further ones. Its marks are no loss by then:
 // the MDS itself has the same.
