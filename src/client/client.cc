@@ -196,6 +196,7 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
     if (auto* dirops = mds_->asyncDirops()) dirops->lose(mdt);
   }
   if (auto* dirops = mds_->asyncDirops()) dirops->queue().noteSession(session);
+  files_.writeBack().noteSession(session);
   data_->setSession(session, epoch);
   bool lapsed = lapsed_.erase(mdt) != 0;
   if (hadSession_.insert(mdt).second) {
@@ -431,6 +432,7 @@ void Client::tick() {
   openAhead_.dropIdle();
   readAhead_.dropOld();
   inodes_.dropIdle();
+  files_.writeBack().trim();
   if (records_ != nullptr) records_->trim();
   reporter_.stepWithin(kReportEvery);
 }

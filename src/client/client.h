@@ -130,6 +130,7 @@ class Client final : private MdsEvents {
   ReportOp written(InodeId inode) override;
   void writeBack(InodeId inode, std::function<void()> done) override;
   bool isWriteBackStuck(InodeId inode) override;
+  bool hasBufferedWrites() override { return !files_.writeBack().isEmpty(); }
   std::vector<OpenFile> openFiles(uint16_t mdt) override { return inodes_.openFiles(mdt); }
   std::vector<OpenFile> openAmong(const std::vector<InodeId>& inodes) override {
     return inodes_.openAmong(inodes);

@@ -4,6 +4,7 @@ subdir('oss')
 # The data path: no kj.
 client_data_lib = static_library('client_data',
   'base/alarms.cc', 'base/grant_table.cc', 'base/statistics.cc', 'records/record_file.cc',
+  'base/write_buffers.cc',
   client_data_sources,
   dependencies: [base, auth, dependency('threads')])
 client_data_dep = declare_dependency(link_with: [client_data_lib, activity_lib], dependencies: [base, auth])

@@ -10,6 +10,7 @@ fuzz_targets = {
   'frame': base,
   'frame_reader': oss_core,
   'reply': client_data_dep,
+  'write_buffer': client_data_dep,
   'disk_cache': client_core_dep,
   'layout_record': striping,
   'layout_text': striping,

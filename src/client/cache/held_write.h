@@ -1,24 +1,36 @@
-// Writes that were answered and that an OST does not have yet: one behind the other in one object.
-// WriteBack's, under the inode's mutex.
+// Acknowledged writes that an OST does not have yet: one range within one aligned MiB of an object.
+// WriteBack owns it, under the inode's mutex.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <vector>
 
-#include "client/base/buffer_pool.h"
+#include "client/base/write_buffers.h"
 #include "client/oss/data_client.h"
 
 namespace trainfs::client {
 
-struct HeldWrite {
-  enum class State : uint8_t { kGathering, kFull, kSent };
+class WriteSession;
 
-  ObjectExtent extent;
-  BufferPool::Buffer data;
+struct HeldWrite {
+  enum class State : uint8_t {
+    kInherited,  // the predecessor's copy may still reach the OST
+    kGathering,  // later writes can join it
+    kReady,      // it is sent once no earlier one overlaps it
+    kSent,
+  };
+
+  ObjectExtent extent;  // without a file offset
+  WriteBuffers::Buffer buffer;
+  std::shared_ptr<WriteSession> session;
   Misplaced lost;  // with the session
+  uint64_t number = 0;
   State state = State::kGathering;
+  bool isGranted = false;
+  uint64_t chargedBytes = 0;                          // to the space grant
   std::vector<std::shared_ptr<void>> awaitedBy = {};  // each goes on with its last reference
-  std::shared_ptr<void> record = {};                  // a ChangeRecord
+  Recorded<ChangeRecord> record = {};                 // ends before the buffer is used again
 };
 
 }  // namespace trainfs::client

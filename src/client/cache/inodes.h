@@ -47,6 +47,7 @@ class Inodes {
   InodeId ofNode(uint64_t node) const { return node == kRootNode ? root_ : InodeId{node}; }
   uint64_t nodeOf(InodeId inode) const { return inode == root_ ? kRootNode : inode.value; }
 
+  RecordFile* records() const { return records_; }  // may be null
   const MountKey& key() const { return key_; }
   // Returns whether the restrictions have changed.
   bool setKey(auth::PeerKey key) { return key_.set(std::move(key)); }

@@ -144,4 +144,11 @@ void extendLayout(MdsClient& mds, ObjectId object, uint64_t endBytes, std::vecto
   askAboutLayout<Done>(mds, object.inode, ask, kNoResult, std::move(answer));
 }
 
+void announceBufferedWrites(MdsClient& mds, uint16_t mdt, Answer<Done> answer) {
+  const auto ask = [](SessionRpc& session) { return session.bufferWritesRequest().send(); };
+  auto call = makeQuestion<Done>(MdsCallKind::kOther, ask, kNoResult, std::move(answer));
+  call->mdt = mdt;
+  mds.call(std::move(call));
+}
+
 }  // namespace trainfs::client

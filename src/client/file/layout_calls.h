@@ -1,4 +1,4 @@
-// The MDS calls that change the layout of a file with data; mds.capnp describes them. Any thread.
+// The MDS calls about the layouts and the writers of files; mds.capnp describes them. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -59,5 +59,7 @@ void cloneFile(MdsClient& mds, FileClone clone, Answer<Node> answer);
 // `object` is one of the component that is to be extended.
 void extendLayout(MdsClient& mds, ObjectId object, uint64_t endBytes, std::vector<ChainId> full,
                   Answer<Done> answer);
+
+void announceBufferedWrites(MdsClient& mds, uint16_t mdt, Answer<Done> answer);
 
 }  // namespace trainfs::client

@@ -1,52 +1,58 @@
-// Small writes are answered from memory, and gathered for each object until there is a megabyte or
-// somebody needs them on the OSTs (-o writeback). What is held of a file never overlaps, so all of
-// it can be under way at once. Any thread; nothing here blocks.
+// Holds writes that were acknowledged before the OSTs have them, merges them and sends them
+// (docs/design/write-behind.md). It serves both the parameter write-behind and -o writeback.
+// Thread-safe; nothing here blocks.
 #pragma once
 
 #include <atomic>
-#include <functional>
+#include <chrono>
 #include <map>
 #include <memory>
 #include <span>
+#include <vector>
 
+#include "client/base/alarms.h"
 #include "client/cache/inode.h"
+#include "client/file/write_session.h"
 
 namespace trainfs::client {
 
-// For each MDT, a flag that is set when the present session with it is lost. Thread-safe.
-class SessionFlags {
- public:
-  Misplaced of(uint16_t mdt) {
-    const MutexLock lock(mutex_);
-    auto& flag = flags_[mdt];
-    if (!flag) flag = std::make_shared<std::atomic<bool>>(false);
-    return flag;
-  }
-  void lose(uint16_t mdt) {
-    const MutexLock lock(mutex_);
-    if (auto former = flags_.extract(mdt)) *former.mapped() = true;
-  }
-
- private:
-  Mutex mutex_;
-  std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> flags_ GUARDED_BY(mutex_);
-};
-
 class WriteBack {
  public:
-  static constexpr size_t kWriteBytesMax = 256 * 1024;         // a larger one is not worth the copy
-  static constexpr size_t kHeldBytesMax = kMiB;                // in one piece
-  static constexpr size_t kHeldOfFileMax = 16, kHeldMax = 64;  // pieces, sent or not
+  enum class Mode : uint8_t {
+    kGather,  // -o writeback: small writes wait for a full buffer or a flush, and need no grant
+    kBehind,  // writes of any size leave at once or soon, and need a space grant
+  };
+  static constexpr size_t kWriteBytesMax = 256 * kKiB;  // with kGather
+  static constexpr size_t kHeldBytesMax = WriteBuffers::kBytes;
+  // These count buffers, sent or not. When the mount has kHeldPlentyMax, a chain gets only
+  // kHeldOfChainLeast, so that chains that are down leave some to the others.
+  static constexpr size_t kHeldOfFileMax = 16, kGatheredMax = 64;
+  static constexpr size_t kHeldPlentyMax = 128, kHeldOfChainMax = 64, kHeldOfChainLeast = 2;
+  // With kBehind, how long data that arrives behind a request in flight may wait for more.
+  static constexpr std::chrono::milliseconds kLinger{20};
 
-  explicit WriteBack(DataClient& data) : data_(data) {}
+  // `records` may be null.
+  WriteBack(MdsClient& mds, DataClient& data, Alarms& alarms, RecordFile* records);
 
-  // Copies the pieces of one write; sendFull() is to follow. False: there is no room, or they
-  // overlap what is held, and nothing is taken. The inode's mutex held.
-  bool hold(Inode& inode, std::span<const WritePiece> pieces);
-  void sendFull(const InodePtr& inode);
-  // A flush would wait for an OST that is down.
-  bool isStuck(Inode& inode) const;
-  bool isEmpty() const { return held_ == 0; }
+  std::shared_ptr<WriteSession> session(uint16_t mdt) EXCLUDES(mutex_);
+  // Requests the MDS's consent to kBehind in the background, if the mount needs it.
+  void prepare(uint16_t mdt);
+  // Both come before DataClient::setSession. lose() is for an evicted session: other clients may
+  // have written its files since, so its writes are never sent.
+  void lose(uint16_t mdt) EXCLUDES(mutex_);
+  void noteSession(SessionId id) { session(id.mdt())->id = id.value; }
+
+  enum class Outcome : uint8_t {
+    kHeld,     // sendReady() must follow
+    kWait,     // try again after afterOldest()
+    kRefused,  // the write has to be synchronous
+  };
+  // Copies all pieces of one write, or none.
+  Outcome hold(const InodePtr& inode, std::span<const WritePiece> pieces, Mode mode,
+               const std::shared_ptr<WriteSession>& session) REQUIRES(inode->mutex);
+  void sendReady(const InodePtr& inode);
+  // Keeps `waiter` until the oldest buffer of the file is free.
+  void afterOldest(const InodePtr& inode, const Waiter& waiter);
 
   // Sends what is held of the file, and runs `next` when the OSTs have it or it is among the
   // inode's losses: now, or on a data worker.
@@ -55,22 +61,47 @@ class WriteBack {
     if (isEmpty()) return next();
     flushFor(inode, makeWaiter(std::move(next)));
   }
+  // A flush would wait for an OST that is down.
+  bool isStuck(Inode& inode) const;
+  bool isEmpty() const { return held_ == 0; }
+  // The files that have writes of kBehind.
+  std::vector<InodePtr> filesBehind() EXCLUDES(mutex_);
+  void trim() { buffers_->trim(); }
 
-  // The session with that MDT was evicted, and others may have written its files since: what is
-  // held of them is never sent. Before DataClient::setSession.
-  void lose(uint16_t mdt) { lost_.lose(mdt); }
+  // For a process that takes over, before it starts. Takes a record of stage kBuffered if its data
+  // has survived. The writes stay until resume().
+  bool inherit(const InodePtr& inode, Recorded<ChangeRecord>& record);
+  // Fences the predecessor, and then sends the file's inherited writes in their order.
+  void resume(const InodePtr& inode);
 
  private:
   using Held = std::list<HeldWrite>::iterator;
+  // The part of a write that lies in one aligned MiB of one object.
+  struct Segment {
+    ObjectExtent extent;
+    HeldWrite* target = nullptr;  // null: it needs `buffer`
+    WriteBuffers::Buffer buffer = {};
+  };
 
-  HeldWrite& placeFor(Inode& inode, const ObjectExtent& extent);
-  void flushFor(const InodePtr& inode, std::shared_ptr<void> waiter);
+  static std::vector<Segment> plan(Inode& inode, std::span<const WritePiece> pieces, Mode mode,
+                                   const WriteSession& session) REQUIRES(inode.mutex);
+  bool admit(size_t heldOfFile, std::vector<Segment>& segments, Mode mode, WriteSession& session);
+  HeldWrite& add(const InodePtr& inode, HeldWrite write) REQUIRES(inode->mutex);
+  void linger(const InodePtr& inode, uint64_t number);
+  void flushFor(const InodePtr& inode, const Waiter& waiter);
   void send(const InodePtr& inode, Held write);
+  void finish(const InodePtr& inode, Held write, const Result<Verifiers>& verifiers);
 
+  MdsClient& mds_;
   DataClient& data_;
-  const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>(kHeldBytesMax);
+  Alarms& alarms_;
+  const std::shared_ptr<WriteBuffers> buffers_;
   std::atomic<size_t> held_{0};  // of all files
-  SessionFlags lost_;
+  std::atomic<uint64_t> nextNumber_;
+
+  Mutex mutex_;  // after that of an inode
+  std::map<uint16_t, std::shared_ptr<WriteSession>> sessions_ GUARDED_BY(mutex_);  // by MDT
+  std::map<InodeId, std::weak_ptr<Inode>> filesBehind_ GUARDED_BY(mutex_);
 };
 
 }  // namespace trainfs::client

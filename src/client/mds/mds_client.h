@@ -204,6 +204,7 @@ class MdsEvents {
   virtual void writeBack(InodeId inode, std::function<void()> done) = 0;
   // That would wait for an OST that is down.
   virtual bool isWriteBackStuck(InodeId inode) { return false; }
+  virtual bool hasBufferedWrites() { return false; }  // of any file
   // The MDS has answered: until then nobody else changes what this client keeps. After each
   // sessionOpened, and whenever the session was renewed.
   virtual void trusted(uint16_t mdt, BootClock::time_point until) = 0;

@@ -192,15 +192,18 @@ Result<WriteMode> chooseWriteMode(const CallContext& call, const FileHandle& han
   if (handle.appendOnly && !appends) return Errno(EPERM);
   const bool durable =
       (source.flags & (O_SYNC | O_DSYNC)) != 0 || (flagsOf(*handle.inode) & FS_SYNC_FL) != 0;
-  const bool writeThrough = durable || source.fromMapping || (source.flags & O_DIRECT) != 0 ||
-                            bytes > WriteBack::kWriteBytesMax;
+  const bool writeThrough = durable || source.fromMapping || (source.flags & O_DIRECT) != 0;
+  const bool isBehind = call.client().mds().writesBehind();
+  const bool gathers = call.client().writesBack() && bytes <= WriteBack::kWriteBytesMax;
   const bool isExempt = call.identity().uid == 0 && !call.client().hasRootQuota();
-  return WriteMode{.writer = {.killPrivileges = source.clearsPrivileges,
-                              .ignoresQuotas = source.fromMapping || isExempt,
-                              .mayBeHeldBack = call.client().writesBack() && !writeThrough},
-                   .appends = appends,
-                   .durable = durable,
-                   .fromMapping = source.fromMapping};
+  return WriteMode{
+      .writer = {.killPrivileges = source.clearsPrivileges,
+                 .ignoresQuotas = source.fromMapping || isExempt,
+                 .mayBeHeldBack = (isBehind || gathers) && !writeThrough,
+                 .holding = isBehind ? WriteBack::Mode::kBehind : WriteBack::Mode::kGather},
+      .appends = appends,
+      .durable = durable,
+      .fromMapping = source.fromMapping};
 }
 
 void write(const CallPtr& call, const FileHandle& handle, const WriteRequest& request,

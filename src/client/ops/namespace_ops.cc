@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/ops/mutation.h"
+#include "client/ops/rename_order.h"
 
 namespace trainfs::client::ops {
 
@@ -272,7 +273,9 @@ void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {
 }
 
 void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
-  removeEntry(call, op.newParent, op.newName, op, std::move(answer));
+  afterWritesOfRenamed(call->client(), op, [call, op, answer = std::move(answer)] {
+    removeEntry(call, op.newParent, op.newName, op, answer);
+  });
 }
 
 void readlink(const CallPtr& call, InodeId id, Answer<std::string> answer) {

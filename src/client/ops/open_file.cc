@@ -203,6 +203,7 @@ void create(const CallPtr& call, InodeId parent, std::string name, uint32_t mode
               .name = std::move(name),
               .mode = (mode & ALLPERMS) | S_IFREG,
               .opening = isWriting(flags) ? Opening::kWriting : Opening::kReading};
+  if (isWriting(flags)) call->client().files().writeBack().prepare(parent.birthMdt());
   startCreation(std::make_shared<Creation>(call, std::move(op), flags, std::move(answer)));
 }
 

@@ -78,8 +78,11 @@ class RoutedDataClient final : public DataClient {
     plan.operation().misplaced = std::move(misplaced);
     for (const WritePiece& piece : pieces)
       plan.add(piece.extent,
-               {.flags = piece.keepReserve && hasRelocation_ ? kExtentKeepReserve : 0,
-                .data = const_cast<std::byte*>(piece.data.data())},
+               {.flags = (piece.keepReserve && hasRelocation_ ? kExtentKeepReserve : 0) |
+                         (piece.isGranted ? kExtentSpaceGranted : 0) |
+                         (piece.spaceGrantBytes != nullptr ? kExtentWantsSpace : 0),
+                .data = const_cast<std::byte*>(piece.data.data()),
+                .spaceGrantBytes = piece.spaceGrantBytes},
                piece.data.size());
     plan.submit();
   }

@@ -77,6 +77,9 @@ struct WritePiece {
   ObjectExtent extent;
   std::span<const std::byte> data;
   bool keepReserve = false;  // see kExtentKeepReserve; ignored below kLevelRelocation
+  // These two need kLevelWriteBehind. See kExtentSpaceGranted and kExtentWantsSpace.
+  bool isGranted = false;
+  uint64_t* spaceGrantBytes = nullptr;  // is set before the completion, unless the write fails
 };
 // Where an object is to be searched.
 struct SearchPiece {

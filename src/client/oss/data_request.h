@@ -72,6 +72,7 @@ struct Slice {
   std::byte* data = nullptr;  // a write never changes it
   uint32_t piece = 0;         // of the operation
   uint32_t stripes = 1;       // see ReadPiece
+  uint64_t* spaceGrantBytes = nullptr;  // see WritePiece
 };
 
 // The routing state of a request of a replicated chain; see ReplicaTable.

@@ -130,7 +130,7 @@ void RecordFile::load() {
 void RecordFile::loadChunk(size_t offset) {
   ChunkHead chunkHead{};
   std::memcpy(&chunkHead, memory_ + offset, sizeof chunkHead);
-  if (chunkHead.kind == 0) return;  // the predecessor died while it added the chunk
+  if (chunkHead.kind == 0) return;  // an extent, or the predecessor died while it added the chunk
   const size_t bytes = chunkHead.recordBytes;
   if (chunkHead.kind >= kKinds || bytes < kRecordBytesMin || bytes > kChunkBytes / 2 ||
       bytes % sizeof(uint64_t) != 0)
@@ -172,6 +172,32 @@ size_t RecordFile::addChunk() {
     spdlog::error("the restart records cannot grow beyond {} bytes; this mount cannot be restarted",
                   sizeBytes_);
   return 0;
+}
+
+// Half of the room stays for records, because a mount cannot be restarted without those.
+size_t RecordFile::addExtent(uint32_t tag, size_t chunks) {
+  const std::lock_guard lock(growthMutex_);
+  const size_t end = sizeBytes_ + (chunks * kChunkBytes);
+  if (2 * end > mappedBytes_ || exceedsFileSizeLimit(2 * end) ||
+      ftruncate(*file_, static_cast<off_t>(end)) != 0)
+    return 0;
+  const ChunkHead chunkHead{0, tag};
+  std::memcpy(memory_ + sizeBytes_, &chunkHead, sizeof chunkHead);
+  return std::exchange(sizeBytes_, end);
+}
+
+std::vector<size_t> RecordFile::findExtents(uint32_t tag, size_t chunks) {
+  const std::lock_guard lock(growthMutex_);
+  std::vector<size_t> offsets;
+  const size_t bytes = chunks * kChunkBytes;
+  for (size_t offset = kChunkBytes; offset + bytes <= sizeBytes_;) {
+    ChunkHead chunkHead{};
+    std::memcpy(&chunkHead, memory_ + offset, sizeof chunkHead);
+    const bool isFound = chunkHead.kind == 0 && chunkHead.recordBytes == tag;
+    if (isFound) offsets.push_back(offset);
+    offset += isFound ? bytes : kChunkBytes;
+  }
+  return offsets;
 }
 
 // The lowest chunk fills first, so that the others can become empty.

@@ -81,6 +81,13 @@ class RecordFile {
   // Returns the memory of empty chunks.
   void trim();
 
+  // An extent is a run of chunks without records, which older programs take for unused ones. Its
+  // owner leaves the first eight bytes of each chunk alone. Returns its offset, or 0 if there is no
+  // room. Extents are never removed.
+  size_t addExtent(uint32_t tag, size_t chunks);
+  std::vector<size_t> findExtents(uint32_t tag, size_t chunks);
+  std::byte* at(size_t offset) const { return memory_ + offset; }
+
  private:
   template <typename T>
   friend class Recorded;

@@ -46,13 +46,31 @@ struct ChangeRecord {
   enum class Stage : uint8_t {
     kUnreported = 1,  // the OSTs have it, but the MDS has an older size or mtime
     kInFlight = 2,    // it is not acknowledged, and may still reach an OST
-    kBuffered = 3,    // it is acknowledged, and exists only in the client's memory
+    kBuffered = 3,    // it is acknowledged, and no OST may have it
     kClosing = 4,     // the MDS may not know yet that the last writer has closed the file
   };
   InodeId inode;
   Stage stage = Stage::kUnreported;
+  // With kBuffered: the first chunk of its write buffer, or 0. Older programs leave any value here.
+  uint32_t buffer = 0;
 };
 static_assert(sizeof(ChangeRecord) == 16);
+
+// The start of a write buffer. It counts only while a ChangeRecord names the buffer.
+struct WriteBufferHead {
+  static constexpr uint32_t kTag = 1;
+  uint32_t kind = 0, tag = kTag;  // see RecordFile::addExtent()
+  uint32_t generation = 0;        // of the records, when the buffer was filled or last inherited
+  uint32_t isGranted = 0;
+  SessionId session;
+  uint64_t number = 0;  // orders the writes
+  InodeId inode;
+  uint32_t layoutGeneration = 0, component = 0, stripe = 0;
+  ChainId chain;
+  uint64_t windowBytes = 0;               // the offset in the object of the buffer's first byte
+  uint32_t beginBytes = 0, endBytes = 0;  // the part of the buffer that has data
+};
+static_assert(sizeof(WriteBufferHead) == 72);
 
 // See Unsynced.
 struct UnsyncedRecord {

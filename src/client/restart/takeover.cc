@@ -107,7 +107,10 @@ void Takeover::inheritChanges() {
       forgetSize(client_, inode);
     }
     writer.mayBeInFlight |= record->stage != ChangeRecord::Stage::kUnreported;
-    if (record->stage == ChangeRecord::Stage::kBuffered && lost.insert(inode->id).second) {
+    const bool isBuffered = record->stage == ChangeRecord::Stage::kBuffered;
+    if (isBuffered && client_.files().writeBack().inherit(inode, record)) {
+      record = {client_.records(), {inode->id, ChangeRecord::Stage::kInFlight}};
+    } else if (isBuffered && lost.insert(inode->id).second) {
       const MutexLock lock(inode->mutex);
       inode->losses.add();
     }
@@ -188,10 +191,12 @@ void Takeover::finish(std::chrono::milliseconds entriesLast) {
   awaitMutations();
   endInheritedMoves(client);
   // Nothing else reads or writes a file until it has a layout, and the predecessor's writes can no
-  // longer overtake later ones.
-  for (const WriterPtr& writer : std::views::values(writers_))
+  // longer overtake later ones. Its reports wait for the buffered writes.
+  for (const WriterPtr& writer : std::views::values(writers_)) {
+    client.files().writeBack().resume(writer->inode);
     writer->inode->access->exclusive(
         [&client, writer](const Pass& pass) { fence(client, writer, pass); });
+  }
   writers_.clear();
   std::exchange(finishLocks_, nullptr)();
 }

@@ -14,7 +14,7 @@ check() { # VARIANT
     copies) layout=(--copies 2 -c 1) ;;
     single) cluster_without all ;; # One copy and short-circuit reads take other paths.
     progressive) layout=(-E 64K -L mdt -E -1 -c 2 -S 64K) ;;
-    buffers) mount_options=writeback,async_dirops crashes=0 ;; # A crash loses them.
+    buffers) mount_options=writeback,async_dirops ;;
   esac
   start_cluster 2 "$a"
   TRAINFS_HIDE_RESEND=1 minicluster mount "$b" -o "$mount_options" >/dev/null

@@ -1,5 +1,5 @@
 # A new client has the options of its predecessor: a restricted key, a subdirectory, a remount and the metrics port.
-# A planned restart keeps the page cache. With -o writeback, a crash turns buffered writes into EIO.
+# A planned restart keeps the page cache. With -o writeback, buffered writes survive a crash too.
 # The short form leaves out the key and the subdirectory.
 # shellcheck disable=SC2317 # The functions are called by name.
 # shellcheck source=test/cluster/lib.sh
@@ -96,7 +96,7 @@ write_back() {
   mount_options=writeback,nowrite_behind
   start_cluster 1
   python3 - "$mnt" <<'PYTHON'
-import errno, itertools, os, sys
+import itertools, os, sys
 from restarts import Restarter, counter, until
 mount, restarter, names = sys.argv[1], Restarter(), itertools.count()
 
@@ -117,18 +117,10 @@ file = with_buffered_write()
 restarter.restart(mount)
 os.fsync(file)
 assert os.pread(file, 100, 0) == b"oldnew"
-# The client sends what it buffers every few seconds, so a write may escape the crash.
-for _ in range(5):
-    file = with_buffered_write()
-    restarter.crash(mount)
-    try:
-        os.fsync(file)
-        assert os.pread(file, 100, 0) == b"oldnew", "fsync has succeeded without the data"
-    except OSError as error:
-        assert error.errno == errno.EIO, error
-        break
-else:
-    sys.exit("no crash has lost a write")
+file = with_buffered_write()
+restarter.crash(mount)
+os.fsync(file)
+assert os.pread(file, 100, 0) == b"oldnew"
 os.pwrite(file, b"again", 3)
 os.fsync(file)
 assert os.pread(file, 100, 0) == b"oldagain"

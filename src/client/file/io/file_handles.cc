@@ -8,6 +8,7 @@ namespace trainfs::client {
 
 void FileHandles::open(InodePtr inode, bool writing, Answer<Done> answer) {
   if (auto* dirops = io_.mds.asyncDirops()) dirops->hurry(inode->id);
+  if (writing) io_.writeBack.prepare(inode->id.birthMdt());
   io_.inodes.addHandle(inode, writing);
   auto opened = [=, this](Status status) {
     if (!status) close(inode, writing);

@@ -1,11 +1,32 @@
 // Follows a layout that changes while the file is in use (docs/design/relocation.md). Thread-safe.
 #pragma once
 
+#include <atomic>
 #include <cerrno>
+#include <map>
 
 #include "client/file/io/file_attributes.h"
 
 namespace trainfs::client {
+
+// For each MDT, a flag that is set when the present session with it is lost. Thread-safe.
+class SessionFlags {
+ public:
+  Misplaced of(uint16_t mdt) {
+    const MutexLock lock(mutex_);
+    auto& flag = flags_[mdt];
+    if (!flag) flag = std::make_shared<std::atomic<bool>>(false);
+    return flag;
+  }
+  void lose(uint16_t mdt) {
+    const MutexLock lock(mutex_);
+    if (auto former = flags_.extract(mdt)) *former.mapped() = true;
+  }
+
+ private:
+  Mutex mutex_;
+  std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> flags_ GUARDED_BY(mutex_);
+};
 
 class FileLayouts {
  public:

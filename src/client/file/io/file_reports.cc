@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/file/only_once.h"
 #include "striping/layout.h"
 #include "trainfs/base/logging.h"
 
@@ -11,19 +12,6 @@ namespace {
 
 // How long other files and other clients wait for the OSTs of a file that has to be reported.
 constexpr std::chrono::milliseconds kFlushTimeout{500};
-
-// Runs `function` at the first call of any copy.
-std::function<void()> onlyOnce(std::function<void()> function) {
-  struct State {
-    std::atomic_flag called;
-    std::function<void()> function;
-  };
-  auto state = std::make_shared<State>();
-  state->function = std::move(function);
-  return [state] {
-    if (!state->called.test_and_set()) std::exchange(state->function, nullptr)();
-  };
-}
 
 // A request of the MDS to be notified of writes or growth, as it was when the call was sent.
 class Subscription {

@@ -14,8 +14,8 @@
 namespace trainfs::client {
 namespace {
 
-// A buffered write cannot be repeated on another OST, so it does not look at the OST's reserve. One
-// that reaches a multiple of this offset is not buffered, and so a growing file notices a full OST.
+// A buffered write cannot be repeated on another OST, so it ignores the OST's reserve. Without
+// space grants, one that reaches a multiple of this offset is not buffered, to notice a full OST.
 constexpr uint64_t kReserveProbeBytes = 16 * kMiB;
 
 // After an extension has failed, writes use the reserve of their OST for this long.
@@ -171,17 +171,31 @@ void FileWrites::writeNow(const InodePtr& inode, uint64_t offset, std::span<cons
   for (auto& extent : plan.extents)
     sent.pieces.push_back(
         {extent, data.subspan(extent.fileOffsetBytes - offset, extent.lengthBytes)});
-  bool misplaced = (hold.turn && *hold.turn->lost()) || *sent.evicted;
-  const bool probes = offset / kReserveProbeBytes != sent.end / kReserveProbeBytes;
-  if (writer.mayBeHeldBack && !misplaced && !probes && holdBack(inode, sent))
-    return answer(size_t{sent.end - offset});
   const auto extensible = mayExtend ? striping::extensibleComponent(*layout) : std::nullopt;
   for (auto& piece : sent.pieces) piece.keepReserve = piece.extent.object.component == extensible;
+  if (writer.mayBeHeldBack) sent.session = io_.writeBack.session(inode->id.birthMdt());
   hold.ticket = std::move(ticket);
-  io_.writeBack.flush(inode, [=, this, sent = std::move(sent), hold = std::move(hold),
-                              answer = std::move(answer)]() mutable {
-    writeThrough(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
-  });
+  holdOrSend(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
+}
+
+void FileWrites::holdOrSend(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
+                            const TransferPtr& transfer) {
+  using enum WriteBack::Outcome;
+  const bool misplaced = (hold.turn && *hold.turn->lost()) || *sent.evicted;
+  const auto outcome = sent.session && !misplaced ? holdBack(inode, sent) : kRefused;
+  if (outcome == kHeld) {
+    answer(size_t{sent.end - sent.offset});  // the caller need not wait for checksums and sockets
+    return io_.writeBack.sendReady(inode);
+  }
+  auto next = [=, this, sent = std::move(sent), hold = std::move(hold),
+               answer = std::move(answer)]() mutable {
+    if (outcome == kRefused)
+      return writeThrough(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
+    if (mayHaveChanged(unwantedOf(transfer))) return answer(Errno(EINTR));
+    holdOrSend(inode, std::move(sent), std::move(hold), std::move(answer), transfer);
+  };
+  if (outcome == kWait) return io_.writeBack.afterOldest(inode, makeWaiter(std::move(next)));
+  io_.writeBack.flush(inode, std::move(next));
 }
 
 void FileWrites::startOnMdt(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
@@ -249,8 +263,14 @@ void FileWrites::writeThrough(const InodePtr& inode, SentWrite sent, Hold hold,
                               Answer<size_t> answer, const TransferPtr& transfer) {
   auto pieces = sent.pieces;
   auto misplaced = hold.turn && *hold.turn->lost() ? hold.turn->lost() : sent.evicted;
+  std::shared_ptr<WriteSession::Renewal> renewal;
+  if (sent.session && sent.writer.holding == WriteBack::Mode::kBehind) {
+    io_.writeBack.prepare(inode->id.birthMdt());
+    renewal = sent.session->beginRenewal(pieces);
+  }
   auto done = [=, this, sent = std::move(sent), answer = std::move(answer),
                hold = std::move(hold)](Result<Verifiers> verifiers) {
+    if (renewal) sent.session->endRenewal(*renewal);
     if (!verifiers) {
       MutexLock lock(inode->mutex);
       inode->unsynced.noteFailure(sent.end > inode->present().sizeBytes);
@@ -324,7 +344,13 @@ void FileWrites::whenCutIsKnown(const InodePtr& inode, Answer<Done> next) {
 
 // Buffers only writes to existing objects: an object that is reported must exist even if this write
 // fails. It all happens under one lock, so that a recall finds the file unreported.
-bool FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
+WriteBack::Outcome FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
+  using enum WriteBack::Outcome;
+  const WriteBack::Mode mode = write.writer.holding;
+  if (mode == WriteBack::Mode::kGather &&
+      (write.end - write.offset > WriteBack::kWriteBytesMax ||
+       write.offset / kReserveProbeBytes != write.end / kReserveProbeBytes))
+    return kRefused;
   bool first;
   {
     const MutexLock lock(inode->mutex);
@@ -335,14 +361,13 @@ bool FileWrites::holdBack(const InodePtr& inode, const SentWrite& write) {
     bool alone = inode->isLent() && inode->open.since(OpenState::Event::kWrite) == 0 &&
                  io_.coherence.mayCache();
     bool plain = !(inode->attributes.mode & (S_ISUID | S_ISGID)) && !inode->losses.untold();
-    if (!alone || !plain || !std::ranges::all_of(write.pieces, isThere) ||
-        !io_.writeBack.hold(*inode, write.pieces))
-      return false;
+    if (!alone || !plain || !std::ranges::all_of(write.pieces, isThere)) return kRefused;
+    const auto outcome = io_.writeBack.hold(inode, write.pieces, mode, write.session);
+    if (outcome != kHeld) return outcome;
     first = noteWrite(*inode, write);
   }
   if (first) io_.inodes.noteUnreported(inode);
-  io_.writeBack.sendFull(inode);
-  return true;
+  return kHeld;
 }
 
 bool FileWrites::noteWrite(Inode& inode, const SentWrite& write) {

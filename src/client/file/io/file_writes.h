@@ -28,6 +28,7 @@ class FileWrites {
     bool killPrivileges = false;  // without CAP_FSETID: set-user-ID and set-group-ID bits go first
     bool ignoresQuotas = false;   // CAP_SYS_RESOURCE; else a write can fail with EDQUOT
     bool mayBeHeldBack = false;   // while no other client uses the file, see WriteBack
+    WriteBack::Mode holding = WriteBack::Mode::kGather;
     // Runs once before the answer, which may also wait for other clients.
     Answer<size_t> onStored = {};
   };
@@ -67,6 +68,7 @@ class FileWrites {
     std::span<const std::byte> data;
     Writer writer;
     Misplaced evicted;
+    std::shared_ptr<WriteSession> session = {};  // null: the write is never buffered
   };
 
   void writeNow(const InodePtr& inode, uint64_t offset, std::span<const std::byte> data,
@@ -76,7 +78,9 @@ class FileWrites {
                   size_t onMdt, const Writer& writer, Hold&& hold, Answer<size_t>&& answer,
                   const TransferPtr& transfer);
   void writeOnMdt(const InodePtr& inode, WriteOp op, Writer writer, Answer<Done> answer);
-  bool holdBack(const InodePtr& inode, const SentWrite& write);  // false: it has to go through
+  void holdOrSend(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
+                  const TransferPtr& transfer);
+  WriteBack::Outcome holdBack(const InodePtr& inode, const SentWrite& write);
   void writeThrough(const InodePtr& inode, SentWrite sent, Hold hold, Answer<size_t> answer,
                     const TransferPtr& transfer);
   // Repeats a failed write if another layout may help. False: the failure stands.

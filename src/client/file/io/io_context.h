@@ -21,7 +21,7 @@ struct IoContext {
   Coherence& coherence;
   Outstanding& recalls;
   Alarms& alarms;
-  WriteBack writeBack{data};
+  WriteBack writeBack{mds, data, alarms, inodes.records()};
 
   // No other client writes the file, or will before this one has been recalled.
   bool isAlone(const InodePtr& inode) const {

@@ -25,6 +25,9 @@ void ReplyRules::takeResults(Request& request, const ReplyHead& reply) {
     const Slice& slice = request.slices[i];
     bool exists = !(extent.flags & kExtentMissing);
     auto& operation = *request.operation;
+    if (slice.spaceGrantBytes != nullptr)
+      std::atomic_ref(*slice.spaceGrantBytes)
+          .store((extent.flags >> kSpaceGrantShift) * kSpaceGrantUnitBytes);
     switch (request.op) {
       case BulkOp::kStat:
         operation.figures[slice.piece] = {.exists = exists,

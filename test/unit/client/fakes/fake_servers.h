@@ -160,6 +160,7 @@ class FakeData final : public DataClient {
   std::map<ObjectId, std::vector<std::byte>> objects;
   size_t syncedObjects = 0, readPieces = 0;
   uint64_t verifier = 1;  // of every object
+  uint64_t spaceGrantBytes = 0;
   int withdrawals = 0;
   bool soft = false;
   std::function<void()> fence;  // completes the last one
@@ -193,6 +194,7 @@ class FakeData final : public DataClient {
     if (misplaced && *misplaced) return done(Errno(EIO));
     addChange("write", pieces.size(), std::move(done), [this, pieces, unwanted] {
       for (auto& piece : pieces) {
+        if (piece.spaceGrantBytes != nullptr) *piece.spaceGrantBytes = spaceGrantBytes;
         auto& object = objects[piece.extent.object];
         object.resize(
             std::max<size_t>(object.size(), piece.extent.objectOffsetBytes + piece.data.size()));

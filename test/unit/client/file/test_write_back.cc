@@ -75,8 +75,8 @@ TEST_CASE("no server hears of a file before what is held of it is written") {
   SECTION("last close") {
     f.files.handles().close(f.inode, true);
   }
-  SECTION("write over it") {
-    CHECK(!f.hold(3, "over"));
+  SECTION("synchronous write") {
+    f.files.writes().write(f.inode, 3, std::as_bytes(std::span("over")), {}, kIgnored);
   }
   CHECK(f.script.asked() == Names{"write"});
   f.script.answer("write");

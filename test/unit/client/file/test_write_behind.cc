@@ -1,0 +1,216 @@
+// Write-behind: when buffers leave, their order, space grants, and what a successor sends.
+#include <unistd.h>
+
+#include <catch2/catch_get_random_seed.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <random>
+
+#include "unit/client/fakes/file_io_fixture.h"
+
+namespace trainfs::client::test::write_behind_test {
+
+constexpr auto kBehind = WriteBack::Mode::kBehind;
+
+// The file has one object, and a first write has brought the grant.
+struct Behind : FileFixture {
+  explicit Behind(uint64_t grantBytes = 32 * kMiB) {
+    alarms.stop();
+    layout.components[0] = {
+        .stripeBytes = kMiB, .stripeCount = 1, .chains = {ChainId{0}}, .exists = {true}};
+    tell();
+    openToWrite();
+    files.writeBack().session(0)->hasConsent = true;
+    data.spaceGrantBytes = grantBytes;
+    REQUIRE_FALSE(put(0, "-"));
+    script.answerAll();
+  }
+  ~Behind() { script.answerAll(); }
+
+  // Returns whether the write is acknowledged at once.
+  bool put(uint64_t offset, std::string text) {
+    auto kept = std::make_shared<std::string>(std::move(text));
+    auto answered = std::make_shared<bool>(false);
+    files.writes().write(inode, offset, std::as_bytes(std::span(*kept)),
+                         {.mayBeHeldBack = true, .holding = kBehind},
+                         [kept, answered](Result<size_t> written) { *answered = written.ok(); });
+    return *answered;
+  }
+  int close() {
+    int error = EINPROGRESS;
+    files.syncs().flush(inode, true, handle, [&](Status status) { error = status.errnoOrZero(); });
+    script.answerAll();
+    return error;
+  }
+};
+
+TEST_CASE("a write leaves at once, and those behind it become whole frames") {
+  Behind f;
+  REQUIRE(f.put(0, std::string(8 * kKiB, 'x')));
+  CHECK(f.script.asked() == Names{"write"});
+  for (uint64_t at = 8 * kKiB; at < 3 * kMiB; at += 8 * kKiB)
+    REQUIRE(f.put(at, std::string(8 * kKiB, 'x')));
+  CHECK(f.script.asked().size() == 4);
+}
+
+TEST_CASE("a write waits for the reply to an earlier one that it overlaps") {
+  Behind f;
+  REQUIRE(f.put(0, "first"));
+  REQUIRE(f.put(2, "second"));
+  f.files.writeBack().flush(f.inode, [] {});
+  CHECK(f.script.asked() == Names{"write"});
+  CHECK(f.close() == 0);
+  CHECK(f.read(0, 8) == "fisecond");
+}
+
+TEST_CASE("no more is buffered than the OST has granted") {
+  Behind f(2 * kMiB);
+  REQUIRE(f.put(0, std::string(kMiB, 'x')));
+  REQUIRE(f.put(kMiB, std::string(kMiB, 'x')));
+  f.data.spaceGrantBytes = 0;
+  CHECK_FALSE(f.put(2 * kMiB, "waits"));
+  f.script.answerAll();
+  f.data.error = ENOSPC;
+  CHECK_FALSE(f.put(3 * kMiB, "refused"));
+  f.script.answerAll();
+  CHECK(f.present().sizeBytes == (2 * kMiB) + 5);
+  CHECK(f.close() == 0);
+}
+
+TEST_CASE("a new session has neither the consent nor the grants of the old one") {
+  Behind f;
+  f.files.writeBack().lose(0);
+  CHECK_FALSE(f.put(0, "without either"));
+  f.script.answerAll();
+  CHECK_FALSE(f.put(0, "without consent"));
+}
+
+TEST_CASE("random writes behind make the file that synchronous ones would") {
+  Behind f;
+  std::mt19937 random(Catch::getSeed());
+  std::string expected(3 * kMiB, '\0');
+  expected[0] = '-';
+  uint64_t size = 1;
+  for (int i = 0; i < 300; ++i) {
+    const std::string text(1 + (random() % (1U << (random() % 21))),
+                           static_cast<char>(1 + (i % 100)));
+    const uint64_t at = random() % (expected.size() - text.size());
+    expected.replace(at, text.size(), text);
+    size = std::max(size, at + text.size());
+    if (!f.put(at, text)) f.script.answerAll();
+    if (random() % 4 == 0) f.script.answer("write");
+  }
+  REQUIRE(f.close() == 0);
+  CHECK((f.read(0, expected.size()) == expected.substr(0, size)));
+}
+
+TEST_CASE("a chain that does not reply leaves buffers to the others") {
+  WriteSession session;
+  for (const uint32_t chain : {0U, 1U}) session.endRenewal({.grants = {{{chain}, 0, kGiB}}});
+  const auto charge = [&](uint32_t chain, size_t buffersMax) {
+    const WriteSession::Charge one{{chain}, kMiB, 1};
+    return session.charge({&one, 1}, buffersMax);
+  };
+  for (size_t i = 0; i < WriteBack::kHeldOfChainMax; ++i)
+    REQUIRE(charge(0, WriteBack::kHeldOfChainMax));
+  CHECK_FALSE(charge(0, WriteBack::kHeldOfChainMax));
+  CHECK(charge(1, WriteBack::kHeldOfChainLeast));
+}
+
+// One process of a mount, as far as its buffers go.
+struct Process {
+  explicit Process(std::unique_ptr<RecordFile> file) : records(std::move(file)) {}
+  ~Process() { script.answerAll(); }
+
+  void hold(uint64_t offset, const std::string& text) {
+    const WritePiece piece{{kObject, {}, offset, text.size()}, std::as_bytes(std::span(text))};
+    const MutexLock lock(inode->mutex);
+    REQUIRE(writeBack.hold(inode, {&piece, 1}, WriteBack::Mode::kGather, writeBack.session(0)) ==
+            WriteBack::Outcome::kHeld);
+  }
+  // A successor's view of the same memory.
+  std::unique_ptr<RecordFile> pass() const {
+    auto file = RecordFile::open(Descriptor(dup(records->descriptor())));
+    file->load();
+    return file;
+  }
+  size_t inherit() {
+    inherited = records->take<ChangeRecord>();
+    size_t taken = 0;
+    for (auto& record : inherited) taken += writeBack.inherit(inode, record) ? 1 : 0;
+    return taken;
+  }
+
+  static constexpr ObjectId kObject{kFile, 1};
+  std::unique_ptr<RecordFile> records;
+  Script script;
+  FakeMds mds{script};
+  FakeData data{script};
+  Alarms alarms;
+  WriteBack writeBack{mds, data, alarms, records.get()};
+  InodePtr inode = std::make_shared<Inode>(kFile, records.get());
+  std::vector<Recorded<ChangeRecord>> inherited;
+};
+
+TEST_CASE("a successor sends buffered writes in order, and only in their session") {
+  const uint64_t session = GENERATE(5, 6);
+  Process first(RecordFile::create());
+  first.writeBack.noteSession({5});
+  std::string expected(kMiB - 1, 'a');
+  for (size_t i = 0; i < expected.size(); i += 1000) expected[i] = static_cast<char>(i / 1000);
+  first.hold(0, expected);
+  first.writeBack.flush(first.inode, [] {});
+  first.hold(10, "later");
+  expected.replace(10, 5, "later");
+
+  Process second(first.pass());
+  REQUIRE(second.inherit() == 2);
+  bool flushed = false;
+  second.writeBack.flush(second.inode, [&] { flushed = true; });
+  second.writeBack.resume(second.inode);
+  CHECK(second.script.asked().empty());
+  second.writeBack.noteSession({session});
+  second.data.fence();
+  CHECK(second.script.asked() == (session == 5 ? Names{"write"} : Names{}));
+  second.script.answerAll();
+  CHECK(flushed);
+  CHECK(second.inode->losses.untold() == (session != 5));
+  if (session != 5) expected.clear();
+  CHECK(std::ranges::equal(second.data.objects[Process::kObject],
+                           std::as_bytes(std::span(expected))));
+}
+
+TEST_CASE("buffers are void once a process that does not know them has had the records") {
+  Process first(RecordFile::create());
+  first.hold(0, "stale");
+  first.pass();
+  Process third(first.pass());
+  CHECK(third.inherit() == 0);
+}
+
+// The bytes are those of docs/formats/client-records.md. Never change them.
+TEST_CASE("a stored write buffer is sent") {
+  constexpr size_t kChunk = RecordFile::kChunkBytes;
+  const auto file = RecordFile::create();
+  const auto store = [&](size_t offset, const std::vector<uint32_t>& words) {
+    const size_t bytes = words.size() * sizeof(uint32_t);
+    REQUIRE(pwrite(file->descriptor(), words.data(), bytes, static_cast<off_t>(offset)) ==
+            static_cast<ssize_t>(bytes));
+  };
+  REQUIRE(ftruncate(file->descriptor(), 8 * kChunk) == 0);
+  store(kChunk, {8, 16, 0, 0, 7, 0, 3, 2});
+  store(2 * kChunk, {0, 1, 0, 1, 5, 0, 9, 0, 7, 0, 1, 0, 0, 0, 0x100000, 0, 0x30000, 0x30004});
+  store((3 * kChunk) + 0x10000, {0x61616161});
+  auto loaded = RecordFile::open(Descriptor(dup(file->descriptor())));
+  loaded->load();
+  Process next(std::move(loaded));
+  REQUIRE(next.inherit() == 1);
+  next.writeBack.noteSession({5});
+  next.writeBack.resume(next.inode);
+  next.data.fence();
+  next.script.answerAll();
+  const auto& object = next.data.objects[Process::kObject];
+  REQUIRE(object.size() == 0x130004);
+  CHECK(object.back() == std::byte{'a'});
+}
+
+}  // namespace trainfs::client::test::write_behind_test
