@@ -250,10 +250,10 @@ void Client::batchDiverged(const std::vector<BatchedChange>& changes, int error)
   std::set<InodeId> affected;
   size_t count = 0;
   for (const auto& change : changes) {
-    if (!change.changesEntry()) continue;
+    if (!change.isMutation()) continue;
     ++count;
     affected.insert(change.directory);
-    if (change.kind == BatchedChange::Kind::kCreate) affected.insert(change.inode);
+    if (!change.removesInode()) affected.insert(change.inode);
   }
   if (count == 0) return;
   if (error == 0) {

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "client/mds/mds_wire.h"
+#include "client/ops/local_attributes.h"
 #include "mds/coordination/locks/lock_table.h"
 #include "mds/coordination/sessions/session_table.h"
 #include "mds/replica/net/wire.h"
@@ -185,7 +186,8 @@ void decodeAs(uint8_t kind, capnp::MessageReader& message) {
     case 12:
       for (auto& change :
            mds::decode(message.getRoot<rpc::Session::ExecuteBatchParams>().getChanges()))
-        require(change.kind <= BatchedChange::Kind::kReturnHold &&
+        require(change.kind <= BatchedChange::Kind::kSetAttr &&
+                change.target.size() <= kSymlinkBytesMax &&
                 change.name.size() <= kNameBytesMax &&
                 change.report.exists.size() <= kBatchedObjectsMax);
       break;
@@ -202,6 +204,9 @@ void decodeAs(uint8_t kind, capnp::MessageReader& message) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
+  // The client reads an ACL before it decides whether to send it.
+  if (const auto mode = client::ops::modeOfMinimalAcl({reinterpret_cast<const char*>(data), size}))
+    require(*mode <= ACCESSPERMS);
   std::vector<capnp::word> words((size - 1) / sizeof(capnp::word));
   if (!words.empty()) std::memcpy(words.data(), data + 1, words.size() * sizeof(capnp::word));
   fuzz::mayRefuse([&] {

@@ -116,13 +116,14 @@ def granted(target: Target, access: int) -> dict:
     return {"results": {"error": 0 if reply["results"]["grants"][0] & access else errno.EACCES}}
 
 
-def in_hold(target: Target, change: Callable[[dict], dict] | None = None) -> dict:
+def in_hold(target: Target, *changes: Callable[[dict], dict]) -> dict:
     directory, identity = target.place.directory, target.session.client.identity
     who = {"uid": identity["uid"], "gid": identity["gid"]}
     reply = target.session.call("holdDirectory", directory=directory, numbers=1, **who)
     hold = reply.get("results", {})
-    if change:
-        reply = target.session.batch({"directory": directory, "time": hold.get("now", {}), **who, **change(hold)})
+    if changes:
+        common = {"directory": directory, "time": hold.get("now", {}), **who}
+        reply = target.session.batch(*(common | change(hold) for change in changes))
     if hold.get("error") == 0:
         target.session.batch({"kind": "returnHold", "directory": directory})
     return reply
@@ -130,6 +131,20 @@ def in_hold(target: Target, change: Callable[[dict], dict] | None = None) -> dic
 
 def batch_create(hold: dict) -> dict:
     return {"kind": "create", "inode": hold.get("first", 0), "name": "batched", "permissions": 0o644}
+
+
+def on_reserved(kind: str, **fields: object) -> Callable[[dict], dict]:
+    """A change of the inode that the hold has reserved."""
+    return lambda hold: {"kind": kind, "inode": hold.get("first", 0), **fields}
+
+
+def batch_directory(target: Target, name: str, *more: Callable[[dict], dict]) -> dict:
+    make = on_reserved("mkdir", name=name, permissions=0o755)
+    return in_hold(target, make, *more, lambda hold: {"kind": "returnHold", "directory": hold.get("first", 0)})
+
+
+def batch_symlink(target: Target, name: str, *more: Callable[[dict], dict]) -> dict:
+    return in_hold(target, on_reserved("symlink", name=name, target=EVIL), *more)
 
 
 def in_move(target: Target, action: Callable[[dict], dict] | None = None) -> dict:
@@ -264,6 +279,14 @@ def name_probes() -> list[Probe]:
         Probe("holdDirectory", May.CREATE, in_hold),
         Probe("batch.create", May.CREATE, lambda t: in_hold(t, batch_create)),
         Probe("batch.unlink", May.REMOVE, batch_unlink),
+        Probe("batch.mkdir", May.CREATE, lambda t: batch_directory(t, "batched-directory")),
+        Probe("batch.rmdir", May.CREATE, lambda t: batch_directory(t, "brief", on_reserved("rmdir", name="brief"))),
+        Probe("batch.symlink", May.CREATE, lambda t: batch_symlink(t, "batched-link")),
+        Probe(
+            "batch.setattr",
+            May.CREATE,
+            lambda t: batch_symlink(t, "touched-link", on_reserved("setattr", attributes={"mask": SET_MTIME_NOW})),
+        ),
         Probe("batch.returnHold", May.CREATE, return_hold, quiet=True),
         Probe("op.create", May.CREATE, lambda t: create(t, "new", stat.S_IFREG | 0o666), "file"),
         Probe("op.create", May.CREATE, lambda t: create(t, "new-link", stat.S_IFLNK | 0o777, target=EVIL), "symlink"),

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <linux/fs.h>
+#include <sys/stat.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -22,32 +23,64 @@ inline constexpr uint32_t kNumbersPerGrantMax = 256;
 inline constexpr uint32_t kFlagsAgainstHolds =
     FS_IMMUTABLE_FL | FS_APPEND_FL | FS_SYNC_FL | FS_DIRSYNC_FL;
 
+// What a batched SetAttrOp may set.
+inline constexpr uint32_t kBatchedAttributes = kSetMode | kSetUid | kSetGid | kSetAtime |
+                                               kSetMtime | kSetAtimeNow | kSetMtimeNow |
+                                               kKillPrivileges;
+
 struct BatchedChange {
   // The values are wire and log format.
   enum class Kind : uint8_t {
     kCreate,      // a regular file with a reserved inode number; the session has it open
-    kUnlink,      // the only name of a regular file
+    kUnlink,      // the only name of a regular file, or from kLevelWriteBehind on of a symlink
     kReport,      // as Operation.report
     kRelease,     // as Session.release
     kReturnHold,  // ends the hold of `directory`
+    // From kLevelWriteBehind on.
+    kMkdir,    // with a reserved inode number; the session holds the new directory
+    kRmdir,    // the session holds that directory too
+    kSymlink,  // with a reserved inode number
+    kSetAttr,  // of `directory` itself, or of a file or symlink whose only name is in it
   };
 
   Kind kind = Kind::kCreate;
-  InodeId directory = {};  // kCreate, kUnlink, kReturnHold
+  InodeId directory = {};  // all but kReport and kRelease
   InodeId inode = {};      // all but kReturnHold
 
-  // kCreate and kUnlink.
-  std::string name = {};
+  std::string name = {};  // if changesEntry()
+  // If isMutation().
   uint32_t uid = 0, gid = 0;  // of the caller
   Time time = {};             // the client's estimate of the MDS's clock
 
-  // kCreate.
-  uint32_t permissions = 0;  // with the umask applied
-  bool writing = false;
+  uint32_t permissions = 0;  // kCreate and kMkdir; with the umask applied
+  bool writing = false;      // kCreate
 
-  ReportOp report = {};  // kReport
+  ReportOp report = {};       // kReport
+  std::string target = {};    // kSymlink
+  SetAttrOp attributes = {};  // kSetAttr: the mask, the mode, the owners and the times
 
-  bool changesEntry() const { return kind == Kind::kCreate || kind == Kind::kUnlink; }
+  bool makesInode() const {
+    return kind == Kind::kCreate || kind == Kind::kMkdir || kind == Kind::kSymlink;
+  }
+  bool removesInode() const { return kind == Kind::kUnlink || kind == Kind::kRmdir; }
+  bool changesEntry() const { return makesInode() || removesInode(); }
+  // An application has been told that it has succeeded.
+  bool isMutation() const { return changesEntry() || kind == Kind::kSetAttr; }
+  bool needsWriteBehind() const { return kind >= Kind::kMkdir; }
+
+  // With the file type. Only if makesInode().
+  uint32_t mode() const {
+    if (kind == Kind::kSymlink) return S_IFLNK | ACCESSPERMS;
+    return (kind == Kind::kMkdir ? S_IFDIR : S_IFREG) | (permissions & ACCESSPERMS);
+  }
 };
+
+// The group and the project that a new inode in the directory gets.
+inline uint32_t inheritedGroup(const Attributes& directory, uint32_t callerGid) {
+  return (directory.mode & S_ISGID) != 0 ? directory.gid : callerGid;
+}
+inline uint32_t inheritedProject(const Attributes& directory) {
+  return (directory.flags & FS_PROJINHERIT_FL) != 0 ? directory.project : kNoProject;
+}
 
 }  // namespace trainfs

@@ -511,12 +511,16 @@ interface Session {
 
   # ---- asynchronous directory operations, from feature level 4 on (docs/design/async-dirops.md) ----
 
-  holdDirectory @22 (directory :UInt64, uid :UInt32, gid :UInt32, numbers :UInt32)
-      -> (error :UInt16, first :UInt64, layouts :List(Data), now :Time);
+  holdDirectory @22 (directory :UInt64, uid :UInt32, gid :UInt32, numbers :UInt32, writesBehind :Bool, ifAlone :Bool)
+      -> (error :UInt16, first :UInt64, layouts :List(Data), now :Time, allKinds :Bool, forSubdirectories :Bool,
+          room :UInt64 = 0xffffffffffffffff);
   # Begins or continues a hold, durably, and reserves up to `numbers` (at most 256) inode numbers for files of that user and group:
   # one for each layout record, from `first` on. It waits for recalls from other clients and needs no slot. now: the MDS's clock.
   # EAGAIN: the hold goes on, but four earlier grants are not used up. After any other error a client that has the hold returns
   # it. EOPNOTSUPP: the feature level is too low.
+  # From feature level 11 on, with writesBehind: the MDS also reserves numbers under quota limits, and the client observes `room`
+  # (see Node). allKinds: batches may have every kind of change. forSubdirectories: the numbers may also be used for new
+  # directories, and in those. ifAlone: EBUSY if another client has a delegation of the directory.
 
   executeBatch @23 (slot :UInt16, sequence :UInt64, changes :List(BatchedChange))
       -> (error :UInt16, retimed :Bool, reports :List(Reply), now :Time, took :UInt64);
@@ -633,6 +637,8 @@ struct BatchedChange {
   permissions @7 :UInt32;
   writing @8 :Bool;
   report @9 :Report;         # with at most 64 objects
+  target @10 :Data;
+  attributes @11 :SetAttr;   # only its mask, mode, owners and times
 
   enum Kind {
     create @0;
@@ -640,6 +646,10 @@ struct BatchedChange {
     report @2;
     release @3;
     returnHold @4;
+    mkdir @5;                # this and the following need feature level 11
+    rmdir @6;
+    symlink @7;
+    setattr @8;
   }
 }
 

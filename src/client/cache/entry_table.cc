@@ -91,6 +91,14 @@ size_t EntryTable::countOf(InodeId id) {
   return directory == nullptr ? 0 : directory->entries.size() - directory->negative;
 }
 
+bool EntryTable::isKnownEmpty(InodeId id) {
+  std::lock_guard lock(mutex_);
+  const auto* directory = directoryOf(id);
+  return directory != nullptr && directory->complete &&
+         directory->entries.size() == directory->negative &&
+         std::ranges::none_of(changes_, [&](const auto& each) { return each.first.first == id; });
+}
+
 std::vector<InodeId> EntryTable::inodesOf(InodeId id, size_t most) {
   std::vector<InodeId> inodes;
   const auto lock = mutex_.share();

@@ -72,6 +72,8 @@ class EntryTable {
   void putComplete(InodeId directory, const std::vector<std::string_view>& names, Instant askedAt);
   // The positive entries that the table has of a directory.
   size_t countOf(InodeId directory);
+  // True if the table has all entries of the directory, and there is none.
+  bool isKnownEmpty(InodeId directory);
   std::vector<InodeId> inodesOf(InodeId directory, size_t most);
 
   // An empty name means all entries of the directory.

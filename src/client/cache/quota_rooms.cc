@@ -35,6 +35,14 @@ void QuotaRooms::told(Taken& file, const Owners& owners, uint64_t reported, uint
   count_.store(limited_.size(), std::memory_order_relaxed);
 }
 
+void QuotaRooms::limit(const Owners& owners, uint64_t room) {
+  if (room == kUnlimited) return;
+  std::lock_guard lock(mutex_);
+  auto& known = limited_.try_emplace(owners, Room{.room = room}).first->second;
+  known.room = std::min(known.room, room);
+  count_.store(limited_.size(), std::memory_order_relaxed);
+}
+
 void QuotaRooms::drop(Taken& file) {
   if (file.bytes == 0) return;
   std::lock_guard lock(mutex_);

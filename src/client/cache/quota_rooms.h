@@ -32,6 +32,8 @@ class QuotaRooms {
   bool take(Taken& file, const Owners& owners, uint64_t bytes);
   // The answer to a report that had `reported` bytes of what the file has taken.
   void told(Taken& file, const Owners& owners, uint64_t reported, uint64_t room);
+  // For a room that may be older than the present one.
+  void limit(const Owners& owners, uint64_t room);
   // Nothing of it will be reported any more.
   void drop(Taken& file);
 

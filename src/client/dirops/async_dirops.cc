@@ -1,14 +1,11 @@
 #include "client/dirops/async_dirops.h"
 
-#include <kj/debug.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
-#include "client/mds/mds_question.h"
-#include "client/mds/mds_wire.h"
 #include "trainfs/protocol/feature_level.h"
 
 namespace trainfs::client {
@@ -19,6 +16,8 @@ using Kind = BatchedChange::Kind;
 using Pace = BatchQueue::Pace;
 
 constexpr std::chrono::milliseconds kTickTime{500};
+// Parents are where directories were last seen, so after renames they may form a cycle.
+constexpr int kUsedAncestorsMax = 32;
 
 // Placement goes round the OSTs, also for numbers that stay unused. With even sizes the first file
 // of each hold would often land on the same OST.
@@ -28,8 +27,12 @@ static_assert(kNumbersMax <= kNumbersPerGrantMax);
 }  // namespace
 
 AsyncDirops::AsyncDirops(MdsInbox& inbox, MdsEvents& events, const BatchQueue::Later& later,
-                         RecordFile* records)
-    : inbox_(inbox), later_(later), records_(records), queue_(inbox, events, later, records) {
+                         Switches switches, RecordFile* records)
+    : inbox_(inbox),
+      later_(later),
+      switches_(std::move(switches)),
+      records_(records),
+      queue_(inbox, events, later, records) {
   if (records == nullptr) return;
   auto inherited = records->take<HoldRecord>();
   std::ranges::sort(inherited, {}, [](const auto& record) { return record->number; });
@@ -52,11 +55,12 @@ AsyncDirops::AsyncDirops(MdsInbox& inbox, MdsEvents& events, const BatchQueue::L
 
 // ---- local changes ----
 
-AsyncDirops::Ticket AsyncDirops::ticketFor(InodeId directory) {
+AsyncDirops::Ticket AsyncDirops::ticketFor(InodeId directory, bool allKinds) {
+  if (allKinds ? !writesBehind() : !isOn()) return 0;
   const std::lock_guard lock(mutex_);
   const auto found = directories_.find(directory);
-  const bool isHeld = found != directories_.end() && found->second.state == State::kHeld;
-  return isHeld ? found->second.ticket : 0;
+  if (found == directories_.end() || found->second.state != State::kHeld) return 0;
+  return !allKinds || found->second.allKinds ? found->second.ticket : 0;
 }
 
 AsyncDirops::Directory* AsyncDirops::heldBy(Ticket ticket, InodeId id) {
@@ -67,37 +71,104 @@ AsyncDirops::Directory* AsyncDirops::heldBy(Ticket ticket, InodeId id) {
   return &found->second;
 }
 
+AsyncDirops::Entry& AsyncDirops::numbersFor(Entry& entry) {
+  const auto lender = directories_.find(entry.second.lender);
+  const bool lends = lender != directories_.end() && lender->second.state == State::kHeld &&
+                     lender->second.ticket == entry.second.lenderTicket;
+  return lends ? *lender : entry;
+}
+
+// A program that works on a tree comes back to the ancestors.
+void AsyncDirops::markUsed(Directory& directory) {
+  const auto now = directory.usedAt = Clock::now();
+  auto above = directories_.find(directory.parent);
+  for (int level = 0; above != directories_.end() && level < kUsedAncestorsMax; ++level) {
+    above->second.usedAt = now;
+    above = directories_.find(above->second.parent);
+  }
+}
+
 std::optional<AsyncDirops::Created> AsyncDirops::create(
     Ticket ticket, BatchedChange change, const std::function<bool(const Layout&)>& isUsable) {
   const InodeId id = change.directory;
   const std::lock_guard lock(mutex_);
   Directory* directory = heldBy(ticket, id);
-  if (directory == nullptr || directory->grants.empty() ||
-      directory->owner != Owner{change.uid, change.gid})
-    return std::nullopt;
-  Grant& grant = directory->grants.front();
+  if (directory == nullptr) return std::nullopt;
+  Entry& lender = numbersFor(*directories_.find(id));
+  auto& [lenderId, numbers] = lender;
+  if (numbers.grants.empty() || numbers.owner != Owner{change.uid, change.gid}) return std::nullopt;
+  NumberGrant& grant = numbers.grants.front();
   if (!isUsable(*grant.layouts[grant.used]) || Clock::now() - grant.at > kGrantAgeMax) {
-    giveBack(id, *directory);
+    giveBack(lenderId, numbers);
     return std::nullopt;
   }
-  Created created{
-      {grant.first.value + grant.used}, grant.layouts[grant.used], queue_.now(id.birthMdt())};
-  if (++grant.used == grant.layouts.size()) directory->grants.pop_front();
-  directory->usedAt = Clock::now();
-  files_[created.inode] = {id, directory->filesTag};
+  markUsed(*directory);
+  if (change.kind == Kind::kMkdir && (!grant.forSubdirectories || !makeRoomForHold()))
+    return std::nullopt;
+  // The hold that has made room may be one of these two.
+  if (directory->state != State::kHeld || numbers.state != State::kHeld) return std::nullopt;
+  Created created{.inode = {grant.first.value + grant.used},
+                  .layout = grant.layouts[grant.used],
+                  .time = queue_.now(id.birthMdt()),
+                  .room = numbers.grants.back().room};
+  if (++grant.used == grant.layouts.size()) numbers.grants.pop_front();
+  if (change.kind == Kind::kCreate) files_[created.inode] = {id, directory->filesTag};
+  if (change.kind == Kind::kMkdir) holdMade(created.inode, id, lender);
   change.inode = created.inode;
   change.time = created.time;
   queue_.add(std::move(change));
-  if (--directory->numbersLeft <= directory->lastAsked / 2) ask(id, *directory);
+  if (--numbers.numbersLeft <= numbers.lastAsked / 2) ask(lenderId, numbers);
   return created;
+}
+
+// The MDS begins this hold with the mkdir.
+void AsyncDirops::holdMade(InodeId id, InodeId parent, const Entry& lender) {
+  Directory& made = watch(id);
+  made.record = {records_, {.directory = id}};
+  made.state = State::kHeld;
+  made.ticket = made.filesTag = ++tags_;
+  made.allKinds = made.isNew = true;
+  made.parent = parent;
+  made.lender = lender.first;
+  made.lenderTicket = lender.second.ticket;
+  ++active_;
 }
 
 std::optional<Time> AsyncDirops::unlink(Ticket ticket, BatchedChange change) {
   const std::lock_guard lock(mutex_);
   Directory* directory = heldBy(ticket, change.directory);
   if (directory == nullptr) return std::nullopt;
-  directory->usedAt = Clock::now();
+  markUsed(*directory);
   const Time time = change.time = queue_.now(change.directory.birthMdt());
+  queue_.add(std::move(change));
+  return time;
+}
+
+std::optional<Time> AsyncDirops::rmdir(Ticket ticket, Ticket ofVictim, BatchedChange change) {
+  const InodeId victimId = change.inode;
+  const std::lock_guard lock(mutex_);
+  Directory* directory = heldBy(ticket, change.directory);
+  Directory* victim = heldBy(ofVictim, victimId);
+  if (directory == nullptr || victim == nullptr || victim->asking) return std::nullopt;
+  markUsed(*directory);
+  const Time time = change.time = queue_.now(victimId.birthMdt());
+  queue_.add(std::move(change));
+  giveBack(victimId, *victim, {}, Pace::kGather);
+  return time;
+}
+
+// Other clients may cache the name of an older directory, and their kernels learn of a new owner
+// only from a lookup. Reserved numbers are for one group.
+std::optional<Time> AsyncDirops::setAttributes(Ticket ticket, BatchedChange change,
+                                               bool changesGroup) {
+  const std::lock_guard lock(mutex_);
+  Directory* directory = heldBy(ticket, change.directory);
+  if (directory == nullptr || (change.inode == change.directory && !directory->isNew) ||
+      (changesGroup && directory->owner))
+    return std::nullopt;
+  if (changesGroup) directory->lender = kNoInode;
+  markUsed(*directory);
+  const Time time = change.time = std::max(change.time, queue_.now(change.directory.birthMdt()));
   queue_.add(std::move(change));
   return time;
 }
@@ -154,69 +225,107 @@ AsyncDirops::Directory& AsyncDirops::watch(InodeId id) {
   return directories_[id];
 }
 
-void AsyncDirops::noteSynchronous(InodeId id, const Identity* creator) {
+void AsyncDirops::noteUse(InodeId id, const Identity* creator) {
   const std::lock_guard lock(mutex_);
   if (closed_ || (directories_.size() >= kDirectoriesMax && !directories_.contains(id))) return;
-  Directory& directory = watch(id);
+  watch(id);
+  auto& [askedId, directory] = numbersFor(*directories_.find(id));
   const auto now = Clock::now();
   if (directory.state == State::kWatched) {
     if (now - std::exchange(directory.usedAt, now) > kIdleTime) directory.streak = 0;
     if (++directory.streak < kStreak || now < directory.pausedUntil || now < suspendedUntil_ ||
         active_ >= kHoldsPerSessionMax)
       return;
-    directory.record = {records_, {.directory = id}};
-    directory.state = State::kAsked;
-    ++active_;
+    beginHold(askedId, directory);
   } else if (directory.state != State::kHeld || creator == nullptr || directory.numbersLeft != 0) {
     return;
   }
   if (creator != nullptr && !directory.owner) directory.owner = {creator->uid, creator->gid};
+  ask(askedId, directory);
+}
+
+void AsyncDirops::afterRequest(InodeId id, bool needsNumber, std::function<void()> next) {
+  std::shared_ptr<Waiters> waiters;  // destroyed without the lock
+  std::unique_lock lock(mutex_);
+  if (const auto found = directories_.find(id); found != directories_.end()) {
+    Directory& asked = needsNumber ? numbersFor(*found).second : found->second;
+    const bool lacksNumber = needsNumber && asked.state == State::kHeld && asked.numbersLeft == 0;
+    if (asked.asking && (asked.state == State::kAsked || lacksNumber))
+      waiters = asked.waiters.lock();
+    if (waiters) return waiters->push_back(std::move(next));
+  }
+  lock.unlock();
+  next();
+}
+
+void AsyncDirops::noteMade(InodeId id) {
+  const std::lock_guard lock(mutex_);
+  if (!closed_ && directories_.size() < kDirectoriesMax) watch(id).streak = kStreak - 1;
+}
+
+void AsyncDirops::expectRemoval(InodeId id, InodeId parent) {
+  const std::lock_guard lock(mutex_);
+  if (!directories_.contains(parent) || directories_.size() >= kDirectoriesMax) return;
+  Directory& directory = watch(id);
+  directory.parent = parent;
+  markUsed(directory);
+  if (directory.state != State::kWatched || Clock::now() < directory.pausedUntil ||
+      !makeRoomForHold())
+    return;
+  beginHold(id, directory);
+  directory.isGuess = true;
   ask(id, directory);
 }
 
+// A hold counts until the MDS has its end, so this returns one well before the limit.
+bool AsyncDirops::makeRoomForHold() {
+  if (closed_ || Clock::now() < suspendedUntil_) return false;
+  if (active_ < kHoldsKept) return true;
+  Entry* oldest = nullptr;
+  for (auto& entry : directories_)
+    if (entry.second.state == State::kHeld &&
+        (oldest == nullptr || entry.second.usedAt < oldest->second.usedAt))
+      oldest = &entry;
+  if (oldest != nullptr) giveBack(oldest->first, oldest->second, {}, Pace::kGather);
+  return active_ < kHoldsPerSessionMax;
+}
+
+void AsyncDirops::beginHold(InodeId id, Directory& directory) {
+  directory.record = {records_, {.directory = id}};
+  directory.state = State::kAsked;
+  ++active_;
+}
+
+// The MDS must have the directory, with its present attributes.
 void AsyncDirops::ask(InodeId id, Directory& directory) {
   if (std::exchange(directory.asking, true)) return;
   if (directory.owner)
     directory.lastAsked = std::clamp((2 * directory.lastAsked) + 1, kNumbersFirst, kNumbersMax);
-  inbox_.post([this, id, owner = directory.owner.value_or(Owner{}), numbers = directory.lastAsked] {
-    send(id, owner, numbers);
+  const Owner owner = directory.owner.value_or(Owner{});
+  const HoldWanted wanted{
+      id, owner.uid, owner.gid, directory.lastAsked, writesBehind(), directory.isGuess};
+  auto waiters = std::make_shared<Waiters>();
+  directory.waiters = waiters;
+  auto answer = [this, id, waiters = std::move(waiters)](Result<NumberGrant> grant) {
+    granted(id, std::move(grant), *waiters);
+  };
+  inbox_.post([this, wanted, answer = std::move(answer)] {
+    queue_.afterEntry(wanted.directory, {},
+                      [this, wanted, answer] { inbox_.put(makeHoldRequest(wanted, answer)); });
   });
 }
 
-void AsyncDirops::send(InodeId id, Owner owner, uint32_t numbers) {
-  auto request = [=](rpc::Session::Client& session) {
-    auto call = session.holdDirectoryRequest();
-    call.setDirectory(id.value);
-    call.setUid(owner.uid);
-    call.setGid(owner.gid);
-    call.setNumbers(numbers);
-    return call.send();
-  };
-  auto decode = [=](auto& response) {
-    Grant grant{.first = {response.getFirst()},
-                .layouts = {},
-                .mdsTime = {response.getNow().getSeconds(), response.getNow().getNanoseconds()}};
-    const auto records = response.getLayouts();
-    KJ_REQUIRE(records.size() <= numbers && (records.size() == 0 || onSameMdt(grant.first, id)),
-               "the MDS reserved other inode numbers than requested");
-    for (auto record : records) {
-      grant.layouts.push_back(sharedLayout(toString(record)));
-      KJ_REQUIRE(grant.layouts.back() != nullptr, "the MDS sent a corrupt layout");
-    }
-    return grant;
-  };
-  auto call =
-      makeQuestion<Grant>(MdsCallKind::kHold, request, decode,
-                          [this, id](Result<Grant> grant) { granted(id, std::move(grant)); });
-  call->mdt = id.birthMdt();
-  call->waits = true;
-  inbox_.put(std::move(call));
+void AsyncDirops::granted(InodeId id, Result<NumberGrant> grant, Waiters& waiters) {
+  std::unique_lock lock(mutex_);
+  const Waiters ready = std::exchange(waiters, {});
+  takeGrant(id, directories_.at(id), std::move(grant));
+  lock.unlock();
+  for (const auto& next : ready) next();
 }
 
-void AsyncDirops::granted(InodeId id, Result<Grant> grant) {
-  const std::lock_guard lock(mutex_);
-  Directory& directory = directories_.at(id);
+void AsyncDirops::takeGrant(InodeId id, Directory& directory, Result<NumberGrant> grant) {
   directory.asking = false;
+  const bool wasGuess = std::exchange(directory.isGuess, false);
   const int error = grant.errnoOrZero();
   if (error == EOPNOTSUPP && !std::exchange(warned_, true))
     spdlog::warn(
@@ -229,7 +338,7 @@ void AsyncDirops::granted(InodeId id, Result<Grant> grant) {
     return;
   }
   if (error != 0) {
-    directory.pausedUntil = Clock::now() + kPause;
+    if (!wasGuess) directory.pausedUntil = Clock::now() + kPause;
     return reset(directory);
   }
   queue_.noteClock(id.birthMdt(), grant->mdsTime);
@@ -237,6 +346,7 @@ void AsyncDirops::granted(InodeId id, Result<Grant> grant) {
     directory.ticket = directory.filesTag = ++tags_;
     directory.usedAt = Clock::now();
   }
+  directory.allKinds = grant->allKinds;
   directory.numbersLeft += grant->layouts.size();
   if (!grant->layouts.empty()) directory.grants.push_back(*std::move(grant));
 }
@@ -244,13 +354,13 @@ void AsyncDirops::granted(InodeId id, Result<Grant> grant) {
 // ---- returning holds ----
 
 // A request for the hold and its end are never in flight together, so their order is certain.
-void AsyncDirops::giveBack(InodeId id, Directory& directory, Clock::duration pause) {
+void AsyncDirops::giveBack(InodeId id, Directory& directory, Clock::duration pause, Pace pace) {
   directory.pausedUntil = std::max(directory.pausedUntil, Clock::now() + pause);
   if (directory.state == State::kReturning) return;
   if (directory.state == State::kWatched) ++active_;
   directory.state = directory.asking ? State::kUnwanted : State::kReturning;
   if (directory.asking) return;
-  queue_.add({.kind = Kind::kReturnHold, .directory = id}, Pace::kAtOnce,
+  queue_.add({.kind = Kind::kReturnHold, .directory = id}, pace,
              [this, id](const Result<Outcome>&) {
                const std::lock_guard lock(mutex_);
                reset(directories_.at(id));

@@ -1,8 +1,9 @@
-// The client's side of the mount option async_dirops: the directories that it holds, and the inode
-// numbers that are reserved for them. It decides when to ask for a hold and when to return it.
-// Owned by MdsClient. Thread-safe; nothing blocks. See docs/design/async-dirops.md.
+// The client's side of asynchronous directory operations: the directories that it holds, and the
+// inode numbers that are reserved for them. It decides when to ask for a hold and when to return
+// it. Owned by MdsClient. Thread-safe; nothing blocks. See docs/design/async-dirops.md.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "client/dirops/batch_queue.h"
+#include "client/dirops/hold_request.h"
 
 namespace trainfs::client {
 
@@ -29,18 +31,31 @@ class AsyncDirops {
   static constexpr std::chrono::milliseconds kGrantAgeMax{5000};
   // Held or watched.
   static constexpr size_t kDirectoriesMax = 4096;
+  // For this long after an rmdir, a directory that is opened is expected to be removed too.
+  static constexpr std::chrono::milliseconds kRemovalTime{200};
+  // From this many holds on, each one for a new or doomed directory displaces the least used.
+  static constexpr size_t kHoldsKept = kHoldsPerSessionMax * 3 / 4;
+
+  // Without either, it only finishes the work of a predecessor.
+  struct Switches {
+    bool asyncDirops = false;
+    std::function<bool()> writesBehind;  // must take no lock
+  };
 
   // It queues the changes that a predecessor has left in `records`, which may be null, and then the
   // end of its holds.
-  AsyncDirops(MdsInbox& inbox, MdsEvents& events, const BatchQueue::Later& later,
+  AsyncDirops(MdsInbox& inbox, MdsEvents& events, const BatchQueue::Later& later, Switches switches,
               RecordFile* records = nullptr);
 
+  bool writesBehind() const { return switches_.writesBehind(); }
+  bool isOn() const { return switches_.asyncDirops || writesBehind(); }
   BatchQueue& queue() { return queue_; }
 
   // Identifies the present hold of a directory; 0: there is none. Take it before reading the caches
   // that a local change relies on.
   using Ticket = uint64_t;
-  Ticket ticketFor(InodeId directory);
+  // With `allKinds`, the hold must admit the changes of write-behind.
+  Ticket ticketFor(InodeId directory, bool allKinds = false);
 
   // These queue the change, and fill in its time and the inode of a create. Nothing: the caller has
   // to take the synchronous path.
@@ -48,13 +63,29 @@ class AsyncDirops {
     InodeId inode;
     std::shared_ptr<const Layout> layout;
     Time time;
+    uint64_t room = UINT64_MAX;  // see Node::room; it may be some seconds old
   };
   std::optional<Created> create(Ticket ticket, BatchedChange change,
                                 const std::function<bool(const Layout&)>& isUsable);
   std::optional<Time> unlink(Ticket ticket, BatchedChange change);
 
-  // A create or unlink takes the synchronous path. `creator` is null for an unlink.
-  void noteSynchronous(InodeId directory, const Identity* creator);
+  std::optional<Time> rmdir(Ticket ticket, Ticket ofVictim, BatchedChange change);
+  // The change is not dated before `change.time`. `changesGroup`: new files in the directory may
+  // get another group afterwards.
+  std::optional<Time> setAttributes(Ticket ticket, BatchedChange change, bool changesGroup);
+
+  // An entry is about to be added or removed, and may have to take the synchronous path. `creator`
+  // is null for a removal.
+  void noteUse(InodeId directory, const Identity* creator);
+  // Runs `next` once no request is in flight whose reply the next local change there needs.
+  void afterRequest(InodeId directory, bool needsNumber, std::function<void()> next);
+  // The MDS has made the directory for this client, so its first use asks for the hold.
+  void noteMade(InodeId directory);
+  void noteRmdir() { lastRmdirAt_ = Clock::now(); }
+  bool isRemovingTree() const { return Clock::now() - lastRmdirAt_.load() < kRemovalTime; }
+  // Asks for the hold at once, if the client has just worked in the parent. That is a guess, so it
+  // costs no other client its delegation.
+  void expectRemoval(InodeId directory, InodeId parent);
 
   // These queue the request if the file was created under the present hold, so that no other client
   // knows it. False: they have not taken `answer`.
@@ -83,13 +114,7 @@ class AsyncDirops {
     kUnwanted,   // to be returned when the request in flight has its reply
     kReturning,  // its end is in the queue
   };
-  struct Grant {
-    InodeId first;
-    std::vector<std::shared_ptr<const Layout>> layouts;
-    Time mdsTime;
-    Clock::time_point at = Clock::now();
-    size_t used = 0;
-  };
+  using Waiters = std::vector<std::function<void()>>;
   struct Owner {
     uint32_t uid = 0, gid = 0;
     bool operator==(const Owner&) const = default;
@@ -97,14 +122,22 @@ class AsyncDirops {
   struct Directory {
     State state = State::kWatched;
     bool asking = false;
+    bool isGuess = false;  // the request in flight is for changes that may never come
     uint32_t streak = 0;
     Ticket ticket = 0;
     uint64_t filesTag = 0;  // see File
     Clock::time_point usedAt = Clock::now(), pausedUntil;
     std::optional<Owner> owner;  // the MDS has checked the quotas of this one
-    std::deque<Grant> grants;
+    std::deque<NumberGrant> grants;
     uint32_t numbersLeft = 0, lastAsked = 0;
-    Recorded<HoldRecord> record;  // from the first request until the hold has ended
+    bool allKinds = false;
+    bool isNew = false;  // made locally under this hold, so no other client has looked it up
+    InodeId parent;      // if known; it counts as used whenever this one is
+    // A new directory uses the numbers of an ancestor, for as long as that has the same hold.
+    InodeId lender;
+    Ticket lenderTicket = 0;
+    std::weak_ptr<Waiters> waiters;  // the request in flight owns them, and may drop them
+    Recorded<HoldRecord> record;     // from the first request until the hold has ended
   };
   // Created here and not released. It counts while its directory has the same tag.
   struct File {
@@ -116,18 +149,27 @@ class AsyncDirops {
   // These need mutex_.
   Directory* heldBy(Ticket ticket, InodeId id);
   std::optional<BatchQueue::Pace> paceOf(InodeId file);  // nothing: others may know the file
+  using Entry = std::pair<const InodeId, Directory>;
+  Entry& numbersFor(Entry& entry);  // its lender, or itself
+  void markUsed(Directory& directory);
+  void holdMade(InodeId id, InodeId parent, const Entry& lender);
+  bool makeRoomForHold();
   Directory& watch(InodeId id);
+  void beginHold(InodeId id, Directory& directory);
   void ask(InodeId id, Directory& directory);
-  void giveBack(InodeId id, Directory& directory, Clock::duration pause = {});
+  void giveBack(InodeId id, Directory& directory, Clock::duration pause = {},
+                BatchQueue::Pace pace = BatchQueue::Pace::kAtOnce);
   void reset(Directory& directory);
+  void takeGrant(InodeId id, Directory& directory, Result<NumberGrant> grant);
 
-  void send(InodeId id, Owner owner, uint32_t numbers);
-  void granted(InodeId id, Result<Grant> grant);
+  void granted(InodeId id, Result<NumberGrant> grant, Waiters& waiters);
   void tick();
 
   MdsInbox& inbox_;
   const BatchQueue::Later later_;
+  const Switches switches_;
   RecordFile* const records_;
+  std::atomic<Clock::time_point> lastRmdirAt_{};
   BatchQueue queue_;
   std::mutex mutex_;  // before that of the queue
   std::unordered_map<InodeId, Directory> directories_;

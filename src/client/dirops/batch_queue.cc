@@ -21,6 +21,24 @@ uint64_t keyOf(InodeId directory, std::string_view name) {
   return std::hash<InodeId>{}(directory) ^ std::hash<std::string_view>{}(name);
 }
 
+// The directory in which every lookup has to follow the change, or none.
+InodeId wholeDirectoryOf(const BatchedChange& change) {
+  if (change.kind == Kind::kMkdir) return change.inode;
+  return change.kind == Kind::kSetAttr ? change.directory : kNoInode;
+}
+
+// The client caches a new inode already, so a new leader must learn of that without a reply.
+void noteCached(const BatchedChange& change, HeldLeases& leases) {
+  if (change.makesInode())
+    leases.note(Node{.attributes = {.inode = change.inode}, .lease = change.directory});
+  if (change.kind == Kind::kMkdir) {
+    LookedUp empty;
+    empty.keepName = true;
+    empty.directory = change.inode;
+    leases.note(empty);
+  }
+}
+
 uint16_t mdtOf(const BatchedChange& change) {
   return (change.kind == Kind::kReturnHold ? change.directory : change.inode).birthMdt();
 }
@@ -30,7 +48,9 @@ void encodeChange(const BatchedChange& change, rpc::BatchedChange::Builder out) 
   out.setDirectory(change.directory.value);
   out.setInode(change.inode.value);
   if (change.kind == Kind::kReport) encodeReport(change.report, out.initReport());
-  if (!change.changesEntry()) return;
+  if (!change.isMutation()) return;
+  if (change.kind == Kind::kSetAttr) encodeSetAttr(change.attributes, out.initAttributes());
+  if (change.kind == Kind::kSymlink) out.setTarget(kj::StringPtr(change.target.c_str()).asBytes());
   out.setName({change.name.c_str(), change.name.size()});
   out.setUid(change.uid);
   out.setGid(change.gid);
@@ -69,9 +89,7 @@ class BatchQueue::Call final : public MdsCall {
     auto list = request.initChanges(batch_.changes.size());
     for (uint32_t i = 0; const auto& change : batch_.changes) {
       encodeChange(change, list[i++]);
-      // The client caches the file already, so a new leader must learn of that without a reply.
-      if (change.kind == Kind::kCreate)
-        leases.note(Node{.attributes = {.inode = change.inode}, .lease = change.directory});
+      noteCached(change, leases);
     }
     auto response = co_await request.send();
     noteTimes(response, response.getError());
@@ -81,6 +99,8 @@ class BatchQueue::Call final : public MdsCall {
     }
     if (response.getError() != 0) co_return fail(response.getError());
     queue_.noteClock(mdt, {response.getNow().getSeconds(), response.getNow().getNanoseconds()});
+    for (const auto& change : batch_.changes)
+      if (change.kind == Kind::kRmdir) leases.note(Outcome{.removed = change.inode}, RmdirOp{});
     Reply reply{.retimed = response.getRetimed()};
     auto decode = [](rpc::Reply::Reader& reader) { return decodeOutcome(reader); };
     for (auto report : response.getReports()) {
@@ -124,10 +144,10 @@ void BatchQueue::append(Lane& lane, Waiting waiting) {
   const BatchedChange& change = waiting.change;
   const uint64_t number = ++lane.added;
   if (change.inode != kNoInode) lane.inodes[change.inode.value] = number;
-  if (change.changesEntry()) {
-    lane.inodes[change.directory.value] = number;
-    lane.entries[keyOf(change.directory, change.name)] = number;
-  }
+  if (change.isMutation()) lane.inodes[change.directory.value] = number;
+  if (change.changesEntry()) lane.entries[keyOf(change.directory, change.name)] = number;
+  if (const InodeId whole = wholeDirectoryOf(change); whole != kNoInode)
+    lane.entries[keyOf(whole, {})] = number;
   lane.waiting.push_back(std::move(waiting));
 }
 
@@ -174,7 +194,7 @@ SessionId BatchQueue::sessionOf(uint16_t mdt) {
 // ---- waiting for changes ----
 
 void BatchQueue::afterInode(InodeId inode, Next next) {
-  after(inode.birthMdt(), &Lane::inodes, inode.value, std::move(next));
+  after(inode.birthMdt(), &Lane::inodes, {inode.value}, std::move(next));
 }
 
 void BatchQueue::afterInodes(std::vector<InodeId> inodes, Next next) {
@@ -193,19 +213,24 @@ void BatchQueue::afterInodes(std::vector<InodeId> inodes, Next next) {
 }
 
 void BatchQueue::afterEntry(InodeId directory, std::string_view name, Next next) {
-  after(directory.birthMdt(), &Lane::entries, keyOf(directory, name), std::move(next));
+  after(directory.birthMdt(), &Lane::entries, {keyOf(directory, name), keyOf(directory, {})},
+        std::move(next));
 }
 
-void BatchQueue::after(uint16_t mdt, Numbers Lane::* numbers, uint64_t key, Next next) {
+void BatchQueue::after(uint16_t mdt, Numbers Lane::* numbers, std::initializer_list<uint64_t> keys,
+                       Next next) {
   std::unique_lock lock(mutex_);
   Lane& lane = lanes_[mdt];
-  const auto found = (lane.*numbers).find(key);
-  if (found == (lane.*numbers).end()) {
+  uint64_t last = 0;
+  for (const uint64_t key : keys)
+    if (const auto found = (lane.*numbers).find(key); found != (lane.*numbers).end())
+      last = std::max(last, found->second);
+  if (last == 0) {
     lock.unlock();
     return next();
   }
-  lane.waiters.emplace(found->second, std::move(next));
-  lane.wanted = std::max(lane.wanted, found->second);
+  lane.waiters.emplace(last, std::move(next));
+  lane.wanted = std::max(lane.wanted, last);
   schedule(mdt, lane);
 }
 
@@ -232,7 +257,8 @@ void BatchQueue::afterLanes(uint16_t firstMdt, Next next) {
 
 bool BatchQueue::mayBeOutdated(InodeId directory, uint64_t mark) {
   const std::lock_guard lock(mutex_);
-  return settled_ != mark || lanes_[directory.birthMdt()].inodes.contains(directory.value);
+  return settledAt_[slotOf(directory)] > mark ||
+         lanes_[directory.birthMdt()].inodes.contains(directory.value);
 }
 
 // ---- time ----
@@ -356,8 +382,10 @@ std::vector<BatchQueue::Next> BatchQueue::advance(uint16_t mdt, const Batch& bat
   };
   for (const auto& change : batch.changes) {
     erase(lane.inodes, change.inode.value);
-    if (!change.changesEntry()) continue;
+    if (!change.isMutation()) continue;
+    settledAt_[slotOf(change.directory)] = settled_;
     erase(lane.inodes, change.directory.value);
+    erase(lane.entries, keyOf(wholeDirectoryOf(change), {}));
     erase(lane.entries, keyOf(change.directory, change.name));
   }
   std::vector<Next> ready;

@@ -5,12 +5,14 @@
 
 #include <kj/function.h>
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -62,6 +64,8 @@ class BatchQueue {
 
   // These run `next` when the changes that are queued now are durable or have failed: those of a
   // file or of a directory's entries, those of one entry, or all. Without any it runs at once.
+  // Every entry, even the empty name, also waits for the mkdir of its directory and for new
+  // attributes in it.
   void afterInode(InodeId inode, Next next);
   void afterInodes(std::vector<InodeId> inodes, Next next);
   void afterEntry(InodeId directory, std::string_view name, Next next);
@@ -115,7 +119,11 @@ class BatchQueue {
     Clock::time_point mdsTimeAt;
   };
 
-  void after(uint16_t mdt, Numbers Lane::* numbers, uint64_t key, Next next);
+  static constexpr size_t kSettledSlots = 1024;
+
+  static size_t slotOf(InodeId inode) { return inode.value % kSettledSlots; }
+  void after(uint16_t mdt, Numbers Lane::* numbers, std::initializer_list<uint64_t> keys,
+             Next next);
   void afterLanes(uint16_t firstMdt, Next next);
   static void append(Lane& lane, Waiting waiting);
   static Batch takeBatch(Lane& lane, size_t count);
@@ -134,6 +142,7 @@ class BatchQueue {
   std::atomic<uint64_t> settled_{0};  // batches
   std::mutex mutex_;
   std::map<uint16_t, Lane> lanes_;
+  std::array<uint64_t, kSettledSlots> settledAt_{};  // `settled_` after a directory's last change
   uint64_t lastRecorded_;
   bool stopped_ = false;
 };

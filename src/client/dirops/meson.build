@@ -1,1 +1,2 @@
-client_core_sources += files('async_dirops.cc', 'batch_queue.cc', 'recorded_change.cc')
+client_core_sources += files('async_dirops.cc', 'batch_queue.cc', 'hold_request.cc',
+  'recorded_change.cc')

@@ -1,13 +1,58 @@
 #include "client/dirops/recorded_change.h"
 
+#include <algorithm>
+#include <array>
 #include <atomic>
+#include <cstring>
+#include <string_view>
 
 namespace trainfs::client {
 
+namespace {
+
+constexpr uint32_t kRecordsVersionOfAllKinds = 2;
+
+using KindAndFact = std::pair<BatchedChange::Kind, HoldRecord::Fact>;
+constexpr std::array kRecordedKinds{
+    KindAndFact{BatchedChange::Kind::kCreate, HoldRecord::Fact::kCreate},
+    KindAndFact{BatchedChange::Kind::kUnlink, HoldRecord::Fact::kUnlink},
+    KindAndFact{BatchedChange::Kind::kMkdir, HoldRecord::Fact::kMkdir},
+    KindAndFact{BatchedChange::Kind::kRmdir, HoldRecord::Fact::kRmdir},
+    KindAndFact{BatchedChange::Kind::kSymlink, HoldRecord::Fact::kSymlink},
+    KindAndFact{BatchedChange::Kind::kSetAttr, HoldRecord::Fact::kSetAttr}};
+
+void storeSetting(const SetAttrOp& op, HoldRecord& record) {
+  const HoldRecord::Setting setting{.mask = op.mask,
+                                    .mode = op.mode,
+                                    .uid = op.uid,
+                                    .gid = op.gid,
+                                    .atimeSeconds = op.atime.seconds,
+                                    .mtimeSeconds = op.mtime.seconds,
+                                    .atimeNanoseconds = op.atime.nanoseconds,
+                                    .mtimeNanoseconds = op.mtime.nanoseconds};
+  std::memcpy(record.name.data(), &setting, sizeof setting);
+}
+
+SetAttrOp loadSetting(const HoldRecord& record) {
+  HoldRecord::Setting setting;
+  std::memcpy(&setting, record.name.data(), sizeof setting);
+  return {.inode = record.inode,
+          .mask = setting.mask,
+          .mode = setting.mode,
+          .uid = setting.uid,
+          .gid = setting.gid,
+          .atime = {setting.atimeSeconds, setting.atimeNanoseconds},
+          .mtime = {setting.mtimeSeconds, setting.mtimeNanoseconds}};
+}
+
+}  // namespace
+
 RecordedChange::RecordedChange(RecordFile* file, const BatchedChange& change, uint64_t number) {
-  if (file == nullptr || !change.changesEntry()) return;
-  const bool creates = change.kind == BatchedChange::Kind::kCreate;
-  if (creates) created_ = {file, {change.inode, ChangeRecord::Stage::kUnreported}};
+  if (file == nullptr || !change.isMutation()) return;
+  if (change.needsWriteBehind()) file->raiseVersion(kRecordsVersionOfAllKinds);
+  if (change.kind == BatchedChange::Kind::kCreate)
+    created_ = {file, {change.inode, ChangeRecord::Stage::kUnreported}};
+  const auto fact = std::ranges::find(kRecordedKinds, change.kind, &KindAndFact::first)->second;
   HoldRecord record{.directory = change.directory,
                     .inode = change.inode,
                     .number = number,
@@ -16,8 +61,10 @@ RecordedChange::RecordedChange(RecordFile* file, const BatchedChange& change, ui
                     .uid = change.uid,
                     .gid = change.gid,
                     .permissions = change.permissions,
-                    .fact = creates ? HoldRecord::Fact::kCreate : HoldRecord::Fact::kUnlink};
+                    .fact = fact};
   record.nameBytes = static_cast<uint8_t>(change.name.copy(record.name.data(), kNameBytesMax));
+  change.target.copy(record.name.data() + record.nameBytes, record.name.size() - record.nameBytes);
+  if (fact == HoldRecord::Fact::kSetAttr) storeSetting(change.attributes, record);
   record_ = {file, record};
 }
 
@@ -35,16 +82,23 @@ void RecordedChange::noteUnsent() {
 // A new file is always open for writing, because only a writer can have its size recovered.
 BatchedChange RecordedChange::change() const {
   const HoldRecord& record = *record_;
-  const bool creates = record.fact == HoldRecord::Fact::kCreate;
-  return {.kind = creates ? BatchedChange::Kind::kCreate : BatchedChange::Kind::kUnlink,
-          .directory = record.directory,
-          .inode = record.inode,
-          .name = {record.name.data(), record.nameBytes},
-          .uid = record.uid,
-          .gid = record.gid,
-          .time = {record.seconds, record.nanoseconds},
-          .permissions = record.permissions,
-          .writing = creates};
+  const auto known = std::ranges::find(kRecordedKinds, record.fact, &KindAndFact::second);
+  // The MDS refuses the unlink that a damaged record turns into, unless name and inode match.
+  const auto kind = known != kRecordedKinds.end() ? known->first : BatchedChange::Kind::kUnlink;
+  const std::string_view text(record.name.data(), record.name.size());
+  BatchedChange change{.kind = kind,
+                       .directory = record.directory,
+                       .inode = record.inode,
+                       .name = std::string(text.substr(0, record.nameBytes)),
+                       .uid = record.uid,
+                       .gid = record.gid,
+                       .time = {record.seconds, record.nanoseconds},
+                       .permissions = record.permissions,
+                       .writing = kind == BatchedChange::Kind::kCreate};
+  if (const auto rest = text.substr(record.nameBytes); kind == BatchedChange::Kind::kSymlink)
+    change.target = rest.substr(0, rest.find('\0'));
+  if (kind == BatchedChange::Kind::kSetAttr) change.attributes = loadSetting(record);
+  return change;
 }
 
 std::optional<RecordedChange::Request> RecordedChange::request() const {

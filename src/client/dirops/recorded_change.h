@@ -1,4 +1,4 @@
-// Keeps a queued create or unlink in the restart records, so that a successor can send it. The
+// Keeps a queued mutation in the restart records, so that a successor can send it. The
 // queue that has the change guards it.
 #pragma once
 
@@ -22,8 +22,13 @@ class RecordedChange {
     bool operator==(const Request&) const = default;
   };
 
+  // False: the name and the target of a symlink are too long for a record.
+  static bool fits(const BatchedChange& change) {
+    return change.name.size() + change.target.size() <= HoldRecord::kTextBytes;
+  }
+
   RecordedChange() = default;
-  // Records nothing without a file, or for a change of no entry.
+  // Records nothing without a file, or for a change that is no mutation.
   RecordedChange(RecordFile* file, const BatchedChange& change, uint64_t number);
   explicit RecordedChange(Recorded<HoldRecord> inherited) : record_(std::move(inherited)) {}
 

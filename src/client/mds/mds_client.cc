@@ -155,7 +155,7 @@ class KjMdsClient final : public MdsClient {
   }
   void readlink(InodeId inode, Answer<std::string> answer) override {
     router_.ask<std::string>(
-        kReadlink, inode.birthMdt(), about(inode, &Rpc::readlinkRequest),
+        kReadlink, inode, about(inode, &Rpc::readlinkRequest),
         [](auto& response) { return toString(response.getTarget()); }, std::move(answer));
   }
   void read(InodeId inode, Answer<std::string> answer) override {
@@ -245,9 +245,12 @@ class KjMdsClient final : public MdsClient {
   using Rpc = rpc::Session::Client;
 
   std::optional<AsyncDirops> makeDirops(MdsEvents& events) {
-    if (!options_.asyncDirops) return std::nullopt;
+    // Only a mount has records, and write-behind can be turned on for it at any time.
+    if (!options_.asyncDirops && (options_.records == nullptr || options_.soft))
+      return std::nullopt;
+    const AsyncDirops::Switches switches{options_.asyncDirops, [this] { return writesBehind(); }};
     const auto later = [this](auto delay, auto run) { thread_.later(delay, std::move(run)); };
-    return std::make_optional<AsyncDirops>(inbox_, events, later, options_.records);
+    return std::make_optional<AsyncDirops>(inbox_, events, later, switches, options_.records);
   }
   BatchQueue* localChanges() { return dirops_ ? &dirops_->queue() : nullptr; }
 

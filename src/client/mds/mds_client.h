@@ -163,7 +163,7 @@ struct Outcome {
   InodeId removed;                     // has lost a name, and may be gone
   std::vector<Node> directories = {};  // that have gained or lost one, as they are since
   bool resent = false;  // an earlier answer may be lost, and only the first one knows `removed`
-  bool local = false;   // of a create: the MDS learns of the file later, see AsyncDirops
+  bool local = false;   // of a create: the MDS learns of the inode later, see AsyncDirops
 };
 
 // A lock that is asked for, to give up by.

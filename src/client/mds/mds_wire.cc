@@ -108,20 +108,7 @@ struct OperationEncoder {
     builder.setMeant(op.meant.value);
     encodeKept(op.keepOpen, builder.initKeepOpen(op.keepOpen.size()));
   }
-  void operator()(const SetAttrOp& op) {
-    auto builder = to.initSetattr();
-    builder.setInode(op.inode.value);
-    builder.setMask(op.mask);
-    builder.setMode(op.mode);
-    builder.setUid(op.uid);
-    builder.setGid(op.gid);
-    builder.setSizeBytes(op.sizeBytes);
-    encodeTime(op.atime, builder.initAtime());
-    encodeTime(op.mtime, builder.initMtime());
-    builder.setFlags(op.flags);
-    builder.setKeepBytes(op.keepBytes);
-    builder.setProject(op.project);
-  }
+  void operator()(const SetAttrOp& op) { encodeSetAttr(op, to.initSetattr()); }
   void operator()(const SetXattrOp& op) {
     auto builder = to.initSetxattr();
     builder.setInode(op.inode.value);
@@ -155,6 +142,20 @@ struct OperationEncoder {
 };
 
 }  // namespace
+
+void encodeSetAttr(const SetAttrOp& op, rpc::SetAttr::Builder builder) {
+  builder.setInode(op.inode.value);
+  builder.setMask(op.mask);
+  builder.setMode(op.mode);
+  builder.setUid(op.uid);
+  builder.setGid(op.gid);
+  builder.setSizeBytes(op.sizeBytes);
+  encodeTime(op.atime, builder.initAtime());
+  encodeTime(op.mtime, builder.initMtime());
+  builder.setFlags(op.flags);
+  builder.setKeepBytes(op.keepBytes);
+  builder.setProject(op.project);
+}
 
 void encodeReport(const ReportOp& op, rpc::Report::Builder builder) {
   builder.setInode(op.inode.value);

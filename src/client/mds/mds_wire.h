@@ -30,6 +30,7 @@ FsStats decodeStats(rpc::FsStats::Reader reader);
 Outcome decodeOutcome(rpc::Reply::Reader reader);
 
 void encodeIdentity(const Identity& identity, rpc::Identity::Builder builder);
+void encodeSetAttr(const SetAttrOp& op, rpc::SetAttr::Builder builder);
 void encodeReport(const ReportOp& op, rpc::Report::Builder builder);
 void encodeOperation(const Operation& op, rpc::Operation::Builder builder);
 void encodeLocks(const std::vector<FileLock>& locks, capnp::List<rpc::FileLock>::Builder builder);

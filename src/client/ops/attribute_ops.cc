@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/heat/read_heat.h"
+#include "client/ops/local_attributes.h"
 #include "client/ops/mutation.h"
 #include "striping/directory_stripes.h"
 #include "striping/layout_text.h"
@@ -76,7 +77,8 @@ void sendAttributes(const CallPtr& call, const InodePtr& inode, const SetAttrOp&
   // Only a member of the file's group can set the set-group-ID bit.
   bool setsGroupBit = (op.mask & kSetMode) != 0 && (op.mode & S_ISGID) != 0;
   auto identity = setsGroupBit ? call->identityWithGroups() : call->identity();
-  startChange(std::make_shared<AttributeChange>(call, inode, op, identity, std::move(answer)));
+  auto change = std::make_shared<AttributeChange>(call, inode, op, identity, answer);
+  setAttributesLocally(call, inode, op, std::move(answer), [change] { startChange(change); });
 }
 
 // ---- extended attributes ----
@@ -250,12 +252,24 @@ void setXattr(const CallPtr& call, SetXattrOp op, Answer<Done> answer) {
   if (op.name == striping::kLayoutXattr) return setLayout(call, op, answer);
   // Setting an ACL clears the set-group-ID bit unless the caller is in the file's group.
   auto identity = aclNamed(op.name) ? call->identityWithGroups() : call->identity();
-  const InodeId id = op.inode;
-  changeXattr(call, id, std::move(identity), std::move(op), std::move(answer));
+  const auto inode = call->client().inodes().obtain(op.inode);
+  const bool setsAccessAcl = op.name == kAccessAclXattr && !op.create && !op.replace;
+  const auto chmod = setsAccessAcl ? chmodFor(*inode, op.value) : std::nullopt;
+  auto send = [call, identity = std::move(identity), op = std::move(op), answer] {
+    changeXattr(call, op.inode, identity, op, answer);
+  };
+  if (!chmod) return send();
+  auto changed = [answer = std::move(answer)](const Result<Inodes::Taken>& taken) {
+    answer(taken ? Status(Done{}) : Status(taken.error()));
+  };
+  setAttributesLocally(call, inode, *chmod, std::move(changed), std::move(send));
 }
 
 void removeXattr(const CallPtr& call, RemoveXattrOp op, Answer<Done> answer) {
   const InodeId id = op.inode;
+  if (op.name == kDefaultAclXattr &&
+      hasNoDefaultAclToRemove(call, *call->client().inodes().obtain(id)))
+    return answer(Done{});
   changeXattr(call, id, call->identity(), std::move(op), std::move(answer));
 }
 

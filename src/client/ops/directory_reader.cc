@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/ops/local_change.h"
+
 namespace trainfs::client::ops {
 
 namespace {
@@ -65,6 +67,7 @@ bool DirectoryReader::Page::covers(uint64_t cookie) const {
 DirectoryReader::DirectoryReader(Client& client, InodeId directory, int flags)
     : client_(client), directory_(client.inodes().obtain(directory)), flags_(flags) {
   client_.inodes().addHandle(directory_, false);
+  noteDirectoryOpened(client_, *directory_);
   const MutexLock lock(directory_->mutex);
   losses_ = directory_->losses.newMark();
 }
@@ -152,6 +155,7 @@ void DirectoryReader::fetch(Position position, const Answer<Batch>& answer) {
             std::lock_guard lock(mutex_);
             page_ = wanted;
             page_.fill(directory_->id, std::move(*reply), client_.inodes());
+            noteListed(client_, page_.content, page_.askedAt);
             if (!changing_) prefetch();
             // An empty page that is not the last one is a protocol error.
             if (!page_.covers(position.cookie)) return answer(Errno(EIO));

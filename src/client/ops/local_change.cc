@@ -5,9 +5,13 @@
 
 #include <algorithm>
 #include <mutex>
+#include <string_view>
+#include <utility>
 #include <variant>
+#include <vector>
 
 #include "client/dirops/async_dirops.h"
+#include "client/ops/local_rights.h"
 #include "trainfs/protocol/absent_xattrs.h"
 #include "trainfs/protocol/acl_names.h"
 #include "trainfs/protocol/clock_skew.h"
@@ -16,12 +20,44 @@ namespace trainfs::client::ops {
 
 namespace {
 
-// A create with open(2) and without special mode bits, or null.
-const CreateOp* plainCreate(const Operation& op) {
-  const auto* create = std::get_if<CreateOp>(&op);
-  const bool isPlain = create != nullptr && !create->unnamed && create->opening != Opening::kNot &&
-                       (create->mode & ~uint32_t{ACCESSPERMS}) == S_IFREG;
-  return isPlain ? create : nullptr;
+using ChangeKind = BatchedChange::Kind;
+
+// A mutation of a kind that can be local.
+struct LocalCandidate {
+  ChangeKind kind;
+  InodeId directory;
+  const std::string& name;
+  const CreateOp* create = nullptr;
+};
+
+// A file must be created with open(2), and nothing may have special mode bits.
+std::optional<ChangeKind> kindOfCreate(const CreateOp& op) {
+  const uint32_t type = op.mode & ~uint32_t{ACCESSPERMS};
+  if (type == S_IFREG && !op.unnamed && op.opening != Opening::kNot) return ChangeKind::kCreate;
+  if (type == S_IFDIR && op.mdt == kAnyMdt && op.name != kSnapshotsName) return ChangeKind::kMkdir;
+  if (type == S_IFLNK && !op.target.empty() && op.target.find('\0') == std::string::npos)
+    return ChangeKind::kSymlink;
+  return std::nullopt;
+}
+
+std::optional<LocalCandidate> candidateOf(const Operation& op) {
+  if (const auto* create = std::get_if<CreateOp>(&op))
+    if (const auto kind = kindOfCreate(*create))
+      return LocalCandidate{*kind, create->parent, create->name, create};
+  if (const auto* unlink = std::get_if<UnlinkOp>(&op))
+    return LocalCandidate{ChangeKind::kUnlink, unlink->parent, unlink->name};
+  if (const auto* rmdir = std::get_if<RmdirOp>(&op); rmdir != nullptr && rmdir->meant == kNoInode)
+    return LocalCandidate{ChangeKind::kRmdir, rmdir->parent, rmdir->name};
+  return std::nullopt;
+}
+
+// By the last known attributes, which suffice to decide whether a hold is worth a request.
+bool couldChangeEntries(Client& client, const LocalRights& rights, InodeId id) {
+  if (!client.key().hasPermissionsChecked()) return true;
+  const auto directory = client.inodes().find(id);
+  if (!directory) return false;
+  const MutexLock lock(directory->mutex);
+  return rights.mayChangeEntries(directory->attributes);
 }
 
 }  // namespace
@@ -29,20 +65,27 @@ const CreateOp* plainCreate(const Operation& op) {
 std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& identity,
                                              const Operation& op) {
   AsyncDirops* dirops = client.mds().asyncDirops();
-  const auto* create = plainCreate(op);
-  const auto* unlink = std::get_if<UnlinkOp>(&op);
-  if (dirops == nullptr || (create == nullptr && unlink == nullptr)) return std::nullopt;
-  // Only the MDS knows whether such a key may do this, and who will own the file.
-  if (client.key().hasPermissionsChecked()) return std::nullopt;
-  const InodeId directory = create != nullptr ? create->parent : unlink->parent;
-  LocalChange local(client, dirops->ticketFor(directory));
+  const auto candidate = candidateOf(op);
+  if (dirops == nullptr || !candidate) return std::nullopt;
+  BatchedChange change{.kind = candidate->kind, .directory = candidate->directory};
+  const bool allKinds = change.needsWriteBehind() || client.key().hasPermissionsChecked();
+  LocalChange local(client, dirops->ticketFor(change.directory, allKinds));
   // The kernel's lock on the directory no longer keeps an abandoned mutation apart from this one.
   if (local.ticket_ == 0 || !client.coherence().mayCache() ||
-      client.abandonedChanges().anyMetadata() || !local.readDirectory(directory))
+      client.abandonedChanges().anyMetadata() || !local.readDirectory(change.directory))
     return std::nullopt;
-  local.change_ = {.directory = directory, .uid = identity.uid, .gid = identity.gid};
-  const bool planned = create != nullptr ? local.planCreate(*create) : local.planUnlink(*unlink);
-  if (!planned || local.change_.name.size() > kNameBytesMax) return std::nullopt;
+  const Attributes& directory = local.directory_.attributes;
+  const LocalRights rights(client.key(), identity);
+  if (!rights.mayChangeEntries(directory) || (allKinds && (directory.flags & kUncharged) != 0))
+    return std::nullopt;
+  change.name = candidate->name;
+  change.uid = rights.identity().uid;
+  change.gid = rights.identity().gid;
+  local.change_ = std::move(change);
+  const bool planned = candidate->create != nullptr ? local.planCreate(*candidate->create)
+                                                    : local.planRemoval(candidate->name);
+  if (!planned || candidate->name.size() > kNameBytesMax || !RecordedChange::fits(local.change_))
+    return std::nullopt;
   return local;
 }
 
@@ -60,43 +103,58 @@ bool LocalChange::planCreate(const CreateOp& op) {
   if (!entry || entry->target.inode != kNoInode ||
       (directory_.attributes.acls & kHasDefaultAcl) != 0)
     return false;
-  change_.kind = BatchedChange::Kind::kCreate;
-  change_.name = op.name;
   change_.permissions = op.mode & ACCESSPERMS & ~op.umask;
   change_.writing = op.opening == Opening::kWriting;
-  return true;
+  if (change_.kind == ChangeKind::kSymlink) change_.target = op.target;
+  return change_.kind != ChangeKind::kMkdir || directory_.attributes.links < kLinksMax;
 }
 
-// An open file would live on, and its handles need the attributes from the MDS's reply.
-bool LocalChange::planUnlink(const UnlinkOp& op) {
+// Only the hold of a directory keeps other clients from adding an entry to it.
+bool LocalChange::planRemoval(const std::string& name) {
   auto& inodes = client_.inodes();
-  const auto entry = inodes.entries().find({op.parent, op.name});
-  if (!entry || entry->target.inode == kNoInode || !onSameMdt(entry->target.inode, op.parent))
+  const auto entry = inodes.entries().find({change_.directory, name});
+  if (!entry || entry->target.inode == kNoInode ||
+      !onSameMdt(entry->target.inode, change_.directory))
     return false;
-  change_.kind = BatchedChange::Kind::kUnlink;
-  change_.name = op.name;
   change_.inode = entry->target.inode;
+  if (change_.kind == ChangeKind::kRmdir) {
+    victimTicket_ = client_.mds().asyncDirops()->ticketFor(change_.inode, /*allKinds=*/true);
+    if (victimTicket_ == 0 || name == kSnapshotsName ||
+        !inodes.entries().isKnownEmpty(change_.inode))
+      return false;
+  }
   auto inode = inodes.findCached(change_.inode);
   if (!inode) return false;
-  MutexLock lock(inode->mutex);
-  const auto& file = inode->attributes;
-  const bool isPlain = inode->isCached() && inode->lease == op.parent &&
-                       !inode->open.hasHandles() && S_ISREG(file.mode) && file.links == 1 &&
-                       (file.flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) == 0;
-  lock.unlock();
+  const bool isPlain = isPlainVictim(*inode);
   inode.reset();
   inodes.dropIfUnused(change_.inode);
   return isPlain;
 }
 
+// An open inode would live on, and its handles need the attributes from the MDS's reply.
+bool LocalChange::isPlainVictim(Inode& victim) {
+  const bool allKinds = client_.mds().asyncDirops()->ticketFor(change_.directory, true) != 0;
+  const MutexLock lock(victim.mutex);
+  const auto& inode = victim.attributes;
+  if (!victim.isCached() || victim.lease != change_.directory || victim.open.hasHandles() ||
+      (inode.flags & (FS_IMMUTABLE_FL | FS_APPEND_FL)) != 0)
+    return false;
+  if (change_.kind == ChangeKind::kRmdir)
+    return S_ISDIR(inode.mode) && (inode.flags & kInodeMarks) == 0;
+  return (S_ISREG(inode.mode) || (S_ISLNK(inode.mode) && allKinds)) && inode.links == 1;
+}
+
 std::optional<Outcome> LocalChange::run() {
-  if (change_.kind == BatchedChange::Kind::kCreate) return create();
-  const auto time = client_.mds().asyncDirops()->unlink(ticket_, change_);
+  if (change_.makesInode()) return create();
+  AsyncDirops& dirops = *client_.mds().asyncDirops();
+  const auto time = change_.kind == ChangeKind::kRmdir
+                        ? dirops.rmdir(ticket_, victimTicket_, change_)
+                        : dirops.unlink(ticket_, change_);
   if (!time) return std::nullopt;
   return Outcome{.removed = change_.inode, .directories = {touchedDirectory(*time)}};
 }
 
-// The attributes must be those that the MDS gives a new file
+// The attributes must be those that the MDS gives a new inode
 // (src/mds/state/namespace/new_inode.cc).
 std::optional<Outcome> LocalChange::create() {
   auto isUsable = [this](const Layout& layout) {
@@ -108,17 +166,31 @@ std::optional<Outcome> LocalChange::create() {
   const auto created = client_.mds().asyncDirops()->create(ticket_, change_, isUsable);
   if (!created) return std::nullopt;
   const Attributes& parent = directory_.attributes;
-  Attributes file{.inode = created->inode,
-                  .mode = S_IFREG | change_.permissions,
-                  .uid = change_.uid,
-                  .gid = (parent.mode & S_ISGID) != 0 ? parent.gid : change_.gid,
-                  .links = 1,
-                  .flags = parent.flags & (FS_NODUMP_FL | FS_NOATIME_FL),
-                  .absentXattrs = kNoXattrs,
-                  .project = (parent.flags & FS_PROJINHERIT_FL) != 0 ? parent.project : kNoProject};
-  file.atime = file.mtime = file.ctime = file.btime = created->time;
-  return Outcome{.node = Node{.attributes = file, .layout = created->layout, .lease = parent.inode},
+  Node node{.attributes = {.inode = created->inode,
+                           .mode = change_.mode(),
+                           .uid = change_.uid,
+                           .gid = inheritedGroup(parent, change_.gid),
+                           .links = 1,
+                           .sizeBytes = change_.target.size(),
+                           .flags = parent.flags & (FS_NODUMP_FL | FS_NOATIME_FL),
+                           .absentXattrs = kNoXattrs,
+                           .project = inheritedProject(parent)},
+            .lease = parent.inode};
+  Attributes& made = node.attributes;
+  made.atime = made.mtime = made.ctime = made.btime = created->time;
+  if (change_.kind == ChangeKind::kCreate) {
+    node.layout = created->layout;
+    node.room = created->room;
+  } else if (change_.kind == ChangeKind::kMkdir) {
+    made.mode |= parent.mode & S_ISGID;
+    made.flags |= parent.flags & FS_PROJINHERIT_FL;
+    made.links = 2;
+    made.sizeBytes = parent.sizeBytes;  // all directories have the same
+    made.usedBytes = parent.usedBytes;
+  }
+  return Outcome{.node = std::move(node),
                  .keepName = true,
+                 .keepNames = change_.kind == ChangeKind::kMkdir,
                  .directories = {touchedDirectory(created->time)},
                  .local = true};
 }
@@ -127,15 +199,62 @@ Node LocalChange::touchedDirectory(Time time) const {
   Node node = directory_;
   if (isFarAhead(node.attributes.ctime, time)) node.attributes.ctime = time;  // as the MDS does
   node.attributes.mtime = node.attributes.ctime = std::max(node.attributes.ctime, time);
+  if (change_.kind == ChangeKind::kMkdir) ++node.attributes.links;
+  if (change_.kind == ChangeKind::kRmdir) --node.attributes.links;
   return node;
+}
+
+void prepareLocalChange(Client& client, const Identity& identity, const Operation& op,
+                        std::function<void()> next) {
+  AsyncDirops* dirops = client.mds().asyncDirops();
+  const auto candidate = candidateOf(op);
+  if (dirops == nullptr || !candidate || !dirops->writesBehind()) return next();
+  const InodeId directory = candidate->directory;
+  const LocalRights rights(client.key(), identity);
+  if (!couldChangeEntries(client, rights, directory)) return next();
+  const bool creates = candidate->create != nullptr;
+  dirops->noteUse(directory, creates ? &rights.identity() : nullptr);
+  if (candidate->kind != ChangeKind::kRmdir)
+    return dirops->afterRequest(directory, creates, std::move(next));
+  dirops->noteRmdir();
+  const auto entry = client.inodes().entries().find({directory, candidate->name});
+  dirops->afterRequest(entry ? entry->target.inode : kNoInode, false,
+                       [dirops, directory, next = std::move(next)] {
+                         dirops->afterRequest(directory, false, next);
+                       });
 }
 
 void noteSynchronous(Client& client, const Identity& identity, const Operation& op) {
   AsyncDirops* dirops = client.mds().asyncDirops();
-  if (dirops == nullptr || client.key().hasPermissionsChecked()) return;
-  if (const auto* create = plainCreate(op)) dirops->noteSynchronous(create->parent, &identity);
-  if (const auto* unlink = std::get_if<UnlinkOp>(&op))
-    dirops->noteSynchronous(unlink->parent, nullptr);
+  const auto candidate = candidateOf(op);
+  if (dirops == nullptr || !candidate || !dirops->isOn() || dirops->writesBehind() ||
+      client.key().hasPermissionsChecked())
+    return;
+  if (candidate->kind == ChangeKind::kCreate) dirops->noteUse(candidate->directory, &identity);
+  if (candidate->kind == ChangeKind::kUnlink) dirops->noteUse(candidate->directory, nullptr);
+}
+
+// With a key that only squashes root, the directory's owner stands for the unknown caller.
+void noteDirectoryOpened(Client& client, Inode& directory) {
+  AsyncDirops* dirops = client.mds().asyncDirops();
+  if (dirops == nullptr || !dirops->writesBehind() || !dirops->isRemovingTree()) return;
+  MutexLock lock(directory.mutex);
+  const Attributes attributes = directory.attributes;
+  const InodeId parent = directory.parent;
+  lock.unlock();
+  const LocalRights rights(client.key(), {.uid = attributes.uid, .gid = attributes.gid});
+  if (rights.mayChangeEntries(attributes)) dirops->expectRemoval(directory.id, parent);
+}
+
+void noteListed(Client& client, const DirPage& page, Instant askedAt) {
+  if (!client.mds().writesBehind() || !page.whole || !page.keepNames) return;
+  auto& entries = client.inodes().entries();
+  if (page.isEmpty()) return entries.putEmpty(page.directory, askedAt);
+  if (!page.names.empty()) return;
+  std::vector<std::string_view> names;
+  names.reserve(page.entries.size());
+  for (const auto& entry : page.entries) names.emplace_back(entry.name);
+  entries.putComplete(page.directory, names, askedAt);
 }
 
 }  // namespace trainfs::client::ops

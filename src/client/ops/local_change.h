@@ -1,8 +1,9 @@
-// A create or unlink that the client carries out itself, in a directory that it holds. It decides
+// A change of an entry that the client carries out itself, in a directory that it holds. It decides
 // by its caches, and produces the outcome that the MDS will come to. Used by one thread at a time.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "client/client.h"
@@ -23,17 +24,27 @@ class LocalChange {
 
   bool readDirectory(InodeId id);
   bool planCreate(const CreateOp& op);
-  bool planUnlink(const UnlinkOp& op);
+  bool planRemoval(const std::string& name);
+  bool isPlainVictim(Inode& victim);
   std::optional<Outcome> create();
   Node touchedDirectory(Time time) const;
 
   Client& client_;
   uint64_t ticket_;
+  uint64_t victimTicket_ = 0;  // of an rmdir
   Node directory_;
   BatchedChange change_;
 };
 
-// Tells the client that a mutation goes to the MDS, so that it can ask for a hold.
+// Under write-behind a mutation may ask for a hold, and waits for one that is on its way: a
+// request of its own would take as long. Runs `next` then, and in all other cases at once.
+void prepareLocalChange(Client& client, const Identity& identity, const Operation& op,
+                        std::function<void()> next);
+// Without write-behind, a mutation that goes to the MDS asks for a hold in the background.
 void noteSynchronous(Client& client, const Identity& identity, const Operation& op);
+// A program that removes a tree opens each directory first, so the hold can arrive meanwhile.
+void noteDirectoryOpened(Client& client, Inode& directory);
+// After Inodes::takeAhead(). A local rmdir must know all entries.
+void noteListed(Client& client, const DirPage& page, Instant askedAt);
 
 }  // namespace trainfs::client::ops

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <atomic>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -75,6 +76,33 @@ void abandon(Client& client, const Subjects& changed) {
     client.inodes().forgetState(changed.front().inode);
 }
 
+struct StartedMutation {
+  CallPtr call;
+  Identity identity;
+  Operation op;
+  Answer<Outcome> answer;
+};
+
+void carryOut(StartedMutation mutation, const InDoubt& inDoubt) {
+  auto& client = mutation.call->client();
+  const Instant askedAt = client.inodes().now();
+  auto local = LocalChange::plan(client, mutation.identity, mutation.op);
+  auto entries = std::make_shared<EntryChange>(client.inodes(), mutation.op);
+  auto replied = [call = mutation.call, &client, directories = directoriesOf(mutation.op), entries,
+                  askedAt, answer = std::move(mutation.answer), inDoubt](Result<Outcome> outcome) {
+    // A caller that gave up has released the kernel's lock on the directory, so the upper cache
+    // may have looked the name up before the mutation took effect.
+    const bool late = call->hasGivenUp() && outcome.ok();
+    updateDirectories(client.inodes(), directories, outcome, askedAt);
+    entries->finish(outcome ? &*outcome : nullptr);
+    answer(std::move(outcome));
+    if (late) client.forgetLateMutation();
+  };
+  if (auto outcome = local ? local->run() : std::nullopt) return replied(*std::move(outcome));
+  noteSynchronous(client, mutation.identity, mutation.op);
+  client.mds().execute(std::move(mutation.identity), std::move(mutation.op), std::move(replied));
+}
+
 }  // namespace
 
 Subject subjectOf(const SetAttrOp& op) {
@@ -108,27 +136,13 @@ void startMutation(const CallPtr& call, Subjects changed, Answer<InDoubt> start)
 void execute(const CallPtr& call, Identity identity, Operation op, Answer<Outcome> answer) {
   auto& client = call->client();
   auto changed = subjectsOf(client.inodes(), op);
-  auto send = [call, &client, identity = std::move(identity), op = std::move(op),
-               answer = std::move(answer)](const Result<InDoubt>& started) mutable {
-    if (!started) return answer(started.error());
-    const Instant askedAt = client.inodes().now();
-    auto local = LocalChange::plan(client, identity, op);
-    auto entries = std::make_shared<EntryChange>(client.inodes(), op);
-    auto replied = [call, &client, directories = directoriesOf(op), entries, askedAt,
-                    answer = std::move(answer), inDoubt = *started](Result<Outcome> outcome) {
-      // A caller that gave up has released the kernel's lock on the directory, so the upper cache
-      // may have looked the name up before the mutation took effect.
-      bool late = call->hasGivenUp() && outcome.ok();
-      updateDirectories(client.inodes(), directories, outcome, askedAt);
-      entries->finish(outcome ? &*outcome : nullptr);
-      answer(std::move(outcome));
-      if (late) client.forgetLateMutation();
-    };
-    if (auto outcome = local ? local->run() : std::nullopt) return replied(*std::move(outcome));
-    noteSynchronous(client, identity, op);
-    client.mds().execute(std::move(identity), std::move(op), std::move(replied));
-  };
-  startMutation(call, std::move(changed), std::move(send));
+  auto mutation = std::make_shared<StartedMutation>(call, std::move(identity), std::move(op),
+                                                    std::move(answer));
+  startMutation(call, std::move(changed), [&client, mutation](const Result<InDoubt>& started) {
+    if (!started) return mutation->answer(started.error());
+    prepareLocalChange(client, mutation->identity, mutation->op,
+                       [mutation, inDoubt = *started] { carryOut(std::move(*mutation), inDoubt); });
+  });
 }
 
 void executeCreate(const CallPtr& call, CreateOp op, Answer<Outcome> answer) {

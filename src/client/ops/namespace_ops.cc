@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/dirops/async_dirops.h"
 #include "client/ops/mutation.h"
 #include "client/ops/rename_order.h"
 
@@ -140,7 +141,8 @@ void withOpenInodes(Client& client, InodeId parent, const std::string& name,
                     std::function<void(std::vector<InodeId>)> next) {
   if (auto all = client.inodes().openInodes(kKeepOpenMax)) return next(std::move(*all));
   // A request would make an asynchronous unlink wait for the MDS after all.
-  if (client.mds().asyncDirops() != nullptr && client.coherence().mayCache()) {
+  const AsyncDirops* dirops = client.mds().asyncDirops();
+  if (dirops != nullptr && dirops->isOn() && client.coherence().mayCache()) {
     if (const auto entry = client.inodes().entries().find({parent, name})) {
       const InodeId target = entry->target.inode;
       return next(client.inodes().isOpen(target) ? std::vector{target} : std::vector<InodeId>());
@@ -236,7 +238,7 @@ void lookup(const CallPtr& call, InodeId directory, std::string name, Answer<Ent
 void makeNode(const CallPtr& call, CreateOp op, Answer<Entry> answer) {
   auto& client = call->client();
   ToldName name{op.parent, op.name};
-  auto replied = [&client, name, askedAt = client.inodes().now(),
+  auto replied = [&client, name, target = op.target, askedAt = client.inodes().now(),
                   answer = std::move(answer)](Result<Outcome> outcome) mutable {
     if (!outcome) return answer(outcome.error());
     auto& inodes = client.inodes();
@@ -244,6 +246,13 @@ void makeNode(const CallPtr& call, CreateOp op, Answer<Entry> answer) {
     auto taken = inodes.takeChange(*inode, *outcome->node, askedAt);
     inodes.setParent(*inode, name.directory);
     if (outcome->keepNames) inodes.entries().putEmpty(inode->id, askedAt);
+    if (outcome->local && !target.empty()) {
+      const MutexLock lock(inode->mutex);
+      inode->linkTarget = inodes.sharedValues().share(target);
+    }
+    auto* dirops = client.mds().asyncDirops();
+    if (outcome->keepNames && !outcome->local && dirops != nullptr && dirops->writesBehind())
+      dirops->noteMade(inode->id);
     answer(Entry{std::move(inode), taken, std::move(name)});
   };
   executeCreate(call, std::move(op), std::move(replied));
@@ -273,7 +282,7 @@ void rmdir(const CallPtr& call, const RmdirOp& op, Answer<Done> answer) {
 }
 
 void rename(const CallPtr& call, const RenameOp& op, Answer<Done> answer) {
-  afterWritesOfRenamed(call->client(), op, [call, op, answer = std::move(answer)] {
+  afterWorkInRenamed(call->client(), op, [call, op, answer = std::move(answer)] {
     removeEntry(call, op.newParent, op.newName, op, answer);
   });
 }

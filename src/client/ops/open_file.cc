@@ -76,7 +76,10 @@ CreatedFile adoptCreated(Client& client, const CreateOp& op, int flags, const Ou
     inode->parent = op.parent;
     inode->unsynced.notePastKnown();
     inode->open.noteCreated(writing, op.unnamed, outcome.local);
-    if (!outcome.local) client.files().reports().noteRoom(*inode, node.room);
+    if (outcome.local)
+      client.files().reports().limitRoom(*inode, node.room);
+    else
+      client.files().reports().noteRoom(*inode, node.room);
   }
   return {finishHandle(countUse(inode, flags)), {inode, taken, {op.parent, op.name}}};
 }

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "client/dirops/async_dirops.h"
 #include "client/file/only_once.h"
 
 namespace trainfs::client::ops {
@@ -57,11 +58,22 @@ void flushEntry(Client& client, InodeId directory, const std::string& name, cons
   });
 }
 
+// The files of a directory can be at any depth and on any MDT. The rename of anything else waits
+// only for the changes in its two directories, as every request does.
+void flushQueuedChanges(Client& client, const RenameOp& op, const Waiter& waiter) {
+  AsyncDirops* dirops = client.mds().asyncDirops();
+  if (dirops == nullptr || !dirops->writesBehind()) return;
+  const auto found = client.inodes().entries().find({op.parent, op.name});
+  if (op.exchange || !found || mayBeRenamedDirectory(client.inodes(), found->target.inode))
+    dirops->queue().afterAll([waiter] {});
+}
+
 }  // namespace
 
-void afterWritesOfRenamed(Client& client, const RenameOp& op, std::function<void()> next) {
-  if (client.files().writeBack().filesBehind().empty()) return next();
+void afterWorkInRenamed(Client& client, const RenameOp& op, std::function<void()> next) {
   const Waiter waiter = makeWaiter(std::move(next));
+  flushQueuedChanges(client, op, waiter);
+  if (client.files().writeBack().filesBehind().empty()) return;
   flushEntry(client, op.parent, op.name, waiter);
   if (op.exchange) flushEntry(client, op.newParent, op.newName, waiter);
 }

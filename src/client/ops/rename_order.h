@@ -1,4 +1,5 @@
-// Keeps a rename behind the buffered writes of the files that it moves. Any thread.
+// Keeps a rename behind the buffered writes and queued changes of the files that it moves.
+// Any thread.
 #pragma once
 
 #include <functional>
@@ -7,7 +8,7 @@
 
 namespace trainfs::client::ops {
 
-// Runs `next` when the OSTs have the writes that have returned, or those have failed.
-void afterWritesOfRenamed(Client& client, const RenameOp& op, std::function<void()> next);
+// Runs `next` when the servers have the operations that have returned, or those have failed.
+void afterWorkInRenamed(Client& client, const RenameOp& op, std::function<void()> next);
 
 }  // namespace trainfs::client::ops

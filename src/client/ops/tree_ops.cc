@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "client/dirops/async_dirops.h"
 #include "client/mds/mds_question.h"
 #include "client/mds/mds_wire.h"
 #include "striping/layout.h"
@@ -121,7 +122,12 @@ void stepThroughTree(const CallPtr& call, TreeStep step, Answer<TreePage> answer
   for (const InodeId other : {step.source, step.links})
     if (other != kNoInode && other.birthMdt() != step.target.birthMdt())
       return answer(Errno(EXDEV));
-  std::make_shared<TreeStepRun>(call, std::move(step), std::move(answer))->takeStep();
+  // The MDS recalls the holds in the tree, but it may not have these directories yet.
+  std::vector named{step.source, step.target, step.links};
+  auto run = std::make_shared<TreeStepRun>(call, std::move(step), std::move(answer));
+  auto* dirops = call->client().mds().asyncDirops();
+  if (dirops == nullptr) return run->takeStep();
+  dirops->queue().afterInodes(std::move(named), [run] { run->takeStep(); });
 }
 
 void revokeWriteGrants(const CallPtr& call, uint32_t mdt, Answer<Done> answer) {

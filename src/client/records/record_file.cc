@@ -77,7 +77,7 @@ std::unique_ptr<RecordFile> RecordFile::create() {
   if (exceedsFileSizeLimit(kChunkBytes)) failRecords("the file size limit (ulimit -f) is too low");
   if (ftruncate(*file, kChunkBytes) != 0) failRecordsCall("ftruncate");
   std::unique_ptr<RecordFile> records(new RecordFile(std::move(file)));
-  records->head() = {.magic = kRecordFileMagic, .version = kVersion};
+  records->head() = {.magic = kRecordFileMagic, .version = 1};
   records->sizeBytes_ = kChunkBytes;
   return records;
 }
@@ -96,6 +96,12 @@ std::unique_ptr<RecordFile> RecordFile::open(Descriptor file) {
 
 RecordFile::Head& RecordFile::head() const {
   return *reinterpret_cast<Head*>(memory_);
+}
+
+void RecordFile::raiseVersion(uint32_t version) {
+  const std::atomic_ref stored(head().version);
+  for (uint32_t present = stored.load(); present < version;)
+    if (stored.compare_exchange_weak(present, version)) return;
 }
 
 uint32_t RecordFile::generation() const {

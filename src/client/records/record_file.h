@@ -47,7 +47,7 @@ class Recorded;
 
 class RecordFile {
  public:
-  static constexpr uint32_t kVersion = 1;
+  static constexpr uint32_t kVersion = 2;                   // the newest; a new file has version 1
   static constexpr size_t kChunkBytes = size_t{256} << 10;  // holds records of one kind
   static constexpr size_t kBytesMax = size_t{16} << 30;
 
@@ -67,6 +67,9 @@ class RecordFile {
   // The predecessor's records of one kind; a second call returns none. Throws likewise.
   template <typename T>
   std::vector<Recorded<T>> take();
+
+  // Call it before adding a record of that version. Older programs then refuse the file.
+  void raiseVersion(uint32_t version);
 
   int descriptor() const { return *file_; }
   // How many processes have had the file before this one.

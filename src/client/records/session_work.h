@@ -17,7 +17,19 @@ struct HoldRecord {
     kHold = 1,    // the session may hold it; no other field is set
     kCreate = 2,  // an acknowledged change that the MDS may not have; see BatchedChange
     kUnlink = 3,
+    // From version 2 of the records on.
+    kMkdir = 4,
+    kRmdir = 5,
+    kSymlink = 6,  // the target follows the name, up to a NUL or the end of the array
+    kSetAttr = 7,  // `name` holds a Setting
   };
+  struct Setting {
+    uint32_t mask = 0, mode = 0, uid = 0, gid = 0;
+    int64_t atimeSeconds = 0, mtimeSeconds = 0;
+    uint32_t atimeNanoseconds = 0, mtimeNanoseconds = 0;
+  };
+  static constexpr size_t kTextBytes = 260;
+
   InodeId directory;
   InodeId inode;
   uint64_t number = 0;  // orders the changes
@@ -30,7 +42,7 @@ struct HoldRecord {
   uint16_t slot = 0;
   Fact fact = Fact::kHold;
   uint8_t nameBytes = 0;
-  std::array<char, 260> name = {};
+  std::array<char, kTextBytes> name = {};
 };
 static_assert(sizeof(HoldRecord) == 328 && kNameBytesMax == UINT8_MAX);
 

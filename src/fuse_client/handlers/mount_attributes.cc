@@ -1,3 +1,4 @@
+#include "client/dirops/async_dirops.h"
 #include "fuse_client/handlers/mount_attributes.h"
 
 #include <spdlog/fmt/fmt.h>
@@ -116,9 +117,12 @@ std::string features(FuseMount& mount) {
   feature(text, "writeback", client.writesBack(),
           "small writes are buffered while no other client uses the file",
           "write() returns once the OSTs have the data (see -o writeback)");
-  if (client.mds().asyncDirops() != nullptr && client.key().hasPermissionsChecked())
+  const auto* dirops = client.mds().asyncDirops();
+  if (dirops != nullptr && dirops->writesBehind())
+    line(text, "async_dirops", "yes", "where no other client works, because of write-behind");
+  else if (dirops != nullptr && dirops->isOn() && client.key().hasPermissionsChecked())
     line(text, "async_dirops", "no", "the MDS checks each change that this key makes");
-  else if (client.mds().asyncDirops() != nullptr)
+  else if (dirops != nullptr && dirops->isOn())
     line(text, "async_dirops", "yes", "where no other client works, from feature level 4 on");
   else
     line(text, "async_dirops", "no", "creates and unlinks wait for the MDS (see -o async_dirops)");

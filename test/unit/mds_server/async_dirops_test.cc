@@ -63,6 +63,8 @@ struct Cluster {
     request.setDirectory(kRootInode.value);
     request.setUid(kUser);
     request.setNumbers(numbers);
+    request.setWritesBehind(writesBehind);
+    request.setIfAlone(ifAlone);
     auto reply = request.send().wait(fixture.io.waitScope);
     if (reply.getError() != 0) return reply.getError();
     REQUIRE(reply.getLayouts().size() == numbers);
@@ -85,6 +87,10 @@ struct Cluster {
       out.setUid(kUser);
       out.setPermissions(0640);
       out.setWriting(true);
+      out.setTarget(kj::StringPtr(change.target.c_str()).asBytes());
+      out.initAttributes().setMask(change.attributes.mask);
+      out.getAttributes().setMode(change.attributes.mode);
+      out.getAttributes().initMtime().setSeconds(change.attributes.mtime.seconds);
       out.initTime().setSeconds(change.time.seconds);
       out.initReport().setInode(change.inode.value);
       out.getReport().setSizeBytes(change.report.sizeBytes);
@@ -117,6 +123,7 @@ struct Cluster {
   Client a{fixture, "a"}, b{fixture, "b"};
   InodeId first;
   uint64_t batches = 0;
+  bool writesBehind = false, ifAlone = false;
 };
 
 TEST_CASE("a hold needs its feature level") {
@@ -338,6 +345,121 @@ TEST_CASE("a hold has a limited number of grants, and none under a quota limit")
   CHECK(cluster.hold(cluster.a, 1) == EDQUOT);
   // The caller of this create has had its reply.
   CHECK(cluster.batch({createOf(cluster.number(0), "g")}) == 0);
+}
+
+BatchedChange entryOf(Kind kind, InodeId directory, InodeId inode, const std::string& name) {
+  return {.kind = kind, .directory = directory, .inode = inode, .name = name, .target = "target"};
+}
+BatchedChange settingOf(InodeId directory, InodeId inode, uint32_t mask) {
+  return {.kind = Kind::kSetAttr,
+          .directory = directory,
+          .inode = inode,
+          .attributes = {.mask = mask, .mode = 0751, .mtime = {77, 0}}};
+}
+BatchedChange holdEndOf(InodeId directory) {
+  return {.kind = Kind::kReturnHold, .directory = directory};
+}
+
+TEST_CASE("the changes of write-behind need their feature level") {
+  Cluster cluster(kLevelBackups);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  CHECK(cluster.batch({entryOf(Kind::kMkdir, kRootInode, cluster.number(0), "d")}) == EOPNOTSUPP);
+  CHECK(cluster.a.list().empty());
+}
+
+TEST_CASE("a batch makes a tree with the numbers of its top, and runs only once") {
+  Cluster cluster(kLevelWriteBehind);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId directory = cluster.number(0), file = cluster.number(1), link = cluster.number(2);
+  const std::vector changes{entryOf(Kind::kMkdir, kRootInode, directory, "d"),
+                            entryOf(Kind::kCreate, directory, file, "f"),
+                            settingOf(directory, file, kSetMode | kSetMtime),
+                            releaseOf(file),
+                            entryOf(Kind::kSymlink, directory, link, "s"),
+                            settingOf(directory, directory, kSetMtime),
+                            holdEnd()};
+  for (int round = 0; round < 2; ++round) {
+    REQUIRE(cluster.send(cluster.a, 1, changes).getError() == 0);
+    CHECK(cluster.problems().empty());
+    cluster.fixture.restart();
+    cluster.a.resume({});
+    cluster.b.resume({});
+  }
+  {
+    const auto view = cluster.fixture.store.snapshot();
+    const auto made = findInode(*view, file)->attributes;
+    CHECK(made.mode == (S_IFREG | 0751));
+    CHECK(made.mtime == Time{77, 0});
+    CHECK(made.settings == 1);
+    CHECK(findInode(*view, link)->target == "target");
+    CHECK(findInode(*view, directory)->attributes.mtime == Time{77, 0});
+    CHECK(findInode(*view, kRootInode)->attributes.links == 3);
+    CHECK(quotaOf(*view, QuotaKind::kUser, kUser).inodes.used == 3);
+    REQUIRE(heldDirectories(*view).size() == 1);
+    CHECK(heldDirectories(*view).front().second == directory);
+  }
+  CHECK(cluster.send(cluster.a, 2, {holdEndOf(directory)}).getError() == 0);
+  CHECK(heldDirectories(*cluster.fixture.store.snapshot()).empty());
+}
+
+TEST_CASE("other clients wait for the hold of a directory that a batch has made") {
+  Cluster cluster(kLevelWriteBehind);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId directory = cluster.number(0);
+  REQUIRE(cluster.batch({entryOf(Kind::kMkdir, kRootInode, directory, "d"), holdEnd()}) == 0);
+  auto lookup = cluster.lookingUp("d");
+  cluster.awaitRecall(lookup);
+  REQUIRE(cluster.batch({holdEndOf(directory)}) == 0);
+  CHECK(lookup.wait(cluster.fixture.io.waitScope) == 0);
+}
+
+TEST_CASE("a hold that is only a guess takes no delegation away") {
+  Cluster cluster(kLevelWriteBehind);
+  cluster.ifAlone = true;
+  REQUIRE(cluster.b.lookup("f").getKeepName());
+  CHECK(cluster.hold(cluster.a, 0) == EBUSY);
+  CHECK(std::ranges::count(cluster.b.notes->recalls, Recall{Kept::kDirectory, kRootInode}) == 0);
+  CHECK(cluster.hold(cluster.b, 0) == 0);
+}
+
+TEST_CASE("a batch changes and removes only what its holds cover") {
+  Cluster cluster(kLevelWriteBehind);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  const InodeId held = cluster.number(0), returned = cluster.number(1), link = cluster.number(2);
+  REQUIRE(cluster.batch({entryOf(Kind::kMkdir, kRootInode, held, "held"),
+                         entryOf(Kind::kMkdir, kRootInode, returned, "returned"),
+                         entryOf(Kind::kSymlink, held, link, "s"), holdEndOf(returned)}) == 0);
+  CHECK(cluster.batch({entryOf(Kind::kSymlink, returned, cluster.number(3), "s")}) == ENOLCK);
+  CHECK(cluster.batch({entryOf(Kind::kRmdir, kRootInode, returned, "returned")}) == ENOLCK);
+  CHECK(cluster.batch({settingOf(returned, returned, kSetMode)}) == ENOLCK);
+  CHECK(cluster.batch({settingOf(kRootInode, returned, kSetMode)}) == EIO);
+  CHECK(cluster.batch({settingOf(kRootInode, link, kSetMtime)}) == EIO);
+  CHECK(cluster.batch({settingOf(held, held, kSetFlags)}) == EINVAL);
+  CHECK(cluster.batch({entryOf(Kind::kRmdir, kRootInode, held, "held")}) == ENOTEMPTY);
+  CHECK(cluster.batch({entryOf(Kind::kUnlink, held, link, "s"),
+                       entryOf(Kind::kRmdir, kRootInode, held, "held")}) == 0);
+  CHECK(cluster.a.list() == Names{"returned"});
+  CHECK(heldDirectories(*cluster.fixture.store.snapshot()).size() == 1);
+  CHECK(cluster.problems().empty());
+}
+
+TEST_CASE("write-behind gets numbers under an inode limit only while that is far away") {
+  Cluster cluster(kLevelWriteBehind);
+  const auto limitTo = [&](uint64_t inodes) {
+    cluster.change([&](Txn& txn) {
+      setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = inodes}}, {});
+    });
+    cluster.a.resume({});
+    cluster.b.resume({});
+  };
+  cluster.writesBehind = true;
+  limitTo(kGrantsPerHoldMax * kNumbersPerGrantMax);
+  CHECK(cluster.hold(cluster.a) == EDQUOT);
+  limitTo(100'000);
+  cluster.writesBehind = false;
+  CHECK(cluster.hold(cluster.a) == EDQUOT);
+  cluster.writesBehind = true;
+  CHECK(cluster.hold(cluster.a) == 0);
 }
 
 TEST_CASE("a full store refuses holds, and delays batches instead of failing them") {

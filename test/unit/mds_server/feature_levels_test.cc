@@ -39,6 +39,8 @@ TEST_CASE("only commands of higher levels have a version that level 0 cannot rea
   CHECK(encodeCommand({.op = StoreChainsOp{}})[0] == 12);
   CHECK(encodeCommand({.op = HoldDirectoryOp{}})[0] == 13);
   CHECK(encodeCommand({.op = BatchOp{}})[0] == 13);
+  CHECK(encodeCommand({.op = BatchOp{.changes = {{.kind = BatchedChange::Kind::kMkdir}}}})[0] ==
+        20);
   CHECK_THROWS(decodeCommand(encodeCommand({.op = RaiseLevelOp{.floor = 256}})));
 }
 

@@ -45,6 +45,9 @@ class FileReports {
   void noteRoom(Inode& inode, uint64_t room, uint64_t reported = 0) REQUIRES(inode.mutex) {
     rooms_.told(inode.taken, QuotaRooms::ownersOf(inode.attributes), reported, room);
   }
+  void limitRoom(Inode& inode, uint64_t room) REQUIRES(inode.mutex) {
+    rooms_.limit(QuotaRooms::ownersOf(inode.attributes), room);
+  }
   void dropRoom(Inode& inode) REQUIRES(inode.mutex) { rooms_.drop(inode.taken); }
 
   // Makes other clients invalidate their cached pages of the file.

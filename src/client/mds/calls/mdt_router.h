@@ -24,7 +24,7 @@ class MdtRouter {
     std::string_view name;
   };
 
-  // `localChanges` is null without the option async_dirops.
+  // `localChanges` is null if the client can make none.
   MdtRouter(MdsInbox& inbox, BatchQueue* localChanges)
       : inbox_(inbox), localChanges_(localChanges) {}
 

@@ -52,6 +52,11 @@ void DirectoryHolds::end(SessionId session, InodeId directory) {
   parts_.table.declare(hold.claim, {});
   hold.ended.notify();
   if (hold.recalled) pausedUntil_.insert_or_assign(directory, parts_.clock.now() + kPause);
+  for (const auto& owner : hold.owners) {
+    const auto found = reserving_.find(owner);
+    found->second.erase(directory);
+    if (found->second.empty()) reserving_.erase(found);
+  }
   auto& own = bySession_[session];
   own.erase(directory);
   if (own.empty()) bySession_.erase(session);
@@ -61,6 +66,35 @@ void DirectoryHolds::drop(SessionId session) {
   const auto own = bySession_.find(session);
   if (own == bySession_.end()) return;
   for (const InodeId directory : std::set(own->second)) end(session, directory);
+}
+
+size_t DirectoryHolds::countOf(SessionId session) const {
+  const auto own = bySession_.find(session);
+  return own == bySession_.end() ? 0 : own->second.size();
+}
+
+bool DirectoryHolds::noteReserved(InodeId directory, std::span<const QuotaOwner> owners) {
+  auto& known = holds_.at(directory).owners;
+  const auto isKnown = [&](QuotaOwner owner) { return known.contains(owner); };
+  if (!known.empty()) return isKnown(kAnyOwner) || std::ranges::all_of(owners, isKnown);
+  known.insert(owners.begin(), owners.end());
+  for (const auto& owner : owners) reserving_[owner].insert(directory);
+  return true;
+}
+
+size_t DirectoryHolds::countReserving(QuotaOwner owner, InodeId except) const {
+  size_t count = 0;
+  for (const auto& key : {owner, kAnyOwner})
+    if (const auto found = reserving_.find(key); found != reserving_.end())
+      count += found->second.size() - found->second.count(except);
+  return count;
+}
+
+InodeId DirectoryHolds::findReserving(QuotaOwner owner) const {
+  for (const auto& key : {owner, kAnyOwner})
+    if (const auto found = reserving_.find(key); found != reserving_.end())
+      return *found->second.begin();
+  return kNoInode;
 }
 
 bool DirectoryHolds::recall(InodeId directory) {

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <unordered_map>
 
 #include "mds/base/condition.h"
@@ -18,6 +19,7 @@
 #include "mds/coordination/leases/lease_clock.h"
 #include "mds/coordination/leases/lease_table.h"
 #include "mds/coordination/sessions/session_table.h"
+#include "mds/state/model/quota_record.h"
 
 namespace trainfs::mds {
 
@@ -50,6 +52,19 @@ class DirectoryHolds {
   void end(SessionId session, InodeId directory);
   void drop(SessionId session);  // it has ended
 
+  size_t countOf(SessionId session) const;
+
+  // ---- for inode quotas: the holds whose reserved numbers may be charged to an owner ----
+
+  // Stands for every owner. A new leader does not know for whom the numbers were reserved.
+  static constexpr QuotaOwner kAnyOwner{QuotaKind::kProject, kNoProject};
+  // False: the hold has numbers for other owners, and nothing was changed.
+  bool noteReserved(InodeId directory, std::span<const QuotaOwner> owners);
+  bool anyReserved() const { return !reserving_.empty(); }
+  // Without the hold of `except`.
+  size_t countReserving(QuotaOwner owner, InodeId except = kNoInode) const;
+  InodeId findReserving(QuotaOwner owner) const;  // one of them, or none
+
   // Asks for the hold, and evicts a client that does not return it. False: there is none.
   bool recall(InodeId directory);
   // Recalls the holds that a mutation has to wait for, and returns one of them, or none.
@@ -67,6 +82,7 @@ class DirectoryHolds {
     bool recalled = false;
     bool ending = false;
     Condition ended;
+    std::set<QuotaOwner> owners;
   };
 
   kj::Promise<void> insist(InodeId directory, uint64_t number);
@@ -76,6 +92,7 @@ class DirectoryHolds {
   Evict evict_;
   std::unordered_map<InodeId, Hold> holds_;
   std::map<SessionId, std::set<InodeId>> bySession_;
+  std::map<QuotaOwner, std::set<InodeId>> reserving_;
   std::unordered_map<InodeId, kj::TimePoint> pausedUntil_;
   kj::TimePoint allPausedUntil_ = kj::origin<kj::TimePoint>();
   uint64_t added_ = 0;

@@ -86,6 +86,11 @@ void LeaseTable::grantCreated(SessionId session, InodeId directory, const std::s
   index_.grantInode(session, directory, inode, false);
 }
 
+void LeaseTable::grantEmpty(SessionId session, InodeId directory) {
+  index_.obtain(session, directory);
+  index_.grantNames(session, directory);
+}
+
 bool LeaseTable::fill(SessionId session, InodeId file) {
   if (markedByOthers(session, {Mark::kInode, file, {}})) return false;
   fillers_[file].insert(session);

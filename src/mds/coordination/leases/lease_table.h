@@ -64,6 +64,8 @@ class LeaseTable {
   bool keepInode(SessionId session, InodeId directory, InodeId inode, bool listed = false);
   // The holder of the directory has created the file and caches it already, so this cannot refuse.
   void grantCreated(SessionId session, InodeId directory, const std::string& name, InodeId inode);
+  // Likewise for the names in a directory that it has created.
+  void grantEmpty(SessionId session, InodeId directory);
   // Whether it may cache pages of a file that others write. The writers announce each write.
   bool fill(SessionId session, InodeId file);
 

@@ -35,6 +35,8 @@ class TierService {
   void place(Layout& layout, InodeId file);
   // True if the directory's files cannot be placed before their names are known.
   bool needsNames(InodeId directory);
+  // True if the files of a new directory may be placed differently from those of its parent.
+  bool dependsOnPaths() { return table_.any() && table_.hasPathRules(); }
   // The layout for an empty file that will have this size. EEXIST: the present one stays, because
   // it is the same or the user has chosen it.
   Result<Layout> layoutForSize(InodeId file, uint64_t sizeBytes);

@@ -207,7 +207,8 @@ std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in) {
   std::vector<BatchedChange> changes;
   changes.reserve(in.size());
   for (auto change : in) {
-    KJ_REQUIRE(change.getKind() <= rpc::BatchedChange::Kind::RETURN_HOLD &&
+    KJ_REQUIRE(change.getKind() <= rpc::BatchedChange::Kind::SETATTR &&
+                   change.getTarget().size() <= kSymlinkBytesMax &&
                    change.getName().size() <= kNameBytesMax &&
                    change.getReport().getExists().size() <= kBatchedObjectsMax,
                "malformed change in a batch");
@@ -220,7 +221,9 @@ std::vector<BatchedChange> decode(capnp::List<rpc::BatchedChange>::Reader in) {
                        .time = decodeWireTime(change.getTime()),
                        .permissions = change.getPermissions(),
                        .writing = change.getWriting(),
-                       .report = *decode(change.getReport())});
+                       .report = *decode(change.getReport()),
+                       .target = {change.getTarget().begin(), change.getTarget().end()},
+                       .attributes = decodeSetAttr(change.getAttributes())});
   }
   return changes;
 }

@@ -131,13 +131,18 @@ void MutationCheck::keepVictimOpen(ChangeRequest& request, InodeId victim) {
 bool MutationCheck::screen(std::vector<BatchedChange>& changes) {
   using Kind = BatchedChange::Kind;
   auto& principal = rights_.principal();
+  batched_.clear();
+  batchedHolds_.clear();
   for (auto& change : changes) {
     Identity identity{.uid = change.uid, .gid = change.gid};
     rights_.mapIdentity(identity);
     change.uid = identity.uid;
     change.gid = identity.gid;
-    if (change.changesEntry()) {
-      const auto verdict = inquiry_.decide([&] { return checkBatchedEntry(change); });
+    if (change.isMutation()) {
+      const auto verdict = inquiry_.decide([&] {
+        return change.changesEntry() ? checkBatchedEntry(change)
+                                     : checkBatchedAttributes(change, identity);
+      });
       if (verdict.isAllowed()) {
         if (change.kind == Kind::kCreate) principal.noteOpen(change.inode, kGrantBoth);
         continue;
@@ -158,17 +163,29 @@ bool MutationCheck::screen(std::vector<BatchedChange>& changes) {
   return true;
 }
 
+bool MutationCheck::findBatched(InodeId inode, InodeFacts& facts) {
+  const auto found = batched_.find(inode);
+  if (found == batched_.end())
+    return inquiry_.isHere(inode) && inquiry_.find(inode, facts).isAllowed();
+  facts = found->second;
+  return true;
+}
+
 // The callers have their replies already, and other clients may be waiting for the batch. So a hold
 // counts like an open directory: only the directory's own permissions are checked again.
-Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
+bool MutationCheck::findHeld(InodeId directory, InodeFacts& facts) {
+  if (batchedHolds_.contains(directory)) return findBatched(directory, facts);
   auto& holds = rights_.service().parts.leases.holds();
-  const SessionId session = rights_.session().id;
-  InodeFacts directory;
   // A batch that is sent again may have returned the hold.
-  if (!holds.isHeldBy(session, change.directory) ||
-      !inquiry_.find(change.directory, directory).isAllowed())
-    return {ENOLCK};
-  if (inquiry_.reachByName(directory).isRefused()) holds.recall(change.directory);
+  if (!holds.isHeldBy(rights_.session().id, directory) || !findBatched(directory, facts))
+    return false;
+  if (inquiry_.reachByName(facts).isRefused()) holds.recall(directory);
+  return true;
+}
+
+Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
+  InodeFacts directory;
+  if (!findHeld(change.directory, directory)) return {ENOLCK};
 
   // A change has no supplementary groups.
   const auto& key = rights_.principal().key();
@@ -176,18 +193,64 @@ Verdict MutationCheck::checkBatchedEntry(const BatchedChange& change) {
   const Caller caller =
       isNobody ? Caller(key, {change.uid, change.gid}) : rights_.principal().caller();
   if (!caller.may(directory, kMayWrite | kMayExecute)) return kNoPermission;
-  if (change.kind == BatchedChange::Kind::kUnlink) {
+  if (change.removesInode()) {
     const bool isSticky = (directory.attributes.mode & S_ISVTX) != 0;
     return isSticky && !caller.owns(directory.attributes) ? kNotTheOwner : Verdict{};
   }
+  return checkBatchedCreate(change, directory.attributes);
+}
 
-  // The MDS notes the inode as open before it applies the create.
-  if (inquiry_.isReservedForSession(change.inode)) return {};
-  InodeFacts file;
-  const bool wasCreated = inquiry_.isHere(change.inode) &&
-                          inquiry_.find(change.inode, file).isAllowed() &&
-                          file.parent == change.directory && S_ISREG(file.attributes.mode);
-  return wasCreated && inquiry_.grantableByMode(file) == kGrantBoth ? Verdict{} : Verdict{ENOLCK};
+// The MDS notes the inode as open, or as held, before it applies the change.
+Verdict MutationCheck::checkBatchedCreate(const BatchedChange& change,
+                                          const Attributes& directory) {
+  using Kind = BatchedChange::Kind;
+  if (!inquiry_.isReservedForSession(change.inode)) {
+    InodeFacts file;
+    const bool wasCreated = change.kind == Kind::kCreate && inquiry_.isHere(change.inode) &&
+                            inquiry_.find(change.inode, file).isAllowed() &&
+                            file.parent == change.directory && S_ISREG(file.attributes.mode);
+    return wasCreated && inquiry_.grantableByMode(file) == kGrantBoth ? Verdict{} : Verdict{ENOLCK};
+  }
+  if (batched_.contains(change.inode)) return {ENOLCK};
+  uint32_t mode = change.mode();
+  if (change.kind == Kind::kMkdir) {
+    // A client keeps to the limit itself. The margin is for the holds that it is returning.
+    const size_t holds = rights_.service().parts.leases.holds().countOf(rights_.session().id);
+    if (holds >= 2 * kHoldsPerSessionMax) return {ENOLCK, "the session has too many holds"};
+    batchedHolds_.insert(change.inode);
+    mode |= directory.mode & S_ISGID;
+  }
+  batched_[change.inode] = {.attributes = {.inode = change.inode,
+                                           .mode = mode,
+                                           .uid = change.uid,
+                                           .gid = inheritedGroup(directory, change.gid)},
+                            .parent = change.directory};
+  return {};
+}
+
+// Only the owner may set anything in a batch. apply() checks the mask, and the inode's flags.
+Verdict MutationCheck::checkBatchedAttributes(BatchedChange& change, const Identity& identity) {
+  InodeFacts facts;
+  if (!findHeld(change.directory, facts)) return {ENOLCK};
+  if (change.inode != change.directory &&
+      (!findBatched(change.inode, facts) || facts.parent != change.directory ||
+       S_ISDIR(facts.attributes.mode)))
+    return {ENOLCK};
+  auto& inode = facts.attributes;
+  if (!facts.acl.empty() || (inode.flags & kInodeMarks) != 0) return {EINVAL};
+  auto& set = change.attributes;
+  const uint32_t uid = (set.mask & kSetUid) != 0 ? set.uid : inode.uid;
+  const uint32_t gid = (set.mask & kSetGid) != 0 ? set.gid : inode.gid;
+  const Caller caller(rights_.principal().key(), identity);
+  if (!caller.owns(inode)) return kNotTheOwner;
+  if (!caller.isRoot() && (uid != inode.uid || gid != inode.gid))
+    return {EPERM, "only root may change the owner in a batch"};
+  if (!caller.isInGroup(gid)) set.mode &= ~uint32_t{S_ISGID};
+  inode.uid = uid;
+  inode.gid = gid;
+  if ((set.mask & kSetMode) != 0) inode.mode = (inode.mode & S_IFMT) | (set.mode & ALLPERMS);
+  batched_[change.inode] = std::move(facts);
+  return {};
 }
 
 // The reply describes the file even if the report fails. This waits only if the file is no longer

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <optional>
+#include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "mds/replica/net/session_access.h"
@@ -26,12 +28,19 @@ class MutationCheck final : public ChangeCheck {
   Verdict pinTarget(ChangeRequest& request, InodeId target);
   void keepVictimOpen(ChangeRequest& request, InodeId victim);
 
+  bool findBatched(InodeId inode, InodeFacts& facts);
+  bool findHeld(InodeId directory, InodeFacts& facts);
   Verdict checkBatchedEntry(const BatchedChange& change);
+  Verdict checkBatchedCreate(const BatchedChange& change, const Attributes& directory);
+  Verdict checkBatchedAttributes(BatchedChange& change, const Identity& identity);
   Verdict checkBatchedReport(ReportOp& report);
 
   SessionRights& rights_;
   Inquiry inquiry_;
   bool addedNoReplace_ = false;
+  // What the earlier changes of a batch have made of these inodes, and the holds that they begin.
+  std::unordered_map<InodeId, InodeFacts> batched_;
+  std::unordered_set<InodeId> batchedHolds_;
 };
 
 }  // namespace trainfs::mds

@@ -270,13 +270,16 @@ kj::Promise<void> SessionRpc::execute(ExecuteContext context) {
 kj::Promise<void> SessionRpc::holdDirectory(HoldDirectoryContext context) {
   requireLive();
   auto params = context.getParams();
-  const HoldRequest request{
-      {params.getDirectory()}, params.getUid(), params.getGid(), params.getNumbers()};
+  const HoldRequest request{{params.getDirectory()}, params.getUid(), params.getGid(),
+                            params.getNumbers(), params.getWritesBehind(), params.getIfAlone()};
   const auto grant = co_await operations_.holdDirectory(session_, request);
   auto results = context.getResults();
   results.setError(grant.errnoOrZero());
   if (!grant) co_return;
   results.setFirst(grant->first.value);
+  results.setAllKinds(grant->allKinds);
+  results.setForSubdirectories(grant->forSubdirectories);
+  results.setRoom(grant->room);
   results.initNow().setSeconds(grant->now.seconds);
   results.getNow().setNanoseconds(grant->now.nanoseconds);
   auto layouts = results.initLayouts(grant->layouts.size());

@@ -1,6 +1,5 @@
 // Operations' part in asynchronous directory operations: it grants holds and runs batches. See
 // docs/design/async-dirops.md.
-#include <linux/fs.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/operations.h"
+#include "mds/server/service/reserved_quota.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"
@@ -29,12 +29,14 @@ constexpr size_t kStripesPerGrantMax = 16'384;
 // Keeps a batch far below kCommandBytesMax. A single unlink never has more.
 constexpr size_t kHoldersPerBatchMax = 65'536;
 
-bool hasQuotaLimits(const View& view, const Attributes& directory, const HoldRequest& request) {
-  const uint32_t gid = (directory.mode & S_ISGID) != 0 ? directory.gid : request.gid;
-  const bool inProject = (directory.flags & FS_PROJINHERIT_FL) != 0;
-  return quotaOf(view, QuotaKind::kUser, request.uid).hasLimits() ||
-         quotaOf(view, QuotaKind::kGroup, gid).hasLimits() ||
-         (inProject && quotaOf(view, QuotaKind::kProject, directory.project).hasLimits());
+bool admitsAllKinds(const View& view, const HoldRequest& request) {
+  return request.writesBehind && featureLevels(view).level >= kLevelWriteBehind;
+}
+
+// A batch that is sent again finds the number used.
+bool isStillReserved(const View& view, SessionId session, InodeId inode) {
+  const auto reserved = findReservation(view, inode);
+  return reserved && reserved->session == session;
 }
 
 }  // namespace
@@ -57,8 +59,15 @@ Status Operations::admitHold(const Session& session, const HoldRequest& request)
       (leases.table().contention().has(request.directory) ||
        leases.table().index().sessionsOf(request.directory).size() > kDelegationsRecalledMax))
     return Errno(EBUSY);
+  if (request.ifAlone)
+    for (const SessionId cacher : leases.table().index().sessionsOf(request.directory))
+      if (cacher != session.id) return Errno(EBUSY);
   if (request.numbers == 0) return Done{};
-  if (hasQuotaLimits(*view, attributes, request)) return Errno(EDQUOT);
+  const Attributes file = ownersOfNewFile(attributes, request.uid, request.gid);
+  const bool fitsQuotas = admitsAllKinds(*view, request)
+                              ? quotasAdmitNumbers(*view, leases.holds(), request.directory, file)
+                              : !hasQuotaLimits(*view, file);
+  if (!fitsQuotas) return Errno(EDQUOT);
   const auto layout = inheritedLayout(*view, request.directory, parts_.mdts.rootLayout());
   const bool onMdt = !layout.components.empty() && layout.components.front().isOnMdt();
   if (onMdt || (attributes.acls & kHasDefaultAcl) != 0) return Errno(EPERM);
@@ -93,6 +102,18 @@ bool Operations::beginHold(const Session& session, InodeId directory) {
   return true;
 }
 
+// The MDS spreads the root's new directories over the MDTs.
+void Operations::describeGrant(const HoldRequest& request, const Attributes& newFile,
+                               HoldGrant& grant) {
+  const auto view = parts_.store.snapshot();
+  grant.now = parts_.choices.now();
+  grant.allKinds = admitsAllKinds(*view, request);
+  if (!grant.allKinds || grant.layouts.empty()) return;
+  grant.forSubdirectories =
+      !parts_.tiers.dependsOnPaths() && (request.directory != kRootInode || !parts_.mdts.several());
+  grant.room = roomFor(*view, newFile, parts_.sessions.size(), grant.now);
+}
+
 kj::Promise<Result<HoldGrant>> Operations::holdDirectory(std::shared_ptr<Session> session,
                                                          HoldRequest request) {
   if (session->holdRequests >= kHoldsPerSessionMax) co_return Errno(EBUSY);
@@ -121,9 +142,13 @@ kj::Promise<Result<HoldGrant>> Operations::holdDirectory(std::shared_ptr<Session
   }
   HoldGrant grant{.layouts = placeAhead(*session, request)};
   if (request.numbers != 0 && grant.layouts.empty()) co_return Errno(ENOSPC);
+  const auto held = loadNode(*parts_.store.snapshot(), directory);
+  if (!held) co_return held.error();
+  const Attributes newFile = ownersOfNewFile(held->attributes, request.uid, request.gid);
   const bool isNew = !leases.holds().isHeld(directory);
   if (isNew && !beginHold(*session, directory)) co_return Errno(EBUSY);
   if (!grant.layouts.empty()) {
+    if (!leases.holds().noteReserved(directory, chargedOwners(newFile))) co_return Errno(EBUSY);
     grant.first = parts_.choices.newInode();
     parts_.choices.skipInodes({grant.first.value + grant.layouts.size()});
   }
@@ -135,7 +160,7 @@ kj::Promise<Result<HoldGrant>> Operations::holdDirectory(std::shared_ptr<Session
   if (outcome.error != 0 && isNew && session->attachment == attachment)
     leases.holds().end(session->id, directory);
   if (outcome.error != 0) co_return Errno(outcome.error);
-  grant.now = parts_.choices.now();
+  describeGrant(request, newFile, grant);
   co_return std::move(grant);
 }
 
@@ -169,7 +194,13 @@ void Operations::prepareBatch(Session& session, BatchOp& op, NamesInFlight::Hold
     if (change.kind == Kind::kCreate && isHeld) {
       parts_.leases.table().grantCreated(session.id, change.directory, change.name, change.inode);
       parts_.sessions.opened(session, {change.inode, change.writing});
-    } else if (change.kind == Kind::kUnlink && isHeld) {
+    } else if (change.makesInode() && isHeld) {
+      if (!isStillReserved(*parts_.store.snapshot(), session.id, change.inode)) continue;
+      parts_.leases.table().grantCreated(session.id, change.directory, change.name, change.inode);
+      if (change.kind != Kind::kMkdir) continue;
+      parts_.leases.table().grantEmpty(session.id, change.inode);
+      holds.add(session.id, change.inode);
+    } else if (change.removesInode() && isHeld) {
       names.doom(change.inode);
       if (op.holders.size() > kHoldersPerBatchMax) continue;
       for (const SessionId holder : parts_.sessions.holders(change.inode))
@@ -196,7 +227,9 @@ Result<Node> Operations::describeReported(const Session& session, const ReportOp
 // This waits for the log alone. Other clients wait for it, with their names and claims taken.
 kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> session,
                                                  BatchRequest request) {
-  if (featureLevels(*parts_.store.snapshot()).level < kLevelAsyncDirops)
+  const bool needsAllKinds = std::ranges::any_of(request.changes, &BatchedChange::needsWriteBehind);
+  if (featureLevels(*parts_.store.snapshot()).level <
+      (needsAllKinds ? kLevelWriteBehind : kLevelAsyncDirops))
     co_return BatchReply{.error = EOPNOTSUPP};
   if (const auto access = session->access) {
     const auto check = access->beginCheck();
@@ -227,14 +260,17 @@ kj::Promise<BatchReply> Operations::executeBatch(std::shared_ptr<Session> sessio
   bool madeGarbage = outcome.error != 0;
   for (const auto& change : request.changes) {
     madeGarbage |= change.kind == Kind::kUnlink;
+    const bool setsAccess = (change.attributes.mask & (kSetMode | kSetUid | kSetGid)) != 0;
+    if (change.kind == Kind::kRmdir || (setsAccess && change.inode == change.directory))
+      notePathChange();
     if (change.kind == Kind::kReport) {
       reply.reports.push_back(describeReported(*session, change.report));
     } else if (change.kind == Kind::kReturnHold) {
       parts_.leases.holds().end(session->id, change.directory);
-    } else if (change.kind == Kind::kRelease &&
+    } else if ((change.kind == Kind::kRelease || change.kind == Kind::kRmdir) &&
                !parts_.store.snapshot()->get(inodeKey(change.inode))) {
       parts_.leases.table().forgetDirectory(change.inode);
-      madeGarbage = true;
+      madeGarbage |= change.kind == Kind::kRelease;
     }
   }
   if (madeGarbage) parts_.reaper.kick();

@@ -126,8 +126,11 @@ void Core::connectServices() {
   clients.leases.onSilence([this](std::shared_ptr<Session> session, const char* why) {
     service.evict(std::move(session), why);
   });
-  for (auto [session, directory] : heldDirectories(*leader.store.snapshot()))
-    if (clients.sessions.find(session)) clients.leases.holds().add(session, directory);
+  for (auto [session, directory] : heldDirectories(*leader.store.snapshot())) {
+    if (!clients.sessions.find(session)) continue;
+    clients.leases.holds().add(session, directory);
+    clients.leases.holds().noteReserved(directory, {&DirectoryHolds::kAnyOwner, 1});
+  }
   upkeep.truncations.onSizeToBeAsked([this] { upkeep.recovery.kick(); });
 }
 

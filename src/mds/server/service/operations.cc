@@ -11,6 +11,7 @@
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/certain_error.h"
+#include "mds/server/service/reserved_quota.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/namespace/directory.h"
@@ -218,6 +219,11 @@ kj::Promise<void> Operations::attempt(std::shared_ptr<Session> session, ChangeRe
     if (auto path = parts_.tiers.fetchPathOf(create->parent)) co_await *std::move(path);
   reply.error = entries.empty() ? 0 : unloggedError(request, *session);
   if (reply.error != 0) co_return;
+  for (auto& holds = parts_.leases.holds(); holds.anyReserved();) {
+    const InodeId held = holdNearQuota(*parts_.store.snapshot(), holds, request.identity, request.op);
+    if (held == kNoInode) break;
+    co_await holds.returned(held);
+  }
   LeaseService::Claim claim(parts_.leases, session->id);
   for (bool appendEnded = false;;) {
     const bool isBetweenAppends = std::exchange(appendEnded, false);

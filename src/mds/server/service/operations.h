@@ -65,11 +65,14 @@ struct HoldRequest {
   InodeId directory;
   uint32_t uid = 0, gid = 0;
   uint32_t numbers = 0;
+  bool writesBehind = false, ifAlone = false;
 };
 struct HoldGrant {
   InodeId first;
   std::vector<Layout> layouts;
   Time now;
+  bool allKinds = false, forSubdirectories = false;
+  uint64_t room = kUnlimitedRoom;
 };
 struct BatchRequest {
   uint16_t slot = 0;
@@ -214,6 +217,7 @@ class Operations {
   Status admitHold(const Session& session, const HoldRequest& request);
   std::vector<Layout> placeAhead(const Session& session, const HoldRequest& request);
   bool beginHold(const Session& session, InodeId directory);
+  void describeGrant(const HoldRequest& request, const Attributes& newFile, HoldGrant& grant);
   // A directory that another session holds and may have changed, so that `node` cannot be the reply
   // to a request about `asked`; or none.
   InodeId holdAgainst(SessionId asker, InodeId asked, const Result<Node>& node);

@@ -24,6 +24,9 @@ uint8_t commandVersionOf(const Operation& op) {
   if (std::holds_alternative<StoreChainsOp>(op) ||
       (configure != nullptr && configure->config.starts_with('\3')))
     return kCommandVersion + kLevelReplication;
+  const auto* batch = std::get_if<BatchOp>(&op);
+  if (batch != nullptr && std::ranges::any_of(batch->changes, &BatchedChange::needsWriteBehind))
+    return kCommandVersion + kLevelWriteBehind;
   if (isOneOf<HoldDirectoryOp, BatchOp>(op)) return kCommandVersion + kLevelAsyncDirops;
   if (isOneOf<BeginMoveOp, PlaceMoveOp, SwapLayoutOp, EndMoveOp, SplitComponentOp, HeatOp>(op) ||
       (configure != nullptr && configure->config.starts_with('\4')))
@@ -47,11 +50,18 @@ void quotaKindField(auto& codec, auto& kind) {
 }
 
 void batchedChangeFields(auto& codec, auto& change) {
+  using Kind = BatchedChange::Kind;
   codec(change.kind, change.directory, change.inode);
-  codec.require(change.kind <= BatchedChange::Kind::kReturnHold);
-  if (change.changesEntry()) codec(change.name, change.uid, change.gid, change.time);
-  if (change.kind == BatchedChange::Kind::kCreate) codec(change.permissions, change.writing);
-  if (change.kind == BatchedChange::Kind::kReport) codec(change.report);
+  const bool hasAllKinds = codec.version() >= kCommandVersion + kLevelWriteBehind;
+  codec.require(change.kind <= (hasAllKinds ? Kind::kSetAttr : Kind::kReturnHold));
+  if (change.changesEntry()) codec(change.name);
+  if (change.isMutation()) codec(change.uid, change.gid, change.time);
+  if (change.kind == Kind::kCreate) codec(change.permissions, change.writing);
+  if (change.kind == Kind::kReport) codec(change.report);
+  if (change.kind == Kind::kMkdir) codec(change.permissions);
+  if (change.kind == Kind::kSymlink) codec(change.target);
+  if (auto& set = change.attributes; change.kind == Kind::kSetAttr)
+    codec(set.mask, set.mode, set.uid, set.gid, set.atime, set.mtime);
 }
 
 // An operation's number is its place in the variant.

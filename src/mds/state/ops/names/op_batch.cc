@@ -22,11 +22,29 @@ namespace {
 
 using Kind = BatchedChange::Kind;
 
-Status createFile(const CreateOp& op, const Command& command, Txn& txn) {
+bool hasAllKinds(const View& view) {
+  return featureLevels(view).level >= kLevelWriteBehind;
+}
+
+// The MDS has checked the quotas of the group and the project that the reserving directory passes
+// on. Another held directory may use the number if it passes on the same ones.
+bool mayUseNumber(const View& view, const Reservation& reserved, const BatchedChange& change) {
+  if (reserved.directory == change.directory) return true;
+  if (!hasAllKinds(view) || !holdsDirectory(view, reserved.session, change.directory)) return false;
+  const auto from = findInode(view, reserved.directory);
+  const auto to = findInode(view, change.directory);
+  return from && to && inheritedProject(from->attributes) == inheritedProject(to->attributes) &&
+         inheritedGroup(from->attributes, change.gid) == inheritedGroup(to->attributes, change.gid);
+}
+
+Status createReserved(const CreateOp& op, const Command& command, Txn& txn) {
   if (auto good = checkName(op.name); !good) return good;
+  if (S_ISLNK(op.mode) && (op.target.empty() || op.target.find('\0') != std::string::npos))
+    return Errno(EINVAL);
   auto parent = loadLinkedDirectory(txn, op.parent, op.name);
   if (!parent) return parent.error();
   if (findEntry(txn, *parent, op.name)) return Errno(EEXIST);
+  if (S_ISDIR(op.mode) && parent->attributes.links >= kLinksMax) return Errno(EMLINK);
   auto key = freeEntryKey(txn, *parent, op.name);
   if (!key) return key.error();
   // Quotas do not limit root.
@@ -36,8 +54,9 @@ Status createFile(const CreateOp& op, const Command& command, Txn& txn) {
   record->attributes.uid = command.identity.uid;
   keepUnchargedOnlyForRoot(txn, record->attributes);
 
+  if (record->isDirectory()) parent->attributes.links++;
   linkNewInode(op, command, txn, *parent, *key, *std::move(record));
-  logEntryChange(txn, command, ChangeType::kCreate, op, op.newInode);
+  logEntryChange(txn, command, creationType(op.mode), op, op.newInode);
   return Done{};
 }
 
@@ -58,9 +77,16 @@ class BatchRun {
 
  private:
   Status runOne(const BatchedChange& change) {
+    if (change.needsWriteBehind() && !hasAllKinds(txn_)) return Errno(EOPNOTSUPP);
     switch (change.kind) {
       case Kind::kCreate:
+      case Kind::kMkdir:
+      case Kind::kSymlink:
         return create(change);
+      case Kind::kRmdir:
+        return rmdir(change);
+      case Kind::kSetAttr:
+        return setAttributes(change);
       case Kind::kUnlink:
         return unlink(change);
       case Kind::kReport:
@@ -84,7 +110,7 @@ class BatchRun {
                     .identity = {.uid = change.uid, .gid = change.gid},
                     .now = command_.now,
                     .op = std::move(op)};
-    if (!change.changesEntry()) return command;
+    if (!change.isMutation()) return command;
     if (change.time <= command_.now && change.time.nanoseconds < kNanosecondsPerSecond)
       command.now = change.time;
     else
@@ -95,33 +121,87 @@ class BatchRun {
   Status create(const BatchedChange& change) {
     auto reserved = findReservation(txn_, change.inode);
     if (!reserved || reserved->session != command_.session ||
-        reserved->directory != change.directory)
+        !mayUseNumber(txn_, *reserved, change))
       return Errno(ENOLCK);
     txn_.erase(reservationKey(change.inode));
+    const bool isFile = change.kind == Kind::kCreate;
     const auto command =
         commandFor(change, CreateOp{.parent = change.directory,
                                     .name = change.name,
-                                    .mode = S_IFREG | (change.permissions & ACCESSPERMS),
+                                    .mode = change.mode(),
+                                    .target = change.target,
                                     .writing = change.writing,
                                     .newInode = change.inode,
-                                    .layout = std::move(reserved->layout)});
+                                    .layout = isFile ? std::move(reserved->layout) : Layout{}});
     const auto& op = std::get<CreateOp>(command.op);
-    auto created = createFile(op, command, txn_);
-    if (!created && !findInode(txn_, change.inode)) putGarbage(txn_, change.inode, op.layout);
-    return created;
+    auto created = createReserved(op, command, txn_);
+    if (!created && isFile && !findInode(txn_, change.inode))
+      putGarbage(txn_, change.inode, op.layout);
+    if (!created || change.kind != Kind::kMkdir) return created;
+    return putHold(txn_, command_.session, change.inode, kNoInode, {});
   }
 
-  Status unlink(const BatchedChange& change) {
+  // The inode that the change removes, if its name still leads there.
+  Result<Attributes> victimOf(const BatchedChange& change) {
     if (!holdsDirectory(txn_, command_.session, change.directory)) return Errno(ENOLCK);
     const auto node = lookup(txn_, change.directory, change.name);
     if (!node) return node.error();
-    const auto& victim = node->attributes;
-    if (victim.inode != change.inode || !S_ISREG(victim.mode) || victim.links != 1)
-      return Errno(ESTALE);
-    UnlinkOp op{.parent = change.directory, .name = change.name};
+    if (node->attributes.inode != change.inode) return Errno(ESTALE);
+    return node->attributes;
+  }
+
+  template <typename Op>
+  Status remove(const BatchedChange& change) {
+    Op op{.parent = change.directory, .name = change.name};
     for (const auto& holder : op_.holders)
       if (holder.first == change.inode) op.holders.push_back(holder);
     return statusOf(runAny(commandFor(change, std::move(op)), txn_));
+  }
+
+  Status unlink(const BatchedChange& change) {
+    const auto victim = victimOf(change);
+    if (!victim) return victim.error();
+    const bool isPlain = S_ISREG(victim->mode) || (S_ISLNK(victim->mode) && hasAllKinds(txn_));
+    if (!isPlain || victim->links != 1) return Errno(ESTALE);
+    return remove<UnlinkOp>(change);
+  }
+
+  // The store never has a hold of a directory that is gone. The leader keeps its own until the
+  // client returns it.
+  Status rmdir(const BatchedChange& change) {
+    if (const auto victim = victimOf(change); !victim) return victim.error();
+    if (!holdsDirectory(txn_, command_.session, change.inode)) return Errno(ENOLCK);
+    auto removed = remove<RmdirOp>(change);
+    if (removed) endHold(txn_, command_.session, change.inode);
+    return removed;
+  }
+
+  // Nothing is recalled for it, so the hold must cover the inode.
+  Status setAttributes(const BatchedChange& change) {
+    if (!holdsDirectory(txn_, command_.session, change.directory)) return Errno(ENOLCK);
+    if ((change.attributes.mask & ~kBatchedAttributes) != 0) return Errno(EINVAL);
+    if (change.inode != change.directory) {
+      const auto file = findInode(txn_, change.inode);
+      if (!file || file->isDirectory() || file->attributes.links != 1 ||
+          file->parent != change.directory)
+        return Errno(ESTALE);
+    }
+    SetAttrOp op = change.attributes;
+    op.inode = change.inode;
+    auto set = statusOf(runAny(commandFor(change, op), txn_));
+    if (set && (op.mask & kSetSizeOrMtime) != 0) postdateSetting(change.inode);
+    return set;
+  }
+
+  // Size recovery takes the mtime of an object that was written after `setAt`. The client's
+  // estimate of the time lags, so the writes just before the change could undo it.
+  void postdateSetting(InodeId inode) {
+    auto file = findInode(txn_, inode);
+    if (!file || !file->isRegular()) return;
+    Time& setAt = file->attributes.setAt;
+    setAt = setAt.seconds < command_.now.seconds - 1 ? Time{setAt.seconds + 1, setAt.nanoseconds}
+                                                     : command_.now;
+    putInode(txn_, *file);
   }
 
   // ESTALE is normal: the file was unlinked, or an earlier report was the last.
