@@ -21,6 +21,10 @@ WriteBuffers::WriteBuffers(RecordFile* records) : records_(records) {
   for (const size_t offset : records_->findExtents(WriteBufferHead::kTag, kBufferChunks))
     free_.push_back(bufferAt(offset));
   count_ = free_.size();
+  // This comes early in a takeover, so that the data survives if this process dies during the rest.
+  const uint32_t generation = records_->generation();
+  for (const WriteBuffer& buffer : free_)
+    if (buffer.head->generation + 1 == generation) buffer.head->generation = generation;
 }
 
 WriteBuffers::~WriteBuffers() {
@@ -88,14 +92,12 @@ WriteBuffers::Buffer WriteBuffers::inherit(const ChangeRecord& record) {
   const MutexLock lock(mutex_);
   const auto found = std::ranges::find(free_, record.buffer, &WriteBuffer::chunk);
   if (found == free_.end()) return nullptr;
-  WriteBufferHead& head = *found->head;
-  if (head.generation + 1 != records_->generation() || head.inode != record.inode ||
+  const WriteBufferHead& head = *found->head;
+  if (head.generation != records_->generation() || head.inode != record.inode ||
       head.beginBytes >= head.endBytes || head.endBytes > kBytes ||
       head.windowBytes % kBytes != 0 || head.windowBytes > kFileBytesMax)
     return nullptr;
-  auto buffer = lend(static_cast<size_t>(found - free_.begin()));
-  if (buffer) head.generation = records_->generation();
-  return buffer;
+  return lend(static_cast<size_t>(found - free_.begin()));
 }
 
 void WriteBuffers::trim() {

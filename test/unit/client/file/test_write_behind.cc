@@ -187,6 +187,14 @@ TEST_CASE("buffers are void once a process that does not know them has had the r
   CHECK(third.inherit() == 0);
 }
 
+TEST_CASE("buffers survive a successor that dies before it has taken the records") {
+  Process first(RecordFile::create());
+  first.hold(0, "kept");
+  const Process second(first.pass());
+  Process third(second.pass());
+  CHECK(third.inherit() == 1);
+}
+
 // The bytes are those of docs/formats/client-records.md. Never change them.
 TEST_CASE("a stored write buffer is sent") {
   constexpr size_t kChunk = RecordFile::kChunkBytes;
