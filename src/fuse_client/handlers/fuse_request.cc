@@ -216,7 +216,10 @@ void Request::timeOut() {
 
 // Each call to a server has a timeout of its own, but calls on one file can queue behind each other.
 bool Request::isOverdue() const {
-  if (endsAtSignal() || !client().timesOutAfter(age())) return false;
+  return !endsAtSignal() && client().timesOutAfter(age()) && needsDownOst();
+}
+
+bool Request::needsDownOst() const {
   const auto inode = client().inodes().find(client().inodes().ofNode(node_));
   return inode && client().files().context().needsDownOst(*inode);
 }

@@ -96,6 +96,7 @@ class Request final : public CallContext,
   void timeOut();
   // True on a `soft` mount if it has waited too long, and an OST of its file is down.
   bool isOverdue() const;
+  bool needsDownOst() const;  // for its file
 
   // Only the first call asks the kernel, and it must come from the handler: the kernel's request
   // ends with the reply, and a killed caller may get its reply at any time after that.

@@ -31,15 +31,17 @@ bool isStalledFill(const Request& request) {
 }
 
 // The signal is no longer pending while a killed thread closes its files. Field 52 is its exit code.
-bool isExitingOnSignal(int thread) {
+// A process that exits by itself ignores SIGKILL from then on, and never sees the result of a
+// close. So it does not wait for an OST that is down.
+bool endsForExit(const Request& flush) {
   constexpr int kExitCodeAfterName = 50;
   constexpr long kExiting = 4;  // PF_EXITING, in field 9
-  std::ifstream file("/proc/" + std::to_string(thread) + "/stat");
+  std::ifstream file("/proc/" + std::to_string(flush.caller()) + "/stat");
   const std::string text(std::istreambuf_iterator<char>(file), {});
   std::istringstream rest(text.substr(text.rfind(')') + 1));
   const std::vector<std::string> fields(std::istream_iterator<std::string>(rest), {});
   return fields.size() >= kExitCodeAfterName && (std::atol(fields[6].c_str()) & kExiting) != 0 &&
-         WIFSIGNALED(std::atoi(fields[kExitCodeAfterName - 1].c_str()));
+         (WIFSIGNALED(std::atoi(fields[kExitCodeAfterName - 1].c_str())) || flush.needsDownOst());
 }
 }  // namespace
 
@@ -98,8 +100,7 @@ void InterruptWatch::look(Request& request, bool told, bool shedsReadAhead) {
     }
   }
   if (request.age() < kAnsweredWithin) return;
-  if (caller.killed || (request.isFlush() && isExitingOnSignal(request.caller())))
-    return request.giveUp();
+  if (caller.killed || (request.isFlush() && endsForExit(request))) return request.giveUp();
   const bool unneeded =
       isStalledFill(request) && ((shedsReadAhead && request.readsAhead()) || caller.letter == 'Z' ||
                                  (kill(request.caller(), 0) != 0 && errno == ESRCH));

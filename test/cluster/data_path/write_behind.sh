@@ -11,6 +11,7 @@ at_exit+=("kill -CONT $osts")
 until_true 60 caching "$a"
 
 for case in requests visible; do python3 -m write_behind $case "$a" "$b"; done
+python3 -m write_behind ends "$a" "$b" "$osts" killed
 for case in rename crash; do python3 -m write_behind $case "$a" "$b" "$osts"; done
 evicted_nobody
 [ "$TRAINFS_FORM" = full ] || exit 0
@@ -19,3 +20,9 @@ python3 -m write_behind disturbed "$a" "$b"
 until_true 60 caching "$a"
 python3 -m write_behind evicted "$a" "$b" "$osts"
 grep -q "other clients are waiting for its writes\|is evicted" <(mds_log) || fail "the writer was not evicted"
+
+# The exit waits until the OST counts as down. Only with one copy does that follow from its lease alone.
+if ! cluster_has copies; then
+  until_true 60 caching "$a"
+  python3 -m write_behind ends "$a" "$b" "$osts" exits
+fi

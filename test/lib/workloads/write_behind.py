@@ -129,6 +129,21 @@ def rename(a, b, osts):
     os.close(file)
 
 
+def ends(a, b, osts, how):
+    """A writer with unsent data ends while the OSTs are stopped. It is killed, or exits by itself."""
+    path = f"{a}/{how}"
+    file = begin(path)
+    with stopped(osts):
+        if (child := os.fork()) == 0:
+            os.write(file, b"new")
+            if how == "killed":
+                os.kill(os.getpid(), signal.SIGKILL)
+            os._exit(0)
+        until(lambda: os.waitpid(child, os.WNOHANG)[0] == child, "the writer has ended")
+    assert read(f"{b}/{how}") == b"oldnew"
+    os.close(file)
+
+
 def disturbed(a, b):
     """Snapshots, migrations and changes of the parameter under a writer."""
     os.mkdir(f"{a}/tree")
