@@ -15,6 +15,7 @@
 #include "striping/layout.h"
 #include "trainfs/protocol/object_id.h"
 #include "trainfs/protocol/reserved_port.h"
+#include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::async_dirops_test {
 
@@ -460,6 +461,45 @@ TEST_CASE("write-behind gets numbers under an inode limit only while that is far
   CHECK(cluster.hold(cluster.a) == EDQUOT);
   cluster.writesBehind = true;
   CHECK(cluster.hold(cluster.a) == 0);
+}
+
+TEST_CASE("the copy of a tree recalls reserved numbers near an inode limit") {
+  Cluster cluster(kLevelWriteBehind);
+  auto& fixture = cluster.fixture;
+  cluster.change([](Txn& txn) {
+    // The lowest limit that admits a hold with numbers.
+    setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = 1536}}, {});
+  });
+  cluster.a.resume({});
+  cluster.b.resume({});
+  cluster.writesBehind = true;
+  REQUIRE(cluster.hold(cluster.a, kNumbersPerGrantMax) == 0);
+  const InodeId top = cluster.number(0), source = cluster.number(1), target = cluster.number(2);
+  std::vector changes{entryOf(Kind::kMkdir, kRootInode, top, "top"),
+                      entryOf(Kind::kMkdir, top, source, "source"),
+                      entryOf(Kind::kMkdir, top, target, "target")};
+  for (uint32_t i = 3; i < kNumbersPerGrantMax; ++i)
+    changes.push_back(entryOf(Kind::kSymlink, source, cluster.number(i), std::to_string(i)));
+  for (const InodeId directory : {top, source, target}) {
+    changes.push_back(settingOf(directory, directory, kSetMode));
+    changes.back().attributes.mode = S_IRWXU;
+    changes.push_back(holdEndOf(directory));
+  }
+  REQUIRE(cluster.batch(changes) == 0);
+
+  auto request = KJ_ASSERT_NONNULL(cluster.b.session).treeStepRequest();
+  request.setWork(static_cast<uint8_t>(TreeWork::kCopy));
+  request.setSource(source.value);
+  request.setTarget(target.value);
+  request.initIdentity().setUid(kUser);
+  kj::Promise<int> copy = request.send().then([](auto reply) { return int{reply.getError()}; });
+  fixture.settle();
+  fixture.advance(100 * kj::MILLISECONDS);
+  cluster.awaitRecall(copy);
+  REQUIRE(cluster.batch({holdEnd()}) == 0);
+  for (int round = 0; round < 100 && !copy.poll(fixture.io.waitScope); ++round)
+    fixture.advance(10 * kj::MILLISECONDS);
+  CHECK(copy.wait(fixture.io.waitScope) == 0);
 }
 
 TEST_CASE("a full store refuses holds, and delays batches instead of failing them") {

@@ -6,6 +6,7 @@
 
 #include "mds/cluster/services/own_commands.h"
 #include "mds/cluster/services/reaper.h"
+#include "mds/coordination/leases/reserved_quota.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/replica/net/wire.h"
 #include "mds/state/namespace/names.h"
@@ -105,6 +106,9 @@ kj::Promise<Result<TreePage>> TreeService::run(SessionId session, TreeStep step,
     co_await awaitTurn();
     auto plan = planTreeStep(*parts_.store.snapshot(), step, user, isBusy);
     if (!plan) co_return plan.error();
+    const InodeId nearQuota =
+        holdNearQuota(*parts_.store.snapshot(), parts_.leases.holds(), user.identity, plan->actions);
+    if (nearQuota != kNoInode) plan->busy.insert(nearQuota);
     if (!plan->busy.empty()) {
       claim.covers({});
       co_await awaitQuiet(std::move(plan->busy));

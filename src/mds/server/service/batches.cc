@@ -6,10 +6,10 @@
 #include <cerrno>
 #include <utility>
 
+#include "mds/coordination/leases/reserved_quota.h"
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/operations.h"
-#include "mds/server/service/reserved_quota.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/namespace/held_directories.h"
 #include "mds/state/namespace/inodes.h"

@@ -6,12 +6,12 @@
 #include <algorithm>
 
 #include "mds/coordination/leases/outdated.h"
+#include "mds/coordination/leases/reserved_quota.h"
 #include "mds/maintenance/relocation/write_pauses.h"
 #include "mds/maintenance/tiers/tier_service.h"
 #include "mds/maintenance/trees/snapshot_rules.h"
 #include "mds/replica/net/session_access.h"
 #include "mds/server/service/certain_error.h"
-#include "mds/server/service/reserved_quota.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/protection.h"
 #include "mds/state/namespace/directory.h"

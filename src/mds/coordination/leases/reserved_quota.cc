@@ -1,7 +1,8 @@
-#include "mds/server/service/reserved_quota.h"
+#include "mds/coordination/leases/reserved_quota.h"
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <variant>
 
 #include "mds/state/accounting/quota.h"
@@ -37,6 +38,29 @@ std::vector<QuotaOwner> ownersChargedBy(const View& view, const Identity& identi
   return {{QuotaKind::kGroup, set->gid}};
 }
 
+// A copy gets the group of its source if the caller is in it. A directory that the same page makes
+// is not in the store, and passes on only owners that an earlier action has.
+std::set<QuotaOwner> ownersChargedBy(const View& view, const Identity& identity,
+                                     const TreeAction& action) {
+  const auto parent = findInode(view, action.directory);
+  Attributes copy =
+      ownersOfNewFile(parent ? parent->attributes : Attributes{}, identity.uid, identity.gid);
+  const auto inherited = chargedOwners(copy);
+  std::set<QuotaOwner> owners(inherited.begin(), inherited.end());
+  const auto source = findInode(view, action.source);
+  if (source && maySetGroupId(identity, source->attributes.gid)) copy.gid = source->attributes.gid;
+  for (const auto& owner : chargedOwners(copy)) owners.insert(owner);
+  return owners;
+}
+
+InodeId holdNearLimitOf(const View& view, const DirectoryHolds& holds, QuotaOwner owner,
+                        uint64_t newInodes) {
+  const uint64_t reserved = holds.countReserving(owner) * kInodesReservedPerHold;
+  if (reserved == 0 || hasInodesLeft(view, owner, reserved + kInodesInFlight + newInodes))
+    return kNoInode;
+  return holds.findReserving(owner);
+}
+
 }  // namespace
 
 Attributes ownersOfNewFile(const Attributes& directory, uint32_t uid, uint32_t gid) {
@@ -70,11 +94,22 @@ bool quotasAdmitNumbers(const View& view, const DirectoryHolds& holds, InodeId d
 InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
                       const Operation& op) {
   if (ignoresQuotas(identity)) return kNoInode;
-  for (const auto& owner : ownersChargedBy(view, identity, op)) {
-    const uint64_t reserved = holds.countReserving(owner) * kInodesReservedPerHold;
-    if (reserved != 0 && !hasInodesLeft(view, owner, reserved + kInodesInFlight))
-      return holds.findReserving(owner);
-  }
+  for (const auto& owner : ownersChargedBy(view, identity, op))
+    if (const InodeId held = holdNearLimitOf(view, holds, owner, 0); held != kNoInode) return held;
+  return kNoInode;
+}
+
+InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
+                      const std::vector<TreeAction>& actions) {
+  if (!holds.anyReserved() || ignoresQuotas(identity)) return kNoInode;
+  std::set<QuotaOwner> owners;
+  for (const auto& action : actions)
+    if (action.kind == TreeAction::kCopy || action.kind == TreeAction::kCopySealed ||
+        action.kind == TreeAction::kTakeAttributes)
+      owners.merge(ownersChargedBy(view, identity, action));
+  for (const auto& owner : owners)
+    if (const InodeId held = holdNearLimitOf(view, holds, owner, actions.size()); held != kNoInode)
+      return held;
   return kNoInode;
 }
 

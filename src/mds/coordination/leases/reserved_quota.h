@@ -22,5 +22,7 @@ bool quotasAdmitNumbers(const View& view, const DirectoryHolds& holds, InodeId d
 // A hold that must end before the mutation may charge an inode to a quota, or none.
 InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
                       const Operation& op);
+InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
+                      const std::vector<TreeAction>& actions);
 
 }  // namespace trainfs::mds
