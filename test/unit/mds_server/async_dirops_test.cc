@@ -502,6 +502,23 @@ TEST_CASE("the copy of a tree recalls reserved numbers near an inode limit") {
   CHECK(copy.wait(fixture.io.waitScope) == 0);
 }
 
+TEST_CASE("a changelog position also waits for the holds of queued directories") {
+  Cluster cluster(kLevelWriteBehind);
+  auto& fixture = cluster.fixture;
+  Connection tool(fixture, true);
+  REQUIRE(tool.mds.registerChangelogRequest().send().wait(fixture.io.waitScope).getError() == 0);
+  REQUIRE(cluster.hold(cluster.a) == 0);
+  kj::Promise<int> last =
+      askingPosition(tool).then([](auto reply) { return static_cast<int>(reply.getLast()); });
+  cluster.awaitRecall(last);
+  cluster.a.notes->holdRecalls.clear();
+  const InodeId made = cluster.number(0);
+  REQUIRE(cluster.batch({entryOf(Kind::kMkdir, kRootInode, made, "d"), holdEnd()}) == 0);
+  cluster.awaitRecall(last);
+  REQUIRE(cluster.batch({settingOf(made, made, kSetMode), holdEndOf(made)}) == 0);
+  CHECK(last.wait(fixture.io.waitScope) == 2);
+}
+
 TEST_CASE("a full store refuses holds, and delays batches instead of failing them") {
   Cluster cluster;
   cluster.fixture.storage->setRoom(Room::kReserve);

@@ -17,13 +17,19 @@ namespace {
 constexpr kj::Duration kPositionWaitMax = 1 * kj::SECONDS;
 constexpr kj::Duration kPositionPollInterval = 10 * kj::MILLISECONDS;
 
-// What a slow client has not sent by then shows at a later position.
-kj::Promise<void> recallHoldsForPosition(Core& core) {
+kj::Promise<void> recallStoredHolds(Core& core) {
   const auto held = heldDirectories(*core.leader.store.snapshot());
   if (held.empty()) return kj::READY_NOW;
   auto returned = kj::heapArrayBuilder<kj::Promise<void>>(held.size());
   for (const auto& hold : held) returned.add(core.clients.leases.holds().returned(hold.second));
-  return kj::joinPromises(returned.finish())
+  return kj::joinPromises(returned.finish());
+}
+
+// The second round is for the holds that queued mkdirs have begun meanwhile. What a client has not
+// sent after that, or in time, shows at a later position.
+kj::Promise<void> recallHoldsForPosition(Core& core) {
+  return recallStoredHolds(core)
+      .then([&core] { return recallStoredHolds(core); })
       .exclusiveJoin(core.leader.timer.afterDelay(kPositionWaitMax));
 }
 
