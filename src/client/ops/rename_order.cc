@@ -62,7 +62,8 @@ void flushEntry(Client& client, InodeId directory, const std::string& name, cons
 // only for the changes in its two directories, as every request does.
 void flushQueuedChanges(Client& client, const RenameOp& op, const Waiter& waiter) {
   AsyncDirops* dirops = client.mds().asyncDirops();
-  if (dirops == nullptr || !dirops->writesBehind()) return;
+  // The queues may still have changes from before write-behind was turned off.
+  if (dirops == nullptr || (dirops->isOn() && !dirops->writesBehind())) return;
   const auto found = client.inodes().entries().find({op.parent, op.name});
   if (op.exchange || !found || mayBeRenamedDirectory(client.inodes(), found->target.inode))
     dirops->queue().afterAll([waiter] {});
