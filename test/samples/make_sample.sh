@@ -126,6 +126,23 @@ log_tree_steps() {
   for name in deleted last; do "$tfs" snapshot create "$mnt/paged" $name; done
   "$tfs" snapshot delete "$mnt/paged" deleted
 }
+# Leaves a batch with each kind of change of write-behind in the log of MDT0. It takes the hold of `held`.
+log_queued_tree() {
+  python3 - "$mnt/held" <<'PYTHON'
+import os, sys
+from async_dirops import requests, take_hold
+top = sys.argv[1]
+take_hold(top)
+creates = requests(top, "create")
+os.makedirs(f"{top}/queued/gone")
+os.rmdir(f"{top}/queued/gone")
+os.symlink("target", f"{top}/queued/link")
+os.chmod(f"{top}/queued", 0o751)
+os.fsync(os.open(f"{top}/queued", os.O_RDONLY))
+if requests(top, "create") != creates:
+    sys.exit("the tree was not queued; run this script again")
+PYTHON
+}
 has_same_checkpoint() { cmp -s "$cluster/mds0/mdt/checkpoint" "$WORK/checkpoint"; }
 provokes_checkpoint() { touch "$mnt/paged" && ! has_same_checkpoint; }
 
@@ -159,7 +176,7 @@ if [ "$ending" = crashed ]; then
   # It also holds a directory, and has reserved inode numbers.
   "$tfs" mkdir -i 0 "$mnt/held"
   "$tfs" setstripe -p flash "$mnt/held" # A tier rule by name would prevent the hold.
-  [ -n "$upgraded" ] || python3 -m async_dirops take_hold "$mnt/held"
+  [ -n "$upgraded" ] || log_queued_tree
   if [ -z "$upgraded" ]; then # And it is moving a file.
     "$tfs" migrate -q -W 1K -c 1 "$mnt/tree/first/wide" &
     until_true 60 is_being_moved

@@ -56,6 +56,11 @@ has_its_contents() {
     expect "" "$tfs" snapshot diff "$mnt/paged" last
     expect linked cat "$mnt/paged/.snapshots/last/below/link"
   fi
+  if [ "$level" -ge 11 ] && [[ $name == *-crashed.* ]]; then
+    expect link ls -A "$mnt/held/queued"
+    expect target readlink "$mnt/held/queued/link"
+    expect 751 stat -c %a "$mnt/held/queued"
+  fi
   expect "write-behind=$((level >= 11))" "$tfs" get_param write-behind "$mnt"
   "$tfs" fsck "$mnt" >checked 2>&1 || fail "$name: $(cat checked)"
 }
