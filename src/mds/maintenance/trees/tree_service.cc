@@ -106,8 +106,8 @@ kj::Promise<Result<TreePage>> TreeService::run(SessionId session, TreeStep step,
     co_await awaitTurn();
     auto plan = planTreeStep(*parts_.store.snapshot(), step, user, isBusy);
     if (!plan) co_return plan.error();
-    const InodeId nearQuota =
-        holdNearQuota(*parts_.store.snapshot(), parts_.leases.holds(), user.identity, plan->actions);
+    const InodeId nearQuota = holdNearQuota(*parts_.store.snapshot(), parts_.leases.holds(),
+                                            user.identity, plan->actions);
     if (nearQuota != kNoInode) plan->busy.insert(nearQuota);
     if (!plan->busy.empty()) {
       claim.covers({});
