@@ -87,12 +87,20 @@ void streamObject(StoreFixture& f, bool pipelined) {
 
 TEST_CASE("only a writer with several writes in flight bypasses the page cache") {
   const bool pipelined = GENERATE(false, true), refuses = GENERATE(false, true);
-  StoreFixture f({.cachedBytes = kPieceBytes});
+  StoreFixture f({.directBytesPerSecond = 1, .cachedBytes = kPieceBytes});
   int writes = 0;
   f.store().setDisk(std::make_unique<DirectWrites>(f.reactor(), writes, refuses));
   streamObject(f, pipelined);
   const int ifPipelined = refuses ? 1 : kPieces - 1;
   CHECK(writes == (pipelined ? ifPipelined : 0));
+}
+
+TEST_CASE("direct writes pause as soon as the disk is too slow") {
+  StoreFixture f({.directBytesPerSecond = UINT64_MAX, .cachedBytes = kPieceBytes});
+  int writes = 0;
+  f.store().setDisk(std::make_unique<DirectWrites>(f.reactor(), writes, false));
+  streamObject(f, true);
+  CHECK(writes == 1);
 }
 
 TEST_CASE("what was written past the page cache is read without a copy") {

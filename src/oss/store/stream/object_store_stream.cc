@@ -1,5 +1,6 @@
 // Large writes that bypass the page cache. Allocating, filling and writing back its pages is most
 // of what such a write costs, and a chain would cache the data on every member.
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 
@@ -40,10 +41,11 @@ Task<Status> ObjectStore::writeDirectly(Object& object, uint64_t offsetBytes,
   }
   direct_.bytes += data.size();
   direct_.seconds += std::chrono::duration<double>(now - began).count();
-  if (direct_.bytes < kDirectWindowBytes) co_return Done{};
-  const bool isSlow = static_cast<double>(direct_.bytes) <
+  // A slow disk uses up the time for a window long before the window is full.
+  const bool isSlow = static_cast<double>(std::max(direct_.bytes, kDirectWindowBytes)) <
                       direct_.seconds * static_cast<double>(limits_.directBytesPerSecond);
-  direct_ = {.pausedUntil = isSlow ? now + kDirectPause : direct_.pausedUntil};
+  if (isSlow || direct_.bytes >= kDirectWindowBytes)
+    direct_ = {.pausedUntil = isSlow ? now + kDirectPause : direct_.pausedUntil};
   co_return Done{};
 }
 
