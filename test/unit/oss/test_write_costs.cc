@@ -103,6 +103,15 @@ TEST_CASE("direct writes pause as soon as the disk is too slow") {
   CHECK(writes == 1);
 }
 
+TEST_CASE("a write across the end of an object goes through the page cache") {
+  StoreFixture f({.directBytesPerSecond = 1, .cachedBytes = kPieceBytes});
+  int writes = 0;
+  f.store().setDisk(std::make_unique<DirectWrites>(f.reactor(), writes, false));
+  REQUIRE(f.write(objectNumber(1), kPieceBytes, Bytes(100)) == 0);
+  streamObject(f, true);
+  CHECK(writes == 2);
+}
+
 TEST_CASE("what was written past the page cache is read without a copy") {
   Ost ost;
   StoreFixture f({.cachedBytes = kPieceBytes});

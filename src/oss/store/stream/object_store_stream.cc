@@ -1,5 +1,7 @@
 // Large writes that bypass the page cache. Allocating, filling and writing back its pages is most
 // of what such a write costs, and a chain would cache the data on every member.
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -19,13 +21,18 @@ constexpr std::chrono::seconds kDirectPause{10};
 
 // A writer that waits for each write would wait for the disk too. Blocks that have been clean are
 // left out, because sendfile may still be using their pages.
+// No write covers the page that holds the end of the file. ext4 may raise the size only after it has
+// dropped the cached pages, and read-ahead in between would cache zeros after the old end.
 bool ObjectStore::writesDirectly(const Object& object, uint64_t offsetBytes,
                                  std::span<const std::byte> data) const {
+  static const auto pageBytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  const bool appends = offsetBytes >= object.sizeBytes;
+  const bool isInside = offsetBytes + data.size() <= object.sizeBytes;
   const auto address = reinterpret_cast<uintptr_t>(data.data());
   return limits_.directBytesPerSecond != 0 && object.pipelined &&
          offsetBytes >= limits_.cachedBytes && data.size() >= kDirectWriteBytesLeast &&
-         (offsetBytes | data.size() | address) % kDirectAlignmentBytes == 0 &&
-         (!object.hasRecord || offsetBytes >= object.sizeBytes) &&
+         (offsetBytes | data.size()) % pageBytes == 0 && address % kDirectAlignmentBytes == 0 &&
+         (appends || (isInside && !object.hasRecord)) &&
          std::chrono::steady_clock::now() >= direct_.pausedUntil;
 }
 
