@@ -57,12 +57,20 @@ MarkLog::MarkLog(std::string path, uint64_t applied)
   std::string content;
   if (const auto wrong = readSmallFile(path_, 2 * kMarkLogBytes, content); !wrong.empty())
     throw std::runtime_error(wrong);
+  uint64_t found = 0;
   for (size_t at = 0; at < content.size(); at += kMarkRecordBytes) {
     auto record = decodeMarkRecord(std::string_view(content).substr(at, kMarkRecordBytes));
     if (!record || record->number <= applied_) continue;
     last_ = std::max(last_, record->number);
     add(std::move(record->keys));
+    ++found;
   }
+  // A crash can tear only the last record, which no change has relied on.
+  if (found < last_ - applied_)
+    spdlog::error(
+        "{}: {} records are corrupt; replicas that changed just before the server stopped may "
+        "differ until a scrub has compared them",
+        path_, last_ - applied_ - found);
 }
 
 // The file is written in full first, so that a record changes no metadata. The index has taken
