@@ -21,8 +21,8 @@ constexpr std::chrono::seconds kDirectPause{10};
 
 // A writer that waits for each write would wait for the disk too. Blocks that have been clean are
 // left out, because sendfile may still be using their pages.
-// No write covers the page that holds the end of the file. ext4 may raise the size only after it has
-// dropped the cached pages, and read-ahead in between would cache zeros after the old end.
+// No write covers the page that holds the end of the file. ext4 may raise the size only after it
+// has dropped the cached pages, and read-ahead in between would cache zeros after the old end.
 bool ObjectStore::writesDirectly(const Object& object, uint64_t offsetBytes,
                                  std::span<const std::byte> data) const {
   static const auto pageBytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
