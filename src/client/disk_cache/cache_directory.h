@@ -29,11 +29,14 @@ struct CacheOptions {
   // The process has taken the mount over. Its predecessor holds the lock until it has exited, which
   // can take seconds and can depend on requests that this process has to serve.
   bool isInherited = false;
+  // Other processes may have the same options. A locked directory only suspends the cache.
+  bool mayBeLocked = false;
 };
 
 struct OpenFailure {
   std::string reason;
-  bool isDiskFault = false;  // otherwise the options are wrong
+  bool isDiskFault = false;
+  bool isLocked = false;  // if neither is set, the options are wrong
 };
 
 // The names in a directory, without "." and "..".

@@ -125,7 +125,8 @@ void DiskCache::open(std::chrono::milliseconds lockTimeout, std::function<void(s
       suspend("the disk did not respond in time");
     } else if (opening->store) {
       resume(opening->store);
-    } else if (opening->failure.isDiskFault || !done) {
+    } else if (opening->failure.isDiskFault || !done ||
+               (opening->failure.isLocked && options_.mayBeLocked)) {
       suspend(opening->failure.reason);
     } else {
       wrong = opening->failure.reason;

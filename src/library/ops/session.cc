@@ -171,9 +171,11 @@ Status Session::connect(bool withDiskCache, std::string& message) {
   }(client_, loop));
   if (uuid) uuid_ = *uuid;
   if (withDiskCache) {
-    message = client_.openDiskCache(
-        {.directory = options_.cacheDirectory, .capacityBytes = options_.cacheBytes},
-        options_.source.fsname);
+    message = client_.openDiskCache({.directory = options_.cacheDirectory,
+                                     .capacityBytes = options_.cacheBytes,
+                                     .lockTimeout = {},
+                                     .mayBeLocked = true},
+                                    options_.source.fsname);
     if (!message.empty()) return Errno(EINVAL);
   }
 

@@ -152,6 +152,23 @@ TEST_CASE_METHOD(SmallFiles, "a batch passes through the disk cache", "[client]"
   CHECK(hasRead('a'));
 }
 
+TEST_CASE_METHOD(SmallFiles, "a library reads on while its disk cache is locked", "[client]") {
+  const trainfs::test::TempDir directory;
+  const DataTags tags;
+  disk::CacheOptions options{directory.path(), 16 * kMiB, 1, {}};
+  const auto owner = disk::CacheDirectory::open(options);
+  REQUIRE(std::holds_alternative<disk::CacheDirectory>(owner));
+  options.mayBeLocked = true;
+  DiskCache second{files, coherence, tags, alarms, options};
+  const std::shared_ptr<void> stopsAlarms(nullptr, [this](void*) { alarms.stop(); });
+  REQUIRE(second.start().empty());
+  cache.setSource(second);
+  addFiles(1);
+  begin(held[0]);
+  script.answerAll();
+  CHECK(hasRead('a'));
+}
+
 TEST_CASE_METHOD(SmallFiles, "an import prefetches its own modules, within a limit", "[client]") {
   constexpr uint64_t kModuleBytes = 64 * kKiB;
   const std::string probe = "__init__.cpython-311-x86_64-linux-gnu.so";
