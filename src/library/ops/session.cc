@@ -13,7 +13,7 @@
 #include <set>
 
 #include "auth/keyring.h"
-#include "client/disk_cache/cache_directory.h"
+#include "client/disk_cache/disk_cache.h"
 #include "client/memory_cache/usable_memory.h"
 #include "library/base/process.h"
 #include "trainfs/base/host_name.h"
@@ -209,6 +209,7 @@ void Session::end(std::chrono::milliseconds timeout) {
     unsharer_.stop();
     if (isConnected_) client_.finish(timeout);
     client_.alarms().stop();
+    if (auto* cache = client_.diskCache()) cache->stop();
     client_.mds().stop();
   });
 }
