@@ -81,7 +81,7 @@ void OpenAhead::open(InodeId file) {
   lock.unlock();
   if (small && isOneRead)
     smallFiles_.prefetch({&file, 1});
-  else if (small && !smallFiles_.contains(file))
+  else if (small)
     data_.fetch(inode, {{0, kSmallBytesMax}});
   inodes_.dropIfUnused(inode->id);  // later, if the kernel never comes to look it up
 }

@@ -178,7 +178,7 @@ void ReadAhead::read(const InodePtr& inode, uint64_t offset, std::span<std::byte
   const FileRange range{offset, into.size()};
   Pieces fresh;
   std::shared_ptr<void> waiter;  // answers when the last piece lets go of it
-  if (reader != Reader::kDirect && (isOn() || cache_->isOn())) {
+  if (reader != Reader::kDirect && (isOn() || cache_->isOn()) && !below_->contains(inode->id)) {
     const auto reach = reachOf(*inode, range, reader);
     const bool whole = isWholeFile(*inode, range);  // most files are read once, like that
     Shard& shard = shardOf(inode->id);
@@ -302,7 +302,7 @@ void ReadAhead::readNow(const InodePtr& inode, uint64_t offset, std::span<std::b
 // ---- fetching ----
 
 void ReadAhead::fetch(const InodePtr& inode, Expected expected) {
-  if (!reads_.mayRead(inode->id)) return;
+  if (!reads_.mayRead(inode->id) || below_->contains(inode->id)) return;
   Pieces fresh;
   {
     Shard& shard = shardOf(inode->id);

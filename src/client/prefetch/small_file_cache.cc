@@ -61,6 +61,7 @@ bool SmallFileCache::isCurrent(const File& file, const InodePtr& inode) const {
 }
 
 bool SmallFileCache::contains(InodeId file) {
+  if (countedBytes_ == 0) return false;
   Shard& shard = shards_.of(file);
   const MutexLock lock(shard.mutex);
   return shard.files.contains(file);

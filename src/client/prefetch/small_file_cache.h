@@ -40,7 +40,7 @@ class SmallFileCache final : public DataSource {
   // Requests the files as one batch, without any request to the MDS. `inFlight` is released when
   // all of them have arrived or failed.
   void prefetch(std::span<const InodeId> files, const std::shared_ptr<void>& inFlight = nullptr);
-  bool contains(InodeId file);  // also while it is in flight
+  bool contains(InodeId file) override;
 
   // Call every few seconds. Drops unread files and idle buffers, and withdraws the requests that
   // were in flight at the last call already.

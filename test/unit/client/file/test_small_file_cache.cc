@@ -117,6 +117,23 @@ TEST_CASE_METHOD(SmallFiles, "a prefetch leaves the memory of a withdrawn read a
   CHECK(buffer[0] == '?');
 }
 
+TEST_CASE_METHOD(SmallFiles, "a prefetched file is not read ahead a second time", "[client]") {
+  constexpr uint64_t kStepBytes = ReadAhead::kKernelWindowBytes, kFileBytes = 4 * kStepBytes;
+  ReadAhead readAhead(files.reads(), coherence, statistics);
+  readAhead.setWindow(4 * kMiB);
+  readAhead.setSource(cache);
+  const auto ids = addFiles(1, kFileBytes);
+  data.objects[{ids[0], layout.generation}].resize(kFileBytes);
+  cache.prefetch(ids);
+  script.answerAll();
+  std::vector<std::byte> into(kStepBytes);
+  for (uint64_t offset = 0; offset < kFileBytes; offset += kStepBytes)
+    readAhead.read(held[0], offset, into, ReadAhead::Reader::kCached,
+                   [](const Result<ReadAhead::Parts>& parts) { CHECK(parts.ok()); });
+  CHECK(statistics.bytesReadAhead == kFileBytes);
+  CHECK(statistics.bytesFoundAhead == kFileBytes);
+}
+
 TEST_CASE_METHOD(SmallFiles, "prefetched files have a limit", "[client]") {
   cache.prefetch(addFiles(1, SmallFileCache::kFileBytesLimit + 1));
   CHECK(statistics.bytesReadAhead == 0);
