@@ -100,11 +100,12 @@ std::variant<CacheDirectory, OpenFailure> CacheDirectory::open(const CacheOption
     return failureOf("cannot make " + path + " private", error);
   }
   if (const int error = lockWithin(*directory.root_, options.lockTimeout); error == EWOULDBLOCK)
-    return OpenFailure{.reason = options.mayBeLocked
-                                     ? "another process uses the directory"
-                                     : "another mount uses " + options.directory +
-                                           "; give each mount its own directory, or use a bind mount",
-                       .isLocked = true};
+    return OpenFailure{
+        .reason = options.mayBeLocked
+                      ? "another process uses the directory"
+                      : "another mount uses " + options.directory +
+                            "; give each mount its own directory, or use a bind mount",
+        .isLocked = true};
   else if (error != 0)
     return failureOf("cannot lock " + path, error);
   if (const auto prepared = directory.prepare(options); !prepared)

@@ -31,7 +31,8 @@ class DataSource {
                     Answer<size_t> answer, TransferPtr transfer) = 0;
   // For prefetching. The requests that reach the OSTs are merged, and can fail together.
   virtual void readBatch(std::vector<Request> requests);
-  // True: the whole file is in this layer's memory or on its way there, so read-ahead gains nothing.
+  // True: the whole file is in this layer's memory or on its way there, so read-ahead gains
+  // nothing.
   virtual bool contains(InodeId /*file*/) { return false; }
 };
 

@@ -43,7 +43,7 @@ struct ReadAhead::File {
   InodePtr inode;
   DataVersion version;
   bool hasRetainingReader = false;
-  bool retains = false;  // what is fetched for the present read
+  bool retains = false;     // what is fetched for the present read
   bool fillsPages = false;  // the present read does
   ReadPattern pattern = {};
   ReadWindow window = {};
