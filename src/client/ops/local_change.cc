@@ -28,6 +28,7 @@ struct LocalCandidate {
   InodeId directory;
   const std::string& name;
   const CreateOp* create = nullptr;
+  InodeId meant = kNoInode;  // see RmdirOp
 };
 
 // A file must be created with open(2), and nothing may have special mode bits.
@@ -46,8 +47,8 @@ std::optional<LocalCandidate> candidateOf(const Operation& op) {
       return LocalCandidate{*kind, create->parent, create->name, create};
   if (const auto* unlink = std::get_if<UnlinkOp>(&op))
     return LocalCandidate{ChangeKind::kUnlink, unlink->parent, unlink->name};
-  if (const auto* rmdir = std::get_if<RmdirOp>(&op); rmdir != nullptr && rmdir->meant == kNoInode)
-    return LocalCandidate{ChangeKind::kRmdir, rmdir->parent, rmdir->name};
+  if (const auto* rmdir = std::get_if<RmdirOp>(&op))
+    return LocalCandidate{ChangeKind::kRmdir, rmdir->parent, rmdir->name, nullptr, rmdir->meant};
   return std::nullopt;
 }
 
@@ -86,6 +87,7 @@ std::optional<LocalChange> LocalChange::plan(Client& client, const Identity& ide
                                                     : local.planRemoval(candidate->name);
   if (!planned || candidate->name.size() > kNameBytesMax || !RecordedChange::fits(local.change_))
     return std::nullopt;
+  if (candidate->meant != kNoInode && candidate->meant != local.change_.inode) return std::nullopt;
   return local;
 }
 
