@@ -1,6 +1,7 @@
 # tfs features and tfs stats: the mount's own word, also while the MDS is away.
 . "$ROOT/test/cluster/lib.sh"
 short_form_without mds-replicas copies manager # More servers would slow the fast run down.
+cluster_without write-behind                   # It counts one MDS request for each mkdir.
 start_cluster 1
 field() { python3 -c 'import json,sys
 value = json.load(sys.stdin)

@@ -46,6 +46,12 @@ def punch(descriptor):
         raise OSError(ctypes.get_errno(), "fallocate")
 
 
+def write_and_close(descriptor):
+    """With write-behind, the close waits instead of the write."""
+    os.write(descriptor, bytes(MIB))
+    os.close(descriptor)
+
+
 def sync_buffered(descriptor):
     os.pwrite(descriptor, b"buffered on a writeback mount", FILE_BYTES)
     os.fsync(descriptor)
@@ -55,9 +61,9 @@ CALLS = {
     "read": opened(os.O_RDONLY, lambda descriptor: os.read(descriptor, MIB)),
     "direct_read": opened(os.O_RDONLY | os.O_DIRECT, lambda descriptor: os.read(descriptor, MIB)),
     "seek_hole": opened(os.O_RDONLY, lambda descriptor: os.lseek(descriptor, 0, os.SEEK_HOLE)),
-    "write": opened(os.O_WRONLY, lambda descriptor: os.write(descriptor, bytes(MIB))),
+    "write": opened(os.O_WRONLY, write_and_close),
     "cached_write": opened(os.O_RDWR | os.O_SYNC, lambda descriptor: os.pwrite(descriptor, b"w", 5)),
-    "append": opened(os.O_WRONLY | os.O_APPEND, lambda descriptor: os.write(descriptor, bytes(MIB))),
+    "append": opened(os.O_WRONLY | os.O_APPEND, write_and_close),
     "punch": opened(os.O_WRONLY, punch),
     "fsync": written(os.fsync),
     "buffered_write": written(sync_buffered),

@@ -25,7 +25,8 @@ struct CachedReader {
 
   void request(FileRange range) {
     readBytes += range.lengthBytes;
-    if (range.offsetBytes < expected.offsetBytes || range.endBytes() > expected.endBytes()) ++misses;
+    if (range.offsetBytes < expected.offsetBytes || range.endBytes() > expected.endBytes())
+      ++misses;
     const ReadPattern::Reach reach{
         .sequentialBytes = 4 * kMiB, .readerCaches = true, .fileBytes = fileBytes};
     for (const auto& next : pattern.note(range, reach)) {

@@ -450,6 +450,7 @@ TEST_CASE("write-behind gets numbers under an inode limit only while that is far
     cluster.change([&](Txn& txn) {
       setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = inodes}}, {});
     });
+    REQUIRE(cluster.ost.registerOst() == 0);
     cluster.a.resume({});
     cluster.b.resume({});
   };
@@ -470,6 +471,7 @@ TEST_CASE("the copy of a tree recalls reserved numbers near an inode limit") {
     // The lowest limit that admits a hold with numbers.
     setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = 1536}}, {});
   });
+  REQUIRE(cluster.ost.registerOst() == 0);
   cluster.a.resume({});
   cluster.b.resume({});
   cluster.writesBehind = true;
