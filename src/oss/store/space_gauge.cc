@@ -40,12 +40,13 @@ Result<Space> SpaceGauge::measure() {
 }
 
 bool SpaceGauge::endangersGrants(Instant now) {
-  constexpr uint64_t kMetadataBytes = kMiB;  // of the local file system, for the granted writes
   const uint64_t grantedBytes = grants.grantedBytes(now);
   if (grantedBytes == 0) return false;
   const auto writingBytes = static_cast<uint64_t>(inFlightBytes_.load());
+  // What the local file system may need for its own records of the granted writes.
+  const uint64_t metadataBytes = std::min(grantedBytes, kMiB);
   const auto space = measure();
-  return space && space->availableBytes < grantedBytes + writingBytes + kMetadataBytes;
+  return space && space->availableBytes < grantedBytes + writingBytes + metadataBytes;
 }
 
 int64_t SpaceGauge::measureSpareBytes() {

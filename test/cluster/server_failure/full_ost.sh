@@ -32,7 +32,8 @@ pattern, path, last_word = sys.argv[1:]
 acknowledged, failed = 0, None
 fd = os.open(path, os.O_WRONLY)
 with open(pattern, "rb") as file:
-    while failed is None and (chunk := memoryview(file.read(1 << 20))):
+    # The OSS refuses a write whole, so it must be well below the 1% at which the OST counts as full.
+    while failed is None and (chunk := memoryview(file.read(256 << 10))):
         try:
             while chunk:
                 written = os.write(fd, chunk)
