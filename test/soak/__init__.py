@@ -5,9 +5,9 @@ plan            what a seed switches on
 run             one seed: the load, with threads for actions and faults
 final_checks    what must hold at the end
 
-steps, actions, *_actions, faults, disk_faults, clients    the kinds that a seed chooses from, one class each
-trees, slots, homes, worker, views, manifest               the workloads and their models
-cluster, disks, network, machine                           the cluster, and what it runs on
+steps, actions, *_actions, faults, disk_faults, clients     the kinds that a seed chooses from, one class each
+trees, slots, homes, tree_builder, worker, views, manifest  the workloads and their models
+cluster, disks, network, machine                            the cluster, and what it runs on
 """
 
 import sys

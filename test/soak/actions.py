@@ -171,7 +171,7 @@ class MigrateDirectory(Migration):
 
 class RestartClient(FileAction):
     def perform(self):
-        with self.run.claim([mount.name for mount in self.run.mounts], self.random) as name:
+        with self.run.claim_mount(self.random) as name:
             self.tfs("client", "restart", self.run.dir / name)
 
 

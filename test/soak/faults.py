@@ -11,6 +11,7 @@ from .cluster import MANAGER, OST_LEASE_SECONDS
 from .network import CLIENTS
 
 DAY_SECONDS = 86400
+MOUNT_KILLED = "killed"
 
 
 class Fault(Event):
@@ -81,7 +82,7 @@ class CrashClient(Fault):
     alone = True
 
     def perform(self):
-        with self.claim(self.mounts()) as name, self.run.allowing_errors({name: ["EIO"]}):
+        with self.run.claim_mount(self.random) as name, self.run.allowing_errors({name: ["EIO"]}):
             pid = self.cluster.pid(name)
             self.say(name)
             os.kill(pid, signal.SIGKILL)
@@ -95,11 +96,12 @@ class KillMount(Fault):
     alone = True
 
     def perform(self):
-        with self.claim(self.mounts()) as name:
+        with self.run.claim_mount(self.random) as name:
             self.run.call_workers("leave", name)
             self.say(name)
-            self.cluster.stop(name)
-            self.cluster.start(name)
+            with self.run.excusing({name: [MOUNT_KILLED]}):
+                self.cluster.stop(name)
+                self.cluster.start(name)
             self.run.call_workers("rejoin")
 
 

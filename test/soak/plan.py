@@ -2,7 +2,7 @@
 
 import random
 
-from . import backup_actions, dataset_actions, disk_faults, home_actions, slots  # noqa: F401 (They define kinds.)
+from . import backup_actions, dataset_actions, disk_faults, home_actions, private_actions, slots  # noqa: F401 (kinds)
 from .actions import Action, MigrateToPool
 from .base import Failure
 from .clients import Client, Mount

@@ -17,6 +17,7 @@ from .base import TIMEOUT_SECONDS, CommandFailed, Failure, execute, timestamp, w
 from .clients import Client, Mount
 from .cluster import MDTS, RACKS, Cluster
 from .faults import Fault
+from .private_actions import PrivateAction
 from .trees import Dataset, Tree
 from .worker import Worker
 
@@ -37,6 +38,8 @@ class Run:
         self.counts, self.numbers = Counter(), itertools.count()
         self.events = (directory / "events").open("w", buffering=1)
         self.errors = []  # of threads
+        self.building = None  # the mount on which a private tree is being built or removed
+        self.excused = []  # for each period in which clients may fail: its start, its end, and the reasons by client
         self.claimed, self.claims_changed = set(), threading.Condition()
         self.unsynced_writes = threading.Lock()  # An action holds it until it has synced what it writes.
         self.load_ends, self.disturbed_until, self.last_event = math.inf, 0, 0
@@ -78,8 +81,21 @@ class Run:
     def allowing_errors(self, errors):
         """`errors` has a list of names such as "EIO" for each client that may fail."""
         self.call_workers("allow_errors", errors)
-        yield
+        with self.excusing(errors):
+            yield
         self.call_workers("allow_errors", {})
+
+    @contextlib.contextmanager
+    def excusing(self, reasons):
+        """Records the period for `excuses`."""
+        self.excused.append(period := [time.monotonic(), math.inf, reasons])
+        yield
+        period[1] = time.monotonic()
+
+    def excuses(self, name, began, ended=math.inf):
+        """The errors that a client was allowed at some time in this period, and MOUNT_KILLED if it was killed."""
+        overlapping = (reasons for start, end, reasons in self.excused if start <= ended and began <= end)
+        return {reason for reasons in overlapping for reason in reasons.get(name, ())}
 
     @contextlib.contextmanager
     def claim(self, names, random):
@@ -94,6 +110,12 @@ class Run:
             with self.claims_changed:
                 self.claimed.remove(name)
                 self.claims_changed.notify_all()
+
+    def claim_mount(self, random):
+        """Prefers the mount that has queued changes."""
+        building = self.building
+        names = [building] if building and random.random() < 0.7 else [mount.name for mount in self.mounts]
+        return self.claim(names, random)
 
     def disturbed_since(self, moment):
         return moment < self.disturbed_until
@@ -159,7 +181,7 @@ class Run:
         self.call_workers("pause", -1)
         self.say("the load begins")
         self.load_ends = time.monotonic() + self.plan.seconds
-        threads = [self._spawn(self._act, family) for family in (FileAction, ClusterAction)]
+        threads = [self._spawn(self._act, family) for family in (FileAction, ClusterAction, PrivateAction)]
         self._inject_faults()
         for thread in threads:
             thread.join()
