@@ -49,7 +49,7 @@ class Builder:
             except OSError as error:
                 if is_repeated and error.errno == done:
                     return None
-                text = f"{function.__name__}({arguments[0]}) after {next(reversed(self.entries), NEW)}"
+                text = f"{function.__name__}({arguments[0]}) after {len(self.entries)} new entries"
                 self.errors.append((errno.errorcode[error.errno or 0], text, began, time.monotonic()))
                 if error.errno != errno.EIO or len(self.errors) > 20:
                     raise
