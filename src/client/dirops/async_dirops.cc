@@ -393,7 +393,7 @@ void AsyncDirops::lose(uint16_t mdt) {
 
 void AsyncDirops::suspend(std::chrono::milliseconds duration) {
   const std::lock_guard lock(mutex_);
-  suspendedUntil_ = Clock::now() + duration;
+  suspendedUntil_ = std::max(suspendedUntil_, Clock::now() + duration);
   for (auto& [id, directory] : directories_)
     if (directory.state != State::kWatched) giveBack(id, directory);
 }

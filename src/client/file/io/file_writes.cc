@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "client/base/realtime.h"
+#include "client/dirops/async_dirops.h"
 #include "client/file/layout_calls.h"
 #include "striping/layout.h"
 
@@ -312,7 +313,9 @@ bool FileWrites::retryWrite(const InodePtr& inode, const SentWrite& sent, Errno 
     return true;
   }
   const auto piece = std::ranges::find(sent.pieces, true, &WritePiece::keepReserve);
-  extendLayout(io_.mds, piece->extent.object, sent.end, full, [inode, again](Status extended) {
+  extendLayout(io_.mds, piece->extent.object, sent.end, full, [=, this](Status extended) {
+    // The layouts that are reserved for new files may name the full OSTs.
+    if (auto* dirops = io_.mds.asyncDirops(); dirops != nullptr && extended) dirops->suspend({});
     {
       const MutexLock lock(inode->mutex);
       if (extended)
