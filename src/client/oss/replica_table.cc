@@ -16,6 +16,9 @@ constexpr std::chrono::milliseconds kRowWait{100};
 constexpr std::chrono::milliseconds kPausedProbeInterval{200};
 // Only the head answers reads of an object until about 5 s after its last change.
 constexpr std::chrono::seconds kHeadAfterWrite{6}, kHeadAfterReferral{3};
+// So many referrals, none longer than the gap after the last, are a sign of a dataset that is new.
+constexpr uint32_t kReferralsOfNewData = 8;
+constexpr std::chrono::milliseconds kReferralGap{100};
 // Members count as equally fast unless their latencies differ by more than this.
 constexpr int kSlowerFactor = 3;
 constexpr std::chrono::milliseconds kSlowerMargin{2};
@@ -231,6 +234,7 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
   // Placement spreads the heads of a file's stripes evenly. If the stripes have to share OSTs, a
   // choice by hash would put several on one OST and leave others idle.
   const bool isWide = slice.stripes > 1 && slice.stripes * copiesOf(request.chain) > osts_.size();
+  const bool headWinsTie = isWide || now < readsNewDataUntil_.load(std::memory_order_relaxed);
   const uint64_t seed = objectHash(slice.object) ^ salt_;
 
   // Lower is better: first the tier, then the latency, then the hash.
@@ -259,7 +263,7 @@ uint8_t ReplicaTable::best(const Request& request, const Chain& chain, Members c
   for (uint32_t i = 0; i < chain.serving; ++i) {
     const bool slower = latencies[i] && *latencies[i] > (kSlowerFactor * least) + kSlowerMargin;
     if ((candidates & memberBit(i)) == 0 || slower) continue;
-    const uint64_t weight = isWide && i == 0 ? 0 : scramble(seed + chain.members[i]->index);
+    const uint64_t weight = headWinsTie && i == 0 ? 0 : scramble(seed + chain.members[i]->index);
     if (lowest && weight >= *lowest) continue;
     lowest = weight;
     chosen = static_cast<uint8_t>(i);
@@ -329,6 +333,8 @@ void ReplicaTable::referToHead(Request& request, TimePoint now) {
   // If the referral comes from the supposed head, the row is stale and any other may be the head.
   state.tried |= state.position == 0 ? memberBit(0) : static_cast<Members>(~memberBit(0));
   preferHead(request.slices.front().object, now + kHeadAfterReferral);
+  if (now - referredAt_.exchange(now) > kReferralGap) referrals_ = 0;
+  if (++referrals_ >= kReferralsOfNewData) readsNewDataUntil_ = now + kHeadAfterReferral;
   if (statistics_ != nullptr) ++statistics_->readsReferred;
 }
 

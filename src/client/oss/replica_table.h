@@ -132,6 +132,9 @@ class ReplicaTable {
   // Objects that are being written, by hash: a tag and an expiry time. A collision loses a hint.
   static constexpr size_t kHeadHints = 4096;
   std::array<std::atomic<uint64_t>, kHeadHints> headHints_{};
+  // Referrals in quick succession. They are only a hint, so threads may race.
+  std::atomic<uint32_t> referrals_{0};
+  std::atomic<TimePoint> referredAt_{}, readsNewDataUntil_{};
 };
 
 // The delay before a request is sent again after that many refusals: 5 ms, doubling up to 500 ms.

@@ -41,7 +41,7 @@ struct ObjectStoreLimits {
   size_t dirtyObjects = 12288;           // then writes wait for the cleaner; below `descriptors`
   size_t failedObjects = 1024;           // whose flush failed; with more the OST gives up
   std::chrono::milliseconds idle{5000};  // unchanged for so long: cleaned in the background
-  uint64_t streamedBytes = 32 * kMiB;    // into one object: then it is flushed behind the writer
+  uint64_t streamedBytes = 8 * kMiB;     // into one object: then it is flushed behind the writer
   // Streams into replicas bypass the page cache while the disk takes them this fast; 0: never.
   uint64_t directBytesPerSecond = 200 * kMiB;
   uint64_t cachedBytes = 16 * kMiB;  // at the start of each object, even so
