@@ -128,6 +128,35 @@ TEST_CASE("a referral sends reads of the object to the head") {
   CHECK(afterFaultyReads(Fault::kAskHead, 2)->statistics.readsReferred == 1);
 }
 
+TEST_CASE("many referrals in a row send reads of other objects to the head for a while") {
+  using namespace std::chrono_literals;
+  const std::array<FakeOss, 3> oss{FakeOss(0, 1), FakeOss(1, 2), FakeOss(2, 3)};
+  ClusterMap map = mapOf({oss.data(), &oss[1], &oss[2]});
+  map.chains = {servingRow(1, {0, 1, 2})};
+  ReplicaTable table({});
+  table.setMap(map);
+  auto now = std::chrono::steady_clock::now();
+  uint32_t stripe = 0;
+  // Of 100 new objects, this many are not read from the head.
+  const auto misses = [&](bool areReferred, std::chrono::milliseconds gap) {
+    int count = 0;
+    for (int read = 0; read < 100; ++read) {
+      Request request;
+      request.chain = kTriple;
+      request.slices = {{.object = objectId(stripe++)}};
+      REQUIRE(!table.choose(request, now += gap));
+      if (request.ost == 0) continue;
+      ++count;
+      if (areReferred) table.referToHead(request, now);
+    }
+    return count;
+  };
+  CHECK(misses(true, 200ms) > 40);
+  CHECK(misses(true, 1ms) <= 8);
+  now += 4s;
+  CHECK(misses(false, 1ms) > 40);
+}
+
 TEST_CASE("writes move from a stopped head to the new one") {
   for (Fault fault : {Fault::kSilent, Fault::kHangInHead}) {
     ThreeMembers chain({}, fault == Fault::kSilent ? kKiB : 8 * kMiB);  // fills the socket
