@@ -91,6 +91,12 @@ def baseline_table(results: Results) -> str:
     return comparison(results, rows.BASIC, BASELINES, [("trainfs", each) for each in BASELINES]) or NOT_MEASURED
 
 
+def runs_per_row(results: Results, system: str) -> str:
+    """A run need not have all rows."""
+    counts = [count for row in results.units() if (count := len(results.runs(system, row)))] or [0]
+    return str(max(counts)) if min(counts) == max(counts) else f"{min(counts)} to {max(counts)}"
+
+
 def setup_list(results: Results) -> str:
     """Returns when, on what and how often the systems were measured."""
     document = results.document
@@ -105,12 +111,11 @@ def setup_list(results: Results) -> str:
         "caches": "Page cache before a cold row",
         "TRAINFS_MOUNT_OPTIONS": "Additional mount options",
     }
-    turns = [turn["system"] for turn in document["turns"]]
     items = {
         "Date": document["date"],
         **{labels.get(name, name): value for name, value in document["machine"].items()},
         "Scale": f"{document['scale']:g}",
-        "Runs": ", ".join(f"{system} {turns.count(system)}" for system in results.systems()),
+        "Runs": ", ".join(f"{system} {runs_per_row(results, system)}" for system in results.systems()),
     }
     return "\n".join(f"* {name}: {value}" for name, value in items.items() if value)
 
