@@ -261,7 +261,9 @@ TEST_CASE("a clone that one member cannot make is undone on all", "[data_client]
 
 TEST_CASE("a full OST refuses only the writes that would take from its reserve", "[data_client]") {
   RealOss oss(2);
+  oss.stop();
   oss.ost(0).askFileSystem = [] { return Space{.totalBytes = kGiB, .availableBytes = 50 * kMiB}; };
+  oss.start();
   Statistics statistics;
   auto client = DataClient::create({.statistics = &statistics});
   client->setMap(oss.map(1, kLevelRelocation - 1));
