@@ -62,8 +62,8 @@ struct alignas(4096) Aligned {
 };
 
 Task<> stream(StoreFixture& f, uint64_t offset, std::span<const std::byte> data, size_t& done) {
-  const auto sums = sumsOf(offset, {data.begin(), data.end()});
-  const auto status = co_await f.store().write(objectNumber(1), offset, data, sums.data(),
+  const auto checksums = sumsOf(offset, {data.begin(), data.end()});
+  const auto status = co_await f.store().write(objectNumber(1), offset, data, checksums.data(),
                                                f.admission(), ObjectStore::Writing::kStreamed);
   CHECK(status.ok());
   ++done;
