@@ -427,6 +427,7 @@ void Client::tick() {
   inodes_.entries().tick();
   if (onTick_) onTick_();
   namesAhead_.dropIdle();
+  walkAhead_.dropIdle();
   smallFiles_.tick();
   importAhead_.tick();
   openAhead_.dropIdle();

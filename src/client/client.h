@@ -29,6 +29,7 @@
 #include "client/prefetch/names_ahead.h"
 #include "client/prefetch/open_ahead.h"
 #include "client/prefetch/read_ahead.h"
+#include "client/prefetch/walk_ahead.h"
 #include "client/upper_cache.h"
 
 namespace trainfs::client {
@@ -69,6 +70,7 @@ class Client final : private MdsEvents {
   ActivityMeter& activity() { return *activity_; }
   ReadHeat& heat() { return *heat_; }
   NamesAhead& namesAhead() { return namesAhead_; }
+  WalkAhead& walkAhead() { return walkAhead_; }
   ImportAhead& importAhead() { return importAhead_; }
   // Off until its window is set.
   ReadAhead& readAhead() { return readAhead_; }
@@ -182,6 +184,7 @@ class Client final : private MdsEvents {
   std::unique_ptr<DiskCache> diskCache_;
   SmallFileCache smallFiles_{files_.reads(), inodes_, coherence_, statistics_};
   NamesAhead namesAhead_{*mds_, inodes_, coherence_};
+  WalkAhead walkAhead_{*mds_, inodes_, coherence_};
   ReadAhead readAhead_{files_.reads(), coherence_, statistics_};
   OpenAhead openAhead_{*mds_, inodes_, readAhead_, smallFiles_};
   ImportAhead importAhead_{*mds_, inodes_, coherence_, readAhead_, smallFiles_};

@@ -13,54 +13,12 @@ namespace trainfs::client::ops {
 namespace {
 
 constexpr uint32_t kPageEntriesMax = 1024;
+constexpr uint32_t kPageGrowth = 4;
 constexpr uint32_t kPageNamesMax = 4096;
-// The cookies of the MDS are greater than these.
-constexpr uint64_t kCookieDot = 1;
-constexpr uint64_t kCookieDotDot = 2;
-
-uint64_t mdsCookieOf(uint64_t cookie) {
-  return cookie <= kCookieDotDot ? 0 : cookie;
-}
-
-uint64_t lastCookieOf(const DirPage& page) {
-  uint64_t cookie = page.entries.empty() ? 0 : page.entries.back().cookie;
-  for (std::string_view names = page.names; auto name = unpack(names);) cookie = name->cookie;
-  return cookie;
-}
+constexpr uint64_t kCookieDot = ListingPage::kCookieDot;
+constexpr uint64_t kCookieDotDot = ListingPage::kCookieDotDot;
 
 }  // namespace
-
-// ---- one page ----
-
-void DirectoryReader::Page::fill(InodeId directory, DirPage reply, Inodes& known) {
-  content = std::move(reply);
-  inodes = known.takeAhead(directory, content, askedAt);
-}
-
-std::optional<std::span<const DirEntry>> DirectoryReader::Page::entriesAfter(
-    uint64_t cookie) const {
-  std::span<const DirEntry> entries(content.entries);
-  cookie = mdsCookieOf(cookie);
-  if (cookie == after) return entries;
-  for (size_t i = 0; i < entries.size(); ++i)
-    if (entries[i].cookie == cookie) return entries.subspan(i + 1);
-  return std::nullopt;
-}
-
-std::optional<std::string_view> DirectoryReader::Page::namesAfter(uint64_t cookie) const {
-  std::string_view names(content.names);
-  cookie = mdsCookieOf(cookie);
-  if (cookie == after) return names;
-  if (cookie == lastCookie) return names.substr(lastEnd);
-  while (auto name = unpack(names))
-    if (name->cookie == cookie) return names;
-  return std::nullopt;
-}
-
-bool DirectoryReader::Page::covers(uint64_t cookie) const {
-  auto suffices = [this](const auto& rest) { return rest && (!rest->empty() || content.end); };
-  return listed == Listed::kNames ? suffices(namesAfter(cookie)) : suffices(entriesAfter(cookie));
-}
 
 // ---- getting the right page ----
 
@@ -118,21 +76,30 @@ void DirectoryReader::read(const CallPtr& call, Position position, Answer<Batch>
   });
 }
 
-std::shared_ptr<DirectoryReader::Prefetch> DirectoryReader::takePrefetch(Position position) {
+std::shared_ptr<PrefetchedListing> DirectoryReader::takePrefetch(Position position) {
   std::lock_guard lock(mutex_);
+  if (!std::exchange(hasBegun_, true) && position.cookie == 0)
+    return client_.walkAhead().beginListing(directory_->id);
   const bool fits = next_ && next_->page.after == position.cookie &&
                     (position.listed == Listed::kNames || next_->page.listed == Listed::kNodes);
   return fits ? std::move(next_) : nullptr;
 }
 
-void DirectoryReader::answerOrFetch(Position position, Prefetch* arrived,
+void DirectoryReader::answerOrFetch(Position position, PrefetchedListing* arrived,
                                     const Answer<Batch>& answer) {
   std::lock_guard lock(mutex_);
   // Swapping frees the old page after the answer instead of before it.
   if (arrived != nullptr) std::swap(page_, arrived->page);
   const bool valid = isPageValid(position.listed);
   if (arrived != nullptr) {
-    changing_ = !valid;
+    const bool isFirst = page_.after == 0;  // it may be seconds old
+    changing_ = !valid && !isFirst;
+    if (valid && isFirst) {
+      nextEntries_ *= kPageGrowth;
+      noteListed(client_, page_.content, page_.askedAt);
+    } else if (valid) {
+      client_.walkAhead().noteSubdirectories(directory_->id, page_.content);
+    }
     if (valid) prefetch();
   }
   if (valid && page_.covers(position.cookie)) return answer(Batch(*this, position));
@@ -146,9 +113,9 @@ bool DirectoryReader::isPageValid(Listed listed) const {
 }
 
 void DirectoryReader::fetch(Position position, const Answer<Batch>& answer) {
-  Page wanted{.after = mdsCookieOf(position.cookie),
-              .listed = position.listed,
-              .askedAt = client_.inodes().now()};
+  ListingPage wanted{.after = ListingPage::mdsCookieOf(position.cookie),
+                     .listed = position.listed,
+                     .askedAt = client_.inodes().now()};
   request(wanted,
           [this, self = shared_from_this(), wanted, position, answer](Result<DirPage> reply) {
             if (!reply) return answer(reply.error());
@@ -157,6 +124,7 @@ void DirectoryReader::fetch(Position position, const Answer<Batch>& answer) {
             page_.fill(directory_->id, std::move(*reply), client_.inodes());
             noteListed(client_, page_.content, page_.askedAt);
             if (!changing_) prefetch();
+            client_.walkAhead().noteSubdirectories(directory_->id, page_.content);
             // An empty page that is not the last one is a protocol error.
             if (!page_.covers(position.cookie)) return answer(Errno(EIO));
             answer(Batch(*this, position));
@@ -167,8 +135,8 @@ void DirectoryReader::prefetch() {
   if (page_.content.end || !page_.content.keepNames) return;
   // The kernel always requests attributes with the first page, so that says nothing about the rest.
   const auto listed = page_.after == 0 ? Listed::kNames : page_.listed;
-  auto next = next_ = std::make_shared<Prefetch>();
-  next->page = {lastCookieOf(page_.content), listed, client_.inodes().now()};
+  auto next = next_ = std::make_shared<PrefetchedListing>();
+  next->page = {page_.endCookie(), listed, client_.inodes().now()};
   next->inFlight.add();
   request(next->page,
           [next, id = directory_->id, &inodes = client_.inodes()](Result<DirPage> reply) {
@@ -177,10 +145,10 @@ void DirectoryReader::prefetch() {
           });
 }
 
-void DirectoryReader::request(const Page& page, Answer<DirPage> answer) {
+void DirectoryReader::request(const ListingPage& page, Answer<DirPage> answer) {
   uint32_t entries = kPageNamesMax;
   if (page.listed == Listed::kNodes)
-    entries = std::exchange(nextEntries_, std::min(nextEntries_ * 4, kPageEntriesMax));
+    entries = std::exchange(nextEntries_, std::min(nextEntries_ * kPageGrowth, kPageEntriesMax));
   client_.mds().readdir(directory_->id, page.after, entries, page.listed, std::move(answer));
 }
 

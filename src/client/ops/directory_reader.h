@@ -2,19 +2,17 @@
 //
 // The reader caches one page of entries, so that several small reads cost one MDS request. It uses
 // the page only while the directory is unchanged: the upper cache stores the entries that it reads,
-// and an entry that was removed meanwhile must not come back. The next page is prefetched.
+// and an entry that was removed meanwhile must not come back. The next page is prefetched, and in
+// a tree walk the first one too (WalkAhead).
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <mutex>
-#include <optional>
-#include <span>
-#include <string_view>
 
 #include "client/ops/call_context.h"
 #include "client/ops/namespace_ops.h"
+#include "client/prefetch/listing_page.h"
 
 namespace trainfs::client::ops {
 
@@ -62,38 +60,13 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
   void inheritLossMark(uint64_t earlier);
 
  private:
-  // A directory that fits into the first page costs one request.
-  static constexpr uint32_t kPageEntriesFirst = 64;
-
-  struct Page {
-    uint64_t after = 0;  // the cookie that the page follows
-    Listed listed = Listed::kNodes;
-    Instant askedAt = 0;
-    DirPage content = {};
-    std::shared_ptr<void> inodes = {};  // from Inodes::takeAhead()
-    // In a page of packed names: the last name returned, and the offset behind it.
-    uint64_t lastCookie = after;
-    size_t lastEnd = 0;
-
-    void fill(InodeId directory, DirPage reply, Inodes& known);
-    // What follows the cookie, or nothing if the page does not contain the cookie.
-    std::optional<std::span<const DirEntry>> entriesAfter(uint64_t cookie) const;
-    std::optional<std::string_view> namesAfter(uint64_t cookie) const;
-    // True if the page has the next entry, or shows that there is none.
-    bool covers(uint64_t cookie) const;
-  };
-  struct Prefetch {
-    Page page;
-    Outstanding inFlight;
-  };
-
-  std::shared_ptr<Prefetch> takePrefetch(Position position);
-  void answerOrFetch(Position position, Prefetch* arrived, const Answer<Batch>& answer);
+  std::shared_ptr<PrefetchedListing> takePrefetch(Position position);
+  void answerOrFetch(Position position, PrefetchedListing* arrived, const Answer<Batch>& answer);
   // These need mutex_.
   bool isPageValid(Listed listed) const;
   void fetch(Position position, const Answer<Batch>& answer);
   void prefetch();
-  void request(const Page& page, Answer<DirPage> answer);
+  void request(const ListingPage& page, Answer<DirPage> answer);
   Status copyTo(DirectorySink& sink, Position position);
   bool copyDots(DirectorySink& sink, uint64_t cookie) const;
   Status copyNames(DirectorySink& sink, uint64_t cookie);
@@ -104,10 +77,11 @@ class DirectoryReader : public std::enable_shared_from_this<DirectoryReader> {
   const int flags_;
   Losses::Mark losses_;
   std::mutex mutex_;
-  Page page_;
-  std::shared_ptr<Prefetch> next_;
+  ListingPage page_;
+  std::shared_ptr<PrefetchedListing> next_;
+  bool hasBegun_ = false;
   bool changing_ = false;  // the last prefetched page was stale when it was needed
-  uint32_t nextEntries_ = kPageEntriesFirst;
+  uint32_t nextEntries_ = ListingPage::kEntriesFirst;
 };
 
 }  // namespace trainfs::client::ops
