@@ -326,15 +326,16 @@ TEST_CASE("a client that renews has longer than a term to forget something, but 
   CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);
 }
 
-TEST_CASE("a client that writes back is not evicted for an OST that is away") {
+TEST_CASE("a client that writes back is not evicted while the recalled file's OST is down") {
   TwoClients t(true);
-  OstClient away(t.fixture, 1);
-  REQUIRE(away.registerOst() == 0);
-  away.disconnect();
+  t.ost.disconnect();
   t.a.notes->answers = false;
   auto unlinking = t.b.unlinking("f");
-  t.pass(70);
-  CHECK(t.a.renew());
+  for (int second = 0; second < 70; ++second) {
+    REQUIRE(t.a.renew());
+    t.b.renew();
+    t.fixture.advance(1 * kj::SECONDS);
+  }
   CHECK(t.waits(unlinking));
   t.a.notes->release();
   CHECK(unlinking.wait(t.fixture.io.waitScope) == 0);

@@ -236,4 +236,57 @@ TEST_CASE("fsck compares the replicas of a file and never destroys one") {
   for (auto& ost : t.osts) CHECK(ost.notes->destroyed.empty());
 }
 
+TEST_CASE("a buffering client may ignore a recall only while the recalled data is not writable") {
+  ThreeCopies t;
+  t.setChain(kFirstChain, 1, {0, 1, 2});
+  Client writer(t.fixture, "writer");
+  writer.writesBack = true;
+  writer.open();
+  const InodeId file = writer.create("f", true);
+  REQUIRE(t.firstComponent(file).chains == std::vector{kFirstChain});
+  writer.notes->answers = false;
+  t.osts.back().disconnect();  // no file is on it
+  t.osts.pop_back();
+
+  auto& ledger = t.fixture.server->core().clients.leases.table().ledger();
+  const auto recall = [&](Kept what, InodeId inode) { ledger.add({writer.id}, {what, inode}); };
+  const auto survives = [&](int seconds) {
+    for (; seconds > 0; seconds -= 5) {
+      if (!writer.renew()) return false;
+      t.client.renew();
+      for (auto& ost : t.osts) ost.renew();
+      t.fixture.advance(5 * kj::SECONDS);
+    }
+    return writer.renew();
+  };
+  const auto survivesOutage = [&] {
+    t.setChain(kFirstChain, 2, {0, 1, 2}, 1);
+    if (!survives(80)) return false;
+    t.setChain(kFirstChain, 3, {0, 1, 2});
+    return survives(25);
+  };
+
+  SECTION("two of the file's copies serve") {
+    t.setChain(kFirstChain, 2, {0, 1, 2}, 2);
+    recall(Kept::kData, file);
+    CHECK(survives(55));
+    CHECK_FALSE(survives(10));
+  }
+  SECTION("one copy serves") {
+    recall(Kept::kData, file);
+    REQUIRE(survivesOutage());
+    CHECK_FALSE(survives(40));
+  }
+  SECTION("one copy serves, and the file's directory is recalled") {
+    recall(Kept::kDirectory, kRootInode);
+    REQUIRE(survivesOutage());
+    CHECK_FALSE(survives(40));
+  }
+  SECTION("one copy serves, but the recall needs no flush") {
+    recall(Kept::kNames, kRootInode);
+    recall(Kept::kAttributes, kRootInode);
+    CHECK_FALSE(survivesOutage());
+  }
+}
+
 }  // namespace trainfs::copies_test

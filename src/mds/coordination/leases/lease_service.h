@@ -22,6 +22,7 @@
 #include "mds/coordination/leases/lease_table.h"
 #include "mds/coordination/leases/openers.h"
 #include "mds/coordination/sessions/session_table.h"
+#include "mds/state/store/store.h"
 
 namespace trainfs::mds {
 
@@ -30,7 +31,7 @@ class LeaseService {
   using Evict = DirectoryHolds::Evict;
 
   // `tasks` is outlived by all parts.
-  LeaseService(SessionTable& sessions, OstTable& osts, kj::Timer& timer,
+  LeaseService(Store& store, SessionTable& sessions, OstTable& osts, kj::Timer& timer,
                const ServerOptions& options, Statistics& statistics, kj::TaskSet& tasks);
   void onSilence(Evict evict) { evict_ = std::move(evict); }
   // Watches deadlines, contention and the size of the table, as long as the server runs.
@@ -133,7 +134,7 @@ class LeaseService {
   struct Recipient {
     bool scheduled = false;  // for sendScheduled()
     uint32_t calls = 0;      // unanswered, on the present connection
-    // The last time that it had to answer a recall while an OST was down or the log was stalled.
+    // The last time that it was found waiting for an OST or for the log.
     // See isOverdue().
     kj::TimePoint excusedAt = kj::origin<kj::TimePoint>();
     std::weak_ptr<kj::TimePoint> reportInLogSince;
@@ -151,10 +152,12 @@ class LeaseService {
                          rpc::ClientCallback::Client callback);
   bool isAskedFor(InodeId file, const Claim& claim);
   void checkDeadlines();
-  bool isOverdue(const Session& session, bool ostIsDown);
+  bool isOverdue(const Session& session);
+  bool mayWaitForOst(SessionId session);
   void shed();
   void publish();
 
+  Store& store_;
   SessionTable& sessions_;
   OstTable& osts_;
   kj::Timer& timer_;

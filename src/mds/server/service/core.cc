@@ -17,7 +17,8 @@ namespace trainfs::mds {
 
 ClientState::ClientState(Leadership& leader, OstTable& osts)
     : locks(sessions),
-      leases(sessions, osts, leader.timer, leader.options, leader.statistics, leader.tasks()) {}
+      leases(leader.store, sessions, osts, leader.timer, leader.options, leader.statistics,
+             leader.tasks()) {}
 
 MutationServices::MutationServices(Leadership& leader, OstTable& osts)
     : choices(*leader.store.snapshot(), osts, leader.options.wallClock),
