@@ -192,7 +192,6 @@ void Client::sessionOpened(SessionId session, uint32_t epoch, bool fresh,
     data_->setRemoved(mdt, std::move(removed));
     if (hadSession_.contains(mdt)) files_.layouts().doubtLayouts(mdt);
     appendTurns_.lose(mdt);
-    files_.writeBack().lose(mdt);
     if (auto* dirops = mds_->asyncDirops()) dirops->lose(mdt);
   }
   if (auto* dirops = mds_->asyncDirops()) dirops->queue().noteSession(session);

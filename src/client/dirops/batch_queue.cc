@@ -54,8 +54,7 @@ void encodeChange(const BatchedChange& change, rpc::BatchedChange::Builder out) 
   out.setName({change.name.c_str(), change.name.size()});
   out.setUid(change.uid);
   out.setGid(change.gid);
-  out.initTime().setSeconds(change.time.seconds);
-  out.getTime().setNanoseconds(change.time.nanoseconds);
+  encodeTime(change.time, out.initTime());
   out.setPermissions(change.permissions);
   out.setWriting(change.writing);
 }
@@ -98,7 +97,7 @@ class BatchQueue::Call final : public MdsCall {
       co_return queue_.putBack(mdt, std::move(batch_));
     }
     if (response.getError() != 0) co_return fail(response.getError());
-    queue_.noteClock(mdt, {response.getNow().getSeconds(), response.getNow().getNanoseconds()});
+    queue_.noteClock(mdt, decodeTime(response.getNow()));
     for (const auto& change : batch_.changes)
       if (change.kind == Kind::kRmdir) leases.note(Outcome{.removed = change.inode}, RmdirOp{});
     Reply reply{.retimed = response.getRetimed()};

@@ -21,13 +21,12 @@ std::unique_ptr<MdsCall> makeHoldRequest(const HoldWanted& wanted, Answer<Number
     return call.send();
   };
   auto decode = [wanted](auto& response) {
-    NumberGrant grant{
-        .first = {response.getFirst()},
-        .layouts = {},
-        .mdsTime = {response.getNow().getSeconds(), response.getNow().getNanoseconds()},
-        .allKinds = response.getAllKinds(),
-        .forSubdirectories = response.getForSubdirectories(),
-        .room = response.getRoom()};
+    NumberGrant grant{.first = {response.getFirst()},
+                      .layouts = {},
+                      .mdsTime = decodeTime(response.getNow()),
+                      .allKinds = response.getAllKinds(),
+                      .forSubdirectories = response.getForSubdirectories(),
+                      .room = response.getRoom()};
     const auto records = response.getLayouts();
     KJ_REQUIRE(records.size() <= wanted.numbers &&
                    (records.size() == 0 || onSameMdt(grant.first, wanted.directory)),

@@ -12,8 +12,6 @@
 
 namespace trainfs::client {
 
-namespace {
-
 Time decodeTime(rpc::Time::Reader reader) {
   return {reader.getSeconds(), reader.getNanoseconds()};
 }
@@ -22,6 +20,8 @@ void encodeTime(Time time, rpc::Time::Builder builder) {
   builder.setSeconds(time.seconds);
   builder.setNanoseconds(time.nanoseconds);
 }
+
+namespace {
 
 Attributes decodeAttributes(rpc::Attributes::Reader reader) {
   return {.inode = InodeId{reader.getInode()},

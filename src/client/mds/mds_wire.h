@@ -16,6 +16,7 @@ namespace trainfs::client {
 std::string toString(capnp::Text::Reader text);
 std::string toString(capnp::Data::Reader data);
 std::shared_ptr<const Layout> sharedLayout(std::string record);  // null: it is corrupt
+Time decodeTime(rpc::Time::Reader reader);
 Node decodeNode(rpc::Node::Reader reader);
 // Of an answer without an error, or with ENOENT.
 LookedUp decodeLookedUp(rpc::Session::LookupResults::Reader reader, InodeId directory);
@@ -29,6 +30,7 @@ std::vector<InodeId> decodeInodes(capnp::List<uint64_t>::Reader inodes);
 FsStats decodeStats(rpc::FsStats::Reader reader);
 Outcome decodeOutcome(rpc::Reply::Reader reader);
 
+void encodeTime(Time time, rpc::Time::Builder builder);
 void encodeIdentity(const Identity& identity, rpc::Identity::Builder builder);
 void encodeSetAttr(const SetAttrOp& op, rpc::SetAttr::Builder builder);
 void encodeReport(const ReportOp& op, rpc::Report::Builder builder);

@@ -24,7 +24,7 @@ void FileLayouts::doubtLayouts(uint16_t mdt) {
     const MutexLock lock(inode->mutex);
     inode->layoutGuard.doubt();
   }
-  evicted_.lose(mdt);
+  io_.writeBack.lose(mdt);
 }
 
 void FileLayouts::checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout,

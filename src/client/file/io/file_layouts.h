@@ -1,32 +1,11 @@
 // Follows a layout that changes while the file is in use (docs/design/relocation.md). Thread-safe.
 #pragma once
 
-#include <atomic>
 #include <cerrno>
-#include <map>
 
 #include "client/file/io/file_attributes.h"
 
 namespace trainfs::client {
-
-// For each MDT, a flag that is set when the present session with it is lost. Thread-safe.
-class SessionFlags {
- public:
-  Misplaced of(uint16_t mdt) {
-    const MutexLock lock(mutex_);
-    auto& flag = flags_[mdt];
-    if (!flag) flag = std::make_shared<std::atomic<bool>>(false);
-    return flag;
-  }
-  void lose(uint16_t mdt) {
-    const MutexLock lock(mutex_);
-    if (auto former = flags_.extract(mdt)) *former.mapped() = true;
-  }
-
- private:
-  Mutex mutex_;
-  std::map<uint16_t, std::shared_ptr<std::atomic<bool>>> flags_ GUARDED_BY(mutex_);
-};
 
 class FileLayouts {
  public:
@@ -38,11 +17,14 @@ class FileLayouts {
   // then, so what they have returned does not count.
   void checkMoved(const InodePtr& inode, std::shared_ptr<const Layout> layout, bool hasFailed,
                   Answer<bool> next);
-  // The session was evicted, so files may have been moved without pausing this client. Call it
-  // before DataClient::setSession.
+  // The session was evicted, so files may have been moved without pausing this client. It also
+  // calls WriteBack::lose(). Call it before DataClient::setSession.
   void doubtLayouts(uint16_t mdt);
-  // Is set when the present session with the MDT is evicted.
-  Misplaced evicted(uint16_t mdt) { return evicted_.of(mdt); }
+  // Is set when the present session with the MDT is lost.
+  Misplaced evicted(uint16_t mdt) {
+    const auto session = io_.writeBack.session(mdt);
+    return {session, &session->lost};
+  }
 
   // Gives the file objects of its own, by copying those that it shares with clones. A clone can
   // share them again at any time.
@@ -69,7 +51,6 @@ class FileLayouts {
   IoContext& io_;
   FileAttributes& attributes_;
   Unsharer unsharer_;
-  SessionFlags evicted_;
 };
 
 }  // namespace trainfs::client
