@@ -6,8 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "fixture.h"
-#include "lib/cpp/store_problems.h"
+#include "hold_fixture.h"
 #include "mds/state/accounting/quota.h"
 #include "mds/state/model/keys.h"
 #include "mds/state/namespace/held_directories.h"
@@ -15,128 +14,17 @@
 #include "striping/layout.h"
 #include "trainfs/protocol/object_id.h"
 #include "trainfs/protocol/reserved_port.h"
-#include "trainfs/protocol/tree_step.h"
 
 namespace trainfs::async_dirops_test {
 
 using namespace trainfs::mds;
 using namespace trainfs::mds::test;
-
-using Kind = BatchedChange::Kind;
-using Names = std::vector<std::string>;
-
-constexpr uint32_t kUser = 1000;
-
-BatchedChange createOf(InodeId inode, const std::string& name) {
-  return {.kind = Kind::kCreate, .directory = kRootInode, .inode = inode, .name = name};
-}
-BatchedChange unlinkOf(InodeId inode, const std::string& name) {
-  return {.kind = Kind::kUnlink, .directory = kRootInode, .inode = inode, .name = name};
-}
-BatchedChange releaseOf(InodeId inode) {
-  return {.kind = Kind::kRelease, .inode = inode};
-}
-BatchedChange holdEnd() {
-  return {.kind = Kind::kReturnHold, .directory = kRootInode};
-}
-
-// Client `a` takes the hold of the root directory, and `b` is the other client.
-struct Cluster {
-  explicit Cluster(FeatureLevel level = kLevelAsyncDirops) {
-    // The floor stays at 0, because the fixture's clients do not report a level.
-    change([&](Txn& txn) { txn.put(kFeatureLevelKey, encodeNumber(level)); });
-    REQUIRE(ost.registerOst() == 0);
-    a.open();
-    b.open();
-  }
-
-  void change(const std::function<void(Txn&)>& edit) {
-    fixture.stop();
-    auto txn = fixture.store.begin();
-    edit(*txn);
-    txn->commit();
-    txn.reset();
-    fixture.start();
-  }
-
-  int hold(Client& client, uint32_t numbers = 8) {
-    auto request = KJ_ASSERT_NONNULL(client.session).holdDirectoryRequest();
-    request.setDirectory(kRootInode.value);
-    request.setUid(kUser);
-    request.setNumbers(numbers);
-    request.setWritesBehind(writesBehind);
-    request.setIfAlone(ifAlone);
-    auto reply = request.send().wait(fixture.io.waitScope);
-    if (reply.getError() != 0) return reply.getError();
-    REQUIRE(reply.getLayouts().size() == numbers);
-    first = {reply.getFirst()};
-    return 0;
-  }
-  InodeId number(uint64_t index) const { return {first.value + index}; }
-
-  static auto sending(Client& client, uint64_t sequence,
-                      const std::vector<BatchedChange>& changes) {
-    auto request = KJ_ASSERT_NONNULL(client.session).executeBatchRequest();
-    request.setSequence(sequence);
-    auto list = request.initChanges(changes.size());
-    for (uint32_t i = 0; const auto& change : changes) {
-      auto out = list[i++];
-      out.setKind(static_cast<rpc::BatchedChange::Kind>(change.kind));
-      out.setDirectory(change.directory.value);
-      out.setInode(change.inode.value);
-      out.setName(change.name.c_str());
-      out.setUid(kUser);
-      out.setPermissions(0640);
-      out.setWriting(true);
-      out.setTarget(kj::StringPtr(change.target.c_str()).asBytes());
-      out.initAttributes().setMask(change.attributes.mask);
-      out.getAttributes().setMode(change.attributes.mode);
-      out.getAttributes().initMtime().setSeconds(change.attributes.mtime.seconds);
-      out.initTime().setSeconds(change.time.seconds);
-      out.initReport().setInode(change.inode.value);
-      out.getReport().setSizeBytes(change.report.sizeBytes);
-    }
-    return request.send();
-  }
-  auto send(Client& client, uint64_t sequence, const std::vector<BatchedChange>& changes) {
-    return sending(client, sequence, changes).wait(fixture.io.waitScope);
-  }
-  int batch(const std::vector<BatchedChange>& changes) {
-    return send(a, ++batches, changes).getError();
-  }
-
-  kj::Promise<int> lookingUp(const std::string& name) {
-    auto request = KJ_ASSERT_NONNULL(b.session).lookupRequest();
-    request.setParent(kRootInode.value);
-    request.setName(name.c_str());
-    return request.send().then([](auto reply) { return int{reply.getError()}; });
-  }
-  // The request of `b` waits, and `a` is asked for its hold.
-  void awaitRecall(kj::Promise<int>& request) {
-    fixture.until([&] { return !a.notes->holdRecalls.empty(); });
-    fixture.settle();
-    REQUIRE_FALSE(request.poll(fixture.io.waitScope));
-  }
-  Names problems() { return problemsOf(*fixture.store.snapshot()); }
-
-  Fixture fixture;
-  OstClient ost{fixture, 0};
-  Client a{fixture, "a"}, b{fixture, "b"};
-  InodeId first;
-  uint64_t batches = 0;
-  bool writesBehind = false, ifAlone = false;
-};
+using namespace trainfs::mds::test::holds;
 
 TEST_CASE("a hold needs its feature level") {
   Cluster cluster(kLevelReplication);
   CHECK(cluster.hold(cluster.a) == EOPNOTSUPP);
   CHECK(cluster.batch({holdEnd()}) == EOPNOTSUPP);
-}
-
-auto askingPosition(Connection& tool) {
-  auto request = tool.mds.changelogPositionRequest();
-  request.setRecallHolds(true);
-  return request.send();
 }
 
 TEST_CASE("a changelog position needs its feature level, and root") {
@@ -346,179 +234,6 @@ TEST_CASE("a hold has a limited number of grants, and none under a quota limit")
   CHECK(cluster.hold(cluster.a, 1) == EDQUOT);
   // The caller of this create has had its reply.
   CHECK(cluster.batch({createOf(cluster.number(0), "g")}) == 0);
-}
-
-BatchedChange entryOf(Kind kind, InodeId directory, InodeId inode, const std::string& name) {
-  return {.kind = kind, .directory = directory, .inode = inode, .name = name, .target = "target"};
-}
-BatchedChange settingOf(InodeId directory, InodeId inode, uint32_t mask) {
-  return {.kind = Kind::kSetAttr,
-          .directory = directory,
-          .inode = inode,
-          .attributes = {.mask = mask, .mode = 0751, .mtime = {77, 0}}};
-}
-BatchedChange holdEndOf(InodeId directory) {
-  return {.kind = Kind::kReturnHold, .directory = directory};
-}
-
-TEST_CASE("the changes of write-behind need their feature level") {
-  Cluster cluster(kLevelBackups);
-  REQUIRE(cluster.hold(cluster.a) == 0);
-  CHECK(cluster.batch({entryOf(Kind::kMkdir, kRootInode, cluster.number(0), "d")}) == EOPNOTSUPP);
-  CHECK(cluster.a.list().empty());
-}
-
-TEST_CASE("a batch makes a tree with the numbers of its top, and runs only once") {
-  Cluster cluster(kLevelWriteBehind);
-  REQUIRE(cluster.hold(cluster.a) == 0);
-  const InodeId directory = cluster.number(0), file = cluster.number(1), link = cluster.number(2);
-  const std::vector changes{entryOf(Kind::kMkdir, kRootInode, directory, "d"),
-                            entryOf(Kind::kCreate, directory, file, "f"),
-                            settingOf(directory, file, kSetMode | kSetMtime),
-                            releaseOf(file),
-                            entryOf(Kind::kSymlink, directory, link, "s"),
-                            settingOf(directory, directory, kSetMtime),
-                            holdEnd()};
-  for (int round = 0; round < 2; ++round) {
-    REQUIRE(cluster.send(cluster.a, 1, changes).getError() == 0);
-    CHECK(cluster.problems().empty());
-    cluster.fixture.restart();
-    cluster.a.resume({});
-    cluster.b.resume({});
-  }
-  {
-    const auto view = cluster.fixture.store.snapshot();
-    const auto made = findInode(*view, file)->attributes;
-    CHECK(made.mode == (S_IFREG | 0751));
-    CHECK(made.mtime == Time{77, 0});
-    CHECK(made.settings == 1);
-    CHECK(findInode(*view, link)->target == "target");
-    CHECK(findInode(*view, directory)->attributes.mtime == Time{77, 0});
-    CHECK(findInode(*view, kRootInode)->attributes.links == 3);
-    CHECK(quotaOf(*view, QuotaKind::kUser, kUser).inodes.used == 3);
-    REQUIRE(heldDirectories(*view).size() == 1);
-    CHECK(heldDirectories(*view).front().second == directory);
-  }
-  CHECK(cluster.send(cluster.a, 2, {holdEndOf(directory)}).getError() == 0);
-  CHECK(heldDirectories(*cluster.fixture.store.snapshot()).empty());
-}
-
-TEST_CASE("other clients wait for the hold of a directory that a batch has made") {
-  Cluster cluster(kLevelWriteBehind);
-  REQUIRE(cluster.hold(cluster.a) == 0);
-  const InodeId directory = cluster.number(0);
-  REQUIRE(cluster.batch({entryOf(Kind::kMkdir, kRootInode, directory, "d"), holdEnd()}) == 0);
-  auto lookup = cluster.lookingUp("d");
-  cluster.awaitRecall(lookup);
-  REQUIRE(cluster.batch({holdEndOf(directory)}) == 0);
-  CHECK(lookup.wait(cluster.fixture.io.waitScope) == 0);
-}
-
-TEST_CASE("a hold that is only a guess takes no delegation away") {
-  Cluster cluster(kLevelWriteBehind);
-  cluster.ifAlone = true;
-  REQUIRE(cluster.b.lookup("f").getKeepName());
-  CHECK(cluster.hold(cluster.a, 0) == EBUSY);
-  CHECK(std::ranges::count(cluster.b.notes->recalls, Recall{Kept::kDirectory, kRootInode}) == 0);
-  CHECK(cluster.hold(cluster.b, 0) == 0);
-}
-
-TEST_CASE("a batch changes and removes only what its holds cover") {
-  Cluster cluster(kLevelWriteBehind);
-  REQUIRE(cluster.hold(cluster.a) == 0);
-  const InodeId held = cluster.number(0), returned = cluster.number(1), link = cluster.number(2);
-  REQUIRE(cluster.batch({entryOf(Kind::kMkdir, kRootInode, held, "held"),
-                         entryOf(Kind::kMkdir, kRootInode, returned, "returned"),
-                         entryOf(Kind::kSymlink, held, link, "s"), holdEndOf(returned)}) == 0);
-  CHECK(cluster.batch({entryOf(Kind::kSymlink, returned, cluster.number(3), "s")}) == ENOLCK);
-  CHECK(cluster.batch({entryOf(Kind::kRmdir, kRootInode, returned, "returned")}) == ENOLCK);
-  CHECK(cluster.batch({settingOf(returned, returned, kSetMode)}) == ENOLCK);
-  CHECK(cluster.batch({settingOf(kRootInode, returned, kSetMode)}) == EIO);
-  CHECK(cluster.batch({settingOf(kRootInode, link, kSetMtime)}) == EIO);
-  CHECK(cluster.batch({settingOf(held, held, kSetFlags)}) == EINVAL);
-  CHECK(cluster.batch({entryOf(Kind::kRmdir, kRootInode, held, "held")}) == ENOTEMPTY);
-  CHECK(cluster.batch({entryOf(Kind::kUnlink, held, link, "s"),
-                       entryOf(Kind::kRmdir, kRootInode, held, "held")}) == 0);
-  CHECK(cluster.a.list() == Names{"returned"});
-  CHECK(heldDirectories(*cluster.fixture.store.snapshot()).size() == 1);
-  CHECK(cluster.problems().empty());
-}
-
-TEST_CASE("write-behind gets numbers under an inode limit only while that is far away") {
-  Cluster cluster(kLevelWriteBehind);
-  const auto limitTo = [&](uint64_t inodes) {
-    cluster.change([&](Txn& txn) {
-      setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = inodes}}, {});
-    });
-    REQUIRE(cluster.ost.registerOst() == 0);
-    cluster.a.resume({});
-    cluster.b.resume({});
-  };
-  cluster.writesBehind = true;
-  limitTo(kGrantsPerHoldMax * kNumbersPerGrantMax);
-  CHECK(cluster.hold(cluster.a) == EDQUOT);
-  limitTo(100'000);
-  cluster.writesBehind = false;
-  CHECK(cluster.hold(cluster.a) == EDQUOT);
-  cluster.writesBehind = true;
-  CHECK(cluster.hold(cluster.a) == 0);
-}
-
-TEST_CASE("the copy of a tree recalls reserved numbers near an inode limit") {
-  Cluster cluster(kLevelWriteBehind);
-  auto& fixture = cluster.fixture;
-  cluster.change([](Txn& txn) {
-    // The lowest limit that admits a hold with numbers.
-    setLimits(txn, QuotaKind::kUser, {.id = kUser, .inodes = {.hard = 1536}}, {});
-  });
-  REQUIRE(cluster.ost.registerOst() == 0);
-  cluster.a.resume({});
-  cluster.b.resume({});
-  cluster.writesBehind = true;
-  REQUIRE(cluster.hold(cluster.a, kNumbersPerGrantMax) == 0);
-  const InodeId top = cluster.number(0), source = cluster.number(1), target = cluster.number(2);
-  std::vector changes{entryOf(Kind::kMkdir, kRootInode, top, "top"),
-                      entryOf(Kind::kMkdir, top, source, "source"),
-                      entryOf(Kind::kMkdir, top, target, "target")};
-  for (uint32_t i = 3; i < kNumbersPerGrantMax; ++i)
-    changes.push_back(entryOf(Kind::kSymlink, source, cluster.number(i), std::to_string(i)));
-  for (const InodeId directory : {top, source, target}) {
-    changes.push_back(settingOf(directory, directory, kSetMode));
-    changes.back().attributes.mode = S_IRWXU;
-    changes.push_back(holdEndOf(directory));
-  }
-  REQUIRE(cluster.batch(changes) == 0);
-
-  auto request = KJ_ASSERT_NONNULL(cluster.b.session).treeStepRequest();
-  request.setWork(static_cast<uint8_t>(TreeWork::kCopy));
-  request.setSource(source.value);
-  request.setTarget(target.value);
-  request.initIdentity().setUid(kUser);
-  kj::Promise<int> copy = request.send().then([](auto reply) { return int{reply.getError()}; });
-  fixture.settle();
-  fixture.advance(100 * kj::MILLISECONDS);
-  cluster.awaitRecall(copy);
-  REQUIRE(cluster.batch({holdEnd()}) == 0);
-  for (int round = 0; round < 100 && !copy.poll(fixture.io.waitScope); ++round)
-    fixture.advance(10 * kj::MILLISECONDS);
-  CHECK(copy.wait(fixture.io.waitScope) == 0);
-}
-
-TEST_CASE("a changelog position also waits for the holds of queued directories") {
-  Cluster cluster(kLevelWriteBehind);
-  auto& fixture = cluster.fixture;
-  Connection tool(fixture, true);
-  REQUIRE(tool.mds.registerChangelogRequest().send().wait(fixture.io.waitScope).getError() == 0);
-  REQUIRE(cluster.hold(cluster.a) == 0);
-  kj::Promise<int> last =
-      askingPosition(tool).then([](auto reply) { return static_cast<int>(reply.getLast()); });
-  cluster.awaitRecall(last);
-  cluster.a.notes->holdRecalls.clear();
-  const InodeId made = cluster.number(0);
-  REQUIRE(cluster.batch({entryOf(Kind::kMkdir, kRootInode, made, "d"), holdEnd()}) == 0);
-  cluster.awaitRecall(last);
-  REQUIRE(cluster.batch({settingOf(made, made, kSetMode), holdEndOf(made)}) == 0);
-  CHECK(last.wait(fixture.io.waitScope) == 2);
 }
 
 TEST_CASE("a full store refuses holds, and delays batches instead of failing them") {

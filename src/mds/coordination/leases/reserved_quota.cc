@@ -84,10 +84,10 @@ bool hasQuotaLimits(const View& view, const Attributes& file) {
 
 // The wider margin keeps the next synchronous create from recalling the hold at once.
 bool quotasAdmitNumbers(const View& view, const DirectoryHolds& holds, InodeId directory,
-                        const Attributes& file) {
+                        const Attributes& file, size_t mdts) {
   return std::ranges::all_of(chargedOwners(file), [&](QuotaOwner owner) {
     const uint64_t reserved = (holds.countReserving(owner, directory) + 1) * kInodesReservedPerHold;
-    return hasInodesLeft(view, owner, reserved + (2 * kInodesInFlight));
+    return hasInodesLeft(view, owner, (mdts * reserved) + (2 * kInodesInFlight));
   });
 }
 

@@ -16,9 +16,10 @@ Attributes ownersOfNewFile(const Attributes& directory, uint32_t uid, uint32_t g
 std::vector<QuotaOwner> chargedOwners(const Attributes& file);
 
 bool hasQuotaLimits(const View& view, const Attributes& file);
-// Whether the hold of `directory` may get numbers for files with these owners.
+// Whether the hold of `directory` may get numbers for files with these owners. Each of the file
+// system's `mdts` reserves at most an equal share of the inodes that are left.
 bool quotasAdmitNumbers(const View& view, const DirectoryHolds& holds, InodeId directory,
-                        const Attributes& file);
+                        const Attributes& file, size_t mdts);
 // A hold that must end before the mutation may charge an inode to a quota, or none.
 InodeId holdNearQuota(const View& view, const DirectoryHolds& holds, const Identity& identity,
                       const Operation& op);

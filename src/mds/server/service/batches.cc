@@ -65,7 +65,8 @@ Status Operations::admitHold(const Session& session, const HoldRequest& request)
   if (request.numbers == 0) return Done{};
   const Attributes file = ownersOfNewFile(attributes, request.uid, request.gid);
   const bool fitsQuotas = admitsAllKinds(*view, request)
-                              ? quotasAdmitNumbers(*view, leases.holds(), request.directory, file)
+                              ? quotasAdmitNumbers(*view, leases.holds(), request.directory, file,
+                                                   parts_.mdts.others().size() + 1)
                               : !hasQuotaLimits(*view, file);
   if (!fitsQuotas) return Errno(EDQUOT);
   const auto layout = inheritedLayout(*view, request.directory, parts_.mdts.rootLayout());
