@@ -58,12 +58,7 @@ void Clients::observe(Object& object, uint32_t ost, History::Tick start, History
 bool Clients::mayFail(Server& server, const Object& object) const {
   if (object.destroying > 0 || object.unrepairable || object.undetectable) return true;
   const auto epoch = object.rotted ? server.epochOf(object.chain) : nullptr;
-  // The other copies may have newer data, which does not match this one's checksum.
-  const auto isOpenOn = [&](uint32_t ost) {
-    return ost != server.node.ost &&
-           cluster_.nodes[ost].disk.has(oss::Mark::kOpen, object.chain, object.id);
-  };
-  return epoch && (epoch->serving == 1 || std::ranges::any_of(epoch->path, isOpenOn));
+  return epoch && epoch->serving == 1;
 }
 
 // `excused`: mayFail() held when the request began.

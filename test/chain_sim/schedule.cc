@@ -190,6 +190,7 @@ void Schedule::run() {
     for (const auto& member : mdt_.row(object.chain).members)
       if (world_.failure.empty()) clients_.verify(object, cluster_.nodes[member.ost]);
   heal();
+  if (world_.failure.empty() && world_.chance(20)) failDisk();
   if (world_.tracing) traceState();
 }
 
@@ -204,6 +205,25 @@ void Schedule::crashWithRot() {
     clients_.startChange(other, oss::PeerOp::kDestroy);
   heal();
   for (Node& node : cluster_.nodes) node.disk.failingReads = node.disk.failingWrites = 0;
+}
+
+// One member's disk returns errors while some blocks have no checksum yet. The other members are
+// healthy, so no request may fail.
+void Schedule::failDisk() {
+  Object& object = cluster_.objects.front();
+  for (int i = 0; i < 2; ++i) clients_.startChange(object, oss::PeerOp::kWrite);
+  advance(50ms);
+  const ChainRow& row = mdt_.row(object.chain);
+  if (!std::ranges::all_of(mdt_.rows(), &ChainRow::allServe)) return;
+  Node& node = cluster_.nodes[row.members[world_.between(0, row.members.size() - 1)].ost];
+  world_.trace("FAULT: the disk of OST %u fails", node.ost);
+  node.disk.failingReads = UINT32_MAX;
+  node.disk.failingWrites = world_.chance(50) ? UINT32_MAX : 0;
+  clients_.verify(object, node);
+  if (world_.chance(50)) clients_.startChange(object, oss::PeerOp::kWrite);
+  advance(50ms);
+  node.disk.failingReads = node.disk.failingWrites = 0;
+  heal();
 }
 
 // ---- invariants 1 to 4, on the disks ----

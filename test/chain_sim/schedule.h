@@ -33,6 +33,7 @@ class Schedule {
   void diskChanged(Node& node);
   void advance(Duration time);
   void crashWithRot();
+  void failDisk();
   void heal();
   void checkReplicas();
   void checkEqual();

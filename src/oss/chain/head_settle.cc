@@ -160,7 +160,8 @@ Task<> Head::endDoubt(Self self, ObjectId object) {
     const PeerRequest sync{.op = PeerOp::kSync, .object = object};
     int error = (co_await ask(0, sync)).error;
     if (error == 0) error = (co_await member_.store.setProven(object)).errnoOrZero();
-    if (error != 0 && epoch_->serving > 1) status = Errno(error);
+    if (error != 0 && epoch_->serving > 1)
+      status = Errno(co_await member_.giveUp(*epoch_, object, error));
   }
   Open& open = open_.at(object);
   open.reconciling = false;

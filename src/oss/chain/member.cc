@@ -419,7 +419,9 @@ Status Member::list(const PeerRequest& request, PeerReply& reply) {
 
 // Asks each member once, and then waits for those that did not answer: a valid copy that is
 // unreachable for a moment must not cause EIO.
-Task<Result<bool>> Member::restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block) {
+Task<Result<Member::Restored>> Member::restoreFromPeers(ChainEpoch& epoch, ObjectId object,
+                                                        uint64_t block) {
+  Restored outcome = Restored::kNowhere;
   std::vector<bool> answered(epoch.path.size());
   for (const bool waits : {false, true}) {
     for (size_t position = 0; position < epoch.path.size(); ++position) {
@@ -431,10 +433,12 @@ Task<Result<bool>> Member::restoreFromPeers(ChainEpoch& epoch, ObjectId object, 
       answered[position] = reply.error == 0 || reply.error == EIO;
       if (reply.error != 0) continue;
       const auto restored = co_await store.restoreBlock(object, block, reply.data);
-      if (!restored || *restored) co_return restored;
+      if (!restored) co_return restored.error();
+      if (*restored) co_return Restored::kHere;
+      if (position < epoch.serving) outcome = Restored::kOnlyElsewhere;
     }
   }
-  co_return false;
+  co_return outcome;
 }
 
 Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRange range) {
@@ -444,13 +448,17 @@ Task<Result<uint64_t>> Member::repair(ChainEpoch& epoch, ObjectId object, FileRa
   uint64_t repaired = 0;
   const uint64_t end = blocksOf(std::min(range.endBytes(), whole->sizeBytes));
   for (uint64_t block = range.offsetBytes / kBlockBytes; block < end; ++block) {
+    if (epoch.ended) co_return Errno(ESTALE);
     PeerReply own;
     if (co_await fetch(object, block, own)) continue;
     const auto restored = co_await restoreFromPeers(epoch, object, block);
     if (!restored && restored.error() == Errno(ESTALE)) co_return restored.error();
     if (!restored) co_return Errno(co_await giveUp(epoch, object, restored.error().code()));
-    if (!*restored) {
+    if (*restored != Restored::kHere) {
       if (co_await fetch(object, block, own)) continue;  // a change has replaced the block
+      // A partly written block has no checksum yet, or a change has not arrived here yet.
+      if (*restored == Restored::kOnlyElsewhere)
+        co_return Errno(co_await giveUp(epoch, object, EIO));
       ++board.statistics.unrepairedBlocks;
       spdlog::error("{}: chain {}: object {}, block {}: no reachable copy matches its checksum",
                     name, chainName(epoch.row.id), objectIdHex(object), block);

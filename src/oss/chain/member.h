@@ -79,9 +79,9 @@ class Member : public MemberContext {
   // Sends the request to the member at that position of the path until it is answered or the epoch
   // ends, which gives ESTALE.
   Task<PeerReply> call(ChainEpoch& epoch, size_t position, PeerRequest request);
-  // Rewrites the corrupt blocks in the range from other replicas. If the whole replica is unusable,
-  // the OST resigns (ESTALE) and is resynced. EIO: no member has the data. Returns the number of
-  // blocks that were rewritten.
+  // Rewrites the corrupt blocks in the range from other replicas. The OST resigns (ESTALE) and is
+  // resynced if the whole replica is unusable, or if it cannot rewrite a block that another serving
+  // member has. EIO: no member has the data. Returns the number of blocks that were rewritten.
   Task<Result<uint64_t>> repair(ChainEpoch& epoch, ObjectId object, FileRange range);
   // The replica cannot be used. Returns ESTALE if this OST leaves the chain to be resynced, and
   // `error` if it is the only serving member.
@@ -106,6 +106,11 @@ class Member : public MemberContext {
 
  private:
   using Instant = std::chrono::steady_clock::time_point;
+  enum class Restored : uint8_t {
+    kHere,
+    kOnlyElsewhere,  // a serving member has a valid version, which no checksum here confirms
+    kNowhere,
+  };
 
   Task<> counted(Task<> task);
   Task<> forward(ChainEpoch& epoch, PeerRequest request, PeerReply& reply, Event& done);
@@ -122,7 +127,7 @@ class Member : public MemberContext {
   Task<Status> fetch(ObjectId object, uint64_t block, PeerReply& reply);
   Status list(const PeerRequest& request, PeerReply& reply);
   Task<PeerReply> callOnce(ChainEpoch& epoch, size_t position, PeerRequest& request);
-  Task<Result<bool>> restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block);
+  Task<Result<Restored>> restoreFromPeers(ChainEpoch& epoch, ObjectId object, uint64_t block);
 
   uint32_t tasks_ = 0;
   uint64_t roomBytes_ = 0, writtenSinceRoom_ = 0;

@@ -69,14 +69,18 @@ Status Replicas::checkSettled(const ChainEpoch& epoch, const ObjectId& object) {
   return Done{};
 }
 
-Task<Result<ObjectStore::Slice>> Replicas::readRepairing(ChainEpoch& epoch, ObjectId object,
-                                                         FileRange range, std::span<std::byte> room,
-                                                         ObjectStore::Reading reading) {
-  auto slice = co_await member_.store.read(object, range, room, reading);
-  if (slice.errnoOrZero() != EIO) co_return slice;
+// Runs a read of the store. After a failure it repairs the range and tries again. If that fails
+// too, the fault is in this OST and not in the data, so the other members must take over.
+template <typename Read>
+std::invoke_result_t<Read> Replicas::withRepair(ChainEpoch& epoch, ObjectId object, FileRange range,
+                                                Read read) {
+  auto first = co_await read();
+  if (first) co_return first;
   if (auto repaired = co_await member_.repair(epoch, object, range); !repaired)
     co_return repaired.error();
-  co_return co_await member_.store.read(object, range, room, reading);
+  auto second = co_await read();
+  if (second) co_return second;
+  co_return Errno(co_await member_.giveUp(epoch, object, second.error().code()));
 }
 
 // A member marks an object open before it changes it. So if the object is not open before and after
@@ -87,17 +91,21 @@ Task<Result<ObjectStore::Slice>> Replicas::read(ChainId chain, ObjectId object, 
   const auto found = findServed(chain);
   if (!found) co_return found.error();
   ChainEpoch& epoch = *found->epoch;
+  const auto readStore = [&] { return member_.store.read(object, range, room, reading); };
   Status settled = checkSettled(epoch, object);
   if (settled) {
-    auto slice = co_await readRepairing(epoch, object, range, room, reading);
+    auto slice = co_await withRepair(epoch, object, range, readStore);
     settled = checkSettled(epoch, object);
     if (settled) co_return slice;
   }
-  if (settled.error() != Errno(EREMOTE) || !found->head) co_return settled.error();
+  const int error = settled.error().code();
+  if (error != EREMOTE && error != EAGAIN)  // the index has failed
+    co_return Errno(co_await member_.giveUp(epoch, object, error));
+  if (error != EREMOTE || !found->head) co_return Errno(error);
   const auto order = co_await found->head->share(
       object, {range.offsetBytes / kBlockBytes, blocksOf(range.endBytes())});
   if (!order) co_return order.error();
-  auto slice = co_await readRepairing(epoch, object, range, room, reading);
+  auto slice = co_await withRepair(epoch, object, range, readStore);
   if (!found->head->isCurrent()) co_return Errno(EAGAIN);
   co_return slice;
 }
@@ -125,46 +133,39 @@ Task<Result<Loan>> Replicas::lend(ChainRef ref, ObjectId object) {
 
 // ---- the head ----
 
-Task<Result<ObjectStore::Figures>> Replicas::stat(ChainId chain, ObjectId object) {
-  const auto head = findHead(chain);
-  if (!head) co_return head.error();
-  const auto order = co_await (*head)->share(object, {});
+// As withRepair(), under the head's order lock on `blocks`.
+template <typename Read>
+std::invoke_result_t<Read> Replicas::readAtHead(ChainId chain, ObjectId object, BlockRange blocks,
+                                                FileRange range, Read read) {
+  const auto found = findServed(chain);
+  if (!found) co_return found.error();
+  if (!found->head) co_return Errno(ESTALE);
+  const auto order = co_await found->head->share(object, blocks);
   if (!order) co_return order.error();
-  auto figures = co_await member_.store.stat(object);
-  if (figures.errnoOrZero() == EIO)
-    if (auto repaired = co_await repair(chain, object, {}); !repaired) co_return repaired.error();
-  if (!(*head)->isCurrent()) co_return Errno(EAGAIN);
-  co_return figures;
+  auto result = co_await withRepair(*found->epoch, object, range, read);
+  if (!found->head->isCurrent()) co_return Errno(EAGAIN);
+  co_return result;
 }
 
+Task<Result<ObjectStore::Figures>> Replicas::stat(ChainId chain, ObjectId object) {
+  return readAtHead(chain, object, {}, {}, [this, object] { return member_.store.stat(object); });
+}
+
+// A seek fails if the file has lost its end, so the repair covers the rest of the object.
 Task<Result<ObjectStore::Place>> Replicas::seek(ChainId chain, ObjectId object,
                                                 uint64_t offsetBytes, Sought sought) {
-  const auto head = findHead(chain);
-  if (!head) co_return head.error();
-  const auto order = co_await (*head)->share(object, {});
-  if (!order) co_return order.error();
-  auto place = co_await member_.store.seek(object, offsetBytes, sought);
-  if (place.errnoOrZero() == EIO)
-    if (auto repaired = co_await repair(chain, object, {}); !repaired) co_return repaired.error();
-  if (!(*head)->isCurrent()) co_return Errno(EAGAIN);
-  co_return place;
+  const FileRange rest{std::min(offsetBytes, kReplicaBytesMax), kReplicaBytesMax};
+  return readAtHead(chain, object, {}, rest, [this, object, offsetBytes, sought] {
+    return member_.store.seek(object, offsetBytes, sought);
+  });
 }
 
 Task<Result<std::vector<uint64_t>>> Replicas::contentChecksums(ChainId chain, ObjectId object,
                                                                BlockRange blocks) {
-  const auto head = findHead(chain);
-  if (!head) co_return head.error();
-  const auto order = co_await (*head)->share(object, blocks);
-  if (!order) co_return order.error();
-  auto values = co_await member_.store.contentChecksums(object, blocks);
-  if (values.errnoOrZero() == EIO) {
-    const FileRange range{blocks.first * kBlockBytes, (blocks.end - blocks.first) * kBlockBytes};
-    if (auto repaired = co_await repair(chain, object, range); !repaired)
-      co_return repaired.error();
-    values = co_await member_.store.contentChecksums(object, blocks);
-  }
-  if (!(*head)->isCurrent()) co_return Errno(EAGAIN);
-  co_return values;
+  const FileRange range{blocks.first * kBlockBytes, (blocks.end - blocks.first) * kBlockBytes};
+  return readAtHead(chain, object, blocks, range, [this, object, blocks] {
+    return member_.store.contentChecksums(object, blocks);
+  });
 }
 
 Task<Result<Replicas::Changed>> Replicas::change(ChainRef ref, PeerRequest request,

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <type_traits>
 #include <optional>
 #include <vector>
 
@@ -105,9 +106,13 @@ class Replicas {
   Result<std::shared_ptr<Head>> findHead(ChainId chain);
   // EREMOTE if the object is open.
   Status checkSettled(const ChainEpoch& epoch, const ObjectId& object);
-  Task<Result<ObjectStore::Slice>> readRepairing(ChainEpoch& epoch, ObjectId object,
-                                                 FileRange range, std::span<std::byte> room,
-                                                 ObjectStore::Reading reading);
+  // `read` returns a Task of a Result.
+  template <typename Read>
+  std::invoke_result_t<Read> withRepair(ChainEpoch& epoch, ObjectId object, FileRange range,
+                                        Read read);
+  template <typename Read>
+  std::invoke_result_t<Read> readAtHead(ChainId chain, ObjectId object, BlockRange blocks,
+                                        FileRange range, Read read);
   Task<> cleanUp(ChainEpochPtr epoch, bool isFormer);
   Task<Status> erasePage(ChainEpoch& epoch, Mark mark, std::optional<ObjectId>& after);
   Task<> destroyReplica(ObjectId object, Status& status, Permits& parallel);
