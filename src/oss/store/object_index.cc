@@ -53,12 +53,6 @@ std::string startKey(uint16_t mdt) {
   return mdt == 0 ? key : key + static_cast<char>(mdt >> 8) + static_cast<char>(mdt);
 }
 
-bool isOfNoObject(const IndexChange& change) {
-  using Kind = IndexChange::Kind;
-  return change.kind == Kind::kDisown || change.kind == Kind::kOrderlyStop ||
-         change.kind == Kind::kStart;
-}
-
 uint64_t randomNumber() {
   std::random_device device;
   uint64_t number = (uint64_t{device()} << 32) | device();
@@ -263,11 +257,7 @@ void ObjectIndex::disownUnsynced() {
 }
 
 ObjectIndex::~ObjectIndex() {
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  wake_.notify_one();
+  queue_.close();
   writer_.join();
   mdb_env_close(environment_);
 }
@@ -279,55 +269,12 @@ void ObjectIndex::noteOrderlyStop() {
 }
 
 void ObjectIndex::change(IndexChange change, Done done) {
-  const auto due = std::chrono::steady_clock::now() + change.mayWait;
-  {
-    std::lock_guard lock(mutex_);
-    if (change.mayBeLogged && logAllowed_) {
-      waitingForLog_.push_back({std::move(change), std::move(done)});
-    } else {
-      waiting_.push_back({std::move(change), std::move(done)});
-      if (waiting_.size() == 1 || due < commitAt_)
-        commitAt_ = due;
-      else if (waiting_.size() < kBatchWorthCommitting)
-        return;
-    }
-  }
-  wake_.notify_one();
-}
-
-// Empty: the index is being closed. A commit that is due takes the changes for the log along.
-std::vector<ObjectIndex::Waiting> ObjectIndex::nextBatch(bool& forLog) {
-  std::unique_lock lock(mutex_);
-  auto commitIsDue = [&] {
-    return stopping_ || waiting_.size() >= kBatchWorthCommitting ||
-           (!waiting_.empty() && std::chrono::steady_clock::now() >= commitAt_);
-  };
-  while ((forLog = !commitIsDue()) && waitingForLog_.empty()) {
-    if (waiting_.empty())
-      wake_.wait(lock);
-    else
-      wake_.wait_until(lock, std::chrono::steady_clock::time_point(commitAt_));
-  }
-  if (!forLog && !waitingForLog_.empty()) {
-    std::ranges::move(waitingForLog_, std::back_inserter(waiting_));
-    waitingForLog_.clear();
-    commitAt_ = {};
-  }
-  auto& queue = forLog ? waitingForLog_ : waiting_;
-  if (queue.size() <= kBatchMax) return std::exchange(queue, {});
-  auto end = queue.begin() + kBatchMax;
-  std::vector<Waiting> batch(std::move_iterator(queue.begin()), std::move_iterator(end));
-  queue.erase(queue.begin(), end);
-  return batch;
+  queue_.push(std::move(change), std::move(done));
 }
 
 void ObjectIndex::writeLoop() {
-  while (true) {
-    bool forLog = false;
-    auto batch = nextBatch(forLog);
-    if (batch.empty()) return;
-    if (!forLog || !appendToLog(batch)) write(std::move(batch));
-  }
+  for (auto batch = queue_.take(); !batch.entries.empty(); batch = queue_.take())
+    if (!batch.isForLog || !appendToLog(batch.entries)) write(std::move(batch.entries));
 }
 
 bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
@@ -360,21 +307,8 @@ int ObjectIndex::applyLog(MDB_txn* transaction) {
   return mdb_put(transaction, table_, &keyValue, &value, 0);
 }
 
-void ObjectIndex::sortByKey(std::vector<Waiting>& batch) {
-  auto ofNoObject = [](const Waiting& entry) { return isOfNoObject(entry.change); };
-  for (auto from = batch.begin(); from != batch.end();) {
-    auto barrier = std::find_if(from, batch.end(), ofNoObject);
-    std::multimap<ObjectId, Waiting> sorted;  // equal keys: as they came
-    for (auto entry = from; entry != barrier; ++entry)
-      sorted.emplace(entry->change.object, std::move(*entry));
-    for (auto& [object, entry] : sorted) *from++ = std::move(entry);
-    from = std::find_if_not(barrier, batch.end(), ofNoObject);
-  }
-}
-
 // One that cannot be applied is answered alone; the others go on without it.
 void ObjectIndex::write(std::vector<Waiting> batch) {
-  sortByKey(batch);
   while (!batch.empty()) {
     auto culprit = batch.end();
     int error = commit(batch, culprit);
@@ -460,7 +394,7 @@ int ObjectIndex::apply(MDB_txn* transaction, const IndexChange& change) {
   if (change.kind == IndexChange::Kind::kKeys) return applyKeys(transaction, change);
   if (change.kind == IndexChange::Kind::kStart)
     return storeStart(transaction, change.mdt, change.start);
-  if (isOfNoObject(change)) return applyRun(transaction, change);
+  if (change.isOfNoObject()) return applyRun(transaction, change);
   if (change.dropEnd > std::max<uint64_t>(change.dropFirst, 1))
     if (int code = drop(transaction, change); code != MDB_SUCCESS) return code;
 

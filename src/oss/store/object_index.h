@@ -2,17 +2,13 @@
 // sums; and what it can promise about writes that were not synced. An LMDB environment in
 // DIR/index; format: docs/formats/ost.md. The only file with <lmdb.h>.
 //
-// Changes go to one writer thread that commits all that wait in one transaction, synchronously, and
-// in the order of their keys: changes of different objects commute, and LMDB takes neighbours
-// cheaply. Those of one object stay in the order in which they came, and what is of no object stays
-// between what came before and after it.
-// Changes that only add keys may go to the MarkLog instead, and then overtake those that may wait.
+// One writer thread takes batches of changes from a CommitQueue, and makes each durable with one
+// transaction or one record of the MarkLog.
 // Each data worker reads through a Reader of its own.
 #pragma once
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -22,6 +18,7 @@
 #include <thread>
 #include <vector>
 
+#include "oss/store/index/commit_queue.h"
 #include "oss/store/log/mark_log.h"
 #include "oss/store/object_record.h"
 #include "oss/store/verifier_note.h"
@@ -32,31 +29,6 @@ struct MDB_env;
 struct MDB_txn;
 
 namespace trainfs::oss {
-
-struct IndexChange {
-  enum class Kind : uint8_t {
-    kMarkDirty,  // the record, if there is one, says that the sums of `record.changed` are in doubt
-    kClean,      // `record` replaces the old one
-    kRemove,     // nothing is left
-    kKeys,       // only `addKeys` and `eraseKeys`, which are marks of chains (oss/chain/marks.h)
-    // Of no object:
-    kDisown,       // the next server takes another verifier
-    kOrderlyStop,  // nothing is dirty
-    kStart,        // `start` replaces the old one of `mdt`
-  };
-  Kind kind = Kind::kMarkDirty;
-  ObjectId object;
-  ObjectRecord record;
-  StoredStart start;
-  uint16_t mdt = 0;
-  // kMarkDirty, kClean: sums of chunks in [dropFirst, dropEnd) are forgotten; before `chunks`
-  // apply.
-  uint64_t dropFirst = 0, dropEnd = 0;
-  std::map<uint64_t, std::vector<uint64_t>> chunks;
-  std::vector<std::string> addKeys, eraseKeys;
-  bool mayBeLogged = false;              // it is a kKeys without `eraseKeys`
-  std::chrono::milliseconds mayWait{0};  // for other changes that can share its commit
-};
 
 // Names this run of the machine; another after each start of it.
 uint64_t bootOfMachine();
@@ -72,10 +44,10 @@ class ObjectIndex {
 
   // Any thread. `done` runs on the writer thread when the change is durable (0), or with the errno
   // of what went wrong: then nothing was changed.
-  using Done = std::function<void(int error)>;
+  using Done = CommitQueue::Done;
   void change(IndexChange change, Done done);
   // Any thread. Programs below kLevelWriteBehind would miss what is only in the log after a crash.
-  void allowLog(bool allowed) { logAllowed_ = allowed; }
+  void allowLog(bool allowed) { queue_.allowLog(allowed); }
   // Transactions since the index was opened.
   uint64_t commits() const { return commits_; }
 
@@ -134,13 +106,7 @@ class ObjectIndex {
   };
 
  private:
-  struct Waiting {
-    IndexChange change;
-    Done done;
-  };
-  static void sortByKey(std::vector<Waiting>& batch);
-  static constexpr size_t kBatchMax = 1024;
-  static constexpr size_t kBatchWorthCommitting = 128;  // so many changes wait for no others
+  using Waiting = CommitQueue::Entry;
   static constexpr uint64_t kMapBytes = 64 * kGiB;  // address space, not memory or disk
   // Kept free for the index, so that a full disk can still be told what was deleted.
   static constexpr uint64_t kReserveBytes = 8 * kMiB;
@@ -157,7 +123,6 @@ class ObjectIndex {
   void openLog(MDB_txn* transaction);
   int applyLog(MDB_txn* transaction);
   bool appendToLog(std::vector<Waiting>& batch);
-  std::vector<Waiting> nextBatch(bool& forLog);
   void writeLoop();
   void write(std::vector<Waiting> batch);
   // `culprit`: the one that could not be applied, if it was that.
@@ -173,15 +138,12 @@ class ObjectIndex {
   unsigned table_ = 0;
   uint64_t verifier_ = 0;
   bool foundUnclean_ = false, lostUnsynced_ = false;
-  std::atomic<bool> givenUp_{false}, disown_{false}, logAllowed_{false};
+  std::atomic<bool> givenUp_{false}, disown_{false};
   std::atomic<uint64_t> commits_{0};
   std::unique_ptr<MarkLog> log_;
   uint64_t reservedEnd_ = 0;  // of the index's file
-  std::mutex mutex_;          // guards what follows, but for wake_ and writer_
-  std::condition_variable wake_;
-  std::vector<Waiting> waiting_, waitingForLog_;
-  std::chrono::steady_clock::time_point commitAt_;  // at the latest, if `waiting_` is not empty
-  bool stopping_ = false;
+  CommitQueue queue_;
+  std::mutex mutex_;  // guards starts_
   struct Start {
     StoredStart stored;
     bool isLeftover = false;  // of an earlier server
