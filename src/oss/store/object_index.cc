@@ -119,11 +119,17 @@ void ObjectIndex::open(uint64_t boot, bool olderCopy) {
     foundUnclean_ = run.serving;
     // After an orderly stop nothing was in memory only.
     bool inMemory = run.boot == boot && note_.read() == run.verifier;
-    bool kept = run.verifier != 0 && (!run.serving || inMemory) && !olderCopy;
+    openLog(transaction);
+    // Only objects with unsynced changes can lose marks. A new verifier withdraws the promise of
+    // those changes, and has the chains resync this OST.
+    bool lostMarks = run.serving && !log_->damage().empty();
+    if (lostMarks)
+      spdlog::warn("{}; unsynced writes count as lost, and the replicas will be resynced",
+                   log_->damage());
+    bool kept = run.verifier != 0 && (!run.serving || inMemory) && !olderCopy && !lostMarks;
     verifier_ = kept ? run.verifier : randomNumber();
     check(storeRun(transaction, {boot, verifier_, true}), "write the run record");
     loadStarts(transaction);
-    openLog(transaction);
     check(applyLog(transaction), "apply the mark log");
     lostUnsynced_ = !kept;
   } catch (...) {
@@ -132,6 +138,7 @@ void ObjectIndex::open(uint64_t boot, bool olderCopy) {
   }
   check(commitLmdb(transaction), "commit the run record");
   log_->setApplied();
+  if (!log_->damage().empty()) log_->reset();  // if this fails, the first record tries again
   note_.write(verifier_);
 }
 

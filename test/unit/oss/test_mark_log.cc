@@ -1,5 +1,6 @@
 // New keys of the index that go through its log, and changes that wait to share a commit.
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <filesystem>
 #include <future>
@@ -98,6 +99,46 @@ TEST_CASE("a corrupt record of the log does not hide later ones") {
   flipByte(f.disk / "index/marks", kMarkRecordBytes + 16);
   f.reopen();
   CHECK(f.list() == Keys{"k2"});
+}
+
+TEST_CASE("an index starts with a damaged log, and has a new verifier if marks may be lost") {
+  const bool stopsCleanly = GENERATE(false, true);
+  LoggingIndex f;
+  const std::string log = f.disk / "index/marks";
+  f.add({"k1"});
+  f.change({.addKeys = {"k2"}});
+  f.add({"k3"});
+  const uint64_t first = f.index->verifier();
+  if (stopsCleanly) f.index->noteOrderlyStop();
+  f.index.reset();
+  bool isReplaceable = true;
+  SECTION("unreadable") {
+    std::filesystem::remove(log);
+    std::filesystem::create_directory(log);
+    isReplaceable = false;
+  }
+  SECTION("missing") {
+    std::filesystem::remove(log);
+  }
+  SECTION("too short") {
+    std::filesystem::resize_file(log, 2 * kMarkRecordBytes);
+  }
+  SECTION("too long") {
+    std::filesystem::resize_file(log, 3 * kMarkRecords * kMarkRecordBytes);
+  }
+  SECTION("corrupt in its last record") {
+    flipByte(log, (2 * kMarkRecordBytes) + 16);
+  }
+  f.reopen();
+  const uint64_t second = f.index->verifier();
+  CHECK((second == first) == stopsCleanly);
+  CHECK(f.index->lostUnsynced() == !stopsCleanly);
+  CHECK(f.list() == (stopsCleanly ? Keys{"k1", "k2", "k3"} : Keys{"k1", "k2"}));
+  f.reopen();
+  CHECK((f.index->verifier() == second) == isReplaceable);
+  f.add({"k4"});
+  f.reopen();
+  CHECK(f.list("k4") == Keys{"k4"});
 }
 
 TEST_CASE("logged keys survive a power cut") {

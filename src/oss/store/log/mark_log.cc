@@ -7,7 +7,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <stdexcept>
 #include <utility>
 
 #include "base/small_file.h"
@@ -53,29 +52,30 @@ std::optional<MarkRecord> decodeMarkRecord(std::string_view bytes) {
 
 MarkLog::MarkLog(std::string path, uint64_t applied)
     : path_(std::move(path)), applied_(applied), last_(applied) {
-  if (access(path_.c_str(), F_OK) != 0 && errno == ENOENT) return;
+  damage_ = load();
+}
+
+std::string MarkLog::load() {
+  if (applied_ == 0 && access(path_.c_str(), F_OK) != 0 && errno == ENOENT) return "";
   std::string content;
-  if (const auto wrong = readSmallFile(path_, 2 * kMarkLogBytes, content); !wrong.empty())
-    throw std::runtime_error(wrong);
+  if (auto wrong = readSmallFile(path_, kMarkLogBytes, content); !wrong.empty()) return wrong;
+  bool intact = content.size() == kMarkLogBytes;
   uint64_t found = 0;
   for (size_t at = 0; at < content.size(); at += kMarkRecordBytes) {
-    auto record = decodeMarkRecord(std::string_view(content).substr(at, kMarkRecordBytes));
+    const auto slot = std::string_view(content).substr(at, kMarkRecordBytes);
+    auto record = decodeMarkRecord(slot);
+    if (!record && slot.find_first_not_of('\0') != std::string_view::npos) intact = false;
     if (!record || record->number <= applied_) continue;
     last_ = std::max(last_, record->number);
     add(std::move(record->keys));
     ++found;
   }
-  // A crash can tear only the last record, which no change has relied on.
-  if (found < last_ - applied_)
-    spdlog::error(
-        "{}: {} records are corrupt; replicas that changed just before the server stopped may "
-        "differ until a scrub has compared them",
-        path_, last_ - applied_ - found);
+  return intact && found == last_ - applied_ ? "" : path_ + ": some records are torn or corrupt";
 }
 
-// The file is written in full first, so that a record changes no metadata. The index has taken
-// over all records of earlier runs. O_DIRECT keeps the kernel from writing a whole large folio.
-bool MarkLog::openFile() {
+// The file is written in full first, so that a record changes no metadata. O_DIRECT keeps the
+// kernel from writing a whole large folio.
+bool MarkLog::reset() {
   if (!replaceFile(path_, std::string(kMarkLogBytes, '\0'))) return false;
   constexpr int kFlags = O_WRONLY | O_DSYNC | O_CLOEXEC;
   int fd = open(path_.c_str(), kFlags | O_DIRECT);
@@ -95,7 +95,7 @@ bool MarkLog::append(std::vector<std::string> keys) {
   std::ranges::copy(*bytes, block.begin());
   const auto offset = static_cast<off_t>(record.number % kMarkRecords * kMarkRecordBytes);
   const ssize_t written =
-      file_ || openFile() ? pwrite(*file_, block.data(), block.size(), offset) : -1;
+      file_ || reset() ? pwrite(*file_, block.data(), block.size(), offset) : -1;
   if (std::cmp_not_equal(written, block.size())) {
     spdlog::warn("cannot write {}: {}; creating replicas is slower until the server restarts",
                  path_, written < 0 ? std::strerror(errno) : "short write");

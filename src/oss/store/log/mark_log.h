@@ -31,9 +31,13 @@ std::optional<MarkRecord> decodeMarkRecord(std::string_view bytes);
 
 class MarkLog {
  public:
-  // Reads the records after number `applied`, the last one that the index has taken over. Throws
-  // std::runtime_error if the file exists but cannot be read.
+  // Reads the records after number `applied`, the last one that the index has taken over.
   MarkLog(std::string path, uint64_t applied);
+
+  // Why some of those records may be missing. Empty if the file was intact.
+  const std::string& damage() const { return damage_; }
+  // Replaces the file by an empty one. The index must have taken over all records.
+  bool reset();
 
   // False: the keys need a commit, because they do not fit, the log is full or it has failed.
   bool append(std::vector<std::string> keys);
@@ -50,10 +54,11 @@ class MarkLog {
                                    size_t most = SIZE_MAX) const;
 
  private:
-  bool openFile();
+  std::string load();
   void add(std::vector<std::string> keys);
 
   const std::string path_;
+  std::string damage_;
   Descriptor file_;
   bool failed_ = false;
   uint64_t applied_, last_;  // record numbers
