@@ -159,6 +159,8 @@ class Head : public std::enable_shared_from_this<Head> {
   std::unordered_map<ObjectId, Open> open_;
   std::list<ObjectId> queue_;  // of open_, least recently changed first
   uint32_t settling_ = 0;
+  // As of the last tick, so that objects become idle in groups that share flushes and commits.
+  Instant idleUpTo_ = Instant::min();
 
   // The least space above each reserve on the other serving members, as of their last reply.
   uint64_t followersRoomBytes_ = 0, followersSpareBytes_ = 0;

@@ -45,6 +45,7 @@ void Head::doubt(const ObjectId& object) {
 }
 
 void Head::tick() {
+  idleUpTo_ = std::chrono::steady_clock::now() - member_.limits.settleAfter;
   startSettling();
 }
 
@@ -54,7 +55,7 @@ void Head::startSettling() {
     const ObjectId object = queue_.front();
     Open& open = open_.at(object);
     const bool crowded = member_.openObjects >= member_.limits.openObjects / 2 && open.error == 0;
-    if (!crowded && now - open.changed < member_.limits.settleAfter) break;
+    if (!crowded && open.changed > idleUpTo_) break;
     if (open.postponed && now - open.changed < kPostponeFor) break;
     queue_.pop_front();
     open.inQueue.reset();

@@ -12,6 +12,23 @@
 
 namespace trainfs::oss {
 
+namespace {
+
+// Returns an errno or 0 for each file. Only a call that waits consumes a file's write error.
+std::vector<int> writeBackTogether(const std::vector<int>& files) {
+  for (const int file : files) (void)sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WRITE);
+  std::vector<int> errors;
+  errors.reserve(files.size());
+  for (const int file : files) {
+    const int error = sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) == 0 ? 0 : errno;
+    const bool isUnavailable = error == ENOSYS || error == EPERM;  // under a seccomp filter
+    errors.push_back(isUnavailable ? 0 : error);
+  }
+  return errors;
+}
+
+}  // namespace
+
 ThreadedDiskQueue::ThreadedDiskQueue(Reactor& reactor, Ost& ost, bool ownsRing)
     : DiskQueue(reactor), ost_(ost), ownsRing_(ownsRing), hasIoUring_(whyEpollBackend().empty()) {}
 
@@ -39,6 +56,28 @@ Task<bool> ThreadedDiskQueue::writeDirectly(std::string path, uint64_t offsetByt
     return std::cmp_equal(bytes, data.size()) ? 0 : EIO;
   };
   co_return co_await runIn(writers_, store) == 0;
+}
+
+// Unlike syncfs(2), this neither writes nor waits for other files.
+Task<int> ThreadedDiskQueue::writeBack(int fd) {
+  if (!nextGroup_) nextGroup_ = std::make_shared<WriteBackGroup>(reactor());
+  const auto group = nextGroup_;
+  const size_t position = group->files.size();
+  group->files.push_back(fd);
+  if (position == 0) {
+    co_await reactor().operate(io_uring_prep_nop);  // lets the callers of this turn join
+    co_await groupTurn_.acquire();
+    nextGroup_ = nullptr;
+    const std::function<int()> write = [shared = group.get()] {
+      shared->errors = writeBackTogether(shared->files);
+      return 0;
+    };
+    co_await runIn(flushers_, write);
+    groupTurn_.release();
+    group->done.set();
+  }
+  co_await group->done;
+  co_return group->errors[position];
 }
 
 Task<bool> ThreadedDiskQueue::isReadable() {

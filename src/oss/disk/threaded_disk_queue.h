@@ -4,6 +4,8 @@
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <vector>
 
 #include "base/io/ring_backend.h"
 #include "base/worker_pool.h"
@@ -22,9 +24,16 @@ class ThreadedDiskQueue final : public DiskQueue {
   Task<bool> loadIntoCache(int fd, FileRange range) override;
   Task<bool> writeDirectly(std::string path, uint64_t offsetBytes,
                            std::span<const std::byte> data) override;
+  Task<int> writeBack(int fd) override;
   Task<bool> isReadable() override;
 
  private:
+  struct WriteBackGroup {
+    explicit WriteBackGroup(Reactor& reactor) : done(reactor) {}
+    std::vector<int> files, errors;
+    Event done;
+  };
+
   Task<int> submit(io_uring_sqe entry) override;
   WorkerPool* poolFor(const io_uring_sqe& entry);
   Task<int> runIn(WorkerPool& pool, std::function<int()> function);
@@ -32,6 +41,8 @@ class ThreadedDiskQueue final : public DiskQueue {
   Ost& ost_;
   const bool ownsRing_, hasIoUring_;
   const Descriptor nullDevice_{open("/dev/null", O_WRONLY | O_CLOEXEC)};
+  std::shared_ptr<WriteBackGroup> nextGroup_;  // has not started yet
+  Permits groupTurn_{reactor(), 1};
   // Apart, so that slow flushes do not delay writes, and hung writes do not delay readers.
   WorkerPool readers_{kDiskThreadsMax, kDiskThreadName};
   WorkerPool writers_{kDiskThreadsMax, kDiskThreadName};

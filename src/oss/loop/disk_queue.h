@@ -42,6 +42,9 @@ class DiskQueue {
                                    std::span<const std::byte> /*data*/) {
     co_return false;
   }
+  // Writes the file's dirty pages to the disk, together with those of other callers. It makes
+  // nothing durable. Returns 0, or an errno that no later flush of the descriptor reports again.
+  virtual Task<int> writeBack(int /*fd*/) { co_return 0; }
   // After a read error: false if the whole disk fails, so the data may well be intact.
   virtual Task<bool> isReadable() { co_return true; }
 

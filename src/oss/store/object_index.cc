@@ -288,6 +288,7 @@ bool ObjectIndex::appendToLog(std::vector<Waiting>& batch) {
   std::vector<std::string> keys;
   for (auto& entry : batch) std::ranges::copy(entry.change.addKeys, std::back_inserter(keys));
   if (!log_->append(std::move(keys))) return false;
+  for (auto& entry : batch) logged_.insert(entry.change.object);
   for (auto& entry : batch) entry.done(0);
   return true;
 }
@@ -303,7 +304,13 @@ void ObjectIndex::openLog(MDB_txn* transaction) {
   log_ = std::make_unique<MarkLog>(directory_ + "/marks", applied);
 }
 
-// Every transaction begins with this, so a replay never brings back a key that was erased.
+// Taking the log over rewrites pages for each chain, so most commits leave it alone. But a replay
+// must not bring back an erased key, and a damaged log must not lose the marks of synced data.
+bool ObjectIndex::dependsOnLog(const IndexChange& change) const {
+  return change.isOfNoObject() || logged_.contains(change.object) ||
+         std::ranges::any_of(change.eraseKeys, [&](auto& key) { return log_->contains(key); });
+}
+
 int ObjectIndex::applyLog(MDB_txn* transaction) {
   auto last = log_->unapplied();
   if (!last) return MDB_SUCCESS;
@@ -334,7 +341,10 @@ int ObjectIndex::commit(std::vector<Waiting>& batch, std::vector<Waiting>::itera
     return errnoOf(code, "begin");
   bool disown = disown_;
   int code = disown ? applyRun(transaction, {.kind = IndexChange::Kind::kDisown}) : MDB_SUCCESS;
-  if (code == MDB_SUCCESS) code = applyLog(transaction);
+  bool takesLog = log_->needsCommit() || std::ranges::any_of(batch, [&](const Waiting& entry) {
+                    return dependsOnLog(entry.change);
+                  });
+  if (code == MDB_SUCCESS && takesLog) code = applyLog(transaction);
   for (auto entry = batch.begin(); entry != batch.end() && code == MDB_SUCCESS; ++entry) {
     code = apply(transaction, entry->change);
     if (code != MDB_SUCCESS) culprit = entry;
@@ -346,7 +356,10 @@ int ObjectIndex::commit(std::vector<Waiting>& batch, std::vector<Waiting>::itera
   code = commitLmdb(transaction);
   if (code != MDB_SUCCESS) return errnoOf(code, "commit");
   ++commits_;
-  log_->setApplied();
+  if (takesLog) {
+    log_->setApplied();
+    logged_.clear();
+  }
   if (disown) disown_ = false;
   keepReserve();
   return 0;

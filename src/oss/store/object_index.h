@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -122,6 +123,7 @@ class ObjectIndex {
   void keepReserve();
   void openLog(MDB_txn* transaction);
   int applyLog(MDB_txn* transaction);
+  bool dependsOnLog(const IndexChange& change) const;
   bool appendToLog(std::vector<Waiting>& batch);
   void writeLoop();
   void write(std::vector<Waiting> batch);
@@ -141,6 +143,7 @@ class ObjectIndex {
   std::atomic<bool> givenUp_{false}, disown_{false};
   std::atomic<uint64_t> commits_{0};
   std::unique_ptr<MarkLog> log_;
+  std::set<ObjectId> logged_;  // objects with keys that are only in the log; of the writer thread
   uint64_t reservedEnd_ = 0;  // of the index's file
   CommitQueue queue_;
   std::mutex mutex_;  // guards starts_

@@ -307,6 +307,8 @@ class ObjectStore {
   Task<Status> syncRound(Object& object, Urgency urgency);
   Task<Status> makeClean(Object& object, Urgency urgency = Urgency::kNow);
   Task<Status> flush(Object& object);
+  Task<Status> flushInGroup(Object& object);
+  Task<Status> flushEntry(Object& object);
   Task<Status> flushData(Object& object);
   void noteStreamed(Object& object, uint64_t bytes);
   Task<> flushBehind(Object& object);
@@ -392,6 +394,8 @@ class ObjectStore {
   uint32_t flushingSmall_ = 0;     // objects, in the background
   bool urgent_ = false;            // clean without waiting for idleness
   Status cleaningError_ = Done{};  // the last one
+  // As of the last tick, so that objects become idle in groups that share flushes and commits.
+  Instant idleUpTo_ = Instant::min();
   Event cleaned_;                  // pulses when an object was, or could not be
 
   // A piece each, for re-reading what is to be summed. Who has it waits for the disk only: see

@@ -224,6 +224,25 @@ Task<> ObjectStore::flushBehind(Object& object) {
 // Everything that was written is on stable storage, the name too.
 Task<Status> ObjectStore::flush(Object& object) {
   if (auto status = co_await flushData(object); !status) co_return status;
+  co_return co_await flushEntry(object);
+}
+
+// As flush(), for one of many small objects. Once the data of all is written back, the blocks of
+// metadata that they share are final, and only the first flush has to write each.
+Task<Status> ObjectStore::flushInGroup(Object& object) {
+  co_await object.flushing.acquire();
+  const int error = co_await disk_->writeBack(object.fd);
+  if (error != 0 && !object.failed) {
+    spdlog::error("{}: object {}: write-back: {}", name_, objectIdHex(object.id), strerror(error));
+    setFailed(object);
+  }
+  object.flushing.release();
+  if (error != 0) co_return Errno(error);
+  if (auto status = co_await flushEntry(object); !status) co_return status;
+  co_return co_await flushData(object);
+}
+
+Task<Status> ObjectStore::flushEntry(Object& object) {
   if (!object.entryUnsynced) co_return Done{};
   auto status = co_await syncDirectory(directoryOf(object.id));
   if (status) object.entryUnsynced = false;
@@ -239,7 +258,8 @@ Task<Status> ObjectStore::makeClean(Object& object, Urgency urgency) {
   }
   const bool shares = urgency == Urgency::kBackground && object.sizeBytes <= kSmallObjectBytes;
   if (shares) ++flushingSmall_;
-  const Status flushed = co_await flush(object);
+  auto flushing = shares ? flushInGroup(object) : flush(object);
+  const Status flushed = co_await flushing;
   if (shares) --flushingSmall_;
   if (!flushed) co_return flushed;
   if (auto status = co_await sumUnknown(object); !status) co_return status;
@@ -318,6 +338,7 @@ Task<Status> ObjectStore::syncPath(std::string path) {
 }
 
 void ObjectStore::tick() {
+  idleUpTo_ = std::chrono::steady_clock::now() - limits_.idle;
   retryStuck();
   startCleaning();
 }
@@ -332,7 +353,6 @@ void ObjectStore::retryStuck() {
 
 void ObjectStore::startCleaning() {
   if (index_.givenUp()) return;  // nothing can be made clean any more
-  auto now = std::chrono::steady_clock::now();
   if (dirtyCount_ < limits_.dirtyObjects / 2) urgent_ = false;
   // Each may open its directory.
   const size_t smallMax =
@@ -340,7 +360,7 @@ void ObjectStore::startCleaning() {
   while (!dirty_.empty()) {
     Object& object = *dirty_.front();
     if (cleaning_ >= (object.sizeBytes <= kSmallObjectBytes ? smallMax : kCleaningMax)) break;
-    bool due = urgent_ || now - object.changed >= limits_.idle;
+    bool due = urgent_ || object.changed <= idleUpTo_;
     if (!due) break;
     spawn(cleanInBackground(object));
   }

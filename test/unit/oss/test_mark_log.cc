@@ -64,6 +64,26 @@ TEST_CASE("the log does not bring back a key that was erased") {
   CHECK(f.list() == Keys{"k2"});
 }
 
+TEST_CASE("a commit takes the log over only if it concerns a logged object or key") {
+  LoggingIndex f;
+  f.change({.object = objectNumber(1), .addKeys = {"k1", "k2"}, .mayBeLogged = true});
+  IndexChange change{.object = objectNumber(2), .addKeys = {"k3"}};
+  Keys committed{"k3"};
+  SECTION("another object") {}
+  SECTION("the same object") {
+    change.object = objectNumber(1);
+    committed = {"k1", "k2", "k3"};
+  }
+  SECTION("a logged key") {
+    change.eraseKeys = {"k1"};
+    committed = {"k2", "k3"};
+  }
+  f.change(change);
+  std::filesystem::remove(f.disk / "index/marks");
+  f.reopen();
+  CHECK(f.list() == committed);
+}
+
 TEST_CASE("a full log costs one commit, and is then used again") {
   LoggingIndex f;
   constexpr size_t kKeys = kMarkRecords + 10;

@@ -35,6 +35,38 @@ TEST_CASE("small objects that are cleaned in the background share their commits"
   CHECK(f.index().commits() <= 12);
 }
 
+TEST_CASE("small objects that are written back together share the sync of their directory") {
+  constexpr uint64_t kObjects = 32;
+  Ost ost;
+  StoreFixture f({.idle = std::chrono::milliseconds(0)});
+  f.store().setDisk(std::make_unique<ThreadedDiskQueue>(f.reactor(), ost, true));
+  REQUIRE(f.write(objectNumber(kObjects + 1), 0, Bytes(100)) == 0);
+  REQUIRE(f.sync(objectNumber(kObjects + 1)) == 0);
+  for (uint64_t i = 1; i <= kObjects; ++i) REQUIRE(f.write(objectNumber(i), 0, Bytes(100)) == 0);
+  const uint64_t before = ost.disk.flushes;
+  f.store().tick();
+  f.reactor().runUntil([&] { return f.store().dirtyObjects() == 0; });
+  CHECK(f.store().failedObjects() == 0);
+  CHECK(ost.disk.flushes - before > kObjects);
+  CHECK(ost.disk.flushes - before <= kObjects + 2);
+}
+
+class FailingWriteBack final : public DiskQueue {
+ public:
+  using DiskQueue::DiskQueue;
+  Task<int> writeBack(int /*fd*/) override { co_return EIO; }
+};
+
+TEST_CASE("an error of the write-back is not hidden by a later flush that succeeds") {
+  StoreFixture f({.idle = std::chrono::milliseconds(0)});
+  f.store().setDisk(std::make_unique<FailingWriteBack>(f.reactor()));
+  REQUIRE(f.write(objectNumber(1), 0, Bytes(100)) == 0);
+  f.store().tick();
+  f.reactor().runUntil([&] { return f.store().dirtyObjects() == 0; });
+  CHECK(f.store().failedObjects() == 1);
+  CHECK(f.sync(objectNumber(1)) == EIO);
+}
+
 // Counts direct writes, and may refuse them as some file systems do. Otherwise it writes through
 // the page cache, so that the count is the same on every file system.
 class DirectWrites final : public DiskQueue {

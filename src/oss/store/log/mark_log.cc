@@ -86,7 +86,7 @@ bool MarkLog::reset() {
 }
 
 bool MarkLog::append(std::vector<std::string> keys) {
-  if (failed_ || last_ - applied_ >= kMarkRecords) return false;
+  if (needsCommit()) return false;
   MarkRecord record{.number = last_ + 1, .keys = std::move(keys)};
   const auto bytes = encodeMarkRecord(record);
   if (!bytes) return false;

@@ -1,5 +1,5 @@
 // Makes new keys of the object index durable with one write of 4 KiB, where a commit of the index
-// takes several pages and two flushes. The index takes the keys over with its next commit, and its
+// takes several pages and two flushes. The index takes the keys over with a later commit, and its
 // readers find them here until then. Format: docs/formats/ost.md.
 //
 // Only the index's writer changes the log. Any thread may look keys up.
@@ -42,7 +42,10 @@ class MarkLog {
   // False: the keys need a commit, because they do not fit, the log is full or it has failed.
   bool append(std::vector<std::string> keys);
 
-  // The next commit stores pending() and this number. Nothing: the index is up to date.
+  // It takes no record, and a failed write may have left one that pending() does not show.
+  bool needsCommit() const { return failed_ || last_ - applied_ >= kMarkRecords; }
+
+  // A commit that takes the keys over stores pending() and this number. Nothing: there are none.
   std::optional<uint64_t> unapplied() const;
   // Call this when that commit is durable.
   void setApplied();
