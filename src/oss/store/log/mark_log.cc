@@ -90,12 +90,13 @@ bool MarkLog::append(std::vector<std::string> keys) {
   MarkRecord record{.number = last_ + 1, .keys = std::move(keys)};
   const auto bytes = encodeMarkRecord(record);
   if (!bytes) return false;
-  ++last_;  // A write that fails may still reach the disk, so the next commit must supersede it.
+  const bool isOpen = file_ || reset();
+  // A write that fails may still reach the disk, so the next commit must supersede it.
+  if (isOpen) ++last_;
   alignas(kMarkRecordBytes) std::array<char, kMarkRecordBytes> block{};
   std::ranges::copy(*bytes, block.begin());
   const auto offset = static_cast<off_t>(record.number % kMarkRecords * kMarkRecordBytes);
-  const ssize_t written =
-      file_ || reset() ? pwrite(*file_, block.data(), block.size(), offset) : -1;
+  const ssize_t written = isOpen ? pwrite(*file_, block.data(), block.size(), offset) : -1;
   if (std::cmp_not_equal(written, block.size())) {
     spdlog::warn("cannot write {}: {}; creating replicas is slower until the server restarts",
                  path_, written < 0 ? std::strerror(errno) : "short write");
